@@ -2,71 +2,72 @@
 noinst_LIBRARIES += libcli.a
 libcli_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -DHELPERDIR='"$(libexecdir)/waferd"'
 libcli_a_SOURCES = \
-  cli/arguments.c cli/arguments.h \
-  cli/change.c \
-  cli/checkpoint.c \
-  cli/command.c cli/command.h \
-  cli/completion.c \
-  cli/config.c \
-  cli/connection.c cli/connection.h \
-  cli/diff.c \
-  cli/doctor.c \
-  cli/event_line.c cli/event_line.h \
-  cli/events.c cli/export.c \
-  cli/explain.c \
-  cli/explanation.c cli/explanation.h \
-  cli/follow.c cli/follow.h \
-  cli/help.c \
-  cli/helper.c cli/helper.h \
-  cli/item_key.c cli/item_key.h \
-  cli/job_filter.c cli/job_filter.h \
-  cli/job_list.c cli/job_list.h \
-  cli/fault_cost.c cli/fault_cost.h \
-  cli/job_page.c cli/job_page.h \
-  cli/job_text.c cli/job_text.h \
-  cli/list.c \
-  cli/list_order.c cli/list_order.h \
-  cli/list_poll.c cli/list_poll.h \
-  cli/list_watch.c cli/list_watch.h \
-  cli/log_lines.c cli/log_lines.h \
-  cli/logs.c \
-  cli/message.c cli/message.h \
-  cli/moment.c cli/moment.h \
-  cli/noun.c cli/noun.h \
-  cli/output.c cli/output.h \
-  cli/page.c cli/page.h \
-  cli/plan.c cli/plan_page.h \
-  cli/pager.c cli/pager.h \
-  cli/progress.c cli/progress.h \
-  cli/proxy.c \
-  cli/queue.c \
-  cli/quota.c \
-  cli/reservation.c \
-  cli/replay.c \
-  cli/report.c cli/report.h \
-  cli/resume.c \
-  cli/run.h \
-  cli/schema.c \
-  cli/screen.c cli/screen.h \
-  cli/settings.c cli/settings.h \
-  cli/show.c \
-  cli/spec.h \
-  cli/ssh.c cli/ssh.h \
-  cli/submission.c cli/submission.h \
-  cli/submit.c \
-  cli/system.c \
-  cli/table.c cli/table.h \
-  cli/targets.c cli/targets.h \
-  cli/text.c cli/text.h \
-  cli/top.c \
-  cli/top_frame.c cli/top_frame.h \
-  cli/units.c cli/units.h \
-  cli/user.c cli/user.h \
+  cli/client/connection.c cli/client/connection.h \
+  cli/client/follow.c cli/client/follow.h \
+  cli/client/helper.c cli/client/helper.h \
+  cli/client/list_poll.c cli/client/list_poll.h \
+  cli/client/list_watch.c cli/client/list_watch.h \
+  cli/client/ssh.c cli/client/ssh.h \
+  cli/client/submission.c cli/client/submission.h \
+  cli/client/targets.c cli/client/targets.h \
+  cli/client/watch.c cli/client/watch.h \
+  cli/cmd/change.c \
+  cli/cmd/checkpoint.c \
+  cli/cmd/completion.c \
+  cli/cmd/config.c \
+  cli/cmd/diff.c \
+  cli/cmd/doctor.c \
+  cli/cmd/events.c \
+  cli/cmd/explain.c \
+  cli/cmd/export.c \
+  cli/cmd/help.c \
+  cli/cmd/list.c \
+  cli/cmd/logs.c \
+  cli/cmd/plan.c cli/cmd/plan_page.h \
+  cli/cmd/proxy.c \
+  cli/cmd/queue.c \
+  cli/cmd/quota.c \
+  cli/cmd/replay.c \
+  cli/cmd/report.c cli/cmd/report.h \
+  cli/cmd/reservation.c \
+  cli/cmd/resume.c \
+  cli/cmd/schema.c \
+  cli/cmd/show.c \
+  cli/cmd/spec.h \
+  cli/cmd/submit.c \
+  cli/cmd/system.c \
+  cli/cmd/top.c \
+  cli/cmd/version.c \
+  cli/cmd/wait.c \
+  cli/cmd/whoami.c \
+  cli/options/arguments.c cli/options/arguments.h \
+  cli/options/command.c cli/options/command.h \
+  cli/options/message.c cli/options/message.h \
+  cli/options/moment.c cli/options/moment.h \
+  cli/options/pager.c cli/options/pager.h \
+  cli/options/run.h \
+  cli/options/settings.c cli/options/settings.h \
+  cli/text/screen.c cli/text/screen.h \
+  cli/text/table.c cli/text/table.h \
+  cli/text/text.c cli/text/text.h \
+  cli/text/units.c cli/text/units.h \
+  cli/text/user.c cli/text/user.h \
   cli/verbs.c \
-  cli/version.c \
-  cli/wait.c \
-  cli/watch.c cli/watch.h \
-  cli/whoami.c
+  cli/view/event_line.c cli/view/event_line.h \
+  cli/view/explanation.c cli/view/explanation.h \
+  cli/view/fault_cost.c cli/view/fault_cost.h \
+  cli/view/item_key.c cli/view/item_key.h \
+  cli/view/job_filter.c cli/view/job_filter.h \
+  cli/view/job_list.c cli/view/job_list.h \
+  cli/view/job_page.c cli/view/job_page.h \
+  cli/view/job_text.c cli/view/job_text.h \
+  cli/view/list_order.c cli/view/list_order.h \
+  cli/view/log_lines.c cli/view/log_lines.h \
+  cli/view/noun.c cli/view/noun.h \
+  cli/view/output.c cli/view/output.h \
+  cli/view/page.c cli/view/page.h \
+  cli/view/progress.c cli/view/progress.h \
+  cli/view/top_frame.c cli/view/top_frame.h
 
 CLI_LIBS = libcli.a $(NET_LIBS) $(MODEL_LIBS)
 

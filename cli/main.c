@@ -4,10 +4,10 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "cli/command.h"
-#include "cli/output.h"
-#include "cli/pager.h"
-#include "cli/run.h"
+#include "cli/options/command.h"
+#include "cli/options/pager.h"
+#include "cli/options/run.h"
+#include "cli/view/output.h"
 #include "config.h"
 
 /* A closed standard stream would be given to the next file that is opened: a socket, and data would

@@ -1,7 +1,7 @@
 /* verbs — the one table of what can be typed: parsing and help read it. */
 #include "base/memory.h"
-#include "cli/command.h"
-#include "cli/run.h"
+#include "cli/options/command.h"
+#include "cli/options/run.h"
 
 const struct flag flags[FLAGS] = {
     [FLAG_SOCKET] = { "socket", 0, "PATH", false, "the controller's socket" },

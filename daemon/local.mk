@@ -1,55 +1,56 @@
 # daemon/*.c — start up, feed inputs to the core, carry out its effects
 noinst_LIBRARIES += libdaemon.a
 libdaemon_a_SOURCES = \
-  daemon/agents.c daemon/agents.h \
-  daemon/calendars.c daemon/calendars.h \
-  daemon/checkpoint_read.c daemon/checkpoint_read.h \
-  daemon/checkpoint_task.c daemon/checkpoint_task.h \
-  daemon/clock.c daemon/clock.h \
-  daemon/daemon.c daemon/daemon.h \
-  daemon/dev.c daemon/dev.h \
-  daemon/doctor.c daemon/doctor.h \
-  daemon/effects.c daemon/effects.h \
-  daemon/facts.c daemon/facts.h \
-  daemon/history.c daemon/history.h \
-  daemon/list_filter.c daemon/list_filter.h \
-  daemon/logs.c daemon/logs.h \
-  daemon/options.c daemon/options.h \
-  daemon/pipeline.c daemon/pipeline.h \
-  daemon/reload.c daemon/reload.h \
-  daemon/report.c daemon/report.h \
-  daemon/restore.c daemon/restore.h \
-  daemon/ring.c daemon/ring.h \
-  daemon/session.c daemon/session.h \
-  daemon/settings.c daemon/settings.h \
-  daemon/sight.c daemon/sight.h \
-  daemon/snapshot_policy.c daemon/snapshot_policy.h \
-  daemon/startup.c daemon/startup.h \
-  daemon/streams.c daemon/streams.h \
-  daemon/webhook_settings.c daemon/webhook_settings.h \
-  daemon/webhooks.c daemon/webhooks.h \
-  daemon/workers.c daemon/workers.h
+  daemon/api/checkpoint_read.c daemon/api/checkpoint_read.h \
+  daemon/api/facts.c daemon/api/facts.h \
+  daemon/api/history.c daemon/api/history.h \
+  daemon/api/list_filter.c daemon/api/list_filter.h \
+  daemon/api/report.c daemon/api/report.h \
+  daemon/api/session.c daemon/api/session.h \
+  daemon/api/sight.c daemon/api/sight.h \
+  daemon/api/streams.c daemon/api/streams.h \
+  daemon/async/workers.c daemon/async/workers.h \
+  daemon/config/options.c daemon/config/options.h \
+  daemon/config/settings.c daemon/config/settings.h \
+  daemon/config/webhook_settings.c daemon/config/webhook_settings.h \
+  daemon/controller/dev.c daemon/controller/dev.h \
+  daemon/controller/effects.c daemon/controller/effects.h \
+  daemon/controller/loop.c daemon/controller/loop.h \
+  daemon/controller/reload.c daemon/controller/reload.h \
+  daemon/controller/restore.c daemon/controller/restore.h \
+  daemon/controller/startup.c daemon/controller/startup.h \
+  daemon/doctor/doctor.c daemon/doctor/doctor.h \
+  daemon/runtime/clock.c daemon/runtime/clock.h \
+  daemon/runtime/daemon.c daemon/runtime/daemon.h \
+  daemon/runtime/pipeline.c daemon/runtime/pipeline.h \
+  daemon/services/agents.c daemon/services/agents.h \
+  daemon/services/calendars.c daemon/services/calendars.h \
+  daemon/services/checkpoint_task.c daemon/services/checkpoint_task.h \
+  daemon/services/logs.c daemon/services/logs.h \
+  daemon/services/ring.c daemon/services/ring.h \
+  daemon/services/snapshot_policy.c daemon/services/snapshot_policy.h \
+  daemon/services/webhooks.c daemon/services/webhooks.h
 libdaemon_a_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"' -DSBINDIR='"$(sbindir)"'
 
 # The policy files, which a replay reads too.
 noinst_LIBRARIES += libpolicyfiles.a
 libpolicyfiles_a_SOURCES = \
-  daemon/findings.c daemon/findings.h \
-  daemon/recovery_file.c daemon/recovery_file.h \
-  daemon/roles.c daemon/roles.h \
-  daemon/scheduling_file.c daemon/scheduling_file.h
+  daemon/config/findings.c daemon/config/findings.h \
+  daemon/config/recovery_file.c daemon/config/recovery_file.h \
+  daemon/config/roles.c daemon/config/roles.h \
+  daemon/config/scheduling_file.c daemon/config/scheduling_file.h
 
 DAEMON_LIBS = libdaemon.a libpolicyfiles.a liblog.a libstore.a libvault.a libnet.a libnotify.a $(CORE_LIBS) $(CURL_LIBS) \
   $(SYSTEMD_LIBS) $(SQLITE_LIBS) -lpthread
 
 sbin_PROGRAMS += waferd
-waferd_SOURCES = daemon/main.c
+waferd_SOURCES = daemon/controller/main.c
 waferd_CPPFLAGS = $(libdaemon_a_CPPFLAGS)
 waferd_LDADD = $(DAEMON_LIBS) $(ALLOCATOR_LIBS)
 
 # What wafer execs for work that needs the state itself.
 helperdir = $(libexecdir)/waferd
 helper_PROGRAMS = waferd-doctor
-waferd_doctor_SOURCES = daemon/doctor_main.c
+waferd_doctor_SOURCES = daemon/doctor/doctor_main.c
 waferd_doctor_CPPFLAGS = $(libdaemon_a_CPPFLAGS)
 waferd_doctor_LDADD = $(DAEMON_LIBS)

@@ -6,7 +6,7 @@ set -u
 top=${top_srcdir:-$(cd "$(dirname "$0")/.." && pwd)}
 number=0
 
-# What each folder may include beside itself and the schema. "shell" is daemon/*.c.
+# What each folder may include beside itself and the schema. Folders under core/ count as core.
 arrows='
 base
 model   base
@@ -19,10 +19,21 @@ vault   model base
 net     model base
 notify  model base
 log     base
-replay  core scheduler policy model base
+replay  config core scheduler policy model base
 sim     engine net vault log model base
-shell   core scheduler policy store vault net notify log model base
-cli     net model base
+async   model base
+config  core scheduler policy net notify model base
+runtime config core store vault model base
+services runtime config async core store vault net notify log model base
+api     services runtime async core policy store vault net log model base
+doctor  runtime config store vault net model base
+controller api services runtime config async core store vault net log model base
+cli/text    model base
+cli/options cli/text model base
+cli/view    cli/options cli/text model base
+cli/client  cli/view cli/options cli/text net model base
+cli/cmd     cli/client cli/view cli/options cli/text net model base
+cli         cli/cmd cli/client cli/view cli/options cli/text net model base
 '
 
 # Who may include which library's headers.
@@ -31,8 +42,8 @@ sqlite3.h     store
 sodium.h      base vault notify
 yaml.h        model
 jansson.h     model
-systemd/      net notify log sim shell
-pthread.h     store sim shell
+systemd/      net notify log sim async runtime services api controller
+pthread.h     store sim async
 curl/         notify
 zlib.h        replay
 microhttpd.h
@@ -58,12 +69,19 @@ offences() {
         FNR == 1 {
             file = substr(FILENAME, length(ENVIRON["TREE"]) + 1)
             parts = split(file, path, "/")
-            folder = path[1] == "cli" ? "cli" : parts == 2 ? "shell" : path[2]
+            folder = parts == 2 ? path[1] : path[1] == "cli" ? "cli/" path[2] : path[2]
             if (!(folder in allowed)) print file " is in a folder that no arrow names"
         }
-        /^#include "[a-z_]*\// {
-            split($2, name, /["\/]/)
-            if (!index(allowed[folder], " " name[2] " ")) print file " (" folder ") includes " name[2] "/"
+        /^#include "/ {
+            header = substr($2, 2, length($2) - 2)
+            depth = split(header, name, "/")
+            target = name[1] == "cli" && depth > 2 ? "cli/" name[2] : name[1]
+            if (depth == 1) {
+                if (header !~ /^config\.h$|\.pb-c\.h$/) print file " includes " header " without its folder"
+            } else if (!index(allowed[folder], " " target " "))
+                print file " (" folder ") includes " target "/"
+            else if (target == "core" && folder != "core" && name[depth] !~ /^(core|preemption|quotas)\.h$/)
+                print file " includes " header ", which is private to the core"
         }
         /^#include </ {
             header = substr($2, 2, length($2) - 2)
@@ -102,4 +120,7 @@ planted daemon/net/link.c '#include "vault/vault.h"' 'neighbours that meet are f
 planted daemon/engine/run.c '#include "core/core.h"' 'a simulator that looks at the core is found'
 planted daemon/core/core.c '#include <sqlite3.h>' 'a library away from home is found'
 planted daemon/core/core.c '#include <time.h>' 'a clock in a pure folder is found'
+planted daemon/core/core.c '#include "daemon.h"' 'an include without a folder is found'
+planted daemon/api/session.c '#include "core/state/state.h"' 'a private header of the core is found'
+planted cli/view/page.c '#include "cli/client/connection.h"' 'an upward include in the CLI is found'
 echo "1..$number"

@@ -5,14 +5,14 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "core/accounts.h"
-#include "core/deliveries.h"
-#include "core/dependencies.h"
-#include "core/health.h"
-#include "core/origins.h"
-#include "core/reserved.h"
-#include "core/schedule.h"
-#include "core/state.h"
+#include "core/cluster/health.h"
+#include "core/job/deliveries.h"
+#include "core/job/dependencies.h"
+#include "core/job/origins.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+#include "core/usage/accounts.h"
 #include "model/given_up.h"
 
 static bool is_step_of_origin(const Wafer__JobState *state)

@@ -1,60 +1,61 @@
 # daemon/core — the state machine; pure
 noinst_LIBRARIES += libcore.a
 libcore_a_SOURCES = \
-  daemon/core/accounts.c daemon/core/accounts.h \
-  daemon/core/apply.c \
-  daemon/core/attempt_state.c \
-  daemon/core/attempts.c daemon/core/attempts.h \
-  daemon/core/blockers.c daemon/core/blockers.h \
-  daemon/core/changes.c daemon/core/changes.h \
   daemon/core/check.c \
-  daemon/core/checkpoints.c daemon/core/checkpoints.h \
-  daemon/core/claims.c daemon/core/claims.h \
+  daemon/core/cluster/failure_rate.c \
+  daemon/core/cluster/groups.c daemon/core/cluster/groups.h \
+  daemon/core/cluster/health.c daemon/core/cluster/health.h \
+  daemon/core/cluster/hosts.c daemon/core/cluster/hosts.h \
   daemon/core/core.c daemon/core/core.h \
-  daemon/core/deliveries.c daemon/core/deliveries.h \
-  daemon/core/dependencies.c daemon/core/dependencies.h \
-  daemon/core/divergence.c daemon/core/divergence.h \
-  daemon/core/effects.c \
-  daemon/core/failure_rate.c \
-  daemon/core/fallback.c daemon/core/fallback.h \
-  daemon/core/forecast.c daemon/core/forecast.h \
-  daemon/core/groups.c daemon/core/groups.h \
-  daemon/core/hash.c \
-  daemon/core/health.c daemon/core/health.h \
-  daemon/core/hosts.c daemon/core/hosts.h \
-  daemon/core/objects.c \
-  daemon/core/named.c daemon/core/named.h \
-  daemon/core/origins.c daemon/core/origins.h \
-  daemon/core/rations.c daemon/core/rations.h \
-  daemon/core/request.c daemon/core/request.h \
-  daemon/core/request_admin.c \
-  daemon/core/request_advice.c \
-  daemon/core/request_change.c \
-  daemon/core/request_checkpoint.c \
-  daemon/core/request_explain.c \
-  daemon/core/request_explain_system.c \
-  daemon/core/request_plan.c \
-  daemon/core/request_quota.c \
-  daemon/core/request_reserve.c \
-  daemon/core/request_show.c \
-  daemon/core/request_resume.c \
-  daemon/core/request_submit.c \
-  daemon/core/request_update.c \
-  daemon/core/quotas.c daemon/core/quotas.h \
-  daemon/core/reserved.c daemon/core/reserved.h \
-  daemon/core/retention.c daemon/core/retention.h \
-  daemon/core/schedule.c daemon/core/schedule.h \
-  daemon/core/schedule_choose.c \
-  daemon/core/schedule_explain.c daemon/core/schedule_inside.h \
-  daemon/core/schedule_supply.c \
-  daemon/core/meters.c daemon/core/meters.h \
-  daemon/core/places.c daemon/core/places.h \
-  daemon/core/preemption.c daemon/core/preemption.h \
-  daemon/core/snapshot.c \
-  daemon/core/spares.c daemon/core/spares.h \
-  daemon/core/state.h \
-  daemon/core/submission.h \
-  daemon/core/stragglers.c \
+  daemon/core/explain/blockers.c daemon/core/explain/blockers.h \
+  daemon/core/explain/forecast.c daemon/core/explain/forecast.h \
+  daemon/core/explain/rations.c daemon/core/explain/rations.h \
+  daemon/core/explain/schedule_explain.c \
+  daemon/core/explain/view.c \
+  daemon/core/job/attempt_state.c \
+  daemon/core/job/attempts.c daemon/core/job/attempts.h \
+  daemon/core/job/checkpoints.c daemon/core/job/checkpoints.h \
+  daemon/core/job/deliveries.c daemon/core/job/deliveries.h \
+  daemon/core/job/dependencies.c daemon/core/job/dependencies.h \
+  daemon/core/job/divergence.c daemon/core/job/divergence.h \
+  daemon/core/job/fallback.c daemon/core/job/fallback.h \
+  daemon/core/job/origins.c daemon/core/job/origins.h \
+  daemon/core/job/retention.c daemon/core/job/retention.h \
+  daemon/core/job/stragglers.c \
+  daemon/core/placement/claims.c daemon/core/placement/claims.h \
+  daemon/core/placement/named.c daemon/core/placement/named.h \
+  daemon/core/placement/places.c daemon/core/placement/places.h \
+  daemon/core/placement/preemption.c daemon/core/placement/preemption.h \
+  daemon/core/placement/reserved.c daemon/core/placement/reserved.h \
+  daemon/core/placement/schedule.c daemon/core/placement/schedule.h \
+  daemon/core/placement/schedule_choose.c \
+  daemon/core/placement/schedule_inside.h \
+  daemon/core/placement/schedule_supply.c \
+  daemon/core/placement/spares.c daemon/core/placement/spares.h \
+  daemon/core/request/request.c daemon/core/request/request.h \
+  daemon/core/request/request_admin.c \
+  daemon/core/request/request_advice.c \
+  daemon/core/request/request_change.c \
+  daemon/core/request/request_checkpoint.c \
+  daemon/core/request/request_explain.c \
+  daemon/core/request/request_explain_system.c \
+  daemon/core/request/request_plan.c \
+  daemon/core/request/request_quota.c \
+  daemon/core/request/request_reserve.c \
+  daemon/core/request/request_resume.c \
+  daemon/core/request/request_show.c \
+  daemon/core/request/request_submit.c \
+  daemon/core/request/request_update.c \
+  daemon/core/request/submission.h \
+  daemon/core/state/apply.c \
+  daemon/core/state/changes.c daemon/core/state/changes.h \
+  daemon/core/state/effects.c \
+  daemon/core/state/hash.c \
+  daemon/core/state/objects.c \
+  daemon/core/state/snapshot.c \
+  daemon/core/state/state.h \
   daemon/core/trace.c daemon/core/trace.h \
-  daemon/core/view.c
+  daemon/core/usage/accounts.c daemon/core/usage/accounts.h \
+  daemon/core/usage/meters.c daemon/core/usage/meters.h \
+  daemon/core/usage/quotas.c daemon/core/usage/quotas.h
 CORE_LIBS = libcore.a libscheduler.a $(POLICY_LIBS)

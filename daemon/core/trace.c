@@ -4,7 +4,7 @@
 
 #include "base/later.h"
 #include "base/memory.h"
-#include "core/state.h"
+#include "core/state/state.h"
 
 struct traced_group {
     struct trace_group terms;

@@ -56,6 +56,9 @@
 #define HEARTBEAT_MOST_US INT64_C(3000000)
 #define SILENCE_MOST_US   INT64_C(10000000)
 
+#define CLOCK_SPEED_MAX 100000 /* cluster seconds per real second */
+#define ACCOUNT_DAYS    400    /* days of usage that an account keeps */
+
 /* Queued for one reader; beyond it a stream loses messages. */
 #define LIMIT_OUTPUT_BYTES (4 << 20)
 

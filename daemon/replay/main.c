@@ -14,6 +14,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "config/scheduling_file.h"
 #include "model/message.h"
 #include "replay/answer.h"
 #include "replay/failures.h"
@@ -23,7 +24,6 @@
 #include "replay/report.h"
 #include "replay/trace.h"
 #include "replay/usage.h"
-#include "scheduling_file.h"
 
 /* ---- how far it is ---- */
 

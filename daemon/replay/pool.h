@@ -2,7 +2,7 @@
 #ifndef WAFERD_REPLAY_POOL_H
 #define WAFERD_REPLAY_POOL_H
 
-#include "findings.h"
+#include "config/findings.h"
 #include "replay/drive.h"
 
 struct pool_groups {

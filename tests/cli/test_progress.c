@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "cli/progress.h"
+#include "cli/view/progress.h"
 #include "tap.h"
 
 struct view {

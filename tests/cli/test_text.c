@@ -1,7 +1,7 @@
 #include <locale.h>
 #include <string.h>
 
-#include "cli/text.h"
+#include "cli/text/text.h"
 #include "tap.h"
 
 static const struct {

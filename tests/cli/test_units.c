@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "cli/units.h"
+#include "cli/text/units.h"
 #include "tap.h"
 
 static const struct {

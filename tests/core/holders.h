@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "core/quotas.h"
+#include "core/usage/quotas.h"
 #include "record.pb-c.h"
 
 struct holder;

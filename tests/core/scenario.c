@@ -8,7 +8,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "core/accounts.h"
+#include "core/usage/accounts.h"
 #include "model/message.h"
 #include "render.h"
 #include "scenario_inside.h"

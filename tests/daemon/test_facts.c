@@ -1,4 +1,4 @@
-#include "facts.h"
+#include "api/facts.h"
 
 #include <errno.h>
 

@@ -1,4 +1,4 @@
-#include "logs.h"
+#include "services/logs.h"
 
 #include <errno.h>
 #include <string.h>
@@ -6,8 +6,8 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
-#include "ring.h"
 #include "scratch.h"
+#include "services/ring.h"
 #include "tap.h"
 
 #define CLIENT  7

@@ -1,4 +1,4 @@
-#include "pipeline.h"
+#include "runtime/pipeline.h"
 
 #include "base/memory.h"
 #include "tap.h"

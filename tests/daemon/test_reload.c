@@ -1,12 +1,12 @@
-#include "reload.h"
+#include "controller/reload.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "recovery_file.h"
-#include "scheduling_file.h"
+#include "config/recovery_file.h"
+#include "config/scheduling_file.h"
 #include "scratch.h"
 #include "tap.h"
 

@@ -1,5 +1,5 @@
 /* Where time went: each microsecond counts once, and what is not known is said. */
-#include "report.h"
+#include "api/report.h"
 
 #include "base/memory.h"
 #include "tap.h"

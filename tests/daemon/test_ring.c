@@ -1,4 +1,4 @@
-#include "ring.h"
+#include "services/ring.h"
 
 #include <string.h>
 

@@ -1,10 +1,10 @@
-#include "streams.h"
+#include "api/streams.h"
 
 #include <errno.h>
 
+#include "api/sight.h"
 #include "base/buffer.h"
 #include "base/memory.h"
-#include "sight.h"
 #include "tap.h"
 
 #define CLIENT  7

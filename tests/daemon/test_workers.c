@@ -1,4 +1,4 @@
-#include "workers.h"
+#include "async/workers.h"
 
 #include <unistd.h>
 

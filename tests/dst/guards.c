@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "core/dependencies.h"
-#include "core/quotas.h"
-#include "core/retention.h"
-#include "core/schedule.h"
+#include "core/job/dependencies.h"
+#include "core/job/retention.h"
+#include "core/placement/schedule.h"
+#include "core/usage/quotas.h"
 #include "engine/metrics.h"
 #include "engine/training.h"
 

@@ -1,0 +1,445 @@
+#include "cli/client/connection.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+#include "base/duration.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "cli/client/ssh.h"
+#include "cli/options/message.h"
+#include "config.h"
+#include "model/bind_field.h"
+#include "net/client.h"
+
+#define PROGRAM           "wafer " PACKAGE_VERSION
+#define ANSWER_TIMEOUT_MS 30000 /* and to the first word: somebody may have to type a password */
+#define REOPEN_TRY_US     (30 * SECOND_US) /* a socket may be there long before its controller is */
+#define REOPEN_PAUSE_MS   200
+#define REOPEN_QUIET_US   (3 * SECOND_US) /* a restart takes less: nobody need hear of it */
+
+struct connection {
+    const struct command *command;
+    struct client *client;
+    pid_t ssh; /* 0: there is none */
+    uint64_t last_id;
+    int error; /* why it ended */
+    int told;  /* the exit code, if that was told already */
+    struct diag why;
+};
+
+static volatile sig_atomic_t interrupted;
+static sigset_t mask_while_waiting;
+static bool catches_interrupt;
+
+static int timeout_ms(const struct command *command, int without)
+{
+    int64_t asked_ms = command->timeout_us / 1000;
+
+    if (!command->timeout_us)
+        return without;
+    return asked_ms < 1 ? 1 : asked_ms > INT32_MAX ? INT32_MAX : (int)asked_ms;
+}
+
+/* ---- opening ------------------------------------------------------------------------------- */
+
+/* Where the controller is, for messages. */
+static const char *address_of(const struct command *command)
+{
+    return command->ssh_host ? command->ssh_host : command->socket_path;
+}
+
+int connection_refused(const struct command *command, int error, const struct diag *diag)
+{
+    const char *path = address_of(command);
+
+    switch (error) {
+    case -ENOENT:
+    case -ECONNREFUSED:
+        return message_fail(command, EXIT_UNREACHABLE,
+                            "no controller at '%s'" HINT
+                            "start it with 'systemctl start waferd', or "
+                            "'waferd --dev DIR' and --socket DIR/waferd.sock",
+                            path);
+    case -EACCES:
+    case -EPERM:
+        return message_fail(command, EXIT_DENIED,
+                            "may not connect to '%s'" HINT "ask for access to that socket", path);
+    case -EPROTONOSUPPORT:
+        return message_fail(command, EXIT_PROTOCOL,
+                            "%s" HINT "use the client that came with the controller", diag->text);
+    case -EPROTO:
+    case -EMSGSIZE:
+        return message_fail(command, EXIT_PROTOCOL, "'%s' is no waferd: %s", path, diag->text);
+    case -ENAMETOOLONG:
+    case -EINVAL:
+        return message_fail(command, setting_exit(command->address), "%s: %s",
+                            command->address->origin, diag->text);
+    default: return message_fail(command, EXIT_UNREACHABLE, "%s", diag->text);
+    }
+}
+
+/* Also by a Ctrl-C that came while nothing waited for it. */
+static bool is_interrupted(void)
+{
+    if (catches_interrupt)
+        ppoll(NULL, 0, &(struct timespec){ 0 }, &mask_while_waiting);
+    return interrupted;
+}
+
+/* 0, an exit code of something that was told, or a negative errno that was not. */
+static int open_ssh(const struct command *command, unsigned wait_s, int limit_ms,
+                    struct connection *connection, struct diag *diag)
+{
+    int fd;
+    int exit = ssh_start(command, wait_s, &fd, &connection->ssh);
+
+    if (exit)
+        return exit;
+    int r = client_attach(fd, command->ssh_host, PROGRAM, command->values[FLAG_AS], limit_ms,
+                          &connection->client, diag);
+    if (r != -EPIPE)
+        return r;
+    if (is_interrupted())
+        return -EINTR; /* and so was ssh */
+    /* One that was ending when we came back may have taken the connection with it. */
+    exit = ssh_tell_end(command, wait_s > 0, connection->ssh);
+    connection->ssh = 0;
+    return exit;
+}
+
+/* `wait_s`: how long a proxy waits for its controller; `limit_ms`: how long we do for an answer. */
+static int try_open(const struct command *command, unsigned wait_s, int limit_ms,
+                    struct connection **ret, struct diag *diag)
+{
+    owned(connection_close) struct connection *connection = NEW(struct connection);
+
+    connection->command = command;
+    int r = command->ssh_host
+                ? open_ssh(command, wait_s, limit_ms, connection, diag)
+                : client_connect(command->socket_path, PROGRAM, command->values[FLAG_AS], limit_ms,
+                                 &connection->client, diag);
+    if (r == 0)
+        *ret = TAKE(connection);
+    return r;
+}
+
+int connection_open(const struct command *command, struct connection **ret)
+{
+    struct diag diag = { .text = "" };
+    int r = command_check_address(command);
+
+    if (!r)
+        r = try_open(command, 0, timeout_ms(command, ANSWER_TIMEOUT_MS), ret, &diag);
+    if (r < 0)
+        return connection_refused(command, r, &diag);
+    if (r == 0 && command_has(command, FLAG_VERBOSE))
+        message_note(command, "'%s' answers at '%s'", client_peer_program((*ret)->client),
+                     address_of(command));
+    return r;
+}
+
+struct connection *connection_close(struct connection *connection)
+{
+    if (!connection)
+        return NULL;
+    client_free(connection->client);
+    if (connection->ssh)
+        ssh_wait(connection->ssh);
+    free(connection);
+    return NULL;
+}
+
+/* ---- one answer ---------------------------------------------------------------------------- */
+
+static int went_wrong(struct connection *connection, int error, const struct diag *diag)
+{
+    connection->error = error;
+    connection->why = *diag;
+    return error;
+}
+
+/* The name of a text that is not UTF-8, as of a terminal that speaks Latin-1; or NULL. */
+static const char *find_garbled(const ProtobufCMessage *message)
+{
+    for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
+        size_t count = field_is_set(message, field) ? field_count(message, field) : 0;
+
+        for (size_t j = 0; j < count; j++) {
+            const void *value = field_element(message, field, j);
+            const char *text = field->type == PROTOBUF_C_TYPE_STRING ? *(char *const *)value : "";
+            const char *within = field->type == PROTOBUF_C_TYPE_MESSAGE
+                                     ? find_garbled(*(ProtobufCMessage *const *)value)
+                                     : NULL;
+            if (within || utf8_valid_length(text, strlen(text)) < strlen(text))
+                return within ? within : field->name;
+        }
+    }
+    return NULL;
+}
+
+/* A negative errno; connection_gone() tells it. */
+static int send_request(struct connection *connection, Wafer__Request *request)
+{
+    struct diag diag = { .text = "" };
+
+    const char *garbled = find_garbled(&request->base);
+    if (garbled)
+        return went_wrong(connection, diag_fail(&diag, -EILSEQ, "%s: not UTF-8", garbled), &diag);
+    request->id = ++connection->last_id;
+    int r = client_send(connection->client, request, &diag);
+    return r < 0 ? went_wrong(connection, r, &diag) : 0;
+}
+
+static int receive_response(struct connection *connection, Wafer__Response **ret)
+{
+    struct diag diag = { .text = "" };
+    int limit_ms = timeout_ms(connection->command, ANSWER_TIMEOUT_MS);
+    int64_t deadline_us = connection_now_us() + (int64_t)limit_ms * 1000;
+    int r = 0;
+
+    switch (connection_next(connection, deadline_us, ret)) {
+    case NEXT_RESPONSE: return 0;
+    case NEXT_GONE: return connection->error;
+    case NEXT_INTERRUPTED: r = diag_fail(&diag, -EINTR, "interrupted"); break;
+    case NEXT_DEADLINE:
+        r = diag_fail(&diag, -ETIMEDOUT,
+                      "no answer within %d ms: the controller is busy or stopped; --timeout waits "
+                      "longer",
+                      limit_ms);
+        break;
+    }
+    return went_wrong(connection, r, &diag);
+}
+
+int connection_gone(const struct connection *connection)
+{
+    return connection->told ? connection->told : connection_tell_end(connection);
+}
+
+int connection_tell_end(const struct connection *connection)
+{
+    switch (connection->error) {
+    case -EPIPE:
+        return message_fail(connection->command, EXIT_UNREACHABLE,
+                            "the controller at '%s' went away" HINT "see 'systemctl status waferd'",
+                            address_of(connection->command));
+    case -EPROTONOSUPPORT:
+        return connection_refused(connection->command, connection->error, &connection->why);
+    case -EPROTO:
+        return message_fail(connection->command, EXIT_PROTOCOL, "%s", connection->why.text);
+    case -EINTR:
+        return message_fail(connection->command, EXIT_INTERRUPTED, "%s", connection->why.text);
+    case -EILSEQ: return message_fail(connection->command, EXIT_USAGE, "%s", connection->why.text);
+    case -EMSGSIZE: return message_fail(connection->command, EXIT_DATA, "%s", connection->why.text);
+    default: return message_fail(connection->command, EXIT_UNREACHABLE, "%s", connection->why.text);
+    }
+}
+
+int connection_send(struct connection *connection, Wafer__Request *request)
+{
+    return send_request(connection, request) < 0 ? connection_gone(connection) : 0;
+}
+
+int connection_answer(struct connection *connection, Wafer__Response **ret)
+{
+    return receive_response(connection, ret) < 0 ? connection_gone(connection) : 0;
+}
+
+int connection_receive(struct connection *connection, Wafer__Response **ret)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit = connection_answer(connection, &response);
+
+    if (exit)
+        return exit;
+    if (response->body_case == WAFER__RESPONSE__BODY_ERROR)
+        return message_refused(connection->command, response->error);
+    *ret = TAKE(response);
+    return 0;
+}
+
+bool connection_is_broken(const struct connection *connection)
+{
+    return connection->error != 0;
+}
+
+/* 0, an exit code of something that was told, or a negative errno that was not. */
+static int call(struct connection *connection, Wafer__Request *request, bit_set bodies,
+                Wafer__Response **ret)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int r = send_request(connection, request);
+    if (!r)
+        r = receive_response(connection, &response);
+    if (r < 0)
+        return r;
+
+    if (response->body_case == WAFER__RESPONSE__BODY_ERROR)
+        return message_refused(connection->command, response->error);
+    if (!(bodies & BIT(response->body_case)))
+        return message_fail(connection->command, EXIT_PROTOCOL,
+                            "'%s' gave an answer to another question" HINT
+                            "use the client that came "
+                            "with it",
+                            client_peer_program(connection->client));
+    *ret = TAKE(response);
+    return 0;
+}
+
+int connection_call(struct connection *connection, Wafer__Request *request, bit_set bodies,
+                    Wafer__Response **ret)
+{
+    int r = call(connection, request, bodies, ret);
+
+    return r < 0 ? connection_gone(connection) : r;
+}
+
+int connection_ask(const struct command *command, Wafer__Request *request, bit_set bodies,
+                   Wafer__Response **ret)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    int exit = connection_open(command, &connection);
+
+    return exit ? exit : connection_call(connection, request, bodies, ret);
+}
+
+int connection_call_again(struct connection **connection, Wafer__Request *request, bit_set bodies,
+                          Wafer__Response **ret)
+{
+    int r = call(*connection, request, bodies, ret);
+
+    if (r == -EPIPE) {
+        int64_t limit_us = (int64_t)timeout_ms((*connection)->command, ANSWER_TIMEOUT_MS) * 1000;
+        if (connection_reopen(connection, connection_now_us() + limit_us) == NEXT_RESPONSE)
+            r = call(*connection, request, bodies, ret);
+    }
+    return r < 0 ? connection_gone(*connection) : r;
+}
+
+/* ---- streams ------------------------------------------------------------------------------- */
+
+static void on_interrupt(int signal)
+{
+    interrupted = 1;
+}
+
+void connection_catch_interrupt(void)
+{
+    struct sigaction action = { .sa_handler = on_interrupt };
+    sigset_t interrupt;
+
+    /* Blocked but while waiting: none can come between the look at the flag and the wait. */
+    sigemptyset(&interrupt);
+    sigaddset(&interrupt, SIGINT);
+    sigprocmask(SIG_BLOCK, &interrupt, &mask_while_waiting);
+    sigdelset(&mask_while_waiting, SIGINT);
+    client_greet_with(&mask_while_waiting);
+    sigaction(SIGINT, &action, NULL);
+    catches_interrupt = true;
+}
+
+int64_t connection_now_us(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * SECOND_US + now.tv_nsec / 1000;
+}
+
+/* Until `fd` (-1: none) has something or the deadline comes. */
+static enum next wait_for(int fd, int64_t deadline_us)
+{
+    int64_t left_us = deadline_us < 0 ? 0 : deadline_us - connection_now_us();
+    struct timespec left = { .tv_sec = left_us / SECOND_US, .tv_nsec = left_us % SECOND_US * 1000 };
+    struct pollfd poll_fd = { .fd = fd, .events = POLLIN };
+
+    if (interrupted)
+        return NEXT_INTERRUPTED;
+    if (deadline_us >= 0 && left_us <= 0)
+        return NEXT_DEADLINE;
+    ppoll(&poll_fd, 1, deadline_us < 0 ? NULL : &left,
+          catches_interrupt ? &mask_while_waiting : NULL);
+    return interrupted ? NEXT_INTERRUPTED : NEXT_RESPONSE;
+}
+
+enum next connection_next(struct connection *connection, int64_t deadline_us, Wafer__Response **ret)
+{
+    for (;;) {
+        struct diag diag = { .text = "" };
+        int r = client_receive(connection->client, 0, ret, &diag);
+
+        if (r == 0)
+            return NEXT_RESPONSE;
+        if (r != -EAGAIN) {
+            went_wrong(connection, r, &diag);
+            return NEXT_GONE;
+        }
+        enum next next = wait_for(client_fd(connection->client), deadline_us);
+        if (next != NEXT_RESPONSE)
+            return next;
+    }
+}
+
+void connection_pause(struct connection *connection, int64_t us)
+{
+    wait_for(client_fd(connection->client), connection_now_us() + us);
+}
+
+/* At least one: less is no wait. */
+static unsigned reopen_seconds(int64_t deadline_us)
+{
+    int64_t left_us = deadline_us < 0 ? REOPEN_TRY_US : deadline_us - connection_now_us();
+
+    return left_us < SECOND_US       ? 1
+           : left_us > REOPEN_TRY_US ? REOPEN_TRY_US / SECOND_US
+                                     : (unsigned)(left_us / SECOND_US);
+}
+
+enum next connection_reopen(struct connection **connection, int64_t deadline_us)
+{
+    const struct command *command = (*connection)->command;
+    int64_t began_us = connection_now_us(), quiet_us = REOPEN_QUIET_US;
+
+    if ((*connection)->error && (*connection)->error != -EPIPE)
+        return NEXT_GONE; /* it is there, but speaks something else */
+    for (;;) {
+        struct connection *fresh;
+        struct diag diag = { .text = "" };
+        unsigned wait_s = reopen_seconds(deadline_us);
+        int answer_ms = command->ssh_host ? timeout_ms(command, ANSWER_TIMEOUT_MS) : 0;
+        int r = try_open(command, wait_s, answer_ms + (int)wait_s * 1000, &fresh, &diag);
+        int64_t tried_us = connection_now_us() - began_us;
+
+        if (r == 0) {
+            connection_close(*connection);
+            *connection = fresh;
+            return NEXT_RESPONSE;
+        }
+        if (interrupted)
+            return NEXT_INTERRUPTED;
+        if (r == -EPROTONOSUPPORT)
+            went_wrong(*connection, r, &diag);
+        if (r > 0)
+            (*connection)->told = r;
+        if (r > 0 || r == -EPROTONOSUPPORT)
+            return NEXT_GONE;
+        if (tried_us > quiet_us) {
+            message_note(command, "the controller went away: trying to connect again");
+            quiet_us = tried_us * 4; /* less and less often: it may be away for the night */
+        }
+        int64_t pause_end_us = connection_now_us() + REOPEN_PAUSE_MS * 1000;
+        enum next next = wait_for(
+            -1, deadline_us >= 0 && deadline_us < pause_end_us ? deadline_us : pause_end_us);
+        if (next == NEXT_INTERRUPTED)
+            return next;
+        if (deadline_us >= 0 && connection_now_us() >= deadline_us)
+            return NEXT_DEADLINE;
+    }
+}

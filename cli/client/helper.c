@@ -1,0 +1,104 @@
+#include "cli/client/helper.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/buffer.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "cli/options/message.h"
+
+#define OUTPUT_MAX    (16 << 20)
+#define ARGUMENTS_MAX 32
+
+extern char **environ;
+
+/* Beside this program in a build tree, else where it was installed. */
+static char *helper_path(const char *name)
+{
+    char own[4096];
+    ssize_t length = readlink("/proc/self/exe", own, sizeof(own) - 1);
+
+    if (length > 0) {
+        own[length] = '\0';
+        owned(free) char *beside =
+            text_format("%.*s/%s", (int)(strrchr(own, '/') - own), own, name);
+        if (access(beside, X_OK) == 0)
+            return TAKE(beside);
+    }
+    return text_format("%s/%s", HELPERDIR, name);
+}
+
+static void read_all(int fd, struct buffer *ret)
+{
+    ssize_t n;
+
+    while ((n = read(fd, buffer_reserve(ret, 64 << 10), 64 << 10)) > 0 && ret->length < OUTPUT_MAX)
+        buffer_grow(ret, (size_t)n);
+}
+
+static void tell_lines(const struct command *command, int exit, struct buffer *said)
+{
+    owned(free) char *text = buffer_text(said);
+
+    for (char *rest = text, *line; (line = strsep(&rest, "\n"));)
+        if (*line)
+            message_fail(command, exit, "%s", line);
+}
+
+/* Its exit status; where that is not 0, it wrote why, a message a line, and that was told. */
+static int run(const struct command *command, const char *path, const char *const *arguments,
+               struct buffer *ret)
+{
+    char *words[ARGUMENTS_MAX + 2] = { (char *)path };
+    posix_spawn_file_actions_t actions;
+    int pipe_fds[2], status = 0;
+    pid_t pid;
+
+    for (size_t i = 0; arguments[i]; i++) {
+        assert(i < ARGUMENTS_MAX);
+        words[i + 1] = (char *)arguments[i];
+    }
+    if (pipe2(pipe_fds, O_CLOEXEC) < 0)
+        return message_fail(command, EXIT_INTERNAL, "no pipe: %s", strerror(errno));
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, pipe_fds[1], STDOUT_FILENO);
+    int error = posix_spawn(&pid, path, &actions, NULL, words, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    close(pipe_fds[1]);
+    if (error == 0) {
+        read_all(pipe_fds[0], ret);
+        while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+            ;
+    }
+    close(pipe_fds[0]);
+    if (error)
+        return message_fail(command, EXIT_INTERNAL, "cannot run %s: %s: it comes with waferd", path,
+                            strerror(error));
+    if (WIFEXITED(status) && WEXITSTATUS(status))
+        tell_lines(command, WEXITSTATUS(status), ret);
+    if (WIFEXITED(status))
+        return WEXITSTATUS(status);
+    return message_fail(command, EXIT_INTERNAL, "%s was ended by signal %d", path,
+                        WTERMSIG(status));
+}
+
+int helper_run(const struct command *command, const char *name, const char *const *arguments,
+               const ProtobufCMessageDescriptor *type, ProtobufCMessage **ret)
+{
+    owned(free) char *path = helper_path(name);
+    owned(buffer_done) struct buffer said = BUFFER_EMPTY;
+    int exit = run(command, path, arguments, &said);
+
+    if (exit)
+        return exit;
+    *ret = protobuf_c_message_unpack(type, NULL, said.length, buffer_data(&said));
+    return *ret ? 0
+                : message_fail(command, EXIT_INTERNAL,
+                               "what %s said cannot be read: it is of another version", name);
+}

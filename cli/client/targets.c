@@ -1,0 +1,189 @@
+#include "cli/client/targets.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "cli/options/message.h"
+#include "model/job.h"
+
+#define TARGETS_MAX 100000
+
+static int parse(const struct command *command, const char *text, Wafer__Target *ret)
+{
+    wafer__target__init(ret);
+    if (job_target_parse(text, ret) < 0)
+        return message_fail(command, EXIT_USAGE,
+                            "'%s' is no job" HINT "an id like 7, 7_3 or 7.2, or a name", text);
+    /* To cancel 7.2 would cancel 7, whichever attempt runs. */
+    if (ret->has_attempt && !verb_takes(command->verb, FLAG_ATTEMPT))
+        return message_fail(command, EXIT_USAGE,
+                            "'%s' is one attempt: only 'wafer logs' takes it, here it is the job",
+                            text);
+    return 0;
+}
+
+/* ---- words ---------------------------------------------------------------------------------- */
+
+static void add_word(struct words *words, const char *text, size_t length)
+{
+    ARRAY_RESERVE(words->items, words->count, words->capacity);
+    words->items[words->count++] = text_copy_length(text, length);
+}
+
+static int read_input(const struct command *command, struct words *words)
+{
+    owned(free) char *line = NULL;
+    size_t size = 0;
+
+    while (getline(&line, &size, stdin) >= 0) {
+        const char *word = line + strspn(line, " \t\r\n");
+        size_t length = strcspn(word, " \t\r\n");
+
+        if (words->count >= TARGETS_MAX)
+            return message_fail(command, EXIT_USAGE, "more than %d targets" HINT "do it in parts",
+                                TARGETS_MAX);
+        if (length)
+            add_word(words, word, length);
+    }
+    return ferror(stdin) ? message_fail(command, EXIT_IO, "cannot read standard input") : 0;
+}
+
+int words_read(const struct command *command, const char *what, struct words *ret)
+{
+    int exit = 0;
+
+    *ret = (struct words){ .count = 0 };
+    for (size_t i = 0; i < command->target_count && !exit; i++) {
+        const char *text = command->targets[i];
+        if (strcmp(text, "-") == 0)
+            exit = read_input(command, ret);
+        else
+            add_word(ret, text, strlen(text));
+    }
+    if (!exit && ret->count == 0)
+        exit = message_fail(command, EXIT_NOTHING_MATCHED, "standard input names no %s", what);
+    if (exit)
+        words_done(ret);
+    return exit;
+}
+
+void words_done(struct words *words)
+{
+    for (size_t i = 0; i < words->count; i++)
+        free(words->items[i]);
+    free(words->items);
+    *words = (struct words){ .count = 0 };
+}
+
+/* ---- targets -------------------------------------------------------------------------------- */
+
+int target_read(const struct command *command, const char *text, Wafer__Target *ret)
+{
+    static struct words words;
+
+    if (strcmp(text, "-") != 0)
+        return parse(command, text, ret);
+    int exit = words_read(command, "job", &words);
+    if (!exit && words.count > 1)
+        exit = message_fail(command, EXIT_USAGE,
+                            "standard input names %zu jobs: this verb takes one", words.count);
+    return exit ? exit : parse(command, words.items[0], ret);
+}
+
+int checkpoint_target_read(const struct command *command, const char *text,
+                           Wafer__CheckpointTarget *ret)
+{
+    uint64_t epoch;
+
+    wafer__checkpoint_target__init(ret);
+    if (checkpoint_target_parse(text, &ret->job, &ret->step, &epoch) < 0)
+        return message_fail(command, EXIT_USAGE,
+                            "'%s' is no checkpoint" HINT "the job's id and a step, like 7@3000; "
+                            "'wafer ckpt ls' lists them",
+                            text);
+    ret->has_step = true;
+    ret->has_epoch = epoch > 0;
+    ret->epoch = epoch;
+    return 0;
+}
+
+int targets_read(const struct command *command, struct targets *ret)
+{
+    *ret = (struct targets){ .count = 0 };
+    int exit = words_read(command, "job", &ret->words);
+
+    ret->count = ret->words.count;
+    ret->items = memory_new(ret->count * sizeof(*ret->items) + 1);
+    for (size_t i = 0; i < ret->count && !exit; i++)
+        exit = parse(command, ret->words.items[i], &ret->items[i]);
+    if (exit)
+        targets_done(ret);
+    return exit;
+}
+
+void targets_done(struct targets *targets)
+{
+    words_done(&targets->words);
+    free(targets->items);
+    *targets = (struct targets){ .count = 0 };
+}
+
+bool target_is_array(const Wafer__Target *target, const Wafer__Job *job)
+{
+    return !target->has_index && job->has_array_id && job->array_size > 1 &&
+           (!target->has_job || target->job == job->array_id);
+}
+
+Wafer__Target target_of_job(const Wafer__Job *job)
+{
+    Wafer__Target target = WAFER__TARGET__INIT;
+
+    if (job->has_array_id)
+        return target_of_element(job, (uint32_t)(job->id - job->array_id));
+    target.has_job = true;
+    target.job = job->id;
+    return target;
+}
+
+Wafer__Target target_of_element(const Wafer__Job *job, uint32_t number)
+{
+    Wafer__Target target = WAFER__TARGET__INIT;
+
+    target.has_job = true;
+    target.job = job->array_id + number;
+    /* The id of the first is that of the array too: its index says which is meant. */
+    target.has_index = number == 0;
+    target.index = job->array_index - (uint32_t)(job->id - job->array_id);
+    return target;
+}
+
+bool targets_may_ask(const struct command *command)
+{
+    return !command_has(command, FLAG_NO_INPUT) && isatty(STDIN_FILENO) && command->err.is_terminal;
+}
+
+bool targets_ask(const struct command *command, const char *what)
+{
+    char answer[16];
+
+    fflush(stdout);
+    fprintf(stderr, "wafer: %s %s? [y/N] ", command->verb->name, what);
+    return fgets(answer, sizeof(answer), stdin) && (answer[0] == 'y' || answer[0] == 'Y');
+}
+
+int targets_confirm(const struct command *command, size_t count)
+{
+    if (count < 2 || command_has(command, FLAG_YES) || command_has(command, FLAG_DRY_RUN))
+        return 0;
+    if (!targets_may_ask(command))
+        return message_fail(command, EXIT_USAGE,
+                            "%zu jobs at once" HINT "--yes says that you mean it", count);
+    owned(free) char *what = text_format("%zu jobs", count);
+    if (targets_ask(command, what))
+        return 0;
+    return message_fail(command, EXIT_INTERRUPTED, "nothing was changed");
+}

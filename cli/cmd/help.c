@@ -1,0 +1,204 @@
+#include <stdio.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "cli/options/arguments.h"
+#include "cli/options/message.h"
+#include "cli/options/run.h"
+#include "cli/text/text.h"
+#include "cli/view/page.h"
+
+static const struct {
+    const char *name, *text;
+} topics[] = {
+    { "targets", "7         a job            7_3   element 3 of an array\n"
+                 "7.2       its attempt 2    name  the newest job or array of that name\n"
+                 "7@3000    the checkpoint of job 7 at step 3000\n"
+                 "-         reads targets from standard input, one a line\n" },
+    { "formats",
+      "table   for people; widths follow the terminal, and may change between versions\n"
+      "wide    the same with all columns, and none cut\n"
+      "json    one document, or one a line of what goes on; stable within its schema version\n"
+      "ndjson  a document a line for each item\n"
+      "yaml    the document in YAML, without the keys that have nothing\n"
+      "name    names alone, one a line, as - takes them\n"
+      "plain   a record a line, fields between tabs; \\t \\n \\r \\\\ and \\xNN stand for control\n"
+      "        characters. Its fields are listed in wafer(1)\n"
+      "cols=   a table of keys of the JSON document: cols=id,state,progress.step,labels.pilot\n" },
+    { "exit",
+      "  0  done; the job succeeded        66  an input file is missing\n"
+      "  1  the job failed                 69  the controller cannot be reached\n"
+      "  2  what was named is not there,   70  internal error\n"
+      "     or in no state for that        71  the operating system refused\n"
+      "  3  the job was cancelled          73  a file cannot be written\n"
+      "  4  the job hit its time limit     74  input or output failed\n"
+      "  5  the job was lost               75  a limit was reached or all is busy: retry later\n"
+      "  6  the wait timed out             76  other protocol version\n"
+      " 64  usage                          77  denied\n"
+      " 65  a job file is wrong            78  configuration is wrong\n"
+      "                                   130  Ctrl-C; the job goes on\n"
+      "                                   141  nobody reads the output any more\n"
+      "An empty list exits with 0.\n" },
+    { "environment", "WAFER_SERVER      as --server\n"
+                     "WAFER_SOCKET      as --socket; else /run/waferd/waferd.sock\n"
+                     "WAFER_OUTPUT      as -o\n"
+                     "WAFER_QUEUE       of job files that name none\n"
+                     "WAFER_PROJECT     likewise\n"
+                     "WAFER_LS_COLUMNS  the table of 'wafer ls', as -o cols= takes it\n"
+                     "WAFER_SORT        as --sort\n"
+                     "WAFER_TZ          as --tz\n"
+                     "WAFER_EXIT_ERROR  exit with this code in place of those from 64 to 78\n"
+                     "PAGER             what long output to a terminal goes through; default less\n"
+                     "NO_COLOR          no colour, when not empty\n"
+                     "COLUMNS           width of tables\n"
+                     "Flags win over the environment, and that over the files .wafer.yaml,\n"
+                     "$XDG_CONFIG_HOME/waferd/config.yaml and /etc/waferd/client.yaml.\n" },
+};
+
+#define ENTRY 30 /* where summaries begin */
+
+static void print_entry(const struct command *command, const char *left, const char *summary)
+{
+    unsigned used = text_width(left) + 4;
+
+    printf("  %-26s  ", left);
+    page_fold(&command->out, summary, used > ENTRY ? used : ENTRY, ENTRY);
+}
+
+/* Lines as they are written, where the terminal has room for them. */
+static void print_text(const struct command *command, const char *text)
+{
+    unsigned width = command->out.is_terminal ? screen_width(&command->out) : 0;
+    owned(free) char *joined = text_copy(text);
+    size_t longest = 0;
+
+    for (char *line = joined; *line; line += strcspn(line, "\n") + 1)
+        longest = strcspn(line, "\n") > longest ? strcspn(line, "\n") : longest;
+    if (!width || longest <= width) {
+        fputs(text, stdout);
+        return;
+    }
+    for (char *end = joined; (end = strchr(end, '\n'));)
+        *end = end[1] ? ' ' : '\0';
+    page_fold(&command->out, joined, 0, 0);
+}
+
+static void print_flag(const struct command *command, const struct flag *flag)
+{
+    owned(free) char *value = NULL;
+
+    if (flag->argument)
+        value = text_format(flag->argument_optional ? "[=%s]" : " %s", flag->argument);
+    owned(free) char *left =
+        text_format("%c%c%s--%s%s", flag->letter ? '-' : ' ', flag->letter ? flag->letter : ' ',
+                    flag->letter ? ", " : "  ", flag->name, value ? value : "");
+    print_entry(command, left, flag->summary);
+}
+
+/* Its own; without a verb, those that work everywhere. */
+static void print_flags(const struct command *command, const struct verb *verb)
+{
+    for (enum flag_id i = 0; i < FLAGS; i++)
+        if (verb_has(verb, i))
+            print_flag(command, &flags[i]);
+}
+
+static void print_verb_line(const struct command *command, const struct verb *verb)
+{
+    owned(free) char *left =
+        text_format("%s%s%s%s%s", verb->group ? verb->group : "", verb->group ? " " : "",
+                    verb->name, verb->targets ? " " : "", verb->targets ? verb->targets : "");
+    print_entry(command, left, verb->summary);
+}
+
+static void print_verb(const struct command *command, const struct verb *verb)
+{
+    printf("wafer %s%s%s%s%s%s\n%s\n", verb->group ? verb->group : "", verb->group ? " " : "",
+           verb->name, verb->targets ? " " : "", verb->targets ? verb->targets : "",
+           verb->flags ? " [flags]" : "", verb->summary);
+    if (verb->text) {
+        putchar('\n');
+        print_text(command, verb->text);
+    }
+    if (verb->flags) {
+        printf("\nflags\n");
+        print_flags(command, verb);
+    }
+    printf("\nflags of every verb\n");
+    print_flags(command, NULL);
+}
+
+static void print_group(const struct command *command, const struct group *group)
+{
+    printf("wafer %s VERB\n%s\n\n", group->name, group->summary);
+    for (size_t i = 0; i < verbs_count; i++)
+        if (verbs[i].group && strcmp(verbs[i].group, group->name) == 0)
+            print_verb_line(command, &verbs[i]);
+    printf("\n'wafer %s VERB -h' has the flags.\n", group->name);
+}
+
+static void print_everything(const struct command *command)
+{
+    printf("wafer VERB [TARGET...] [flags]\ntraining jobs on wafer-scale systems\n\njobs\n");
+    for (size_t i = 0; i < verbs_count; i++)
+        if (!verbs[i].group)
+            print_verb_line(command, &verbs[i]);
+    for (size_t i = 0; i < groups_count; i++) {
+        printf("\n%s: %s\n", groups[i].name, groups[i].summary);
+        for (size_t j = 0; j < verbs_count; j++)
+            if (verbs[j].group && strcmp(verbs[j].group, groups[i].name) == 0)
+                print_verb_line(command, &verbs[j]);
+    }
+    printf("\nflags of every verb\n");
+    print_flags(command, NULL);
+    printf("\n'wafer VERB -h' has the flags of a verb.\nTopics of 'wafer help':");
+    for (size_t i = 0; i < ELEMENTS(topics); i++)
+        printf(" %s", topics[i].name);
+    printf("\n");
+}
+
+int help_print(const struct command *command)
+{
+    if (command->verb)
+        print_verb(command, command->verb);
+    else if (command->group)
+        print_group(command, command->group);
+    else
+        print_everything(command);
+    return 0;
+}
+
+static bool print_topic(const char *name)
+{
+    for (size_t i = 0; i < ELEMENTS(topics); i++) {
+        if (strcmp(topics[i].name, name) == 0) {
+            fputs(topics[i].text, stdout);
+            return true;
+        }
+    }
+    return false;
+}
+
+int run_help(const struct command *command)
+{
+    struct command about = *command;
+    const char *first = command->target_count > 0 ? command->targets[0] : NULL;
+    const char *second = command->target_count > 1 ? command->targets[1] : NULL;
+
+    about.verb = NULL;
+    about.group = first && (second || !verb_find(NULL, first)) ? group_find(first) : NULL;
+    if (second)
+        about.verb = about.group ? verb_find(first, second) : NULL;
+    else if (first && !about.group)
+        about.verb = verb_find(NULL, first);
+
+    if ((!second && about.group) || about.verb || !first)
+        return help_print(&about);
+    if (!second && print_topic(first))
+        return 0;
+    owned(free) char *suggestion = verb_suggest(about.group, about.group ? second : first);
+    return message_fail(command, EXIT_USAGE, "no help on '%s'" HINT "%s",
+                        about.group ? second : first, suggestion);
+}

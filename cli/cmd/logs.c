@@ -1,0 +1,270 @@
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "cli/client/connection.h"
+#include "cli/client/watch.h"
+#include "cli/options/message.h"
+#include "cli/options/moment.h"
+#include "cli/options/run.h"
+#include "cli/text/text.h"
+#include "cli/view/log_lines.h"
+#include "cli/view/output.h"
+
+static int read_attempt(const struct command *command, Wafer__Target *target)
+{
+    const char *text = command->values[FLAG_ATTEMPT];
+    uint64_t attempt;
+
+    if (!text)
+        return 0;
+    if (strcmp(text, "all") == 0) {
+        target->has_attempt = false;
+        return 0;
+    }
+    if (number_parse_whole(text, UINT32_MAX, &attempt) < 0 || attempt == 0)
+        return message_fail(command, EXIT_USAGE,
+                            "--attempt: '%s' is no attempt" HINT "1, 2, ... or all", text);
+    target->has_attempt = true;
+    target->attempt = (uint32_t)attempt;
+    return 0;
+}
+
+struct log_reader {
+    const struct command *command;
+    Wafer__LogsRequest *body;
+    struct text_filter filter;
+    struct log_lines lines; /* --since, --stream, --timestamps */
+    uint64_t tail;          /* lines */
+    int64_t deadline_us;    /* of what is followed */
+    bool keeps;             /* what is printed is kept instead: only its end counts */
+    struct buffer kept;
+};
+
+/* Where the last `lines` of a text begin. */
+static size_t end_of_text(const uint8_t *text, size_t length, uint64_t lines)
+{
+    size_t i = length;
+
+    if (i && text[i - 1] == '\n')
+        i--; /* it ends the last one */
+    for (; i > 0; i--)
+        if (text[i - 1] == '\n' && --lines == 0)
+            break;
+    return i;
+}
+
+static void keep_end(struct log_reader *reader, const uint8_t *bytes, size_t count)
+{
+    struct buffer *kept = &reader->kept;
+
+    buffer_append(kept, bytes, count);
+    if (reader->tail)
+        buffer_take(kept, end_of_text(buffer_data(kept), kept->length, reader->tail));
+    else
+        buffer_clear(kept);
+}
+
+static void print_bytes(struct log_reader *reader, const uint8_t *bytes, size_t count)
+{
+    const struct command *command = reader->command;
+
+    if (reader->keeps) {
+        keep_end(reader, bytes, count);
+        return;
+    }
+    if (!command->out.is_terminal || command_has(command, FLAG_RAW)) {
+        fwrite(bytes, 1, count, stdout);
+        return;
+    }
+    size_t length;
+    owned(free) char *shown =
+        text_filter(&reader->filter, bytes, count, command->out.is_utf8, &length);
+    fwrite(shown, 1, length, stdout);
+}
+
+static void print_text(struct log_reader *reader, const Wafer__LogChunk *chunk)
+{
+    owned(buffer_done) struct buffer newer = BUFFER_EMPTY;
+
+    if (!command_has(reader->command, FLAG_SINCE) && !reader->lines.stream &&
+        !command_has(reader->command, FLAG_TIMESTAMPS)) {
+        print_bytes(reader, chunk->text.data, chunk->text.len);
+        return;
+    }
+    log_lines_take(&reader->lines, chunk->text.data, chunk->text.len, &newer);
+    print_bytes(reader, buffer_data(&newer), newer.length);
+}
+
+/* Two hours ago are two of the cluster, which any list tells the time of. */
+static int read_since(const struct command *command, struct connection *connection, int64_t *ret_us)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
+    struct moment since;
+    int exit = moment_read(command, &since);
+
+    *ret_us = since.us;
+    if (exit || !since.is_ago)
+        return exit;
+    body.has_limit = true;
+    request.body_case = WAFER__REQUEST__BODY_LIST;
+    request.list = &body;
+    exit = connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_JOBS), &response);
+    if (!exit)
+        *ret_us = (response->jobs->generated_at ? response->jobs->generated_at->us : 0) - since.us;
+    return exit;
+}
+
+static void print_chunk(struct log_reader *reader, const Wafer__LogChunk *chunk)
+{
+    if (chunk->has_missed_bytes && chunk->missed_bytes)
+        message_note(reader->command, "%" PRIu64 " bytes were missed: this reader was too slow",
+                     chunk->missed_bytes);
+    if (!chunk->has_text || !chunk->text.len)
+        return;
+    print_text(reader, chunk);
+    /* Where a stream that begins again goes on. */
+    reader->body->has_from_attempt = reader->body->has_from_offset = chunk->has_offset;
+    reader->body->from_attempt = chunk->attempt;
+    reader->body->from_offset = chunk->offset + chunk->text.len;
+}
+
+static int ask(const struct log_reader *reader, struct connection *connection)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_LOGS;
+    request.logs = reader->body;
+    return connection_send(connection, &request);
+}
+
+static int tell_deadline(const struct log_reader *reader)
+{
+    return message_fail(reader->command, EXIT_WAIT_TIMEOUT,
+                        reader->body->follow ? "not ended within --timeout: the job goes on"
+                                             : "nothing new within --timeout");
+}
+
+/* A controller that starts again while it is followed is waited for; what came before is not
+ * repeated. */
+static int ask_again(const struct log_reader *reader, struct connection **connection)
+{
+    enum next next =
+        reader->body->follow ? connection_reopen(connection, reader->deadline_us) : NEXT_GONE;
+
+    if (next == NEXT_DEADLINE)
+        return tell_deadline(reader);
+    return next == NEXT_GONE ? connection_gone(*connection) : ask(reader, *connection);
+}
+
+/* Until the stream ends. */
+static int print_stream(struct log_reader *reader, struct connection **connection)
+{
+    const struct command *command = reader->command;
+    int exit = ask(reader, *connection);
+
+    for (bool more = true; more && !exit;) {
+        owned(response_free) Wafer__Response *response = NULL;
+        /* Who reads what is there may take his time, as in a pager: only the controller may not. */
+        int64_t deadline_us =
+            reader->body->follow ? reader->deadline_us : watch_deadline_us(command);
+        enum next next = connection_next(*connection, deadline_us, &response);
+
+        if (next == NEXT_GONE) {
+            exit = ask_again(reader, connection);
+            continue;
+        }
+        if (next == NEXT_DEADLINE)
+            return tell_deadline(reader);
+        if (response->body_case == WAFER__RESPONSE__BODY_ERROR)
+            return message_refused(command, response->error);
+        if (response->body_case == WAFER__RESPONSE__BODY_LOG)
+            print_chunk(reader, response->log);
+        if (!output_flush())
+            return 0;
+        more = response->has_more && response->more;
+    }
+    return exit;
+}
+
+/* The last lines of one stream are not those of the log: it is read to its end, and then followed
+ * from there. */
+static int print_tail(struct log_reader *reader, struct connection **connection)
+{
+    bool follows = reader->body->follow;
+
+    reader->body->has_tail = false;
+    reader->body->follow = false;
+    reader->keeps = true;
+    int exit = print_stream(reader, connection);
+    reader->keeps = false;
+    print_bytes(reader, buffer_data(&reader->kept), reader->kept.length);
+    buffer_done(&reader->kept);
+    reader->body->follow = follows;
+    return exit || !follows ? exit : print_stream(reader, connection);
+}
+
+static int read_stream(const struct command *command, const char **ret)
+{
+    static const char *const streams[] = { "out", "err", "ctl" };
+    const char *text = *ret = command->values[FLAG_STREAM];
+
+    for (size_t i = 0; text && i < ELEMENTS(streams); i++)
+        if (strcmp(text, streams[i]) == 0)
+            return 0;
+    return text ? message_fail(command, EXIT_USAGE, "--stream: '%s' is none" HINT "out, err or ctl",
+                               text)
+                : 0;
+}
+
+int run_logs(const struct command *command)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    Wafer__LogsRequest body = WAFER__LOGS_REQUEST__INIT;
+    struct log_reader reader = { .command = command, .body = &body };
+    Wafer__Target target;
+    int exit = 0;
+
+    if (command_has(command, FLAG_OUTPUT) && !command_is_for_people(command) &&
+        command->format != FORMAT_PLAIN)
+        return message_fail(command, EXIT_USAGE, "logs are text" HINT "leave out '-o %s'",
+                            command->values[FLAG_OUTPUT]);
+    exit = target_read(command, command->targets[0], &target);
+    if (!exit)
+        exit = read_attempt(command, &target);
+    if (!exit)
+        exit = command_number(command, FLAG_TAIL, INT64_MAX, &body.tail);
+    if (!exit)
+        exit = read_stream(command, &reader.lines.stream);
+    if (!exit)
+        exit = connection_open(command, &connection);
+    if (!exit)
+        exit = read_since(command, connection, &reader.lines.since_us);
+    if (!exit && command_has(command, FLAG_FOLLOW))
+        exit = watch_settle(connection, &target);
+    if (exit)
+        return exit;
+
+    reader.deadline_us = watch_deadline_us(command);
+    reader.tail = body.tail;
+    reader.lines.shows = !command_has(command, FLAG_SINCE) && !reader.lines.stream;
+    reader.lines.with_times = command_has(command, FLAG_TIMESTAMPS);
+    reader.lines.utc = command->utc;
+    body.target = &target;
+    body.has_follow = body.follow = command_has(command, FLAG_FOLLOW);
+    body.has_tail = command_has(command, FLAG_TAIL);
+    exit = reader.lines.stream && body.has_tail ? print_tail(&reader, &connection)
+                                                : print_stream(&reader, &connection);
+    log_lines_done(&reader.lines);
+    /* One attempt of several has no outcome of its own. */
+    if (!exit && output_flush() && command_has(command, FLAG_FOLLOW) && !target.has_attempt)
+        exit = watch_outcome(command, &connection, &target);
+    return exit;
+}

@@ -1,0 +1,279 @@
+/* quota — what users, projects and queues use of what they may. */
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/date.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "cli/client/connection.h"
+#include "cli/options/message.h"
+#include "cli/options/run.h"
+#include "cli/text/table.h"
+#include "cli/text/units.h"
+#include "cli/text/user.h"
+#include "cli/view/noun.h"
+#include "cli/view/output.h"
+#include "model/bind.h"
+#include "model/message.h"
+
+static void rule_freep(Wafer__QuotaRule **rule)
+{
+    wafer__quota_rule__free_unpacked(*rule, NULL);
+}
+
+static const char *kind_name(const Wafer__Quota *quota)
+{
+    switch (quota->kind) {
+    case WAFER__QUOTA__KIND__USER: return "user";
+    case WAFER__QUOTA__KIND__PROJECT: return "project";
+    case WAFER__QUOTA__KIND__QUEUE: return "queue";
+    case _WAFER__QUOTA__KIND_IS_INT_SIZE: break;
+    }
+    return NULL;
+}
+
+static void print_plain(const ProtobufCMessage *item)
+{
+    const Wafer__Quota *quota = (const Wafer__Quota *)item;
+    struct record record = { 0 };
+
+    output_text(&record, kind_name(quota));
+    output_text(&record, quota->name);
+    output_number(&record, quota->has_running, quota->running);
+    output_number(&record, quota->has_systems_used, quota->systems_used);
+    output_number(&record, quota->has_systems_max, quota->systems_max);
+    output_number(&record, quota->has_pending, quota->pending);
+    output_number(&record, quota->has_pending_max, quota->pending_max);
+    output_number(&record, quota->has_array_max, quota->array_max);
+    output_number(&record, quota->has_limit_max_s, (uint64_t)quota->limit_max_s);
+    output_number(&record, quota->has_limit_default_s, (uint64_t)quota->limit_default_s);
+    output_number(&record, quota->has_system_s, (uint64_t)quota->system_s);
+    output_number(&record, quota->has_system_max_s, (uint64_t)quota->system_max_s);
+    output_number(&record, quota->has_system_window_s, (uint64_t)quota->system_window_s);
+    output_text(&record, quota->cost);
+    output_text(&record, quota->budget_soft);
+    output_text(&record, quota->budget_hard);
+    output_text(&record, quota->currency);
+    output_number(&record, quota->has_budget_window_s, (uint64_t)quota->budget_window_s);
+    output_end(&record);
+}
+
+static char *name_of(const ProtobufCMessage *item)
+{
+    const Wafer__Quota *quota = (const Wafer__Quota *)item;
+
+    return text_format("%s:%s", kind_name(quota), quota->name);
+}
+
+const struct noun quota_noun = {
+    .item_schema = "wafer.quota/v1",
+    .list_schema = "wafer.quota.list/v1",
+    .type = &wafer__quota__descriptor,
+    .envelope = &wafer__quota_item__descriptor,
+    .name = name_of,
+    .plain = print_plain,
+};
+
+static void cell_of_most(struct table *table, uint64_t used, bool is_limited, uint64_t most)
+{
+    if (is_limited)
+        table_format(table, used >= most ? STYLE_BAD : STYLE_NONE, "%" PRIu64 " of %" PRIu64, used,
+                     most);
+    else
+        table_format(table, STYLE_NONE, "%" PRIu64, used);
+}
+
+static void cell_of_seconds(struct table *table, bool is_limited, int64_t seconds)
+{
+    table_cell(table, STYLE_NONE, is_limited ? units_seconds(seconds).text : NULL);
+}
+
+static void cell_of_hours(struct table *table, const Wafer__Quota *quota)
+{
+    if (!quota->has_system_s)
+        table_cell(table, STYLE_NONE, NULL);
+    else
+        table_format(table, quota->system_s >= quota->system_max_s ? STYLE_BAD : STYLE_NONE,
+                     "%" PRIi64 " of %" PRIi64 " in %" PRIi64 "d", quota->system_s / 3600,
+                     quota->system_max_s / 3600, quota->system_window_s / DAY_S);
+}
+
+static void cell_of_money(struct table *table, const Wafer__Quota *quota)
+{
+    if (!quota->cost)
+        table_cell(table, STYLE_NONE, NULL);
+    else
+        table_format(table, STYLE_NONE, "%s of %s %s in %" PRIi64 "d", quota->cost,
+                     quota->budget_hard ? quota->budget_hard : quota->budget_soft, quota->currency,
+                     quota->budget_window_s / DAY_S);
+}
+
+static void print_table(const struct command *command, const Wafer__QuotaList *list)
+{
+    static const struct column columns[] = {
+        { "KIND", 0, 0, false },     { "NAME", 8, 0, false },   { "SYSTEMS", 0, 0, true },
+        { "RUNNING", 0, 0, true },   { "PENDING", 0, 0, true }, { "ARRAY", 0, 3, true },
+        { "MAX LIMIT", 0, 2, true }, { "DEFAULT", 0, 4, true }, { "HOURS", 0, 1, true },
+        { "SPENT", 0, 1, true },
+    };
+    owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
+
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__Quota *quota = list->items[i];
+
+        table_cell(table, STYLE_NONE, kind_name(quota));
+        table_cell(table, STYLE_NONE, quota->name);
+        cell_of_most(table, quota->systems_used, quota->has_systems_max, quota->systems_max);
+        table_format(table, STYLE_NONE, "%" PRIu64, quota->running);
+        cell_of_most(table, quota->pending, quota->has_pending_max, quota->pending_max);
+        if (quota->has_array_max)
+            table_format(table, STYLE_NONE, "%" PRIu32, quota->array_max);
+        else
+            table_cell(table, STYLE_NONE, NULL);
+        cell_of_seconds(table, quota->has_limit_max_s, quota->limit_max_s);
+        cell_of_seconds(table, quota->has_limit_default_s, quota->limit_default_s);
+        cell_of_hours(table, quota);
+        cell_of_money(table, quota);
+    }
+    table_print(table, !command_has(command, FLAG_NO_HEADER));
+    for (size_t i = 0; i < list->n_items; i++)
+        if (list->items[i]->by_hand)
+            output_line(command, "%s %s: by hand, until scheduling.yaml has another serial",
+                        kind_name(list->items[i]), list->items[i]->name);
+}
+
+/* A user of this machine, by name or number. */
+static bool find_user(const char *name, uint32_t *ret_uid)
+{
+    const struct passwd *entry = getpwnam(name);
+    uint64_t uid;
+
+    if (!entry && number_parse_whole(name, UINT32_MAX - 1, &uid) < 0)
+        return false;
+    *ret_uid = entry ? entry->pw_uid : (uint32_t)uid;
+    return true;
+}
+
+static int ask(const struct command *command, Wafer__Request *request)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit = noun_check_columns(command, &quota_noun);
+
+    if (!exit)
+        exit = connection_ask(command, request, BIT(WAFER__RESPONSE__BODY_QUOTAS), &response);
+    if (exit)
+        return exit;
+    for (size_t i = 0; i < response->quotas->n_items; i++)
+        user_fill_quota(response->quotas->items[i]);
+    if (!noun_print_list(command, &quota_noun, &response->quotas->base))
+        print_table(command, response->quotas);
+    return 0;
+}
+
+/* KIND:NAME, into a rule that names its party. */
+static int read_party(const struct command *command, const char *party, Wafer__QuotaRule *ret)
+{
+    const char *name = strchr(party, ':');
+    size_t length = name ? (size_t)(name - party) : 0;
+
+    if (length == 4 && strncmp(party, "user", length) == 0) {
+        ret->has_uid = find_user(name + 1, &ret->uid);
+        if (!ret->has_uid)
+            return message_fail(command, EXIT_NOTHING_MATCHED, "there is no user '%s' here",
+                                name + 1);
+    } else if (length == 7 && strncmp(party, "project", length) == 0) {
+        ret->project = (char *)name + 1;
+    } else if (length == 5 && strncmp(party, "queue", length) == 0) {
+        ret->queue = (char *)name + 1;
+    } else {
+        return message_fail(command, EXIT_USAGE,
+                            "'%s': whose? user:NAME, project:NAME or queue:NAME", party);
+    }
+    return 0;
+}
+
+int run_quota_show(const struct command *command)
+{
+    const char *party = command->target_count ? command->targets[0] : NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__QuotaShowRequest body = WAFER__QUOTA_SHOW_REQUEST__INIT;
+    Wafer__QuotaRule rule = WAFER__QUOTA_RULE__INIT;
+
+    if (party && strchr(party, ':')) {
+        int exit = read_party(command, party, &rule);
+        if (exit)
+            return exit;
+    } else if (party) { /* all that have that name */
+        rule.project = rule.queue = (char *)party;
+        rule.has_uid = find_user(party, &rule.uid);
+    }
+    body.has_uid = rule.has_uid;
+    body.uid = rule.uid;
+    body.project = rule.project;
+    body.queue = rule.queue;
+    request.body_case = WAFER__REQUEST__BODY_QUOTA_SHOW;
+    request.quota_show = &body;
+    return ask(command, &request);
+}
+
+/* ---- by hand ---- */
+
+/* Whose they are has been said: --set is for the limits alone. */
+static int check_keys(const struct command *command)
+{
+    static const char *const parties[] = { "every", "user", "uid", "project", "queue" };
+
+    for (size_t i = 0; i < command->set_count; i++) {
+        size_t length = strcspn(command->sets[i], "=");
+        for (size_t j = 0; j < ELEMENTS(parties); j++)
+            if (strlen(parties[j]) == length && strncmp(command->sets[i], parties[j], length) == 0)
+                return message_fail(command, EXIT_USAGE, "--set %s: that is no limit",
+                                    command->sets[i]);
+    }
+    return 0;
+}
+
+/* The limits of --set, into a rule that names its party. */
+static int set_limits(const struct command *command, Wafer__QuotaRule *party)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__QuotaSetRequest body = WAFER__QUOTA_SET_REQUEST__INIT;
+    struct bind_errors errors = { .items = NULL };
+
+    if (!command->set_count == !command_has(command, FLAG_RESET))
+        return message_fail(command, EXIT_USAGE,
+                            "either --set KEY=VALUE or --reset" HINT "see 'wafer quota set -h'");
+    int exit = check_keys(command);
+    if (exit)
+        return exit;
+    owned(rule_free) Wafer__QuotaRule *rule = (Wafer__QuotaRule *)message_copy(&party->base);
+    for (size_t i = 0; i < command->set_count; i++)
+        bind_set(&rule->base, command->sets[i], &errors);
+    exit = errors.count ? message_bind(command, "--set", &errors) : 0;
+    bind_errors_done(&errors);
+    body.rule = rule;
+    body.reason = (char *)command->values[FLAG_REASON];
+    request.body_case = WAFER__REQUEST__BODY_QUOTA_SET;
+    request.quota_set = &body;
+    return exit ? exit : ask(command, &request);
+}
+
+int run_queue_set(const struct command *command)
+{
+    Wafer__QuotaRule rule = WAFER__QUOTA_RULE__INIT;
+
+    rule.queue = (char *)command->targets[0];
+    return set_limits(command, &rule);
+}
+
+int run_quota_set(const struct command *command)
+{
+    Wafer__QuotaRule rule = WAFER__QUOTA_RULE__INIT;
+    int exit = read_party(command, command->targets[0], &rule);
+
+    return exit ? exit : set_limits(command, &rule);
+}

@@ -1,0 +1,68 @@
+#include "cli/view/fault_cost.h"
+
+#include "base/buffer.h"
+#include "base/cleanup.h"
+#include "cli/text/units.h"
+#include "cli/view/output.h"
+#include "cli/view/page.h"
+
+struct part {
+    const char *title;
+    bool is_known;
+    int64_t seconds;
+};
+#define PARTS 7
+
+static void parts_of(const Wafer__FaultCost *faults, struct part ret[static PARTS])
+{
+    const struct part parts[PARTS] = {
+        { "steps that count", faults->has_useful_s, faults->useful_s },
+        { "detect", faults->has_detect_s, faults->detect_s },
+        { "restart", faults->has_restart_s, faults->restart_s },
+        { "replay", faults->has_replay_s, faults->replay_s },
+        { "save stall", faults->has_save_s, faults->save_s },
+        { "waiting for systems", faults->has_spares_s, faults->spares_s },
+        { "other", faults->has_other_s, faults->other_s },
+    };
+
+    for (int i = 0; i < PARTS; i++)
+        ret[i] = parts[i];
+}
+
+void fault_cost_page(const struct command *command, const Wafer__FaultCost *faults)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    struct part parts[PARTS];
+
+    if (!faults)
+        return;
+    if (faults->ettr)
+        page_format(command, "ettr", "%s of %s", units_decimal(faults->ettr->micro, 3).text,
+                    units_seconds(faults->allocated_s).text);
+    parts_of(faults, parts);
+    for (int i = 1; i < PARTS - 1; i++)
+        if (parts[i].seconds)
+            buffer_format(&text, "%s%s %s", text.length ? ", " : "", parts[i].title,
+                          units_seconds(parts[i].seconds).text);
+    owned(free) char *costs = buffer_text(&text);
+    if (*costs)
+        page_field(command, "faults cost", costs);
+}
+
+void fault_cost_markdown(const struct command *command, const Wafer__FaultCost *faults)
+{
+    struct part parts[PARTS];
+
+    if (!faults)
+        return;
+    output_line(command, "%s", "");
+    output_line(command, "| with systems, or waiting for them after a failure | %s |",
+                units_seconds(faults->allocated_s).text);
+    output_line(command, "%s", "|:-----|--:|");
+    parts_of(faults, parts);
+    for (int i = 0; i < PARTS; i++)
+        output_line(command, "| %s | %s |", parts[i].title,
+                    parts[i].is_known ? units_seconds(parts[i].seconds).text : "n/a");
+    output_line(command, "| ETTR: the first of all | %s |",
+                faults->ettr ? units_decimal(faults->ettr->micro, 3).text : "n/a");
+}

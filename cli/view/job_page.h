@@ -1,0 +1,12 @@
+/* job_page — the screen of `wafer show`. */
+#ifndef WAFERD_CLI_JOB_PAGE_H
+#define WAFERD_CLI_JOB_PAGE_H
+
+#include "api.pb-c.h"
+#include "cli/options/command.h"
+
+void job_page_print(const struct command *command, const Wafer__ShowResponse *show);
+/* A line if the job has ended and no good checkpoint has its last step. */
+void job_page_unsaved(const struct command *command, const char *name, const Wafer__Job *job);
+
+#endif

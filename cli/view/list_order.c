@@ -1,0 +1,67 @@
+#include "cli/view/list_order.h"
+
+#include <stdlib.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "cli/options/message.h"
+#include "view.pb-c.h"
+
+int list_order_read(const struct command *command, const ProtobufCMessageDescriptor *type,
+                    struct list_order *ret)
+{
+    const struct setting *sort = command_setting(command, SETTING_SORT);
+    const char *nearest;
+
+    if (!sort->value || (type != &wafer__job__descriptor && !command_has(command, FLAG_SORT)))
+        return 0;
+    ret->descends = sort->value[0] == '-';
+    if (item_key_parse(type, sort->value + ret->descends, &ret->key, &nearest) < 0)
+        return message_fail(command, setting_exit(sort), "%s: there is no key '%s'" HINT "%s%s",
+                            sort->origin, sort->value + ret->descends,
+                            nearest ? "did you mean " : "the keys are those of -o json",
+                            nearest ? nearest : "");
+    ret->is_given = true;
+    return 0;
+}
+
+void list_order_done(struct list_order *order)
+{
+    item_key_done(&order->key);
+}
+
+int list_order_compare(const struct list_order *order, const ProtobufCMessage *a,
+                       const ProtobufCMessage *b)
+{
+    int unset;
+    int result = item_key_compare(&order->key, a, b, &unset);
+
+    /* What has no value comes last either way. */
+    return order->descends && !unset ? -result : result;
+}
+
+struct place {
+    ProtobufCMessage *item;
+    size_t number;
+};
+
+static int compare_places(const void *a, const void *b, void *userdata)
+{
+    const struct place *one = a, *other = b;
+    int result = list_order_compare(userdata, one->item, other->item);
+
+    return result ? result : one->number < other->number ? -1 : 1;
+}
+
+void list_order_sort(const struct list_order *order, ProtobufCMessage **items, size_t count)
+{
+    if (!order->is_given || count < 2)
+        return;
+    owned(free) struct place *places = memory_new(count * sizeof(*places));
+    for (size_t i = 0; i < count; i++)
+        places[i] = (struct place){ items[i], i };
+    qsort_r(places, count, sizeof(*places), compare_places, (void *)order);
+    for (size_t i = 0; i < count; i++)
+        items[i] = places[i].item;
+}

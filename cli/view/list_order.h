@@ -1,0 +1,29 @@
+/* list_order — in which order a list is shown: --sort. */
+#ifndef WAFERD_CLI_LIST_ORDER_H
+#define WAFERD_CLI_LIST_ORDER_H
+
+#include "cli/options/command.h"
+#include "cli/view/item_key.h"
+
+struct list_order {
+    bool is_given, descends;
+    struct item_key key;
+};
+
+/* Of items of this type. A setting means jobs; other lists go by the flag alone. */
+int list_order_read(const struct command *command, const ProtobufCMessageDescriptor *type,
+                    struct list_order *ret);
+void list_order_done(struct list_order *order);
+static inline void list_order_donep(struct list_order *order)
+{
+    list_order_done(order);
+}
+
+/* Below 0, 0 or above 0 as `a` is shown before `b`. */
+int list_order_compare(const struct list_order *order, const ProtobufCMessage *a,
+                       const ProtobufCMessage *b);
+
+/* Equals stay as they are. */
+void list_order_sort(const struct list_order *order, ProtobufCMessage **items, size_t count);
+
+#endif

@@ -1,0 +1,112 @@
+#include "api/checkpoint_read.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "api/session.h"
+#include "async/workers.h"
+#include "base/digest.h"
+#include "base/memory.h"
+#include "runtime/daemon.h"
+#include "vault/vault.h"
+
+#define PART_BYTES (1 << 20)
+
+struct read_task {
+    struct task task;
+    struct daemon *daemon;
+    uint64_t client, request;
+    struct vault_place place;
+    struct digest digest; /* of the manifest */
+    bool has_shard;
+    uint32_t shard;
+    uint64_t offset;
+    Wafer__Manifest *manifest;
+    struct buffer part;
+    int error;
+    struct diag diag;
+};
+
+static struct read_task *of_task(struct task *task)
+{
+    return CONTAINER_OF(task, struct read_task, task);
+}
+
+static int read_shard(struct read_task *work)
+{
+    size_t count = work->manifest->checkpoint->n_shards;
+
+    if (work->shard >= count)
+        return diag_fail(&work->diag, -ENOENT, "it has %zu shards", count);
+    return vault_shard_part(work->daemon->vault, &work->place, work->shard, work->offset,
+                            PART_BYTES, &work->part, &work->diag);
+}
+
+static void run(struct task *task)
+{
+    struct read_task *work = of_task(task);
+
+    work->error = vault_manifest_read(work->daemon->vault, &work->place, &work->digest,
+                                      &work->manifest, NULL, &work->diag);
+    if (work->error == 0 && work->has_shard)
+        work->error = read_shard(work);
+}
+
+static void drop(struct task *task)
+{
+    struct read_task *work = of_task(task);
+
+    if (work->manifest)
+        wafer__manifest__free_unpacked(work->manifest, NULL);
+    buffer_done(&work->part);
+    free(work);
+}
+
+static void finish(struct task *task)
+{
+    struct read_task *work = of_task(task);
+    Wafer__Response response = WAFER__RESPONSE__INIT;
+    Wafer__CheckpointPart part = WAFER__CHECKPOINT_PART__INIT;
+
+    response.id = work->request;
+    response.body_case = WAFER__RESPONSE__BODY_CHECKPOINT_PART;
+    response.checkpoint_part = &part;
+    part.has_data = work->has_shard;
+    part.data.data = buffer_data(&work->part);
+    part.data.len = work->part.length;
+    part.manifest = work->has_shard ? NULL : work->manifest;
+    if (work->error < 0)
+        sessions_reply_error(work->daemon->sessions, work->client, work->request, "E_IO", EX_IOERR,
+                             work->diag.text);
+    else
+        sessions_reply(work->daemon->sessions, work->client, &response);
+    drop(task);
+}
+
+void checkpoint_read(struct daemon *daemon, const struct effect *effect)
+{
+    const Wafer__CheckpointState *checkpoint = effect->manifest->checkpoint;
+    const Wafer__CheckpointReadRequest *asked = effect->message->checkpoint_read;
+
+    if (!sessions_export(daemon->sessions, effect->client, checkpoint->number, !asked->has_shard)) {
+        sessions_reply_error(daemon->sessions, effect->client, effect->request, "E_STATE", EX_USAGE,
+                             "its manifest comes first");
+        return;
+    }
+    struct read_task *work = NEW(struct read_task);
+    work->task = (struct task){ .run = run, .finish = finish, .drop = drop, .kind = TASK_READ };
+    work->daemon = daemon;
+    work->client = effect->client;
+    work->request = effect->request;
+    work->place = (struct vault_place){ .job = checkpoint->job,
+                                        .step = checkpoint->step,
+                                        .term = checkpoint->fence->term,
+                                        .epoch = checkpoint->fence->epoch };
+    memcpy(work->digest.bytes, effect->manifest_digest, DIGEST_BYTES);
+    work->has_shard = asked->has_shard;
+    work->shard = asked->shard;
+    work->offset = asked->offset;
+    workers_add(daemon->workers, &work->task);
+}

@@ -1,0 +1,181 @@
+#include "controller/restore.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <systemd/sd-daemon.h>
+#include <time.h>
+
+#include "base/buffer.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "log/log.h"
+#include "model/message.h"
+#include "runtime/daemon.h"
+
+#define BLOCK    100000           /* ids that the floor is ahead */
+#define START_US (90 * SECOND_US) /* for the rest of the start: what systemd allows by itself */
+
+/* ---- the floor ---- */
+
+static bool floor_is_low(const struct daemon *daemon)
+{
+    return core_next_job(daemon->core) + BLOCK / 2 > daemon->floor.next_job ||
+           core_term(daemon->core) > daemon->floor.term ||
+           core_lease_us(daemon->core) != daemon->floor.lease_us;
+}
+
+void restore_keep_floor(struct daemon *daemon)
+{
+    struct vault_floor next = { .term = core_term(daemon->core),
+                                .next_job = core_next_job(daemon->core) + BLOCK,
+                                .lease_us = core_lease_us(daemon->core) };
+    struct diag diag;
+
+    if (!floor_is_low(daemon) || core_next_job(daemon->core) < daemon->floor_try_at)
+        return;
+    if (next.term < daemon->floor.term)
+        next.term = daemon->floor.term;
+    if (vault_floor_write(daemon->vault, &next, &diag) == 0) {
+        daemon->floor = next;
+        daemon->floor_try_at = 0;
+        return;
+    }
+    /* Work goes on: the floor matters only to a restore, and half a block is left. Without any the
+     * next start could take the vault for another one. */
+    log_write_some(LOG_ERR, NULL, "%s: ids could be given twice after a restore from a copy",
+                   diag.text);
+    daemon->floor_try_at = core_next_job(daemon->core) + (daemon->floor.next_job ? BLOCK / 100 : 1);
+}
+
+/* Without a floor the vault's contents are the next best: who was started left something there. */
+static int find_floor(struct daemon *daemon, struct vault_floor *ret, struct diag *diag)
+{
+    uint64_t last_job;
+    int r = vault_floor_read(daemon->vault, ret, diag);
+
+    if (r == 0)
+        return 0;
+    log_warning("%s: going by the jobs that the vault has", diag->text);
+    r = vault_last_job(daemon->vault, &last_job, diag);
+    if (r < 0)
+        return r;
+    *ret =
+        (struct vault_floor){ .term = core_term(daemon->core), .next_job = last_job + 1 + BLOCK };
+    return 0;
+}
+
+/* ---- a copy ---- */
+
+/* A state that has never run, and a vault that jobs have written to: state.db was lost. */
+static bool is_lost(const struct daemon *daemon)
+{
+    uint64_t last_job;
+    struct diag diag;
+
+    return core_term(daemon->core) == 0 && vault_last_job(daemon->vault, &last_job, &diag) == 0 &&
+           last_job;
+}
+
+int restore_prepare(struct daemon *daemon, bool *ret_is_copy, struct diag *diag)
+{
+    int64_t wait_us = core_lease_us(daemon->core);
+    struct vault_floor floor;
+    int r = store_is_copy(daemon->store, ret_is_copy, diag);
+
+    if (r < 0)
+        return r;
+    if (!*ret_is_copy && is_lost(daemon)) {
+        log_warning("%s has no state, and the vault has what jobs wrote: none of them is known",
+                    daemon->settings->state_dir);
+        *ret_is_copy = true;
+    }
+    if (!*ret_is_copy)
+        return 0;
+    /* Since the copy was made hosts may have been given a longer one. */
+    if (vault_floor_read(daemon->vault, &floor, diag) == 0 && floor.lease_us > wait_us)
+        wait_us = floor.lease_us;
+    log_notice("waiting %" PRId64 " s, until nothing runs any more that this state does not know",
+               (wait_us + SECOND_US - 1) / SECOND_US);
+    /* However long the service manager lets a start take otherwise. */
+    sd_notifyf(
+        0, "EXTEND_TIMEOUT_USEC=%" PRId64 "\nSTATUS=a copy of the state waits for leases to end",
+        wait_us + START_US);
+    struct timespec wait = { .tv_sec = wait_us / SECOND_US, .tv_nsec = wait_us % SECOND_US * 1000 };
+    while (nanosleep(&wait, &wait) < 0 && errno == EINTR)
+        ;
+    return 0;
+}
+
+static uint32_t last_attempt(void *userdata, uint64_t job)
+{
+    return vault_log_last_attempt(userdata, job);
+}
+
+struct found {
+    struct vault *vault;
+    Wafer__CheckpointState **states;
+    size_t count, capacity;
+};
+
+static int add_found(void *userdata, const struct vault_place *place)
+{
+    struct found *found = userdata;
+    owned(buffer_done) struct buffer resume = BUFFER_EMPTY;
+    Wafer__Manifest *manifest;
+    struct digest digest;
+    struct diag diag;
+
+    int r = vault_manifest_read(found->vault, place, NULL, &manifest, &digest, &diag);
+    if (r == -ENOENT) /* it was never complete */
+        return 0;
+    if (r < 0) {
+        log_error("%s", diag.text);
+    } else {
+        Wafer__CheckpointState state = *manifest->checkpoint;
+        size_t length = message_pack(&manifest->resume->base, &resume);
+        state.has_resume = state.has_manifest_digest = true;
+        state.resume = (ProtobufCBinaryData){ length, buffer_data(&resume) };
+        state.manifest_digest = (ProtobufCBinaryData){ DIGEST_BYTES, digest.bytes };
+        ARRAY_RESERVE(found->states, found->count, found->capacity);
+        found->states[found->count++] = MESSAGE_COPY(&state);
+        wafer__manifest__free_unpacked(manifest, NULL);
+    }
+    return 0;
+}
+
+static Wafer__CheckpointState **checkpoints(void *userdata, uint64_t job, size_t *ret_count)
+{
+    struct found found = { .vault = userdata };
+    struct diag diag;
+
+    if (vault_walk_job(found.vault, job, add_found, &found, &diag) < 0)
+        log_error("%s", diag.text);
+    *ret_count = found.count;
+    return found.states;
+}
+
+int restore_begin(struct daemon *daemon, struct diag *diag)
+{
+    struct core_restoration restoration = { .last_attempt = last_attempt,
+                                            .checkpoints = checkpoints,
+                                            .userdata = daemon->vault };
+    struct vault_floor floor;
+    int r = find_floor(daemon, &floor, diag);
+
+    if (r < 0)
+        return r;
+    uint64_t term = core_term(daemon->core), next_job = core_next_job(daemon->core);
+    restoration.term = (term > floor.term ? term : floor.term) + 1;
+    restoration.next_job = next_job > floor.next_job ? next_job : floor.next_job;
+    /* Before anything can leave: were this copy put back once more, it must not use them again. */
+    daemon->floor =
+        (struct vault_floor){ restoration.term, restoration.next_job + BLOCK, floor.lease_us };
+    r = vault_floor_write(daemon->vault, &daemon->floor, diag);
+    if (r < 0)
+        return r;
+    log_notice("the state was put back from a copy: job ids go on from %" PRIu64 ", term %" PRIu64,
+               restoration.next_job, restoration.term);
+    core_restore(daemon->core, daemon_time_us(daemon), daemon_mono_us(), &restoration,
+                 pipeline_records(&daemon->pipeline), pipeline_effects(&daemon->pipeline));
+    return 0;
+}

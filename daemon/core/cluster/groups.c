@@ -1,0 +1,382 @@
+#include "core/cluster/groups.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "base/size.h"
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+#include "model/message.h"
+
+static void release_states(Wafer__GroupState **states, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        wafer__group_state__free_unpacked(states[i], NULL);
+    free(states);
+}
+
+static struct group *groups_new(const struct core *core, struct host *host)
+{
+    struct group *groups = memory_new((host->state.n_groups + 1) * sizeof(*groups));
+
+    for (size_t i = 0; i <= host->state.n_groups; i++) {
+        groups[i] = (struct group){ .host = host, .number = (uint32_t)i };
+        list_init(&groups[i].systems);
+        groups[i].supply = memory_new(core->pool_count * sizeof(struct supply));
+    }
+    return groups;
+}
+
+static void release(struct group *groups, size_t count)
+{
+    for (size_t i = 0; groups && i <= count; i++)
+        free(groups[i].supply);
+    free(groups);
+}
+
+void groups_change(struct core *core, struct host *host, const Wafer__HostState *next)
+{
+    Wafer__GroupState **states = memory_new((next->n_groups + 1) * sizeof(*states));
+    struct group *before = host->groups;
+    size_t count = host->state.n_groups;
+
+    for (size_t i = 0; i < next->n_groups; i++) /* they may be the host's own */
+        states[i] = MESSAGE_COPY(next->groups[i]);
+    release_states(host->state.groups, count);
+    host->state.groups = states;
+    host->state.n_groups = next->n_groups;
+    host->groups = groups_new(core, host);
+    list_foreach (&host->systems, link) {
+        struct system *system = CONTAINER_OF(link, struct system, host_link);
+        schedule_count(core, system, -1);
+        group_follow(system);
+        schedule_count(core, system, 1);
+        schedule_refill(system);
+    }
+    release(before, count);
+    for (size_t i = 0; i < core->pool_count; i++)
+        core->pools[i].review_wanted = true; /* what never fitted may fit */
+}
+
+void groups_free(struct host *host)
+{
+    release(host->groups, host->state.n_groups);
+    release_states(host->state.groups, host->state.n_groups);
+}
+
+void group_follow(struct system *system)
+{
+    struct host *host = system->host;
+    uint32_t number = system->state.group <= host->state.n_groups ? system->state.group : 0;
+    struct group *group = &host->groups[number];
+
+    if (system->group == group)
+        return;
+    if (system->group)
+        list_remove(&system->group_link);
+    system->group = group;
+    struct list *place = group->systems.previous; /* by number; nearly always the last */
+    while (place != &group->systems &&
+           CONTAINER_OF(place, struct system, group_link)->state.number > system->state.number)
+        place = place->previous;
+    list_insert_after(place, &system->group_link);
+}
+
+/* ---- what they share ---- */
+
+#define MIB_BITS 20
+
+void group_shared(const struct group *group, int64_t ret[static LANE_SHARED])
+{
+    const Wafer__GroupState *state =
+        group->number ? group->host->state.groups[group->number - 1] : NULL;
+
+    ret[LANE_MEMORY] =
+        state && state->has_memory_bytes ? state->memory_bytes >> MIB_BITS : LANE_UNCOUNTED;
+    ret[LANE_WORKERS] = state && state->has_workers ? state->workers : LANE_UNCOUNTED;
+}
+
+void group_each(const struct group *group, group_fn holds, void *userdata)
+{
+    for (int round = 0; round < 2; round++) /* counted, then told once for each job */
+        list_foreach (&group->systems, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, group_link);
+            struct job *job = system->job;
+            struct claim *claim = system->claim;
+            if (round == 0) {
+                if (job)
+                    job->in_group++;
+                if (claim)
+                    claim->in_group++;
+                continue;
+            }
+            if (job && job->in_group)
+                holds(userdata, job, job->in_group,
+                      job->entry.is_running ? job->entry.end_us : INT64_MAX);
+            if (claim && claim->in_group)
+                holds(userdata, claim->job, claim->in_group, claim->job->entry.end_us);
+            if (job)
+                job->in_group = 0;
+            if (claim)
+                claim->in_group = 0;
+        }
+}
+
+static void add_used(void *userdata, const struct job *job, uint32_t systems, int64_t until_us)
+{
+    int64_t *used = userdata;
+
+    (void)until_us;
+    used[LANE_MEMORY] += lane_part(job->entry.memory_mib, systems, job->entry.systems);
+    used[LANE_WORKERS] += lane_part(job->entry.workers, systems, job->entry.systems);
+}
+
+void group_used(const struct group *group, int64_t ret[static LANE_SHARED])
+{
+    for (int what = 0; what < LANE_SHARED; what++)
+        ret[what] = 0;
+    group_each(group, add_used, ret);
+}
+
+/* ---- is there a place? ---- */
+
+uint32_t supply_when(const struct supply *supply, enum groups_when when)
+{
+    return when == GROUPS_ALL       ? supply->known
+           : when == GROUPS_HEALTHY ? supply->healthy
+                                    : supply->free;
+}
+
+uint32_t group_limit(const struct group *group, const struct lane_demand *demand,
+                     const int64_t used[static LANE_SHARED], uint32_t systems)
+{
+    int64_t room = systems, shared[LANE_SHARED];
+
+    group_shared(group, shared);
+    for (int what = 0; what < LANE_SHARED; what++) {
+        int64_t left = shared[what] - used[what];
+        if (shared[what] == LANE_UNCOUNTED || left >= demand->shared[what])
+            continue;
+        int64_t most = left > 0 ? left * demand->systems / demand->shared[what] : 0;
+        room = most < room ? most : room;
+    }
+    return (uint32_t)room;
+}
+
+/* Of those that the job may have. */
+static uint32_t systems_of(const struct group *group, size_t pool, const struct lane_demand *demand,
+                           enum groups_when when)
+{
+    uint32_t count = 0;
+
+    if (!demand->choice)
+        return supply_when(&group->supply[pool], when);
+    list_foreach (&group->systems, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, group_link);
+        count += system->pool && system->pool == &system->pool->core->pools[pool] &&
+                 lane_choice_has(demand->choice, system->state.number) &&
+                 (when == GROUPS_ALL ||
+                  (when == GROUPS_HEALTHY ? system_is_healthy(system)
+                                          : schedule_is_free(system, system->pool)));
+    }
+    return count;
+}
+
+/* How many systems of the job the group has room for. */
+static uint32_t room_of(const struct group *group, size_t pool, const struct lane_demand *demand,
+                        enum groups_when when)
+{
+    uint32_t systems = systems_of(group, pool, demand, when);
+    int64_t used[LANE_SHARED] = { 0 };
+
+    if (systems && when == GROUPS_FREE)
+        group_used(group, used);
+    return group_limit(group, demand, used, systems);
+}
+
+static bool host_holds(const struct host *host, size_t pool, const struct lane_demand *demand,
+                       enum groups_when when)
+{
+    uint32_t room = 0;
+
+    if (supply_when(&host->supply[pool], when) < demand->systems)
+        return false;
+    for (size_t i = 0; i <= host->state.n_groups; i++) {
+        uint32_t here = room_of(&host->groups[i], pool, demand, when);
+        room = demand->one_group ? here : room + here;
+        if (room >= demand->systems)
+            return true;
+    }
+    return false;
+}
+
+bool groups_hold(const struct core *core, const struct pool *pool, const struct lane_demand *demand,
+                 enum groups_when when)
+{
+    for (size_t i = 0; i < core->host_count; i++)
+        if ((when != GROUPS_FREE || host_answers(core->hosts[i])) &&
+            host_holds(core->hosts[i], (size_t)(pool - core->pools), demand, when))
+            return true;
+    return false;
+}
+
+/* ---- what is short ---- */
+
+/* The most of it that such a job could ask for; for as much as it does there is no place. */
+static int64_t most_of(const struct core *core, const struct pool *pool,
+                       const struct lane_demand *demand, enum groups_when when, int what)
+{
+    struct lane_demand less = *demand;
+    int64_t good = 0, bad = demand->shared[what];
+
+    while (bad - good > 1) {
+        less.shared[what] = good + (bad - good) / 2;
+        if (groups_hold(core, pool, &less, when))
+            good = less.shared[what];
+        else
+            bad = less.shared[what];
+    }
+    return good;
+}
+
+static uint32_t widest_group(const struct core *core, const struct pool *pool,
+                             const struct lane_demand *demand, enum groups_when when)
+{
+    size_t place = (size_t)(pool - core->pools);
+    uint32_t widest = 0;
+
+    for (size_t i = 0; i < core->host_count; i++)
+        for (size_t at = 0; at <= core->hosts[i]->state.n_groups; at++) {
+            uint32_t systems = systems_of(&core->hosts[i]->groups[at], place, demand, when);
+            widest = systems > widest ? systems : widest;
+        }
+    return widest;
+}
+
+/* Would there be a place if the job did without that? */
+static bool is_short(const struct core *core, const struct pool *pool,
+                     const struct lane_demand *demand, enum groups_when when, int what)
+{
+    struct lane_demand without = *demand;
+
+    without.shared[what] = 0;
+    return groups_hold(core, pool, &without, when);
+}
+
+void groups_short(const struct core *core, const struct pool *pool,
+                  const struct lane_demand *demand, enum groups_when when,
+                  struct group_shortage *ret)
+{
+    struct lane_demand anywhere = *demand;
+
+    anywhere.one_group = false;
+    *ret = (struct group_shortage){ .of = SHORT_TOGETHER };
+    if (is_short(core, pool, demand, when, LANE_MEMORY)) {
+        ret->of = SHORT_OF_MEMORY;
+        ret->most = most_of(core, pool, demand, when, LANE_MEMORY);
+    } else if (is_short(core, pool, demand, when, LANE_WORKERS)) {
+        ret->of = SHORT_OF_WORKERS;
+        ret->most = most_of(core, pool, demand, when, LANE_WORKERS);
+    } else if (groups_hold(core, pool, &anywhere, when)) {
+        ret->of = SHORT_OF_GROUP;
+        ret->most = widest_group(core, pool, demand, when);
+    }
+}
+
+char *group_shortage_text(const struct lane_demand *demand, enum groups_when when,
+                          const struct group_shortage *shortage)
+{
+    static const char *const there[] = { [GROUPS_ALL] = "there is at most",
+                                         [GROUPS_HEALTHY] = "with what works there is at most",
+                                         [GROUPS_FREE] = "now there is at most" };
+    const char *where = demand->one_group ? " in one group" : "";
+    char needed[SIZE_TEXT_SIZE], most[SIZE_TEXT_SIZE] = "0";
+
+    switch (shortage->of) {
+    case SHORT_OF_MEMORY:
+        size_format(demand->shared[LANE_MEMORY] << MIB_BITS, needed);
+        if (shortage->most > 0)
+            size_format(shortage->most << MIB_BITS, most);
+        return text_format("needs %s of MemoryX%s; %s %s", needed, where, there[when], most);
+    case SHORT_OF_WORKERS:
+        return text_format("needs %lld input workers%s; %s %lld",
+                           (long long)demand->shared[LANE_WORKERS], where, there[when],
+                           (long long)shortage->most);
+    case SHORT_OF_GROUP:
+        return text_format("needs %u systems of one group; %s %lld", demand->systems, there[when],
+                           (long long)shortage->most);
+    case SHORT_TOGETHER: break;
+    }
+    return text_format("needs %u systems, MemoryX and input workers together, which no %s has",
+                       demand->systems, demand->one_group ? "group" : "host");
+}
+
+/* ---- what people see ---- */
+
+char *group_name(const struct group *group)
+{
+    return text_format("%s.%u", group->host->state.name, group->number);
+}
+
+/* The numbers of the groups of a host begin behind its name. */
+bool group_is_named(const struct group *group, const char *name)
+{
+    const char *host = group->host->state.name;
+    size_t length = strlen(host);
+    uint64_t number;
+
+    return strncmp(name, host, length) == 0 && name[length] == '.' &&
+           number_parse_whole(name + length + 1, UINT32_MAX, &number) == 0 && number &&
+           number == group->number;
+}
+
+const struct group *group_named(const struct core *core, const char *name)
+{
+    for (size_t i = 0; i < core->host_count; i++)
+        for (size_t at = 1; at <= core->hosts[i]->state.n_groups; at++)
+            if (group_is_named(&core->hosts[i]->groups[at], name))
+                return &core->hosts[i]->groups[at];
+    return NULL;
+}
+
+const struct pool *group_pool(const struct core *core, const struct group *group)
+{
+    for (size_t i = 0; i < core->pool_count; i++)
+        if (group->supply[i].known)
+            return &core->pools[i];
+    return NULL;
+}
+
+Wafer__Group *view_group(const struct group *group)
+{
+    if (!group->number)
+        return NULL;
+    const Wafer__GroupState *state = group->host->state.groups[group->number - 1];
+    Wafer__Group *view = NEW(Wafer__Group);
+
+    wafer__group__init(view);
+    view->name = group_name(group);
+    SET(view, systems, 0);
+    SET(view, free, 0);
+    list_foreach (&group->systems, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, group_link);
+        view->systems++;
+        view->free += host_answers(group->host) && system_is_healthy(system) && !system->job &&
+                      !system->claim && !system->is_spare;
+    }
+    int64_t used[LANE_SHARED];
+    group_used(group, used);
+    if (state->has_memory_bytes) {
+        SET(view, memory_bytes, state->memory_bytes);
+        SET(view, memory_used_bytes, used[LANE_MEMORY] << MIB_BITS);
+    }
+    if (state->has_workers) {
+        SET(view, workers, state->workers);
+        SET(view, workers_used, (uint32_t)used[LANE_WORKERS]);
+    }
+    return view;
+}

@@ -1,0 +1,764 @@
+#include "core/cluster/hosts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/decimal.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/timestamp.h"
+#include "core/cluster/health.h"
+#include "core/job/attempts.h"
+#include "core/job/checkpoints.h"
+#include "core/job/divergence.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+
+static struct host *host_of(const struct core *core, uint64_t link)
+{
+    return map_get(&core->links, link);
+}
+
+static bool fence_is_current(const struct core *core, const struct job *job,
+                             const Wafer__Fence *fence)
+{
+    return fence->term == core->term && fence->epoch == job->state.epoch;
+}
+
+/* The job, if this host runs it under this fence as far as we know. */
+static struct job *job_running_here(const struct core *core, const struct host *host, uint64_t id,
+                                    const Wafer__Fence *fence)
+{
+    struct job *job = core_job(core, id);
+    return job && job_has_systems(job) && job_host(core, job) == host &&
+                   fence_is_current(core, job, fence)
+               ? job
+               : NULL;
+}
+
+int64_t host_told_us(const struct core *core, int64_t told_us, int64_t least_us)
+{
+    if (!told_us || told_us > core->now_us)
+        return core->now_us;
+    return told_us > least_us ? told_us : least_us;
+}
+
+/* ---- systems ---- */
+
+/* When it became what its host says; of a change that is older than what we hold of the system, the
+ * news is that we hear of it again. */
+static int64_t changed_us(const struct core *core, const Wafer__SystemState *held, int64_t told_us)
+{
+    return host_told_us(core, told_us > held->since_us ? told_us : 0, held->since_us);
+}
+
+static void record_system(struct core *core, Wafer__SystemState *next, int64_t since_us)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    owned(free) char *text = text_format(
+        "%s is %s%s%s%s", next->name,
+        protobuf_c_enum_descriptor_get_value(&wafer__system__state__descriptor, next->state)->name,
+        next->reason ? ": " : "", next->reason ? next->reason : "",
+        next->state == WAFER__SYSTEM__STATE__DOWN && next->quarantined ? "; it is in quarantine"
+                                                                       : "");
+
+    if (next->state != WAFER__SYSTEM__STATE__LOST)
+        UNSET(next, was_down);
+    next->since_us = since_us;
+    record.kind = WAFER__RECORD_KIND__SYSTEM_CHANGED;
+    record.system = next;
+    record.text = text;
+    core_record(core, &record);
+}
+
+int64_t host_contact_us(const struct core *core, const struct host *host)
+{
+    return core->now_us - (core->mono_us - host->contact_mono_us) * core_speed(core);
+}
+
+static void end_job_of(struct core *core, struct system *system, Wafer__Cause cause,
+                       const char *detail)
+{
+    struct job *job = system->job;
+    if (!job)
+        return;
+    struct ending ending = { .cause = cause,
+                             .step = job_progress(job)->step,
+                             .detail = detail,
+                             .system = system->state.name,
+                             .failed_us = host_contact_us(core, system->host),
+                             .unseen = system->host->unheard };
+    attempt_ended(core, job, &ending);
+}
+
+static void system_set(struct core *core, struct system *system, Wafer__System__State state,
+                       const char *reason)
+{
+    if (system->state.state == state)
+        return;
+    Wafer__SystemState next = system->state;
+    if (next.state == WAFER__SYSTEM__STATE__DOWN)
+        SET(&next, was_down, true);
+    next.state = state;
+    next.reason = (char *)reason;
+    UNSET(&next, slow_permille);
+    record_system(core, &next, core->now_us);
+}
+
+/* As its host says that it is. */
+static void record_hosted(struct core *core, Wafer__SystemState *next,
+                          const Wafer__HostedSystem *hosted)
+{
+    char factor[DECIMAL_TEXT_SIZE];
+
+    decimal_format(hosted->slow_permille * INT64_C(1000), factor);
+    owned(free) char *slow =
+        text_format("a step takes %s times as long there as it should", factor);
+    next->state = hosted->state;
+    next->reason = hosted->slow_permille ? slow : hosted->reason;
+    next->has_group = hosted->has_group;
+    next->group = hosted->group;
+    next->has_slow_permille = hosted->slow_permille != 0;
+    next->slow_permille = hosted->slow_permille;
+    record_system(core, next, changed_us(core, next, hosted->since_us));
+}
+
+/* From up, or lost, to down. */
+static void system_fail(struct core *core, struct system *system, int64_t told_us,
+                        const char *reason)
+{
+    Wafer__SystemState next = system->state;
+    int64_t failed_us = changed_us(core, &next, told_us);
+    struct health_change change = { .reason = NULL };
+
+    if (next.state == WAFER__SYSTEM__STATE__DOWN)
+        return;
+    next.state = WAFER__SYSTEM__STATE__DOWN;
+    next.reason = (char *)reason;
+    UNSET(&next, slow_permille);
+    if (!next.was_down) /* that was counted; to be out of reach is no failure */
+        health_fail(core, &next, failed_us, reason, &change);
+    record_system(core, &next, failed_us);
+    health_change_done(&change);
+}
+
+/* Its host, started anew, may have it in another pool. A job that it still has keeps it where it
+ * is; for whomever else it was kept, it is as if it had failed. */
+static bool leaves_pool(struct core *core, struct system *system, const Wafer__HostedSystem *hosted)
+{
+    if (system->job || (strcmp(system->state.pool, hosted->pool) == 0 &&
+                        strcmp(system->state.platform, hosted->platform) == 0))
+        return false;
+    owned(free) char *why = text_format("its host has it in pool %s now", hosted->pool);
+    system_set(core, system, WAFER__SYSTEM__STATE__DOWN, why);
+    return true;
+}
+
+/* A name belongs to the host that first brought it: two hosts with one name is a mistake of their
+ * configuration, and the second must not take over what the first one runs. But a host that is gone
+ * may be back under another name, or have given the system away. */
+static bool may_have(const struct host *host, const struct system *system)
+{
+    return system->host == host || (!system->job && (system->host->lost || system->is_gone));
+}
+
+static void system_hosted(struct core *core, struct host *host, const Wafer__HostedSystem *hosted)
+{
+    struct system *system = core_system_named(core, hosted->name);
+
+    if (!system) {
+        Wafer__SystemState next = WAFER__SYSTEM_STATE__INIT;
+        next.number = core->next_system;
+        next.name = hosted->name;
+        next.pool = hosted->pool;
+        next.platform = hosted->platform;
+        next.host = host->state.name;
+        record_hosted(core, &next, hosted);
+        return;
+    }
+    if (!may_have(host, system)) {
+        host->is_denied = true;
+        return;
+    }
+    if (hosted->state == WAFER__SYSTEM__STATE__LOST)
+        return;
+    system->is_gone = false;
+    if (hosted->state == WAFER__SYSTEM__STATE__DOWN)
+        system_fail(core, system, hosted->since_us, hosted->reason);
+    bool moves = leaves_pool(core, system, hosted) || system->host != host;
+    Wafer__SystemState next = system->state;
+    if (moves) {
+        next.pool = hosted->pool;
+        next.platform = hosted->platform;
+        next.host = host->state.name;
+    }
+    if (moves || next.state != hosted->state || next.group != hosted->group ||
+        next.slow_permille != hosted->slow_permille)
+        record_hosted(core, &next, hosted);
+}
+
+/* ---- registration ---- */
+
+static int64_t site_lease_us(const struct core *core)
+{
+    return core->config.lease_us + core->config.lease_margin_us;
+}
+
+static void record_host(struct core *core, Wafer__HostState *next)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    SET(next, lease_us, site_lease_us(core));
+    record.kind = WAFER__RECORD_KIND__HOST_CHANGED;
+    record.host = next;
+    record.text = next->name;
+    core_record(core, &record);
+}
+
+static void host_boot(struct core *core, struct host **host, const Wafer__Report *report)
+{
+    Wafer__HostState next = WAFER__HOST_STATE__INIT;
+
+    next.name = report->host;
+    next.boot_id = report->boot_id;
+    next.groups = report->groups;
+    next.n_groups = report->n_groups;
+    record_host(core, &next);
+    *host = core_host(core, report->host);
+}
+
+/* The site has another lease than before. Its Welcome may be lost, so a shorter one is what the
+ * host has only when all that were granted before this start have ended. */
+static void host_follow_lease(struct core *core, const struct host *host)
+{
+    Wafer__HostState next = host->state;
+
+    if (next.lease_us < site_lease_us(core) ||
+        (next.lease_us > site_lease_us(core) && core->mono_us >= core->leases_end_us))
+        record_host(core, &next);
+}
+
+static Wafer__ClockAnchor clock_anchor(const struct core *core)
+{
+    Wafer__ClockAnchor anchor = WAFER__CLOCK_ANCHOR__INIT;
+
+    if (core->clock) {
+        anchor.boottime_us = core->clock->boottime_us;
+        anchor.cluster_us = core->clock->cluster_us;
+        anchor.speed = core->clock->speed;
+    }
+    return anchor;
+}
+
+static void welcome(struct core *core, struct host *host, const Wafer__Report *report)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__Welcome body = WAFER__WELCOME__INIT;
+    Wafer__ClockAnchor anchor = clock_anchor(core);
+
+    body.clock = &anchor;
+    body.lease_us = core->config.lease_us;
+    body.term = core->term;
+    body.has_echo_us = report->has_sent_us;
+    body.echo_us = report->sent_us;
+    message.welcome = &body;
+    effect_agent(core, host, &message);
+}
+
+void host_clock_changed(struct core *core)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__ClockAnchor anchor = clock_anchor(core);
+
+    message.clock = &anchor;
+    for (size_t i = 0; i < core->host_count; i++)
+        effect_agent(core, core->hosts[i], &message);
+}
+
+bool host_answers(const struct host *host)
+{
+    return host->link && !host->silent;
+}
+
+char *host_silence_text(const struct core *core, const struct host *host)
+{
+    char since[TIMESTAMP_TEXT_SIZE];
+
+    if (!host->silent)
+        return NULL;
+    timestamp_format(host_contact_us(core, host) / SECOND_US * SECOND_US, since);
+    return text_format("no word from host %s since %s", host->state.name, since);
+}
+
+char *host_absence_text(const struct core *core, const struct host *host)
+{
+    char *silence = host_silence_text(core, host);
+
+    return silence ? silence : text_copy("its host is not connected");
+}
+
+/* What a host has is free for jobs only while it can be told to start them. */
+static void host_set(struct core *core, struct host *host, uint64_t link, bool silent)
+{
+    bool answered = host_answers(host);
+
+    host->link = link;
+    host->silent = silent;
+    if (answered != host_answers(host))
+        schedule_connected(core, host, !answered);
+}
+
+static void host_set_link(struct core *core, struct host *host, uint64_t link)
+{
+    host_set(core, host, link, host->silent);
+}
+
+static void host_drop(struct core *core, struct host *host)
+{
+    if (host->link) {
+        effect_add(core, EFFECT_DROP_LINK)->link = host->link;
+        map_remove(&core->links, host->link);
+    }
+    host_set_link(core, host, 0);
+}
+
+/* The host has given up systems, and others may have them now: they say so when they register. */
+static void recall_others(struct core *core, const struct host *host)
+{
+    for (size_t i = 0; i < core->host_count; i++)
+        if (core->hosts[i] != host && core->hosts[i]->is_denied)
+            host_drop(core, core->hosts[i]);
+}
+
+/* That are not lost: after a restart nobody waits for a host that was given up before. */
+static bool has_systems(const struct host *host)
+{
+    list_foreach (&host->systems, link)
+        if (CONTAINER_OF(link, struct system, host_link)->state.state != WAFER__SYSTEM__STATE__LOST)
+            return true;
+    return false;
+}
+
+static void record_silence(struct core *core, Wafer__RecordKind kind, const struct job *job,
+                           char *text)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    record.kind = kind;
+    if (job)
+        SET(&record, job, job->state.id);
+    record.text = text;
+    core_record(core, &record);
+}
+
+/* Once for the host, and once for each job there: at its first system. */
+static void tell_silence(struct core *core, const struct host *host, Wafer__RecordKind kind,
+                         char *text)
+{
+    if (!has_systems(host))
+        return;
+    record_silence(core, kind, NULL, text);
+    list_foreach (&host->systems, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, host_link);
+        if (system->job && system->job->state.systems[0] == system->state.number)
+            record_silence(core, kind, system->job, text);
+    }
+}
+
+/* Something comes from it. */
+static void host_heard(struct core *core, struct host *host)
+{
+    if (!host->silent)
+        return;
+    owned(free) char *text = text_format("host %s is heard of again", host->state.name);
+    host_set(core, host, host->link, false);
+    tell_silence(core, host, WAFER__RECORD_KIND__HOST_HEARD, text);
+    core->pass_wanted = true;
+}
+
+static struct host *host_register(struct core *core, uint64_t link, const Wafer__Report *report)
+{
+    struct host *host = core_host(core, report->host);
+
+    if (!host || strcmp(host->state.boot_id, report->boot_id) != 0)
+        host_boot(core, &host, report);
+    if (host->link && host->link != link) {
+        map_remove(&core->links, host->link);
+        effect_add(core, EFFECT_DROP_LINK)->link = host->link;
+    }
+    struct host *other = host_of(core, link);
+    if (other && other != host)
+        host_set_link(core, other, 0); /* whoever spoke on this link speaks for another host now */
+    host_set_link(core, host, link);
+    host->lost = host->is_denied = false;
+    host->checks = report->has_checks && report->checks;
+    map_put(&core->links, link, host);
+    welcome(core, host, report);
+    core->pass_wanted = true;
+    return host;
+}
+
+/* Systems that the host no longer has are down, whatever they were. */
+static void systems_gone(struct core *core, struct host *host, const Wafer__Report *report)
+{
+    for (size_t i = 0; i < report->n_systems; i++) {
+        struct system *system = core_system_named(core, report->systems[i]->name);
+        if (system)
+            system->listed = core->report_count;
+    }
+    bool any = false;
+    list_foreach (&host->systems, link) {
+        struct system *system = CONTAINER_OF(link, struct system, host_link);
+        if (system->listed == core->report_count)
+            continue;
+        system_set(core, system, WAFER__SYSTEM__STATE__DOWN, "its host no longer has it");
+        any |= !system->is_gone;
+        system->is_gone = true;
+    }
+    if (any)
+        recall_others(core, host);
+}
+
+/* ---- what runs there ---- */
+
+static void kill_there(struct core *core, struct host *host, uint64_t job, Wafer__Fence *fence)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__StopJob stop = WAFER__STOP_JOB__INIT;
+
+    stop.job = job;
+    stop.fence = fence;
+    stop.now = true;
+    SET(&stop, power_off, true); /* of what nobody knows nothing may stay */
+    stop.cause = WAFER__CAUSE__CANCELLED;
+    message.stop = &stop;
+    effect_agent(core, host, &message);
+}
+
+/* Its host answers, and the job does not go on. One that stops already has its grace, to the end.
+ */
+static void stalled_there(struct core *core, struct job *job, const Wafer__RunningJob *running,
+                          int64_t told_us)
+{
+    char span[DURATION_TEXT_SIZE];
+
+    if (!running->stalled_us || job->state.state == WAFER__JOB__STATE__STOPPING)
+        return;
+    job_progress_change(job)->stalled_us =
+        host_told_us(core, told_us, job->state.started_us) - running->stalled_us;
+    duration_format(running->stalled_us, span);
+    owned(free) char *text = text_format("no step has ended for %s%s%s", span,
+                                         !running->stalled_by       ? ""
+                                         : job->state.n_systems > 1 ? "; the others wait for "
+                                                                    : " on ",
+                                         running->stalled_by ? running->stalled_by : "");
+    int64_t grace_us = checkpoint_patience_us(job);
+    attempt_stop(core, job, WAFER__CAUSE__SYSTEM_HUNG, grace_us <= 0, grace_us, text, NULL);
+}
+
+static void runs_there(struct core *core, struct host *host, const Wafer__RunningJob *running,
+                       int64_t told_us)
+{
+    struct job *job = job_running_here(core, host, running->job, running->fence);
+
+    if (!job) {
+        kill_there(core, host, running->job, running->fence);
+        return;
+    }
+    attempt_suspended(core, job, running->has_suspended && running->suspended, NULL);
+    struct progress *progress = job_progress_change(job);
+    if (progress->step < running->step)
+        progress->step = running->step;
+    divergence_passed(core, job, running->step);
+    progress->phase = running->phase;
+    attempt_times(core, job, running->times);
+    if (job->state.state == WAFER__JOB__STATE__STOPPING)
+        attempt_send_stop(core, job); /* in case that it did not arrive */
+    stalled_there(core, job, running, told_us);
+}
+
+static void mark_listed(struct core *core, uint64_t id, const Wafer__Fence *fence)
+{
+    struct job *job = core_job(core, id);
+
+    if (job && fence_is_current(core, job, fence))
+        job_progress_change(job)->listed = core->report_count;
+}
+
+/* Jobs that should be there and are not. */
+static void missing_there(struct core *core, struct host *host, const Wafer__Report *report,
+                          bool rebooted)
+{
+    for (size_t i = 0; i < report->n_running; i++)
+        mark_listed(core, report->running[i]->job, report->running[i]->fence);
+    for (size_t i = 0; i < report->n_ended; i++)
+        mark_listed(core, report->ended[i]->job, report->ended[i]->fence);
+    list_foreach (&host->systems, link) {
+        struct system *system = CONTAINER_OF(link, struct system, host_link);
+        struct job *job = system->job;
+        /* Once for each job: at its first system. */
+        if (!job || job->state.systems[0] != system->state.number ||
+            job_progress(job)->listed == core->report_count)
+            continue;
+        if (rebooted)
+            end_job_of(core, system, WAFER__CAUSE__HOST_RESTARTED, "its host came back without it");
+        else if (job->state.state == WAFER__JOB__STATE__STARTING)
+            attempt_send_start(core, job);
+        else if (job->state.state == WAFER__JOB__STATE__STOPPING)
+            attempt_send_stop(core, job);
+    }
+}
+
+/* What else it says of an attempt means more once that has begun, and no other word says when. */
+static void started_there(struct core *core, const struct host *host, const Wafer__Report *report)
+{
+    struct job *job;
+
+    for (size_t i = 0; i < report->n_running; i++) {
+        const Wafer__RunningJob *running = report->running[i];
+        if ((job = job_running_here(core, host, running->job, running->fence)))
+            attempt_started(core, job, running->started_us);
+    }
+    for (size_t i = 0; i < report->n_ended; i++) {
+        const Wafer__AttemptEnd *end = report->ended[i];
+        if (end->started && (job = job_running_here(core, host, end->job, end->fence)))
+            attempt_started(core, job, end->started_us);
+    }
+}
+
+/* Numbers of an agent: only such as make sense. */
+static const Wafer__Trouble *trouble_of(const Wafer__AttemptEnd *end)
+{
+    const Wafer__Trouble *trouble = end->trouble;
+
+    return trouble && trouble->step > 0 && trouble->batch < trouble->next_batch ? trouble : NULL;
+}
+
+static void attempt_reported_end(struct core *core, struct host *host, const Wafer__AttemptEnd *end)
+{
+    struct job *job = job_running_here(core, host, end->job, end->fence);
+
+    if (job) {
+        struct ending ending = { .cause = end->cause,
+                                 .step = end->step,
+                                 .digest = end->has_digest ? &end->digest : NULL,
+                                 .metric_micro = end->has_metric_micro ? &end->metric_micro : NULL,
+                                 .detail = end->detail,
+                                 .system = end->system,
+                                 .signal = end->signal,
+                                 .trouble = trouble_of(end),
+                                 .times = end->times,
+                                 .ended_us = end->time_us };
+        if (end->started)
+            attempt_started(core, job, end->started_us); /* its own word for that was lost */
+        /* The failed system must not be granted again before its own report says what it is. */
+        struct system *failed = end->system ? core_system_named(core, end->system) : NULL;
+        if (end->cause == WAFER__CAUSE__SYSTEM_FAILED && failed && failed->job == job)
+            system_fail(core, failed, end->time_us, end->detail);
+        attempt_ended(core, job, &ending);
+    }
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__JobFence ack = WAFER__JOB_FENCE__INIT;
+    ack.job = end->job;
+    ack.fence = end->fence;
+    message.ended_ack = &ack;
+    effect_agent(core, host, &message);
+}
+
+static void on_report(struct core *core, uint64_t link, const Wafer__Report *report)
+{
+    struct host *host = host_of(core, link);
+    bool rebooted = false;
+
+    if (report->registration) {
+        host = core_host(core, report->host);
+        rebooted = !host || strcmp(host->state.boot_id, report->boot_id) != 0;
+        if (rebooted && host && host->link && host->link != link) {
+            /* Another process under the same name, while the one that we know is connected: that
+             * one may hold the systems, and only its end, or its lease's, proves that it does not.
+             */
+            effect_add(core, EFFECT_DROP_LINK)->link = link;
+            return;
+        }
+        host = host_register(core, link, report);
+    }
+    if (!host) {
+        /* A heartbeat on a link that we do not know: it must register first. */
+        effect_add(core, EFFECT_DROP_LINK)->link = link;
+        return;
+    }
+    host_heard(core, host);
+    host_follow_lease(core, host);
+    core->report_count++;
+    host->speed = report->has_speed ? report->speed : 0;
+    started_there(core, host, report);
+    /* Ends and checkpoints first: what has ended there must not be taken for missing. */
+    for (size_t i = 0; i < report->n_checkpoints; i++)
+        checkpoint_reported(core, host, report->checkpoints[i]);
+    for (size_t i = 0; i < report->n_ended; i++)
+        attempt_reported_end(core, host, report->ended[i]);
+    for (size_t i = 0; i < report->n_running; i++)
+        runs_there(core, host, report->running[i], report->time_us);
+    missing_there(core, host, report, rebooted);
+    for (size_t i = 0; i < report->n_systems; i++)
+        system_hosted(core, host, report->systems[i]);
+    if (report->registration)
+        systems_gone(core, host, report);
+    health_ask(core, host);
+}
+
+static void on_progress(struct core *core, struct host *host, const Wafer__Progress *report)
+{
+    struct job *job = job_running_here(core, host, report->job, report->fence);
+
+    if (!job)
+        return;
+    attempt_started(core, job, 0);
+    struct progress *progress = job_progress_change(job);
+    progress->phase = report->phase;
+    attempt_times(core, job, report->times);
+    progress->step = report->step > progress->step ? report->step : progress->step;
+    divergence_passed(core, job, report->step);
+    if ((progress->has_loss = report->has_loss_micro || progress->has_loss) &&
+        report->has_loss_micro)
+        progress->loss_micro = report->loss_micro;
+    progress->has_rate = report->has_samples_per_s_micro;
+    progress->samples_per_s_micro = report->samples_per_s_micro;
+    progress->has_eta = report->has_eta_us;
+    progress->eta_us = report->eta_us;
+    if (report->cadence) {
+        progress->has_cadence = true;
+        progress->cadence = *report->cadence;
+    }
+    effect_changed(core, job);
+}
+
+void host_message(struct core *core, uint64_t link, const Wafer__ToController *message)
+{
+    struct host *host = host_of(core, link);
+    struct job *job;
+
+    if (message->report) {
+        on_report(core, link, message->report);
+        host = host_of(core, link);
+        if (host) {
+            host->contact_mono_us = core->mono_us;
+            host->unheard = false;
+        }
+        return;
+    }
+    if (!host) {
+        effect_add(core, EFFECT_DROP_LINK)->link = link;
+        return;
+    }
+    host_heard(core, host);
+    host->contact_mono_us = core->mono_us;
+    if (message->started) {
+        job = job_running_here(core, host, message->started->job, message->started->fence);
+        if (job)
+            attempt_started(core, job, message->started->time_us);
+        else
+            kill_there(core, host, message->started->job, message->started->fence);
+    }
+    if (message->progress)
+        on_progress(core, host, message->progress);
+    if (message->checkpoint)
+        checkpoint_reported(core, host, message->checkpoint);
+    if (message->ended)
+        attempt_reported_end(core, host, message->ended);
+    if (message->checked)
+        health_checked(core, host, message->checked);
+    if (message->suspension) {
+        job = job_running_here(core, host, message->suspension->job, message->suspension->fence);
+        if (job)
+            attempt_suspended(core, job, message->suspension->suspended,
+                              message->suspension->detail);
+    }
+}
+
+/* ---- leases ---- */
+
+void host_link_closed(struct core *core, uint64_t link)
+{
+    struct host *host = map_remove(&core->links, link);
+
+    if (host)
+        host_set_link(core, host, 0);
+}
+
+static int64_t silence_end(const struct core *core, const struct host *host)
+{
+    return core->config.silence_us ? host->contact_mono_us + core->config.silence_us : INT64_MAX;
+}
+
+int64_t core_lease_us(const struct core *core)
+{
+    int64_t longest_us = site_lease_us(core);
+
+    for (size_t i = 0; i < core->host_count; i++)
+        if (has_systems(core->hosts[i]) && core->hosts[i]->state.lease_us > longest_us)
+            longest_us = core->hosts[i]->state.lease_us;
+    return longest_us;
+}
+
+static int64_t lease_end(const struct core *core, const struct host *host)
+{
+    int64_t end_us = host->contact_mono_us + site_lease_us(core);
+
+    return end_us > core->leases_end_us ? end_us : core->leases_end_us;
+}
+
+/* When next something is to be done about it. */
+static int64_t patience_end(const struct core *core, const struct host *host)
+{
+    int64_t silence_us = host->silent ? INT64_MAX : silence_end(core, host);
+    int64_t lease_us = lease_end(core, host);
+
+    if (host->lost)
+        return INT64_MAX;
+    return silence_us < lease_us ? silence_us : lease_us;
+}
+
+int64_t host_next_lease(const struct core *core)
+{
+    int64_t next_us = INT64_MAX;
+
+    for (size_t i = 0; i < core->host_count; i++)
+        if (patience_end(core, core->hosts[i]) < next_us)
+            next_us = patience_end(core, core->hosts[i]);
+    return next_us;
+}
+
+/* Nothing starts there any more. What runs there may go on, and nobody may take its place yet. */
+static void host_silent(struct core *core, struct host *host)
+{
+    host_set(core, host, host->link, true);
+    owned(free) char *text = host_silence_text(core, host);
+    tell_silence(core, host, WAFER__RECORD_KIND__HOST_SILENT, text);
+}
+
+/* Silent beyond lease and margin: the agent has stopped all its jobs by itself, so they are dead.
+ */
+static void host_lose(struct core *core, struct host *host)
+{
+    host->lost = true;
+    host_drop(core, host);
+    host_set(core, host, 0, false);
+    list_foreach (&host->systems, link) {
+        struct system *system = CONTAINER_OF(link, struct system, host_link);
+        end_job_of(core, system, WAFER__CAUSE__SYSTEM_LOST, "contact was lost beyond the lease");
+        system_set(core, system, WAFER__SYSTEM__STATE__LOST, "contact was lost beyond the lease");
+    }
+    recall_others(core, host);
+}
+
+void host_check_leases(struct core *core)
+{
+    for (size_t i = 0; i < core->host_count; i++) {
+        struct host *host = core->hosts[i];
+        if (!host->lost && !host->silent && core->mono_us >= silence_end(core, host))
+            host_silent(core, host);
+        if (!host->lost && core->mono_us >= lease_end(core, host))
+            host_lose(core, host);
+    }
+}

@@ -1,0 +1,340 @@
+/* Why a job waits, and what else is asked about one that does. */
+#include "base/duration.h"
+#include "core/placement/claims.h"
+#include "core/placement/schedule.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "base/timestamp.h"
+#include "core/cluster/health.h"
+#include "core/explain/blockers.h"
+#include "core/job/attempts.h"
+#include "core/job/dependencies.h"
+#include "core/placement/named.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule_inside.h"
+#include "core/state/state.h"
+
+static const char *plural(uint32_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+/* Who runs is among the first, as a rule; and lists ask for each that waits. */
+#define ELEMENTS_ASKED 100
+
+static void explain_array(const struct job *job, struct wait *ret)
+{
+    size_t asked = 0;
+
+    ret->reason = WAFER__JOB__REASON__ArrayLimit;
+    ret->detail = text_format("its array runs %u at a time", job->spec->terms.array_parallel);
+    list_foreach (&job->array->elements, link) {
+        const struct job *element = CONTAINER_OF(link, struct job, array_link);
+        if (job_has_systems(element) || element->admitted)
+            ret->blocker_job = element->state.id;
+        if (ret->blocker_job || ++asked == ELEMENTS_ASKED)
+            return;
+    }
+}
+
+char *schedule_shortage_text(const struct core *core, const struct job *job, enum groups_when when)
+{
+    struct lane_demand demand = entry_demand(&job->entry);
+    struct group_shortage shortage;
+
+    demand.systems = schedule_systems_for(core, job);
+    return schedule_is_short(core, job, when, &shortage)
+               ? group_shortage_text(&demand, when, &shortage)
+               : NULL;
+}
+
+/* Systems may be free, and yet it does not pass. */
+static char *ahead_text(const struct core *core, const struct pool *pool, const struct job *job,
+                        uint32_t wanted)
+{
+    if (scheduler_rules(pool->scheduler)->backfill == SCHEDULE_BACKFILL_NONE ||
+        schedule_supply(core, job).free < wanted ||
+        !schedule_has_place(core, pool, job, wanted, GROUPS_FREE))
+        return text_copy("another job is ahead of it");
+    return text_copy(job->entry.limit_us == INT64_MAX
+                         ? "it has no limit, so that it could delay the job ahead of it"
+                         : "it would delay the job ahead of it");
+}
+
+/* Of a queue there is none of its own: to those who wait there are as many systems as it may use.
+ */
+static Wafer__Job__Reason quota_reason(const struct quota *quota)
+{
+    if (quota->meter.spent == METER_BUDGET)
+        return WAFER__JOB__REASON__BudgetSpent;
+    return quota->kind == QUOTA_USER      ? WAFER__JOB__REASON__QuotaUser
+           : quota->kind == QUOTA_PROJECT ? WAFER__JOB__REASON__QuotaProject
+                                          : WAFER__JOB__REASON__Resources;
+}
+
+/* "s1 failed under it; it waits for others of pool wafer, until 12:00 at most" */
+static char *avoided_text(const struct core *core, const struct job *job)
+{
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+    char until[TIMESTAMP_TEXT_SIZE];
+
+    for (size_t i = 0; i < job_avoids(job)->n_systems; i++) {
+        const struct system *system = core_system(core, job_avoids(job)->systems[i]->system);
+        if (health_avoids(core, job, system))
+            buffer_format(&names, "%s%s", names.length ? ", " : "", system->state.name);
+    }
+    owned(free) char *text = buffer_text(&names);
+    timestamp_format_end(health_avoids_until_us(core, job), until);
+    return text_format("%s failed under it; it waits for others of pool %s, until %s at most", text,
+                       job_pool(core, job)->name, until);
+}
+
+/* "needs 2 systems of one host", or "needs 2 of s8, s9" */
+static char *need_text(const struct core *core, const struct job *job, uint32_t wanted)
+{
+    owned(free) char *names = named_text(core, job);
+
+    return *names ? text_format("needs %u of %s", wanted, names)
+                  : text_format("needs %u system%s of one host", wanted, plural(wanted));
+}
+
+/* All that it could have works, and others have it. */
+static void explain_resources(const struct core *core, const struct job *job, uint32_t wanted,
+                              struct wait *ret)
+{
+    const struct pool *pool = job_pool(core, job);
+    uint32_t free = schedule_supply(core, job).free;
+    bool is_short = free >= wanted && !schedule_has_place(core, pool, job, wanted, GROUPS_FREE);
+    bool avoids = !is_short && blockers_avoided(core, job, wanted);
+    owned(free) char *need = need_text(core, job, wanted);
+
+    ret->reason =
+        avoids ? WAFER__JOB__REASON__WaitingForHealthySystem : WAFER__JOB__REASON__Resources;
+    ret->detail = avoids     ? avoided_text(core, job)
+                  : is_short ? schedule_shortage_text(core, job, GROUPS_FREE)
+                             : text_format("%s, %u free", need, free);
+    if (ret->is_brief)
+        return;
+    const struct job *blocker =
+        is_short ? blocker_sharing(core, job, wanted) : blocker_running(core, job, wanted);
+    ret->blocker_job = blocker ? blocker->state.id : 0;
+}
+
+static bool comes_before(const struct pool *pool, const struct job *ahead, const struct job *job)
+{
+    size_t place = scheduler_ahead(pool->scheduler, &ahead->entry, SIZE_MAX);
+
+    return scheduler_ahead(pool->scheduler, &job->entry, place + 1) > place;
+}
+
+/* Not enough works for it, as `detail` says, which this takes. */
+static char *missing_text(const struct core *core, const struct job *job,
+                          const struct supply *supply, char *detail)
+{
+    owned(free) char *text = detail;
+    int64_t shrinks_us = schedule_shrinks_us(core, job);
+    uint32_t fewer = schedule_fewer(core, job, supply);
+
+    if (shrinks_us == INT64_MAX || fewer == job_systems_wanted(job))
+        return TAKE(text);
+    return text_format("%s; it goes on with %u in %lld s", text, fewer,
+                       (long long)((shrinks_us - core->now_us + SECOND_US - 1) / SECOND_US));
+}
+
+static void explain(const struct core *core, const struct job *job, const struct job *ahead,
+                    struct wait *ret)
+{
+    const struct pool *pool = job_pool(core, job);
+    const struct quota *quota;
+    struct reserved_conflict conflict;
+
+    ret->blocker_job = 0;
+    ret->detail = NULL;
+    if (!pool) {
+        ret->reason = WAFER__JOB__REASON__SystemUnavailable;
+        ret->detail = text_format("this site has no pool '%s'", job_queue(job));
+        return;
+    }
+    struct supply supply = schedule_supply_known(core, job);
+    uint32_t wanted = schedule_wants(core, job, &supply);
+    int obstacle = schedule_obstacle(core, job, pool);
+    if (pool->stopped || core->journal_full) {
+        ret->reason = WAFER__JOB__REASON__QueueStopped;
+        const char *why = pool->stopped ? core_queue(core, pool->name)->state.reason : NULL;
+        ret->detail =
+            pool->stopped
+                ? text_format("queue %s is stopped%s%s", pool->name, why ? ": " : "",
+                              why ? why : "")
+                : text_copy("the controller's disk is full, and nothing starts until it has room");
+    } else if (obstacle == WAFER__JOB__REASON__NeverFits) {
+        ret->reason = obstacle;
+        uint32_t most = schedule_most(core, job, pool, &supply);
+        const char *beside =
+            most < supply.known ? " beside those that are kept back as spares" : "";
+        owned(free) char *need = need_text(core, job, wanted);
+        ret->detail =
+            most >= wanted ? schedule_shortage_text(core, job, GROUPS_ALL)
+            : named_any(core, job)
+                ? text_format("%s, and no host has more than %u of them", need, most)
+                : text_format("%s; pool %s has at most %u%s", need, pool->name, most, beside);
+    } else if (obstacle == WAFER__JOB__REASON__Dependency) {
+        const Wafer__DependencyState *open = dependency_open(job);
+        ret->reason = obstacle;
+        ret->detail = dependency_text(open);
+        ret->blocker_job = dependency_blocker(core, open);
+    } else if (obstacle == WAFER__JOB__REASON__DependencyNeverSatisfied) {
+        ret->reason = obstacle;
+        ret->detail = dependency_text(dependency_unmet(job));
+    } else if (obstacle == WAFER__JOB__REASON__PreemptWait) {
+        ret->reason = obstacle;
+        ret->detail = claim_text(core, job, &ret->blocker_job);
+    } else if (obstacle == WAFER__JOB__REASON__BeginTime) {
+        char text[TIMESTAMP_TEXT_SIZE];
+        timestamp_format(job->spec->terms.begin_us, text);
+        ret->reason = obstacle;
+        ret->detail = text_format("begins at %s", text);
+    } else if (obstacle == WAFER__JOB__REASON__ClassNotAllowed) {
+        ret->reason = obstacle;
+        ret->detail = text_format("pool %s no longer takes data of class %s", pool->name,
+                                  level_name(job->spec->terms.level));
+    } else if (obstacle == WAFER__JOB__REASON__ReservationConflict) {
+        ret->reason = obstacle;
+        ret->detail = reserved_refusal(core, job->spec->terms.reservation, NULL, job->state.uid);
+    } else if (obstacle == WAFER__JOB__REASON__SystemUnavailable) {
+        ret->reason = obstacle;
+        ret->detail = named_missing_text(core, job);
+    } else if (obstacle == WAFER__JOB__REASON__ArrayLimit) {
+        explain_array(job, ret);
+    } else if (obstacle == WAFER__JOB__REASON__CheckpointBlocked) {
+        ret->reason = obstacle;
+        ret->detail = text_copy("its newest checkpoint is still being verified");
+    } else if (obstacle >= 0) {
+        int64_t wait_s = (job_not_before_us(core, job) - core->now_us + SECOND_US - 1) / SECOND_US;
+        ret->reason = obstacle;
+        ret->detail = text_format("%s; next try in %lld s",
+                                  job->state.detail ? job->state.detail : "it failed before",
+                                  (long long)wait_s);
+    } else if (!job->entry.chunk && (quota = quotas_obstacle(job))) {
+        ret->reason = quota_reason(quota);
+        ret->detail = quota_text(core, quota, job, ret->is_brief ? NULL : &ret->blocker_job);
+    } else if ((ret->detail = reserved_broken_text(core, job, wanted))) {
+        ret->reason = WAFER__JOB__REASON__SystemUnavailable;
+    } else if (reserved_conflicts(core, job, &conflict)) {
+        ret->reason = WAFER__JOB__REASON__ReservationConflict;
+        ret->detail = reserved_conflict_text(job, &conflict);
+    } else if (named_any(core, job) && schedule_supply(core, job).free < wanted) {
+        explain_resources(core, job, wanted, ret); /* whoever is ahead of it may want others */
+    } else if (supply.healthy < wanted) {          /* to be the first would not help it */
+        ret->reason = WAFER__JOB__REASON__SystemUnavailable;
+        ret->detail =
+            missing_text(core, job, &supply,
+                         text_format("needs %u system%s of one host; pool %s has %u that work",
+                                     wanted, plural(wanted), pool->name, supply.healthy));
+    } else if (!schedule_has_place(core, pool, job, wanted, GROUPS_HEALTHY)) {
+        ret->reason = WAFER__JOB__REASON__SystemUnavailable;
+        ret->detail =
+            missing_text(core, job, &supply, schedule_shortage_text(core, job, GROUPS_HEALTHY));
+    } else if (ahead && comes_before(pool, ahead, job)) {
+        ret->reason = WAFER__JOB__REASON__Priority;
+        ret->blocker_job = ahead->state.id;
+        ret->detail = ahead_text(core, pool, job, wanted);
+    } else {
+        explain_resources(core, job, wanted, ret);
+    }
+}
+
+void schedule_explain(const struct core *core, const struct job *job, struct wait *ret)
+{
+    struct pool *pool = job_pool(core, job);
+
+    ret->since_us = job_waiting_since_us(job);
+    explain(core, job, pool ? schedule_head(pool) : NULL, ret);
+}
+
+/* ---- questions about one job ---- */
+
+uint32_t schedule_most_for(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+    struct supply supply = schedule_supply(core, job);
+
+    return schedule_most(core, job, pool, &supply);
+}
+
+bool schedule_is_ready(const struct core *core, const struct job *job)
+{
+    return schedule_bar(core, job, job_pool(core, job)) < 0 &&
+           (job->entry.chunk || !quotas_obstacle(job));
+}
+
+uint32_t schedule_systems_for(const struct core *core, const struct job *job)
+{
+    struct supply supply = schedule_supply_known(core, job);
+
+    return schedule_wants(core, job, &supply);
+}
+
+bool schedule_is_short(const struct core *core, const struct job *job, enum groups_when when,
+                       struct group_shortage *ret)
+{
+    const struct pool *pool = job_pool(core, job);
+    struct supply supply = schedule_supply(core, job);
+    struct lane_demand demand = entry_demand(&job->entry);
+
+    demand.systems = schedule_wants(core, job, &supply);
+    if (supply_when(&supply, when) < demand.systems ||
+        schedule_has_place(core, pool, job, demand.systems, when))
+        return false;
+    groups_short(core, pool, &demand, when, ret);
+    return true;
+}
+
+uint64_t schedule_position(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+
+    return 1 + scheduler_ahead(pool->scheduler, &job->entry, SIZE_MAX);
+}
+
+static bool is_beyond(const struct quota *quota, uint32_t wanted)
+{
+    return quota && (quota->meter.spent == METER_HOURS || quota_keeps(quota, wanted));
+}
+
+static bool is_budget_spent(const struct job *job)
+{
+    for (int i = 0; i < QUOTA_KINDS; i++) {
+        const struct quota *quota = job_quota(job, (enum quota_kind)i);
+        if (quota && quota->meter.spent == METER_BUDGET)
+            return true;
+    }
+    return false;
+}
+
+bool schedule_is_kept_by(const struct core *core, const struct job *job, Wafer__Job__Reason reason)
+{
+    const struct pool *pool = job_pool(core, job);
+    struct supply supply = schedule_supply(core, job);
+    uint32_t wanted = schedule_wants(core, job, &supply);
+    struct reserved_conflict conflict;
+    switch (reason) {
+    case WAFER__JOB__REASON__ReservationConflict:
+        return schedule_obstacle_holds(core, job, pool, &supply, reason) ||
+               reserved_conflicts(core, job, &conflict);
+    case WAFER__JOB__REASON__QueueStopped: return pool->stopped;
+    case WAFER__JOB__REASON__SystemUnavailable:
+        return wanted > supply.healthy ||
+               !schedule_has_place(core, pool, job, wanted, GROUPS_HEALTHY);
+    case WAFER__JOB__REASON__Resources:
+        if (claim_is_complete(core, job))
+            return false;
+        return wanted > supply.free || !schedule_has_place(core, pool, job, wanted, GROUPS_FREE);
+    case WAFER__JOB__REASON__BudgetSpent: return is_budget_spent(job);
+    case WAFER__JOB__REASON__QuotaUser: return is_beyond(job_quota(job, QUOTA_USER), wanted);
+    case WAFER__JOB__REASON__QuotaProject: return is_beyond(job_quota(job, QUOTA_PROJECT), wanted);
+    case WAFER__JOB__REASON__Priority: return scheduler_ahead(pool->scheduler, &job->entry, 1) > 0;
+    default: return schedule_obstacle_holds(core, job, pool, &supply, reason);
+    }
+}

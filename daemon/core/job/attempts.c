@@ -1,0 +1,878 @@
+#include "core/job/attempts.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/later.h"
+#include "base/memory.h"
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
+#include "core/job/checkpoints.h"
+#include "core/job/divergence.h"
+#include "core/job/fallback.h"
+#include "core/job/origins.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+#include "model/given_up.h"
+
+#define KILL_US MINUTE_US /* a job that is killed ends within */
+
+static void record_end(struct core *core, Wafer__RecordKind kind, const Wafer__JobState *next,
+                       const char *text, const uid_t *uid, Wafer__AttemptState *attempt)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState state = *next;
+
+    record.kind = kind;
+    record.job_state = &state;
+    record.text = (char *)text;
+    record.attempt = attempt;
+    SET(&record, job, next->id);
+    if (next->has_cause)
+        SET(&record, cause, next->cause);
+    if (uid)
+        SET(&record, uid, *uid);
+    SET(&state, version, next->version + 1);
+    struct job *job = core_job(core, next->id);
+    /* What a limit holds its owner may release, but not what an operator held before that. */
+    bool is_theirs = state.state == WAFER__JOB__STATE__HELD && job->state.held_by_admin;
+    if (attempt && job_stop(job)->held &&
+        (state.state == WAFER__JOB__STATE__PENDING || is_theirs)) {
+        state.state = WAFER__JOB__STATE__HELD;
+        state.detail = job_stop(job)->held_reason;
+        UNSET(&state, cause); /* as in hold() */
+        SET(attempt, held, true);
+    }
+    core_record(core, &record);
+
+    job = core_job(core, next->id);
+    if (job)
+        effect_changed(core, job);
+}
+
+static void record_job(struct core *core, Wafer__RecordKind kind, const Wafer__JobState *next,
+                       const char *text, const uid_t *uid)
+{
+    record_end(core, kind, next, text, uid, NULL);
+}
+
+/* ---- start ---- */
+
+void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count)
+{
+    Wafer__JobState next = job->state;
+    const Wafer__CheckpointState *own = checkpoint_to_resume(job), *resume = own;
+    uint32_t numbers[LIMIT_SYSTEMS];
+    uint64_t step = 0;
+
+    if (checkpoint_named_is_lost(job)) {
+        job_end(core, job, WAFER__JOB__STATE__FAILED, WAFER__CAUSE__CHECKPOINT_UNREADABLE,
+                "the checkpoint that was named to resume from is damaged", NULL);
+        return;
+    }
+    if (!resume)
+        resume = origin_to_resume(&job->state);
+    if (!resume)
+        resume = job->state.origin; /* if only to say that it is damaged */
+    for (size_t i = 0; i < count; i++) {
+        assert(system_is_healthy(systems[i]));
+        numbers[i] = systems[i]->state.number;
+    }
+    next.state = WAFER__JOB__STATE__STARTING;
+    next.epoch++;
+    next.systems = numbers;
+    next.n_systems = count;
+    SET(&next, granted_us, core->now_us);
+    UNSET(&next, not_before_us);
+    UNSET(&next, cause);
+    next.detail = NULL;
+    next.shortage = NULL;
+    UNSET(&next, resume_checkpoint);
+    if (resume) {
+        SET(&next, resume_checkpoint, resume->number);
+        if (own || !job->state.weights_only)
+            step = resume->step;
+    }
+    SET(&next, resume_step, step);
+    /* Whatever was executed beyond that step is executed again. */
+    if (job->state.outcome && job->state.outcome->step > step)
+        SET(&next, steps_lost, job->state.steps_lost + job->state.outcome->step - step);
+    next.outcome = NULL;
+    next.last_save = NULL;
+    if (!job->state.has_committed_step || job->state.committed_step > step)
+        SET(&next, committed_step, step);
+
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    buffer_format(&text, "on");
+    for (size_t i = 0; i < count && i < 16; i++)
+        buffer_format(&text, "%s%s", i ? ", " : " ", systems[i]->state.name);
+    if (count > 16)
+        buffer_format(&text, " and %zu more", count - 16);
+    if (resume)
+        buffer_format(&text, "; from step %llu", (unsigned long long)step);
+    owned(free) char *line = buffer_text(&text);
+
+    uint64_t id = job->state.id;
+    owned(divergence_free) Wafer__DivergenceState *divergence =
+        divergence_resumed(&job->state, step);
+    if (divergence)
+        next.divergence = divergence;
+    record_job(core, WAFER__RECORD_KIND__JOB_GRANTED, &next, line, NULL);
+    job = core_job(core, id);
+    struct progress *progress = job_progress_change(job);
+    *progress = (struct progress){
+        .job = job, .step = step, .listed = progress->listed, .slow_left = progress->slow_left
+    };
+    list_init(&progress->interrupted_link);
+    attempt_send_start(core, job);
+}
+
+void attempt_send_start(struct core *core, struct job *job)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__StartJob start = WAFER__START_JOB__INIT;
+    Wafer__Fence fence = { .base = PROTOBUF_C_MESSAGE_INIT(&wafer__fence__descriptor),
+                           .term = core->term,
+                           .epoch = job->state.epoch };
+    char *names[LIMIT_SYSTEMS];
+
+    start.job = job->state.id;
+    start.fence = &fence;
+    start.attempt = job->state.attempt + 1;
+    start.spec = (ProtobufCBinaryData){ job->spec->length, job->spec->packed };
+    for (size_t i = 0; i < job->state.n_systems; i++)
+        names[i] = core_system(core, job->state.systems[i])->state.name;
+    start.systems = names;
+    start.n_systems = job->state.n_systems;
+    if (job->state.has_array_index)
+        SET(&start, array_index, job->state.array_index);
+    Wafer__CadenceTerms cadence = cadence_terms(core, job);
+    start.cadence = &cadence;
+    owned(free) Wafer__BatchWindow **skip = divergence_windows(&job->state, &start.n_skip);
+    start.skip = skip;
+    if (job->state.has_resume_checkpoint) {
+        /* Its origin may be in memory too, with the job that it is of. */
+        struct checkpoint *own = core_checkpoint(core, job->state.resume_checkpoint);
+        bool is_own = own && own->job == job;
+        start.resume =
+            is_own ? &own->state
+                   : (Wafer__CheckpointState *)origin_numbered(job, job->state.resume_checkpoint);
+        if (!is_own && job->state.weights_only)
+            SET(&start, weights_only, true);
+    }
+    message.start = &start;
+    effect_agent(core, job_host(core, job), &message);
+}
+
+void attempt_started(struct core *core, struct job *job, int64_t told_us)
+{
+    if (job->state.state != WAFER__JOB__STATE__STARTING)
+        return;
+    Wafer__JobState next = job->state;
+    int64_t started_us = host_told_us(core, told_us, next.granted_us);
+    owned(free) char *text = text_format("attempt %u", job->state.attempt + 1);
+
+    next.state = WAFER__JOB__STATE__RUNNING;
+    next.attempt++;
+    UNSET(&next, launch_refusals);
+    SET(&next, started_us, started_us);
+    if (!next.has_first_started_us)
+        SET(&next, first_started_us, started_us);
+    record_job(core, WAFER__RECORD_KIND__JOB_STARTED, &next, text, NULL);
+}
+
+void attempt_suspended(struct core *core, struct job *job, bool suspended, const char *detail)
+{
+    Wafer__JobState next = job->state;
+
+    if (suspended && job->state.state == WAFER__JOB__STATE__RUNNING)
+        next.state = WAFER__JOB__STATE__SUSPENDED;
+    else if (!suspended && job->state.state == WAFER__JOB__STATE__SUSPENDED)
+        next.state = WAFER__JOB__STATE__RUNNING;
+    else
+        return;
+    next.detail = suspended ? (char *)detail : NULL;
+    record_job(core,
+               suspended ? WAFER__RECORD_KIND__JOB_SUSPENDED : WAFER__RECORD_KIND__JOB_CONTINUED,
+               &next, detail, NULL);
+}
+
+/* ---- stop ---- */
+
+int64_t job_grace_us(const struct job *job)
+{
+    int64_t save_us = checkpoint_usual_us(job);
+
+    if (job->spec->terms.grace_us >= 0)
+        return job->spec->terms.grace_us;
+    /* One may be under way, and the one of the stop comes after it. */
+    return later_us(10 * MINUTE_US, later_us(save_us, save_us));
+}
+
+/* How the job ends if this cause is what ended its attempt; -1: it does not, it tries again. */
+static int final_state(const struct core *core, const struct job *job, Wafer__Cause cause)
+{
+    switch (cause) {
+    case WAFER__CAUSE__FINISHED:
+    case WAFER__CAUSE__STOP_METRIC:
+    case WAFER__CAUSE__STOP_STALLED:
+    case WAFER__CAUSE__STOP_COST: return WAFER__JOB__STATE__SUCCEEDED;
+    case WAFER__CAUSE__CANCELLED: return WAFER__JOB__STATE__CANCELLED;
+    case WAFER__CAUSE__DEADLINE:
+    case WAFER__CAUSE__TIME_LIMIT: return WAFER__JOB__STATE__TIMEOUT;
+    case WAFER__CAUSE__NOTHING_TO_DO:
+    case WAFER__CAUSE__CHECKPOINT_UNWRITABLE: return WAFER__JOB__STATE__FAILED;
+    case WAFER__CAUSE__PREEMPTED:
+    case WAFER__CAUSE__SYSTEM_SLOW:
+    case WAFER__CAUSE__REQUEUED: return -1;
+    default: /* an agent's word: a newer one may know causes that we do not */
+        if ((unsigned)cause < 64 && job->spec->terms.retry_never >> cause & 1)
+            return WAFER__JOB__STATE__FAILED;
+        return recovery_rule(&core->recovery, cause)->action == RECOVERY_FAIL
+                   ? WAFER__JOB__STATE__FAILED
+                   : -1;
+    }
+}
+
+bool attempt_stops_to_wait(const struct core *core, const struct job *job)
+{
+    return job->state.state == WAFER__JOB__STATE__STOPPING &&
+           final_state(core, job, job->state.cause) < 0;
+}
+
+void attempt_send_stop(struct core *core, struct job *job)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__StopJob stop = WAFER__STOP_JOB__INIT;
+    Wafer__Fence fence = { .base = PROTOBUF_C_MESSAGE_INIT(&wafer__fence__descriptor),
+                           .term = core->term,
+                           .epoch = job->state.epoch };
+
+    stop.job = job->state.id;
+    stop.fence = &fence;
+    stop.now = job_stop(job)->now;
+    stop.save = !stop.now &&
+                (job->spec->terms.save_on_stop || job->state.cause == WAFER__CAUSE__SYSTEM_HUNG);
+    if (job_stop(job)->power_off)
+        SET(&stop, power_off, true);
+    stop.cause = job->state.cause;
+    message.stop = &stop;
+    effect_agent(core, job_host(core, job), &message);
+}
+
+void attempt_stop(struct core *core, struct job *job, Wafer__Cause cause, bool now,
+                  int64_t grace_us, const char *text, const uid_t *uid)
+{
+    Wafer__JobState next = job->state;
+    Wafer__StopState stop = *job_stop(job);
+    uint64_t id = job->state.id;
+
+    assert(job_has_systems(job));
+    next.state = WAFER__JOB__STATE__STOPPING;
+    next.stop = &stop;
+    /* The first that ends the job decides, whatever stops it too; but for a person's cancel. */
+    if (job->state.state != WAFER__JOB__STATE__STOPPING ||
+        final_state(core, job, job->state.cause) < 0 ||
+        (cause == WAFER__CAUSE__CANCELLED && job->state.cause != cause)) {
+        SET(&next, cause, cause);
+        next.detail = (char *)text;
+    }
+    if (now)
+        SET(&stop, now, true);
+    /* A grace may come from a client: what no clock reaches is as good as for ever. */
+    int64_t deadline_us = core->now_us;
+    if (!now && grace_us > 0)
+        deadline_us = later_us(deadline_us, grace_us);
+    if (!job->state.stop || deadline_us < stop.deadline_us)
+        stop.deadline_us = deadline_us;
+    record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next, text, uid);
+    attempt_send_stop(core, core_job(core, id));
+}
+
+/* It was killed, and is still there: without power nothing goes on. Its systems are down then,
+ * until their host says otherwise. */
+static void power_off(struct core *core, struct job *job)
+{
+    Wafer__JobState next = job->state;
+    Wafer__StopState stop = *job_stop(job);
+    uint64_t id = next.id;
+
+    SET(&stop, power_off, true);
+    next.stop = &stop;
+    record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next,
+               "it does not stop: its systems are switched off", NULL);
+    attempt_send_stop(core, core_job(core, id));
+}
+
+void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char *text)
+{
+    Wafer__JobState next = job->state;
+    Wafer__StopState stop = WAFER__STOP_STATE__INIT;
+    uint64_t id = next.id;
+
+    next.state = WAFER__JOB__STATE__STOPPING;
+    next.stop = &stop;
+    SET(&next, cause, WAFER__CAUSE__PREEMPTED);
+    next.detail = (char *)text;
+    SET(&next, preempted_for, by);
+    stop.deadline_us = later_us(core->now_us, job_grace_us(job));
+    record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next, text, NULL);
+    attempt_send_stop(core, core_job(core, id));
+}
+
+/* ---- end ---- */
+
+int64_t attempt_cost(const struct core *core, const struct job *job, int64_t until_us)
+{
+    const struct pool *pool = job_pool(core, job);
+
+    if (!pool || !job->state.has_granted_us)
+        return 0;
+    int64_t held_us = until_us - job->state.granted_us;
+    return (int64_t)((__int128)pool->price_micro * held_us * (int64_t)job->state.n_systems /
+                     HOUR_US);
+}
+
+/* What the attempt that is `over` leaves behind in the state of its job, whatever comes next;
+ * `outcome` and `used` are parts of it. */
+static void close_attempt(struct core *core, struct job *job, const struct ending *ending,
+                          const Wafer__AttemptState *over, Wafer__JobState *next,
+                          Wafer__OutcomeState *outcome, Wafer__UsedState *used)
+{
+    uint64_t known = job_step(job);
+    uint64_t step = ending->step > known ? ending->step : known;
+
+    *used = *job_used(&job->state);
+    used->system_us += (over->ended_us - over->granted_us) * (int64_t)over->n_systems;
+    used->cost_micro += over->cost_micro;
+    next->used = used;
+    if (over->has_started_us)
+        SET(next, run_us, job->state.run_us + over->ended_us - over->started_us);
+    SET(next, cause, ending->cause);
+    next->detail = (char *)ending->detail;
+    *outcome = (Wafer__OutcomeState)WAFER__OUTCOME_STATE__INIT;
+    outcome->step = step;
+    SET(outcome, ended_us, core->now_us);
+    for (size_t i = 0; ending->system && i < job->state.n_systems; i++)
+        if (strcmp(core_system(core, job->state.systems[i])->state.name, ending->system) == 0)
+            SET(outcome, first_failure, (uint32_t)i);
+    if (ending->signal)
+        SET(outcome, signal, ending->signal);
+    if (ending->digest && ending->digest->len)
+        SET(outcome, digest, *ending->digest);
+    if (ending->metric_micro)
+        SET(outcome, metric_micro, *ending->metric_micro);
+    next->outcome = outcome;
+    next->n_systems = 0;
+    next->systems = NULL;
+    if (next->next_queue) {
+        next->queue = next->next_queue;
+        next->next_queue = NULL;
+    }
+    UNSET(next, started_us);
+    UNSET(next, granted_us);
+    next->stop = NULL;
+}
+
+/* `attempt`: what ends with it, or NULL. */
+static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State state,
+                     const char *text, const uid_t *uid, Wafer__AttemptState *attempt)
+{
+    struct job *job = core_job(core, next->id);
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    checkpoint_begun_lost(core, job);
+    next->state = state;
+    next->queue = job->state.queue; /* wherever it was to go on: it does not */
+    next->next_queue = NULL;
+    SET(next, ended_us, attempt ? attempt->ended_us : core->now_us);
+    SET(next, version, next->version + 1);
+
+    /* The view that history keeps is made of the state as it will be. */
+    Wafer__JobState before = job->state;
+    next->spec_digest = before.spec_digest;
+    job->state = *next;
+    record.view = view_job(core, job);
+    job->state = before;
+
+    record.kind = WAFER__RECORD_KIND__JOB_ENDED;
+    record.job_state = next;
+    record.attempt = attempt;
+    record.text = (char *)text;
+    SET(&record, job, next->id);
+    SET(&record, cause, next->cause);
+    if (uid)
+        SET(&record, uid, *uid);
+    job->is_changed = false; /* this is the last that watchers hear */
+    if (core->watched) {
+        struct effect *effect = effect_add(core, EFFECT_CHANGED);
+        effect->job = next->id;
+        effect->uid = next->uid;
+        effect->removed = true;
+        effect->view = MESSAGE_COPY(record.view);
+    }
+    /* Half written checkpoints go with the job; they must be marked before it can leave memory. */
+    checkpoint_drop_incomplete(core, job);
+    core_record(core, &record);
+    wafer__job__free_unpacked(record.view, NULL);
+}
+
+void job_end(struct core *core, struct job *job, Wafer__Job__State state, Wafer__Cause cause,
+             const char *text, const uid_t *uid)
+{
+    Wafer__JobState next = job->state;
+
+    assert(!job_has_systems(job));
+    SET(&next, cause, cause);
+    next.detail = (char *)text;
+    end_with(core, &next, state, text, uid, NULL);
+}
+
+static int64_t limit_due_us(const struct job *job)
+{
+    if (!job->state.has_started_us)
+        return INT64_MAX;
+    return later_us(job->state.started_us, job_limit_left_us(job));
+}
+
+static int64_t cost_due_us(const struct core *core, const struct job *job)
+{
+    const struct job_terms *terms = &job->spec->terms;
+    const struct pool *pool = job_pool(core, job);
+
+    if (!terms->max_cost_micro || !pool || !pool->price_micro || !job->state.n_systems)
+        return INT64_MAX;
+    int64_t left_micro = terms->max_cost_micro - job_used(&job->state)->cost_micro;
+    if (left_micro < 0)
+        left_micro = 0;
+    __int128 due_us = job->state.granted_us + (__int128)left_micro * HOUR_US / pool->price_micro /
+                                                  (int64_t)job->state.n_systems;
+    return due_us < INT64_MAX ? (int64_t)due_us : INT64_MAX;
+}
+
+/* It was over before the time came for which we stopped it: nobody had told us yet. */
+static bool was_over(const struct core *core, const struct job *job, int64_t ended_us)
+{
+    switch (job->state.cause) {
+    case WAFER__CAUSE__TIME_LIMIT: return ended_us < limit_due_us(job);
+    case WAFER__CAUSE__DEADLINE: return ended_us < job->spec->terms.deadline_us;
+    case WAFER__CAUSE__STOP_COST: return ended_us < cost_due_us(core, job);
+    default: return false;
+    }
+}
+
+/* What we asked for decides over what came of it: our own stop never makes a failure, and a cancel
+ * that was acknowledged is one. Only a run that reached its end anyway has done so. */
+static Wafer__Cause deciding_cause(const struct core *core, const struct job *job,
+                                   Wafer__Cause reported, int64_t ended_us)
+{
+    if (job->state.state != WAFER__JOB__STATE__STOPPING || was_over(core, job, ended_us))
+        return reported;
+    bool done = reported == WAFER__CAUSE__FINISHED || reported == WAFER__CAUSE__STOP_METRIC ||
+                reported == WAFER__CAUSE__STOP_STALLED;
+    return done && job->state.cause != WAFER__CAUSE__CANCELLED ? reported : job->state.cause;
+}
+
+void job_end_back_off(Wafer__JobState *next)
+{
+    if (next->failures || next->launch_refusals)
+        UNSET(next, not_before_us);
+    UNSET(next, failures);
+    UNSET(next, launch_refusals);
+}
+
+int64_t job_not_before_us(const struct core *core, const struct job *job)
+{
+    const Wafer__JobState *state = &job->state;
+    int64_t left_us = core->leases_end_us - core->mono_us;
+
+    if (!state->has_not_before_us)
+        return INT64_MIN;
+    if (state->failures || state->launch_refusals || left_us <= 0)
+        return state->not_before_us;
+    /* Cluster time may leap, and no lease ends earlier for that. */
+    int64_t proven_us = later_us(core->now_us, left_us * core_speed(core));
+    return proven_us > state->not_before_us ? proven_us : state->not_before_us;
+}
+
+/* The attempt was the last there. */
+static void fall_back(struct core *core, struct job *job, Wafer__JobState *next,
+                      const struct pool *pool, const char *text, Wafer__AttemptState *attempt)
+{
+    next->state = WAFER__JOB__STATE__PENDING;
+    owned(free) char *moved = fallback_take(job, pool, next);
+    owned(free) char *both = text_format("%s%s%s", text ? text : "", text ? "; " : "", moved);
+    if (next->state == WAFER__JOB__STATE__HELD) {
+        SET(attempt, held, true);
+        next->detail = moved;
+    }
+    record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, both, NULL, attempt);
+}
+
+/* The cause says that nobody but a limit holds it: its owner may let it go. */
+static void hold_for_limit(Wafer__JobState *next, Wafer__Cause cause)
+{
+    next->state = WAFER__JOB__STATE__HELD;
+    SET(next, held_by_admin, true);
+    SET(next, cause, cause);
+}
+
+void attempt_judge(struct core *core, struct job *job)
+{
+    Wafer__JobState next = job->state;
+
+    if (next.state != WAFER__JOB__STATE__PENDING || !next.failures || !next.outcome ||
+        !next.outcome->last_try || checkpoint_is_awaited(job))
+        return;
+    const struct pool *other = fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT);
+    owned(free) char *moved = other ? fallback_take(job, other, &next) : NULL;
+    if (!other)
+        hold_for_limit(&next, WAFER__CAUSE__RETRY_LIMIT);
+    else if (next.state == WAFER__JOB__STATE__HELD)
+        next.detail = moved;
+    record_job(core,
+               next.state == WAFER__JOB__STATE__HELD ? WAFER__RECORD_KIND__JOB_HELD
+                                                     : WAFER__RECORD_KIND__JOB_MOVED,
+               &next, moved ? moved : "no checkpoint of its last attempt can be used", NULL);
+}
+
+static void wait_again(struct core *core, struct job *job, Wafer__JobState *next,
+                       Wafer__Cause cause, bool started, const char *text,
+                       Wafer__AttemptState *attempt)
+{
+    const struct job_terms *terms = &job->spec->terms;
+    const struct recovery_rule *rule = recovery_rule(&core->recovery, cause);
+    const struct launch_rule *launch = &core->recovery.launch;
+    uint32_t tries = 0, max = started ? recovery_max(rule, terms) : launch->max;
+    const Wafer__CheckpointState *newest = checkpoint_to_resume(job);
+    bool progressed = newest && newest->step > job->state.resume_step;
+    bool is_held = rule->action == RECOVERY_HOLD;
+
+    next->state = WAFER__JOB__STATE__PENDING;
+    if (cause == WAFER__CAUSE__PREEMPTED || cause == WAFER__CAUSE__SYSTEM_SLOW) {
+        tries = 0; /* what it failed at before still counts */
+    } else if (cause == WAFER__CAUSE__REQUEUED) {
+        UNSET(next, failures);
+    } else if (!started) {
+        /* A refused launch is no attempt: it has a count and a wait of its own. */
+        tries = next->launch_refusals + 1;
+        SET(next, launch_refusals, tries);
+    } else {
+        tries = progressed && !terms->retry_counts_all ? 0 : next->failures + 1;
+        SET(next, failures, tries);
+    }
+    /* Whether it got on is not known before the verdict on what it has saved. */
+    bool is_open = started && !terms->retry_counts_all && checkpoint_is_awaited(job);
+    bool is_over = tries > max && !is_open;
+    const struct pool *other =
+        is_over && !is_held ? fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT) : NULL;
+    if (other) {
+        fall_back(core, job, next, other, text, attempt);
+        return;
+    }
+    if (is_over || is_held) {
+        hold_for_limit(next, started || cause != WAFER__CAUSE__LAUNCH_REFUSED
+                                 ? WAFER__CAUSE__RETRY_LIMIT
+                                 : cause);
+    } else if (tries > max) {
+        SET(next->outcome, last_try, true); /* attempt_judge() has the last word */
+    } else if (tries) {
+        int64_t wait_us = started ? recovery_wait_us(rule, terms, cause, tries)
+                                  : launch_wait_us(launch, cause, tries);
+        if (wait_us)
+            SET(next, not_before_us, later_us(attempt->ended_us, wait_us));
+    }
+    if (next->has_not_before_us)
+        SET(attempt, not_before_us, next->not_before_us);
+    if (next->state == WAFER__JOB__STATE__HELD)
+        SET(attempt, held, true);
+    record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* The training went wrong: it goes on from before that, if it may. */
+static void go_back(struct core *core, struct job *job, Wafer__JobState *next,
+                    const struct ending *ending, const char *text, Wafer__AttemptState *attempt)
+{
+    struct divergence_verdict verdict = divergence_judge(core, job, ending);
+    owned(free) char *both = text && verdict.text ? text_format("%s; %s", text, verdict.text)
+                             : verdict.text       ? text_copy(verdict.text)
+                                                  : text_copy(text);
+    const struct pool *other =
+        verdict.is_spent ? fallback_pool(core, job, WAFER__CAUSE__DIVERGED) : NULL;
+
+    free(verdict.text);
+    next->divergence = verdict.divergence;
+    if (next->resume_wish &&
+        given_up_step(next, next->resume_wish->step, 0, next->resume_wish->asked_epoch))
+        next->resume_wish =
+            NULL; /* it began from where a person wanted it, and that was too near */
+    next->state = verdict.state;
+    if (other) {
+        UNSET(verdict.divergence, spent);
+        fall_back(core, job, next, other, both, attempt);
+    } else if (verdict.state == WAFER__JOB__STATE__FAILED) {
+        end_with(core, next, WAFER__JOB__STATE__FAILED, both, NULL, attempt);
+    } else {
+        if (verdict.state == WAFER__JOB__STATE__HELD) {
+            SET(next, held_by_admin, true);
+            SET(next, cause, WAFER__CAUSE__DIVERGED); /* its owner may let it go */
+            SET(attempt, held, true);
+        }
+        record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, both, NULL, attempt);
+    }
+    wafer__divergence_state__free_unpacked(verdict.divergence, NULL);
+}
+
+/* The system on which the attempt failed; NULL: it was none, or not what decided. */
+static struct system *suspect(const struct core *core, const struct ending *ending,
+                              Wafer__Cause cause)
+{
+    enum failure_class class = failure_class(cause);
+    bool is_suspect = cause == ending->cause && cause != WAFER__CAUSE__LAUNCH_REFUSED &&
+                      (class == FAILURE_SYSTEM || class == FAILURE_DIVERGENCE);
+
+    return ending->system && is_suspect ? core_system_named(core, ending->system) : NULL;
+}
+
+/* All of its host, up to LIMIT_AVOIDS. */
+static size_t systems_beside(const struct core *core, const struct job *job,
+                             uint32_t numbers[static LIMIT_AVOIDS])
+{
+    size_t count = 0;
+
+    list_foreach (&job_host(core, job)->systems, link)
+        if (count < LIMIT_AVOIDS)
+            numbers[count++] = CONTAINER_OF(link, struct system, host_link)->state.number;
+    return count;
+}
+
+/* No single system is to blame: are all that the attempt had to be left? To tell whether it is the
+ * program, or what it trains on, always; else where the site says so. `shrink` is also what holds
+ * by default where a host went away, and one that is back may have its jobs again. */
+static bool leaves_all(enum failure_class class, enum recovery_action action)
+{
+    switch (class) {
+    case FAILURE_PROGRAM:
+    case FAILURE_DIVERGENCE: return true;
+    case FAILURE_STORE:
+    case FAILURE_COMPILE:
+    case FAILURE_CONFIGURATION:
+    case FAILURE_DATA: return action == RECOVERY_ELSEWHERE || action == RECOVERY_SHRINK;
+    default: return action == RECOVERY_ELSEWHERE;
+    }
+}
+
+/* Where the next attempt is rather not to be: on the system that failed, or on none of those where
+ * it went wrong. What cannot be read on one system cannot be read on any of its host. */
+static void avoid(const struct core *core, const struct job *job, const struct system *failed,
+                  const Wafer__AttemptState *over, Wafer__JobState *next, struct avoid_change *ret)
+{
+    enum recovery_action action = recovery_rule(&core->recovery, over->cause)->action;
+    bool lightly = action == RECOVERY_RETRY;
+    uint32_t numbers[LIMIT_AVOIDS];
+
+    if (failed)
+        health_avoid(core, next, &failed->state.number, 1, over->ended_us, lightly, ret);
+    else if (over->cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE ||
+             over->cause == WAFER__CAUSE__CHECKPOINT_UNREACHABLE)
+        health_avoid(core, next, numbers, systems_beside(core, job, numbers), over->ended_us,
+                     lightly, ret);
+    else if (leaves_all(failure_class(over->cause), action))
+        health_avoid(core, next, job->state.systems, job->state.n_systems, over->ended_us, lightly,
+                     ret);
+}
+
+/* A hang began long before the attempt was ended for it. */
+static int64_t failed_us(const struct job *job, const struct ending *ending, Wafer__Cause cause)
+{
+    int64_t stalled_us = job_progress(job)->stalled_us;
+
+    return cause == WAFER__CAUSE__SYSTEM_HUNG && stalled_us ? stalled_us : ending->failed_us;
+}
+
+/* Of an attempt that nobody saw end only that counts which is known of it: that it began its last
+ * checkpoint. */
+static int64_t ended_us_of(const struct core *core, const struct job *job,
+                           const struct ending *ending)
+{
+    int64_t known_us = job->state.has_started_us ? job->state.started_us : job->state.granted_us;
+
+    if (!ending->unseen)
+        return host_told_us(core, ending->ended_us, known_us);
+    list_foreach (&job->checkpoints, link) {
+        const Wafer__CheckpointState *state = &CONTAINER_OF(link, struct checkpoint, link)->state;
+        if (state->fence->epoch == job->state.epoch && state->created_us > known_us)
+            known_us = state->created_us;
+    }
+    return known_us;
+}
+
+void attempt_ended(struct core *core, struct job *job, const struct ending *ending)
+{
+    int64_t ended_us = ended_us_of(core, job, ending);
+    Wafer__Cause cause = deciding_cause(core, job, ending->cause, ended_us);
+    int64_t since_us = failed_us(job, ending, cause);
+    bool started = job->state.has_started_us;
+    struct ending decided = *ending;
+    Wafer__OutcomeState outcome;
+    Wafer__UsedState used;
+    Wafer__JobState next;
+    int final;
+
+    assert(job_has_systems(job));
+    divergence_passed(core, job,
+                      ending->trouble ? ending->trouble->step
+                                      : ending->step + (ending->cause == WAFER__CAUSE__FINISHED));
+    struct system *failed = suspect(core, ending, cause);
+    struct avoid_change avoided;
+    if (failed && failure_class(cause) == FAILURE_SYSTEM)
+        health_blame(core, failed, ended_us, ending->detail);
+    if (cause == WAFER__CAUSE__LAUNCH_REFUSED && ending->system)
+        health_refused(core, job, ending->system, ending->detail,
+                       job->state.launch_refusals >= core->recovery.launch.max);
+    decided.cause = cause;
+    /* Who cancelled it may have said why, which the agent does not repeat. */
+    if (cause != ending->cause || (cause == WAFER__CAUSE__CANCELLED && !ending->detail))
+        decided.detail = job->state.detail;
+    if (!failed)
+        decided.system = NULL;
+    if (cause != ending->cause)
+        decided.signal = 0; /* it was ours */
+    owned(free) char *text = decided.detail   ? text_copy(decided.detail)
+                             : ending->system ? text_format("system %s", ending->system)
+                                              : NULL;
+    decided.detail = text;
+
+    checkpoint_begun_lost(core, job);
+    final = final_state(core, job, cause);
+    if (ending->cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE &&
+        !checkpoint_unreadable(core, job, text ? text : "it could not be read back") &&
+        cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE) {
+        final = WAFER__JOB__STATE__FAILED;
+        char *reason = text_format("%s; there is nothing else that this job may start from",
+                                   text ? text : "it could not be read back");
+        free(text);
+        decided.detail = text = reason;
+    }
+    struct attempt_description over;
+    attempt_times(core, job, ending->times);
+    attempt_describe(core, job, ended_us, &over);
+    SET(&over.state, cause, cause);
+    over.state.detail = text;
+    if (cause_is_failure(cause) && since_us && since_us < ended_us)
+        SET(&over.state, failed_us, since_us);
+    if (ended_us < core->now_us)
+        SET(&over.state, known_us, core->now_us);
+    next = job->state;
+    close_attempt(core, job, &decided, &over.state, &next, &outcome, &used);
+    avoid(core, job, failed, &over.state, &next, &avoided);
+    SET(&over.state, last_step, outcome.step);
+    if (cause == WAFER__CAUSE__DIVERGED)
+        divergence_doubt_systems(core, job);
+    else if (cause == WAFER__CAUSE__GRADIENT_OUTLIER && failed)
+        health_distrust(core, failed, "its gradients were not like those of the others");
+    /* To try again there would help nobody; whom another failure ends for good, that ends anywhere.
+     */
+    bool lacks_operator =
+        cause == WAFER__CAUSE__UNSUPPORTED_OPERATOR &&
+        (final == WAFER__JOB__STATE__FAILED ||
+         (final < 0 && recovery_rule(&core->recovery, cause)->action != RECOVERY_HOLD));
+    const struct pool *other = lacks_operator ? fallback_pool(core, job, cause) : NULL;
+    if (other)
+        fall_back(core, job, &next, other, text, &over.state);
+    else if (final >= 0)
+        end_with(core, &next, (Wafer__Job__State) final, text, NULL, &over.state);
+    else if (ending->trouble && cause == ending->cause)
+        go_back(core, job, &next, ending, text, &over.state);
+    else
+        wait_again(core, job, &next, cause, started, text, &over.state);
+}
+
+/* ---- time ---- */
+
+static int64_t earlier(int64_t a_us, int64_t b_us)
+{
+    return a_us < b_us ? a_us : b_us;
+}
+
+int64_t job_too_late_us(const struct job *job)
+{
+    int64_t left_us = job_limit_left_us(job), deadline_us = job->spec->terms.deadline_us;
+
+    if (deadline_us == INT64_MAX || left_us == INT64_MAX)
+        return deadline_us;
+    return left_us > 0 ? deadline_us - left_us + 1 : deadline_us;
+}
+
+void job_timer_set(struct core *core, struct job *job)
+{
+    int64_t due_us = INT64_MAX;
+
+    switch (job->state.state) {
+    case WAFER__JOB__STATE__PENDING:
+        due_us = earlier(job_too_late_us(job), fallback_next_us(core, job));
+        due_us = earlier(due_us, health_avoids_until_us(core, job));
+        if (schedule_shrinks_us(core, job) > core->now_us)
+            due_us = earlier(due_us, schedule_shrinks_us(core, job));
+        if (job_not_before_us(core, job) > core->now_us)
+            due_us = earlier(due_us, job_not_before_us(core, job));
+        if (job->spec->terms.begin_us > core->now_us)
+            due_us = earlier(due_us, job->spec->terms.begin_us);
+        if (schedule_keeps_place_us(job) > core->now_us)
+            due_us = earlier(due_us, schedule_keeps_place_us(job));
+        break;
+    case WAFER__JOB__STATE__STARTING:
+    case WAFER__JOB__STATE__RUNNING:
+    case WAFER__JOB__STATE__SUSPENDED:
+        due_us = earlier(limit_due_us(job), cost_due_us(core, job));
+        due_us = earlier(due_us, job->spec->terms.deadline_us);
+        break;
+    case WAFER__JOB__STATE__STOPPING:
+        if (job->state.stop && !job->state.stop->power_off)
+            due_us = later_us(job->state.stop->deadline_us, job->state.stop->now ? KILL_US : 0);
+        break;
+    default: break;
+    }
+    timer_set(&core->timers, &job->timer, due_us);
+}
+
+void job_timer_due(struct core *core, struct job *job)
+{
+    const struct job_terms *terms = &job->spec->terms;
+
+    switch (job->state.state) {
+    case WAFER__JOB__STATE__PENDING:
+        if (job_too_late_us(job) <= core->now_us) {
+            job_end(core, job, WAFER__JOB__STATE__TIMEOUT, WAFER__CAUSE__DEADLINE,
+                    "it can no longer be over by its deadline", NULL);
+            break;
+        }
+        if (fallback_due(core, job))
+            break;
+        job_timer_set(core, job);
+        schedule_review(core, job);
+        core->pass_wanted = true;
+        break;
+    case WAFER__JOB__STATE__STARTING:
+    case WAFER__JOB__STATE__RUNNING:
+    case WAFER__JOB__STATE__SUSPENDED:
+        if (limit_due_us(job) <= core->now_us)
+            attempt_stop(core, job, WAFER__CAUSE__TIME_LIMIT, false, job_grace_us(job),
+                         "its time limit", NULL);
+        else if (terms->deadline_us <= core->now_us)
+            attempt_stop(core, job, WAFER__CAUSE__DEADLINE, false, job_grace_us(job),
+                         "its deadline", NULL);
+        else
+            attempt_stop(core, job, WAFER__CAUSE__STOP_COST, false, job_grace_us(job),
+                         "its stop.max_cost", NULL);
+        break;
+    case WAFER__JOB__STATE__STOPPING:
+        if (job_stop(job)->now)
+            power_off(core, job);
+        else
+            attempt_stop(core, job, job->state.cause, true, 0, "the grace is over", NULL);
+        break;
+    default: break;
+    }
+}

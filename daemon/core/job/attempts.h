@@ -1,0 +1,80 @@
+/* attempts — what a job does on its systems, from their grant to the word that it has ended. */
+#ifndef WAFERD_CORE_ATTEMPTS_H
+#define WAFERD_CORE_ATTEMPTS_H
+
+#include "core/state/state.h"
+
+struct ending {
+    Wafer__Cause cause;
+    uint64_t step;
+    const ProtobufCBinaryData *digest;
+    const int64_t *metric_micro;
+    const char *detail;
+    const char *system;
+    int32_t signal;                 /* that ended the program; 0: none */
+    const Wafer__Trouble *trouble;  /* NULL: not of that kind */
+    const Wafer__PhaseTimes *times; /* NULL: as last heard of */
+    int64_t failed_us;              /* when it went wrong; 0: when it ended */
+    int64_t ended_us;               /* as its agent says; 0: now */
+    bool unseen;                    /* nobody can say when it ended */
+};
+
+void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count);
+void attempt_send_start(struct core *core, struct job *job);
+/* It is being stopped, and is to wait again then. */
+bool attempt_stops_to_wait(const struct core *core, const struct job *job);
+void attempt_send_stop(struct core *core, struct job *job);
+/* `told_us`: when, as its agent says; 0: now. */
+void attempt_started(struct core *core, struct job *job, int64_t told_us);
+void attempt_suspended(struct core *core, struct job *job, bool suspended, const char *detail);
+/* How long a stop of the job may take if who stops it does not say. */
+int64_t job_grace_us(const struct job *job);
+/* Ask the systems of the job to stop; who asked: `uid`, or NULL. */
+void attempt_stop(struct core *core, struct job *job, Wafer__Cause cause, bool now,
+                  int64_t grace_us, const char *text, const uid_t *uid);
+/* The same for a more urgent job: it waits again, and no failure is counted. */
+void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char *text);
+void attempt_ended(struct core *core, struct job *job, const struct ending *ending);
+/* There is a verdict on a checkpoint of the job. If it failed once too often, and none is to come
+ * that could prove that it got on, it is held, or goes to another pool. */
+void attempt_judge(struct core *core, struct job *job);
+/* Make a waiting job final. */
+void job_end(struct core *core, struct job *job, Wafer__Job__State state, Wafer__Cause cause,
+             const char *text, const uid_t *uid);
+/* Cut a back-off short. A wait without failures is for proof that an attempt is over: it stays. */
+void job_end_back_off(Wafer__JobState *next);
+/* When such a wait is over; INT64_MIN: there is none. */
+int64_t job_not_before_us(const struct core *core, const struct job *job);
+/* From then on a job that waits cannot be over by its deadline; INT64_MAX: it has none. */
+int64_t job_too_late_us(const struct job *job);
+void job_timer_due(struct core *core, struct job *job);
+void job_timer_set(struct core *core, struct job *job);
+
+/* What the systems of the job have cost from their grant until then. */
+int64_t attempt_cost(const struct core *core, const struct job *job, int64_t until_us);
+
+/* ---- attempt_state.c ---- */
+
+struct attempt_description {
+    Wafer__AttemptState state; /* of what is below, and of the core */
+    Wafer__PhaseTimes times;
+    char *systems[LIMIT_SYSTEMS];
+};
+/* The attempt as it is then, of a job that has systems. */
+void attempt_describe(const struct core *core, const struct job *job, int64_t until_us,
+                      struct attempt_description *ret);
+/* What an agent says of its phases, which tells how long a start takes in the pool; NULL: nothing.
+ */
+void attempt_times(const struct core *core, struct job *job, const Wafer__PhaseTimes *times);
+
+/* ---- failure_rate.c ---- */
+
+/* By what the systems of the job are to choose how often they save. */
+Wafer__CadenceTerms cadence_terms(const struct core *core, const struct job *job);
+
+/* ---- stragglers.c ---- */
+
+/* A save is done: is it worth a load to go on without a slow system? */
+void straggler_leave(struct core *core, struct job *job);
+
+#endif

@@ -1,0 +1,666 @@
+#include "core/job/checkpoints.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buffer.h"
+#include "base/duration.h"
+#include "base/later.h"
+#include "base/memory.h"
+#include "core/cluster/hosts.h"
+#include "core/job/attempts.h"
+#include "core/job/deliveries.h"
+#include "core/job/origins.h"
+#include "core/job/retention.h"
+#include "core/state/state.h"
+#include "model/given_up.h"
+#include "model/message.h"
+
+typedef Wafer__CheckpointState State;
+
+/* What cannot be committed or read is tried again, ever more seldom. A job that waits to start from
+ * it goes on from an older one after so many tries: a cause that may pass may also stay. */
+#define AGAIN_FIRST_US (10 * SECOND_US)
+#define AGAIN_MAX_US   (600 * SECOND_US)
+enum { TRIES_AWAITED = 6 };
+
+static struct checkpoint *of_link(struct list *link)
+{
+    return CONTAINER_OF(link, struct checkpoint, link);
+}
+
+static bool is_in(const struct checkpoint *checkpoint, Wafer__Checkpoint__State state)
+{
+    return checkpoint->state.state == state;
+}
+
+uint64_t checkpoint_committed_without(const struct job *job, const struct checkpoint *lost)
+{
+    for (struct list *link = job->checkpoints.previous; link != &job->checkpoints;
+         link = link->previous)
+        if (of_link(link) != lost && !given_up(&job->state, &of_link(link)->state) &&
+            (is_in(of_link(link), WAFER__CHECKPOINT__STATE__VERIFIED) ||
+             is_in(of_link(link), WAFER__CHECKPOINT__STATE__COMMITTED)))
+            return of_link(link)->state.step;
+    const State *origin = job->state.weights_only ? NULL : origin_to_resume(&job->state);
+    return origin ? origin->step : 0;
+}
+
+/* The job has got on, and what it failed at before counts no more. What is only committed says
+ * nothing: a store that spoils all that it takes would let it try for ever. */
+static bool is_progress(const struct job *job, const State *verified)
+{
+    return job->state.failures && !job->spec->terms.retry_counts_all &&
+           verified->step > job->state.resume_step && !given_up(&job->state, verified);
+}
+
+/* `with`: what its job becomes with it, or NULL. */
+static void record_checkpoint(struct core *core, const State *next, Wafer__JobState *with,
+                              const char *text, const uid_t *uid)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__Job *view = NULL;
+    Wafer__JobState state;
+
+    record.kind = WAFER__RECORD_KIND__CHECKPOINT_CHANGED;
+    SET(&record, job, next->job);
+    record.checkpoint = (State *)next;
+    record.job_state = with;
+    record.text = (char *)text;
+    if (uid)
+        SET(&record, uid, *uid);
+
+    struct job *job = core_job(core, next->job);
+    struct checkpoint *checkpoint = core_checkpoint(core, next->number);
+    if (job && checkpoint && job_state_is_terminal(job->state.state)) {
+        /* The job has ended and may leave memory with this record: history gets what is now true
+         * of its newest checkpoint. */
+        Wafer__Checkpoint__State before = checkpoint->state.state;
+        checkpoint->state.state = next->state;
+        record.view = view = view_job(core, job);
+        checkpoint->state.state = before;
+    } else if (job && checkpoint && next->state == WAFER__CHECKPOINT__STATE__VERIFIED &&
+               is_progress(job, next)) {
+        state = job->state;
+        job_end_back_off(&state);
+        SET(&state, version, state.version + 1);
+        record.job_state = &state;
+    } else if (job && checkpoint && next->state == WAFER__CHECKPOINT__STATE__CORRUPT) {
+        /* What was committed with it is not. */
+        uint64_t step = checkpoint_committed_without(job, checkpoint);
+        state = job->state;
+        if (state.committed_step > step) {
+            SET(&state, committed_step, step);
+            SET(&state, version, state.version + 1);
+            record.job_state = &state;
+        }
+    }
+    core_record(core, &record);
+    if (view)
+        wafer__job__free_unpacked(view, NULL);
+    job = core_job(core, next->job);
+    if (job)
+        effect_changed(core, job);
+}
+
+static void change_state(struct core *core, struct checkpoint *checkpoint,
+                         Wafer__Checkpoint__State state, const char *detail, const uid_t *uid)
+{
+    State next = checkpoint->state;
+    owned(free) char *text = text_format(
+        "step %llu is %s%s%s", (unsigned long long)next.step,
+        protobuf_c_enum_descriptor_get_value(&wafer__checkpoint__state__descriptor, state)->name,
+        detail ? ": " : "", detail ? detail : "");
+
+    next.state = state;
+    next.detail = (char *)detail;
+    UNSET(&next, doubted);
+    record_checkpoint(core, &next, NULL, text, uid);
+}
+
+const State *checkpoint_to_resume(const struct job *job)
+{
+    for (struct list *link = job->checkpoints.previous; link != &job->checkpoints;
+         link = link->previous) {
+        const State *state = &of_link(link)->state;
+        if (state->state == WAFER__CHECKPOINT__STATE__VERIFIED && !given_up(&job->state, state))
+            return state;
+    }
+    return NULL;
+}
+
+bool checkpoint_named_is_lost(const struct job *job)
+{
+    const State *state = checkpoint_to_resume(job);
+    const Wafer__ResumeWish *wish = job->state.resume_wish;
+
+    return wish &&
+           !(state && (state->step == wish->step || state->fence->epoch > wish->asked_epoch));
+}
+
+int64_t checkpoint_usual_us(const struct job *job)
+{
+    const struct progress *progress = job_progress(job);
+
+    if (!progress->has_cadence) /* since the controller has started */
+        return job->state.last_save ? job->state.last_save->usual_us : 0;
+    return later_us(progress->cadence.stall_us, progress->cadence.lag_us);
+}
+
+int64_t checkpoint_patience_us(const struct job *job)
+{
+    int64_t usual_us = checkpoint_usual_us(job);
+    int64_t begun_us = 0, before_us = job->state.started_us;
+
+    list_foreach (&job->checkpoints, link) {
+        const State *state = &of_link(link)->state;
+        if (state->fence->epoch != job->state.epoch)
+            continue;
+        if (state->state == WAFER__CHECKPOINT__STATE__WRITING)
+            begun_us = state->created_us;
+        else
+            before_us = state->created_us;
+    }
+    if (!begun_us)
+        return 0;
+    int64_t lost_us = begun_us - before_us, twice_us = later_us(usual_us, usual_us);
+    return lost_us < twice_us ? lost_us : twice_us;
+}
+
+/* Not one that is being deleted: that may fail for long, and nothing else may hang on it. */
+static bool is_undecided(const struct checkpoint *checkpoint)
+{
+    return checkpoint->state.doubted || ((is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITTEN) ||
+                                          is_in(checkpoint, WAFER__CHECKPOINT__STATE__COMMITTED)) &&
+                                         checkpoint->failures < TRIES_AWAITED);
+}
+
+bool checkpoint_is_awaited(const struct job *job)
+{
+    for (struct list *link = job->checkpoints.previous; link != &job->checkpoints;
+         link = link->previous) {
+        const struct checkpoint *checkpoint = of_link(link);
+        if (given_up(&job->state, &checkpoint->state))
+            continue;
+        if (is_undecided(checkpoint))
+            return true;
+        if (is_in(checkpoint, WAFER__CHECKPOINT__STATE__VERIFIED))
+            return false; /* whatever comes of those before it */
+    }
+    return false;
+}
+
+/* ---- deletion, damage ---- */
+
+/* One at a time: when the first of two verdicts is good the job may leave memory, and nobody would
+ * be there to whom the second matters. */
+static void verify_again(struct core *core, struct checkpoint *checkpoint)
+{
+    if (!verifications_has(core, checkpoint->state.number))
+        effect_checkpoint(core, EFFECT_VERIFY, checkpoint);
+}
+
+void checkpoint_delete(struct core *core, struct checkpoint *checkpoint, const char *why,
+                       const uid_t *uid)
+{
+    change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__DELETING, why, uid);
+    effect_checkpoint(core, EFFECT_DELETE, checkpoint);
+}
+
+void checkpoint_delete_unheld(struct core *core, const State *state, const char *why,
+                              const uid_t *uid)
+{
+    State next = *state;
+    owned(free) char *text =
+        text_format("step %llu is DELETING: %s", (unsigned long long)next.step, why);
+
+    next.state = WAFER__CHECKPOINT__STATE__DELETING;
+    next.detail = (char *)why;
+    record_checkpoint(core, &next, NULL, text, uid);
+    effect_checkpoint(core, EFFECT_DELETE, core_checkpoint(core, next.number));
+}
+
+static void mark_corrupt(struct core *core, struct checkpoint *checkpoint, const char *why)
+{
+    if (!is_in(checkpoint, WAFER__CHECKPOINT__STATE__VERIFIED) &&
+        !is_in(checkpoint, WAFER__CHECKPOINT__STATE__COMMITTED))
+        return;
+    /* None: it is history. One that a newer one stands in for is no loss. */
+    const struct job *job = checkpoint->job;
+    if (job && checkpoint_committed_without(job, checkpoint) < checkpoint->state.step)
+        deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
+    change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__CORRUPT, why, NULL);
+}
+
+static void record_doubt(struct core *core, const State *state, const char *why)
+{
+    State next = *state;
+    owned(free) char *detail = text_format("in doubt: %s", why);
+    owned(free) char *text = text_format("step %llu is %s", (unsigned long long)next.step, detail);
+
+    SET(&next, doubted, true);
+    next.detail = detail;
+    record_checkpoint(core, &next, NULL, text, NULL);
+}
+
+/* A host may look in the wrong place: only what we read ourselves makes it corrupt. */
+static void doubt(struct core *core, const State *state, const char *why)
+{
+    uint64_t number = state->number;
+
+    record_doubt(core, state, why);
+    verify_again(core, core_checkpoint(core, number));
+}
+
+bool checkpoint_unreadable(struct core *core, struct job *job, const char *why)
+{
+    uint64_t number = job->state.resume_checkpoint;
+    struct checkpoint *held = core_checkpoint(core, number);
+    bool is_own = held && held->job == job;
+    const State *origin = is_own ? NULL : origin_numbered(job, number);
+    const State *state = held ? &held->state : origin;
+    bool is_deleted = state && !held && core_job(core, state->job);
+
+    if (state && state->state == WAFER__CHECKPOINT__STATE__VERIFIED && !is_deleted &&
+        !(held && held->state.doubted))
+        doubt(core, state, why);
+    return origin ? origin_to_resume(&job->state) != NULL : !checkpoint_named_is_lost(job);
+}
+
+void checkpoint_begun_lost(struct core *core, struct job *job)
+{
+    list_foreach_safe (&job->checkpoints, link)
+        if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__WRITING))
+            change_state(core, of_link(link), WAFER__CHECKPOINT__STATE__INCOMPLETE,
+                         "its attempt ended while it was written", NULL);
+}
+
+void checkpoint_drop_incomplete(struct core *core, struct job *job)
+{
+    list_foreach_safe (&job->checkpoints, link)
+        if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__INCOMPLETE))
+            checkpoint_delete(core, of_link(link), "it was never complete", NULL);
+}
+
+static struct checkpoint *find(struct job *job, uint64_t step, uint64_t epoch)
+{
+    list_foreach (&job->checkpoints, link)
+        if (of_link(link)->state.step == step && of_link(link)->state.fence->epoch == epoch)
+            return of_link(link);
+    return NULL;
+}
+
+/* ---- what the vault has, and a copy of the state does not know ---- */
+
+static bool is_listed(const State *state, State *const *found, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (found[i]->step == state->step && found[i]->fence->epoch == state->fence->epoch)
+            return true;
+    return false;
+}
+
+static void take_up(struct core *core, struct job *job, const State *found)
+{
+    const struct checkpoint *known = find(job, found->step, found->fence->epoch);
+    Wafer__JobState state = job->state;
+    State next = *found;
+
+    if (known && known->state.has_manifest_digest)
+        return;
+    next.number = known ? known->state.number : core->next_checkpoint;
+    next.state = WAFER__CHECKPOINT__STATE__COMMITTED;
+    bool is_ahead = next.step > state.committed_step && !next.suspect;
+    SET(&state, committed_step, next.step);
+    SET(&state, version, state.version + 1);
+    owned(free) char *text =
+        text_format("step %llu was found in the vault", (unsigned long long)next.step);
+    record_checkpoint(core, &next, is_ahead ? &state : NULL, text, NULL);
+}
+
+bool checkpoints_restore(struct core *core, struct job *job, State *const *found, size_t count)
+{
+    const State *newest = count ? found[0] : NULL;
+
+    if (!count) {
+        list_foreach (&job->checkpoints, link)
+            if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__VERIFIED) ||
+                is_in(of_link(link), WAFER__CHECKPOINT__STATE__COMMITTED))
+                return false;
+        return true;
+    }
+    for (size_t i = 1; i < count; i++)
+        if (found[i]->fence->epoch > newest->fence->epoch ||
+            (found[i]->fence->epoch == newest->fence->epoch && found[i]->step > newest->step))
+            newest = found[i];
+    /* What an older attempt wrote beyond the newest was given up since. */
+    for (size_t i = 0; i < count; i++)
+        if (found[i]->step <= newest->step)
+            take_up(core, job, found[i]);
+    list_foreach_safe (&job->checkpoints, link)
+        if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__VERIFIED) &&
+            !is_listed(&of_link(link)->state, found, count))
+            record_doubt(core, &of_link(link)->state, "the vault does not list it");
+    return true;
+}
+
+/* ---- what agents report ---- */
+
+/* The answer to it got lost, and it may have been deleted since. */
+static bool is_told_again(const struct job *job, const Wafer__CheckpointReport *report)
+{
+    const Wafer__SaveState *last = job->state.last_save;
+
+    return last && (report->step < last->step ||
+                    (report->step == last->step && report->begun_us == last->begun_us));
+}
+
+/* Nobody knows of it: it was deleted, or the word of an attempt that is over came too late. */
+static void drop_unknown(struct core *core, const struct job *job,
+                         const Wafer__CheckpointReport *report, bool live)
+{
+    State state = WAFER__CHECKPOINT_STATE__INIT;
+
+    state.job = report->job;
+    state.fence = report->fence;
+    state.step = report->step;
+    /* An attempt that goes on may write the same step again: nothing may be in the way of that. And
+     * what is history may know it: then it has a manifest, and stays. */
+    if (live || !job) {
+        effect_delete(core, &state);
+        return;
+    }
+    state.lineage = job->state.lineage;
+    state.number = core->next_checkpoint;
+    state.created_us = core->now_us;
+    checkpoint_delete_unheld(core, &state, "its attempt is over", NULL);
+}
+
+static void acknowledge(struct core *core, struct host *host, uint64_t id,
+                        const Wafer__Fence *fence, uint64_t step, bool committed)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__CheckpointAck ack = WAFER__CHECKPOINT_ACK__INIT;
+
+    ack.job = id;
+    ack.fence = (Wafer__Fence *)fence;
+    ack.step = step;
+    ack.committed = committed;
+    const struct job *job = core_job(core, id);
+    Wafer__CadenceTerms cadence;
+    if (job) {
+        cadence = cadence_terms(core, job);
+        ack.cadence = &cadence;
+    }
+    message.checkpoint_ack = &ack;
+    effect_agent(core, host, &message);
+}
+
+static struct checkpoint *begun(struct core *core, struct job *job,
+                                const Wafer__CheckpointReport *report)
+{
+    State next = WAFER__CHECKPOINT_STATE__INIT;
+    Wafer__SaveState save = WAFER__SAVE_STATE__INIT;
+
+    /* Nothing comes of those before it any more, and a full store needs their room. */
+    checkpoint_drop_incomplete(core, job);
+    next.number = core->next_checkpoint;
+    next.job = job->state.id;
+    next.lineage = job->state.lineage;
+    next.fence = report->fence;
+    next.attempt = job->state.attempt;
+    next.step = report->step;
+    next.state = WAFER__CHECKPOINT__STATE__WRITING;
+    next.created_us = host_told_us(core, report->begun_us, job->state.started_us);
+    SET(&next, after_step, job->state.committed_step);
+    save.step = report->step;
+    SET(&save, begun_us, report->begun_us);
+    SET(&save, usual_us, checkpoint_usual_us(job));
+    Wafer__JobState state = job->state;
+    state.last_save = &save;
+    owned(free) char *text = text_format("step %llu begun", (unsigned long long)report->step);
+    record_checkpoint(core, &next, &state, text, NULL);
+    return core_checkpoint(core, next.number);
+}
+
+static bool shards_are_sane(const Wafer__CheckpointReport *report)
+{
+    for (size_t i = 0; i < report->n_shards; i++)
+        if (report->shards[i]->digest.len != DIGEST_BYTES || report->shards[i]->bytes < 0)
+            return false;
+    return report->n_shards > 0;
+}
+
+static void written(struct core *core, struct checkpoint *checkpoint,
+                    const Wafer__CheckpointReport *report)
+{
+    State next = checkpoint->state;
+    owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
+
+    next.state = WAFER__CHECKPOINT__STATE__WRITTEN;
+    next.shards = report->shards;
+    next.n_shards = report->n_shards;
+    if (report->has_metric_micro)
+        SET(&next, metric_micro, report->metric_micro);
+    if (report->has_suspect && report->suspect)
+        SET(&next, suspect, true);
+    if (report->resume) {
+        size_t length = message_pack(&report->resume->base, &packed);
+        SET(&next, resume, ((ProtobufCBinaryData){ length, buffer_data(&packed) }));
+    }
+    owned(free) char *text =
+        text_format("step %llu written, %zu shards%s", (unsigned long long)next.step, next.n_shards,
+                    next.suspect ? "; the loss is off" : "");
+    record_checkpoint(core, &next, NULL, text, NULL);
+    effect_checkpoint(core, EFFECT_COMMIT_MANIFEST, checkpoint);
+}
+
+/* Known already, failed, or of an attempt that is over: its agent need not tell of it again. */
+static void answer(struct core *core, struct host *host, const struct job *job, bool live,
+                   const struct checkpoint *checkpoint, const Wafer__CheckpointReport *report)
+{
+    acknowledge(core, host, report->job, report->fence, report->step,
+                checkpoint && checkpoint->state.has_manifest_digest);
+    if (!checkpoint && (!job || report->fence->epoch <= job->state.epoch))
+        drop_unknown(core, job, report, live);
+}
+
+void checkpoint_reported(struct core *core, struct host *host,
+                         const Wafer__CheckpointReport *report)
+{
+    struct job *job = core_job(core, report->job);
+    bool live = job && job_has_systems(job) && job_host(core, job) == host &&
+                report->fence->term == core->term && report->fence->epoch == job->state.epoch;
+    struct checkpoint *checkpoint = job ? find(job, report->step, report->fence->epoch) : NULL;
+    /* It begins, or the word that it did was lost. */
+    bool is_new = live && !checkpoint && !is_told_again(job, report);
+
+    if (live && job->state.state == WAFER__JOB__STATE__STARTING)
+        attempt_started(core, job, 0); /* its own word for that was lost */
+    switch (report->kind) {
+    case WAFER__CHECKPOINT_REPORT__KIND__BEGUN:
+        if (is_new)
+            begun(core, job, report);
+        break;
+    case WAFER__CHECKPOINT_REPORT__KIND__FAILED:
+        if (is_new)
+            checkpoint = begun(core, job, report);
+        if (live && checkpoint && is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING)) {
+            /* Of many in a row the first says it all. */
+            if (!job_progress(job)->save_failed)
+                deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
+            job_progress_change(job)->save_failed = true;
+            change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE, report->detail,
+                         NULL);
+        }
+        answer(core, host, job, live, checkpoint, report);
+        break;
+    case WAFER__CHECKPOINT_REPORT__KIND__WRITTEN:
+        if (is_new)
+            checkpoint = begun(core, job, report);
+        if (live && checkpoint && shards_are_sane(report) &&
+            (is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING) ||
+             is_in(checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE))) {
+            job_progress_change(job)->save_failed = false;
+            written(core, checkpoint, report);
+        } else if (!checkpoint || (!is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING) &&
+                                   !is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITTEN)))
+            answer(core, host, job, live, checkpoint, report);
+        break;
+    default: break; /* a newer agent's: not for us */
+    }
+}
+
+/* ---- what workers find ---- */
+
+static void committed(struct core *core, struct checkpoint *checkpoint, const uint8_t *digest)
+{
+    struct job *job = checkpoint->job;
+    State next = checkpoint->state;
+    Wafer__JobState state = job->state;
+    bool has_progressed = !job_state_is_terminal(state.state) && next.fence->epoch == state.epoch &&
+                          next.step > state.committed_step && !next.suspect;
+
+    next.state = WAFER__CHECKPOINT__STATE__COMMITTED;
+    next.detail = NULL;
+    SET(&next, manifest_digest, ((ProtobufCBinaryData){ DIGEST_BYTES, (uint8_t *)digest }));
+    owned(free) char *text = text_format("step %llu committed", (unsigned long long)next.step);
+    SET(&state, committed_step, next.step);
+    SET(&state, version, state.version + 1);
+    record_checkpoint(core, &next, has_progressed ? &state : NULL, text, NULL);
+    checkpoint->failures = 0; /* to read it is another matter */
+    acknowledge(core, job_host(core, job), next.job, checkpoint->state.fence, next.step, true);
+    effect_checkpoint(core, EFFECT_VERIFY, checkpoint);
+}
+
+/* The verdict may be the last thing that keeps an ended job in memory. So what retention then drops
+ * is chosen before; it goes after: never an older one before the newer is known to be good. */
+static void verified(struct core *core, struct checkpoint *checkpoint)
+{
+    size_t count;
+    State **dropped = retention_drops(core, checkpoint, &count);
+    struct job *job =
+        checkpoint->state.fence->epoch == checkpoint->job->state.epoch ? checkpoint->job : NULL;
+
+    /* While the checkpoint still keeps the job in memory. */
+    if (job && checkpoint->state.step == job->state.committed_step)
+        straggler_leave(core, job);
+    change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__VERIFIED, NULL, NULL);
+    for (size_t i = 0; i < count; i++) {
+        struct checkpoint *held = core_checkpoint(core, dropped[i]->number);
+        if (held)
+            checkpoint_delete(core, held, "no longer kept", NULL);
+        else
+            checkpoint_delete_unheld(core, dropped[i], "no longer kept", NULL);
+        wafer__checkpoint_state__free_unpacked(dropped[i], NULL);
+    }
+    free(dropped);
+}
+
+bool checkpoint_is_damage(int error)
+{
+    return error == -EBADMSG || error == -ENOENT;
+}
+
+static void try_later(struct core *core, struct checkpoint *checkpoint)
+{
+    int64_t wait_us = AGAIN_FIRST_US;
+
+    if (checkpoint->timer.place)
+        return; /* a client asked meanwhile: that is no try of ours */
+    for (unsigned i = 0; i < checkpoint->failures && wait_us < AGAIN_MAX_US; i++)
+        wait_us *= 2;
+    if (++checkpoint->failures == TRIES_AWAITED)
+        core->pass_wanted = true;
+    timer_set(&core->timers, &checkpoint->timer,
+              core->now_us + (wait_us < AGAIN_MAX_US ? wait_us : AGAIN_MAX_US));
+}
+
+void checkpoint_try_again(struct core *core, struct checkpoint *checkpoint)
+{
+    if (is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITTEN))
+        effect_checkpoint(core, EFFECT_COMMIT_MANIFEST, checkpoint);
+    else if (is_in(checkpoint, WAFER__CHECKPOINT__STATE__DELETING))
+        effect_checkpoint(core, EFFECT_DELETE, checkpoint);
+    else
+        verify_again(core, checkpoint);
+}
+
+static void on_verified(struct core *core, struct checkpoint *checkpoint, int error,
+                        const char *why)
+{
+    bool is_open = is_in(checkpoint, WAFER__CHECKPOINT__STATE__COMMITTED);
+
+    if (checkpoint_is_damage(error))
+        mark_corrupt(core, checkpoint, why);
+    else if (checkpoint->state.doubted || /* if it cannot be read now, it is as good as it was */
+             (!error && is_in(checkpoint, WAFER__CHECKPOINT__STATE__CORRUPT)))
+        change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__VERIFIED, NULL, NULL);
+    else if (error && is_open)
+        try_later(core, checkpoint);
+    else if (is_open)
+        verified(core, checkpoint);
+}
+
+static void on_manifest(struct core *core, struct checkpoint *checkpoint, const struct input *input)
+{
+    struct job *job = checkpoint->job;
+    int error = input->verdict.error;
+    const char *why = input->verdict.text;
+
+    if (!is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITTEN))
+        return;
+    if (!error) {
+        committed(core, checkpoint, input->verdict.manifest_digest);
+        return;
+    }
+    /* All of it is there but for a small file. Of a job that has ended it may be the result, and
+     * nobody waits for it. */
+    bool may_pass = error != -EEXIST && error != -EINVAL;
+    if (may_pass &&
+        (job_state_is_terminal(job->state.state) || checkpoint->failures < TRIES_AWAITED)) {
+        try_later(core, checkpoint);
+        return;
+    }
+    acknowledge(core, job_host(core, job), job->state.id, checkpoint->state.fence,
+                checkpoint->state.step, false);
+    deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
+    /* An ended job would leave memory with this, and nothing would know of the shards any more. */
+    if (job_state_is_terminal(job->state.state))
+        checkpoint_delete(core, checkpoint, why, NULL);
+    else
+        change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE, why, NULL);
+}
+
+void checkpoint_verdict(struct core *core, const struct input *input)
+{
+    struct checkpoint *checkpoint = core_checkpoint(core, input->verdict.checkpoint);
+    uint64_t id = checkpoint && checkpoint->job ? checkpoint->job->state.id : 0;
+
+    /* None: of a job that is history, or the verdict of a repeated effect. */
+    switch (input->type) {
+    case INPUT_MANIFEST:
+        if (checkpoint)
+            on_manifest(core, checkpoint, input);
+        break;
+    case INPUT_VERIFIED:
+        if (checkpoint)
+            on_verified(core, checkpoint, input->verdict.error, input->verdict.text);
+        verifications_done(core, input);
+        break;
+    case INPUT_DELETED:
+        if (!checkpoint || !is_in(checkpoint, WAFER__CHECKPOINT__STATE__DELETING))
+            break;
+        if (input->verdict.error) /* until then it stays listed */
+            try_later(core, checkpoint);
+        else
+            change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__DELETED, NULL, NULL);
+        break;
+    default: assert(false);
+    }
+    struct job *job = core_job(core, id); /* it may have left memory */
+    if (job)
+        attempt_judge(core, job);
+}

@@ -1,0 +1,51 @@
+/* checkpoints — from the first shard to the last deletion.
+ *
+ *     WRITING -> WRITTEN -> COMMITTED -> VERIFIED -> DELETING -> DELETED
+ *        \-> INCOMPLETE ------------------------------^
+ *                               \-> CORRUPT ----------^
+ *
+ * WRITTEN is the agent's word that all shards are in the vault; COMMITTED that the manifest is;
+ * only the record of that makes it something to resume from, once it was read back. */
+#ifndef WAFERD_CORE_CHECKPOINTS_H
+#define WAFERD_CORE_CHECKPOINTS_H
+
+#include "core/state/state.h"
+
+/* The newest checkpoint of its own that the job may resume from; NULL: from its origin, or the
+ * beginning. */
+const Wafer__CheckpointState *checkpoint_to_resume(const struct job *job);
+/* The one that a person named to resume from is not there any more, and nothing came after it. */
+bool checkpoint_named_is_lost(const struct job *job);
+/* An attempt could not read what it was to start from: it is read back. False: it is known to be
+ * damaged, and there is nothing else that the next one may start from. */
+bool checkpoint_unreadable(struct core *core, struct job *job, const char *why);
+/* The newest step that the job could go back to if this checkpoint (or NULL) were not there. */
+uint64_t checkpoint_committed_without(const struct job *job, const struct checkpoint *lost);
+/* A verdict is to come that may give it a newer one. */
+bool checkpoint_is_awaited(const struct job *job);
+/* What a checkpoint of the job takes; 0: nothing is known of that. */
+int64_t checkpoint_usual_us(const struct job *job);
+/* How long to wait for the one that is being written when no step ends; 0: none is. No longer than
+ * the steps took that would be lost with it, nor than twice what a write takes. */
+int64_t checkpoint_patience_us(const struct job *job);
+void checkpoint_reported(struct core *core, struct host *host,
+                         const Wafer__CheckpointReport *report);
+void checkpoint_verdict(struct core *core, const struct input *input);
+void checkpoint_try_again(struct core *core, struct checkpoint *checkpoint); /* its timer is due */
+/* Such an error of a read says that the bytes are not what was written; any other may pass. */
+bool checkpoint_is_damage(int error);
+void checkpoint_begun_lost(struct core *core,
+                           struct job *job); /* WRITING ones are INCOMPLETE now */
+void checkpoint_drop_incomplete(struct core *core, struct job *job);
+/* The state is a copy, and `found` what the vault has of the job now: what is new there is taken
+ * up, what is not there is read back. core_recover() comes next, and asks for that. False: there is
+ * nothing, though the job had something to go on from. */
+bool checkpoints_restore(struct core *core, struct job *job, Wafer__CheckpointState *const *found,
+                         size_t count);
+void checkpoint_delete(struct core *core, struct checkpoint *checkpoint, const char *why,
+                       const uid_t *uid);
+/* One that is not in memory: its job is history, or nobody knew of it. */
+void checkpoint_delete_unheld(struct core *core, const Wafer__CheckpointState *state,
+                              const char *why, const uid_t *uid);
+
+#endif

@@ -1,0 +1,25 @@
+/* deliveries — what webhooks are owed, until they have it.
+ *
+ * A notification is queued in the step of what it is about, and leaves durable state with the
+ * record of its acknowledgement, or of giving up. In between it is tried, with longer and longer
+ * waits, in real time: whoever listens does not live at the speed of the cluster. A restart tries
+ * all again at once. */
+#ifndef WAFERD_CORE_DELIVERIES_H
+#define WAFERD_CORE_DELIVERIES_H
+
+#include "core/state/state.h"
+
+/* Queue what webhooks are owed once `draft` is applied. */
+void deliveries_owe(struct core *core, const Wafer__Record *draft);
+/* The same for what no record says of a job; `event` is of now. */
+void deliveries_owe_event(struct core *core, const struct job *job, Wafer__NotifySpec__Event event);
+void deliveries_send(struct core *core);    /* the end of the step */
+void deliveries_recover(struct core *core); /* all that are there */
+void deliveries_due(struct core *core);     /* by the clock: the next tries */
+void delivery_verdict(struct core *core, const struct input *input);
+unsigned delivery_count(const struct core *core, uid_t uid);
+/* NULL, or why the site does not send what this rule of the job asks for; the caller frees. */
+char *delivery_refusal(const struct core *core, const Wafer__JobSpec *spec,
+                       const Wafer__NotifySpec *rule);
+
+#endif

@@ -1,0 +1,146 @@
+#include "core/job/fallback.h"
+
+#include "base/memory.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+
+#define LOOK_US  MINUTE_US
+#define AFTER_US (10 * MINUTE_US) /* fallback.after, where the job does not say */
+
+static bool names(const Wafer__FallbackSpec *spec, Wafer__Cause cause)
+{
+    for (size_t i = 0; i < spec->n_when; i++)
+        if (spec->when[i] == cause)
+            return true;
+    return false;
+}
+
+const struct pool *fallback_open(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+    const struct pool *pool = spec ? core_pool(core, spec->pool) : NULL;
+    const struct job_terms *terms = &job->spec->terms;
+    int64_t limit_us = terms->limit_us ? terms->limit_us : INT64_MAX;
+
+    if (!pool || pool == job_pool(core, job) || !pool_takes(pool, terms->level) ||
+        job_systems_wanted(job) > pool->quota.limits.systems ||
+        limit_us > pool->quota.limits.limit_max_us)
+        return NULL;
+    return pool;
+}
+
+const struct pool *fallback_pool(const struct core *core, const struct job *job, Wafer__Cause cause)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+
+    return spec && names(spec, cause) ? fallback_open(core, job) : NULL;
+}
+
+char *fallback_take(const struct job *job, const struct pool *pool, Wafer__JobState *next)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+
+    UNSET(next, failures);
+    UNSET(next, launch_refusals);
+    UNSET(next, not_before_us);
+    next->shortage = NULL;
+    if (spec->has_ask && spec->ask) {
+        next->state = WAFER__JOB__STATE__HELD;
+        SET(next, held_by_admin, true);
+        SET(next, cause, WAFER__CAUSE__RETRY_LIMIT); /* its owner may let it go */
+        return text_format("shall it go on in pool %s?%s%s", pool->name, spec->document ? " " : "",
+                           spec->document ? spec->document : "");
+    }
+    next->queue = pool->name;
+    return text_format("it goes on in pool %s", pool->name);
+}
+
+/* ---- no healthy system ---- */
+
+static bool is_watched(const struct core *core, const struct job *job)
+{
+    return job->state.state == WAFER__JOB__STATE__PENDING && job_pool(core, job) &&
+           fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
+}
+
+int64_t fallback_next_us(const struct core *core, const struct job *job)
+{
+    return is_watched(core, job) ? core->now_us + LOOK_US : INT64_MAX;
+}
+
+/* On record, or each restart of the controller would begin the time anew. */
+static void record_shortage(struct core *core, struct job *job, bool is_short)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState next = job->state;
+    Wafer__ShortageState shortage = WAFER__SHORTAGE_STATE__INIT;
+
+    shortage.since_us = core->now_us;
+    next.shortage = is_short ? &shortage : NULL;
+    record.kind = WAFER__RECORD_KIND__JOB_SHORT;
+    SET(&record, job, next.id);
+    record.job_state = &next;
+    record.text = (char *)(is_short ? "too few systems of its pool work"
+                                    : "enough systems of its pool work again");
+    core_record(core, &record);
+    effect_changed(core, job);
+}
+
+/* Is there a place for it, with what works? */
+static bool has_place(const struct core *core, const struct pool *pool, const struct job *job)
+{
+    struct lane_demand demand = entry_demand(&job->entry);
+
+    demand.systems = job->spec->terms.systems_min;
+    demand.choice = NULL; /* which is of its own pool */
+    return !pool->stopped && groups_hold(core, pool, &demand, GROUPS_HEALTHY);
+}
+
+/* It would not start if all worked. */
+static bool is_early(const struct core *core, const struct job *job)
+{
+    return schedule_is_kept_by(core, job, WAFER__JOB__REASON__BeginTime) ||
+           schedule_is_kept_by(core, job, WAFER__JOB__REASON__Dependency) ||
+           schedule_is_kept_by(core, job, WAFER__JOB__REASON__DependencyNeverSatisfied);
+}
+
+bool fallback_due(struct core *core, struct job *job)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+    const struct pool *other = fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
+
+    if (!is_watched(core, job))
+        return false;
+    bool is_short = schedule_is_kept_by(core, job, WAFER__JOB__REASON__SystemUnavailable);
+    if (is_short != (job->state.shortage != NULL))
+        record_shortage(core, job, is_short);
+    if (!is_short ||
+        core->now_us - job->state.shortage->since_us < (spec->after ? spec->after->us : AFTER_US) ||
+        is_early(core, job) || !has_place(core, other, job))
+        return false;
+
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState next = job->state;
+    owned(free) char *text = fallback_take(job, other, &next);
+    if (next.state == WAFER__JOB__STATE__HELD)
+        next.detail = text;
+    SET(&next, version, next.version + 1);
+    record.kind = next.state == WAFER__JOB__STATE__HELD ? WAFER__RECORD_KIND__JOB_HELD
+                                                        : WAFER__RECORD_KIND__JOB_MOVED;
+    SET(&record, cause, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
+    SET(&record, job, next.id);
+    record.job_state = &next;
+    record.text = text;
+    core_record(core, &record);
+    effect_changed(core, job);
+    return true;
+}
+
+bool fallback_is_asked(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+
+    return job->state.state == WAFER__JOB__STATE__HELD && spec && spec->has_ask && spec->ask &&
+           job->state.has_cause && job->state.cause == WAFER__CAUSE__RETRY_LIMIT &&
+           !job->state.has_failures && !job->state.has_launch_refusals && fallback_open(core, job);
+}

@@ -1,0 +1,32 @@
+/* retention — which checkpoints of a job stay, and why. */
+#ifndef WAFERD_CORE_RETENTION_H
+#define WAFERD_CORE_RETENTION_H
+
+#include "core/state/state.h"
+
+enum retention {
+    RETAINED_NOT, /* it may go */
+    RETAINED_UNSETTLED,
+    RETAINED_NEWEST,
+    RETAINED_PINNED,
+    RETAINED_ATTEMPT,
+    RETAINED_NEXT,
+    RETAINED_ORIGIN,
+    RETAINED_BEFORE,
+    RETAINED_LAST, /* from here on the rules of the job: checkpoint.keep */
+    RETAINED_EVERY,
+    RETAINED_BEST,
+};
+
+/* Of `count` checkpoints of `job` by rising steps, why each stays. Its rules speak of verified
+ * ones only: what else may go here is damaged, or was never complete. */
+void retention_decide(const struct core *core, const Wafer__JobState *job,
+                      const struct job_terms *terms, Wafer__CheckpointState *const *states,
+                      size_t count, enum retention *ret);
+/* In words; NULL when it may go. */
+char *retention_text(enum retention why, const struct job_terms *terms);
+/* Copies of the verified ones that go when `good` is verified too. Free each, and the array. */
+Wafer__CheckpointState **retention_drops(const struct core *core, struct checkpoint *good,
+                                         size_t *ret_count);
+
+#endif

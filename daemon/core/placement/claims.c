@@ -1,0 +1,177 @@
+#include "core/placement/claims.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/later.h"
+#include "base/memory.h"
+#include "core/cluster/hosts.h"
+#include "core/explain/forecast.h"
+#include "core/job/attempts.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+
+static struct claim *claim_of(const struct core *core, const struct job *job)
+{
+    list_foreach (&core->claims, link) {
+        struct claim *claim = CONTAINER_OF(link, struct claim, link);
+        if (claim->job == job)
+            return claim;
+    }
+    return NULL;
+}
+
+static void keep_for(struct core *core, struct system *system, struct claim *claim)
+{
+    schedule_count(core, system, -1);
+    system->claim = claim;
+    schedule_count(core, system, 1);
+    schedule_refill(system);
+}
+
+/* The scheduler plans with it as if it ran. */
+void claim_lay(struct core *core, struct job *job, struct system *const *systems, uint32_t count)
+{
+    struct claim *claim = NEW(struct claim);
+
+    assert(!job->has_claim && count == job->entry.systems);
+    claim->job = job;
+    claim->host = systems[0]->host;
+    claim->systems = memory_copy(systems, count * sizeof(*systems));
+    claim->count = count;
+    list_push_tail(&core->claims, &claim->link);
+    job->has_claim = true;
+    schedule_review(core, job); /* out of the queue */
+    scheduler_run(job_pool(core, job)->scheduler, &job->entry, claim->host->index,
+                  later_us(claim_start_us(core, job), entry_span_us(&job->entry)));
+    for (uint32_t i = 0; i < count; i++)
+        keep_for(core, systems[i], claim);
+    core->pass_wanted = true; /* they are free later than the pass that lays it has planned with */
+    effect_changed(core, job);
+}
+
+void claim_release(struct core *core, struct job *job)
+{
+    struct claim *claim = job->has_claim ? claim_of(core, job) : NULL;
+
+    if (!claim)
+        return;
+    job->has_claim = false;
+    for (uint32_t i = 0; i < claim->count; i++)
+        keep_for(core, claim->systems[i], NULL);
+    scheduler_done(job_pool(core, job)->scheduler, &job->entry);
+    list_remove(&claim->link);
+    free(claim->systems);
+    free(claim);
+    core->pass_wanted = true;
+}
+
+void claim_lose(struct core *core, struct system *system)
+{
+    struct job *job = system->claim ? system->claim->job : NULL;
+
+    if (!job)
+        return;
+    claim_release(core, job);
+    schedule_review(core, job); /* back to the queue */
+}
+
+/* Whoever is being stopped may have what the systems share, and none of them. */
+static bool has_room(const struct group *group)
+{
+    int64_t shared[LANE_SHARED], used[LANE_SHARED];
+
+    group_shared(group, shared);
+    group_used(group, used);
+    for (int what = 0; what < LANE_SHARED; what++)
+        if (used[what] > shared[what])
+            return false;
+    return true;
+}
+
+static bool is_complete(const struct claim *claim)
+{
+    for (uint32_t i = 0; i < claim->count; i++)
+        if (claim->systems[i]->job || !has_room(claim->systems[i]->group))
+            return false;
+    return host_answers(claim->host);
+}
+
+bool claim_is_complete(const struct core *core, const struct job *job)
+{
+    return job->has_claim && is_complete(claim_of(core, job));
+}
+
+/* It was when the claim was laid; it may have taken long. */
+static bool is_open(const struct claim *claim)
+{
+    for (uint32_t i = 0; i < claim->count; i++)
+        if (!reserved_is_open(claim->systems[i], claim->job))
+            return false;
+    return true;
+}
+
+void claims_start(struct core *core, struct pool *pool)
+{
+    list_foreach_safe (&core->claims, link) {
+        struct claim *claim = CONTAINER_OF(link, struct claim, link);
+        struct job *job = claim->job;
+        if (job_pool(core, job) != pool)
+            continue;
+        bool is_put_off = schedule_is_put_off(core, job);
+        if (pool->stopped || (is_complete(claim) && !is_open(claim)) ||
+            (is_put_off && !schedule_keeps_place(core, job))) {
+            claim_release(core, job);
+            schedule_review(core, job);
+        } else if (is_complete(claim) && !is_put_off) {
+            uint32_t count = claim->count;
+            owned(free) struct system **systems =
+                memory_copy(claim->systems, count * sizeof(*systems));
+            claim_release(core, job); /* for as long as the grant takes */
+            attempt_grant(core, job, systems, count);
+        }
+    }
+}
+
+int64_t claim_start_us(const struct core *core, const struct job *job)
+{
+    const struct claim *claim = claim_of(core, job);
+    int64_t start_us = job_not_before_us(core, job);
+
+    start_us = core->now_us > start_us ? core->now_us : start_us;
+    for (uint32_t i = 0; i < claim->count; i++) {
+        const struct job *holder = claim->systems[i]->job;
+        int64_t end_us = holder ? forecast_end(core, holder) : core->now_us;
+        start_us = end_us > start_us ? end_us : start_us;
+    }
+    return start_us;
+}
+
+char *claim_text(const struct core *core, const struct job *job, uint64_t *ret_blocker)
+{
+    const struct claim *claim = claim_of(core, job);
+    const struct job *last = NULL;
+    uint32_t stopping = 0;
+
+    *ret_blocker = 0;
+    for (uint32_t i = 0; i < claim->count; i++) {
+        const struct job *holder = claim->systems[i]->job;
+        if (!holder || holder == last)
+            continue;
+        last = holder; /* the systems of one job follow each other */
+        if (!stopping++)
+            *ret_blocker = holder->state.id;
+    }
+    const char *host = claim->host->state.name;
+    if (!host_answers(claim->host))
+        return text_format("%u systems of host %s are kept for it, which is not connected",
+                           claim->count, host);
+    if (!stopping)
+        return text_format("%u systems of host %s are kept for it; what they share with others is "
+                           "not free yet",
+                           claim->count, host);
+    return text_format("%u systems of host %s are kept for it; %u job%s there %s being stopped",
+                       claim->count, host, stopping, stopping == 1 ? "" : "s",
+                       stopping == 1 ? "is" : "are");
+}

@@ -1,0 +1,318 @@
+#include "core/placement/named.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "core/cluster/health.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/placement/spares.h"
+#include "core/state/state.h"
+
+#define NAMES_TOLD 16 /* each row of a list tells them */
+
+/* NULL: none that matter where the job is now. */
+static const Wafer__SystemsSpec *spec_of(const struct core *core, const struct job *job)
+{
+    const Wafer__JobSpec *spec = job->spec->message;
+
+    if (!spec || !spec->systems || !spec->systems->n_names ||
+        job_pool(core, job) != core_pool(core, job->spec->terms.queue))
+        return NULL;
+    return spec->systems;
+}
+
+bool named_any(const struct core *core, const struct job *job)
+{
+    return spec_of(core, job) != NULL;
+}
+
+static int by_number(const void *a, const void *b)
+{
+    uint32_t one = (*(const struct system *const *)a)->state.number;
+    uint32_t other = (*(const struct system *const *)b)->state.number;
+
+    return (one > other) - (one < other);
+}
+
+/* The spec of a job that names some, with those that there are, of whichever pool. They are looked
+ * for once, and not for each of its jobs; and again when there are more systems: none ever goes. */
+static const struct spec *look(const struct core *core, const struct job *job)
+{
+    const Wafer__SystemsSpec *systems = spec_of(core, job);
+    struct spec *spec = job->spec;
+
+    if (spec->named && spec->named_among == map_count(&core->systems))
+        return spec;
+    free(spec->named);
+    spec->named = memory_new(systems->n_names * sizeof(*spec->named));
+    spec->named_count = 0;
+    spec->named_among = map_count(&core->systems);
+    for (size_t i = 0; i < systems->n_names; i++) {
+        const struct system *system = core_system_named(core, systems->names[i]);
+        if (system)
+            spec->named[spec->named_count++] = system;
+    }
+    qsort(spec->named, spec->named_count, sizeof(*spec->named), by_number);
+    return spec;
+}
+
+bool named_allows(const struct core *core, const struct job *job, const struct system *system)
+{
+    if (!named_any(core, job))
+        return true;
+    const struct spec *spec = look(core, job);
+    return bsearch(&system, spec->named, spec->named_count, sizeof(*spec->named), by_number);
+}
+
+/* NULL: there is none of that name in the pool. */
+static struct system *named_system(const struct core *core, const struct job *job, const char *name)
+{
+    struct system *system = core_system_named(core, name);
+
+    return system && system->pool == job_pool(core, job) ? system : NULL;
+}
+
+struct supply named_on(const struct core *core, const struct job *job, const struct host *host)
+{
+    const struct spec *spec = look(core, job);
+    struct supply supply = { .known = 0 };
+
+    for (size_t i = 0; i < spec->named_count; i++) {
+        const struct system *system = spec->named[i];
+        if (system->pool != job_pool(core, job) || system->host != host)
+            continue;
+        supply.known++;
+        supply.healthy += system_is_healthy(system);
+        supply.expected += schedule_is_expected(system);
+        supply.free += schedule_is_free(system, system->pool);
+    }
+    return supply;
+}
+
+uint32_t named_absent(const struct core *core, const struct job *job)
+{
+    const struct spec *spec = look(core, job);
+    uint32_t absent = (uint32_t)spec->message->systems->n_names;
+
+    for (size_t i = 0; i < spec->named_count; i++)
+        absent -= spec->named[i]->pool == job_pool(core, job);
+    return absent;
+}
+
+char *named_text(const struct core *core, const struct job *job)
+{
+    const Wafer__SystemsSpec *spec = spec_of(core, job);
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+
+    for (size_t i = 0; spec && i < spec->n_names && i < NAMES_TOLD; i++)
+        buffer_format(&names, "%s%s", i ? ", " : "", spec->names[i]);
+    if (spec && spec->n_names > NAMES_TOLD)
+        buffer_format(&names, " and %zu more", spec->n_names - NAMES_TOLD);
+    return buffer_text(&names);
+}
+
+char *named_missing_text(const struct core *core, const struct job *job)
+{
+    const Wafer__SystemsSpec *spec = spec_of(core, job);
+
+    for (size_t i = 0; spec && i < spec->n_names; i++) {
+        const struct system *system = named_system(core, job, spec->names[i]);
+        if (!system)
+            return text_format("it names %s, which pool %s does not have", spec->names[i],
+                               job_pool(core, job)->name);
+        if (!system_is_healthy(system))
+            return text_format("it names %s, which is %s", spec->names[i], health_text(system));
+    }
+    return NULL;
+}
+
+/* ---- the scheduler's view ---- */
+
+/* Systems of its choice have lanes of their own, or no longer. */
+static void count(struct core *core, const struct job *job, int change)
+{
+    const struct lane_choice *choice = job->entry.choice;
+    struct pool *pool = job_pool(core, job);
+
+    pool->named += (size_t)change;
+    if (!choice)
+        return;
+    for (; choice; choice = choice->rather)
+        for (size_t i = 0; i < choice->count; i++) {
+            struct system *system = core_system(core, choice->systems[i]);
+            *(choice->others ? &system->avoided : &system->named) += (size_t)change;
+        }
+    pool->lanes_us = INT64_MIN;
+    scheduler_refill(pool->scheduler);
+}
+
+static void choice_free(struct lane_choice *choice)
+{
+    if (choice)
+        free((struct lane_choice *)choice->rather);
+    free(choice);
+}
+OWNED_DEFINE(choice_free, struct lane_choice *);
+
+void named_forget(struct core *core, struct job *job)
+{
+    if (!job->is_choosy)
+        return;
+    count(core, job, -1);
+    job->is_choosy = false;
+    choice_free((struct lane_choice *)job->entry.choice);
+    job->entry.choice = NULL;
+}
+
+/* health_avoids() or health_suspects() */
+typedef bool (*avoids_fn)(const struct core *core, const struct job *job,
+                          const struct system *system);
+
+/* Those that it names, without those that it avoids; `avoids` is NULL: with them. */
+static struct lane_choice *choose_named(const struct core *core, const struct job *job,
+                                        avoids_fn avoids)
+{
+    const struct spec *spec = look(core, job);
+    struct lane_choice *choice =
+        memory_new(sizeof(*choice) + spec->named_count * sizeof(*choice->systems));
+
+    for (size_t i = 0; i < spec->named_count; i++) {
+        const struct system *system = spec->named[i];
+        if (system->pool == job_pool(core, job) && !(avoids && avoids(core, job, system)))
+            choice->systems[choice->count++] = system->state.number;
+    }
+    return choice;
+}
+
+/* Any but those that it avoids. */
+static struct lane_choice *choose_others(const struct core *core, const struct job *job,
+                                         avoids_fn avoids)
+{
+    const Wafer__AvoidState *state = job_avoids(job);
+    struct lane_choice *choice =
+        memory_new(sizeof(*choice) + state->n_systems * sizeof(*choice->systems));
+
+    choice->others = true;
+    for (size_t i = 0; i < state->n_systems; i++) {
+        const struct system *system = core_system(core, state->systems[i]->system);
+        if (system->pool == job_pool(core, job) && schedule_is_expected(system) &&
+            avoids(core, job, system))
+            choice->systems[choice->count++] = system->state.number;
+    }
+    return choice;
+}
+
+static bool avoids_any(const struct core *core, const struct job *job)
+{
+    return health_avoids_until_us(core, job) < INT64_MAX;
+}
+
+/* It works, the job does not avoid it, and others leave it to the job. */
+static bool is_for(const struct core *core, const struct job *job, const struct system *system)
+{
+    const uint8_t own = job->entry.reservation;
+
+    return system->pool == job_pool(core, job) && system_is_healthy(system) &&
+           !health_avoids(core, job, system) && named_allows(core, job, system) &&
+           (!system->is_spare || spares_are_for(job)) &&
+           (own ? reserved_covers(core->reserved[own - 1], system) : reserved_is_open(system, job));
+}
+
+/* Has one host enough of these? */
+static bool others_work(const struct core *core, const struct job *job)
+{
+    const int64_t unused[LANE_SHARED] = { 0 };
+    struct lane_demand demand = entry_demand(&job->entry);
+
+    demand.systems = schedule_systems_for(core, job);
+    for (size_t i = 0; i < core->host_count; i++) {
+        const struct host *host = core->hosts[i];
+        uint32_t room = 0;
+        for (size_t at = 0; at <= host->state.n_groups && room < demand.systems; at++) {
+            uint32_t systems = 0;
+            list_foreach (&host->groups[at].systems, link)
+                systems += is_for(core, job, CONTAINER_OF(link, struct system, group_link));
+            room = (demand.one_group ? 0 : room) +
+                   group_limit(&host->groups[at], &demand, unused, systems);
+        }
+        if (room >= demand.systems)
+            return true;
+    }
+    return false;
+}
+
+/* As of now; NULL: any. It gets what failed under it only if not enough others work. */
+static struct lane_choice *choose(const struct core *core, const struct job *job)
+{
+    bool names = named_any(core, job);
+
+    if (avoids_any(core, job)) {
+        owned(free) struct lane_choice *choice = names ? choose_named(core, job, health_avoids)
+                                                       : choose_others(core, job, health_avoids);
+        if (choice->count && others_work(core, job))
+            return TAKE(choice);
+    }
+    return names ? choose_named(core, job, NULL) : NULL;
+}
+
+static bool suspects_any(const struct job *job)
+{
+    for (size_t i = 0; i < job_avoids(job)->n_systems; i++)
+        if (job_avoids(job)->systems[i]->lightly)
+            return true;
+    return false;
+}
+
+/* The same; and where others are free, those that it would rather have, on whichever host. */
+static struct lane_choice *choose_now(const struct core *core, const struct job *job)
+{
+    struct lane_choice *choice = choose(core, job);
+
+    if (!suspects_any(job))
+        return choice;
+    owned(free) struct lane_choice *rather = named_any(core, job)
+                                                 ? choose_named(core, job, health_suspects)
+                                                 : choose_others(core, job, health_suspects);
+    struct lane_demand demand = entry_demand(&job->entry);
+    demand.systems = schedule_systems_for(core, job);
+    demand.choice = rather;
+    if (!rather->count || !groups_hold(core, job_pool(core, job), &demand, GROUPS_FREE))
+        return choice;
+    if (!choice) {
+        choice = NEW(struct lane_choice);
+        choice->others = true;
+    }
+    choice->rather = TAKE(rather);
+    return choice;
+}
+
+static bool is_same(const struct lane_choice *a, const struct lane_choice *b)
+{
+    return a == b || (a && b && a->others == b->others && a->count == b->count &&
+                      memcmp(a->systems, b->systems, a->count * sizeof(*a->systems)) == 0 &&
+                      is_same(a->rather, b->rather));
+}
+
+bool named_is_chosen(const struct core *core, const struct job *job)
+{
+    owned(choice_free) struct lane_choice *choice = choose_now(core, job);
+
+    return is_same(job->entry.choice, choice);
+}
+
+void named_choose(struct core *core, struct job *job)
+{
+    owned(choice_free) struct lane_choice *choice = choose_now(core, job);
+    bool is_choosy = choice || avoids_any(core, job);
+
+    if (job->is_choosy == is_choosy && is_same(job->entry.choice, choice))
+        return;
+    named_forget(core, job);
+    if (!is_choosy)
+        return;
+    job->is_choosy = true;
+    job->entry.choice = TAKE(choice);
+    count(core, job, 1);
+}

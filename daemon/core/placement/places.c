@@ -1,0 +1,98 @@
+#include "core/placement/places.h"
+
+#include "core/cluster/hosts.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+
+/* That with these windows, of the last group; or one of its own for a system that a job names or
+ * avoids. */
+static size_t lane_of(struct lanes *lanes, const struct reserved_windows *windows,
+                      const struct system *system)
+{
+    const struct lane_group *group = &lanes->groups[lanes->group_count - 1];
+    bool is_alone = system->named || system->avoided;
+
+    for (size_t i = group->first; i < group->end && !is_alone; i++)
+        if (lanes->items[i].windows == windows->items && !lanes->items[i].system)
+            return i;
+    lanes_add(lanes, windows->items, windows->count, is_alone ? system->state.number : 0);
+    return lanes->count - 1;
+}
+
+static void hold(void *userdata, const struct job *job, uint32_t systems, int64_t until_us)
+{
+    const int64_t shared[] = { job->entry.memory_mib, job->entry.workers };
+
+    lane_group_hold(userdata, shared, systems, job->entry.systems, until_us);
+}
+
+static void fill_lanes(struct pool *pool, const struct group *group, bool avoided,
+                       struct lanes *lanes)
+{
+    const struct host *host = group->host;
+    struct reserved_windows windows = { .items = NULL };
+
+    list_foreach (&group->systems, link) {
+        struct system *system = CONTAINER_OF(link, struct system, group_link);
+        const struct job *job = system->claim ? system->claim->job : system->job;
+        const struct schedule_entry *holder = system->away.is_running ? &system->away
+                                              : job                   ? &job->entry
+                                                                      : NULL;
+        if (system->pool != pool || system->is_spare || !schedule_is_expected(system) ||
+            (system->avoided > 0) != avoided)
+            continue;
+        if (pool->is_reserved)
+            windows = reserved_windows_of(system);
+        system->lane = lane_of(lanes, &windows, system);
+        if (holder)
+            lane_free_from(&lanes->items[system->lane], holder->end_us, 1);
+        else if (host_answers(host))
+            lane_idle(&lanes->items[system->lane], 1);
+    }
+}
+
+/* What somebody who waits avoids comes first: of equals others are to take that. Lanes that nothing
+ * keeps back are there although none of their systems may be granted now, so that what was planned
+ * stays where it is. */
+static void fill_group(struct pool *pool, const struct group *group, struct lanes *lanes)
+{
+    int64_t shared[LANE_SHARED];
+
+    if (!group->supply[pool - pool->core->pools].known)
+        return;
+    group_shared(group, shared);
+    group_each(group, hold, lanes_add_group(lanes, group->host->index, shared));
+    fill_lanes(pool, group, true, lanes);
+    if (!pool->is_reserved)
+        lanes_add(lanes, NULL, 0, 0);
+    fill_lanes(pool, group, false, lanes);
+}
+
+static void fill(void *userdata, struct lanes *lanes)
+{
+    struct pool *pool = userdata;
+
+    for (size_t i = 0; i < pool->core->host_count; i++)
+        for (size_t at = 0; at <= pool->core->hosts[i]->state.n_groups; at++)
+            fill_group(pool, &pool->core->hosts[i]->groups[at], lanes);
+}
+
+void places_change(struct pool *pool)
+{
+    pool->is_laned = pool->is_reserved || pool->grouped;
+    pool->lanes_us = INT64_MIN;
+    scheduler_set_lanes(pool->scheduler, fill, pool, pool->is_laned);
+}
+
+const struct lanes *places_now(const struct core *core, struct pool *pool)
+{
+    if (pool->lanes_sequence != core->sequence || pool->lanes_us != core->now_us) {
+        lanes_done(&pool->lanes);
+        lanes_init(&pool->lanes, core->now_us);
+        fill(pool, &pool->lanes);
+        pool->lanes_sequence = core->sequence;
+        pool->lanes_us = core->now_us;
+    }
+    return &pool->lanes;
+}

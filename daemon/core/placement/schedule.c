@@ -1,0 +1,718 @@
+#include "core/placement/schedule.h"
+
+#include <stdlib.h>
+
+#include "base/later.h"
+#include "base/memory.h"
+#include "core/cluster/health.h"
+#include "core/job/attempts.h"
+#include "core/job/checkpoints.h"
+#include "core/job/dependencies.h"
+#include "core/job/origins.h"
+#include "core/placement/claims.h"
+#include "core/placement/named.h"
+#include "core/placement/places.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule_inside.h"
+#include "core/placement/spares.h"
+#include "core/state/state.h"
+#include "core/usage/accounts.h"
+
+/* So many that wait for a repair are passed over in search of the first that does not. */
+enum { GROUPED_ASKED = 64 };
+
+/* For so long a job that was interrupted keeps its place while it may not start yet. */
+#define PLACE_KEPT_US (5 * MINUTE_US)
+
+static uint32_t priority_of(const struct job *job)
+{
+    uint32_t priority = job->spec->terms.priority;
+    return priority < JOB_PRIORITIES ? priority : JOB_PRIORITIES - 1;
+}
+
+static struct job *job_of(struct schedule_entry *entry)
+{
+    return CONTAINER_OF(entry, struct job, entry);
+}
+
+static struct job *parked_job(struct list *link)
+{
+    return CONTAINER_OF(link, struct job, parked_link);
+}
+
+bool pool_takes(const struct pool *pool, Wafer__Label__Level level)
+{
+    return !pool->classes || pool->classes & 1u << level;
+}
+
+/* ---- why not ---- */
+
+static bool waits_after_failure(const struct core *core, const struct job *job)
+{
+    return job_not_before_us(core, job) > core->now_us;
+}
+
+/* As many elements run as may, or are about to. */
+static bool array_is_full(const struct job *job)
+{
+    const struct job_terms *terms = &job->spec->terms;
+
+    return job->array && terms->array_parallel &&
+           job->array->running + job->array->waiting - job->admitted >= terms->array_parallel;
+}
+
+static bool awaits_checkpoint(const struct core *core, const struct job *job)
+{
+    return (job->unsettled && checkpoint_is_awaited(job)) ||
+           (job->state.origin && origin_is_awaited(core, job));
+}
+
+/* What keeps this one job from starting, whatever the pool has free; the first is what people are
+ * told. */
+static const Wafer__Job__Reason own_reasons[] = {
+    WAFER__JOB__REASON__DependencyNeverSatisfied,
+    WAFER__JOB__REASON__Dependency,
+    WAFER__JOB__REASON__BeginTime,
+    WAFER__JOB__REASON__ClassNotAllowed,
+    WAFER__JOB__REASON__LaunchFailed,
+    WAFER__JOB__REASON__RetryBackoff,
+    WAFER__JOB__REASON__CheckpointBlocked,
+    WAFER__JOB__REASON__PreemptWait,
+    WAFER__JOB__REASON__ArrayLimit,
+    WAFER__JOB__REASON__NeverFits,
+    WAFER__JOB__REASON__ReservationConflict,
+    WAFER__JOB__REASON__SystemUnavailable,
+};
+
+bool schedule_obstacle_holds(const struct core *core, const struct job *job,
+                             const struct pool *pool, const struct supply *supply,
+                             Wafer__Job__Reason reason)
+{
+    const struct job_terms *terms = &job->spec->terms;
+
+    switch (reason) {
+    case WAFER__JOB__REASON__DependencyNeverSatisfied: return dependency_unmet(job);
+    case WAFER__JOB__REASON__Dependency: return dependency_open(job);
+    case WAFER__JOB__REASON__BeginTime: return terms->begin_us > core->now_us;
+    case WAFER__JOB__REASON__PreemptWait: return job->has_claim;
+    case WAFER__JOB__REASON__ClassNotAllowed: return !pool_takes(pool, terms->level);
+    case WAFER__JOB__REASON__LaunchFailed:
+        return waits_after_failure(core, job) && job->state.launch_refusals;
+    case WAFER__JOB__REASON__RetryBackoff:
+        /* The verdict on its checkpoint may say that it got on: then there is none. */
+        return waits_after_failure(core, job) && !job->state.launch_refusals &&
+               !awaits_checkpoint(core, job);
+    case WAFER__JOB__REASON__CheckpointBlocked: return awaits_checkpoint(core, job);
+    case WAFER__JOB__REASON__ArrayLimit: return array_is_full(job);
+    case WAFER__JOB__REASON__NeverFits:
+        return pool->systems &&
+               (schedule_wants(core, job, supply) > schedule_most(core, job, pool, supply) ||
+                !schedule_has_place(core, pool, job, schedule_wants(core, job, supply),
+                                    GROUPS_ALL));
+    case WAFER__JOB__REASON__ReservationConflict: return reserved_is_missing(core, job);
+    case WAFER__JOB__REASON__SystemUnavailable: /* others wait in the queue until more work */
+        return named_any(core, job) && schedule_wants(core, job, supply) > supply->healthy;
+    default: return false;
+    }
+}
+
+int64_t schedule_keeps_place_us(const struct job *job)
+{
+    return job->state.attempt ? later_us(job_waiting_since_us(job), PLACE_KEPT_US) : INT64_MIN;
+}
+
+/* It is over soon, and no fault of the job: that takes its turn meanwhile. */
+static bool is_brief(const struct core *core, const struct job *job, Wafer__Job__Reason reason)
+{
+    int64_t until_us = schedule_keeps_place_us(job);
+
+    return (reason == WAFER__JOB__REASON__CheckpointBlocked && core->now_us < until_us) ||
+           (reason == WAFER__JOB__REASON__RetryBackoff && spares_are_for(job) &&
+            job->state.not_before_us <= until_us);
+}
+
+bool schedule_is_put_off(const struct core *core, const struct job *job)
+{
+    return awaits_checkpoint(core, job) || waits_after_failure(core, job);
+}
+
+bool schedule_keeps_place(const struct core *core, const struct job *job)
+{
+    return is_brief(core, job,
+                    awaits_checkpoint(core, job) ? WAFER__JOB__REASON__CheckpointBlocked
+                                                 : WAFER__JOB__REASON__RetryBackoff);
+}
+
+/* The first, of those too that are brief or not. */
+static int first_obstacle(const struct core *core, const struct job *job, const struct pool *pool,
+                          bool brief_too)
+{
+    const struct supply supply = schedule_supply_known(core, job);
+
+    for (size_t i = 0; i < ELEMENTS(own_reasons); i++)
+        if (schedule_obstacle_holds(core, job, pool, &supply, own_reasons[i]) &&
+            (brief_too || !is_brief(core, job, own_reasons[i])))
+            return (int)own_reasons[i];
+    return -1;
+}
+
+int schedule_obstacle(const struct core *core, const struct job *job, const struct pool *pool)
+{
+    return first_obstacle(core, job, pool, true);
+}
+
+int schedule_bar(const struct core *core, const struct job *job, const struct pool *pool)
+{
+    return first_obstacle(core, job, pool, false);
+}
+
+void schedule_start(struct core *core, struct job *job, struct system *const *systems,
+                    uint32_t count)
+{
+    if (schedule_is_put_off(core, job))
+        claim_lay(core, job, systems, count);
+    else
+        attempt_grant(core, job, systems, count);
+}
+
+uint64_t job_order(const struct job *job)
+{
+    return (uint64_t)priority_of(job) << 54 | job->state.id;
+}
+
+bool job_comes_before(const struct job *a, const struct job *b)
+{
+    return job_order(a) < job_order(b);
+}
+
+struct job *schedule_head(struct pool *pool)
+{
+    const struct core *core = pool->core;
+    bool may_pass = scheduler_rules(pool->scheduler)->backfill != SCHEDULE_BACKFILL_NONE;
+
+    schedule_look_widest(core, pool);
+    struct schedule_entry *first =
+        scheduler_first_open(pool->scheduler, may_pass ? pool->widest.expected : UINT32_MAX,
+                             pool->is_reserved ? places_now(core, pool) : NULL);
+
+    /* Where systems are in groups there may be enough, and yet no place. While one has only just
+     * failed nobody looks so closely. */
+    bool looks = may_pass && pool->grouped && pool->widest.expected == pool->widest.healthy;
+    for (int i = 0; looks && first && i < GROUPED_ASKED; i++) {
+        if (schedule_has_place(core, pool, job_of(first), first->systems, GROUPS_HEALTHY))
+            break;
+        first = scheduler_after(pool->scheduler, first);
+    }
+    return first ? job_of(first) : NULL;
+}
+
+/* ---- who waits ---- */
+
+/* What the scheduler is told of it, but for its systems. */
+static void set_demand(struct job *job)
+{
+    const struct job_terms *terms = &job->spec->terms;
+
+    job->entry.memory_mib = (uint32_t)(terms->memory_bytes >> 20);
+    job->entry.workers = (uint16_t)terms->workers;
+    job->entry.one_group = terms->one_group;
+}
+
+/* By id: nearly always the last, or beside `near`, as elements of an array follow each other. */
+static void park(struct list *parked, struct list *near, struct job *job)
+{
+    struct list *place = parked->previous;
+
+    if (place != parked && parked_job(place)->state.id > job->state.id) {
+        for (place = near; place != parked && parked_job(place)->state.id > job->state.id;)
+            place = place->previous;
+        while (parked_job(place->next)->state.id < job->state.id) /* the last's is not */
+            place = place->next;
+    }
+    list_insert_after(place, &job->parked_link);
+}
+
+/* Whatever list it is in. */
+static void leave_parked(struct pool *pool, struct job *job)
+{
+    if (pool->shelved == &job->parked_link)
+        pool->shelved = pool->shelved->previous;
+    quotas_unpark(job);
+}
+
+/* What keeps it is told of by a timer or a record of its own: passes need not look at it. */
+static bool is_dormant(Wafer__Job__Reason obstacle)
+{
+    return obstacle == WAFER__JOB__REASON__Dependency ||
+           obstacle == WAFER__JOB__REASON__DependencyNeverSatisfied ||
+           obstacle == WAFER__JOB__REASON__BeginTime;
+}
+
+int64_t schedule_score(const struct core *core, const struct job *job,
+                       int64_t ret_factors[static SCORE_TERMS])
+{
+    const struct pool *pool = job_pool(core, job);
+    int64_t too_late_us = job_too_late_us(job);
+    int64_t since_us = job->state.submitted_us > job->spec->terms.begin_us
+                           ? job->state.submitted_us
+                           : job->spec->terms.begin_us;
+    const struct score_job scored = {
+        .share = job->account ? job->account->share : SCORE_ONE,
+        .waited_us = core->now_us - since_us,
+        .slack_us = too_late_us == INT64_MAX ? INT64_MAX : too_late_us - core->now_us,
+        .systems = job_systems_wanted(job),
+        .pool_systems = (uint32_t)pool->systems,
+    };
+
+    return score_of(&core->score, &scored, ret_factors);
+}
+
+static int64_t score_entry(void *userdata, const struct schedule_entry *entry)
+{
+    int64_t factors[SCORE_TERMS];
+
+    return schedule_score(userdata, CONTAINER_OF(entry, const struct job, entry), factors);
+}
+
+/* All anew, when they are old enough. */
+static void rescore(struct core *core)
+{
+    if (core->scored_us != INT64_MIN && core->now_us < core->scored_us + core->score.recompute_us)
+        return;
+    core->scored_us = core->now_us;
+    for (size_t i = 0; i < core->pool_count; i++) {
+        struct pool *pool = &core->pools[i];
+        if (scheduler_rules(pool->scheduler)->order != SCHEDULE_ORDER_POLICY)
+            continue;
+        accounts_compute_shares(core, pool->name);
+        scheduler_score(pool->scheduler, score_entry, core);
+    }
+}
+
+/* What the scheduler plans with: a job that has no time left still takes its turn, and some time,
+ * or it would have no place in a plan. */
+static int64_t planned_limit_us(const struct job *job)
+{
+    int64_t left_us = job_limit_left_us(job);
+
+    return left_us > 0 ? left_us : 1;
+}
+
+static void take_from_queue(struct core *core, struct pool *pool, struct job *job)
+{
+    if (job->admitted && job->array) {
+        job->array->waiting--;
+        schedule_array_opened(core, job->array);
+    }
+    quotas_withdraw(core, job);
+    if (job->entry.chunk)
+        scheduler_withdraw(pool->scheduler, &job->entry);
+    else
+        leave_parked(pool, job);
+    named_forget(core, job);
+}
+
+/* It waits with the scheduler, or systems are kept for it. */
+static void admit(struct job *job)
+{
+    quotas_admit(job);
+    if (job->array)
+        job->array->waiting++;
+}
+
+/* Also of who does not wait with the scheduler: what would its place be? */
+static void set_terms(struct core *core, const struct pool *pool, struct job *job)
+{
+    job->entry.number = job->state.id;
+    job->entry.bucket = (uint16_t)priority_of(job);
+    job->entry.submitted_us = job->state.submitted_us;
+    job->entry.limit_us = planned_limit_us(job);
+    job->entry.reservation = reserved_number(core, job);
+    if (scheduler_rules(pool->scheduler)->order == SCHEDULE_ORDER_POLICY)
+        job->entry.score = score_entry(core, &job->entry);
+}
+
+/* Is it to be barred, as of now? Its entry is filled in. What it avoids hangs on windows too: it is
+ * reviewed when they may say something else. */
+static bool is_shut_out(const struct core *core, struct pool *pool, const struct job *job)
+{
+    int64_t turn_us = INT64_MAX;
+    bool is_barred = pool->is_reserved && !job->has_claim &&
+                     (quotas_limit(job) || job->is_choosy) && reserved_bars(core, job, &turn_us);
+
+    if (turn_us < pool->turn_us)
+        pool->turn_us = turn_us;
+    return is_barred && quotas_limit(job);
+}
+
+void schedule_describe(struct core *core, struct job *job)
+{
+    const struct supply supply = schedule_supply_known(core, job);
+
+    set_demand(job);
+    set_terms(core, job_pool(core, job), job);
+    job->entry.systems = schedule_wants(core, job, &supply);
+}
+
+/* To the scheduler if nothing of its own keeps it from starting, else to those that are looked at
+ * again before each pass, or once what keeps them gives way. */
+static void place(struct core *core, struct pool *pool, struct job *job)
+{
+    const struct supply supply = schedule_supply_known(core, job);
+
+    set_demand(job);
+    set_terms(core, pool, job);
+    named_choose(core, job);
+    int obstacle = schedule_bar(core, job, pool);
+    if (!job->has_claim) /* which is for as many as it was laid for */
+        job->entry.systems = schedule_wants(core, job, &supply);
+    job->is_barred = is_shut_out(core, pool, job);
+    struct quota *quota = obstacle < 0 ? quotas_obstacle(job) : NULL;
+    if (job->has_claim) { /* until the next pass takes it, whatever keeps the job by now */
+        list_push_tail(&pool->dormant, &job->parked_link);
+        admit(job); /* as before it was laid: the systems are as good as its own */
+    } else if (obstacle == WAFER__JOB__REASON__ArrayLimit) {
+        park(&job->array->parked, job->array->parked.previous, job);
+    } else if (obstacle >= 0 && is_dormant((Wafer__Job__Reason)obstacle)) {
+        list_push_tail(&pool->dormant, &job->parked_link);
+    } else if (obstacle >= 0) {
+        park(&pool->parked, pool->shelved, job);
+        pool->shelved = &job->parked_link;
+    } else if (quota) {
+        quota_park(quota, job);
+    } else {
+        scheduler_wait(pool->scheduler, &job->entry);
+        admit(job);
+    }
+}
+
+/* The jobs behind it that its quotas have no room for any more wait with the scheduler no longer.
+ */
+static void put_off_others(struct core *core, const struct job *job)
+{
+    struct list put_off;
+
+    list_init(&put_off);
+    for (struct job *other; (other = quotas_excess(job));) {
+        take_from_queue(core, job_pool(core, other), other);
+        list_push_tail(&put_off, &other->parked_link);
+    }
+    list_foreach_safe (&put_off, link) {
+        struct job *other = parked_job(link);
+        list_remove(link);
+        place(core, job_pool(core, other), other);
+        if (other->admitted)
+            put_off_others(core, other);
+    }
+}
+
+void schedule_admit(struct core *core, struct job *job)
+{
+    if (job->entry.chunk)
+        return;
+    leave_parked(job_pool(core, job), job);
+    job->is_barred = false;
+    scheduler_wait(job_pool(core, job)->scheduler, &job->entry);
+    admit(job);
+    put_off_others(core, job);
+}
+
+static void place_in_queue(struct core *core, struct pool *pool, struct job *job)
+{
+    place(core, pool, job);
+    if (job->admitted)
+        put_off_others(core, job);
+}
+
+void schedule_add(struct core *core, struct job *job)
+{
+    struct pool *pool = job_pool(core, job);
+
+    if (!pool)
+        return; /* the site no longer has its queue; schedule_explain() says so */
+    place_in_queue(core, pool, job);
+    pool->queued++;
+}
+
+void schedule_imagine(struct core *core, struct job *job)
+{
+    struct pool *pool = job_pool(core, job);
+
+    place(core, pool, job);
+    pool->queued++;
+}
+
+void schedule_remove(struct core *core, struct job *job)
+{
+    struct pool *pool = job_pool(core, job);
+
+    if (!pool)
+        return;
+    take_from_queue(core, pool, job);
+    pool->queued--;
+}
+
+/* It waits with the scheduler, and would again as it does: then what it was promised stands. */
+static bool keeps_place(struct core *core, struct pool *pool, struct job *job)
+{
+    const struct supply supply = schedule_supply_known(core, job);
+
+    if (!named_is_chosen(core, job) || schedule_bar(core, job, pool) >= 0 ||
+        schedule_wants(core, job, &supply) != job->entry.systems ||
+        reserved_number(core, job) != job->entry.reservation ||
+        planned_limit_us(job) != job->entry.limit_us)
+        return false;
+    quotas_bar(core, job, is_shut_out(core, pool, job));
+    return true;
+}
+
+void schedule_review(struct core *core, struct job *job)
+{
+    if (job->state.state != WAFER__JOB__STATE__PENDING ||
+        (job->entry.chunk && keeps_place(core, job_pool(core, job), job)))
+        return;
+    schedule_remove(core, job);
+    schedule_add(core, job);
+}
+
+void schedule_array_opened(struct core *core, struct array *array)
+{
+    if (!list_is_empty(&array->parked) && list_is_empty(&array->open_link))
+        list_push_tail(&core->open_arrays, &array->open_link);
+}
+
+/* ---- who runs ---- */
+
+/* When the systems of the job are free again at the latest, as far as is known; and if it is not,
+ * its start is no reason to plan anew. */
+static int64_t expected_end_us(const struct job *job)
+{
+    bool counts = job->state.has_started_us && job->entry.limit_us < INT64_MAX;
+    int64_t began_us = counts ? job->state.started_us : job->state.granted_us;
+
+    if (job->state.state == WAFER__JOB__STATE__STOPPING && job->state.stop)
+        return job->state.stop->deadline_us;
+    int64_t end_us = later_us(began_us, entry_span_us(&job->entry));
+    return end_us < job->spec->terms.deadline_us ? end_us : job->spec->terms.deadline_us;
+}
+
+/* Of the pool that its systems are in; it may wait for another one next. NULL: the site no longer
+ * has it. */
+static struct scheduler *scheduler_of(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = core_system(core, job->state.systems[0])->pool;
+
+    return pool ? pool->scheduler : NULL;
+}
+
+void schedule_run(struct core *core, struct job *job)
+{
+    struct scheduler *scheduler = scheduler_of(core, job);
+
+    job->entry.systems = (uint32_t)job->state.n_systems;
+    set_demand(job);
+    job->entry.limit_us = planned_limit_us(job);
+    if (scheduler)
+        scheduler_run(scheduler, &job->entry, job_host(core, job)->index, expected_end_us(job));
+}
+
+void schedule_done(struct core *core, struct job *job)
+{
+    if (job->entry.is_running)
+        scheduler_done(scheduler_of(core, job), &job->entry);
+}
+
+void schedule_ended(struct core *core)
+{
+    for (size_t i = 0; i < core->pool_count; i++)
+        scheduler_ended(core->pools[i].scheduler);
+}
+
+/* ---- the pass ---- */
+
+static void on_grant(void *userdata, struct schedule_entry *entry, size_t domain)
+{
+    struct core *core = userdata;
+    struct job *job = job_of(entry);
+    struct system *systems[LIMIT_SYSTEMS];
+
+    schedule_pick(core, job, core->hosts[domain], systems);
+    schedule_start(core, job, systems, entry->systems);
+}
+
+/* What was true of all jobs of the pool may have changed with its systems, or its classes. */
+static void review_all(struct core *core, struct pool *pool)
+{
+    size_t count = 0;
+
+    schedule_look_widest(core, pool);
+    if (!pool->review_wanted && pool->reviewed.known == pool->widest.known &&
+        pool->reviewed.healthy == pool->widest.healthy && pool->reviewed_systems == pool->systems &&
+        core->now_us < pool->turn_us)
+        return;
+    pool->review_wanted = false;
+    pool->reviewed = pool->widest;
+    pool->reviewed_systems = pool->systems;
+    pool->turn_us = INT64_MAX;
+    reserved_count(core, pool);
+    owned(free) struct job **waiting =
+        memory_new((scheduler_count(pool->scheduler) + 1) * sizeof(struct job *));
+    for (struct schedule_entry *entry = scheduler_first(pool->scheduler); entry;
+         entry = scheduler_after(pool->scheduler, entry))
+        waiting[count++] = job_of(entry);
+    for (size_t i = 0; i < count; i++) {
+        struct job *job = waiting[i];
+        if (keeps_place(core, pool, job))
+            continue;
+        take_from_queue(core, pool, job);
+        place_in_queue(core, pool, job);
+    }
+    quotas_reopen(core); /* windows may bar those no longer that are parked there */
+}
+
+/* It is the same for all who ask the same of the pool, until something happens to them. */
+static bool is_of_pool(int obstacle)
+{
+    return obstacle == WAFER__JOB__REASON__ClassNotAllowed ||
+           obstacle == WAFER__JOB__REASON__NeverFits ||
+           obstacle == WAFER__JOB__REASON__ReservationConflict ||
+           obstacle == WAFER__JOB__REASON__SystemUnavailable;
+}
+
+static bool is_as_submitted(const struct job *job)
+{
+    return !job->state.epoch && !job->state.has_systems_count && !job->state.queue;
+}
+
+/* Who was kept by something of its own, and is not any more. There may be very many elements of an
+ * array that waits for a system by its name: one is asked for all. */
+static void unpark(struct core *core, struct pool *pool)
+{
+    const struct job *kept = NULL;
+
+    list_foreach_safe (&pool->parked, link) {
+        struct job *job = parked_job(link);
+        if (kept && kept->spec == job->spec && kept->state.uid == job->state.uid &&
+            is_as_submitted(job))
+            continue;
+        named_choose(core, job);
+        int obstacle = schedule_bar(core, job, pool);
+        kept = is_of_pool(obstacle) && is_as_submitted(job) ? job : NULL;
+        if (obstacle >= 0)
+            continue;
+        leave_parked(pool, job);
+        place_in_queue(core, pool, job);
+    }
+}
+
+/* As many elements as may run at once wait with the scheduler; those behind follow as there is
+ * room.
+ */
+static void fill_array(struct core *core, struct array *array)
+{
+    list_foreach_safe (&array->parked, link) {
+        struct job *job = parked_job(link);
+        struct pool *pool = job_pool(core, job);
+        if (array_is_full(job))
+            return;
+        list_remove(link);
+        place_in_queue(core, pool, job);
+    }
+}
+
+/* As many wait with the scheduler as there is room for. */
+static void fill_quota(struct core *core, struct quota *quota)
+{
+    uint32_t narrowest = UINT32_MAX; /* of all, if all stay */
+    bool all_stay = true;
+
+    quota_settle(core, quota);
+    list_foreach_safe (&quota->parked, link) {
+        struct job *job = parked_job(link);
+        if (quota_is_full(quota))
+            return;
+        job->is_barred = is_shut_out(core, job_pool(core, job), job);
+        if (quotas_obstacle(job) == quota) {
+            if (job->entry.systems < narrowest)
+                narrowest = job->entry.systems;
+            continue;
+        }
+        quotas_unpark(job);
+        place_in_queue(core, job_pool(core, job), job);
+        all_stay = false; /* and those that it puts off may come here */
+    }
+    if (all_stay)
+        quota->narrowest = narrowest;
+}
+
+/* Who is put off for another may leave room in an array or a quota in turn. */
+static void fill(struct core *core)
+{
+    for (;;) {
+        if (!list_is_empty(&core->open_arrays)) {
+            struct array *array = CONTAINER_OF(core->open_arrays.next, struct array, open_link);
+            list_remove(&array->open_link);
+            fill_array(core, array);
+        } else if (!list_is_empty(&core->open_quotas)) {
+            struct quota *quota = CONTAINER_OF(core->open_quotas.next, struct quota, open_link);
+            list_remove(&quota->open_link);
+            fill_quota(core, quota);
+        } else {
+            return;
+        }
+    }
+}
+
+void schedule_pass(struct core *core)
+{
+    rescore(core);
+    for (size_t i = 0; i < core->pool_count; i++) {
+        if (core->pools[i].is_laned != (core->pools[i].is_reserved || core->pools[i].grouped))
+            places_change(&core->pools[i]);
+        review_all(core, &core->pools[i]);
+        unpark(core, &core->pools[i]);
+    }
+    meters_read(core);
+    fill(core);
+    for (size_t i = 0; i < core->pool_count; i++) {
+        struct pool *pool = &core->pools[i];
+        spares_keep(core, pool);
+        claims_start(core, pool);
+        spares_use(core, pool, false);
+        preemption_claim(core, pool, false);
+        if (!pool->stopped)
+            scheduler_pass(pool->scheduler, core->now_us, on_grant, core);
+        spares_use(core, pool, true);
+        preemption_claim(core, pool, true);
+    }
+}
+
+/* Who waits may come before others by then, though nothing else happens. */
+static int64_t reorder_us(const struct core *core, const struct pool *pool)
+{
+    enum schedule_order order = scheduler_rules(pool->scheduler)->order;
+    bool ages = order == SCHEDULE_ORDER_POLICY || order == SCHEDULE_ORDER_WFP;
+
+    /* In a replay nothing is scored here. */
+    return ages && core->scored_us != INT64_MIN && scheduler_count(pool->scheduler) > 1
+               ? later_us(core->scored_us, core->score.recompute_us)
+               : INT64_MAX;
+}
+
+/* Where no pass goes, nothing is due. */
+int64_t schedule_next(const struct core *core)
+{
+    int64_t next_us = core->journal_full ? INT64_MAX : meters_next(core);
+
+    for (size_t i = 0; i < core->pool_count && !core->journal_full; i++) {
+        const struct pool *pool = &core->pools[i];
+        int64_t due_us = scheduler_next(pool->scheduler);
+        if (pool->turn_us < due_us)
+            due_us = pool->turn_us;
+        if (reorder_us(core, pool) < due_us)
+            due_us = reorder_us(core, pool);
+        if (!pool->stopped && due_us < next_us)
+            next_us = due_us;
+    }
+    return next_us;
+}

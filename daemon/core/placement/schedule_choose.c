@@ -1,0 +1,127 @@
+/* Which systems a job gets: those that schedule.h finds for it. */
+#include <assert.h>
+
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
+#include "core/placement/named.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule_inside.h"
+
+/* Why a job would rather have another one. */
+enum reluctance { FINE, SLOW, SUSPECT, FAILED, RELUCTANCES };
+
+static enum reluctance reluctance(const struct core *core, const struct job *job,
+                                  const struct system *system)
+{
+    return health_avoids(core, job, system)     ? FAILED
+           : health_suspects(core, job, system) ? SUSPECT
+           : system->state.slow_permille        ? SLOW
+                                                : FINE;
+}
+
+/* Hosts are chosen by their room alone: it may get one that has enough, but not enough good ones.
+ */
+static bool may_get_slow_elsewhere(const struct core *core, const struct job *job)
+{
+    for (size_t i = 0; i < core->host_count; i++) {
+        size_t free = 0, slow = 0;
+        list_foreach (&core->hosts[i]->systems, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, host_link);
+            bool is_free = schedule_is_free(system, job_pool(core, job));
+            free += is_free;
+            slow += is_free && system->state.slow_permille;
+        }
+        if (core->hosts[i] != job_host(core, job) && free >= job->state.n_systems &&
+            free - slow < job->state.n_systems)
+            return true;
+    }
+    return false;
+}
+
+uint32_t schedule_better(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+    uint32_t count = 0;
+
+    if (!pool)
+        return 0; /* the site no longer has it: nobody starts there again */
+    /* Who waits would take them, and where systems are not alike it may wait itself. */
+    if (pool->stopped || pool->is_laned || scheduler_count(pool->scheduler) ||
+        may_get_slow_elsewhere(core, job))
+        return 0;
+    list_foreach (&job_host(core, job)->systems, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, host_link);
+        count += schedule_is_free(system, pool) && named_allows(core, job, system) &&
+                 reluctance(core, job, system) == FINE;
+    }
+    return count;
+}
+
+/* What the job may have of the group, beside `systems`, until it has all that it wants. */
+static uint32_t choose_of_group(const struct pool *pool, const struct job *job,
+                                const struct group *group, unsigned from, struct system **systems,
+                                uint32_t count)
+{
+    const struct lane_demand demand = entry_demand(&job->entry);
+    int64_t used[LANE_SHARED];
+
+    group_used(group, used);
+    uint32_t left = group_limit(group, &demand, used, job->entry.systems - count);
+    list_foreach (&group->systems, link) {
+        struct system *system = CONTAINER_OF(link, struct system, group_link);
+        bool is_such = (from & CHOOSE_FREE && schedule_is_free(system, pool)) ||
+                       (from & CHOOSE_SPARES && system->is_spare);
+        if (left && is_such && system->pool == pool &&
+            lane_choice_has(job->entry.choice, system->state.number) &&
+            reserved_is_open(system, job)) {
+            systems[count++] = system;
+            left--;
+        }
+    }
+    return count;
+}
+
+bool schedule_choose(const struct core *core, const struct job *job, unsigned from,
+                     struct system **ret)
+{
+    const struct pool *pool = job_pool(core, job);
+
+    for (size_t i = 0; i < core->host_count; i++) {
+        const struct host *host = core->hosts[i];
+        uint32_t count = 0;
+        for (size_t at = 0; host_answers(host) && at <= host->state.n_groups; at++) {
+            if (job->entry.one_group)
+                count = 0;
+            count = choose_of_group(pool, job, &host->groups[at], from, ret, count);
+            if (count == job->entry.systems)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* All of a gang lives on one host: its ranks then share a process and its clock. It gets the best
+ * there, and of these the lowest numbers; what failed under it only if the scheduler was not told
+ * to keep it away. */
+void schedule_pick(const struct core *core, const struct job *job, const struct host *host,
+                   struct system **ret)
+{
+    const struct pool *pool = job_pool(core, job);
+    uint32_t *shares = scheduler_shares(pool->scheduler), count = 0;
+
+    assert(job->entry.systems <= LIMIT_SYSTEMS);
+    for (enum reluctance next = FINE; next < RELUCTANCES; next++)
+        list_foreach (&host->systems, link) {
+            struct system *system = CONTAINER_OF(link, struct system, host_link);
+            if (count == job->entry.systems)
+                return;
+            if (!schedule_is_free(system, pool) || !named_allows(core, job, system) ||
+                reluctance(core, job, system) != next ||
+                (shares ? !shares[system->lane] : !reserved_is_open(system, job)))
+                continue;
+            ret[count++] = system;
+            if (shares)
+                shares[system->lane]--;
+        }
+    assert(count == job->entry.systems);
+}

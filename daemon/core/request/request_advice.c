@@ -1,0 +1,411 @@
+/* Explain, and what the caller can do: advice that he may follow, with the command that does it. */
+#include "base/later.h"
+#include "base/memory.h"
+#include "base/size.h"
+#include "core/cluster/health.h"
+#include "core/job/fallback.h"
+#include "core/placement/named.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/request/request.h"
+
+typedef Wafer__Explanation__Advice Advice;
+typedef Wafer__Explanation__SystemUse SystemUse;
+
+struct advising {
+    const struct request *request;
+    const struct core *core;
+    const struct job *job;     /* NULL: it is history */
+    const struct facts *facts; /* then this */
+    Wafer__Explanation *ret;
+    size_t capacity;
+};
+
+/* May the caller do that, too? */
+static bool can(const struct advising *advising, Wafer__Role__Action action)
+{
+    return advising->job ? may(advising->request, action, advising->job)
+                         : may_ended(advising->request, action, advising->facts);
+}
+
+static bool can_operate(const struct advising *advising, Wafer__Role__Action action)
+{
+    return rights_permit(advising->request->rights, action, NULL);
+}
+
+/* Takes both; `command` NULL: there is none. */
+static void add(struct advising *advising, char *text, char *command)
+{
+    Wafer__Explanation *ret = advising->ret;
+
+    ARRAY_RESERVE(ret->advice, ret->n_advice, advising->capacity);
+    Advice *advice = ret->advice[ret->n_advice++] = NEW(Advice);
+    wafer__explanation__advice__init(advice);
+    advice->text = text;
+    advice->command = command;
+}
+
+/* What is advised is for one job, and not for all of its array. */
+static struct job_label label_of(const struct advising *advising)
+{
+    return job_label(advising->job ? &advising->job->state : advising->facts->state);
+}
+
+static void advise_release(struct advising *advising)
+{
+    struct request release = *advising->request; /* as if that were asked for */
+
+    release.action = WAFER__ROLE__ACTION__release;
+    if (!deadline_is_possible(advising->core, &advising->job->spec->terms,
+                              job_limit_left_us(advising->job)) &&
+        can(advising, WAFER__ROLE__ACTION__update))
+        add(advising, text_copy("its deadline is too near: take it away first"),
+            text_format("wafer update %s --set deadline=null", label_of(advising).text));
+    if (can(advising, release.action) && may_release(&release, advising->job))
+        add(advising, text_copy("let it start"),
+            text_format("wafer release %s", label_of(advising).text));
+    else
+        add(advising, text_copy("ask an operator to release it"), NULL);
+}
+
+static void advise_fewer(struct advising *advising, uint32_t available)
+{
+    const struct job_terms *terms = &advising->job->spec->terms;
+    uint32_t wanted = schedule_systems_for(advising->core, advising->job);
+
+    if (available < 1 || available >= wanted || !can(advising, WAFER__ROLE__ACTION__update))
+        return;
+    if (available >= terms->systems_min)
+        add(advising,
+            text_format("run on %u (its min, %u, allows it)", available, terms->systems_min),
+            text_format("wafer update %s --set systems.count=%u", label_of(advising).text,
+                        available));
+    else
+        add(advising, text_format("run on %u, if the job can", available),
+            text_format("wafer update %s --set systems.count=%u --set systems.min=%u",
+                        label_of(advising).text, available, available));
+}
+
+/* Of what a group has beside its systems. */
+static void advise_shortage(struct advising *advising, enum groups_when when)
+{
+    struct group_shortage shortage;
+    char most[SIZE_TEXT_SIZE];
+
+    if (!schedule_is_short(advising->core, advising->job, when, &shortage) ||
+        !can(advising, WAFER__ROLE__ACTION__update))
+        return;
+    if (shortage.of == SHORT_OF_GROUP) {
+        add(advising, text_copy("let it use several groups"),
+            text_format("wafer update %s --set systems.one_group=false", label_of(advising).text));
+    } else if (shortage.of == SHORT_OF_MEMORY && shortage.most > 0) {
+        size_format(shortage.most << 20, most);
+        add(advising, text_format("ask for %s of MemoryX, if that is enough", most),
+            text_format("wafer update %s --set systems.memory=%s", label_of(advising).text, most));
+    } else if (shortage.of == SHORT_OF_WORKERS && shortage.most > 0) {
+        /* They change what it trains on, and in which order. */
+        add(advising,
+            text_format("hand in another job, with at most %lld input workers",
+                        (long long)shortage.most),
+            NULL);
+    }
+}
+
+static void advise_any(struct advising *advising)
+{
+    if (named_any(advising->core, advising->job) && can(advising, WAFER__ROLE__ACTION__update))
+        add(advising, text_copy("let it run on any system"),
+            text_format("wafer update %s --set systems.names=null", label_of(advising).text));
+}
+
+static void advise_drained(struct advising *advising)
+{
+    const Wafer__Explanation *ret = advising->ret;
+    const struct reserved *own = reserved_of_job(advising->core, advising->job);
+
+    for (size_t i = 0; i < ret->n_systems; i++) {
+        const SystemUse *use = ret->systems[i];
+        const struct system *system = core_system_named(advising->core, use->system);
+        if (use->use != WAFER__EXPLANATION__SYSTEM_USE__USE__DRAINED ||
+            !named_allows(advising->core, advising->job, system) ||
+            (own && !reserved_covers(own, system)))
+            continue;
+        if (can_operate(advising, WAFER__ROLE__ACTION__operate))
+            add(advising, text_format("let jobs start on %s again", use->system),
+                text_format("wafer system undrain %s", use->system));
+        else
+            add(advising,
+                text_format("ask an operator about %s%s%s", use->system,
+                            use->reason ? ", drained: " : ", which is drained",
+                            use->reason ? use->reason : ""),
+                NULL);
+        return; /* one is enough to begin with */
+    }
+}
+
+/* Who says that they are in order ends it. */
+static void advise_avoided(struct advising *advising)
+{
+    const struct job *job = advising->job;
+
+    for (size_t i = 0; i < job_avoids(job)->n_systems; i++) {
+        const struct system *system =
+            core_system(advising->core, job_avoids(job)->systems[i]->system);
+        if (!health_avoids(advising->core, job, system))
+            continue;
+        bool operates = can_operate(advising, WAFER__ROLE__ACTION__operate);
+        if (operates && system->state.state != WAFER__SYSTEM__STATE__UP)
+            continue; /* it must come up first */
+        if (operates)
+            add(advising, text_format("let it have %s again", system->state.name),
+                text_format("wafer system undrain %s", system->state.name));
+        else
+            add(advising, text_format("ask an operator whether %s is in order", system->state.name),
+                NULL);
+        return;
+    }
+}
+
+static void advise_priority(struct advising *advising)
+{
+    uint32_t priority = advising->job->spec->terms.priority;
+
+    if (priority > 199 && can(advising, WAFER__ROLE__ACTION__update))
+        add(advising, text_copy("put it ahead of others"),
+            text_format("wafer update %s --set priority=p1", label_of(advising).text));
+}
+
+static void advise_requeue(struct advising *advising)
+{
+    if (can(advising, WAFER__ROLE__ACTION__requeue))
+        add(advising, text_copy("try again at once"),
+            text_format("wafer requeue %s", label_of(advising).text));
+}
+
+/* The pool that the job names for that. */
+static void advise_fallback(struct advising *advising)
+{
+    const struct pool *pool = fallback_open(advising->core, advising->job);
+
+    if (pool && can(advising, WAFER__ROLE__ACTION__resume))
+        add(advising, text_format("let it go on in pool %s", pool->name),
+            text_format("wafer fallback %s", label_of(advising).text));
+}
+
+static void advise_logs(struct advising *advising)
+{
+    if (can(advising, WAFER__ROLE__ACTION__read))
+        add(advising, text_copy("see what its last attempt said"),
+            text_format("wafer logs %s --tail 50", label_of(advising).text));
+}
+
+/* Another pool that has enough free systems, where the job would start now. */
+static void advise_pool(struct advising *advising)
+{
+    const struct core *core = advising->core;
+    const struct pool *own = job_pool(core, advising->job);
+    uint32_t wanted = schedule_systems_for(core, advising->job);
+
+    if (!can(advising, WAFER__ROLE__ACTION__resume))
+        return;
+    for (size_t i = 0; i < core->pool_count; i++) {
+        const struct pool *pool = &core->pools[i];
+        uint32_t widest = schedule_widest(core, pool).free;
+        if (pool == own || !pool_takes(pool, advising->job->spec->terms.level) || pool->stopped ||
+            pool->queued || widest < wanted ||
+            !schedule_has_place(core, pool, advising->job, wanted, GROUPS_FREE))
+            continue;
+        add(advising,
+            text_format("run it in pool %s (%s), which has %u free", pool->name, pool->platform,
+                        widest),
+            text_format("wafer resume %s --pool %s", label_of(advising).text, pool->name));
+        return;
+    }
+}
+
+static void advise_look(struct advising *advising, const struct quota *quota)
+{
+    add(advising, text_copy("see what is used, and how much there is"),
+        quota->kind == QUOTA_USER
+            ? text_format("wafer quota show user:%u", (unsigned)quota->uid)
+            : text_format("wafer quota show %s:%s",
+                          quota->kind == QUOTA_PROJECT ? "project" : "queue", quota->name));
+}
+
+static void advise_budget(struct advising *advising)
+{
+    for (int i = 0; i < QUOTA_KINDS; i++) {
+        const struct quota *quota = job_quota(advising->job, (enum quota_kind)i);
+        if (quota && quota->meter.spent == METER_BUDGET) {
+            advise_look(advising, quota);
+            return;
+        }
+    }
+}
+
+/* What is left of it may be enough for fewer systems. */
+static void advise_quota(struct advising *advising, enum quota_kind kind)
+{
+    const struct quota *quota = job_quota(advising->job, kind);
+    uint32_t most = quota->limits.systems;
+
+    if (most != QUOTA_UNLIMITED && !quota->meter.spent)
+        advise_fewer(advising, quota->used < most ? most - quota->used : most);
+    advise_look(advising, quota);
+}
+
+/* A little less than what fits now: to be typed takes time. */
+static int64_t limit_to_advise(int64_t span_us)
+{
+    int64_t unit_us = span_us > 20 * MINUTE_US ? MINUTE_US : SECOND_US;
+
+    return (span_us - span_us / 50) / unit_us * unit_us;
+}
+
+static void advise_reserved(struct advising *advising)
+{
+    const struct job *job = advising->job;
+    struct reserved_conflict conflict;
+
+    if (!can(advising, WAFER__ROLE__ACTION__update))
+        return;
+    if (reserved_conflicts(advising->core, job, &conflict)) {
+        int64_t span_us = limit_to_advise(conflict.room_us ? conflict.room_us : conflict.span_us);
+        char limit[DURATION_TEXT_SIZE];
+        if (span_us <= 0)
+            return;
+        duration_format(later_us(span_us, job->state.run_us), limit);
+        add(advising, text_copy(conflict.room_us ? "fit into its windows" : "be over before that"),
+            text_format("wafer update %s --set limit=%s", label_of(advising).text, limit));
+    } else if (reserved_is_missing(advising->core, job)) {
+        add(advising, text_copy("run outside of reservations"),
+            text_format("wafer update %s --set reservation=null", label_of(advising).text));
+    }
+}
+
+static void advise_waiting(struct advising *advising)
+{
+    const Wafer__Job *view = advising->ret->job;
+    const struct pool *pool = job_pool(advising->core, advising->job);
+
+    switch (view->reason->code) {
+    case WAFER__JOB__REASON__HeldUser:
+    case WAFER__JOB__REASON__HeldAdmin: advise_release(advising); return;
+    case WAFER__JOB__REASON__FallbackAsk:
+        advise_fallback(advising);
+        advise_release(advising);
+        return;
+    case WAFER__JOB__REASON__RetryLimit:
+    case WAFER__JOB__REASON__Diverged:
+    case WAFER__JOB__REASON__LaunchFailed:
+        advise_logs(advising);
+        if (view->state == WAFER__JOB__STATE__HELD)
+            advise_release(advising);
+        else
+            advise_requeue(advising);
+        break;
+    case WAFER__JOB__REASON__ReservationConflict:
+        advise_reserved(advising);
+        advise_pool(advising);
+        break;
+    case WAFER__JOB__REASON__RetryBackoff: advise_requeue(advising); break;
+    case WAFER__JOB__REASON__BeginTime:
+        if (can(advising, WAFER__ROLE__ACTION__update))
+            add(advising, text_copy("let it start as soon as it can"),
+                text_format("wafer update %s --set begin=null", label_of(advising).text));
+        break;
+    case WAFER__JOB__REASON__Dependency:
+        if (view->reason->n_blockers)
+            add(advising, text_copy("see how far the other has come"),
+                text_format("wafer explain %llu",
+                            (unsigned long long)view->reason->blockers[0]->id));
+        break;
+    case WAFER__JOB__REASON__ClassNotAllowed: advise_pool(advising); break;
+    case WAFER__JOB__REASON__BudgetSpent: advise_budget(advising); break;
+    case WAFER__JOB__REASON__QuotaUser: advise_quota(advising, QUOTA_USER); break;
+    case WAFER__JOB__REASON__QuotaProject: advise_quota(advising, QUOTA_PROJECT); break;
+    case WAFER__JOB__REASON__QueueStopped:
+        if (!pool->stopped) {
+            add(advising, text_copy("ask an operator to make room for the controller"), NULL);
+            break;
+        }
+        if (can_operate(advising, WAFER__ROLE__ACTION__queues))
+            add(advising, text_copy("start the queue again"),
+                text_format("wafer queue start %s", pool->name));
+        else
+            add(advising, text_format("ask an operator to start queue %s", pool->name), NULL);
+        advise_pool(advising);
+        break;
+    case WAFER__JOB__REASON__Priority:
+        advise_priority(advising);
+        advise_pool(advising);
+        break;
+    case WAFER__JOB__REASON__WaitingForHealthySystem:
+        advise_avoided(advising);
+        advise_pool(advising);
+        break;
+    case WAFER__JOB__REASON__Resources:
+        advise_fewer(advising, schedule_supply(advising->core, advising->job).free);
+        advise_shortage(advising, GROUPS_FREE);
+        advise_any(advising);
+        advise_drained(advising);
+        advise_pool(advising);
+        break;
+    case WAFER__JOB__REASON__SystemUnavailable:
+        if (!pool)
+            return;
+        advise_fallback(advising);
+        advise_fewer(advising, schedule_supply(advising->core, advising->job).healthy);
+        advise_shortage(advising, GROUPS_HEALTHY);
+        advise_any(advising);
+        advise_drained(advising);
+        advise_pool(advising);
+        break;
+    case WAFER__JOB__REASON__NeverFits:
+        advise_fewer(advising, schedule_most_for(advising->core, advising->job));
+        advise_shortage(advising, GROUPS_ALL);
+        advise_any(advising);
+        advise_pool(advising);
+        break;
+    default: break;
+    }
+}
+
+/* Of a job that has ended: how to go on from where it was. */
+static void advise_ended(struct advising *advising)
+{
+    const Wafer__Job *view = advising->ret->job;
+    const Wafer__Job__LastCheckpoint *last = view->checkpoint;
+    bool has_checkpoint = last && last->has_last_good_step && last->verified;
+
+    if (view->state == WAFER__JOB__STATE__SUCCEEDED)
+        return;
+    advise_logs(advising);
+    if (!can(advising, WAFER__ROLE__ACTION__resume))
+        return;
+    if (view->cause == WAFER__CAUSE__CONFIG || view->cause == WAFER__CAUSE__COMPILE ||
+        view->cause == WAFER__CAUSE__UNSUPPORTED_OPERATOR)
+        add(advising, text_copy("change the job file, and hand it in again"),
+            text_format("wafer show --spec %s", label_of(advising).text));
+    else if (has_checkpoint)
+        add(advising,
+            text_format("go on from its checkpoint at step %llu, as a new job",
+                        (unsigned long long)last->last_good_step),
+            text_format("wafer resume %s", label_of(advising).text));
+    else
+        add(advising, text_copy("begin anew, as a new job"),
+            text_format("wafer resume %s", label_of(advising).text));
+}
+
+void advise(const struct request *request, const struct job *job, const struct facts *facts,
+            Wafer__Explanation *ret)
+{
+    struct advising advising = {
+        .request = request, .core = request->core, .job = job, .facts = facts, .ret = ret
+    };
+
+    if (job_state_is_terminal(ret->job->state))
+        advise_ended(&advising);
+    else if (ret->job->reason) /* or it runs */
+        advise_waiting(&advising);
+}

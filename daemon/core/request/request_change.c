@@ -1,0 +1,305 @@
+/* Cancel, hold, release, requeue. */
+#include <string.h>
+#include <sysexits.h>
+
+#include "base/hint.h"
+#include "base/memory.h"
+#include "core/job/attempts.h"
+#include "core/job/dependencies.h"
+#include "core/job/divergence.h"
+#include "core/request/request.h"
+
+/* ---- changes ---- */
+
+void record_change(struct request *request, Wafer__RecordKind kind, struct job *job,
+                   Wafer__JobState *next, const char *text)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    record.kind = kind;
+    record.job_state = next;
+    record.text = (char *)text;
+    SET(&record, job, next->id);
+    SET(&record, uid, request->uid);
+    SET(next, version, next->version + 1);
+    if (request->key) {
+        record.key = TAKE(request->key);
+        record.key->job = next->id;
+        SET(record.key, expires_us, key_expires_us(request->core->now_us));
+    }
+    core_record(request->core, &record);
+    effect_changed(request->core, job);
+}
+
+static void cancel(struct request *request, struct job *job)
+{
+    const Wafer__CancelRequest *asked = request->message->cancel;
+    bool now = asked->has_now && asked->now;
+    int64_t grace_us = asked->grace ? asked->grace->us : job_grace_us(job);
+    const char *text = asked->reason;
+
+    if (job_has_systems(job))
+        attempt_stop(request->core, job, WAFER__CAUSE__CANCELLED, now, grace_us, text,
+                     &request->uid);
+    else
+        job_end(request->core, job, WAFER__JOB__STATE__CANCELLED, WAFER__CAUSE__CANCELLED, text,
+                &request->uid);
+}
+
+void on_cancel(struct request *request)
+{
+    const Wafer__Target *target = request->message->cancel->target;
+    struct array *array = array_target(request, target);
+    struct job *job = live_target(request, target);
+
+    if (!job)
+        return;
+    if (request->message->cancel->has_dry_run && request->message->cancel->dry_run) {
+        answer_job(request, job); /* it lives, and who asks may cancel it */
+        return;
+    }
+    uint64_t id = job->state.id;
+    if (request->message->cancel->own && job->state.uid != request->uid) {
+        answer_error(request, "E_OTHERS", EX_USAGE, NULL,
+                     text_format("job %s is somebody else's" HINT "--yes says that you mean it",
+                                 job_label(&job->state).text));
+        return;
+    }
+    if (array) {
+        list_foreach_safe (&array->elements, link) {
+            struct job *element = CONTAINER_OF(link, struct job, array_link);
+            /* The array itself goes with its last element. */
+            bool last = link_next == &array->elements;
+            if (!job_state_is_terminal(element->state.state))
+                cancel(request, element);
+            if (last)
+                break;
+        }
+    } else {
+        cancel(request, job);
+    }
+    job = core_job(request->core, id);
+    if (job) {
+        answer_job(request, job);
+        return;
+    }
+    /* It is final and gone from memory: the record that ended it holds what people see. */
+    const struct records *records = request->core->records;
+    for (size_t i = records->count; i-- > 0;)
+        if (records->items[i]->view && records->items[i]->view->id == id) {
+            answer_view(request, MESSAGE_COPY(records->items[i]->view));
+            return;
+        }
+    assert(false);
+}
+
+static void hold(struct request *request, struct job *job)
+{
+    Wafer__JobState next = job->state;
+    const char *reason = request->message->hold->reason;
+
+    Wafer__StopState stop = *job_stop(job);
+
+    SET(&next, held_by_admin, job->state.uid != request->uid);
+    if (next.stop) { /* it is held from when it has stopped */
+        SET(&stop, held, true);
+        stop.held_reason = (char *)reason;
+        next.stop = &stop;
+    } else {
+        next.state = WAFER__JOB__STATE__HELD;
+        next.detail = (char *)reason;
+        UNSET(&next, cause); /* of its last attempt; a hold by a person is no limit of retries */
+    }
+    record_change(request, WAFER__RECORD_KIND__JOB_HELD, job, &next, reason);
+}
+
+/* An operator holds what its owner could release by himself. */
+static bool makes_it_theirs(const struct request *request, const struct job *job)
+{
+    return job->state.state == WAFER__JOB__STATE__HELD && job->state.uid != request->uid &&
+           job->state.cause != WAFER__CAUSE__JOURNAL_UNREADABLE;
+}
+
+/* Who held it says why only now, or says something else. */
+static bool gives_reason(const struct request *request, const struct job *job)
+{
+    const char *reason = request->message->hold->reason, *before = job->state.detail;
+
+    return job->state.state == WAFER__JOB__STATE__HELD && !job->state.has_cause && reason &&
+           job->state.held_by_admin == (job->state.uid != request->uid) &&
+           strcmp(reason, before ? before : "") != 0;
+}
+
+/* Or will be, once it has stopped. */
+static bool is_held(const struct job *job)
+{
+    return job->state.state == WAFER__JOB__STATE__HELD || job_stop(job)->held;
+}
+
+static bool may_be_held(const struct request *request, const struct job *job)
+{
+    if (attempt_stops_to_wait(request->core, job))
+        return !is_held(job) || job->state.uid != request->uid;
+    return job->state.state == WAFER__JOB__STATE__PENDING || makes_it_theirs(request, job) ||
+           gives_reason(request, job);
+}
+
+void on_hold(struct request *request)
+{
+    struct array *array = array_target(request, request->message->hold->target);
+    struct job *job = live_target(request, request->message->hold->target);
+
+    if (!job)
+        return;
+    bool any = false;
+    if (array) {
+        list_foreach (&array->elements, link) {
+            struct job *element = CONTAINER_OF(link, struct job, array_link);
+            if (may_be_held(request, element))
+                hold(request, element);
+            any |= is_held(element);
+        }
+    } else {
+        if (may_be_held(request, job))
+            hold(request, job);
+        any = is_held(job);
+    }
+    if (!any) {
+        refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
+               text_format("job %s is %s: only a waiting job can be held" HINT
+                           "to pause it requeue it, then hold it",
+                           job_label(&job->state).text, job_state_name(job->state.state)));
+        return;
+    }
+    answer_job(request, job);
+}
+
+bool may_release(const struct request *request, const struct job *job)
+{
+    /* What somebody else held, the owner cannot let go; whoever else may release the job at all has
+     * a right over jobs of others. A limit of retries is the owner's own matter. */
+    bool by_limit = job->state.has_cause && (job->state.cause == WAFER__CAUSE__RETRY_LIMIT ||
+                                             job->state.cause == WAFER__CAUSE__LAUNCH_REFUSED ||
+                                             job->state.cause == WAFER__CAUSE__DIVERGED);
+    return job->state.uid != request->uid || is_for_all(request) || !job->state.held_by_admin ||
+           by_limit;
+}
+
+static void release(struct request *request, struct job *job)
+{
+    Wafer__JobState next = job->state;
+    Wafer__StopState stop = *job_stop(job);
+
+    UNSET(&next, held_by_admin);
+    if (next.stop) {
+        UNSET(&stop, held);
+        stop.held_reason = NULL;
+        next.stop = &stop;
+        record_change(request, WAFER__RECORD_KIND__JOB_RELEASED, job, &next,
+                      request->message->release->reason);
+        return;
+    }
+    next.state = WAFER__JOB__STATE__PENDING;
+    next.detail = NULL;
+    UNSET(&next, cause);
+    job_end_back_off(&next);
+    owned(divergence_free) Wafer__DivergenceState *divergence = divergence_forgiven(&job->state);
+    next.divergence = divergence;
+    next.after = dependencies_released(request->core, job);
+    record_change(request, WAFER__RECORD_KIND__JOB_RELEASED, job, &next,
+                  request->message->release->reason);
+    dependencies_free(next.after, next.n_after);
+}
+
+/* Those that stay held: as the caller may not release them, or their deadline is too near, so that
+ * they would only be stopped again. */
+struct unreleased {
+    struct job *denied, *late;
+};
+
+static bool release_held(struct request *request, struct job *job, struct unreleased *ret)
+{
+    if (!is_held(job))
+        return false;
+    if (!may_release(request, job)) {
+        ret->denied = job;
+        return false;
+    }
+    if (job->state.state == WAFER__JOB__STATE__HELD &&
+        !deadline_is_possible(request->core, &job->spec->terms, job_limit_left_us(job))) {
+        ret->late = job;
+        return false;
+    }
+    release(request, job);
+    return true;
+}
+
+void on_release(struct request *request)
+{
+    struct array *array = array_target(request, request->message->release->target);
+    struct job *job = live_target(request, request->message->release->target);
+
+    if (!job)
+        return;
+    uint64_t id = job->state.id;
+    struct unreleased left = { .denied = NULL };
+    bool is_released = false;
+    if (array) {
+        list_foreach (&array->elements, link)
+            is_released |= release_held(request, CONTAINER_OF(link, struct job, array_link), &left);
+    } else {
+        is_released = release_held(request, job, &left);
+    }
+    if (is_released)
+        answer_job(request, job);
+    else if (left.denied)
+        refuse(request, left.denied->state.id, "E_DENIED", EXIT_DENIED, NULL,
+               text_format("job %s is held by an operator" HINT "ask one",
+                           job_label(&left.denied->state).text));
+    else if (left.late)
+        deadline_is_ahead(request, left.late->state.id, &left.late->spec->terms,
+                          job_limit_left_us(left.late)); /* which refuses */
+    else
+        refuse(request, id, "E_STATE", EXIT_STATE, NULL,
+               text_format("job %llu is %s, not held", (unsigned long long)id,
+                           job_state_name(job->state.state)));
+}
+
+void requeue(struct request *request, struct job *job, const char *reason)
+{
+    if (job_has_systems(job)) {
+        attempt_stop(request->core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), reason,
+                     &request->uid);
+        return;
+    }
+    Wafer__JobState next = job->state; /* it waits already: no longer for a back-off */
+    if (next.failures || next.launch_refusals)
+        UNSET(&next, not_before_us);
+    record_change(request, WAFER__RECORD_KIND__JOB_RELEASED, job, &next, reason);
+}
+
+void on_requeue(struct request *request)
+{
+    const Wafer__RequeueRequest *asked = request->message->requeue;
+    struct array *array = array_target(request, asked->target);
+    struct job *job = live_target(request, asked->target);
+
+    if (!job)
+        return;
+    if (array) {
+        list_foreach (&array->elements, link) {
+            struct job *element = CONTAINER_OF(link, struct job, array_link);
+            bool backs_off = element->state.state == WAFER__JOB__STATE__PENDING &&
+                             element->state.has_not_before_us;
+            if (job_has_systems(element) || backs_off) /* the others wait as they would then */
+                requeue(request, element, asked->reason);
+        }
+    } else if (job->state.state == WAFER__JOB__STATE__HELD) {
+        refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
+               text_format("job %s is held" HINT "release it", job_label(&job->state).text));
+        return;
+    } else {
+        requeue(request, job, asked->reason);
+    }
+    answer_job(request, job);
+}

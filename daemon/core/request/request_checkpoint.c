@@ -1,0 +1,380 @@
+/* Checkpoints as people ask for them. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "base/hint.h"
+#include "base/memory.h"
+#include "core/job/checkpoints.h"
+#include "core/job/retention.h"
+#include "core/request/request.h"
+
+/* ---- checkpoints ---- */
+
+static void answer_checkpoints(struct request *request, Wafer__CheckpointState *const *states,
+                               const char *const *details, size_t count)
+{
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_CHECKPOINTS);
+    Wafer__CheckpointList *list = response->checkpoints = NEW(Wafer__CheckpointList);
+
+    wafer__checkpoint_list__init(list);
+    LIST_BEGIN(list, "wafer.checkpoint.list/v1", request->core->now_us, count, count);
+    for (size_t i = 0; i < count; i++) {
+        list->items[i] = view_checkpoint(states[i]);
+        if (details && details[i]) {
+            free(list->items[i]->detail);
+            list->items[i]->detail = text_copy(details[i]);
+        }
+    }
+    effect_reply(request->core, request->input, response);
+}
+
+struct chosen { /* checkpoints of one job */
+    struct job *job;
+    Wafer__CheckpointState **states;
+    size_t count;
+};
+
+static void chosen_done(struct chosen *chosen)
+{
+    free(chosen->states);
+}
+
+static void chosen_donep(struct chosen *chosen)
+{
+    chosen_done(chosen);
+}
+
+/* All checkpoints of a job, in memory or in history. False: it was answered. */
+static bool choose_of(struct job *job, const struct facts *facts, struct chosen *ret)
+{
+    *ret = (struct chosen){ .job = job };
+    if (!ret->job && !facts)
+        return false;
+    if (facts) {
+        ret->states =
+            memory_copy(facts->checkpoints, facts->checkpoint_count * sizeof(*ret->states));
+        ret->count = facts->checkpoint_count;
+        return true;
+    }
+    ret->states = checkpoint_states(ret->job, &ret->count);
+    return true;
+}
+
+/* Those of the job that is named. False: answered. */
+static bool choose_all(struct request *request, const Wafer__Target *target, struct chosen *ret)
+{
+    const struct facts *facts;
+    struct job *job = seen_target(request, target, &facts);
+
+    return choose_of(job, facts, ret);
+}
+
+/* The one that JOB@STEP[.EPOCH] names; of several epochs the newest. False: answered. */
+static bool choose_one(struct request *request, const Wafer__CheckpointTarget *named,
+                       struct chosen *ret)
+{
+    const struct facts *facts;
+    struct job *job = seen_job(request, named->job, &facts);
+    Wafer__CheckpointState *found = NULL;
+
+    if (!choose_of(job, facts, ret))
+        return false;
+    for (size_t i = 0; i < ret->count; i++)
+        if ((!named->has_step || ret->states[i]->step == named->step) &&
+            (!named->has_epoch || ret->states[i]->fence->epoch == named->epoch))
+            found = ret->states[i];
+    if (found) {
+        ret->states[0] = found;
+        ret->count = 1;
+        return true;
+    }
+    refuse(request, named->job, "E_CHECKPOINT", EXIT_STATE, NULL,
+           text_format("job %llu has no checkpoint at step %llu", (unsigned long long)named->job,
+                       (unsigned long long)named->step));
+    return false;
+}
+
+void on_checkpoint_list(struct request *request)
+{
+    owned(chosen_done) struct chosen chosen = { .job = NULL };
+
+    if (choose_all(request, request->message->checkpoint_list->target, &chosen))
+        answer_checkpoints(request, chosen.states, NULL, chosen.count);
+}
+
+void on_checkpoint_show(struct request *request)
+{
+    owned(chosen_done) struct chosen chosen = { .job = NULL };
+
+    if (choose_one(request, request->message->checkpoint_show->target, &chosen))
+        answer_checkpoints(request, chosen.states, NULL, 1);
+}
+
+void on_checkpoint_pin(struct request *request)
+{
+    const Wafer__CheckpointPinRequest *asked = request->message->checkpoint_pin;
+    owned(chosen_done) struct chosen chosen = { .job = NULL };
+
+    if (!choose_one(request, asked->target, &chosen))
+        return;
+    Wafer__CheckpointState next = *chosen.states[0];
+    if (next.state == WAFER__CHECKPOINT__STATE__DELETING) {
+        refuse(request, next.job, "E_STATE", EXIT_STATE, NULL,
+               text_copy("that checkpoint is being deleted"));
+        return;
+    }
+    Wafer__Record record = WAFER__RECORD__INIT;
+    owned(free) char *text = text_format("step %llu is %s", (unsigned long long)next.step,
+                                         asked->pinned ? "pinned" : "no longer pinned");
+    SET(&next, pinned, asked->pinned);
+    record.kind = WAFER__RECORD_KIND__CHECKPOINT_CHANGED;
+    SET(&record, job, next.job);
+    SET(&record, uid, request->uid);
+    record.checkpoint = &next;
+    record.text = text;
+    core_record(request->core, &record);
+    Wafer__CheckpointState *states[] = { &next };
+    struct checkpoint *now = core_checkpoint(request->core, next.number);
+    if (now)
+        states[0] = &now->state;
+    answer_checkpoints(request, states, NULL, 1);
+}
+
+/* ---- verification ---- */
+
+static size_t verifications_of(const struct core *core, uid_t uid)
+{
+    size_t count = 0;
+
+    list_foreach (&core->verifications, link)
+        count += CONTAINER_OF(link, struct verification, link)->uid == uid;
+    return count;
+}
+
+/* False: answered. */
+static bool was_complete(struct request *request, const Wafer__CheckpointState *state)
+{
+    if (state->has_manifest_digest && state->manifest_digest.len == DIGEST_BYTES)
+        return true;
+    refuse(request, state->job, "E_STATE", EXIT_STATE, NULL,
+           text_format("the checkpoint at step %llu was never complete",
+                       (unsigned long long)state->step));
+    return false;
+}
+
+static void record_export(struct request *request, const Wafer__CheckpointState *state)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    owned(free) char *text = text_format("step %llu", (unsigned long long)state->step);
+
+    record.kind = WAFER__RECORD_KIND__CHECKPOINT_EXPORTED;
+    SET(&record, job, state->job);
+    SET(&record, uid, request->uid);
+    record.text = text;
+    core_record(request->core, &record);
+}
+
+void on_checkpoint_read(struct request *request)
+{
+    owned(chosen_done) struct chosen chosen = { .job = NULL };
+
+    if (!choose_one(request, request->message->checkpoint_read->target, &chosen) ||
+        !was_complete(request, chosen.states[0]))
+        return;
+    /* Of an export the manifest is read first, and once. With a full journal reading goes on. */
+    if (!request->message->checkpoint_read->has_shard && !request->core->journal_full)
+        record_export(request, chosen.states[0]);
+    effect_read(request->core, request->input, chosen.states[0]);
+}
+
+bool verifications_has(const struct core *core, uint64_t number)
+{
+    list_foreach (&core->verifications, link)
+        if (CONTAINER_OF(link, struct verification, link)->state->number == number)
+            return true;
+    return false;
+}
+
+/* Also by ourselves: it is, or will be. */
+static bool is_being_verified(const struct core *core, uint64_t number)
+{
+    const struct checkpoint *held = core_checkpoint(core, number);
+
+    return verifications_has(core, number) ||
+           (held &&
+            (held->state.doubted ||
+             (held->state.state == WAFER__CHECKPOINT__STATE__COMMITTED && !held->timer.place)));
+}
+
+/* Somebody asks for it: the answer waits for the verdict. */
+void on_checkpoint_verify(struct request *request)
+{
+    owned(chosen_done) struct chosen chosen = { .job = NULL };
+
+    if (!choose_one(request, request->message->checkpoint_verify->target, &chosen) ||
+        !was_complete(request, chosen.states[0]))
+        return;
+    const Wafer__CheckpointState *state = chosen.states[0];
+    if (verifications_of(request->core, request->uid) >= LIMIT_VERIFICATIONS_PER_UID) {
+        refuse(request, state->job, "E_BUSY", EX_TEMPFAIL, NULL,
+               text_format("%d verifications of yours are not done yet" HINT
+                           "try again when one is",
+                           LIMIT_VERIFICATIONS_PER_UID));
+        return;
+    }
+    if (!is_being_verified(request->core, state->number))
+        effect_verify(request->core, state);
+    struct verification *verification = NEW(struct verification);
+    verification->state = checkpoint_state_new(state);
+    verification->client = request->input->request.client;
+    verification->request = request->message->id;
+    verification->uid = request->uid;
+    list_push_tail(&request->core->verifications, &verification->link);
+}
+
+void verifications_follow(struct core *core, const Wafer__CheckpointState *next)
+{
+    list_foreach (&core->verifications, link) {
+        struct verification *verification = CONTAINER_OF(link, struct verification, link);
+        if (verification->state->number != next->number)
+            continue;
+        Wafer__CheckpointState before = *verification->state;
+        checkpoint_state_copy(verification->state, next);
+        checkpoint_state_done(&before);
+    }
+}
+
+/* Of a job that is history, what was found goes there too; who asked is told of in the record. */
+static void record_found(struct core *core, const struct verification *verification,
+                         Wafer__Checkpoint__State found, const char *why)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__CheckpointState next = *verification->state;
+
+    next.state = found;
+    next.detail = (char *)why;
+    record.kind = WAFER__RECORD_KIND__CHECKPOINT_CHANGED;
+    SET(&record, job, next.job);
+    SET(&record, uid, verification->uid);
+    record.checkpoint = &next;
+    record.text = next.detail;
+    core_record(core, &record);
+}
+
+static bool is_kept(const Wafer__CheckpointState *state)
+{
+    return state->state != WAFER__CHECKPOINT__STATE__DELETING &&
+           state->state != WAFER__CHECKPOINT__STATE__DELETED;
+}
+
+static void answer_verification(struct core *core, const struct verification *verification,
+                                const struct input *input)
+{
+    Wafer__Request message = WAFER__REQUEST__INIT;
+    struct input asked = { .type = INPUT_REQUEST };
+    struct request request = { .core = core, .input = &asked, .message = &message };
+    Wafer__CheckpointState *state = verification->state;
+    int error = input->verdict.error;
+
+    message.id = verification->request;
+    asked.request.client = verification->client;
+    asked.request.subject.uid = verification->uid;
+    asked.request.message = &message;
+    if (!is_kept(state))
+        answer_error(&request, "E_STATE", EXIT_STATE, NULL,
+                     text_format("the checkpoint at step %llu was deleted meanwhile",
+                                 (unsigned long long)state->step));
+    else if (error && !checkpoint_is_damage(error))
+        answer_error(&request, "E_IO", error == -EIO || error == -EACCES ? EX_IOERR : EX_TEMPFAIL,
+                     NULL,
+                     text_format("it cannot be read, and is neither good nor bad for that: %s",
+                                 input->verdict.text));
+    else
+        answer_checkpoints(&request, &state, NULL, 1);
+}
+
+void verifications_done(struct core *core, const struct input *input)
+{
+    list_foreach_safe (&core->verifications, link) {
+        struct verification *verification = CONTAINER_OF(link, struct verification, link);
+        const Wafer__CheckpointState *state = verification->state;
+        if (state->number != input->verdict.checkpoint)
+            continue;
+        /* In memory it was marked already. One that a live job no longer has was deleted. */
+        bool is_damaged = checkpoint_is_damage(input->verdict.error);
+        Wafer__Checkpoint__State found =
+            is_damaged ? WAFER__CHECKPOINT__STATE__CORRUPT : WAFER__CHECKPOINT__STATE__VERIFIED;
+        if ((is_damaged || !input->verdict.error) && is_kept(state) && state->state != found &&
+            !core_job(core, state->job))
+            record_found(core, verification, found, input->verdict.text);
+        answer_verification(core, verification, input);
+        list_remove(link);
+        checkpoint_state_done(verification->state);
+        free(verification->state);
+        free(verification);
+    }
+}
+
+/* ---- prune ---- */
+
+/* What the job was submitted with. False: answered. */
+static bool terms_of(struct request *request, const struct chosen *chosen,
+                     Wafer__JobSpec **ret_spec, struct job_terms *ret)
+{
+    *ret_spec = NULL;
+    if (chosen->job) {
+        *ret = chosen->job->spec->terms;
+        return true;
+    }
+    const struct facts *facts = request->input->request.facts;
+    *ret_spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
+    if (!*ret_spec) {
+        refuse(request, facts->state->id, "E_INTERNAL", EX_SOFTWARE, NULL,
+               text_copy("what the job was submitted with cannot be read: nothing was deleted"));
+        return false;
+    }
+    job_terms(*ret_spec, ret);
+    return true;
+}
+
+static void prune(struct request *request, const Wafer__CheckpointState *state)
+{
+    struct checkpoint *held = core_checkpoint(request->core, state->number);
+
+    if (held)
+        checkpoint_delete(request->core, held, "pruned", &request->uid);
+    else
+        checkpoint_delete_unheld(request->core, state, "pruned", &request->uid);
+}
+
+/* Every checkpoint that neither the rules of its job keep, nor a pin, nor whoever starts from it.
+ */
+void on_checkpoint_prune(struct request *request)
+{
+    const Wafer__CheckpointPruneRequest *asked = request->message->checkpoint_prune;
+    owned(chosen_done) struct chosen chosen = { .job = NULL };
+    bool dry = asked->has_dry_run && asked->dry_run;
+    Wafer__JobSpec *spec;
+    struct job_terms terms;
+
+    if (!choose_all(request, asked->target, &chosen) || !terms_of(request, &chosen, &spec, &terms))
+        return;
+    owned(free) enum retention *decided = memory_new(chosen.count * sizeof(*decided));
+    owned(free) char **details = memory_new(chosen.count * sizeof(*details));
+
+    retention_decide(request->core,
+                     chosen.job ? &chosen.job->state : request->input->request.facts->state, &terms,
+                     chosen.states, chosen.count, decided);
+    for (size_t i = 0; i < chosen.count; i++)
+        details[i] = decided[i] != RETAINED_NOT ? retention_text(decided[i], &terms)
+                                                : text_copy(dry ? "would be deleted" : "deleted");
+    answer_checkpoints(request, chosen.states, (const char *const *)details, chosen.count);
+    for (size_t i = 0; i < chosen.count; i++) {
+        free(details[i]);
+        if (decided[i] == RETAINED_NOT && !dry)
+            prune(request, chosen.states[i]);
+    }
+    wafer__job_spec__free_unpacked(spec, NULL);
+}

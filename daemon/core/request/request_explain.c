@@ -1,0 +1,325 @@
+/* Explain: the first reason, what else would keep the job waiting and what would not, and who has
+ * the systems. */
+#include <stdlib.h>
+
+#include "base/decimal.h"
+#include "base/memory.h"
+#include "base/timestamp.h"
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
+#include "core/explain/forecast.h"
+#include "core/job/attempts.h"
+#include "core/job/dependencies.h"
+#include "core/placement/claims.h"
+#include "core/placement/schedule.h"
+#include "core/request/request.h"
+
+#define SYSTEMS_SHOWN 1000
+
+typedef Wafer__Explanation__Check Check;
+typedef Wafer__Explanation__SystemUse SystemUse;
+
+struct explaining {
+    const struct request *request;
+    const struct core *core;
+    const struct job *job;
+    Wafer__Explanation *ret;
+    size_t system_capacity, check_capacity;
+};
+
+static void add_system(struct explaining *explaining, const struct system *system)
+{
+    Wafer__Explanation *ret = explaining->ret;
+    const Wafer__SystemState *state = &system->state;
+
+    ARRAY_RESERVE(ret->systems, ret->n_systems, explaining->system_capacity);
+    SystemUse *use = ret->systems[ret->n_systems++] = NEW(SystemUse);
+    wafer__explanation__system_use__init(use);
+    use->system = text_copy(state->name);
+    if (system->job) {
+        int64_t until_us = forecast_end(explaining->core, system->job);
+        use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__BUSY;
+        if (may(explaining->request, WAFER__ROLE__ACTION__show, system->job))
+            SET(use, job, system->job->state.id);
+        if (until_us < INT64_MAX)
+            use->until = view_time(until_us);
+    } else if (system->claim && system_is_healthy(system)) {
+        use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__KEPT;
+        if (may(explaining->request, WAFER__ROLE__ACTION__show, system->claim->job))
+            SET(use, job, system->claim->job->state.id);
+    } else if (system->is_spare) {
+        use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__KEPT;
+        use->reason = text_copy("a spare, for jobs that were interrupted");
+    } else if (state->drained) {
+        use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DRAINED;
+        use->reason = text_copy(state->drain_reason);
+        if (state->has_drained_us)
+            use->since = view_time(state->drained_us);
+    } else if (state->quarantined) {
+        char until[TIMESTAMP_TEXT_SIZE];
+        timestamp_format_end(state->quarantined_until_us, until);
+        use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DRAINED;
+        use->reason = text_format("in quarantine until %s: %s", until, state->quarantine_reason);
+    } else if (state->state == WAFER__SYSTEM__STATE__UP && state->has_unchecked_us) {
+        use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DOWN;
+        use->reason = text_copy("it has failed, and waits for its health check");
+        use->since = view_time(state->unchecked_us);
+    } else if (state->state != WAFER__SYSTEM__STATE__UP || !host_answers(system->host)) {
+        use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DOWN;
+        use->reason = state->state == WAFER__SYSTEM__STATE__UP
+                          ? host_absence_text(explaining->core, system->host)
+                          : text_copy(state->reason);
+        if (state->state != WAFER__SYSTEM__STATE__UP)
+            use->since = view_time(state->since_us);
+    }
+}
+
+static void explain_systems(struct explaining *explaining, const struct pool *pool)
+{
+    for (size_t i = 0; i < explaining->core->host_count; i++)
+        list_foreach (&explaining->core->hosts[i]->systems, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, host_link);
+            if (system->pool == pool && explaining->ret->n_systems < SYSTEMS_SHOWN)
+                add_system(explaining, system);
+        }
+}
+
+/* Takes `text`. */
+static void add_check(struct explaining *explaining, Wafer__Job__Reason reason, char *text)
+{
+    Wafer__Explanation *ret = explaining->ret;
+
+    ARRAY_RESERVE(ret->checks, ret->n_checks, explaining->check_capacity);
+    Check *check = ret->checks[ret->n_checks++] = NEW(Check);
+    wafer__explanation__check__init(check);
+    check->reason = reason;
+    check->holds = schedule_is_kept_by(explaining->core, explaining->job, reason);
+    check->text = text;
+}
+
+static void explain_quota(struct explaining *explaining, enum quota_kind kind,
+                          Wafer__Job__Reason reason, const char *whose)
+{
+    const struct quota *quota = job_quota(explaining->job, kind);
+
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    if (!quota || explaining->ret->job->reason->code == reason)
+        return;
+    const struct quota_limits *limits = &quota->limits;
+    if (limits->systems != QUOTA_UNLIMITED)
+        buffer_format(&text, "%u of %u systems", quota->used, limits->systems);
+    if (limits->system_us != INT64_MAX)
+        buffer_format(&text, "%s%lld of %lld system-hours", text.length ? ", " : "",
+                      (long long)(meter_reading(explaining->core, quota).system_us / HOUR_US),
+                      (long long)(limits->system_us / HOUR_US));
+    if (!text.length)
+        return;
+    owned(free) char *used = buffer_text(&text);
+    add_check(explaining, reason, text_format("quota of its %s (%s used)", whose, used));
+}
+
+static void explain_budget(struct explaining *explaining)
+{
+    static const char *const whose[] = { "user", "project", "queue" };
+
+    if (explaining->ret->job->reason->code == WAFER__JOB__REASON__BudgetSpent)
+        return;
+    for (int i = 0; i < QUOTA_KINDS; i++) {
+        const struct quota *quota = job_quota(explaining->job, (enum quota_kind)i);
+        if (!quota || quota->limits.budget_micro == INT64_MAX)
+            continue;
+        owned(free) char *budget = meter_budget_text(explaining->core, quota);
+        add_check(explaining, WAFER__JOB__REASON__BudgetSpent,
+                  text_format("budget of its %s (%s)", whose[i], budget));
+        return;
+    }
+}
+
+static void explain_resources(struct explaining *explaining)
+{
+    const struct core *core = explaining->core;
+    uint32_t wanted = schedule_systems_for(core, explaining->job);
+    owned(free) char *shortage = schedule_shortage_text(core, explaining->job, GROUPS_FREE);
+
+    add_check(explaining, WAFER__JOB__REASON__Resources,
+              claim_is_complete(core, explaining->job)
+                  ? text_format("systems (needs %u, which are kept for it)", wanted)
+              : shortage ? text_format("systems (%s)", shortage)
+                         : text_format("systems (needs %u of one host, %u free)", wanted,
+                                       schedule_supply(core, explaining->job).free));
+}
+
+/* Every reason of this version but the primary one, with the fact that says whether it holds. */
+static void explain_checks(struct explaining *explaining)
+{
+    const struct job *job = explaining->job;
+    const struct pool *pool = job_pool(explaining->core, job);
+    const Wafer__Explanation *ret = explaining->ret;
+    Wafer__Job__Reason primary = ret->job->reason->code;
+    bool was_refused = job->state.launch_refusals > 0;
+    uint32_t failures = was_refused ? job->state.launch_refusals : job->state.failures;
+
+    if (primary != WAFER__JOB__REASON__Dependency && job->state.n_after) {
+        const Wafer__DependencyState *open = dependency_open(job);
+        add_check(explaining, WAFER__JOB__REASON__Dependency,
+                  open ? dependency_text(open) : text_copy("dependencies (all are met)"));
+    }
+    if (primary != WAFER__JOB__REASON__BeginTime && job->spec->terms.begin_us != INT64_MIN) {
+        char text[TIMESTAMP_TEXT_SIZE];
+        timestamp_format(job->spec->terms.begin_us, text);
+        add_check(explaining, WAFER__JOB__REASON__BeginTime, text_format("begin (%s)", text));
+    }
+    /* Whether windows would keep it shows only where enough systems are idle. */
+    if (primary != WAFER__JOB__REASON__ReservationConflict && pool->is_reserved &&
+        !schedule_is_kept_by(explaining->core, job, WAFER__JOB__REASON__Resources))
+        add_check(explaining, WAFER__JOB__REASON__ReservationConflict, text_copy("reservations"));
+    if (primary != WAFER__JOB__REASON__QueueStopped)
+        add_check(explaining, WAFER__JOB__REASON__QueueStopped,
+                  text_format("queue %s is %s", pool->name, pool->stopped ? "stopped" : "started"));
+    if (primary != WAFER__JOB__REASON__Priority)
+        add_check(explaining, WAFER__JOB__REASON__Priority,
+                  text_format("priority (position %llu of %llu)", (unsigned long long)ret->position,
+                              (unsigned long long)ret->queued));
+    if (primary != WAFER__JOB__REASON__Resources && primary != WAFER__JOB__REASON__NeverFits &&
+        primary != WAFER__JOB__REASON__SystemUnavailable)
+        explain_resources(explaining);
+    if (primary != WAFER__JOB__REASON__RetryBackoff && primary != WAFER__JOB__REASON__LaunchFailed)
+        add_check(
+            explaining,
+            was_refused ? WAFER__JOB__REASON__LaunchFailed : WAFER__JOB__REASON__RetryBackoff,
+            text_format("retries (%u failure%s in a row)", failures, failures == 1 ? "" : "s"));
+    if (primary != WAFER__JOB__REASON__ArrayLimit && job->array && job->spec->terms.array_parallel)
+        add_check(explaining, WAFER__JOB__REASON__ArrayLimit,
+                  text_format("array limit (%u of %u run)", job->array->running,
+                              job->spec->terms.array_parallel));
+    explain_quota(explaining, QUOTA_USER, WAFER__JOB__REASON__QuotaUser, "user");
+    explain_quota(explaining, QUOTA_PROJECT, WAFER__JOB__REASON__QuotaProject, "project");
+    explain_budget(explaining);
+    if (primary != WAFER__JOB__REASON__CheckpointBlocked && job->state.attempt)
+        add_check(explaining, WAFER__JOB__REASON__CheckpointBlocked,
+                  text_copy("verification of its newest checkpoint"));
+}
+
+static char *share_text(const struct account *account)
+{
+    owned(free) char *project = hundredths_text(account->of_project);
+    owned(free) char *user = hundredths_text(account->of_user);
+
+    return text_format("2^-((%s + %s) / 2): how many times its share project %s has used, and this "
+                       "user his of it",
+                       project, user, *account->project ? account->project : "-");
+}
+
+static char *term_text(const struct core *core, const struct job *job, enum score_term term)
+{
+    char span[DURATION_TEXT_SIZE];
+
+    switch (term) {
+    case SCORE_SHARE: return share_text(job->account);
+    case SCORE_AGE:
+        duration_format(core->score.age_full_us, span);
+        return text_format("waited, of %s", span);
+    case SCORE_SIZE:
+        return text_format("%u of %zu systems", job_systems_wanted(job),
+                           job_pool(core, job)->systems);
+    case SCORE_DEADLINE:
+        duration_format(core->score.deadline_within_us, span);
+        return text_format("how near its last start is, within %s", span);
+    case SCORE_TERMS: break;
+    }
+    return NULL;
+}
+
+/* The arithmetic of its place, where that is by policy. */
+static void explain_score(struct explaining *explaining)
+{
+    static const char *const names[] = { [SCORE_SHARE] = "fair_share",
+                                         [SCORE_AGE] = "age",
+                                         [SCORE_SIZE] = "size",
+                                         [SCORE_DEADLINE] = "deadline" };
+    const struct core *core = explaining->core;
+    const struct job *job = explaining->job;
+    Wafer__Explanation *ret = explaining->ret;
+    int64_t factors[SCORE_TERMS];
+
+    if (scheduler_rules(job_pool(core, job)->scheduler)->order != SCHEDULE_ORDER_POLICY)
+        return;
+    ret->score = view_decimal(schedule_score(core, job, factors));
+    ret->terms = memory_new(SCORE_TERMS * sizeof(*ret->terms));
+    for (enum score_term i = 0; i < SCORE_TERMS; i++) {
+        Wafer__Explanation__Term *term = ret->terms[ret->n_terms++] = NEW(Wafer__Explanation__Term);
+        wafer__explanation__term__init(term);
+        term->name = text_copy(names[i]);
+        term->factor = view_decimal(factors[i]);
+        term->weight = core->score.weights[i];
+        term->product = view_decimal(factors[i] * term->weight);
+        term->text = term_text(core, job, i);
+    }
+}
+
+static void explain_waiting(struct explaining *explaining)
+{
+    Wafer__Explanation *ret = explaining->ret;
+    const struct job *job = explaining->job;
+    const struct pool *pool = job_pool(explaining->core, job);
+
+    if (!pool)
+        return;
+    explain_systems(explaining, pool);
+    if (job->state.state == WAFER__JOB__STATE__PENDING) {
+        SET(ret, position, schedule_position(explaining->core, job));
+        SET(ret, queued, pool->queued);
+        explain_score(explaining);
+        explain_checks(explaining);
+    }
+}
+
+Wafer__Explanation *explanation_new(const struct request *request, const struct job *job,
+                                    const struct facts *facts)
+{
+    const struct core *core = request->core;
+    Wafer__Explanation *ret = NEW(Wafer__Explanation);
+
+    wafer__explanation__init(ret);
+    ret->job = job ? view_job(core, job) : MESSAGE_COPY(facts->view);
+    if (job)
+        view_add_start(core, job, ret->job);
+    if (!job_state_is_terminal(ret->job->state) && ret->job->reason) /* or it runs */
+        explain_waiting(
+            &(struct explaining){ .request = request, .core = core, .job = job, .ret = ret });
+    advise(request, job, facts, ret);
+    return ret;
+}
+
+void on_explain(struct request *request)
+{
+    const struct facts *facts;
+    struct job *job = seen_target(request, request->message->explain->target, &facts);
+    const char *name = request->message->explain->system;
+
+    if (!job && !facts)
+        return;
+    const struct system *system = name ? system_target(request, name) : NULL;
+    if (name && !system)
+        return;
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_EXPLANATION);
+    Wafer__Explanation *explanation = explanation_new(request, job, facts);
+    response->explanation = explanation;
+    if (system && job && job->state.state == WAFER__JOB__STATE__HELD &&
+        job_pool(request->core, job))
+        schedule_describe(request->core, job);
+    if (system)
+        explanation->fit = system_fit_new(request, job, system);
+
+    /* What it has been through is history, of a live job too. */
+    struct effect *effect = hand_on(request, EFFECT_HISTORY, explanation->job->id);
+    response->id = request->message->id;
+    effect->response = response;
+    effect->view = MESSAGE_COPY(explanation->job);
+    if (job && job_has_systems(job)) {
+        struct attempt_description now;
+        attempt_describe(request->core, job, request->core->now_us, &now);
+        effect->attempt = MESSAGE_COPY(&now.state);
+    }
+}

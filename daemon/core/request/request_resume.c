@@ -1,0 +1,534 @@
+/* Jobs go on: `wafer resume` of one that is live, or as a new job from one that has ended; and with
+ * the same steps, `wafer fallback` and `wafer return`. */
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/timestamp.h"
+#include "core/job/attempts.h"
+#include "core/job/checkpoints.h"
+#include "core/job/dependencies.h"
+#include "core/job/divergence.h"
+#include "core/job/origins.h"
+#include "core/request/request.h"
+#include "core/request/submission.h"
+#include "model/priority.h"
+
+/* `from` of a resume: auto, STEP or JOB@STEP of the same job. -EINVAL after an answer. */
+static int resume_step(struct request *request, uint64_t job, const char *from, bool *ret_any,
+                       uint64_t *ret_step, uint64_t *ret_epoch)
+{
+    uint64_t named = job;
+    char *end;
+
+    *ret_any = !from || strcmp(from, "auto") == 0;
+    *ret_step = *ret_epoch = 0;
+    if (*ret_any)
+        return 0;
+    if (*from >= '0' && *from <= '9' && !strchr(from, '@')) {
+        *ret_step = strtoull(from, &end, 10);
+        if (!*end)
+            return 0;
+    } else if (checkpoint_target_parse(from, &named, ret_step, ret_epoch) == 0 && named == job) {
+        return 0;
+    }
+    refuse(request, job, "E_FIELD", EX_DATAERR, "from",
+           text_format("'%s' is neither auto, nor a step, nor a checkpoint of job %llu", from,
+                       (unsigned long long)job));
+    return -1;
+}
+
+/* What the new job starts from: the one that is named, and no other; or, when the choice is left to
+ * us, the newest good one, with older ones to fall back on. False: answered. */
+static bool find_start(struct request *request, const Wafer__JobState *ended,
+                       Wafer__CheckpointState *const *checkpoints, size_t count,
+                       struct origins *origins, struct submission *submission)
+{
+    uint64_t step, epoch;
+    bool any;
+
+    if (resume_step(request, ended->id, request->message->resume->from, &any, &step, &epoch) < 0)
+        return false;
+    if (!any) {
+        submission->origin = checkpoint_choose(checkpoints, count, step, epoch);
+        if (!submission->origin)
+            refuse(request, ended->id, "E_CHECKPOINT", EX_DATAERR, "from",
+                   text_format("job %s has no verified checkpoint at step %llu",
+                               job_label(ended).text, (unsigned long long)step));
+        return submission->origin;
+    }
+    const struct job *held = core_job(request->core, ended->id);
+    if (held && checkpoint_is_awaited(held)) {
+        refuse(request, ended->id, "E_STATE", EX_TEMPFAIL, NULL,
+               text_format("the last checkpoint of job %s is being verified" HINT
+                           "try again when it has been, or name an older one with --from",
+                           job_label(ended).text));
+        return false;
+    }
+    origins_of(request->core, ended, checkpoints, count, origins);
+    if (origins->count) {
+        submission->origin = origins->states[0];
+        submission->older_origins = origins->states + 1;
+        submission->older_origin_count = origins->count - 1;
+        submission->weights_only = origins->weights_only;
+    } else if (ended->origin) {
+        refuse(request, ended->id, "E_CHECKPOINT", EX_DATAERR, "from",
+               text_format("job %s has no good checkpoint left, and what it started from is gone "
+                           "or damaged" HINT "submit it anew to begin at step 0",
+                           job_label(ended).text));
+        return false;
+    }
+    return true;
+}
+
+/* On so many systems as are asked for the job must be one that could be handed in. False: answered.
+ */
+static bool systems_are_possible(struct request *request, uint64_t job, const Wafer__JobSpec *spec)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+
+    if (!asked->has_systems)
+        return true;
+    owned(spec_free) Wafer__JobSpec *other = spec_of_systems(spec, asked->systems);
+    return spec_is_valid(request, job, other);
+}
+
+static Wafer__Plan__Resumption *resumption_new(const Wafer__JobState *state,
+                                               const Wafer__CheckpointState *from, uint64_t step)
+{
+    Wafer__Plan__Resumption *resumption = NEW(Wafer__Plan__Resumption);
+
+    wafer__plan__resumption__init(resumption);
+    resumption->job = state->id;
+    resumption->as_new_job = job_state_is_terminal(state->state);
+    if (from) {
+        SET(resumption, from_job, from->job);
+        SET(resumption, from_step, from->step);
+    }
+    uint64_t start = from ? from->step : 0;
+    SET(resumption, steps_lost, step > start ? step - start : 0);
+    return resumption;
+}
+
+/* What goes on costs time: by `times` of the last attempt, or NULL. `other`: it goes to that pool,
+ * where another job tells how long a start takes; NULL: it stays. */
+static void resumption_time(Wafer__Plan__Resumption *resumption, const Wafer__PhaseTimes *times,
+                            const struct pool *other)
+{
+    if (times && times->has_nominal_step_ns) {
+        __int128 lost_s =
+            (__int128)resumption->steps_lost * times->nominal_step_ns / (1000 * SECOND_US);
+        SET(resumption, lost_s, lost_s < INT64_MAX ? (int64_t)lost_s : INT64_MAX);
+    }
+    if (other && other->start_us)
+        SET(resumption, restart_s, other->start_us / SECOND_US);
+    else if (times && !other && times->has_load_us)
+        SET(resumption, restart_s, later_us(times->compile_us, times->load_us) / SECOND_US);
+}
+
+static void plan_resume_ended(struct request *request, const Wafer__JobState *ended,
+                              const struct submission *submission, const Wafer__PhaseTimes *times)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    const Wafer__JobState state = submission_state(request, submission);
+    uint64_t step = ended->outcome ? ended->outcome->step : ended->committed_step;
+    Wafer__Plan__Resumption *resumption = resumption_new(ended, submission->origin, step);
+
+    if (submission->weights_only) {
+        SET(resumption, weights_only, true);
+        SET(resumption, steps_lost, step);
+    }
+    resumption_time(resumption, times, asked->pool ? core_pool(request->core, asked->pool) : NULL);
+    answer_plan(request, submission->packed, &state, resumption);
+}
+
+/* Whoever goes on after its deadline, or too late to keep it, wants the job nevertheless: it has
+ * none then. What to tell him; NULL: nothing. */
+static char *deadline_drop(const struct core *core, Wafer__JobSpec *spec, struct job_terms *terms)
+{
+    char deadline[TIMESTAMP_TEXT_SIZE];
+
+    if (deadline_is_possible(core, terms, quota_limit_us(terms)))
+        return NULL;
+    timestamp_format(terms->deadline_us, deadline);
+    wafer__zoned_time__free_unpacked(TAKE(spec->deadline), NULL);
+    job_terms(spec, terms);
+    return text_format("it can no longer be over by its deadline, %s, and goes on without one",
+                       deadline);
+}
+
+/* An operator may have raised it to p0, which whoever goes on may not give: it has the next
+ * priority then. What to tell him; NULL: nothing. */
+static char *priority_drop(const struct request *request, Wafer__JobSpec *spec,
+                           struct job_terms *terms)
+{
+    const struct object object = { .owner = request->uid,
+                                   .project = spec->project,
+                                   .level = terms->level };
+
+    if (terms->priority > PRIORITY_OPERATOR ||
+        rights_permit(request->rights, WAFER__ROLE__ACTION__urgent, &object))
+        return NULL;
+    priority_parse("p1", &spec->priority->value, NULL);
+    job_terms(spec, terms);
+    return text_copy("p0 is for operators, and it goes on as p1");
+}
+
+static void resume_ended(struct request *request, const Wafer__JobState *ended,
+                         ProtobufCBinaryData packed, Wafer__CheckpointState *const *checkpoints,
+                         size_t count, const Wafer__PhaseTimes *times)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    struct job_terms terms;
+    struct submission submission = { .terms = &terms,
+                                     .packed = packed,
+                                     .lineage = ended->lineage,
+                                     .resumed_from = ended->id,
+                                     .systems_count =
+                                         asked->has_systems ? asked->systems : ended->systems_count,
+                                     .array_index =
+                                         ended->has_array_index ? &ended->array_index : NULL,
+                                     .queue = asked->pool ? asked->pool : ended->queue };
+    struct origins origins;
+
+    if (!find_start(request, ended, checkpoints, count, &origins, &submission))
+        return;
+    owned(divergence_free) Wafer__DivergenceState *divergence =
+        submission.weights_only ? NULL : divergence_inherited(ended);
+    submission.divergence = divergence;
+    owned(spec_free) Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, packed.len, packed.data);
+    owned(free) uint8_t *bytes = NULL;
+    if (!spec || !spec->queue) {
+        refuse(request, ended->id, "E_INTERNAL", EX_SOFTWARE, NULL,
+               text_copy("what the job was submitted with cannot be read"));
+        return;
+    }
+    if (!systems_are_possible(request, ended->id, spec))
+        return;
+    job_terms(spec, &terms);
+    const char *queue = submission.queue ? submission.queue : terms.queue;
+    const struct quota_party party = submission_party(request, spec, queue);
+    owned(free) char *lowered = priority_drop(request, spec, &terms);
+    bool is_moved = strcmp(queue, terms.queue) != 0; /* its reservation means nothing there */
+    if (!submission_is_permitted(request, spec, &terms) ||
+        !pool_is_here(request, ended->id, party.pool) ||
+        !pool_takes_class(request, party.pool, terms.level) ||
+        (!is_moved && !may_use_reservation(request, party.pool, &terms)))
+        return;
+    bool lacks_limit = !spec->limit && quotas_default_limit_us(request->core, &party);
+    if (lacks_limit) {
+        quotas_set_limit(spec, quotas_default_limit_us(request->core, &party));
+        job_terms(spec, &terms);
+    }
+    owned(free) char *late = deadline_drop(request->core, spec, &terms);
+    if (lacks_limit || lowered || late)
+        submission.packed = submission_pack(spec, &bytes);
+    if (submission_is_within(request, spec, queue, &submission) &&
+        (submission.weights_only || !nothing_to_do(request, &terms, submission.origin))) {
+        if (asked->plan)
+            plan_resume_ended(request, ended, &submission, times);
+        else
+            submission_make(request, &submission);
+        if (lowered)
+            effect_warn(request->core, lowered);
+        if (late)
+            effect_warn(request->core, late);
+    }
+}
+
+/* Where it is to go on; NULL: where it is, or of a fallback that the job names none. */
+static const char *resume_pool(const struct request *request, const struct job *job)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    const Wafer__FallbackSpec *fallback = job->spec->message->fallback;
+
+    if (asked->pool || !asked->move)
+        return asked->pool;
+    if (asked->move == WAFER__RESUME_REQUEST__MOVE__fallback)
+        return fallback ? fallback->pool : NULL;
+    return job->spec->terms.queue;
+}
+
+/* Other systems, or another queue, must be within what there may be. `count` jobs go on so. False:
+ * refused. */
+static bool resume_is_within(struct request *request, const struct job *job, size_t count)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    const char *pool = resume_pool(request, job);
+    struct quota_party party = job_party(request->core, job);
+    const struct pool *now = party.pool;
+
+    if (pool)
+        party.pool = core_pool(request->core, pool);
+    const struct quota_demand demand = {
+        .systems = asked->has_systems ? asked->systems
+                   : pool             ? job_systems_wanted(job)
+                                      : 0,
+        .limit_us = pool ? quota_limit_us(&job->spec->terms) : 0,
+        .movers = party.pool != now ? count : 0,
+    };
+    return quotas_allow(request, job->state.id, &party, &demand);
+}
+
+/* `next`: as it would wait then. */
+static void plan_resume_live(struct request *request, struct job *job, const Wafer__JobState *next,
+                             const Wafer__CheckpointState *from)
+{
+    Wafer__Plan__Resumption *resumption = resumption_new(&job->state, from, job_step(job));
+    const struct progress *progress = job_progress(job);
+    const char *pool = resume_pool(request, job);
+
+    resumption_time(resumption, progress->has_times ? &progress->times : NULL,
+                    pool ? core_pool(request->core, pool) : NULL);
+    if (job_has_systems(job)) {
+        resumption->stops_attempt = true;
+        answer_plan_of_running(request, job, next, resumption);
+    } else {
+        answer_plan(request, (ProtobufCBinaryData){ job->spec->length, job->spec->packed }, next,
+                    resumption);
+    }
+}
+
+/* A move has nothing to do. */
+static bool is_there(const struct request *request, const struct job *job)
+{
+    const char *pool = resume_pool(request, job);
+    const struct pool *now = job_pool(request->core, job);
+
+    return request->message->resume->move && pool && now && strcmp(now->name, pool) == 0 &&
+           !job->state.next_queue;
+}
+
+static bool may_move(struct request *request, const struct job *job)
+{
+    const char *pool = resume_pool(request, job);
+
+    if (!pool)
+        refuse(request, job->state.id, "E_FIELD", EX_DATAERR, "pool",
+               text_copy("the job names no fallback pool" HINT "--pool NAME does"));
+    else if (is_there(request, job))
+        refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
+               text_format("job %s is in pool %s already", job_label(&job->state).text, pool));
+    else if (!core_pool(request->core, pool))
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "pool",
+               text_format("there is no pool '%s' here", pool));
+    else
+        return true;
+    return false;
+}
+
+/* One of `count` that are to go on; `before` may, too, or is NULL. False: answered. */
+static bool may_resume_live(struct request *request, const struct job *job,
+                            const struct job *before, size_t count)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    uint64_t step, epoch, id = job->state.id;
+    bool any;
+
+    if (job->state.state == WAFER__JOB__STATE__HELD && !may_release(request, job)) {
+        refuse(request, id, "E_DENIED", EXIT_DENIED, NULL,
+               text_format("job %s is held by an operator" HINT "ask one",
+                           job_label(&job->state).text));
+        return false;
+    }
+    if (job->state.state == WAFER__JOB__STATE__STOPPING) {
+        refuse(request, id, "E_STATE", EX_TEMPFAIL, NULL,
+               text_format("job %s is being stopped" HINT "try again when it has",
+                           job_label(&job->state).text));
+        return false;
+    }
+    if ((asked->move && !may_move(request, job)) ||
+        resume_step(request, id, asked->from, &any, &step, &epoch) < 0)
+        return false;
+    const char *pool = resume_pool(request, job);
+    if (pool && !pool_takes_class(request, core_pool(request->core, pool), job->spec->terms.level))
+        return false;
+    if (!any && !checkpoint_verified(job, step, epoch)) {
+        refuse(request, id, "E_CHECKPOINT", EX_DATAERR, "from",
+               text_format("job %s has no verified checkpoint at step %llu",
+                           job_label(&job->state).text, (unsigned long long)step));
+        return false;
+    }
+    /* It waits no more, and would be over at once. */
+    if (job->state.state == WAFER__JOB__STATE__HELD &&
+        !deadline_is_ahead(request, id, &job->spec->terms, job_limit_left_us(job)))
+        return false;
+    /* Job files may be long, and the elements of an array nearly always share one. */
+    bool is_possible = before && before->spec == job->spec;
+    return (is_possible || systems_are_possible(request, id, job->spec->message)) &&
+           resume_is_within(request, job, count);
+}
+
+/* One that may. Only a plan is an answer already. */
+static void resume_live(struct request *request, struct job *job)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    Wafer__JobState next = job->state;
+    Wafer__ResumeWish wish = WAFER__RESUME_WISH__INIT;
+    char *pool = (char *)resume_pool(request, job);
+    uint64_t step, epoch;
+    bool any, plans = asked->has_plan && asked->plan, moves = asked->has_move && asked->move;
+
+    resume_step(request, job->state.id, asked->from, &any, &step, &epoch);
+    owned(free) char *text = moves ? text_format("to pool %s%s%s", pool, asked->reason ? ": " : "",
+                                                 asked->reason ? asked->reason : "")
+                                   : text_copy("resume");
+    if (job_has_systems(job) && !plans)
+        requeue(request, job, text);
+    next = job->state;
+    wish.step = step;
+    SET(&wish, epoch, epoch);
+    wish.asked_epoch = job->state.epoch;
+    if (!any)
+        next.resume_wish = &wish;
+    else if (checkpoint_named_is_lost(job)) /* else it stays with what was named before */
+        next.resume_wish = NULL;
+    if (asked->has_systems)
+        SET(&next, systems_count, asked->systems);
+    owned(divergence_free) Wafer__DivergenceState *divergence =
+        any ? divergence_forgiven(&job->state)
+            : divergence_wanted(request->core, job, step, request->uid);
+    next.divergence = divergence;
+    next.after = dependencies_released(request->core, job);
+    if (job->state.state == WAFER__JOB__STATE__HELD) { /* why it was means nothing any more */
+        next.detail = NULL;
+        UNSET(&next, cause);
+    }
+    if (!job_has_systems(job)) {
+        next.state = WAFER__JOB__STATE__PENDING;
+        UNSET(&next, held_by_admin);
+        job_end_back_off(&next);
+        if (pool) {
+            next.queue = pool;
+            next.shortage = NULL; /* it was of the old one */
+        }
+    } else if (pool) {
+        next.next_queue = pool; /* its systems are of the old one until they are free */
+    }
+    if (plans) {
+        Wafer__JobState before = job->state;
+        job->state = next; /* as the next attempt will find it */
+        const Wafer__CheckpointState *own = checkpoint_to_resume(job);
+        job->state = before;
+        plan_resume_live(request, job, &next, own ? own : origin_to_resume(&next));
+    } else {
+        record_change(request,
+                      moves ? WAFER__RECORD_KIND__JOB_MOVED : WAFER__RECORD_KIND__JOB_RELEASED, job,
+                      &next, text);
+    }
+    dependencies_free(next.after, next.n_after);
+}
+
+/* Whom the request means that names `job`: of an array all that live, but for those that were moved
+ * there before. If that is nobody, one who is refused. */
+static struct job **resumed_jobs(const struct request *request, struct job *job, size_t *ret_count)
+{
+    struct array *array = array_target(request, request->message->resume->target);
+    struct job **jobs = NULL;
+    size_t capacity = 0;
+
+    *ret_count = 0;
+    if (array)
+        list_foreach (&array->elements, link) {
+            struct job *element = CONTAINER_OF(link, struct job, array_link);
+            if (job_state_is_terminal(element->state.state))
+                continue;
+            job = element;
+            if (is_there(request, element))
+                continue;
+            ARRAY_RESERVE(jobs, *ret_count, capacity);
+            jobs[(*ret_count)++] = element;
+        }
+    if (!*ret_count) {
+        ARRAY_RESERVE(jobs, *ret_count, capacity);
+        jobs[(*ret_count)++] = job;
+    }
+    return jobs;
+}
+
+/* All of them or none: every mistake is found before the first is recorded. */
+static void resume_jobs(struct request *request, struct job *const *jobs, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!may_resume_live(request, jobs[i], i ? jobs[i - 1] : NULL, count))
+            return;
+    if (request->message->resume->plan) {
+        resume_live(request, jobs[0]);
+        return;
+    }
+    for (size_t i = 0; i < count; i++)
+        resume_live(request, jobs[i]);
+    answer_job(request, jobs[0]);
+}
+
+/* An array that has ended, all of it, is more than the one new job that a resume makes. */
+static bool is_one(struct request *request, const Wafer__JobState *ended)
+{
+    const Wafer__Target *target = request->message->resume->target;
+
+    if (!ended->has_array_id || target->has_index ||
+        (target->has_job && target->job != ended->array_id))
+        return true;
+    refuse(request, ended->id, "E_ENDED", EXIT_STATE, NULL,
+           text_format("all of array %llu has ended" HINT "name the job that is to go on, as in %s",
+                       (unsigned long long)ended->array_id, job_label(ended).text));
+    return false;
+}
+
+/* Whoever asks again hears of the job that he was told of, whatever has become by now of it, of its
+ * checkpoints, or of who has its name. */
+static bool resume_is_known(struct request *request, Wafer__KeyState *ret)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    owned(buffer_done) struct buffer body = BUFFER_EMPTY;
+
+    if (!asked->key || asked->plan)
+        return false;
+    message_pack(&asked->base, &body);
+    return request_is_known(request, asked->key, hash64(buffer_data(&body), body.length), ret);
+}
+
+void on_resume(struct request *request)
+{
+    Wafer__KeyState key = WAFER__KEY_STATE__INIT;
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    const struct facts *facts;
+    struct job *job = seen_target(request, asked->target, &facts);
+
+    if ((!job && !facts) || resume_is_known(request, &key))
+        return;
+    if (asked->pool && !core_pool(request->core, asked->pool)) {
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "pool",
+               text_format("there is no pool '%s' here", asked->pool));
+        return;
+    }
+    size_t count;
+    owned(free) struct job **jobs = job ? resumed_jobs(request, job, &count) : NULL;
+    if (jobs && !job_state_is_terminal(jobs[0]->state.state)) {
+        resume_jobs(request, jobs, count);
+        return;
+    }
+    const Wafer__JobState *ended = facts ? facts->state : &job->state;
+    if (asked->move) {
+        refuse(request, ended->id, "E_ENDED", EXIT_STATE, NULL,
+               text_copy("it has ended" HINT
+                         "'wafer resume --pool' goes on from its checkpoint, as a new "
+                         "job"));
+        return;
+    }
+    if (!is_one(request, ended))
+        return;
+    if (facts) {
+        resume_ended(request, ended, facts->spec, facts->checkpoints, facts->checkpoint_count,
+                     facts->times);
+        return;
+    }
+    /* Ended, and its last checkpoint is still being settled. */
+    owned(free) Wafer__CheckpointState **states = checkpoint_states(job, &count);
+    const struct progress *progress = job_progress(job);
+    resume_ended(request, &job->state,
+                 (ProtobufCBinaryData){ job->spec->length, job->spec->packed }, states, count,
+                 progress->has_times ? &progress->times : NULL);
+}

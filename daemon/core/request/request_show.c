@@ -1,0 +1,222 @@
+/* What exists: one job, many jobs, their events and logs. */
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "base/hint.h"
+#include "base/memory.h"
+#include "core/job/attempts.h"
+#include "core/request/request.h"
+
+#define LIST_DEFAULT 1000
+#define LIST_MAX     200000
+
+/* ---- what exists ---- */
+
+/* What a job is made of is content: whoever may only know that it exists is not shown it. */
+static void show_view(struct request *request, Wafer__Job *view, const struct spec *spec)
+{
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_SHOW);
+
+    response->show = NEW(Wafer__ShowResponse);
+    wafer__show_response__init(response->show);
+    response->show->job = view;
+    if (spec)
+        response->show->spec = wafer__job_spec__unpack(NULL, spec->length, spec->packed);
+    effect_reply(request->core, request->input, response);
+}
+
+void on_show(struct request *request)
+{
+    const struct facts *facts;
+    struct job *job = seen_target(request, request->message->show->target, &facts);
+
+    if (job) {
+        Wafer__Job *view = view_job(request->core, job);
+        view_add_start(request->core, job, view);
+        show_view(request, view, may(request, WAFER__ROLE__ACTION__read, job) ? job->spec : NULL);
+    } else if (facts) {
+        hand_on(request, EFFECT_HISTORY, facts->state->id);
+    }
+}
+
+void on_watch(struct request *request)
+{
+    const struct facts *facts;
+    struct job *job = seen_target(request, request->message->watch->target, &facts);
+
+    if (facts)
+        answer_view(request, MESSAGE_COPY(facts->view));
+    if (!job)
+        return;
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_JOB);
+    bool ended = job_state_is_terminal(job->state.state);
+    response->job = view_job(request->core, job);
+    SET(response, more, !ended);
+    effect_reply(request->core, request->input, response);
+    if (!ended)
+        hand_on(request, EFFECT_SUBSCRIBE, job->state.id);
+}
+
+void on_logs(struct request *request)
+{
+    const struct facts *facts;
+    struct job *job = seen_target(request, request->message->logs->target, &facts);
+
+    if (job)
+        hand_on(request, EFFECT_LOGS, job->state.id)->view = view_job(request->core, job);
+    else if (facts)
+        hand_on(request, EFFECT_LOGS, facts->state->id)->view = MESSAGE_COPY(facts->view);
+}
+
+void on_report(struct request *request)
+{
+    const struct facts *facts;
+    struct job *job = seen_target(request, request->message->report->target, &facts);
+
+    if (!job && !facts)
+        return;
+    struct effect *effect =
+        hand_on(request, EFFECT_HISTORY, job ? job->state.id : facts->state->id);
+    effect->view = job ? view_job(request->core, job) : MESSAGE_COPY(facts->view);
+    if (job && job_has_systems(job)) {
+        struct attempt_description now;
+        attempt_describe(request->core, job, request->core->now_us, &now);
+        effect->attempt = MESSAGE_COPY(&now.state);
+    }
+}
+
+void on_events(struct request *request)
+{
+    const Wafer__EventsRequest *asked = request->message->events;
+    const struct facts *facts = NULL;
+    uint64_t id = 0;
+
+    if (asked->target) {
+        struct job *job = seen_target(request, asked->target, &facts);
+        if (!job && !facts)
+            return;
+        id = job ? job->state.id : facts->state->id;
+    }
+    hand_on(request, asked->has_follow && asked->follow ? EFFECT_SUBSCRIBE : EFFECT_HISTORY, id);
+}
+
+static bool is_listed(struct request *request, const struct job *job)
+{
+    const Wafer__ListRequest *asked = request->message->list;
+
+    if ((job->state.uid != request->uid && !asked->all_users) || !permits(request, job))
+        return false;
+    if (asked->queue && strcmp(job_queue(job), asked->queue) != 0)
+        return false;
+    /* One that has ended and is still in memory, for its last checkpoint, is in history already. */
+    if (job_state_is_terminal(job->state.state))
+        return false;
+    if (!asked->n_states)
+        return true;
+    for (size_t i = 0; i < asked->n_states; i++)
+        if (asked->states[i] == job->state.state)
+            return true;
+    return false;
+}
+
+static int by_id(const void *a, const void *b)
+{
+    uint64_t one = (*(struct job *const *)a)->state.id, other = (*(struct job *const *)b)->state.id;
+    return one < other ? -1 : one > other;
+}
+
+struct listed {
+    struct job **jobs; /* by rising ids, unless none is to be shown */
+    size_t total, shown;
+};
+
+static void list_jobs(struct request *request, struct listed *ret)
+{
+    const Wafer__ListRequest *asked = request->message->list;
+    size_t limit = asked->has_limit ? asked->limit : LIST_DEFAULT;
+    size_t cursor = 0;
+
+    if (limit > LIST_MAX)
+        limit = LIST_MAX;
+    *ret =
+        (struct listed){ .jobs = memory_new(ids_count(&request->core->jobs) * sizeof(*ret->jobs)) };
+    for (struct job *job; (job = ids_next(&request->core->jobs, &cursor));)
+        if (is_listed(request, job))
+            ret->jobs[ret->total++] = job;
+    ret->shown = ret->total < limit ? ret->total : limit;
+    if (ret->shown)
+        qsort(ret->jobs, ret->total, sizeof(*ret->jobs), by_id);
+}
+
+static void answer_rows(struct request *request, const struct listed *listed)
+{
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_ROWS);
+    Wafer__JobRows *rows = response->rows = NEW(Wafer__JobRows);
+    struct buffer jobs = BUFFER_EMPTY;
+
+    wafer__job_rows__init(rows);
+    rows->generated_at = view_time(request->core->now_us);
+    rows->total = listed->total;
+    for (size_t i = 0; i < listed->shown; i++) {
+        Wafer__Job *row = view_row(request->core, listed->jobs[i]);
+        message_pack_delimited(&row->base, &jobs);
+        wafer__job__free_unpacked(row, NULL);
+    }
+    rows->jobs = (ProtobufCBinaryData){ jobs.length, jobs.bytes };
+    effect_reply(request->core, request->input, response);
+}
+
+/* False: it is more than an answer may have, which is known long before all of it is made. */
+static bool add_jobs(const struct core *core, const struct listed *listed, Wafer__JobList *list)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < listed->shown && bytes <= LIMIT_RESPONSE_BYTES; i++) {
+        list->items[i] = view_job(core, listed->jobs[i]);
+        view_add_start(core, listed->jobs[i], list->items[i]);
+        bytes += wafer__job__get_packed_size(list->items[i]);
+    }
+    return bytes <= LIMIT_RESPONSE_BYTES;
+}
+
+void on_list(struct request *request)
+{
+    const Wafer__ListRequest *asked = request->message->list;
+    bool streams = asked->has_watch && asked->watch, ended = asked->has_ended && asked->ended;
+    struct listed listed;
+
+    list_jobs(request, &listed);
+    /* One that the site no longer has may still have jobs, live or ended. */
+    if (asked->queue && !listed.total && !ended && !queue_target(request, asked->queue)) {
+        free(listed.jobs);
+        return;
+    }
+    if (asked->has_brief && asked->brief && !streams && !ended) {
+        answer_rows(request, &listed);
+        free(listed.jobs);
+        return;
+    }
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_JOBS);
+    Wafer__JobList *list = response->jobs = NEW(Wafer__JobList);
+    wafer__job_list__init(list);
+    LIST_BEGIN(list, "wafer.job.list/v1", request->core->now_us, listed.shown, listed.total);
+    bool fits = add_jobs(request->core, &listed, list);
+    free(listed.jobs);
+    if (!fits) {
+        wafer__response__free_unpacked(response, NULL);
+        answer_error(request, "E_TOO_LARGE", EX_TEMPFAIL, NULL,
+                     text_copy("the answer is too large" HINT "ask for less (--limit)"));
+        return;
+    }
+
+    if (streams) {
+        SET(response, more, true);
+        effect_reply(request->core, request->input, response);
+        hand_on(request, EFFECT_SUBSCRIBE, 0);
+    } else if (ended) {
+        hand_on(request, EFFECT_HISTORY, 0)->response = response;
+    } else {
+        effect_reply(request->core, request->input, response);
+    }
+}

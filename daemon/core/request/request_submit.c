@@ -1,0 +1,607 @@
+/* New jobs: `wafer submit`. */
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "base/hint.h"
+#include "base/later.h"
+#include "base/memory.h"
+#include "base/timestamp.h"
+#include "core/job/deliveries.h"
+#include "core/job/dependencies.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/request/request.h"
+#include "core/request/submission.h"
+#include "model/priority.h"
+
+ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes)
+{
+    struct buffer buffer = BUFFER_EMPTY;
+
+    message_pack(&spec->base, &buffer);
+    *ret_bytes = buffer_data(&buffer);
+    return (ProtobufCBinaryData){ buffer.length, *ret_bytes };
+}
+
+Wafer__JobSpec *spec_of_systems(const Wafer__JobSpec *spec, uint32_t count)
+{
+    Wafer__JobSpec *other = MESSAGE_COPY(spec);
+
+    if (!other->systems) {
+        other->systems = NEW(Wafer__SystemsSpec);
+        wafer__systems_spec__init(other->systems);
+    }
+    other->systems->count = count;
+    if (other->systems->has_min && other->systems->min > count)
+        other->systems->min = count;
+    return other;
+}
+
+static uint64_t key_hash(uid_t uid, const char *key)
+{
+    owned(free) char *text = text_format("%u:%s", (unsigned)uid, key);
+    return hash64(text, strlen(text)) & UINT64_MAX >> 1;
+}
+
+bool request_is_known(struct request *request, const char *text, uint64_t body_hash,
+                      Wafer__KeyState *ret)
+{
+    ret->hash = key_hash(request->uid, text);
+    ret->body_hash = body_hash;
+    request->key = ret;
+    const struct key *key = core_key(request->core, ret->hash);
+    if (!key)
+        return false;
+    const struct job *job = core_job(request->core, key->job);
+    const struct facts *facts = request->input->request.facts;
+    if (key->body_hash != body_hash) {
+        refuse(request, 0, "E_KEY", EX_DATAERR, "key",
+               text_format("'%s' was used for another request, job %llu", text,
+                           (unsigned long long)key->job));
+    } else if (job) {
+        answer_job(request, job);
+    } else if (facts && facts->view && facts->view->id == key->job) {
+        answer_view(request, MESSAGE_COPY(facts->view));
+    } else {
+        Wafer__Job *view = NEW(Wafer__Job); /* it has ended; its id is what the client asks for */
+        wafer__job__init(view);
+        view->id = key->job;
+        answer_view(request, view);
+    }
+    return true;
+}
+
+Wafer__JobState submission_state(const struct request *request, const struct submission *submission)
+{
+    Wafer__JobState state = WAFER__JOB_STATE__INIT;
+
+    state.id = request->core->next_job;
+    state.uid = request->uid;
+    state.state = submission->held ? WAFER__JOB__STATE__HELD : WAFER__JOB__STATE__PENDING;
+    state.submitted_us = request->core->now_us;
+    state.lineage = submission->lineage ? submission->lineage : state.id;
+    if (submission->resumed_from)
+        SET(&state, resumed_from, submission->resumed_from);
+    if (submission->origin) {
+        state.origin = (Wafer__CheckpointState *)submission->origin;
+        state.older_origins = submission->older_origins;
+        state.n_older_origins = submission->older_origin_count;
+        SET(&state, weights_only, submission->weights_only);
+        if (!submission->weights_only)
+            SET(&state, committed_step, submission->origin->step);
+    }
+    if (submission->systems_count)
+        SET(&state, systems_count, submission->systems_count);
+    state.divergence = submission->divergence;
+    state.queue = (char *)submission->queue;
+    state.after = submission->after;
+    state.n_after = submission->after_count;
+    SET(&state, version, 1);
+    return state;
+}
+
+/* Who hands a job in hears how his budget stands; NULL: nothing to say. */
+static char *submission_warning(struct core *core, const struct job *job)
+{
+    const struct quota_party party = job_party(core, job);
+
+    meters_read(core); /* those that came with this job */
+    return meter_warning(core, &party);
+}
+
+void submission_make(struct request *request, const struct submission *submission)
+{
+    struct core *core = request->core;
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState state = submission_state(request, submission);
+    const struct job_terms *terms = submission->terms;
+    uint8_t digest[DIGEST_BYTES] = { 0 }; /* of the spec: the job's own once it is applied */
+
+    state.spec_digest = (ProtobufCBinaryData){ sizeof(digest), digest };
+    record.kind = WAFER__RECORD_KIND__JOB_SUBMITTED;
+    record.text = submission->held ? (char *)"held" : NULL;
+    SET(&record, job, state.id);
+    SET(&record, uid, request->uid);
+    record.job_state = &state;
+    SET(&record, spec, submission->packed);
+    if (submission->array_index) {
+        SET(&state, array_index, *submission->array_index);
+    } else if (terms->array_first <= terms->array_last) {
+        SET(&state, array_id, state.id);
+        SET(&state, array_index, terms->array_first);
+        SET(&record, array_first, terms->array_first);
+        SET(&record, array_count, terms->array_last - terms->array_first + 1);
+    }
+    if (request->key) {
+        record.key = TAKE(request->key);
+        record.key->job = state.id;
+        SET(&state, key_hash, record.key->hash);
+    }
+    uint64_t id = state.id;
+    core_record(core, &record);
+    struct job *job = core_job(core, id);
+    job->spec->checked |= submission->checked;
+    effect_changed(core, job);
+    owned(free) char *warning = submission_warning(core, job);
+    bool is_over = dependency_unmet(job); /* it does not see the end of this step */
+    if (is_over)
+        answer_view(request, view_job(core, job));
+    else
+        answer_job(request, job);
+    if (warning)
+        effect_warn(core, warning);
+    if (is_over)
+        dependencies_end(core, job);
+}
+
+bool priority_is_allowed(struct request *request, uint64_t job, const struct job_terms *terms,
+                         bool may_be_urgent)
+{
+    if (terms->priority > PRIORITY_OPERATOR || may_be_urgent)
+        return true;
+    refuse(request, job, "E_FIELD", EX_DATAERR, "priority",
+           text_copy("p0 is for operators (p1, p2 or p3)"));
+    return false;
+}
+
+/* Whether the rules let the caller make this job. What he may not is said plainly: it is about
+ * himself alone. */
+bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec,
+                             const struct job_terms *terms)
+{
+    struct object object = { .owner = request->uid,
+                             .project = spec->project,
+                             .level = terms->level };
+
+    request->judged = true;
+    if (!rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object)) {
+        object.level = WAFER__LABEL__LEVEL__public;
+        bool by_class = rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object);
+        refuse(request, 0, "E_DENIED", EXIT_DENIED, by_class ? "data.class" : "project",
+               by_class ? text_format("%s is above your clearance", level_name(terms->level))
+                        : text_format("you may not submit %s%s",
+                                      spec->project ? "to project "
+                                                    : "without a project that "
+                                                      "lets you",
+                                      spec->project ? spec->project : ""));
+        return false;
+    }
+    return priority_is_allowed(
+        request, 0, terms, rights_permit(request->rights, WAFER__ROLE__ACTION__urgent, &object));
+}
+
+bool pool_is_here(struct request *request, uint64_t job, const struct pool *pool)
+{
+    if (!pool)
+        refuse(request, job, "E_STATE", EXIT_STATE, NULL,
+               text_copy("this site no longer has its pool" HINT
+                         "--pool NAME says where it is to go on"));
+    return pool;
+}
+
+bool pool_takes_class(struct request *request, const struct pool *pool, Wafer__Label__Level level)
+{
+    if (pool_takes(pool, level))
+        return true;
+    owned(buffer_done) struct buffer takes = BUFFER_EMPTY;
+    for (int other = WAFER__LABEL__LEVEL__public; other <= WAFER__LABEL__LEVEL__restricted; other++)
+        if (pool_takes(pool, other))
+            buffer_format(&takes, "%s%s", takes.length ? ", " : "", level_name(other));
+    owned(free) char *names = buffer_text(&takes);
+    refuse(request, 0, "E_CLASS", EX_DATAERR, "data.class",
+           text_format("%s data may not go to pool %s (%s may)", level_name(level), pool->name,
+                       *names ? names : "none"));
+    return false;
+}
+
+/* What is made of data is of its class at least: a job cannot lower that of what it starts from. */
+static bool class_covers(struct request *request, Wafer__Label__Level level,
+                         Wafer__Label__Level origin)
+{
+    if (level >= origin)
+        return true;
+    refuse(request, 0, "E_CLASS", EX_DATAERR, "data.class",
+           text_format("the checkpoint is %s: the job must be so at least, and is %s",
+                       level_name(origin), level_name(level)));
+    return false;
+}
+
+static bool has_category(const Wafer__DataSpec *data, Wafer__Label__Category category)
+{
+    for (size_t i = 0; data && i < data->n_categories; i++)
+        if (data->categories[i] == category)
+            return true;
+    return false;
+}
+
+/* And of all its categories. `origin` NULL: they cannot be known any more. */
+static bool categories_cover(struct request *request, const Wafer__JobSpec *spec,
+                             const Wafer__JobSpec *origin)
+{
+    if (!origin) {
+        refuse(request, 0, "E_INTERNAL", EX_SOFTWARE, NULL,
+               text_copy("what the job of the checkpoint was submitted with cannot be read"));
+        return false;
+    }
+    for (size_t i = 0; origin->data && i < origin->data->n_categories; i++) {
+        Wafer__Label__Category category = origin->data->categories[i];
+        if (has_category(spec->data, category))
+            continue;
+        const char *name =
+            protobuf_c_enum_descriptor_get_value(&wafer__label__category__descriptor, (int)category)
+                ->name;
+        refuse(request, 0, "E_CLASS", EX_DATAERR, "data.categories",
+               text_format("the checkpoint has the category %s: the job must have it too", name));
+        return false;
+    }
+    return true;
+}
+
+bool spec_is_valid(struct request *request, uint64_t job, const Wafer__JobSpec *spec)
+{
+    struct bind_errors errors = { .items = NULL };
+    bool good = job_spec_check(spec, NULL, &errors) == 0;
+
+    if (!good)
+        refuse(request, job, "E_FIELD", EX_DATAERR, errors.items[0].field,
+               text_copy(errors.items[0].text));
+    bind_errors_done(&errors);
+    return good;
+}
+
+/* What the schema says of a spec depends on its bytes alone: those of a job that is still here need
+ * no second look. */
+static bool schema_allows(struct request *request, const Wafer__JobSpec *spec,
+                          ProtobufCBinaryData packed)
+{
+    const struct spec *known = spec_find(request->core, packed.data, packed.len);
+
+    return (known && known->checked) || spec_is_valid(request, 0, spec);
+}
+
+bool deadline_is_possible(const struct core *core, const struct job_terms *terms, int64_t left_us)
+{
+    int64_t begin_us = terms->begin_us > core->now_us ? terms->begin_us : core->now_us;
+
+    if (terms->deadline_us == INT64_MAX)
+        return true;
+    return terms->deadline_us > core->now_us &&
+           (left_us == INT64_MAX || later_us(begin_us, left_us) <= terms->deadline_us);
+}
+
+bool deadline_is_ahead(struct request *request, uint64_t job, const struct job_terms *terms,
+                       int64_t left_us)
+{
+    int64_t now_us = request->core->now_us;
+    int64_t begin_us = terms->begin_us > now_us ? terms->begin_us : now_us;
+    char limit[DURATION_TEXT_SIZE], span[DURATION_TEXT_SIZE];
+
+    if (deadline_is_possible(request->core, terms, left_us))
+        return true;
+    if (terms->deadline_us <= now_us) {
+        char deadline[TIMESTAMP_TEXT_SIZE];
+        timestamp_format(terms->deadline_us, deadline);
+        refuse(request, job, "E_FIELD", EX_DATAERR, "deadline",
+               text_format("%s is in the past", deadline));
+        return false;
+    }
+    duration_format(left_us, limit);
+    duration_format((terms->deadline_us - begin_us) / SECOND_US * SECOND_US, span);
+    refuse(request, job, "E_FIELD", EX_DATAERR, "deadline",
+           text_format("is %s away%s: a limit of %s does not fit before it", span,
+                       begin_us > now_us ? " at its begin" : "", limit));
+    return false;
+}
+
+/* An impossible fallback is refused now, not at the hour of need. */
+static bool fallback_is_possible(struct request *request, const Wafer__JobSpec *spec,
+                                 const struct job_terms *terms, const struct pool *own)
+{
+    const Wafer__FallbackSpec *fallback = spec->fallback;
+    const struct pool *pool = fallback ? core_pool(request->core, fallback->pool) : NULL;
+    char *why = NULL;
+
+    if (!fallback)
+        return true;
+    if (!pool)
+        why = text_format("there is no pool '%s' here", fallback->pool);
+    else if (pool == own)
+        why = text_format("%s is the job's own pool", pool->name);
+    else if (!pool_takes(pool, terms->level))
+        why = text_format("%s data may not go to pool %s", level_name(terms->level), pool->name);
+    else if (pool->systems && schedule_widest(request->core, pool).known < terms->systems_min)
+        why =
+            text_format("pool %s has at most %u systems on a host, and the job needs %u",
+                        pool->name, schedule_widest(request->core, pool).known, terms->systems_min);
+    if (why) {
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "fallback.pool", why);
+        return false;
+    }
+    const struct quota_party party = submission_party(request, spec, pool->name);
+    const struct quota_demand demand = { .systems = terms->systems_count,
+                                         .limit_us = quota_limit_us(terms) };
+    return quotas_allow(request, 0, &party, &demand);
+}
+
+bool may_use_reservation(struct request *request, const struct pool *pool,
+                         const struct job_terms *terms)
+{
+    char *refusal = reserved_refusal(request->core, terms->reservation, pool, request->uid);
+
+    if (refusal)
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "reservation", refusal);
+    return !refusal;
+}
+
+/* Whether it can run here, as the site is now. False: answered. */
+static bool site_allows(struct request *request, const Wafer__JobSpec *spec,
+                        const struct job_terms *terms)
+{
+    const struct pool *pool = core_pool(request->core, terms->queue);
+    if (!pool) {
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "queue",
+               text_format("there is no queue '%s' here (the first is '%s')", terms->queue,
+                           request->core->pools[0].name));
+        return false;
+    }
+    if (!pool_takes_class(request, pool, terms->level) ||
+        !may_use_reservation(request, pool, terms))
+        return false;
+    if (terms->max_cost_micro && strcmp(spec->stop->max_cost->currency, pool->currency) != 0) {
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "stop.max_cost",
+               text_format("pool %s is paid for in %s, not in %s", pool->name, pool->currency,
+                           spec->stop->max_cost->currency));
+        return false;
+    }
+    if (!fallback_is_possible(request, spec, terms, pool))
+        return false;
+    for (size_t i = 0; i < spec->n_notify; i++) {
+        char *refusal = delivery_refusal(request->core, spec, spec->notify[i]);
+        owned(free) char *field = text_format("notify[%zu].to", i);
+        if (refusal) {
+            refuse(request, 0, "E_FIELD", EX_DATAERR, field, refusal);
+            return false;
+        }
+    }
+    return true;
+}
+
+const Wafer__CheckpointState *checkpoint_choose(Wafer__CheckpointState *const *checkpoints,
+                                                size_t count, uint64_t step, uint64_t epoch)
+{
+    for (size_t i = count; i-- > 0;)
+        if (checkpoints[i]->state == WAFER__CHECKPOINT__STATE__VERIFIED &&
+            checkpoints[i]->step == step && (!epoch || checkpoints[i]->fence->epoch == epoch))
+            return checkpoints[i];
+    return NULL;
+}
+
+const Wafer__CheckpointState *checkpoint_verified(const struct job *job, uint64_t step,
+                                                  uint64_t epoch)
+{
+    size_t count;
+    owned(free) Wafer__CheckpointState **states = checkpoint_states(job, &count);
+
+    return checkpoint_choose(states, count, step, epoch);
+}
+
+/* "JOB@STEP": a verified checkpoint of a job that the caller may read, for one of `spec`, which is
+ * of class `level`. NULL: answered. */
+static const Wafer__CheckpointState *named_checkpoint(struct request *request, const char *field,
+                                                      const char *text, const Wafer__JobSpec *spec,
+                                                      Wafer__Label__Level level)
+{
+    const struct facts *facts = request->input->request.facts;
+    const Wafer__CheckpointState *found = NULL;
+    uint64_t id, step, epoch;
+
+    if (checkpoint_target_parse(text, &id, &step, &epoch) < 0) {
+        refuse(request, 0, "E_FIELD", EX_DATAERR, field,
+               text_format("'%s' is no checkpoint (JOB@STEP, as in 7@2000)", text));
+        return NULL;
+    }
+    const struct job *job = core_job(request->core, id);
+    bool known = job ? may(request, WAFER__ROLE__ACTION__read, job)
+                     : facts && facts->state && facts->state->id == id &&
+                           may_ended(request, WAFER__ROLE__ACTION__read, facts);
+    if (known && !class_covers(request, level, job ? job->spec->terms.level : facts->view->class_))
+        return NULL;
+    owned(spec_free) Wafer__JobSpec *ended =
+        known && !job ? wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data) : NULL;
+    if (known && !categories_cover(request, spec, job ? job->spec->message : ended))
+        return NULL;
+    if (known && job)
+        found = checkpoint_verified(job, step, epoch);
+    else if (known)
+        found = checkpoint_choose(facts->checkpoints, facts->checkpoint_count, step, epoch);
+    if (!known)
+        refuse_unknown_in(request, field, text);
+    else if (!found)
+        refuse(request, id, "E_CHECKPOINT", EX_DATAERR, field,
+               text_format("job %llu has no verified checkpoint at step %llu",
+                           (unsigned long long)id, (unsigned long long)step));
+    return found;
+}
+
+bool nothing_to_do(struct request *request, const struct job_terms *terms,
+                   const Wafer__CheckpointState *from)
+{
+    if (!from || from->step < terms->max_steps)
+        return false;
+    refuse(request, from->job, "E_FIELD", EX_DATAERR, "resume",
+           text_format("nothing to do: the checkpoint is at step %llu, the job ends at %llu",
+                       (unsigned long long)from->step, (unsigned long long)terms->max_steps));
+    return true;
+}
+
+struct quota_party submission_party(const struct request *request, const Wafer__JobSpec *spec,
+                                    const char *queue)
+{
+    return (struct quota_party){ .uid = request->uid,
+                                 .project = spec->project,
+                                 .pool = core_pool(request->core, queue) };
+}
+
+/* What the job would start from. False: answered. */
+static bool find_origin(struct request *request, const Wafer__JobSpec *spec,
+                        struct submission *submission)
+{
+    const struct job_terms *terms = submission->terms;
+
+    if (terms->init_from) {
+        submission->origin =
+            named_checkpoint(request, "resume.init_from", terms->init_from, spec, terms->level);
+        submission->weights_only = true;
+        return submission->origin;
+    }
+    if (!terms->resume_from || !strchr(terms->resume_from, '@'))
+        return true;
+    submission->origin =
+        named_checkpoint(request, "resume.from", terms->resume_from, spec, terms->level);
+    if (!submission->origin || nothing_to_do(request, terms, submission->origin))
+        return false;
+    submission->lineage = submission->origin->lineage;
+    submission->resumed_from = submission->origin->job;
+    return true;
+}
+
+/* A spec with what the site adds: the job keeps it, whatever the site says later. */
+struct completed {
+    Wafer__JobSpec spec; /* borrows of the one that was handed in, and of `limit` */
+    Wafer__Limit limit;
+};
+
+static void complete(const struct request *request, const Wafer__JobSpec *spec,
+                     struct completed *ret)
+{
+    ret->spec = *spec;
+    if (!spec->queue)
+        ret->spec.queue = request->core->pools[0].name;
+    const struct quota_party party = submission_party(request, spec, ret->spec.queue);
+    wafer__limit__init(&ret->limit);
+    ret->limit.us = quotas_default_limit_us(request->core, &party);
+    if (!spec->limit && ret->limit.us)
+        ret->spec.limit = &ret->limit;
+}
+
+bool spec_has_room(struct request *request, uint64_t job, uid_t uid, const Wafer__JobSpec *spec)
+{
+    size_t bytes = spec_bytes_of(request->core, uid);
+
+    if (bytes + wafer__job_spec__get_packed_size(spec) <= LIMIT_SPEC_BYTES_PER_UID)
+        return true;
+    refuse(
+        request, job, "E_LIMIT", EX_TEMPFAIL, NULL,
+        text_format("the job files of this user's jobs take %zu MiB already, of the %d that they "
+                    "may" HINT "let some of the jobs end first, or hand them in as an array, "
+                    "which has one for all",
+                    bytes >> 20, LIMIT_SPEC_BYTES_PER_UID >> 20));
+    return false;
+}
+
+bool submission_is_within(struct request *request, const Wafer__JobSpec *spec, const char *queue,
+                          const struct submission *submission)
+{
+    const struct job_terms *terms = submission->terms;
+    const struct quota_party party = submission_party(request, spec, queue);
+    bool is_array = !submission->array_index && terms->array_first <= terms->array_last;
+    const struct quota_demand demand = {
+        .systems = submission->systems_count ? submission->systems_count : terms->systems_count,
+        .limit_us = quota_limit_us(terms),
+        .elements = is_array ? (uint64_t)terms->array_last - terms->array_first + 1 : 1,
+    };
+
+    return quotas_allow(request, 0, &party, &demand) &&
+           spec_has_room(request, 0, request->uid, spec);
+}
+
+/* A new job, and no repetition of one: what depends on the moment. False: answered. */
+static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
+                            struct submission *submission)
+{
+    const struct job_terms *terms = submission->terms;
+
+    return submission_is_within(request, spec, spec->queue, submission) &&
+           deadline_is_ahead(request, 0, terms, terms->limit_us ? terms->limit_us : INT64_MAX) &&
+           find_origin(request, spec, submission) &&
+           dependencies_read(request, spec, &submission->after, &submission->after_count);
+}
+
+static uint64_t hash_of(const Wafer__JobSpec *spec)
+{
+    owned(free) uint8_t *bytes = NULL;
+    const ProtobufCBinaryData packed = submission_pack(spec, &bytes);
+
+    return hash64(packed.data, packed.len);
+}
+
+void on_submit(struct request *request)
+{
+    const Wafer__SubmitRequest *asked = request->message->submit;
+    struct job_terms terms;
+    struct completed completed;
+    struct submission submission = { .terms = &terms, .held = asked->has_hold && asked->hold };
+    Wafer__KeyState key = WAFER__KEY_STATE__INIT;
+
+    owned(free) uint8_t *bytes = NULL;
+    complete(request, asked->spec, &completed);
+    submission.packed = submission_pack(&completed.spec, &bytes);
+    if (!schema_allows(request, &completed.spec, submission.packed))
+        return;
+    submission.checked = true;
+    job_terms(&completed.spec, &terms);
+    if (!submission_is_permitted(request, &completed.spec, &terms))
+        return;
+    if (asked->key && request_is_known(request, asked->key, hash_of(asked->spec), &key))
+        return;
+    /* Who asks again hears of his job, whatever the site, the time and the limits are by now. */
+    if (!site_allows(request, &completed.spec, &terms) ||
+        !read_submission(request, &completed.spec, &submission))
+        return;
+    submission_make(request, &submission);
+    dependencies_free(submission.after, submission.after_count);
+}
+
+bool plan_read(struct request *request, const Wafer__JobSpec *spec, struct planned *ret)
+{
+    struct job_terms terms;
+    struct submission submission = { .terms = &terms };
+    struct completed completed;
+    owned(free) uint8_t *bytes = NULL;
+
+    complete(request, spec, &completed);
+    const ProtobufCBinaryData packed = submission_pack(&completed.spec, &bytes);
+    if (!schema_allows(request, &completed.spec, packed))
+        return false;
+    job_terms(&completed.spec, &terms);
+    if (!submission_is_permitted(request, &completed.spec, &terms) ||
+        !site_allows(request, &completed.spec, &terms) ||
+        !read_submission(request, &completed.spec, &submission))
+        return false;
+    *ret = (struct planned){ .packed = { packed.len, TAKE(bytes) },
+                             .resumed_from = submission.resumed_from,
+                             .after = submission.after,
+                             .after_count = submission.after_count };
+    return true;
+}

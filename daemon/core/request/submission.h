@@ -1,0 +1,84 @@
+/* submission — a new job, as it is made of a request: handed in, or resumed from one that has
+ * ended.
+ *
+ * What answers says so: then the request is over, and the caller only returns.
+ *
+ * Ownership  a submission borrows all that it points to, from the request for the most part */
+#ifndef WAFERD_CORE_SUBMISSION_H
+#define WAFERD_CORE_SUBMISSION_H
+
+#include "core/request/request.h"
+
+struct submission {
+    const struct job_terms *terms;
+    ProtobufCBinaryData packed;
+    bool checked; /* the spec, by the rules of the schema */
+    bool held;
+    uint64_t lineage, resumed_from; /* 0: its own; none */
+    const Wafer__CheckpointState *origin;
+    Wafer__CheckpointState **older_origins; /* to fall back on */
+    size_t older_origin_count;
+    bool weights_only;
+    Wafer__DivergenceState *divergence; /* of the run that goes on */
+    uint32_t systems_count;             /* 0: as in the spec */
+    const char *queue;                  /* NULL: as in the spec */
+    Wafer__DependencyState **after;
+    size_t after_count;
+    const uint32_t *array_index; /* of the one element that goes on; NULL: all that the spec has */
+};
+
+static inline void spec_freep(Wafer__JobSpec **spec)
+{
+    if (*spec)
+        wafer__job_spec__free_unpacked(*spec, NULL);
+}
+
+/* A copy of a job that wants so many, whatever its least was. */
+Wafer__JobSpec *spec_of_systems(const Wafer__JobSpec *spec, uint32_t count);
+/* *ret_bytes are the caller's. */
+ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes);
+/* A repeated request gets the job that it made or changed the first time. True: it was answered.
+ * `body_hash`: of all that is asked for. `ret` is what the request is known by from now on. */
+bool request_is_known(struct request *request, const char *key, uint64_t body_hash,
+                      Wafer__KeyState *ret);
+/* Whom the job would be counted for. */
+struct quota_party submission_party(const struct request *request, const Wafer__JobSpec *spec,
+                                    const char *queue);
+
+/* By the rules of the schema; `job` 0: a new one. False: answered. */
+bool spec_is_valid(struct request *request, uint64_t job, const Wafer__JobSpec *spec);
+/* Whether the rules let the caller make this job. False: answered. */
+bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec,
+                             const struct job_terms *terms);
+/* The pool that the job is to go on in; NULL: the site no longer has it. False: answered. */
+bool pool_is_here(struct request *request, uint64_t job, const struct pool *pool);
+/* Whether data of that class may go there. False: answered. */
+bool pool_takes_class(struct request *request, const struct pool *pool, Wafer__Label__Level level);
+/* Whether there is room for one more job file of that user; `job` 0: of a new one. False: answered.
+ */
+bool spec_has_room(struct request *request, uint64_t job, uid_t uid, const Wafer__JobSpec *spec);
+/* By its quotas, and the room for its job file. False: answered. */
+bool submission_is_within(struct request *request, const Wafer__JobSpec *spec, const char *queue,
+                          const struct submission *submission);
+/* Whether the caller may use the reservation that a job of that pool names, if it does. False:
+ * answered. */
+bool may_use_reservation(struct request *request, const struct pool *pool,
+                         const struct job_terms *terms);
+/* The checkpoint is where the job ends. True: answered. */
+bool nothing_to_do(struct request *request, const struct job_terms *terms,
+                   const Wafer__CheckpointState *from);
+
+/* The state that the job begins with; borrows of the submission. */
+Wafer__JobState submission_state(const struct request *request,
+                                 const struct submission *submission);
+/* Makes the job, or the elements of its array, and answers. */
+void submission_make(struct request *request, const struct submission *submission);
+
+/* The verified one at `step`, of that epoch (0: the newest), of `count` by rising steps. */
+const Wafer__CheckpointState *checkpoint_choose(Wafer__CheckpointState *const *checkpoints,
+                                                size_t count, uint64_t step, uint64_t epoch);
+/* Likewise, of a live job. */
+const Wafer__CheckpointState *checkpoint_verified(const struct job *job, uint64_t step,
+                                                  uint64_t epoch);
+
+#endif

@@ -1,0 +1,87 @@
+#include "runtime/daemon.h"
+
+#include <time.h>
+
+#include "base/duration.h"
+
+#define BATCH_RECORDS  4096 /* a batch that large need not wait for the end of the turn */
+#define STUCK_US       SECOND_US          /* with a full disk, before clients are told at once */
+
+/* ---- time ---- */
+
+static int64_t read_clock(clockid_t id)
+{
+    struct timespec now;
+
+    clock_gettime(id, &now);
+    return now.tv_sec * SECOND_US + now.tv_nsec / 1000;
+}
+
+int64_t daemon_boottime_us(void)
+{
+    return read_clock(CLOCK_BOOTTIME);
+}
+
+int64_t daemon_mono_us(void)
+{
+    return read_clock(CLOCK_MONOTONIC);
+}
+
+int64_t daemon_time_us(const struct daemon *daemon)
+{
+    return clock_time_us(&daemon->clock, daemon_boottime_us());
+}
+
+void daemon_clock_changed(struct daemon *daemon)
+{
+    Wafer__ClockState state;
+    struct input input = { .type = INPUT_CLOCK, .clock = &state };
+
+    clock_state(&daemon->clock, &state);
+    daemon_step(daemon, &input);
+}
+
+void daemon_agents_gone(struct daemon *daemon)
+{
+    if (!daemon->settings->dev || daemon->clock.frozen)
+        return;
+    clock_freeze(&daemon->clock, daemon_boottime_us());
+    daemon_clock_changed(daemon);
+}
+
+void daemon_agent_came(struct daemon *daemon, int64_t seen_us)
+{
+    if (daemon->dev)
+        daemon->dev_registered(daemon->dev);
+    if (!daemon->clock.frozen)
+        return;
+    clock_thaw(&daemon->clock, daemon_boottime_us(), seen_us);
+    daemon_clock_changed(daemon);
+}
+
+/* ---- steps ---- */
+
+void daemon_step(struct daemon *daemon, struct input *input)
+{
+    struct records *records = pipeline_records(&daemon->pipeline);
+
+    input->time_us = daemon_time_us(daemon);
+    input->mono_us = daemon_mono_us();
+    core_step(daemon->core, input, records, pipeline_effects(&daemon->pipeline));
+    if (records->count >= BATCH_RECORDS)
+        pipeline_seal(&daemon->pipeline);
+}
+
+void daemon_set_watched(struct daemon *daemon, bool watched)
+{
+    if (daemon->watched == watched)
+        return;
+    daemon->watched = watched;
+    core_set_watched(daemon->core, watched);
+}
+
+bool daemon_is_stuck(const struct daemon *daemon)
+{
+    return daemon->journal_full && daemon->waiting_us &&
+           daemon_mono_us() - daemon->waiting_us > STUCK_US;
+}
