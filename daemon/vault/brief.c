@@ -390,7 +390,7 @@ int brief_append(struct vault_log_writer *writer, const struct vault_log_text *t
     int r = file_of(writer, texts->job / JOBS_A_DIRECTORY, pieces.length, &file);
     if (r < 0)
         return r;
-    r = file_write_at(file->fd, file->bytes, buffer_data(&pieces), pieces.length);
+    r = space_write_at(file->fd, SPACE_LOG, file->bytes, buffer_data(&pieces), pieces.length);
     if (r == 0)
         file->bytes += pieces.length;
     else if (ftruncate(file->fd, (off_t)file->bytes) < 0)

@@ -188,7 +188,7 @@ int vault_shard_write(struct vault *vault, const struct vault_place *place, uint
     if (r < 0)
         return r;
     digest_of(bytes, length, ret_digest);
-    r = file_write(opened.place, name, bytes, length, true);
+    r = file_write(opened.place, name, SPACE_CHECKPOINT, bytes, length, true);
     if (r < 0)
         return fail(diag, r, place, name, "%s", vault_reason(r));
     return 0;
@@ -324,7 +324,8 @@ int vault_manifest_write(struct vault *vault, const struct vault_place *place,
         return r;
     r = directory_sync(opened.place); /* the names of the shards, before what names them */
     if (r == 0)
-        r = file_write(opened.place, MANIFEST_NAME, buffer_data(&packed), length, false);
+        r = file_write(opened.place, MANIFEST_NAME, SPACE_METADATA, buffer_data(&packed), length,
+                       false);
     if (r == -EEXIST) {
         r = manifest_compare(&opened, place, &packed, diag);
         if (r < 0)

@@ -113,14 +113,15 @@ static int give_name(int directory, const char *temporary, const char *name, boo
     return unlinkat(directory, temporary, 0) < 0 ? -errno : 0;
 }
 
-int file_write(int directory, const char *name, const void *bytes, size_t length, bool replace)
+int file_write(int directory, const char *name, enum space_use use, const void *bytes,
+               size_t length, bool replace)
 {
     char temporary[256];
     owned(fd_close) int fd = temporary_open(directory, name, temporary, sizeof(temporary));
 
     if (fd < 0)
         return fd;
-    int r = file_write_at(fd, 0, bytes, length);
+    int r = space_write_at(fd, use, 0, bytes, length);
     if (r == 0 && fsync(fd) < 0)
         r = write_error();
     if (r == 0)

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "base/cleanup.h"
+#include "vault/space.h"
 
 OWNED_DEFINE(closedir, DIR *);
 
@@ -32,7 +33,8 @@ int directory_last_number(int directory, uint64_t *ret);
 /* Write a file whole: either all of it is there under its name, or what was there before. Its bytes
  * are durable; the name is after directory_sync(). With `replace` false a file that exists stays:
  * -EEXIST. */
-int file_write(int directory, const char *name, const void *bytes, size_t length, bool replace);
+int file_write(int directory, const char *name, enum space_use use, const void *bytes,
+               size_t length, bool replace);
 
 /* Open a regular file; `flags` O_RDONLY or O_RDWR, with O_CREAT and O_EXCL if need be. */
 int file_open(int directory, const char *name, int flags, int *ret_fd, int64_t *ret_bytes);

@@ -24,7 +24,7 @@ int vault_floor_write(struct vault *vault, const struct vault_floor *floor, stru
     char text[TEXT_SIZE];
 
     floor_format(text, floor);
-    int r = file_write(vault->root, FLOOR_NAME, text, strlen(text), true);
+    int r = file_write(vault->root, FLOOR_NAME, SPACE_METADATA, text, strlen(text), true);
     if (r == 0)
         r = directory_sync(vault->root);
     if (r < 0)

@@ -290,7 +290,7 @@ static int segments_append(struct segments *segments, const uint8_t *bytes, size
         if (r < 0)
             return r;
         size_t take = fit(bytes, length, used);
-        r = file_write_at(fd, used, bytes, take);
+        r = space_write_at(fd, SPACE_LOG, used, bytes, take);
         if (r < 0)
             return r;
         if (take < length && fdatasync(fd) < 0) /* full: nobody comes back to it */
