@@ -29,6 +29,7 @@
 
 #define STOP_US        UINT64_C(10000000) /* for the journal and the clients, when told to end */
 #define TIMER_SLACK_US 1000
+#define LOG_POLL_US    (2 * SECOND_US)
 
 static void on_queue(void *userdata, struct store_batch *batch)
 {
@@ -109,6 +110,14 @@ static int on_due(sd_event_source *source, uint64_t usec, void *userdata)
     return 0;
 }
 
+static int on_log_poll(sd_event_source *source, uint64_t usec, void *userdata)
+{
+    struct daemon *daemon = userdata;
+
+    logs_poll(daemon->logs);
+    return 0;
+}
+
 static void set_timer(sd_event_source *timer, int64_t due_us)
 {
     if (due_us == INT64_MAX) {
@@ -126,6 +135,8 @@ static void set_timers(struct daemon *daemon)
     core_next(daemon->core, &time_us, &mono_us);
     set_timer(daemon->cluster_timer, clock_due_us(&daemon->clock, time_us));
     set_timer(daemon->lease_timer, mono_us);
+    if (logs_have_readers(daemon->logs) && !sd_event_source_get_enabled(daemon->log_timer, NULL))
+        set_timer(daemon->log_timer, daemon_mono_us() + LOG_POLL_US);
 }
 
 static void stop_when_flushed(struct daemon *daemon)
@@ -248,6 +259,9 @@ static int add_sources(struct daemon *daemon)
     if (r >= 0)
         r = sd_event_add_time(daemon->event, &daemon->lease_timer, CLOCK_MONOTONIC, 0,
                               TIMER_SLACK_US, on_due, daemon);
+    if (r >= 0)
+        r = sd_event_add_time(daemon->event, &daemon->log_timer, CLOCK_MONOTONIC, 0, 0, on_log_poll,
+                              daemon);
     return r;
 }
 
@@ -351,6 +365,7 @@ static void finish(struct daemon *daemon)
     sd_event_source_disable_unref(daemon->more);
     sd_event_source_disable_unref(daemon->cluster_timer);
     sd_event_source_disable_unref(daemon->lease_timer);
+    sd_event_source_disable_unref(daemon->log_timer);
     sd_event_source_disable_unref(daemon->stop_timer);
     daemon->store = store_close(daemon->store);
     pipeline_done(&daemon->pipeline); /* after the store, which had its batches */

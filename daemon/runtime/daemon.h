@@ -54,7 +54,7 @@ struct daemon {
     uint64_t waiting_mark;
     bool watched; /* and that somebody watches jobs */
     bool stopping;
-    sd_event_source *journal, *turn, *more, *cluster_timer, *lease_timer, *stop_timer;
+    sd_event_source *journal, *turn, *more, *cluster_timer, *lease_timer, *log_timer, *stop_timer;
 };
 
 /* ---- for the parts of the shell ---- */

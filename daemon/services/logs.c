@@ -29,6 +29,7 @@ struct log {
     bool ended;       /* the job is final */
     struct ring ring; /* of `attempt` */
     struct list readers;
+    bool receiving;    /* live lines are being passed to its readers */
     bool busy;         /* its readers are being walked: whoever does so lets go of it */
     struct idle *idle; /* where `idle_link` is, while there is no reader */
     struct list idle_link;
@@ -358,8 +359,10 @@ static int advance_once(struct reader *reader)
         size_t length = ring_at(&log->ring, reader->offset, &bytes);
         if (length > 0) {
             int r = send_chunk(reader, bytes, length, false);
-            if (r == 0 && reader->offset == log->ring.end)
-                reader->at_vault_end = true; /* whoever has the newest line has them all */
+            /* The ring lacks whatever was written while the agent was out of contact. Only a
+             * follower that has just received live lines may skip the look into the vault. */
+            if (r == 0)
+                reader->at_vault_end = log->receiving && may_grow(reader);
             return r;
         }
     }
@@ -434,7 +437,9 @@ void logs_on_lines(struct logs *logs, const Wafer__LogLines *lines)
     log->attempt = lines->attempt;
     log->epoch = lines->fence->epoch;
     ring_add(&log->ring, lines->offset, lines->text.data, lines->text.len);
+    log->receiving = true;
     advance_all(logs, log);
+    log->receiving = false;
 }
 
 void logs_on_record(struct logs *logs, const Wafer__Record *record)
@@ -449,8 +454,6 @@ void logs_on_record(struct logs *logs, const Wafer__Record *record)
         ring_reset(&log->ring);
     } else if (record->kind == WAFER__RECORD_KIND__JOB_ENDED) {
         log->ended = true;
-    } else {
-        return;
     }
     if (log->idle && log->ended) {
         log_wake(log);
@@ -469,8 +472,10 @@ void logs_serve(struct logs *logs, uint64_t client, uint64_t request, uint64_t j
     bool has_tail = message->has_tail && !message->has_from_attempt;
 
     log->ended |= ended;
-    if (attempt > log->attempt)
+    if (attempt > log->attempt) {
         log->attempt = attempt;
+        ring_reset(&log->ring);
+    }
     log_wake(log);
     list_push_tail(&log->readers, &reader->link);
     list_push_tail(&logs->readers, &reader->all_link);
@@ -506,6 +511,20 @@ void logs_turn(struct logs *logs)
 {
     list_foreach_safe (&logs->stalled, link)
         advance(CONTAINER_OF(link, struct reader, stalled_link));
+}
+
+void logs_poll(struct logs *logs)
+{
+    list_foreach_safe (&logs->readers, link) {
+        struct reader *reader = CONTAINER_OF(link, struct reader, all_link);
+        reader->at_vault_end = false;
+        advance(reader);
+    }
+}
+
+bool logs_have_readers(const struct logs *logs)
+{
+    return !list_is_empty(&logs->readers);
 }
 
 void logs_drop_client(struct logs *logs, uint64_t client)

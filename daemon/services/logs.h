@@ -38,4 +38,9 @@ void logs_drop_client(struct logs *logs, uint64_t client);
 size_t logs_of_client(const struct logs *logs, uint64_t client);
 void logs_turn(struct logs *logs);
 
+/* Make followers look into the vault for lines that the agent could not send. Call it every few
+ * seconds while there are readers. */
+void logs_poll(struct logs *logs);
+bool logs_have_readers(const struct logs *logs);
+
 #endif

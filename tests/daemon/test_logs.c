@@ -404,6 +404,32 @@ START_TEST(a_client_that_leaves_while_its_log_is_read_is_forgotten)
 }
 END_TEST
 
+/* Bits of _i: the job has ended, the reader follows, it asks for one attempt. */
+START_TEST(lines_written_out_of_contact_follow_those_in_memory)
+{
+    bool job_ended = _i & 1, follow = _i & 2;
+
+    write_and_tell(1, 0, 150);
+    write_vault(1, 150, 300);
+    serve(1, job_ended, follow, _i & 4 ? 1 : 0, -1);
+    run(450, job_ended || !follow);
+    assert_text(1, 0, 450);
+}
+END_TEST
+
+START_TEST(a_waiting_follower_gets_lines_written_out_of_contact)
+{
+    serve(1, false, true, 0, -1);
+    settle();
+    write_and_tell(1, 0, 150);
+    run(150, false);
+    write_vault(1, 150, 300);
+    logs_poll(logs);
+    run(450, false);
+    assert_text(1, 0, 450);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("logs");
@@ -427,6 +453,8 @@ int main(void)
     tcase_add_test(tcase, a_reader_that_was_cut_off_goes_on_where_it_was);
     tcase_add_test(tcase, a_place_that_no_log_has_yields_nothing_until_the_job_ends);
     tcase_add_test(tcase, a_client_that_leaves_while_its_log_is_read_is_forgotten);
+    tcase_add_loop_test(tcase, lines_written_out_of_contact_follow_those_in_memory, 0, 8);
+    tcase_add_test(tcase, a_waiting_follower_gets_lines_written_out_of_contact);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }
