@@ -82,6 +82,8 @@ offences() {
                 print file " (" folder ") includes " target "/"
             else if (target == "core" && folder != "core" && name[depth] !~ /^(core|preemption|quotas)\.h$/)
                 print file " includes " header ", which is private to the core"
+            else if (header ~ /^core\/request\// && file !~ /^daemon\/core\/(core\.c$|request\/)/)
+                print file " includes " header ", but only core.c may use request/"
         }
         /^#include </ {
             header = substr($2, 2, length($2) - 2)
@@ -122,5 +124,6 @@ planted daemon/core/core.c '#include <sqlite3.h>' 'a library away from home is f
 planted daemon/core/core.c '#include <time.h>' 'a clock in a pure folder is found'
 planted daemon/core/core.c '#include "daemon.h"' 'an include without a folder is found'
 planted daemon/api/session.c '#include "core/state/state.h"' 'a private header of the core is found'
+planted daemon/core/job/attempts.c '#include "core/request/request.h"' 'a use of request/ outside core.c is found'
 planted cli/view/page.c '#include "cli/client/connection.h"' 'an upward include in the CLI is found'
 echo "1..$number"

@@ -22,6 +22,7 @@ libcore_a_SOURCES = \
   daemon/core/job/origins.c daemon/core/job/origins.h \
   daemon/core/job/retention.c daemon/core/job/retention.h \
   daemon/core/job/stragglers.c \
+  daemon/core/job/verifications.c \
   daemon/core/placement/claims.c daemon/core/placement/claims.h \
   daemon/core/placement/named.c daemon/core/placement/named.h \
   daemon/core/placement/places.c daemon/core/placement/places.h \
@@ -35,6 +36,7 @@ libcore_a_SOURCES = \
   daemon/core/request/request.c daemon/core/request/request.h \
   daemon/core/request/request_admin.c \
   daemon/core/request/request_advice.c \
+  daemon/core/request/request_after.c \
   daemon/core/request/request_change.c \
   daemon/core/request/request_checkpoint.c \
   daemon/core/request/request_explain.c \

@@ -1,11 +1,9 @@
 #include "core/job/dependencies.h"
 
 #include <stdlib.h>
-#include <sysexits.h>
 
 #include "base/memory.h"
 #include "core/job/attempts.h"
-#include "core/request/request.h"
 #include "core/state/state.h"
 
 typedef Wafer__Job__After__Kind Kind;
@@ -442,128 +440,18 @@ char *dependency_text(const Wafer__DependencyState *dependency)
                        dependency->array ? whole[dependency->kind] : one[dependency->kind]);
 }
 
-/* ---- what a spec asks for ---- */
-
-static const char *target_text(const Wafer__Dependency *spec, Kind *ret_kind)
+void dependency_take(Wafer__DependencyState *dependency, Wafer__Job__State state, bool started)
 {
-    const char *texts[] = { [AFTEROK] = spec->afterok,
-                            [AFTERANY] = spec->afterany,
-                            [AFTERNOTOK] = spec->afternotok,
-                            [AFTERSTART] = spec->afterstart };
-
-    for (size_t kind = 0; kind < ELEMENTS(texts); kind++)
-        if (texts[kind]) {
-            *ret_kind = (Kind)kind;
-            return texts[kind];
-        }
-    return NULL;
+    take(dependency, outcome_of(state, started));
 }
 
-/* Those of its elements that are history. The first; NULL: history knows none, or the caller may
- * not know of it. */
-static const struct fact_outcome *past_of(const struct request *request, size_t index,
-                                          Wafer__DependencyState *state)
+void dependency_take_array(const struct core *core, Wafer__DependencyState *dependency)
 {
-    const struct facts *facts = request->input->request.facts;
-    const struct fact_outcome *first = NULL;
+    const struct array *array = map_get(&core->arrays, dependency->job);
 
-    for (size_t i = 0; facts && i < facts->after_count; i++) {
-        const struct fact_outcome *past = &facts->after[i];
-        if (past->dependency != index || past->is_other ||
-            !rights_permit(request->rights, WAFER__ROLE__ACTION__show, &past->object))
-            continue;
-        take(state, outcome_of(past->state, past->started));
-        if (!first)
-            first = past;
-    }
-    return first;
-}
-
-/* False: there is no such job, as far as the caller may know. */
-static bool read_one(struct request *request, const Wafer__Dependency *spec, size_t index,
-                     Wafer__DependencyState *state)
-{
-    struct core *core = request->core;
-    Wafer__Target target = WAFER__TARGET__INIT;
-
-    if (job_target_parse(target_text(spec, &state->kind), &target) < 0 || !target.has_job)
-        return false;
-    struct array *array = map_get(&core->arrays, target.job);
-    const struct job *job = job_named(core, &target, request->uid);
-    state->job = job ? job->state.id : 0;
-    if (array && !target.has_index) {
-        state->job = array->id;
-        SET(state, array, true);
-    }
-    if (job && !may(request, WAFER__ROLE__ACTION__show, job))
-        return false;
-    if (job && !state->array) {
-        take(state, outcome_of_job(job));
-        return true;
-    }
-    const struct facts *facts = request->input->request.facts;
-    for (size_t i = 0; !state->array && facts && i < facts->after_count; i++)
-        if (facts->after[i].dependency == index && facts->after[i].of_array)
-            SET(state, array, true);
-    const struct fact_outcome *past = past_of(request, index, state);
-    if (!job && !past)
-        return false;
-    if (!state->job)
-        state->job = state->array ? target.job : past->job;
-    if (state->array && array)
+    if (array)
         list_foreach (&array->elements, link)
-            take(state, outcome_of_job(CONTAINER_OF(link, struct job, array_link)));
-    if (state->array && state->status == WAITING)
-        take_array(state, outcomes_left(core, state->job));
-    return true;
-}
-
-/* Whether the caller knows of job or array `id`, of which an element was named that there is not.
- */
-static bool knows(const struct request *request, uint64_t id, size_t index)
-{
-    const struct facts *facts = request->input->request.facts;
-    Wafer__Target target = { .has_job = true, .job = id };
-    const struct job *job = job_named(request->core, &target, request->uid);
-
-    for (size_t i = 0; !job && facts && i < facts->after_count; i++)
-        if (facts->after[i].dependency == index && facts->after[i].is_other)
-            return rights_permit(request->rights, WAFER__ROLE__ACTION__show,
-                                 &facts->after[i].object);
-    return job && may(request, WAFER__ROLE__ACTION__show, job);
-}
-
-static void refuse_one(struct request *request, const Wafer__Dependency *spec, size_t index)
-{
-    owned(free) char *field = text_format("after[%zu]", index);
-    Wafer__Target target = WAFER__TARGET__INIT;
-    Kind kind;
-    const char *text = target_text(spec, &kind);
-
-    if (text && job_target_parse(text, &target) == 0 && target.has_job && target.has_index &&
-        knows(request, target.job, index))
-        refuse(request, 0, "E_FIELD", EX_DATAERR, field,
-               text_format("%s: job %llu has no element %u", text, (unsigned long long)target.job,
-                           target.index));
-    else
-        refuse_unknown_in(request, field, text ? text : "");
-}
-
-bool dependencies_read(struct request *request, const Wafer__JobSpec *spec,
-                       Wafer__DependencyState ***ret, size_t *ret_count)
-{
-    Wafer__DependencyState **states = memory_new((spec->n_after + 1) * sizeof(*states));
-
-    for (size_t i = 0; i < spec->n_after; i++) {
-        states[i] = NEW(Wafer__DependencyState);
-        wafer__dependency_state__init(states[i]);
-        if (!read_one(request, spec->after[i], i, states[i])) {
-            dependencies_free(states, i + 1);
-            refuse_one(request, spec->after[i], i);
-            return false;
-        }
-    }
-    *ret = states;
-    *ret_count = spec->n_after;
-    return true;
+            take(dependency, outcome_of_job(CONTAINER_OF(link, struct job, array_link)));
+    if (dependency->status == WAITING)
+        take_array(dependency, outcomes_left(core, dependency->job));
 }

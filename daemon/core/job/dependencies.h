@@ -23,7 +23,6 @@
 
 struct core;
 struct job;
-struct request;
 
 /* What the job waits for begins, or ceases, to tell it. */
 void dependencies_attach(struct core *core, struct job *job);
@@ -49,10 +48,10 @@ void dependencies_end(struct core *core, struct job *job);
 /* "job 7 has not succeeded"; the caller frees. */
 char *dependency_text(const Wafer__DependencyState *dependency);
 
-/* What a new job waits for, by its spec: states that are the caller's, with dependencies_free(). A
- * refusal was answered where it returns false. */
-bool dependencies_read(struct request *request, const Wafer__JobSpec *spec,
-                       Wafer__DependencyState ***ret, size_t *ret_count);
+/* Update a new dependency with the state of its job, or of one element of its array. */
+void dependency_take(Wafer__DependencyState *dependency, Wafer__Job__State state, bool started);
+/* Update it with the array elements in memory. Pass the others to dependency_take() first. */
+void dependency_take_array(const struct core *core, Wafer__DependencyState *dependency);
 void dependencies_free(Wafer__DependencyState **states, size_t count);
 
 #endif

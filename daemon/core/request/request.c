@@ -20,15 +20,6 @@
 
 /* ---- answers ---- */
 
-Wafer__Response *response_new(Wafer__Response__BodyCase body)
-{
-    Wafer__Response *response = NEW(Wafer__Response);
-
-    wafer__response__init(response);
-    response->body_case = body;
-    return response;
-}
-
 /* The target that was asked for, as it was written; NULL: none was. */
 static char *target_text(const Wafer__Request *message)
 {
@@ -66,45 +57,12 @@ static char *asked_text(const Wafer__Request *message)
     return text_format("%s%s%s", body ? body->name : "", target ? " " : "", target ? target : "");
 }
 
-/* What was asked for may be as long as a request: of it a record, and an answer, keep the
- * beginning. */
-static void cut(char *text, size_t limit)
-{
-    static const char dots[] = "...";
-
-    if (strlen(text) <= limit)
-        return;
-    memcpy(text + utf8_cut(text, limit - strlen(dots)), dots, sizeof(dots));
-}
-
-/* Takes `message`, without its hint. `event` 0: there is no record of it. */
-static void answer(struct request *request, const char *code, uint32_t exit, const char *field,
-                   char *message, const char *hint, uint64_t event)
-{
-    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_ERROR);
-
-    response->error = NEW(Wafer__Error);
-    wafer__error__init(response->error);
-    response->error->code = text_copy(code);
-    response->error->exit = exit;
-    response->error->field = text_copy(field);
-    if (hint) {
-        response->error->hint = text_copy(hint);
-        cut(response->error->hint, LIMIT_STRING_BYTES);
-    }
-    cut(message, LIMIT_STRING_BYTES);
-    response->error->message = message;
-    if (event)
-        SET(response->error, event, event);
-    effect_reply(request->core, request->input, response);
-}
-
 void answer_error(struct request *request, const char *code, uint32_t exit, const char *field,
                   char *message)
 {
     const char *hint = hint_split(message);
 
-    answer(request, code, exit, field, message, hint, 0);
+    effect_reply_error(request->core, request->input, code, exit, field, message, hint, 0);
 }
 
 /* Takes `message`. `job` 0: about none. */
@@ -119,7 +77,7 @@ void refuse(struct request *request, uint64_t job, const char *code, uint32_t ex
     owned(free) char *why = hint_join(message, hint);
     owned(free) char *text =
         text_format("%s: %s%s%s", asked, field ? field : "", field ? ": " : "", why);
-    cut(text, REFUSED_TEXT_BYTES);
+    reply_cut(text, REFUSED_TEXT_BYTES);
     record.kind = WAFER__RECORD_KIND__REFUSED;
     SET(&record, uid, request->uid);
     if (job)
@@ -129,7 +87,8 @@ void refuse(struct request *request, uint64_t job, const char *code, uint32_t ex
      */
     if (!request->core->journal_full)
         core_record(request->core, &record);
-    answer(request, code, exit, field, message, hint, record.sequence);
+    effect_reply_error(request->core, request->input, code, exit, field, message, hint,
+                       record.sequence);
 }
 
 struct job_label job_label(const Wafer__JobState *state)
@@ -183,13 +142,6 @@ struct effect *hand_on(struct request *request, enum effect_type type, uint64_t 
 }
 
 /* ---- targets ---- */
-
-static struct object job_object(const struct job *job)
-{
-    return (struct object){ .owner = job->state.uid,
-                            .project = job->spec->message ? job->spec->message->project : NULL,
-                            .level = job->spec->terms.level };
-}
 
 bool permits(struct request *request, const struct job *job)
 {
@@ -268,15 +220,6 @@ bool core_knows(const struct core *core, const Wafer__Target *target, uid_t uid)
 bool core_knows_array(const struct core *core, uint64_t array)
 {
     return map_get(&core->arrays, array) != NULL;
-}
-
-bool core_object(const struct core *core, uint64_t id, struct object *ret)
-{
-    const struct job *job = core_job(core, id);
-
-    if (job)
-        *ret = job_object(job);
-    return job != NULL;
 }
 
 /* What history knows of the job, if the caller may know it too. */

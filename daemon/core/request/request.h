@@ -7,9 +7,6 @@
 
 #include "core/state/state.h"
 
-#define EXIT_STATE  2 /* nothing matched: the job is not in a state for that */
-#define EXIT_DENIED 77
-
 struct request {
     struct core *core;
     const struct input *input;
@@ -29,7 +26,6 @@ struct job_label {
 };
 struct job_label job_label(const Wafer__JobState *state);
 
-Wafer__Response *response_new(Wafer__Response__BodyCase body);
 /* Takes `message`, which may have a hint (base/hint.h); nobody was refused: it could not be done.
  */
 void answer_error(struct request *request, const char *code, uint32_t exit, const char *field,
@@ -41,17 +37,6 @@ void refuse(struct request *request, uint64_t job, const char *code, uint32_t ex
  * one may not know of are told alike. */
 void refuse_unknown_in(struct request *request, const char *field, const char *text);
 void answer_view(struct request *request, Wafer__Job *view); /* takes it */
-/* Begin a list of `count` items, which the caller makes, of `total` that there are. All lists of
- * view.proto have these fields. */
-#define LIST_BEGIN(list, name, now_us, count, total_)                                              \
-    do {                                                                                           \
-        (list)->schema = text_copy(name);                                                          \
-        (list)->generated_at = view_time(now_us);                                                  \
-        SET(list, total, total_);                                                                  \
-        SET(list, truncated, (list)->total > (count));                                             \
-        (list)->n_items = count;                                                                   \
-        (list)->items = memory_new((count) * sizeof(*(list)->items));                              \
-    } while (0)
 void answer_job(struct request *request, const struct job *job);
 struct effect *hand_on(struct request *request, enum effect_type type, uint64_t job);
 

@@ -1,5 +1,4 @@
 /* Checkpoints as people ask for them. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -11,24 +10,6 @@
 #include "core/request/request.h"
 
 /* ---- checkpoints ---- */
-
-static void answer_checkpoints(struct request *request, Wafer__CheckpointState *const *states,
-                               const char *const *details, size_t count)
-{
-    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_CHECKPOINTS);
-    Wafer__CheckpointList *list = response->checkpoints = NEW(Wafer__CheckpointList);
-
-    wafer__checkpoint_list__init(list);
-    LIST_BEGIN(list, "wafer.checkpoint.list/v1", request->core->now_us, count, count);
-    for (size_t i = 0; i < count; i++) {
-        list->items[i] = view_checkpoint(states[i]);
-        if (details && details[i]) {
-            free(list->items[i]->detail);
-            list->items[i]->detail = text_copy(details[i]);
-        }
-    }
-    effect_reply(request->core, request->input, response);
-}
 
 struct chosen { /* checkpoints of one job */
     struct job *job;
@@ -101,7 +82,7 @@ void on_checkpoint_list(struct request *request)
     owned(chosen_done) struct chosen chosen = { .job = NULL };
 
     if (choose_all(request, request->message->checkpoint_list->target, &chosen))
-        answer_checkpoints(request, chosen.states, NULL, chosen.count);
+        effect_reply_checkpoints(request->core, request->input, chosen.states, NULL, chosen.count);
 }
 
 void on_checkpoint_show(struct request *request)
@@ -109,7 +90,7 @@ void on_checkpoint_show(struct request *request)
     owned(chosen_done) struct chosen chosen = { .job = NULL };
 
     if (choose_one(request, request->message->checkpoint_show->target, &chosen))
-        answer_checkpoints(request, chosen.states, NULL, 1);
+        effect_reply_checkpoints(request->core, request->input, chosen.states, NULL, 1);
 }
 
 void on_checkpoint_pin(struct request *request)
@@ -139,7 +120,7 @@ void on_checkpoint_pin(struct request *request)
     struct checkpoint *now = core_checkpoint(request->core, next.number);
     if (now)
         states[0] = &now->state;
-    answer_checkpoints(request, states, NULL, 1);
+    effect_reply_checkpoints(request->core, request->input, states, NULL, 1);
 }
 
 /* ---- verification ---- */
@@ -189,14 +170,6 @@ void on_checkpoint_read(struct request *request)
     effect_read(request->core, request->input, chosen.states[0]);
 }
 
-bool verifications_has(const struct core *core, uint64_t number)
-{
-    list_foreach (&core->verifications, link)
-        if (CONTAINER_OF(link, struct verification, link)->state->number == number)
-            return true;
-    return false;
-}
-
 /* Also by ourselves: it is, or will be. */
 static bool is_being_verified(const struct core *core, uint64_t number)
 {
@@ -232,89 +205,6 @@ void on_checkpoint_verify(struct request *request)
     verification->request = request->message->id;
     verification->uid = request->uid;
     list_push_tail(&request->core->verifications, &verification->link);
-}
-
-void verifications_follow(struct core *core, const Wafer__CheckpointState *next)
-{
-    list_foreach (&core->verifications, link) {
-        struct verification *verification = CONTAINER_OF(link, struct verification, link);
-        if (verification->state->number != next->number)
-            continue;
-        Wafer__CheckpointState before = *verification->state;
-        checkpoint_state_copy(verification->state, next);
-        checkpoint_state_done(&before);
-    }
-}
-
-/* Of a job that is history, what was found goes there too; who asked is told of in the record. */
-static void record_found(struct core *core, const struct verification *verification,
-                         Wafer__Checkpoint__State found, const char *why)
-{
-    Wafer__Record record = WAFER__RECORD__INIT;
-    Wafer__CheckpointState next = *verification->state;
-
-    next.state = found;
-    next.detail = (char *)why;
-    record.kind = WAFER__RECORD_KIND__CHECKPOINT_CHANGED;
-    SET(&record, job, next.job);
-    SET(&record, uid, verification->uid);
-    record.checkpoint = &next;
-    record.text = next.detail;
-    core_record(core, &record);
-}
-
-static bool is_kept(const Wafer__CheckpointState *state)
-{
-    return state->state != WAFER__CHECKPOINT__STATE__DELETING &&
-           state->state != WAFER__CHECKPOINT__STATE__DELETED;
-}
-
-static void answer_verification(struct core *core, const struct verification *verification,
-                                const struct input *input)
-{
-    Wafer__Request message = WAFER__REQUEST__INIT;
-    struct input asked = { .type = INPUT_REQUEST };
-    struct request request = { .core = core, .input = &asked, .message = &message };
-    Wafer__CheckpointState *state = verification->state;
-    int error = input->verdict.error;
-
-    message.id = verification->request;
-    asked.request.client = verification->client;
-    asked.request.subject.uid = verification->uid;
-    asked.request.message = &message;
-    if (!is_kept(state))
-        answer_error(&request, "E_STATE", EXIT_STATE, NULL,
-                     text_format("the checkpoint at step %llu was deleted meanwhile",
-                                 (unsigned long long)state->step));
-    else if (error && !checkpoint_is_damage(error))
-        answer_error(&request, "E_IO", error == -EIO || error == -EACCES ? EX_IOERR : EX_TEMPFAIL,
-                     NULL,
-                     text_format("it cannot be read, and is neither good nor bad for that: %s",
-                                 input->verdict.text));
-    else
-        answer_checkpoints(&request, &state, NULL, 1);
-}
-
-void verifications_done(struct core *core, const struct input *input)
-{
-    list_foreach_safe (&core->verifications, link) {
-        struct verification *verification = CONTAINER_OF(link, struct verification, link);
-        const Wafer__CheckpointState *state = verification->state;
-        if (state->number != input->verdict.checkpoint)
-            continue;
-        /* In memory it was marked already. One that a live job no longer has was deleted. */
-        bool is_damaged = checkpoint_is_damage(input->verdict.error);
-        Wafer__Checkpoint__State found =
-            is_damaged ? WAFER__CHECKPOINT__STATE__CORRUPT : WAFER__CHECKPOINT__STATE__VERIFIED;
-        if ((is_damaged || !input->verdict.error) && is_kept(state) && state->state != found &&
-            !core_job(core, state->job))
-            record_found(core, verification, found, input->verdict.text);
-        answer_verification(core, verification, input);
-        list_remove(link);
-        checkpoint_state_done(verification->state);
-        free(verification->state);
-        free(verification);
-    }
 }
 
 /* ---- prune ---- */
@@ -370,7 +260,8 @@ void on_checkpoint_prune(struct request *request)
     for (size_t i = 0; i < chosen.count; i++)
         details[i] = decided[i] != RETAINED_NOT ? retention_text(decided[i], &terms)
                                                 : text_copy(dry ? "would be deleted" : "deleted");
-    answer_checkpoints(request, chosen.states, (const char *const *)details, chosen.count);
+    effect_reply_checkpoints(request->core, request->input, chosen.states,
+                             (const char *const *)details, chosen.count);
     for (size_t i = 0; i < chosen.count; i++) {
         free(details[i]);
         if (decided[i] == RETAINED_NOT && !dry)

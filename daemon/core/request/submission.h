@@ -68,6 +68,11 @@ bool may_use_reservation(struct request *request, const struct pool *pool,
 bool nothing_to_do(struct request *request, const struct job_terms *terms,
                    const Wafer__CheckpointState *from);
 
+/* What a new job waits for, by its spec: states that are the caller's, with dependencies_free(). A
+ * refusal was answered where it returns false. */
+bool dependencies_read(struct request *request, const Wafer__JobSpec *spec,
+                       Wafer__DependencyState ***ret, size_t *ret_count);
+
 /* The state that the job begins with; borrows of the submission. */
 Wafer__JobState submission_state(const struct request *request,
                                  const struct submission *submission);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "core/state/state.h"
 
 void records_clear(struct records *records)
@@ -49,6 +50,65 @@ void effect_reply(struct core *core, const struct input *input, Wafer__Response 
     effect->uid = input->request.subject.uid;
     effect->response = response;
     response->id = effect->request;
+}
+
+Wafer__Response *response_new(Wafer__Response__BodyCase body)
+{
+    Wafer__Response *response = NEW(Wafer__Response);
+
+    wafer__response__init(response);
+    response->body_case = body;
+    return response;
+}
+
+void reply_cut(char *text, size_t limit)
+{
+    static const char dots[] = "...";
+
+    if (strlen(text) <= limit)
+        return;
+    memcpy(text + utf8_cut(text, limit - strlen(dots)), dots, sizeof(dots));
+}
+
+void effect_reply_error(struct core *core, const struct input *input, const char *code,
+                        uint32_t exit, const char *field, char *message, const char *hint,
+                        uint64_t event)
+{
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_ERROR);
+
+    response->error = NEW(Wafer__Error);
+    wafer__error__init(response->error);
+    response->error->code = text_copy(code);
+    response->error->exit = exit;
+    response->error->field = text_copy(field);
+    if (hint) {
+        response->error->hint = text_copy(hint);
+        reply_cut(response->error->hint, LIMIT_STRING_BYTES);
+    }
+    reply_cut(message, LIMIT_STRING_BYTES);
+    response->error->message = message;
+    if (event)
+        SET(response->error, event, event);
+    effect_reply(core, input, response);
+}
+
+void effect_reply_checkpoints(struct core *core, const struct input *input,
+                              Wafer__CheckpointState *const *states, const char *const *details,
+                              size_t count)
+{
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_CHECKPOINTS);
+    Wafer__CheckpointList *list = response->checkpoints = NEW(Wafer__CheckpointList);
+
+    wafer__checkpoint_list__init(list);
+    LIST_BEGIN(list, "wafer.checkpoint.list/v1", core->now_us, count, count);
+    for (size_t i = 0; i < count; i++) {
+        list->items[i] = view_checkpoint(states[i]);
+        if (details && details[i]) {
+            free(list->items[i]->detail);
+            list->items[i]->detail = text_copy(details[i]);
+        }
+    }
+    effect_reply(core, input, response);
 }
 
 void effect_warn(struct core *core, const char *text)

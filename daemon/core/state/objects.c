@@ -484,3 +484,19 @@ void spec_release(struct core *core, struct spec *spec)
     free(spec->packed);
     free(spec);
 }
+
+struct object job_object(const struct job *job)
+{
+    return (struct object){ .owner = job->state.uid,
+                            .project = job->spec->message ? job->spec->message->project : NULL,
+                            .level = job->spec->terms.level };
+}
+
+bool core_object(const struct core *core, uint64_t id, struct object *ret)
+{
+    const struct job *job = core_job(core, id);
+
+    if (job)
+        *ret = job_object(job);
+    return job != NULL;
+}

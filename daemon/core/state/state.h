@@ -465,6 +465,7 @@ int64_t key_expires_us(int64_t since_us); /* which was over then */
 
 /* The pool whose queue the job waits in; NULL when the site no longer has it. */
 struct pool *job_pool(const struct core *core, const struct job *job);
+struct object job_object(const struct job *job); /* the job as the access rules see it */
 const char *job_queue(const struct job *job);
 bool job_is_moved(const struct job *job); /* to another pool than its job file says */
 uint32_t job_systems_wanted(const struct job *job);
@@ -506,6 +507,32 @@ void core_record(struct core *core, Wafer__Record *draft);
 
 /* ---- effects.c ---- */
 
+#define EXIT_STATE  2 /* nothing matched: the job is not in a state for that */
+#define EXIT_DENIED 77
+
+/* Begin a list of `count` items, which the caller makes, of `total` that there are. All lists of
+ * view.proto have these fields. */
+#define LIST_BEGIN(list, name, now_us, count, total_)                                              \
+    do {                                                                                           \
+        (list)->schema = text_copy(name);                                                          \
+        (list)->generated_at = view_time(now_us);                                                  \
+        SET(list, total, total_);                                                                  \
+        SET(list, truncated, (list)->total > (count));                                             \
+        (list)->n_items = count;                                                                   \
+        (list)->items = memory_new((count) * sizeof(*(list)->items));                              \
+    } while (0)
+
+Wafer__Response *response_new(Wafer__Response__BodyCase body);
+/* Shorten `text` to `limit` bytes, ending in "...". Errors may quote input of any length. */
+void reply_cut(char *text, size_t limit);
+/* Takes `message`. `event` is the sequence of the REFUSED record, or 0 if there is none. */
+void effect_reply_error(struct core *core, const struct input *input, const char *code,
+                        uint32_t exit, const char *field, char *message, const char *hint,
+                        uint64_t event);
+/* `details` may be NULL. A non-NULL element replaces the detail of that checkpoint. */
+void effect_reply_checkpoints(struct core *core, const struct input *input,
+                              Wafer__CheckpointState *const *states, const char *const *details,
+                              size_t count);
 void effect_reply(struct core *core, const struct input *input, Wafer__Response *response);
 void effect_agent(struct core *core, const struct host *host, Wafer__ToAgent *message);
 void effect_checkpoint(struct core *core, enum effect_type type,
@@ -543,7 +570,7 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
 
 void request_handle(struct core *core, const struct input *input);
 
-/* ---- request_checkpoint.c ---- */
+/* ---- verifications.c ---- */
 
 /* Answer who waited for this verdict. */
 void verifications_done(struct core *core, const struct input *input);
