@@ -69,12 +69,6 @@ struct array *array_target(const struct request *request, const Wafer__Target *t
 bool priority_is_allowed(struct request *request, uint64_t job, const struct job_terms *terms,
                          bool may_be_urgent);
 
-/* A job with so much of its limit left is over by its deadline, if it starts as soon as it may. */
-bool deadline_is_possible(const struct core *core, const struct job_terms *terms, int64_t left_us);
-/* The same. False: refused. */
-bool deadline_is_ahead(struct request *request, uint64_t job, const struct job_terms *terms,
-                       int64_t left_us);
-
 /* What submitting this spec now would make, where it is allowed. False: answered. */
 struct planned {
     ProtobufCBinaryData packed; /* with a limit, where the site gives it one; .data is owned */
@@ -83,6 +77,32 @@ struct planned {
     size_t after_count; /* dependencies_free() */
 };
 bool plan_read(struct request *request, const Wafer__JobSpec *spec, struct planned *ret);
+
+/* ---- admission.c ---- */
+
+/* A job as it would be if the request were accepted. */
+struct admission {
+    const struct job *previous; /* the active job that changes; NULL for a new job */
+    uint64_t ended_job;         /* the ended job that a new job resumes, or 0 */
+    const Wafer__JobSpec *spec; /* valid by the schema */
+    const struct job_terms *terms;
+    const char *queue;  /* target pool; NULL keeps the pool of `previous` */
+    uint32_t systems;   /* overrides the count in the spec, unless 0 */
+    uint64_t job_count; /* jobs that the request creates, or moves to `queue` */
+    bool is_released;   /* `previous` is held and would be queued again */
+};
+
+/* Check the job against the site. Submit, plan, update and resume all call this. On false the
+ * request has been refused. */
+bool admit(struct request *request, const struct admission *admission);
+
+/* The pool that the job is to go on in; NULL: the site no longer has it. False: answered. */
+bool pool_is_here(struct request *request, uint64_t job, const struct pool *pool);
+/* A job with so much of its limit left is over by its deadline, if it starts as soon as it may. */
+bool deadline_is_possible(const struct core *core, const struct job_terms *terms, int64_t left_us);
+/* The same. False: refused. */
+bool deadline_is_ahead(struct request *request, uint64_t job, const struct job_terms *terms,
+                       int64_t left_us);
 
 /* ---- request_quota.c ---- */
 

@@ -211,11 +211,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     const char *queue = submission.queue ? submission.queue : terms.queue;
     const struct quota_party party = submission_party(request, spec, queue);
     owned(free) char *lowered = priority_drop(request, spec, &terms);
-    bool is_moved = strcmp(queue, terms.queue) != 0; /* its reservation means nothing there */
-    if (!submission_is_permitted(request, spec, &terms) ||
-        !pool_is_here(request, ended->id, party.pool) ||
-        !pool_takes_class(request, party.pool, terms.level) ||
-        (!is_moved && !may_use_reservation(request, party.pool, &terms)))
+    if (!submission_is_permitted(request, spec, &terms))
         return;
     bool lacks_limit = !spec->limit && quotas_default_limit_us(request->core, &party);
     if (lacks_limit) {
@@ -225,7 +221,13 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     owned(free) char *late = deadline_drop(request->core, spec, &terms);
     if (lacks_limit || lowered || late)
         submission.packed = submission_pack(spec, &bytes);
-    if (submission_is_within(request, spec, queue, &submission) &&
+    const struct admission admission = { .ended_job = ended->id,
+                                         .spec = spec,
+                                         .terms = &terms,
+                                         .queue = queue,
+                                         .systems = submission.systems_count,
+                                         .job_count = 1 };
+    if (admit(request, &admission) &&
         (submission.weights_only || !nothing_to_do(request, &terms, submission.origin))) {
         if (asked->plan)
             plan_resume_ended(request, ended, &submission, times);
@@ -249,27 +251,6 @@ static const char *resume_pool(const struct request *request, const struct job *
     if (asked->move == WAFER__RESUME_REQUEST__MOVE__fallback)
         return fallback ? fallback->pool : NULL;
     return job->spec->terms.queue;
-}
-
-/* Other systems, or another queue, must be within what there may be. `count` jobs go on so. False:
- * refused. */
-static bool resume_is_within(struct request *request, const struct job *job, size_t count)
-{
-    const Wafer__ResumeRequest *asked = request->message->resume;
-    const char *pool = resume_pool(request, job);
-    struct quota_party party = job_party(request->core, job);
-    const struct pool *now = party.pool;
-
-    if (pool)
-        party.pool = core_pool(request->core, pool);
-    const struct quota_demand demand = {
-        .systems = asked->has_systems ? asked->systems
-                   : pool             ? job_systems_wanted(job)
-                                      : 0,
-        .limit_us = pool ? quota_limit_us(&job->spec->terms) : 0,
-        .movers = party.pool != now ? count : 0,
-    };
-    return quotas_allow(request, job->state.id, &party, &demand);
 }
 
 /* `next`: as it would wait then. */
@@ -342,23 +323,25 @@ static bool may_resume_live(struct request *request, const struct job *job,
     if ((asked->move && !may_move(request, job)) ||
         resume_step(request, id, asked->from, &any, &step, &epoch) < 0)
         return false;
-    const char *pool = resume_pool(request, job);
-    if (pool && !pool_takes_class(request, core_pool(request->core, pool), job->spec->terms.level))
-        return false;
     if (!any && !checkpoint_verified(job, step, epoch)) {
         refuse(request, id, "E_CHECKPOINT", EX_DATAERR, "from",
                text_format("job %s has no verified checkpoint at step %llu",
                            job_label(&job->state).text, (unsigned long long)step));
         return false;
     }
-    /* It waits no more, and would be over at once. */
-    if (job->state.state == WAFER__JOB__STATE__HELD &&
-        !deadline_is_ahead(request, id, &job->spec->terms, job_limit_left_us(job)))
-        return false;
+    const struct admission admission = {
+        .previous = job,
+        .spec = job->spec->message,
+        .terms = &job->spec->terms,
+        .queue = resume_pool(request, job),
+        .systems = asked->has_systems ? asked->systems : job_systems_wanted(job),
+        .job_count = count,
+        .is_released = job->state.state == WAFER__JOB__STATE__HELD,
+    };
     /* Job files may be long, and the elements of an array nearly always share one. */
     bool is_possible = before && before->spec == job->spec;
     return (is_possible || systems_are_possible(request, id, job->spec->message)) &&
-           resume_is_within(request, job, count);
+           admit(request, &admission);
 }
 
 /* One that may. Only a plan is an answer already. */

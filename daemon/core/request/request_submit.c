@@ -3,14 +3,8 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "base/hint.h"
-#include "base/later.h"
 #include "base/memory.h"
-#include "base/timestamp.h"
-#include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
-#include "core/placement/reserved.h"
-#include "core/placement/schedule.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
 #include "model/priority.h"
@@ -191,30 +185,6 @@ bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec
         request, 0, terms, rights_permit(request->rights, WAFER__ROLE__ACTION__urgent, &object));
 }
 
-bool pool_is_here(struct request *request, uint64_t job, const struct pool *pool)
-{
-    if (!pool)
-        refuse(request, job, "E_STATE", EXIT_STATE, NULL,
-               text_copy("this site no longer has its pool" HINT
-                         "--pool NAME says where it is to go on"));
-    return pool;
-}
-
-bool pool_takes_class(struct request *request, const struct pool *pool, Wafer__Label__Level level)
-{
-    if (pool_takes(pool, level))
-        return true;
-    owned(buffer_done) struct buffer takes = BUFFER_EMPTY;
-    for (int other = WAFER__LABEL__LEVEL__public; other <= WAFER__LABEL__LEVEL__restricted; other++)
-        if (pool_takes(pool, other))
-            buffer_format(&takes, "%s%s", takes.length ? ", " : "", level_name(other));
-    owned(free) char *names = buffer_text(&takes);
-    refuse(request, 0, "E_CLASS", EX_DATAERR, "data.class",
-           text_format("%s data may not go to pool %s (%s may)", level_name(level), pool->name,
-                       *names ? names : "none"));
-    return false;
-}
-
 /* What is made of data is of its class at least: a job cannot lower that of what it starts from. */
 static bool class_covers(struct request *request, Wafer__Label__Level level,
                          Wafer__Label__Level origin)
@@ -278,113 +248,6 @@ static bool schema_allows(struct request *request, const Wafer__JobSpec *spec,
     const struct spec *known = spec_find(request->core, packed.data, packed.len);
 
     return (known && known->checked) || spec_is_valid(request, 0, spec);
-}
-
-bool deadline_is_possible(const struct core *core, const struct job_terms *terms, int64_t left_us)
-{
-    int64_t begin_us = terms->begin_us > core->now_us ? terms->begin_us : core->now_us;
-
-    if (terms->deadline_us == INT64_MAX)
-        return true;
-    return terms->deadline_us > core->now_us &&
-           (left_us == INT64_MAX || later_us(begin_us, left_us) <= terms->deadline_us);
-}
-
-bool deadline_is_ahead(struct request *request, uint64_t job, const struct job_terms *terms,
-                       int64_t left_us)
-{
-    int64_t now_us = request->core->now_us;
-    int64_t begin_us = terms->begin_us > now_us ? terms->begin_us : now_us;
-    char limit[DURATION_TEXT_SIZE], span[DURATION_TEXT_SIZE];
-
-    if (deadline_is_possible(request->core, terms, left_us))
-        return true;
-    if (terms->deadline_us <= now_us) {
-        char deadline[TIMESTAMP_TEXT_SIZE];
-        timestamp_format(terms->deadline_us, deadline);
-        refuse(request, job, "E_FIELD", EX_DATAERR, "deadline",
-               text_format("%s is in the past", deadline));
-        return false;
-    }
-    duration_format(left_us, limit);
-    duration_format((terms->deadline_us - begin_us) / SECOND_US * SECOND_US, span);
-    refuse(request, job, "E_FIELD", EX_DATAERR, "deadline",
-           text_format("is %s away%s: a limit of %s does not fit before it", span,
-                       begin_us > now_us ? " at its begin" : "", limit));
-    return false;
-}
-
-/* An impossible fallback is refused now, not at the hour of need. */
-static bool fallback_is_possible(struct request *request, const Wafer__JobSpec *spec,
-                                 const struct job_terms *terms, const struct pool *own)
-{
-    const Wafer__FallbackSpec *fallback = spec->fallback;
-    const struct pool *pool = fallback ? core_pool(request->core, fallback->pool) : NULL;
-    char *why = NULL;
-
-    if (!fallback)
-        return true;
-    if (!pool)
-        why = text_format("there is no pool '%s' here", fallback->pool);
-    else if (pool == own)
-        why = text_format("%s is the job's own pool", pool->name);
-    else if (!pool_takes(pool, terms->level))
-        why = text_format("%s data may not go to pool %s", level_name(terms->level), pool->name);
-    else if (pool->systems && schedule_widest(request->core, pool).known < terms->systems_min)
-        why =
-            text_format("pool %s has at most %u systems on a host, and the job needs %u",
-                        pool->name, schedule_widest(request->core, pool).known, terms->systems_min);
-    if (why) {
-        refuse(request, 0, "E_FIELD", EX_DATAERR, "fallback.pool", why);
-        return false;
-    }
-    const struct quota_party party = submission_party(request, spec, pool->name);
-    const struct quota_demand demand = { .systems = terms->systems_count,
-                                         .limit_us = quota_limit_us(terms) };
-    return quotas_allow(request, 0, &party, &demand);
-}
-
-bool may_use_reservation(struct request *request, const struct pool *pool,
-                         const struct job_terms *terms)
-{
-    char *refusal = reserved_refusal(request->core, terms->reservation, pool, request->uid);
-
-    if (refusal)
-        refuse(request, 0, "E_FIELD", EX_DATAERR, "reservation", refusal);
-    return !refusal;
-}
-
-/* Whether it can run here, as the site is now. False: answered. */
-static bool site_allows(struct request *request, const Wafer__JobSpec *spec,
-                        const struct job_terms *terms)
-{
-    const struct pool *pool = core_pool(request->core, terms->queue);
-    if (!pool) {
-        refuse(request, 0, "E_FIELD", EX_DATAERR, "queue",
-               text_format("there is no queue '%s' here (the first is '%s')", terms->queue,
-                           request->core->pools[0].name));
-        return false;
-    }
-    if (!pool_takes_class(request, pool, terms->level) ||
-        !may_use_reservation(request, pool, terms))
-        return false;
-    if (terms->max_cost_micro && strcmp(spec->stop->max_cost->currency, pool->currency) != 0) {
-        refuse(request, 0, "E_FIELD", EX_DATAERR, "stop.max_cost",
-               text_format("pool %s is paid for in %s, not in %s", pool->name, pool->currency,
-                           spec->stop->max_cost->currency));
-        return false;
-    }
-    if (!fallback_is_possible(request, spec, terms, pool))
-        return false;
-    for (size_t i = 0; i < spec->n_notify; i++) {
-        char *refusal = delivery_refusal(request->core, spec, spec->notify[i]);
-        owned(free) char *field = text_format("notify[%zu].to", i);
-        if (refusal) {
-            refuse(request, 0, "E_FIELD", EX_DATAERR, field, refusal);
-            return false;
-        }
-    }
-    return true;
 }
 
 const Wafer__CheckpointState *checkpoint_choose(Wafer__CheckpointState *const *checkpoints,
@@ -505,46 +368,20 @@ static void complete(const struct request *request, const Wafer__JobSpec *spec,
         ret->spec.limit = &ret->limit;
 }
 
-bool spec_has_room(struct request *request, uint64_t job, uid_t uid, const Wafer__JobSpec *spec)
-{
-    size_t bytes = spec_bytes_of(request->core, uid);
-
-    if (bytes + wafer__job_spec__get_packed_size(spec) <= LIMIT_SPEC_BYTES_PER_UID)
-        return true;
-    refuse(
-        request, job, "E_LIMIT", EX_TEMPFAIL, NULL,
-        text_format("the job files of this user's jobs take %zu MiB already, of the %d that they "
-                    "may" HINT "let some of the jobs end first, or hand them in as an array, "
-                    "which has one for all",
-                    bytes >> 20, LIMIT_SPEC_BYTES_PER_UID >> 20));
-    return false;
-}
-
-bool submission_is_within(struct request *request, const Wafer__JobSpec *spec, const char *queue,
-                          const struct submission *submission)
-{
-    const struct job_terms *terms = submission->terms;
-    const struct quota_party party = submission_party(request, spec, queue);
-    bool is_array = !submission->array_index && terms->array_first <= terms->array_last;
-    const struct quota_demand demand = {
-        .systems = submission->systems_count ? submission->systems_count : terms->systems_count,
-        .limit_us = quota_limit_us(terms),
-        .elements = is_array ? (uint64_t)terms->array_last - terms->array_first + 1 : 1,
-    };
-
-    return quotas_allow(request, 0, &party, &demand) &&
-           spec_has_room(request, 0, request->uid, spec);
-}
-
-/* A new job, and no repetition of one: what depends on the moment. False: answered. */
+/* Admit a new job, then resolve its checkpoint and dependencies. False: answered. */
 static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
                             struct submission *submission)
 {
     const struct job_terms *terms = submission->terms;
+    bool is_array = terms->array_first <= terms->array_last;
+    const struct admission admission = {
+        .spec = spec,
+        .terms = terms,
+        .queue = spec->queue,
+        .job_count = is_array ? (uint64_t)terms->array_last - terms->array_first + 1 : 1,
+    };
 
-    return submission_is_within(request, spec, spec->queue, submission) &&
-           deadline_is_ahead(request, 0, terms, terms->limit_us ? terms->limit_us : INT64_MAX) &&
-           find_origin(request, spec, submission) &&
+    return admit(request, &admission) && find_origin(request, spec, submission) &&
            dependencies_read(request, spec, &submission->after, &submission->after_count);
 }
 
@@ -575,9 +412,8 @@ void on_submit(struct request *request)
         return;
     if (asked->key && request_is_known(request, asked->key, hash_of(asked->spec), &key))
         return;
-    /* Who asks again hears of his job, whatever the site, the time and the limits are by now. */
-    if (!site_allows(request, &completed.spec, &terms) ||
-        !read_submission(request, &completed.spec, &submission))
+    /* A retried submit has returned its job above, even if it would not be admitted now. */
+    if (!read_submission(request, &completed.spec, &submission))
         return;
     submission_make(request, &submission);
     dependencies_free(submission.after, submission.after_count);
@@ -596,7 +432,6 @@ bool plan_read(struct request *request, const Wafer__JobSpec *spec, struct plann
         return false;
     job_terms(&completed.spec, &terms);
     if (!submission_is_permitted(request, &completed.spec, &terms) ||
-        !site_allows(request, &completed.spec, &terms) ||
         !read_submission(request, &completed.spec, &submission))
         return false;
     *ret = (struct planned){ .packed = { packed.len, TAKE(bytes) },

@@ -7,7 +7,6 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "core/placement/reserved.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
 
@@ -47,7 +46,7 @@ struct change {
     ProtobufCBinaryData packed;
     char *text; /* what becomes of what */
     struct job_terms terms;
-    bool other_count, other_limit, other_priority, other_times;
+    bool other_count, other_limit, other_priority;
 };
 
 static void change_donep(struct change *change)
@@ -96,15 +95,6 @@ static int64_t run_us(const struct request *request, const struct job *job)
 
     return job->state.has_started_us ? past_us + request->core->now_us - job->state.started_us
                                      : past_us;
-}
-
-/* Of the new limit; one that runs is stopped at its deadline, and may be over before. */
-static int64_t left_us(const struct request *request, const struct job *job,
-                       const struct change *change)
-{
-    return !change->terms.limit_us || job_has_systems(job)
-               ? INT64_MAX
-               : change->terms.limit_us - run_us(request, job);
 }
 
 static bool limit_is_ahead(struct request *request, const struct job *job, int64_t limit_us)
@@ -191,13 +181,9 @@ static bool change_make(struct request *request, const struct job *job, struct c
     change.other_count = sets_count(asked) && change.terms.systems_count != change.from_count;
     change.other_limit = change.terms.limit_us != before->limit_us;
     change.other_priority = change.terms.priority != before->priority;
-    change.other_times = change.other_limit || change.terms.deadline_us != before->deadline_us ||
-                         change.terms.begin_us != before->begin_us;
     if (change.other_priority &&
         !priority_is_allowed(request, job->state.id, &change.terms,
                              may(request, WAFER__ROLE__ACTION__urgent, job)))
-        return false;
-    if (!spec_has_room(request, job->state.id, job->state.uid, change.spec))
         return false;
     uint8_t *bytes;
     change.packed = submission_pack(change.spec, &bytes);
@@ -211,35 +197,14 @@ static bool change_make(struct request *request, const struct job *job, struct c
     return true;
 }
 
-/* What does not change may be what it is. */
-static bool change_is_within(struct request *request, const struct job *job,
-                             const struct change *change)
+/* Make `change` fit the job. Array elements nearly always share a spec, and then reuse it. */
+static bool change_prepare(struct request *request, const struct job *job, struct change *change)
 {
-    const struct quota_party party = job_party(request->core, job);
-    const struct quota_demand demand = {
-        .systems = change->other_count ? change->terms.systems_count : 0,
-        .limit_us = change->other_limit ? quota_limit_us(&change->terms) : 0,
-    };
-
-    return quotas_allow(request, job->state.id, &party, &demand);
+    return (change->spec && digest_is_equal(&change->from, &job->spec->digest) &&
+            change->from_count == job_systems_wanted(job)) ||
+           change_make(request, job, change);
 }
 
-/* One that the job names already may have been removed since: that is no reason to refuse the rest.
- */
-static bool reservation_is_usable(struct request *request, const struct job *job,
-                                  const struct job_terms *terms)
-{
-    const char *before = job->spec->terms.reservation;
-
-    if (terms->reservation && before && strcmp(before, terms->reservation) == 0)
-        return true;
-    char *refusal = reserved_refusal(request->core, terms->reservation,
-                                     job_pool(request->core, job), job->state.uid);
-    return !refusal || refuse_field(request, job, "reservation", refusal);
-}
-
-/* May this job become that? `change` is made anew where it is of another spec: the elements of an
- * array nearly always share one. */
 static bool may_change(struct request *request, const struct job *job, struct change *change)
 {
     const Wafer__UpdateRequest *asked = request->message->update;
@@ -247,18 +212,17 @@ static bool may_change(struct request *request, const struct job *job, struct ch
     for (size_t i = 0; i < asked->n_set; i++)
         if (!key_may_change(request, job, asked->set[i]))
             return false;
-    if (!(change->spec && digest_is_equal(&change->from, &job->spec->digest) &&
-          change->from_count == job_systems_wanted(job)) &&
-        !change_make(request, job, change))
-        return false;
-    if (!change_is_within(request, job, change))
-        return false;
-    if (!reservation_is_usable(request, job, &change->terms))
+    if (!change_prepare(request, job, change))
         return false;
     if (change->other_limit && !limit_is_ahead(request, job, change->terms.limit_us))
         return false;
-    return !change->other_times ||
-           deadline_is_ahead(request, job->state.id, &change->terms, left_us(request, job, change));
+    const struct admission admission = {
+        .previous = job,
+        .spec = change->spec,
+        .terms = &change->terms,
+        .systems = change->other_count ? 0 : job->state.systems_count,
+    };
+    return admit(request, &admission);
 }
 
 /* It is being stopped for a time that is later now. */
@@ -343,7 +307,8 @@ static bool update_array(struct request *request, struct array *array, struct ch
     }
     list_foreach (&array->elements, link) {
         struct job *element = CONTAINER_OF(link, struct job, array_link);
-        if (!job_state_is_terminal(element->state.state) && may_change(request, element, change))
+        if (!job_state_is_terminal(element->state.state) &&
+            change_prepare(request, element, change))
             update(request, element, change);
     }
     return true;

@@ -50,20 +50,6 @@ bool spec_is_valid(struct request *request, uint64_t job, const Wafer__JobSpec *
 /* Whether the rules let the caller make this job. False: answered. */
 bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec,
                              const struct job_terms *terms);
-/* The pool that the job is to go on in; NULL: the site no longer has it. False: answered. */
-bool pool_is_here(struct request *request, uint64_t job, const struct pool *pool);
-/* Whether data of that class may go there. False: answered. */
-bool pool_takes_class(struct request *request, const struct pool *pool, Wafer__Label__Level level);
-/* Whether there is room for one more job file of that user; `job` 0: of a new one. False: answered.
- */
-bool spec_has_room(struct request *request, uint64_t job, uid_t uid, const Wafer__JobSpec *spec);
-/* By its quotas, and the room for its job file. False: answered. */
-bool submission_is_within(struct request *request, const Wafer__JobSpec *spec, const char *queue,
-                          const struct submission *submission);
-/* Whether the caller may use the reservation that a job of that pool names, if it does. False:
- * answered. */
-bool may_use_reservation(struct request *request, const struct pool *pool,
-                         const struct job_terms *terms);
 /* The checkpoint is where the job ends. True: answered. */
 bool nothing_to_do(struct request *request, const struct job_terms *terms,
                    const Wafer__CheckpointState *from);

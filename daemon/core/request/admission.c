@@ -1,0 +1,324 @@
+/* Admission: whether the site accepts a new job, or a change to an active job.
+ *
+ * The checks run in the order of the table at the end of this file, and the first failure refuses
+ * the request. A new job passes all of them. For an active job, a check is skipped if the request
+ * changes none of its inputs, so that a stricter policy does not block unrelated changes. */
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "base/hint.h"
+#include "base/later.h"
+#include "base/memory.h"
+#include "base/timestamp.h"
+#include "core/job/deliveries.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/request/request.h"
+
+/* The inputs of a check. */
+enum {
+    USES_FIXED = 1 << 0, /* fields that cannot change after submission */
+    USES_POOL = 1 << 1,
+    USES_SYSTEMS = 1 << 2,
+    USES_SYSTEMS_MIN = 1 << 3,
+    USES_LIMIT = 1 << 4,
+    USES_TIMES = 1 << 5, /* the earliest start and the deadline */
+    USES_RESERVATION = 1 << 6,
+    USES_SPEC = 1 << 7, /* the job file as a whole */
+};
+
+/* An admission with its names and defaults resolved. */
+struct candidate {
+    const struct admission *asked;
+    const Wafer__JobSpec *spec;
+    const struct job_terms *terms;
+    uint64_t id;                 /* 0 for a new job */
+    struct quota_party party;    /* its pool is NULL if the site has no such pool */
+    const struct pool *fallback; /* NULL if none is named, or the site has no such pool */
+    uint32_t systems, systems_min;
+    unsigned changed; /* USES_ bits; all of them for a new job */
+};
+
+/* Refuse the request unless `why` is NULL. Takes `why`. */
+static bool accept_unless(struct request *request, const struct candidate *job, const char *field,
+                          char *why)
+{
+    if (!why)
+        return true;
+    refuse(request, job->id, "E_FIELD", EX_DATAERR, field, why);
+    return false;
+}
+
+bool pool_is_here(struct request *request, uint64_t job, const struct pool *pool)
+{
+    if (!pool)
+        refuse(request, job, "E_STATE", EXIT_STATE, NULL,
+               text_copy("this site no longer has its pool" HINT
+                         "--pool NAME says where it is to go on"));
+    return pool;
+}
+
+static bool check_pool(struct request *request, const struct candidate *job)
+{
+    uint64_t known = job->id ? job->id : job->asked->ended_job;
+
+    if (job->party.pool || known)
+        return pool_is_here(request, known, job->party.pool);
+    return accept_unless(request, job, "queue",
+                         text_format("there is no queue '%s' here (the first is '%s')",
+                                     job->asked->queue, request->core->pools[0].name));
+}
+
+static bool check_class(struct request *request, const struct candidate *job)
+{
+    const struct pool *pool = job->party.pool;
+    Wafer__Label__Level level = job->terms->level;
+
+    if (pool_takes(pool, level))
+        return true;
+    owned(buffer_done) struct buffer takes = BUFFER_EMPTY;
+    for (int other = WAFER__LABEL__LEVEL__public; other <= WAFER__LABEL__LEVEL__restricted; other++)
+        if (pool_takes(pool, other))
+            buffer_format(&takes, "%s%s", takes.length ? ", " : "", level_name(other));
+    owned(free) char *names = buffer_text(&takes);
+    refuse(request, 0, "E_CLASS", EX_DATAERR, "data.class",
+           text_format("%s data may not go to pool %s (%s may)", level_name(level), pool->name,
+                       *names ? names : "none"));
+    return false;
+}
+
+static bool check_reservation(struct request *request, const struct candidate *job)
+{
+    const char *queue = job->asked->queue;
+
+    /* A reservation does not apply to a job that is resumed in another pool. */
+    if (queue && strcmp(queue, job->terms->queue) != 0)
+        return true;
+    return accept_unless(
+        request, job, "reservation",
+        reserved_refusal(request->core, job->terms->reservation, job->party.pool, job->party.uid));
+}
+
+static bool check_currency(struct request *request, const struct candidate *job)
+{
+    const struct pool *pool = job->party.pool;
+
+    if (!job->terms->max_cost_micro ||
+        strcmp(job->spec->stop->max_cost->currency, pool->currency) == 0)
+        return true;
+    return accept_unless(request, job, "stop.max_cost",
+                         text_format("pool %s is paid for in %s, not in %s", pool->name,
+                                     pool->currency, job->spec->stop->max_cost->currency));
+}
+
+/* An impossible fallback is rejected now, not when the job needs it. */
+static bool check_fallback_pool(struct request *request, const struct candidate *job)
+{
+    const struct pool *pool = job->fallback;
+    char *why = NULL;
+
+    if (!job->spec->fallback)
+        return true;
+    if (!pool)
+        why = text_format("there is no pool '%s' here", job->spec->fallback->pool);
+    else if (strcmp(pool->name, job->terms->queue) == 0)
+        why = text_format("%s is the job's own pool", pool->name);
+    else if (!pool_takes(pool, job->terms->level))
+        why =
+            text_format("%s data may not go to pool %s", level_name(job->terms->level), pool->name);
+    return accept_unless(request, job, "fallback.pool", why);
+}
+
+static bool check_fallback_size(struct request *request, const struct candidate *job)
+{
+    const struct pool *pool = job->fallback;
+
+    if (!pool || !pool->systems)
+        return true;
+    uint32_t widest = schedule_widest(request->core, pool).known;
+    if (widest >= job->systems_min)
+        return true;
+    return accept_unless(
+        request, job, "fallback.pool",
+        text_format("pool %s has at most %u systems on a host, and the job needs %u", pool->name,
+                    widest, job->systems_min));
+}
+
+/* The part of the job's size that `changed` covers. */
+static struct quota_demand demand_of(const struct candidate *job, unsigned changed)
+{
+    return (struct quota_demand){
+        .systems = changed & (USES_POOL | USES_SYSTEMS) ? job->systems : 0,
+        .limit_us = changed & (USES_POOL | USES_LIMIT) ? quota_limit_us(job->terms) : 0,
+    };
+}
+
+static bool check_fallback_quota(struct request *request, const struct candidate *job)
+{
+    const struct quota_demand demand = demand_of(job, job->changed & ~(unsigned)USES_POOL);
+    struct quota_party party = job->party;
+
+    party.pool = job->fallback;
+    return !party.pool || quotas_allow(request, job->id, &party, &demand);
+}
+
+static bool check_webhooks(struct request *request, const struct candidate *job)
+{
+    for (size_t i = 0; i < job->spec->n_notify; i++) {
+        owned(free) char *field = text_format("notify[%zu].to", i);
+        if (!accept_unless(request, job, field,
+                           delivery_refusal(request->core, job->spec, job->spec->notify[i])))
+            return false;
+    }
+    return true;
+}
+
+static bool check_quota(struct request *request, const struct candidate *job)
+{
+    struct quota_demand demand = demand_of(job, job->changed);
+
+    if (!job->asked->previous)
+        demand.elements = job->asked->job_count;
+    else if (job->changed & USES_POOL)
+        demand.movers = job->asked->job_count;
+    return quotas_allow(request, job->id, &job->party, &demand);
+}
+
+static bool check_spec_size(struct request *request, const struct candidate *job)
+{
+    size_t bytes = spec_bytes_of(request->core, job->party.uid);
+
+    if (bytes + wafer__job_spec__get_packed_size(job->spec) <= LIMIT_SPEC_BYTES_PER_UID)
+        return true;
+    refuse(
+        request, job->id, "E_LIMIT", EX_TEMPFAIL, NULL,
+        text_format("the job files of this user's jobs take %zu MiB already, of the %d that they "
+                    "may" HINT
+                    "wait for some jobs to end, or submit an array, which shares one job file",
+                    bytes >> 20, LIMIT_SPEC_BYTES_PER_UID >> 20));
+    return false;
+}
+
+bool deadline_is_possible(const struct core *core, const struct job_terms *terms, int64_t left_us)
+{
+    int64_t begin_us = terms->begin_us > core->now_us ? terms->begin_us : core->now_us;
+
+    if (terms->deadline_us == INT64_MAX)
+        return true;
+    return terms->deadline_us > core->now_us &&
+           (left_us == INT64_MAX || later_us(begin_us, left_us) <= terms->deadline_us);
+}
+
+bool deadline_is_ahead(struct request *request, uint64_t job, const struct job_terms *terms,
+                       int64_t left_us)
+{
+    int64_t now_us = request->core->now_us;
+    int64_t begin_us = terms->begin_us > now_us ? terms->begin_us : now_us;
+    char limit[DURATION_TEXT_SIZE], span[DURATION_TEXT_SIZE];
+
+    if (deadline_is_possible(request->core, terms, left_us))
+        return true;
+    if (terms->deadline_us <= now_us) {
+        char deadline[TIMESTAMP_TEXT_SIZE];
+        timestamp_format(terms->deadline_us, deadline);
+        refuse(request, job, "E_FIELD", EX_DATAERR, "deadline",
+               text_format("%s is in the past", deadline));
+        return false;
+    }
+    duration_format(left_us, limit);
+    duration_format((terms->deadline_us - begin_us) / SECOND_US * SECOND_US, span);
+    refuse(request, job, "E_FIELD", EX_DATAERR, "deadline",
+           text_format("is %s away%s: a limit of %s does not fit before it", span,
+                       begin_us > now_us ? " at its begin" : "", limit));
+    return false;
+}
+
+static bool check_deadline(struct request *request, const struct candidate *job)
+{
+    const struct job *previous = job->asked->previous;
+    int64_t left_us = job->terms->limit_us - (previous ? previous->state.run_us : 0);
+
+    /* A running job is stopped at its deadline and may finish earlier, so its limit need not fit.
+     */
+    if (!job->terms->limit_us || (previous && job_has_systems(previous)))
+        left_us = INT64_MAX;
+    return deadline_is_ahead(request, job->id, job->terms, left_us > 0 ? left_us : 0);
+}
+
+static const struct {
+    bool (*passes)(struct request *request, const struct candidate *job);
+    unsigned inputs;
+} checks[] = {
+    { check_pool, USES_POOL },
+    { check_class, USES_POOL },
+    { check_reservation, USES_POOL | USES_RESERVATION },
+    { check_currency, USES_POOL },
+    { check_fallback_pool, USES_FIXED },
+    { check_fallback_size, USES_SYSTEMS_MIN },
+    { check_fallback_quota, USES_SYSTEMS | USES_LIMIT },
+    { check_webhooks, USES_FIXED },
+    { check_quota, USES_POOL | USES_SYSTEMS | USES_LIMIT },
+    { check_spec_size, USES_SPEC },
+    { check_deadline, USES_TIMES | USES_LIMIT },
+};
+
+/* The fewest systems that the job can run on when it asks for `count`. */
+static uint32_t systems_min(const Wafer__JobSpec *spec, uint32_t count)
+{
+    const Wafer__SystemsSpec *systems = spec->systems;
+
+    return systems && systems->has_min && systems->min < count ? systems->min : count;
+}
+
+static unsigned changed_inputs(const struct core *core, const struct job *previous,
+                               const struct candidate *job)
+{
+    const struct job_terms *before = &previous->spec->terms, *after = job->terms;
+    uint32_t systems = job_systems_wanted(previous);
+    unsigned changed = 0;
+
+    if (job->party.pool != job_pool(core, previous))
+        changed |= USES_POOL;
+    if (job->systems != systems)
+        changed |= USES_SYSTEMS;
+    if (job->systems_min != systems_min(previous->spec->message, systems))
+        changed |= USES_SYSTEMS_MIN;
+    if (after->limit_us != before->limit_us)
+        changed |= USES_LIMIT;
+    if (job->asked->is_released || after->begin_us != before->begin_us ||
+        after->deadline_us != before->deadline_us)
+        changed |= USES_TIMES;
+    if (after->reservation &&
+        (!before->reservation || strcmp(after->reservation, before->reservation) != 0))
+        changed |= USES_RESERVATION;
+    if (job->spec != previous->spec->message)
+        changed |= USES_SPEC;
+    return changed;
+}
+
+bool admit(struct request *request, const struct admission *admission)
+{
+    const struct core *core = request->core;
+    const struct job *previous = admission->previous;
+    const Wafer__JobSpec *spec = admission->spec;
+    struct candidate job = {
+        .asked = admission,
+        .spec = spec,
+        .terms = admission->terms,
+        .id = previous ? previous->state.id : 0,
+        .party = { .uid = previous ? previous->state.uid : request->uid,
+                   .project = spec->project,
+                   .pool = admission->queue ? core_pool(core, admission->queue)
+                                            : job_pool(core, previous) },
+        .fallback = spec->fallback ? core_pool(core, spec->fallback->pool) : NULL,
+        .systems = admission->systems ? admission->systems : admission->terms->systems_count,
+    };
+
+    job.systems_min = systems_min(spec, job.systems);
+    job.changed = previous ? changed_inputs(core, previous, &job) : ~0U;
+    for (size_t i = 0; i < ELEMENTS(checks); i++)
+        if (checks[i].inputs & job.changed && !checks[i].passes(request, &job))
+            return false;
+    return true;
+}
