@@ -9,6 +9,7 @@
 #include "model/job.h"
 #include "model/limits.h"
 #include "model/message.h"
+#include "model/request.h"
 
 /* Ended jobs that a new one waits for, each of which is read: others wait meanwhile. Beyond it no
  * other dependency is looked at, so that it may still be two arrays. */
@@ -24,68 +25,29 @@ static void target_job(Wafer__Target *target, uint64_t job)
 /* The job that a request is about. */
 static bool main_target(const Wafer__Request *request, Wafer__Target *ret)
 {
-    const Wafer__Target *target = NULL;
+    const Wafer__Target *target = request_properties(request).job;
 
-    switch (request->body_case) {
-    case WAFER__REQUEST__BODY_SHOW: target = request->show->target; break;
-    case WAFER__REQUEST__BODY_WATCH: target = request->watch->target; break;
-    case WAFER__REQUEST__BODY_EVENTS: target = request->events->target; break;
-    case WAFER__REQUEST__BODY_LOGS: target = request->logs->target; break;
-    case WAFER__REQUEST__BODY_CANCEL: target = request->cancel->target; break;
-    case WAFER__REQUEST__BODY_HOLD: target = request->hold->target; break;
-    case WAFER__REQUEST__BODY_RELEASE: target = request->release->target; break;
-    case WAFER__REQUEST__BODY_REQUEUE: target = request->requeue->target; break;
-    case WAFER__REQUEST__BODY_RESUME: target = request->resume->target; break;
-    case WAFER__REQUEST__BODY_EXPLAIN: target = request->explain->target; break;
-    case WAFER__REQUEST__BODY_REPORT: target = request->report->target; break;
-    case WAFER__REQUEST__BODY_UPDATE: target = request->update->target; break;
-    case WAFER__REQUEST__BODY_CHECKPOINT_LIST: target = request->checkpoint_list->target; break;
-    case WAFER__REQUEST__BODY_CHECKPOINT_PRUNE: target = request->checkpoint_prune->target; break;
-    default: return false; /* these name no job */
-    }
     if (target)
         *ret = *target;
     return target;
 }
 
-/* Or about a checkpoint of; NULL: none. */
-static const Wafer__CheckpointTarget *checkpoint_of(const Wafer__Request *request)
-{
-    switch (request->body_case) {
-    case WAFER__REQUEST__BODY_CHECKPOINT_SHOW: return request->checkpoint_show->target;
-    case WAFER__REQUEST__BODY_CHECKPOINT_READ: return request->checkpoint_read->target;
-    case WAFER__REQUEST__BODY_CHECKPOINT_VERIFY: return request->checkpoint_verify->target;
-    case WAFER__REQUEST__BODY_CHECKPOINT_PIN: return request->checkpoint_pin->target;
-    default: return NULL;
-    }
-}
-
-/* Of the job that is, or would be, handed in; NULL: none. */
-static const Wafer__JobSpec *spec_of(const Wafer__Request *request)
-{
-    switch (request->body_case) {
-    case WAFER__REQUEST__BODY_SUBMIT: return request->submit->spec;
-    case WAFER__REQUEST__BODY_PLAN: return request->plan->spec;
-    default: return NULL;
-    }
-}
-
 /* The job whose checkpoint is meant, or a new one is to start from. */
 static bool checkpoint_target(const Wafer__Request *request, Wafer__Target *ret)
 {
-    const Wafer__CheckpointTarget *checkpoint = checkpoint_of(request);
+    const struct request_properties asked = request_properties(request);
     const char *texts[2] = { NULL, NULL };
     uint64_t job, step, epoch;
 
-    if (checkpoint) {
-        target_job(ret, checkpoint->job);
+    if (asked.checkpoint) {
+        target_job(ret, asked.checkpoint->job);
         return true;
     }
     if (request->body_case == WAFER__REQUEST__BODY_RESUME) {
         texts[0] = request->resume->from;
-    } else if (spec_of(request) && spec_of(request)->resume) {
-        texts[0] = spec_of(request)->resume->from;
-        texts[1] = spec_of(request)->resume->init_from;
+    } else if (asked.spec && asked.spec->resume) {
+        texts[0] = asked.spec->resume->from;
+        texts[1] = asked.spec->resume->init_from;
     }
     for (size_t i = 0; i < 2; i++) {
         if (texts[i] && checkpoint_target_parse(texts[i], &job, &step, &epoch) == 0) {
@@ -121,7 +83,7 @@ static bool after_target(const Wafer__Dependency *after, Wafer__Target *ret)
 static const Wafer__JobSpec *after_wanted(const struct core *core, const Wafer__Request *request,
                                           uid_t uid)
 {
-    const Wafer__JobSpec *spec = spec_of(request);
+    const Wafer__JobSpec *spec = request_properties(request).spec;
     Wafer__Target target;
 
     for (size_t i = 0; spec && i < spec->n_after && i < LIMIT_DEPENDENCIES; i++)

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "model/limits.h"
+#include "model/request.h"
 #include "net/activation.h"
 #include "net/bucket.h"
 #include "net/link.h"
@@ -267,21 +268,6 @@ static bool is_watch(const Wafer__Request *request)
            (request->body_case == WAFER__REQUEST__BODY_LIST && request->list->watch);
 }
 
-static bool has_long_answer(const Wafer__Request *request)
-{
-    switch (request->body_case) {
-    case WAFER__REQUEST__BODY_LIST:
-    case WAFER__REQUEST__BODY_SHOW:
-    case WAFER__REQUEST__BODY_EVENTS:
-    case WAFER__REQUEST__BODY_REPORT:
-    case WAFER__REQUEST__BODY_EXPLAIN:
-    case WAFER__REQUEST__BODY_CHECKPOINT_LIST:
-    case WAFER__REQUEST__BODY_CHECKPOINT_READ:
-    case WAFER__REQUEST__BODY_SYSTEM_LIST: return true;
-    default: return false;
-    }
-}
-
 static void step(struct session *session, const Wafer__Request *message, const struct facts *facts)
 {
     struct daemon *daemon = session->sessions->daemon;
@@ -354,25 +340,16 @@ static void park(struct session *session, Wafer__Request *message)
     list_push_tail(&session->sessions->parked, &parked->link);
 }
 
-static Wafer__JobSpec *spec_of(const Wafer__Request *message)
-{
-    switch (message->body_case) {
-    case WAFER__REQUEST__BODY_SUBMIT: return message->submit->spec;
-    case WAFER__REQUEST__BODY_PLAN: return message->plan->spec;
-    default: return NULL;
-    }
-}
-
 static void on_request(struct session *session, Wafer__Request *message)
 {
     struct daemon *daemon = session->sessions->daemon;
-    Wafer__JobSpec *spec = spec_of(message);
+    const struct request_properties asked = request_properties(message);
     struct facts_wish wish;
     struct diag diag;
 
     session->in_flight++;
-    session->serial |= has_long_answer(message);
-    if (spec && calendars_settle(spec, &diag) < 0) {
+    session->serial |= asked.has_large_reply;
+    if (asked.spec && calendars_settle(asked.spec, &diag) < 0) {
         sessions_reply_error(session->sessions, session->client, message->id, "E_FIELD", EX_DATAERR,
                              diag.text);
     } else if (message->body_case == WAFER__REQUEST__BODY_RESERVATION_NEW) {

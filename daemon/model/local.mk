@@ -31,6 +31,7 @@ libmodel_a_SOURCES = \
   daemon/model/message.c daemon/model/message.h \
   daemon/model/message_pack.c \
   daemon/model/priority.c daemon/model/priority.h \
+  daemon/model/request.c daemon/model/request.h \
   daemon/model/shape.c daemon/model/shape.h \
   daemon/model/url.c daemon/model/url.h \
   daemon/model/view.c daemon/model/view.h

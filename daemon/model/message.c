@@ -157,15 +157,57 @@ bool message_is_equal(const ProtobufCMessage *a, const ProtobufCMessage *b)
 
 /* ---- what is not known ---- */
 
-static void forget_in_field(const struct shape_field *field, const char *message)
+/* The messages in a field that is set. */
+static ProtobufCMessage *const *parts_of(const struct shape_field *field, const char *message,
+                                         size_t *ret_count)
 {
     ProtobufCMessage *const *parts = (ProtobufCMessage *const *)(message + field->offset);
-    size_t count = 1;
 
+    *ret_count = 1;
     if (field->presence == PRESENCE_COUNT) {
-        count = shape_field_count(field, message);
+        *ret_count = shape_field_count(field, message);
         memcpy(&parts, message + field->offset, sizeof(parts));
     }
+    return parts;
+}
+
+bool message_find_unknown(const ProtobufCMessage *message,
+                          const ProtobufCMessageDescriptor *skipped, uint32_t highest,
+                          struct message_field *ret)
+{
+    if (!message || message->descriptor == skipped)
+        return false;
+    if (message->n_unknown_fields) {
+        *ret = (struct message_field){ message->descriptor, message->unknown_fields[0].tag };
+        return true;
+    }
+    const struct shape *shape = shape_of(message->descriptor);
+    for (unsigned first = 0; first < shape->count; first += SHAPE_GROUP)
+        for (uint64_t set = shape_set_fields(shape, first, message); set; set &= set - 1) {
+            const struct shape_field *field =
+                &shape->fields[first + (unsigned)__builtin_ctzll(set)];
+            if (!shape_field_is_chosen(field, message))
+                continue;
+            if (field->id > highest) {
+                *ret = (struct message_field){ message->descriptor, field->id };
+                return true;
+            }
+            if (field->type != PROTOBUF_C_TYPE_MESSAGE)
+                continue;
+            size_t count;
+            ProtobufCMessage *const *parts = parts_of(field, (const char *)message, &count);
+            for (size_t i = 0; i < count; i++)
+                if (message_find_unknown(parts[i], skipped, highest, ret))
+                    return true;
+        }
+    return false;
+}
+
+static void forget_in_field(const struct shape_field *field, const char *message)
+{
+    size_t count;
+    ProtobufCMessage *const *parts = parts_of(field, message, &count);
+
     for (size_t i = 0; i < count; i++)
         message_forget_unknown(parts[i]);
 }

@@ -31,6 +31,17 @@ ProtobufCBinaryData message_part(const uint8_t *packed, size_t length, unsigned 
  * it and to its parts is gone. So a part may be copied as a struct, or outlive the whole. */
 void message_forget_unknown(ProtobufCMessage *message);
 
+struct message_field {
+    const ProtobufCMessageDescriptor *type;
+    uint32_t number;
+};
+
+/* Find a field, at any depth, that is set and is either not in the schema or numbered above
+ * `highest`. Messages of type `skipped` (may be NULL) are not searched. */
+bool message_find_unknown(const ProtobufCMessage *message,
+                          const ProtobufCMessageDescriptor *skipped, uint32_t highest,
+                          struct message_field *ret);
+
 /* Whether two messages of one type say the same. */
 bool message_is_equal(const ProtobufCMessage *a, const ProtobufCMessage *b);
 

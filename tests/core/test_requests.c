@@ -594,6 +594,93 @@ START_TEST(job_files_of_one_user_take_so_much_memory_and_no_more)
 }
 END_TEST
 
+/* A message with only its required fields. */
+static ProtobufCMessage *minimal(const ProtobufCMessageDescriptor *type)
+{
+    char *message = memory_new(type->sizeof_message);
+
+    protobuf_c_message_init(type, message);
+    for (const ProtobufCFieldDescriptor *field = type->fields;
+         field < type->fields + type->n_fields; field++)
+        if (field->label == PROTOBUF_C_LABEL_REQUIRED && field->type == PROTOBUF_C_TYPE_MESSAGE)
+            *(ProtobufCMessage **)(message + field->offset) = minimal(field->descriptor);
+    return (ProtobufCMessage *)message;
+}
+
+/* A request whose body is field `index` of Request. The caller frees the body. */
+static ProtobufCMessage *request_with_body(int index, Wafer__Request *ret)
+{
+    const ProtobufCFieldDescriptor *field = &wafer__request__descriptor.fields[index];
+    ProtobufCMessage *body = minimal(field->descriptor);
+
+    wafer__request__init(ret);
+    ret->body_case = field->id;
+    *(ProtobufCMessage **)((char *)ret + field->offset) = body;
+    return body;
+}
+
+static bool is_body(int index)
+{
+    return wafer__request__descriptor.fields[index].flags & PROTOBUF_C_FIELD_FLAG_ONEOF;
+}
+
+START_TEST(every_oversized_reason_and_key_is_rejected)
+{
+    const char *name = _i ? "key" : "reason";
+    int tried = 0;
+
+    for (int i = 0; i < (int)wafer__request__descriptor.n_fields; i++) {
+        if (!is_body(i))
+            continue;
+        Wafer__Request message;
+        ProtobufCMessage *body = request_with_body(i, &message);
+        const ProtobufCFieldDescriptor *field =
+            protobuf_c_message_descriptor_get_field_by_name(body->descriptor, name);
+        if (field) {
+            *(char **)((char *)body + field->offset) =
+                text_format("%*s", LIMIT_STRING_BYTES + 1, "");
+            const Wafer__Response *answer = ask(OPERATOR, &message);
+            ck_assert_msg(answer->body_case == WAFER__RESPONSE__BODY_ERROR &&
+                              strstr(answer->error->message, "a reason or key of"),
+                          "%s.%s is not limited", body->descriptor->short_name, name);
+            tried++;
+        }
+        protobuf_c_message_free_unpacked(body, NULL);
+    }
+    ck_assert_int_ge(tried, 2);
+}
+END_TEST
+
+static void expect_unknown_field_rejected(Wafer__Request *message, ProtobufCMessage *part)
+{
+    ProtobufCMessageUnknownField unknown = { .tag = 9999, .len = 1, .data = (uint8_t *)"\1" };
+
+    part->unknown_fields = &unknown;
+    part->n_unknown_fields = 1;
+    const Wafer__Response *answer = ask(OPERATOR, message);
+    ck_assert_int_eq(answer->body_case, WAFER__RESPONSE__BODY_ERROR);
+    ck_assert_str_eq(answer->error->code, "E_REQUEST");
+    ck_assert_ptr_nonnull(strstr(answer->error->message, "field 9999"));
+    part->unknown_fields = NULL;
+    part->n_unknown_fields = 0;
+}
+
+START_TEST(every_request_with_an_unknown_field_is_rejected)
+{
+    for (int i = 0; i < (int)wafer__request__descriptor.n_fields; i++) {
+        if (!is_body(i))
+            continue;
+        Wafer__Request message;
+        ProtobufCMessage *body = request_with_body(i, &message);
+        expect_unknown_field_rejected(&message, &message.base);
+        expect_unknown_field_rejected(&message, body);
+        if (message.body_case == WAFER__REQUEST__BODY_CANCEL)
+            expect_unknown_field_rejected(&message, &message.cancel->target->base);
+        protobuf_c_message_free_unpacked(body, NULL);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("requests");
@@ -615,6 +702,8 @@ int main(void)
     tcase_add_test(tcase, what_takes_hundreds_of_megabytes_is_refused);
     tcase_add_test(tcase, job_files_of_one_user_take_so_much_memory_and_no_more);
     tcase_add_test(tcase, a_grace_without_end_stops_nothing_at_once);
+    tcase_add_loop_test(tcase, every_oversized_reason_and_key_is_rejected, 0, 2);
+    tcase_add_test(tcase, every_request_with_an_unknown_field_is_rejected);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -13,6 +13,7 @@
 #include "base/utf8.h"
 #include "core/request/request.h"
 #include "model/limits.h"
+#include "model/request.h"
 
 #define REFUSED_TEXT_BYTES 256
 
@@ -325,25 +326,6 @@ struct job *seen_job(struct request *request, uint64_t id, const struct facts **
     return seen(request, core_job(request->core, id), ret_facts);
 }
 
-/* Texts that go into records, and into each element of an array: as long as any string may be. */
-static const char *text_of(const Wafer__Request *message)
-{
-    switch (message->body_case) {
-    case WAFER__REQUEST__BODY_SUBMIT: return message->submit->key;
-    case WAFER__REQUEST__BODY_RESUME: return message->resume->key;
-    case WAFER__REQUEST__BODY_CANCEL: return message->cancel->reason;
-    case WAFER__REQUEST__BODY_HOLD: return message->hold->reason;
-    case WAFER__REQUEST__BODY_RELEASE: return message->release->reason;
-    case WAFER__REQUEST__BODY_REQUEUE: return message->requeue->reason;
-    case WAFER__REQUEST__BODY_SYSTEM_DRAIN: return message->system_drain->reason;
-    case WAFER__REQUEST__BODY_QUEUE: return message->queue->reason;
-    case WAFER__REQUEST__BODY_QUOTA_SET: return message->quota_set->reason;
-    case WAFER__REQUEST__BODY_RESERVATION_NEW: return message->reservation_new->reason;
-    case WAFER__REQUEST__BODY_RESERVATION_REMOVE: return message->reservation_remove->reason;
-    default: return NULL;
-    }
-}
-
 /* ---- the one place where requests branch ---- */
 
 enum about {
@@ -435,10 +417,8 @@ static struct verb verb_of(Wafer__Request__BodyCase body)
     return (struct verb){ .handle = NULL };
 }
 
-static bool is_short_enough(struct request *request)
+static bool is_short_enough(struct request *request, const char *text)
 {
-    const char *text = text_of(request->message);
-
     if (!text || strlen(text) <= LIMIT_STRING_BYTES)
         return true;
     refuse(
@@ -447,20 +427,25 @@ static bool is_short_enough(struct request *request)
     return false;
 }
 
-/* A change that somebody only wants to see beforehand. */
-static bool is_question(const Wafer__Request *message)
+/* A field from a newer client may change what the request means, as a dry-run flag does. */
+static bool is_understood(struct request *request)
 {
-    switch (message->body_case) {
-    case WAFER__REQUEST__BODY_CHECKPOINT_PRUNE:
-        return message->checkpoint_prune->has_dry_run && message->checkpoint_prune->dry_run;
-    case WAFER__REQUEST__BODY_RESUME: return message->resume->has_plan && message->resume->plan;
-    default: return false;
-    }
+    struct message_field field;
+
+    if (!message_find_unknown(&request->message->base, &wafer__job_spec__descriptor, UINT32_MAX,
+                              &field))
+        return true; /* job_spec_check() reports the unknown fields of a spec, with their path */
+    refuse(request, 0, "E_REQUEST", EX_PROTOCOL, NULL,
+           text_format("this controller does not support field %u of %s" HINT
+                       "upgrade waferd, or omit the option",
+                       field.number, field.type->short_name));
+    return false;
 }
 
 void request_handle(struct core *core, const struct input *input)
 {
     const struct verb verb = verb_of(input->request.message->body_case);
+    const struct request_properties asked = request_properties(input->request.message);
     struct request request = { .core = core,
                                .input = input,
                                .message = input->request.message,
@@ -481,13 +466,14 @@ void request_handle(struct core *core, const struct input *input)
                text_copy("this controller does not know what was asked for"));
         return;
     }
-    if (core->journal_full && verb.makes_journal_longer && !is_question(request.message)) {
+    if (core->journal_full && verb.makes_journal_longer && !asked.is_dry_run) {
         refuse(&request, 0, "E_FULL", EX_TEMPFAIL, NULL,
                text_copy("the controller's disk is full" HINT "only cancel and release are served; "
                          "try again later"));
         return;
     }
-    if (!is_short_enough(&request))
+    if (!is_understood(&request) || !is_short_enough(&request, asked.reason) ||
+        !is_short_enough(&request, asked.key))
         return;
     if (verb.about == ABOUT_POOL && !rights_permit(request.rights, verb.action, NULL)) {
         refuse(&request, 0, "E_DENIED", EXIT_DENIED, NULL,
