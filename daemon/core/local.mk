@@ -10,6 +10,7 @@ libcore_a_SOURCES = \
   daemon/core/explain/blockers.c daemon/core/explain/blockers.h \
   daemon/core/explain/forecast.c daemon/core/explain/forecast.h \
   daemon/core/explain/rations.c daemon/core/explain/rations.h \
+  daemon/core/explain/reasons.c daemon/core/explain/reasons.h \
   daemon/core/explain/schedule_explain.c \
   daemon/core/explain/view.c \
   daemon/core/job/attempt_state.c \

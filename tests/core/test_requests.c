@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/core.h"
+#include "core/explain/reasons.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "tap.h"
@@ -681,6 +682,24 @@ START_TEST(every_request_with_an_unknown_field_is_rejected)
 }
 END_TEST
 
+START_TEST(every_pending_reason_has_a_usable_row)
+{
+    const ProtobufCEnumDescriptor *codes = &wafer__job__reason__descriptor;
+
+    for (unsigned i = 0; i < codes->n_values; i++)
+        ck_assert_msg(reason_row(codes->values[i].value), "%s has no row", codes->values[i].name);
+    for (unsigned i = 0; i < codes->n_values; i++) {
+        const struct reason *row = reason_row(codes->values[i].value);
+        ck_assert(!row->is_obstacle == !row->detail);
+        ck_assert_uint_lt(row->checklist_order, codes->n_values);
+        for (unsigned j = 0; row->is_obstacle && j < codes->n_values; j++) {
+            const struct reason *other = reason_row(codes->values[j].value);
+            ck_assert_msg(other->is_obstacle || other > row, "obstacles must come first");
+        }
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("requests");
@@ -704,6 +723,7 @@ int main(void)
     tcase_add_test(tcase, a_grace_without_end_stops_nothing_at_once);
     tcase_add_loop_test(tcase, every_oversized_reason_and_key_is_rejected, 0, 2);
     tcase_add_test(tcase, every_request_with_an_unknown_field_is_rejected);
+    tcase_add_test(tcase, every_pending_reason_has_a_usable_row);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/explain/rations.h"
+#include "core/explain/reasons.h"
 #include "core/job/attempts.h"
 #include "core/placement/claims.h"
 #include "core/placement/reserved.h"
@@ -498,22 +499,8 @@ static const char *why_unknown(const struct core *core, const struct job *job,
 {
     if (is_too_late(job, planned_us(core, job)))
         return "not before its deadline";
-    switch (reason) {
-    case WAFER__JOB__REASON__HeldUser:
-    case WAFER__JOB__REASON__HeldAdmin:
-    case WAFER__JOB__REASON__RetryLimit:
-    case WAFER__JOB__REASON__Diverged:
-    case WAFER__JOB__REASON__FallbackAsk:
-    case WAFER__JOB__REASON__ApprovalNeeded: return "once somebody lets it go";
-    case WAFER__JOB__REASON__QueueStopped: return "once its queue is started";
-    case WAFER__JOB__REASON__Dependency: return "nobody knows how the others end, or when";
-    case WAFER__JOB__REASON__SystemUnavailable: return "once enough systems work";
-    case WAFER__JOB__REASON__NeverFits:
-    case WAFER__JOB__REASON__ClassNotAllowed:
-    case WAFER__JOB__REASON__DependencyNeverSatisfied:
-    case WAFER__JOB__REASON__ReservationConflict: return "not as it is";
-    default: break;
-    }
+    if (reason_row(reason)->no_estimate)
+        return reason_row(reason)->no_estimate;
     if (!job->entry.chunk && quotas_obstacle(job))
         return "nobody knows what those before it leave of its quota";
     return schedule_supply_known(core, job).healthy < job->entry.systems
@@ -537,18 +524,8 @@ const char *forecast_basis(const struct core *core, const struct job *job,
         return why_unknown(core, job, reason);
     if (job->entry.chunk && job->entry.planned_us < INT64_MAX)
         return "its reservation; may be earlier";
-    switch (reason) {
-    case WAFER__JOB__REASON__PreemptWait: return "stops under way; may be earlier";
-    case WAFER__JOB__REASON__BeginTime: return "its begin, and time limits";
-    case WAFER__JOB__REASON__RetryBackoff:
-    case WAFER__JOB__REASON__LaunchFailed: return "its next try, and time limits";
-    case WAFER__JOB__REASON__Dependency: return "limits of those it waits for; may be earlier";
-    case WAFER__JOB__REASON__ArrayLimit: return "limits of its array; may be earlier";
-    case WAFER__JOB__REASON__QuotaUser:
-    case WAFER__JOB__REASON__QuotaProject:
-    case WAFER__JOB__REASON__BudgetSpent: return "limits of those with its quota; may be earlier";
-    default:
-        return may_be_delayed(job, job_pool(core, job)) ? "time limits; others may pass it"
-                                                        : "time limits; may be earlier";
-    }
+    if (reason_row(reason)->estimate_basis)
+        return reason_row(reason)->estimate_basis;
+    return may_be_delayed(job, job_pool(core, job)) ? "time limits; others may pass it"
+                                                    : "time limits; may be earlier";
 }

@@ -9,8 +9,8 @@
 #include "base/timestamp.h"
 #include "core/cluster/health.h"
 #include "core/explain/blockers.h"
+#include "core/explain/reasons.h"
 #include "core/job/attempts.h"
-#include "core/job/dependencies.h"
 #include "core/placement/named.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"
@@ -19,24 +19,6 @@
 static const char *plural(uint32_t count)
 {
     return count == 1 ? "" : "s";
-}
-
-/* Who runs is among the first, as a rule; and lists ask for each that waits. */
-#define ELEMENTS_ASKED 100
-
-static void explain_array(const struct job *job, struct wait *ret)
-{
-    size_t asked = 0;
-
-    ret->reason = WAFER__JOB__REASON__ArrayLimit;
-    ret->detail = text_format("its array runs %u at a time", job->spec->terms.array_parallel);
-    list_foreach (&job->array->elements, link) {
-        const struct job *element = CONTAINER_OF(link, struct job, array_link);
-        if (job_has_systems(element) || element->admitted)
-            ret->blocker_job = element->state.id;
-        if (ret->blocker_job || ++asked == ELEMENTS_ASKED)
-            return;
-    }
 }
 
 char *schedule_shortage_text(const struct core *core, const struct job *job, enum groups_when when)
@@ -91,8 +73,7 @@ static char *avoided_text(const struct core *core, const struct job *job)
                        job_pool(core, job)->name, until);
 }
 
-/* "needs 2 systems of one host", or "needs 2 of s8, s9" */
-static char *need_text(const struct core *core, const struct job *job, uint32_t wanted)
+char *schedule_need_text(const struct core *core, const struct job *job, uint32_t wanted)
 {
     owned(free) char *names = named_text(core, job);
 
@@ -108,7 +89,7 @@ static void explain_resources(const struct core *core, const struct job *job, ui
     uint32_t free = schedule_supply(core, job).free;
     bool is_short = free >= wanted && !schedule_has_place(core, pool, job, wanted, GROUPS_FREE);
     bool avoids = !is_short && blockers_avoided(core, job, wanted);
-    owned(free) char *need = need_text(core, job, wanted);
+    owned(free) char *need = schedule_need_text(core, job, wanted);
 
     ret->reason =
         avoids ? WAFER__JOB__REASON__WaitingForHealthySystem : WAFER__JOB__REASON__Resources;
@@ -159,7 +140,8 @@ static void explain(const struct core *core, const struct job *job, const struct
     }
     struct supply supply = schedule_supply_known(core, job);
     uint32_t wanted = schedule_wants(core, job, &supply);
-    int obstacle = schedule_obstacle(core, job, pool);
+    const struct pending pending = { core, job, pool, supply };
+    const struct reason *obstacle = reason_first_obstacle(&pending, true);
     if (pool->stopped || core->journal_full) {
         ret->reason = WAFER__JOB__REASON__QueueStopped;
         const char *why = pool->stopped ? core_queue(core, pool->name)->state.reason : NULL;
@@ -168,54 +150,9 @@ static void explain(const struct core *core, const struct job *job, const struct
                 ? text_format("queue %s is stopped%s%s", pool->name, why ? ": " : "",
                               why ? why : "")
                 : text_copy("the controller's disk is full, and nothing starts until it has room");
-    } else if (obstacle == WAFER__JOB__REASON__NeverFits) {
-        ret->reason = obstacle;
-        uint32_t most = schedule_most(core, job, pool, &supply);
-        const char *beside =
-            most < supply.known ? " beside those that are kept back as spares" : "";
-        owned(free) char *need = need_text(core, job, wanted);
-        ret->detail =
-            most >= wanted ? schedule_shortage_text(core, job, GROUPS_ALL)
-            : named_any(core, job)
-                ? text_format("%s, and no host has more than %u of them", need, most)
-                : text_format("%s; pool %s has at most %u%s", need, pool->name, most, beside);
-    } else if (obstacle == WAFER__JOB__REASON__Dependency) {
-        const Wafer__DependencyState *open = dependency_open(job);
-        ret->reason = obstacle;
-        ret->detail = dependency_text(open);
-        ret->blocker_job = dependency_blocker(core, open);
-    } else if (obstacle == WAFER__JOB__REASON__DependencyNeverSatisfied) {
-        ret->reason = obstacle;
-        ret->detail = dependency_text(dependency_unmet(job));
-    } else if (obstacle == WAFER__JOB__REASON__PreemptWait) {
-        ret->reason = obstacle;
-        ret->detail = claim_text(core, job, &ret->blocker_job);
-    } else if (obstacle == WAFER__JOB__REASON__BeginTime) {
-        char text[TIMESTAMP_TEXT_SIZE];
-        timestamp_format(job->spec->terms.begin_us, text);
-        ret->reason = obstacle;
-        ret->detail = text_format("begins at %s", text);
-    } else if (obstacle == WAFER__JOB__REASON__ClassNotAllowed) {
-        ret->reason = obstacle;
-        ret->detail = text_format("pool %s no longer takes data of class %s", pool->name,
-                                  level_name(job->spec->terms.level));
-    } else if (obstacle == WAFER__JOB__REASON__ReservationConflict) {
-        ret->reason = obstacle;
-        ret->detail = reserved_refusal(core, job->spec->terms.reservation, NULL, job->state.uid);
-    } else if (obstacle == WAFER__JOB__REASON__SystemUnavailable) {
-        ret->reason = obstacle;
-        ret->detail = named_missing_text(core, job);
-    } else if (obstacle == WAFER__JOB__REASON__ArrayLimit) {
-        explain_array(job, ret);
-    } else if (obstacle == WAFER__JOB__REASON__CheckpointBlocked) {
-        ret->reason = obstacle;
-        ret->detail = text_copy("its newest checkpoint is still being verified");
-    } else if (obstacle >= 0) {
-        int64_t wait_s = (job_not_before_us(core, job) - core->now_us + SECOND_US - 1) / SECOND_US;
-        ret->reason = obstacle;
-        ret->detail = text_format("%s; next try in %lld s",
-                                  job->state.detail ? job->state.detail : "it failed before",
-                                  (long long)wait_s);
+    } else if (obstacle) {
+        ret->reason = obstacle->code;
+        ret->detail = obstacle->detail(&pending, &ret->blocker_job);
     } else if (!job->entry.chunk && (quota = quotas_obstacle(job))) {
         ret->reason = quota_reason(quota);
         ret->detail = quota_text(core, quota, job, ret->is_brief ? NULL : &ret->blocker_job);
@@ -265,7 +202,7 @@ uint32_t schedule_most_for(const struct core *core, const struct job *job)
 
 bool schedule_is_ready(const struct core *core, const struct job *job)
 {
-    return schedule_bar(core, job, job_pool(core, job)) < 0 &&
+    return !schedule_bar(core, job, job_pool(core, job)) &&
            (job->entry.chunk || !quotas_obstacle(job));
 }
 
@@ -296,45 +233,4 @@ uint64_t schedule_position(const struct core *core, const struct job *job)
     const struct pool *pool = job_pool(core, job);
 
     return 1 + scheduler_ahead(pool->scheduler, &job->entry, SIZE_MAX);
-}
-
-static bool is_beyond(const struct quota *quota, uint32_t wanted)
-{
-    return quota && (quota->meter.spent == METER_HOURS || quota_keeps(quota, wanted));
-}
-
-static bool is_budget_spent(const struct job *job)
-{
-    for (int i = 0; i < QUOTA_KINDS; i++) {
-        const struct quota *quota = job_quota(job, (enum quota_kind)i);
-        if (quota && quota->meter.spent == METER_BUDGET)
-            return true;
-    }
-    return false;
-}
-
-bool schedule_is_kept_by(const struct core *core, const struct job *job, Wafer__Job__Reason reason)
-{
-    const struct pool *pool = job_pool(core, job);
-    struct supply supply = schedule_supply(core, job);
-    uint32_t wanted = schedule_wants(core, job, &supply);
-    struct reserved_conflict conflict;
-    switch (reason) {
-    case WAFER__JOB__REASON__ReservationConflict:
-        return schedule_obstacle_holds(core, job, pool, &supply, reason) ||
-               reserved_conflicts(core, job, &conflict);
-    case WAFER__JOB__REASON__QueueStopped: return pool->stopped;
-    case WAFER__JOB__REASON__SystemUnavailable:
-        return wanted > supply.healthy ||
-               !schedule_has_place(core, pool, job, wanted, GROUPS_HEALTHY);
-    case WAFER__JOB__REASON__Resources:
-        if (claim_is_complete(core, job))
-            return false;
-        return wanted > supply.free || !schedule_has_place(core, pool, job, wanted, GROUPS_FREE);
-    case WAFER__JOB__REASON__BudgetSpent: return is_budget_spent(job);
-    case WAFER__JOB__REASON__QuotaUser: return is_beyond(job_quota(job, QUOTA_USER), wanted);
-    case WAFER__JOB__REASON__QuotaProject: return is_beyond(job_quota(job, QUOTA_PROJECT), wanted);
-    case WAFER__JOB__REASON__Priority: return scheduler_ahead(pool->scheduler, &job->entry, 1) > 0;
-    default: return schedule_obstacle_holds(core, job, pool, &supply, reason);
-    }
 }

@@ -5,6 +5,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "core/cluster/health.h"
+#include "core/explain/reasons.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
@@ -47,123 +48,26 @@ bool pool_takes(const struct pool *pool, Wafer__Label__Level level)
 
 /* ---- why not ---- */
 
-static bool waits_after_failure(const struct core *core, const struct job *job)
-{
-    return job_not_before_us(core, job) > core->now_us;
-}
-
-/* As many elements run as may, or are about to. */
-static bool array_is_full(const struct job *job)
-{
-    const struct job_terms *terms = &job->spec->terms;
-
-    return job->array && terms->array_parallel &&
-           job->array->running + job->array->waiting - job->admitted >= terms->array_parallel;
-}
-
-static bool awaits_checkpoint(const struct core *core, const struct job *job)
-{
-    return (job->unsettled && checkpoint_is_awaited(job)) ||
-           (job->state.origin && origin_is_awaited(core, job));
-}
-
-/* What keeps this one job from starting, whatever the pool has free; the first is what people are
- * told. */
-static const Wafer__Job__Reason own_reasons[] = {
-    WAFER__JOB__REASON__DependencyNeverSatisfied,
-    WAFER__JOB__REASON__Dependency,
-    WAFER__JOB__REASON__BeginTime,
-    WAFER__JOB__REASON__ClassNotAllowed,
-    WAFER__JOB__REASON__LaunchFailed,
-    WAFER__JOB__REASON__RetryBackoff,
-    WAFER__JOB__REASON__CheckpointBlocked,
-    WAFER__JOB__REASON__PreemptWait,
-    WAFER__JOB__REASON__ArrayLimit,
-    WAFER__JOB__REASON__NeverFits,
-    WAFER__JOB__REASON__ReservationConflict,
-    WAFER__JOB__REASON__SystemUnavailable,
-};
-
-bool schedule_obstacle_holds(const struct core *core, const struct job *job,
-                             const struct pool *pool, const struct supply *supply,
-                             Wafer__Job__Reason reason)
-{
-    const struct job_terms *terms = &job->spec->terms;
-
-    switch (reason) {
-    case WAFER__JOB__REASON__DependencyNeverSatisfied: return dependency_unmet(job);
-    case WAFER__JOB__REASON__Dependency: return dependency_open(job);
-    case WAFER__JOB__REASON__BeginTime: return terms->begin_us > core->now_us;
-    case WAFER__JOB__REASON__PreemptWait: return job->has_claim;
-    case WAFER__JOB__REASON__ClassNotAllowed: return !pool_takes(pool, terms->level);
-    case WAFER__JOB__REASON__LaunchFailed:
-        return waits_after_failure(core, job) && job->state.launch_refusals;
-    case WAFER__JOB__REASON__RetryBackoff:
-        /* The verdict on its checkpoint may say that it got on: then there is none. */
-        return waits_after_failure(core, job) && !job->state.launch_refusals &&
-               !awaits_checkpoint(core, job);
-    case WAFER__JOB__REASON__CheckpointBlocked: return awaits_checkpoint(core, job);
-    case WAFER__JOB__REASON__ArrayLimit: return array_is_full(job);
-    case WAFER__JOB__REASON__NeverFits:
-        return pool->systems &&
-               (schedule_wants(core, job, supply) > schedule_most(core, job, pool, supply) ||
-                !schedule_has_place(core, pool, job, schedule_wants(core, job, supply),
-                                    GROUPS_ALL));
-    case WAFER__JOB__REASON__ReservationConflict: return reserved_is_missing(core, job);
-    case WAFER__JOB__REASON__SystemUnavailable: /* others wait in the queue until more work */
-        return named_any(core, job) && schedule_wants(core, job, supply) > supply->healthy;
-    default: return false;
-    }
-}
-
 int64_t schedule_keeps_place_us(const struct job *job)
 {
     return job->state.attempt ? later_us(job_waiting_since_us(job), PLACE_KEPT_US) : INT64_MIN;
 }
 
-/* It is over soon, and no fault of the job: that takes its turn meanwhile. */
-static bool is_brief(const struct core *core, const struct job *job, Wafer__Job__Reason reason)
+const struct reason *schedule_bar(const struct core *core, const struct job *job,
+                                  const struct pool *pool)
 {
-    int64_t until_us = schedule_keeps_place_us(job);
+    const struct pending pending = { core, job, pool, schedule_supply_known(core, job) };
 
-    return (reason == WAFER__JOB__REASON__CheckpointBlocked && core->now_us < until_us) ||
-           (reason == WAFER__JOB__REASON__RetryBackoff && spares_are_for(job) &&
-            job->state.not_before_us <= until_us);
+    return reason_first_obstacle(&pending, false);
 }
 
-bool schedule_is_put_off(const struct core *core, const struct job *job)
+/* As many elements run as may, or are about to. */
+bool array_is_full(const struct job *job)
 {
-    return awaits_checkpoint(core, job) || waits_after_failure(core, job);
-}
+    const struct job_terms *terms = &job->spec->terms;
 
-bool schedule_keeps_place(const struct core *core, const struct job *job)
-{
-    return is_brief(core, job,
-                    awaits_checkpoint(core, job) ? WAFER__JOB__REASON__CheckpointBlocked
-                                                 : WAFER__JOB__REASON__RetryBackoff);
-}
-
-/* The first, of those too that are brief or not. */
-static int first_obstacle(const struct core *core, const struct job *job, const struct pool *pool,
-                          bool brief_too)
-{
-    const struct supply supply = schedule_supply_known(core, job);
-
-    for (size_t i = 0; i < ELEMENTS(own_reasons); i++)
-        if (schedule_obstacle_holds(core, job, pool, &supply, own_reasons[i]) &&
-            (brief_too || !is_brief(core, job, own_reasons[i])))
-            return (int)own_reasons[i];
-    return -1;
-}
-
-int schedule_obstacle(const struct core *core, const struct job *job, const struct pool *pool)
-{
-    return first_obstacle(core, job, pool, true);
-}
-
-int schedule_bar(const struct core *core, const struct job *job, const struct pool *pool)
-{
-    return first_obstacle(core, job, pool, false);
+    return job->array && terms->array_parallel &&
+           job->array->running + job->array->waiting - job->admitted >= terms->array_parallel;
 }
 
 void schedule_start(struct core *core, struct job *job, struct system *const *systems,
@@ -238,14 +142,6 @@ static void leave_parked(struct pool *pool, struct job *job)
     if (pool->shelved == &job->parked_link)
         pool->shelved = pool->shelved->previous;
     quotas_unpark(job);
-}
-
-/* What keeps it is told of by a timer or a record of its own: passes need not look at it. */
-static bool is_dormant(Wafer__Job__Reason obstacle)
-{
-    return obstacle == WAFER__JOB__REASON__Dependency ||
-           obstacle == WAFER__JOB__REASON__DependencyNeverSatisfied ||
-           obstacle == WAFER__JOB__REASON__BeginTime;
 }
 
 int64_t schedule_score(const struct core *core, const struct job *job,
@@ -363,19 +259,19 @@ static void place(struct core *core, struct pool *pool, struct job *job)
     set_demand(job);
     set_terms(core, pool, job);
     named_choose(core, job);
-    int obstacle = schedule_bar(core, job, pool);
+    const struct reason *obstacle = schedule_bar(core, job, pool);
     if (!job->has_claim) /* which is for as many as it was laid for */
         job->entry.systems = schedule_wants(core, job, &supply);
     job->is_barred = is_shut_out(core, pool, job);
-    struct quota *quota = obstacle < 0 ? quotas_obstacle(job) : NULL;
+    struct quota *quota = obstacle ? NULL : quotas_obstacle(job);
     if (job->has_claim) { /* until the next pass takes it, whatever keeps the job by now */
         list_push_tail(&pool->dormant, &job->parked_link);
         admit(job); /* as before it was laid: the systems are as good as its own */
-    } else if (obstacle == WAFER__JOB__REASON__ArrayLimit) {
+    } else if (obstacle && obstacle->wait_list == WAIT_ARRAY) {
         park(&job->array->parked, job->array->parked.previous, job);
-    } else if (obstacle >= 0 && is_dormant((Wafer__Job__Reason)obstacle)) {
+    } else if (obstacle && obstacle->wait_list == WAIT_DORMANT) {
         list_push_tail(&pool->dormant, &job->parked_link);
-    } else if (obstacle >= 0) {
+    } else if (obstacle) {
         park(&pool->parked, pool->shelved, job);
         pool->shelved = &job->parked_link;
     } else if (quota) {
@@ -457,7 +353,7 @@ static bool keeps_place(struct core *core, struct pool *pool, struct job *job)
 {
     const struct supply supply = schedule_supply_known(core, job);
 
-    if (!named_is_chosen(core, job) || schedule_bar(core, job, pool) >= 0 ||
+    if (!named_is_chosen(core, job) || schedule_bar(core, job, pool) ||
         schedule_wants(core, job, &supply) != job->entry.systems ||
         reserved_number(core, job) != job->entry.reservation ||
         planned_limit_us(job) != job->entry.limit_us)
@@ -570,15 +466,6 @@ static void review_all(struct core *core, struct pool *pool)
     quotas_reopen(core); /* windows may bar those no longer that are parked there */
 }
 
-/* It is the same for all who ask the same of the pool, until something happens to them. */
-static bool is_of_pool(int obstacle)
-{
-    return obstacle == WAFER__JOB__REASON__ClassNotAllowed ||
-           obstacle == WAFER__JOB__REASON__NeverFits ||
-           obstacle == WAFER__JOB__REASON__ReservationConflict ||
-           obstacle == WAFER__JOB__REASON__SystemUnavailable;
-}
-
 static bool is_as_submitted(const struct job *job)
 {
     return !job->state.epoch && !job->state.has_systems_count && !job->state.queue;
@@ -596,9 +483,9 @@ static void unpark(struct core *core, struct pool *pool)
             is_as_submitted(job))
             continue;
         named_choose(core, job);
-        int obstacle = schedule_bar(core, job, pool);
-        kept = is_of_pool(obstacle) && is_as_submitted(job) ? job : NULL;
-        if (obstacle >= 0)
+        const struct reason *obstacle = schedule_bar(core, job, pool);
+        kept = obstacle && obstacle->is_shared && is_as_submitted(job) ? job : NULL;
+        if (obstacle)
             continue;
         leave_parked(pool, job);
         place_in_queue(core, pool, job);

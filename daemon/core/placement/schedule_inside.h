@@ -5,17 +5,16 @@
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
-bool schedule_obstacle_holds(const struct core *core, const struct job *job,
-                             const struct pool *pool, const struct supply *supply,
-                             Wafer__Job__Reason reason);
 /* The most systems of one host that the job could ever have. */
 uint32_t schedule_most(const struct core *core, const struct job *job, const struct pool *pool,
                        const struct supply *supply);
-/* -1: nothing. A job that has one lets those behind it pass. */
-int schedule_obstacle(const struct core *core, const struct job *job, const struct pool *pool);
-/* The same, but one that is over soon after an interruption does not count: such a job keeps its
- * place, and schedule_is_put_off(). */
-int schedule_bar(const struct core *core, const struct job *job, const struct pool *pool);
+/* The obstacle that keeps the job out of the queue, or NULL. A brief obstacle after an interruption
+ * does not count: such a job keeps its place, and schedule_is_put_off(). */
+const struct reason *schedule_bar(const struct core *core, const struct job *job,
+                                  const struct pool *pool);
+bool array_is_full(const struct job *job);
+/* "needs 2 systems of one host", or "needs 2 of s8, s9". The caller frees it. */
+char *schedule_need_text(const struct core *core, const struct job *job, uint32_t wanted);
 /* How many systems the job gets: what it asks for; a restart may do with fewer when its pool has
  * had no more that work for a while, and who was moved to another pool when that has no more. */
 uint32_t schedule_wants(const struct core *core, const struct job *job,

@@ -8,15 +8,14 @@
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
+#include "core/explain/reasons.h"
 #include "core/job/attempts.h"
-#include "core/job/dependencies.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
 
 #define SYSTEMS_SHOWN 1000
 
-typedef Wafer__Explanation__Check Check;
 typedef Wafer__Explanation__SystemUse SystemUse;
 
 struct explaining {
@@ -24,7 +23,7 @@ struct explaining {
     const struct core *core;
     const struct job *job;
     Wafer__Explanation *ret;
-    size_t system_capacity, check_capacity;
+    size_t system_capacity;
 };
 
 static void add_system(struct explaining *explaining, const struct system *system)
@@ -82,123 +81,6 @@ static void explain_systems(struct explaining *explaining, const struct pool *po
             if (system->pool == pool && explaining->ret->n_systems < SYSTEMS_SHOWN)
                 add_system(explaining, system);
         }
-}
-
-/* Takes `text`. */
-static void add_check(struct explaining *explaining, Wafer__Job__Reason reason, char *text)
-{
-    Wafer__Explanation *ret = explaining->ret;
-
-    ARRAY_RESERVE(ret->checks, ret->n_checks, explaining->check_capacity);
-    Check *check = ret->checks[ret->n_checks++] = NEW(Check);
-    wafer__explanation__check__init(check);
-    check->reason = reason;
-    check->holds = schedule_is_kept_by(explaining->core, explaining->job, reason);
-    check->text = text;
-}
-
-static void explain_quota(struct explaining *explaining, enum quota_kind kind,
-                          Wafer__Job__Reason reason, const char *whose)
-{
-    const struct quota *quota = job_quota(explaining->job, kind);
-
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-
-    if (!quota || explaining->ret->job->reason->code == reason)
-        return;
-    const struct quota_limits *limits = &quota->limits;
-    if (limits->systems != QUOTA_UNLIMITED)
-        buffer_format(&text, "%u of %u systems", quota->used, limits->systems);
-    if (limits->system_us != INT64_MAX)
-        buffer_format(&text, "%s%lld of %lld system-hours", text.length ? ", " : "",
-                      (long long)(meter_reading(explaining->core, quota).system_us / HOUR_US),
-                      (long long)(limits->system_us / HOUR_US));
-    if (!text.length)
-        return;
-    owned(free) char *used = buffer_text(&text);
-    add_check(explaining, reason, text_format("quota of its %s (%s used)", whose, used));
-}
-
-static void explain_budget(struct explaining *explaining)
-{
-    static const char *const whose[] = { "user", "project", "queue" };
-
-    if (explaining->ret->job->reason->code == WAFER__JOB__REASON__BudgetSpent)
-        return;
-    for (int i = 0; i < QUOTA_KINDS; i++) {
-        const struct quota *quota = job_quota(explaining->job, (enum quota_kind)i);
-        if (!quota || quota->limits.budget_micro == INT64_MAX)
-            continue;
-        owned(free) char *budget = meter_budget_text(explaining->core, quota);
-        add_check(explaining, WAFER__JOB__REASON__BudgetSpent,
-                  text_format("budget of its %s (%s)", whose[i], budget));
-        return;
-    }
-}
-
-static void explain_resources(struct explaining *explaining)
-{
-    const struct core *core = explaining->core;
-    uint32_t wanted = schedule_systems_for(core, explaining->job);
-    owned(free) char *shortage = schedule_shortage_text(core, explaining->job, GROUPS_FREE);
-
-    add_check(explaining, WAFER__JOB__REASON__Resources,
-              claim_is_complete(core, explaining->job)
-                  ? text_format("systems (needs %u, which are kept for it)", wanted)
-              : shortage ? text_format("systems (%s)", shortage)
-                         : text_format("systems (needs %u of one host, %u free)", wanted,
-                                       schedule_supply(core, explaining->job).free));
-}
-
-/* Every reason of this version but the primary one, with the fact that says whether it holds. */
-static void explain_checks(struct explaining *explaining)
-{
-    const struct job *job = explaining->job;
-    const struct pool *pool = job_pool(explaining->core, job);
-    const Wafer__Explanation *ret = explaining->ret;
-    Wafer__Job__Reason primary = ret->job->reason->code;
-    bool was_refused = job->state.launch_refusals > 0;
-    uint32_t failures = was_refused ? job->state.launch_refusals : job->state.failures;
-
-    if (primary != WAFER__JOB__REASON__Dependency && job->state.n_after) {
-        const Wafer__DependencyState *open = dependency_open(job);
-        add_check(explaining, WAFER__JOB__REASON__Dependency,
-                  open ? dependency_text(open) : text_copy("dependencies (all are met)"));
-    }
-    if (primary != WAFER__JOB__REASON__BeginTime && job->spec->terms.begin_us != INT64_MIN) {
-        char text[TIMESTAMP_TEXT_SIZE];
-        timestamp_format(job->spec->terms.begin_us, text);
-        add_check(explaining, WAFER__JOB__REASON__BeginTime, text_format("begin (%s)", text));
-    }
-    /* Whether windows would keep it shows only where enough systems are idle. */
-    if (primary != WAFER__JOB__REASON__ReservationConflict && pool->is_reserved &&
-        !schedule_is_kept_by(explaining->core, job, WAFER__JOB__REASON__Resources))
-        add_check(explaining, WAFER__JOB__REASON__ReservationConflict, text_copy("reservations"));
-    if (primary != WAFER__JOB__REASON__QueueStopped)
-        add_check(explaining, WAFER__JOB__REASON__QueueStopped,
-                  text_format("queue %s is %s", pool->name, pool->stopped ? "stopped" : "started"));
-    if (primary != WAFER__JOB__REASON__Priority)
-        add_check(explaining, WAFER__JOB__REASON__Priority,
-                  text_format("priority (position %llu of %llu)", (unsigned long long)ret->position,
-                              (unsigned long long)ret->queued));
-    if (primary != WAFER__JOB__REASON__Resources && primary != WAFER__JOB__REASON__NeverFits &&
-        primary != WAFER__JOB__REASON__SystemUnavailable)
-        explain_resources(explaining);
-    if (primary != WAFER__JOB__REASON__RetryBackoff && primary != WAFER__JOB__REASON__LaunchFailed)
-        add_check(
-            explaining,
-            was_refused ? WAFER__JOB__REASON__LaunchFailed : WAFER__JOB__REASON__RetryBackoff,
-            text_format("retries (%u failure%s in a row)", failures, failures == 1 ? "" : "s"));
-    if (primary != WAFER__JOB__REASON__ArrayLimit && job->array && job->spec->terms.array_parallel)
-        add_check(explaining, WAFER__JOB__REASON__ArrayLimit,
-                  text_format("array limit (%u of %u run)", job->array->running,
-                              job->spec->terms.array_parallel));
-    explain_quota(explaining, QUOTA_USER, WAFER__JOB__REASON__QuotaUser, "user");
-    explain_quota(explaining, QUOTA_PROJECT, WAFER__JOB__REASON__QuotaProject, "project");
-    explain_budget(explaining);
-    if (primary != WAFER__JOB__REASON__CheckpointBlocked && job->state.attempt)
-        add_check(explaining, WAFER__JOB__REASON__CheckpointBlocked,
-                  text_copy("verification of its newest checkpoint"));
 }
 
 static char *share_text(const struct account *account)
@@ -271,7 +153,7 @@ static void explain_waiting(struct explaining *explaining)
         SET(ret, position, schedule_position(explaining->core, job));
         SET(ret, queued, pool->queued);
         explain_score(explaining);
-        explain_checks(explaining);
+        reasons_add_checklist(explaining->core, job, ret);
     }
 }
 

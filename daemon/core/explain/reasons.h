@@ -1,0 +1,57 @@
+/* reasons — one table row for each reason why a job is pending or held.
+ *
+ * An obstacle is a reason that belongs to the job itself, whatever its pool has free. A job with an
+ * obstacle is kept out of the scheduler's queue, so the jobs behind it can start. The other reasons
+ * are chosen by schedule_explain.c (pool capacity) and view.c (held jobs). */
+#ifndef WAFERD_CORE_REASONS_H
+#define WAFERD_CORE_REASONS_H
+
+#include "core/state/state.h"
+
+/* The pending job that a row is asked about. Its pool exists. */
+struct pending {
+    const struct core *core;
+    const struct job *job;
+    const struct pool *pool;
+    struct supply supply;
+};
+
+/* Where a job with an obstacle waits, which decides when it is checked again. */
+enum wait_list {
+    WAIT_PARKED,  /* before each scheduling pass */
+    WAIT_DORMANT, /* when a timer or a record calls schedule_review() */
+    WAIT_ARRAY,   /* when an element of its array ends */
+};
+
+struct reason {
+    Wafer__Job__Reason code;
+
+    /* Obstacles only. */
+    enum wait_list wait_list;
+    bool (*is_obstacle)(const struct pending *pending);
+    /* The obstacle ends soon, so the job keeps its place in the queue. May be NULL. */
+    bool (*is_brief)(const struct pending *pending);
+    /* Allocates the text shown with the reason, and may name a blocking job. */
+    char *(*detail)(const struct pending *pending, uint64_t *ret_blocker);
+    bool is_shared; /* the same for one user's identical jobs, so one check covers them all */
+
+    /* The checklist of `wafer explain`. Lines are sorted by `checklist_order`, which is below the
+     * number of rows. */
+    unsigned checklist_order;
+    /* Allocates the line, or returns NULL to omit it. */
+    char *(*checklist)(const struct pending *pending, const Wafer__Explanation *explanation);
+    /* Whether the reason alone would block the job. NULL: as `is_obstacle`. */
+    bool (*holds)(const struct pending *pending);
+
+    /* What an estimated start is based on, and why there is none. NULL: the general text. */
+    const char *estimate_basis, *no_estimate;
+};
+
+const struct reason *reason_row(Wafer__Job__Reason code); /* NULL: the table lacks it */
+/* The job's obstacle of the highest precedence, or NULL. */
+const struct reason *reason_first_obstacle(const struct pending *pending, bool brief_too);
+/* Fill in the checks of an explanation that already has its job, position and queue length. */
+void reasons_add_checklist(const struct core *core, const struct job *job,
+                           Wafer__Explanation *explanation);
+
+#endif
