@@ -11,6 +11,7 @@ libdaemon_a_SOURCES = \
   daemon/api/streams.c daemon/api/streams.h \
   daemon/async/workers.c daemon/async/workers.h \
   daemon/config/options.c daemon/config/options.h \
+  daemon/config/policy_files.c daemon/config/policy_files.h \
   daemon/config/settings.c daemon/config/settings.h \
   daemon/config/webhook_settings.c daemon/config/webhook_settings.h \
   daemon/controller/dev.c daemon/controller/dev.h \

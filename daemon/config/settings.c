@@ -5,9 +5,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "config/recovery_file.h"
-#include "config/roles.h"
-#include "config/scheduling_file.h"
+#include "config/policy_files.h"
 #include "config/webhook_settings.h"
 #include "model/job_name.h"
 #include "model/limits.h"
@@ -85,43 +83,16 @@ static unsigned classes_of(const Wafer__Pool *pool)
 
 /* ---- policies ---- */
 
-static void read_roles(struct settings *settings, const char *dir, struct buffer *errors,
-                       struct absent *absent)
+static void read_policies(struct settings *settings, const char *dir, struct buffer *errors,
+                          struct absent *absent)
 {
-    owned(free) char *path = text_format("%s/roles.yaml", dir);
-    owned(findings_done) struct findings findings = { .file = path,
-                                                      .lines = errors,
-                                                      .absent = absent };
-
-    roles_read(&findings, &settings->roles, &settings->access);
-}
-
-static void read_scheduling(struct settings *settings, const char *dir, struct buffer *errors,
-                            struct absent *absent)
-{
-    owned(free) char *path = text_format("%s/scheduling.yaml", dir);
-    owned(findings_done) struct findings findings = { .file = path,
-                                                      .lines = errors,
-                                                      .absent = absent };
-
-    scheduling_file_read(&findings, &settings->scheduling);
-    if (settings->scheduling) {
-        settings->schedule = scheduling_file_rules(settings->scheduling);
-        settings->preempt = scheduling_file_preempt(settings->scheduling);
-        scheduling_file_quotas(&findings, settings->scheduling, settings->pools,
-                               settings->pool_count, &settings->quotas);
+    for (const struct policy_file *file = policy_files; file->name; file++) {
+        owned(free) char *path = text_format("%s/%s", dir, file->name);
+        owned(findings_done) struct findings findings = { .file = path,
+                                                          .lines = errors,
+                                                          .absent = absent };
+        file->read(settings, &findings);
     }
-}
-
-static void read_recovery(struct settings *settings, const char *dir, struct buffer *errors)
-{
-    owned(free) char *path = text_format("%s/recovery.yaml", dir);
-    owned(findings_done) struct findings findings = { .file = path, .lines = errors };
-
-    recovery_file_read(&findings, &settings->recovery);
-    if (settings->recovery)
-        recovery_file_check_pools(&findings, settings->recovery, settings->pools,
-                                  settings->pool_count);
 }
 
 /* ---- the site ---- */
@@ -207,11 +178,8 @@ struct settings *settings_free(struct settings *settings)
     free(settings->pools);
     webhook_settings_free(settings);
     wafer__site__free_unpacked(settings->site, NULL);
-    wafer__roles__free_unpacked(settings->roles, NULL);
-    wafer__scheduling__free_unpacked(settings->scheduling, NULL);
-    free((void *)settings->quotas.items);
-    wafer__recovery__free_unpacked(settings->recovery, NULL);
-    access_free(settings->access);
+    for (const struct policy_file *file = policy_files; file->name; file++)
+        file->free(settings);
     free(settings->path);
     free(settings->state_dir);
     free(settings->vault_dir);
@@ -243,12 +211,9 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
     for (size_t i = 0; i < site->n_pools; i++)
         add_pool(settings, site->pools[i]->name, site->pools[i]->platform,
                  classes_of(site->pools[i]), errors);
-    settings->schedule = scheduling_file_default();
-    if (site->policies_dir) {
-        read_roles(settings, site->policies_dir, errors, absent);
-        read_scheduling(settings, site->policies_dir, errors, absent);
-        read_recovery(settings, site->policies_dir, errors);
-    }
+    policy_files_init(settings);
+    if (site->policies_dir)
+        read_policies(settings, site->policies_dir, errors, absent);
     if (errors->length > 0)
         return absent && absent->unanswered ? -EAGAIN : -EINVAL;
     *ret = TAKE(settings);
@@ -270,7 +235,7 @@ int settings_dev(const struct options *options, const char *platforms_dir, struc
     settings->speed = options->speed;
     settings->lease_us = LEASE_US;
     settings->snapshot_every = SNAPSHOT_EVERY;
-    settings->schedule = scheduling_file_default();
+    policy_files_init(settings);
     for (size_t i = 0; i < options->pool_count; i++)
         add_pool(settings, options->pools[i].name, options->pools[i].platform, 0, errors);
     if (errors->length > 0)

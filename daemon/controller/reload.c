@@ -10,8 +10,7 @@
 #include "base/digest.h"
 #include "base/memory.h"
 #include "config/findings.h"
-#include "config/recovery_file.h"
-#include "config/scheduling_file.h"
+#include "config/policy_files.h"
 #include "config/webhook_settings.h"
 #include "log/log.h"
 #include "model/bind.h"
@@ -108,34 +107,21 @@ static void compare_platforms(const struct comparison *comparison)
 
 /* ---- policies ---- */
 
-static const char *const policy_names[] = { "roles.yaml", "scheduling.yaml", "recovery.yaml" };
-
-/* As they are named there; NULL: there is no such file. */
-static void policy_files(const struct settings *settings,
-                         const ProtobufCMessage *ret[static ELEMENTS(policy_names)])
-{
-    ret[0] = settings->roles ? &settings->roles->base : NULL;
-    ret[1] = settings->scheduling ? &settings->scheduling->base : NULL;
-    ret[2] = settings->recovery ? &settings->recovery->base : NULL;
-}
-
 int settings_may_follow(const struct settings *running, const struct settings *fresh,
                         struct buffer *errors)
 {
-    const ProtobufCMessage *before[ELEMENTS(policy_names)], *after[ELEMENTS(policy_names)];
     int r = 0;
 
-    policy_files(running, before);
-    policy_files(fresh, after);
-    for (size_t i = 0; i < ELEMENTS(policy_names); i++) {
-        if (!before[i] || !after[i] || policy_serial(after[i]) > policy_serial(before[i]) ||
-            message_is_equal(before[i], after[i]))
+    for (const struct policy_file *file = policy_files; file->name; file++) {
+        const ProtobufCMessage *before = file->message(running), *after = file->message(fresh);
+        if (!before || !after || policy_serial(after) > policy_serial(before) ||
+            message_is_equal(before, after))
             continue;
         buffer_format(errors,
                       "%s/%s: serial: %" PRIu64 " is not above %" PRIu64
                       ", that of the rules in force, which say something else\n",
-                      fresh->site->policies_dir, policy_names[i], policy_serial(after[i]),
-                      policy_serial(before[i]));
+                      fresh->site->policies_dir, file->name, policy_serial(after),
+                      policy_serial(before));
         r = -EINVAL;
     }
     return r;
@@ -145,7 +131,7 @@ int settings_may_follow(const struct settings *running, const struct settings *f
 static bool has_changed(const char *name, const ProtobufCMessage *running,
                         const ProtobufCMessage *fresh, struct reload_report *report)
 {
-    if (policy_serial(running) == policy_serial(fresh))
+    if (!running == !fresh && policy_serial(running) == policy_serial(fresh))
         return false;
     buffer_format(&report->applied, "%s: serial %" PRIu64 " -> %" PRIu64 "\n", name,
                   policy_serial(running), policy_serial(fresh));
@@ -153,32 +139,9 @@ static bool has_changed(const char *name, const ProtobufCMessage *running,
     return true;
 }
 
-static void apply_rules(struct settings *running, struct settings *fresh,
-                        struct reload_report *report)
+static void apply_policies(struct settings *running, struct settings *fresh,
+                           struct reload_report *report)
 {
-    const ProtobufCMessage *before[ELEMENTS(policy_names)], *after[ELEMENTS(policy_names)];
-
-    policy_files(running, before);
-    policy_files(fresh, after);
-    if (has_changed(policy_names[1], before[1], after[1], report)) {
-        wafer__scheduling__free_unpacked(running->scheduling, NULL);
-        running->scheduling = TAKE(fresh->scheduling);
-        running->schedule = fresh->schedule;
-        running->preempt = fresh->preempt;
-        free((void *)running->quotas.items);
-        running->quotas = fresh->quotas;
-        fresh->quotas = (struct quota_rules){ .items = NULL };
-    }
-    if (has_changed(policy_names[2], before[2], after[2], report)) {
-        wafer__recovery__free_unpacked(running->recovery, NULL);
-        running->recovery = TAKE(fresh->recovery);
-    }
-}
-
-static void apply_roles(struct settings *running, struct settings *fresh,
-                        struct reload_report *report)
-{
-    uint64_t before = running->roles ? running->roles->serial : 0;
     char **dir = &running->site->policies_dir;
 
     if (!*dir || strcmp(*dir, fresh->site->policies_dir) != 0) {
@@ -188,15 +151,9 @@ static void apply_roles(struct settings *running, struct settings *fresh,
         free(*dir);
         *dir = text_copy(fresh->site->policies_dir);
     }
-    if (running->roles && before == fresh->roles->serial)
-        return;
-    buffer_format(&report->applied, "roles.yaml: serial %" PRIu64 " -> %" PRIu64 "\n", before,
-                  fresh->roles->serial);
-    report->applied_count++;
-    wafer__roles__free_unpacked(running->roles, NULL);
-    access_free(running->access);
-    running->roles = TAKE(fresh->roles);
-    running->access = TAKE(fresh->access);
+    for (const struct policy_file *file = policy_files; file->name; file++)
+        if (has_changed(file->name, file->message(running), file->message(fresh), report))
+            file->swap(running, fresh);
 }
 
 static Wafer__Pool *pool_named(const Wafer__Site *site, const char *name)
@@ -247,10 +204,8 @@ void settings_apply(struct settings *running, struct settings *fresh, struct rel
 {
     struct comparison comparison = { running, fresh, report };
 
-    if (fresh->site->policies_dir) { /* else all its rules go, and that waits for a restart */
-        apply_roles(running, fresh, report);
-        apply_rules(running, fresh, report);
-    }
+    if (fresh->site->policies_dir) /* else all its rules go, and that waits for a restart */
+        apply_policies(running, fresh, report);
     apply_classes(running, fresh, report);
     apply_webhooks(running, fresh, report);
     compare_platforms(&comparison);
@@ -310,7 +265,6 @@ static void add_digest(struct buffer *text, const struct buffer *packed)
 
 char *settings_text(const struct settings *settings)
 {
-    const ProtobufCMessage *files[ELEMENTS(policy_names)];
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
 
@@ -319,13 +273,13 @@ char *settings_text(const struct settings *settings)
         message_pack(&settings->platforms[i]->base, &packed);
     buffer_append_text(&text, "site and platforms");
     add_digest(&text, &packed);
-    policy_files(settings, files);
-    for (size_t i = 0; i < ELEMENTS(policy_names); i++) {
-        if (!files[i])
+    for (const struct policy_file *file = policy_files; file->name; file++) {
+        const ProtobufCMessage *message = file->message(settings);
+        if (!message)
             continue;
         buffer_clear(&packed);
-        message_pack(files[i], &packed);
-        buffer_format(&text, ", %s serial %" PRIu64, policy_names[i], policy_serial(files[i]));
+        message_pack(message, &packed);
+        buffer_format(&text, ", %s serial %" PRIu64, file->name, policy_serial(message));
         add_digest(&text, &packed);
     }
     return buffer_text(&text);
@@ -353,26 +307,13 @@ static void record(struct daemon *daemon, uid_t uid, bool refused, const struct 
 void daemon_set_policies(struct daemon *daemon)
 {
     struct settings *settings = daemon->settings;
-    const struct score_rules scores = scheduling_file_scores(settings->scheduling);
-    const struct recovery_rules recovery = recovery_file_rules(settings->recovery);
-    size_t share_count;
-    owned(free) struct score_share *shares =
-        scheduling_file_shares(settings->scheduling, &share_count);
 
-    if (settings->access)
-        core_set_access(daemon->core, TAKE(settings->access));
-    for (size_t i = 0; i < settings->pool_count; i++) {
+    for (size_t i = 0; i < settings->pool_count; i++)
         core_set_classes(daemon->core, i, settings->pools[i].classes);
-        core_set_spares(daemon->core, i,
-                        recovery_file_spares(settings->recovery, settings->pools[i].name));
-    }
     core_set_webhooks(daemon->core, settings->webhooks, settings->webhook_count,
                       settings->notify_allow, settings->notify_allow_count);
-    core_set_schedule(daemon->core, &settings->schedule);
-    core_set_preempt(daemon->core, &settings->preempt);
-    core_set_scores(daemon->core, &scores, shares, share_count);
-    core_set_quotas(daemon->core, &settings->quotas);
-    core_set_recovery(daemon->core, &recovery);
+    for (const struct policy_file *file = policy_files; file->name; file++)
+        file->install(settings, daemon->core);
 }
 
 /* A credential is given at the start alone: one that is new waits for that. */

@@ -1,0 +1,139 @@
+#include "config/policy_files.h"
+
+#include <stdlib.h>
+
+#include "config/recovery_file.h"
+#include "config/roles.h"
+#include "config/scheduling_file.h"
+
+#define SWAP(a, b)                                                                                 \
+    do {                                                                                           \
+        typeof(a) swapped = (a);                                                                   \
+        (a) = (b);                                                                                 \
+        (b) = swapped;                                                                             \
+    } while (0)
+
+/* ---- roles.yaml ---- */
+
+static const ProtobufCMessage *roles_message(const struct settings *settings)
+{
+    return (const ProtobufCMessage *)settings->roles;
+}
+
+static void read_roles(struct settings *settings, struct findings *findings)
+{
+    roles_read(findings, &settings->roles, &settings->access);
+}
+
+static void free_roles(struct settings *settings)
+{
+    wafer__roles__free_unpacked(settings->roles, NULL);
+    access_free(settings->access);
+}
+
+static void swap_roles(struct settings *a, struct settings *b)
+{
+    SWAP(a->roles, b->roles);
+    SWAP(a->access, b->access);
+}
+
+static void install_roles(struct settings *settings, struct core *core)
+{
+    if (settings->access)
+        core_set_access(core, TAKE(settings->access));
+}
+
+/* ---- scheduling.yaml ---- */
+
+static const ProtobufCMessage *scheduling_message(const struct settings *settings)
+{
+    return (const ProtobufCMessage *)settings->scheduling;
+}
+
+static void read_scheduling(struct settings *settings, struct findings *findings)
+{
+    scheduling_file_read(findings, &settings->scheduling);
+    if (!settings->scheduling)
+        return;
+    settings->schedule = scheduling_file_rules(settings->scheduling);
+    settings->preempt = scheduling_file_preempt(settings->scheduling);
+    scheduling_file_quotas(findings, settings->scheduling, settings->pools, settings->pool_count,
+                           &settings->quotas);
+}
+
+static void free_scheduling(struct settings *settings)
+{
+    wafer__scheduling__free_unpacked(settings->scheduling, NULL);
+    free((void *)settings->quotas.items);
+}
+
+static void swap_scheduling(struct settings *a, struct settings *b)
+{
+    SWAP(a->scheduling, b->scheduling);
+    SWAP(a->schedule, b->schedule);
+    SWAP(a->preempt, b->preempt);
+    SWAP(a->quotas, b->quotas);
+}
+
+static void install_scheduling(struct settings *settings, struct core *core)
+{
+    const struct score_rules scores = scheduling_file_scores(settings->scheduling);
+    size_t share_count;
+    owned(free) struct score_share *shares =
+        scheduling_file_shares(settings->scheduling, &share_count);
+
+    core_set_schedule(core, &settings->schedule);
+    core_set_preempt(core, &settings->preempt);
+    core_set_scores(core, &scores, shares, share_count);
+    core_set_quotas(core, &settings->quotas);
+}
+
+/* ---- recovery.yaml ---- */
+
+static const ProtobufCMessage *recovery_message(const struct settings *settings)
+{
+    return (const ProtobufCMessage *)settings->recovery;
+}
+
+static void read_recovery(struct settings *settings, struct findings *findings)
+{
+    recovery_file_read(findings, &settings->recovery);
+    if (settings->recovery)
+        recovery_file_check_pools(findings, settings->recovery, settings->pools,
+                                  settings->pool_count);
+}
+
+static void free_recovery(struct settings *settings)
+{
+    wafer__recovery__free_unpacked(settings->recovery, NULL);
+}
+
+static void swap_recovery(struct settings *a, struct settings *b)
+{
+    SWAP(a->recovery, b->recovery);
+}
+
+static void install_recovery(struct settings *settings, struct core *core)
+{
+    const struct recovery_rules rules = recovery_file_rules(settings->recovery);
+
+    for (size_t i = 0; i < settings->pool_count; i++)
+        core_set_spares(core, i, recovery_file_spares(settings->recovery, settings->pools[i].name));
+    core_set_recovery(core, &rules);
+}
+
+/* ---- the table ---- */
+
+const struct policy_file policy_files[] = {
+    { "roles.yaml", roles_message, read_roles, free_roles, swap_roles, install_roles },
+    { "scheduling.yaml", scheduling_message, read_scheduling, free_scheduling, swap_scheduling,
+      install_scheduling },
+    { "recovery.yaml", recovery_message, read_recovery, free_recovery, swap_recovery,
+      install_recovery },
+    { .name = NULL },
+};
+
+void policy_files_init(struct settings *settings)
+{
+    settings->schedule = scheduling_file_default();
+}
