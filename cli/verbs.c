@@ -72,6 +72,8 @@ const struct flag flags[FLAGS] = {
     [FLAG_EQUAL] = { "all", 0, NULL, false, "what is equal too" },
     [FLAG_CONFIG] = { "config", 0, "FILE", false, "the site file (default: the controller's)" },
     [FLAG_BACKUP] = { "backup", 0, "DIR", false, "copy the state into a new directory instead" },
+    [FLAG_ACCEPT_LOSS] = { "accept-loss", 0, NULL, false,
+                           "let the controller start although its journal ends early" },
     [FLAG_REPLAY_SYSTEMS] = { "systems", 0, "N[,N...]|FILE", false,
                               "systems of the pool, or what it is made of (default: what the trace "
                               "says)" },
@@ -271,10 +273,11 @@ const struct verb verbs[] = {
       run_resv_new },
     { "resv", "rm", "RESERVATION", 1, 1, TAKES(FLAG_REASON), "let all jobs use its systems again",
       NULL, run_resv_rm },
-    { NULL, "doctor", "[DIR]", 0, 1, TAKES(FLAG_CONFIG) | TAKES(FLAG_BACKUP),
+    { NULL, "doctor", "[DIR]", 0, 1,
+      TAKES(FLAG_CONFIG) | TAKES(FLAG_BACKUP) | TAKES(FLAG_ACCEPT_LOSS),
       "is the controller's state whole, and what is around it as it should be",
       "Of the site file, or of DIR, a directory of 'waferd --dev'; also while no controller runs.\n"
-      "Changes nothing. Exits with 1 when something is wrong.\n",
+      "Only --accept-loss changes the state. Exits with 1 when something is wrong.\n",
       run_doctor },
     { NULL, "replay", "TRACE|-", 1, 1,
       TAKES(FLAG_REPLAY_SYSTEMS) | TAKES(FLAG_BACKFILL) | TAKES(FLAG_ORDER) | TAKES(FLAG_POLICIES) |

@@ -25,6 +25,8 @@ static void doctor_arguments(const struct command *command, const char *argument
         arguments[count++] = "--backup";
         arguments[count++] = command->values[FLAG_BACKUP];
     }
+    if (command_has(command, FLAG_ACCEPT_LOSS))
+        arguments[count++] = "--accept-loss";
     arguments[count] = NULL;
 }
 
@@ -74,6 +76,8 @@ int run_doctor(const struct command *command)
 
     if (command->target_count && command_has(command, FLAG_CONFIG))
         return message_fail(command, EXIT_USAGE, "a directory and --config: one of them");
+    if (command_has(command, FLAG_BACKUP) && command_has(command, FLAG_ACCEPT_LOSS))
+        return message_fail(command, EXIT_USAGE, "--backup and --accept-loss exclude each other");
     const char *arguments[8];
     int exit = output_check_document(command);
     if (exit)

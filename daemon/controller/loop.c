@@ -48,6 +48,18 @@ static const struct pipeline_ops pipeline_ops = { .queue = on_queue, .release = 
 
 /* ---- the journal ---- */
 
+static void set_locked(struct daemon *daemon, bool locked)
+{
+    if (daemon->journal_locked == locked)
+        return;
+    daemon->journal_locked = locked;
+    if (locked)
+        log_error(DAEMON_LOCKED_TEXT "; 'wafer doctor' names it");
+    else
+        log_notice("the write lock on state.db was released");
+    sd_notifyf(0, "STATUS=%s", locked ? DAEMON_LOCKED_TEXT : "serving");
+}
+
 static void check_journal(struct daemon *daemon)
 {
     struct diag diag;
@@ -59,14 +71,17 @@ static void check_journal(struct daemon *daemon)
         log_error("the journal cannot be written: %s; ending", diag.text);
         _exit(EX_IOERR);
     }
-    if ((state == STORE_FULL) == daemon->journal_full)
+    set_locked(daemon, state == STORE_LOCKED);
+    if (state == STORE_LOCKED || (state == STORE_FULL) == daemon->journal_full)
         return;
     daemon->journal_full = state == STORE_FULL;
     if (daemon->journal_full)
-        log_error("the journal has no room: %s; only cancel and release are served until there is",
+        log_error("the journal has no room: %s; only queries, cancel, release and ckpt prune are "
+                  "served until there is",
                   diag.text);
     else
         log_notice("the journal has room again");
+    sd_notifyf(0, "STATUS=%s", daemon->journal_full ? "the disk is full" : "serving");
     struct input input = { .type = daemon->journal_full ? INPUT_JOURNAL_FULL : INPUT_JOURNAL_ROOM };
     daemon_step(daemon, &input);
 }

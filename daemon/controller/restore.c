@@ -66,27 +66,42 @@ static int find_floor(struct daemon *daemon, struct vault_floor *ret, struct dia
 
 /* ---- a copy ---- */
 
-/* A state that has never run, and a vault that jobs have written to: state.db was lost. */
-static bool is_lost(const struct daemon *daemon)
+/* Whether the journal lacks records that were acknowledged. The vault is a second witness: it also
+ * knows when the whole state directory was replaced by an older one. */
+static bool find_loss(const struct daemon *daemon, struct diag *ret)
 {
     uint64_t last_job;
-    struct diag diag;
 
-    return core_term(daemon->core) == 0 && vault_last_job(daemon->vault, &last_job, &diag) == 0 &&
-           last_job;
+    if (store_loss(daemon->store)) {
+        diag_fail(ret, 0, "%s", store_loss(daemon->store));
+        return true;
+    }
+    if (vault_last_job(daemon->vault, &last_job, ret) < 0 || last_job < core_next_job(daemon->core))
+        return false;
+    diag_fail(ret, 0,
+              "the journal ends early: it has no job after %" PRIu64
+              ", but the vault has files of job %" PRIu64,
+              core_next_job(daemon->core) - 1, last_job);
+    return true;
 }
 
 int restore_prepare(struct daemon *daemon, bool *ret_is_copy, struct diag *diag)
 {
     int64_t wait_us = core_lease_us(daemon->core);
     struct vault_floor floor;
+    struct diag loss;
     int r = store_is_copy(daemon->store, ret_is_copy, diag);
 
     if (r < 0)
         return r;
-    if (!*ret_is_copy && is_lost(daemon)) {
-        log_warning("%s has no state, and the vault has what jobs wrote: none of them is known",
-                    daemon->settings->state_dir);
+    if (find_loss(daemon, &loss)) {
+        /* An emptied state directory is how an operator starts over with the same vault. */
+        bool is_new = store_is_new(daemon->store);
+        if (!*ret_is_copy && !is_new)
+            return diag_fail(diag, -EBADMSG, "%s: " STORE_LOSS_REMEDY, loss.text);
+        if (is_new)
+            log_warning("%s has no state: earlier jobs are not known", daemon->settings->state_dir);
+        log_warning("%s", loss.text);
         *ret_is_copy = true;
     }
     if (!*ret_is_copy)
@@ -167,6 +182,8 @@ int restore_begin(struct daemon *daemon, struct diag *diag)
     uint64_t term = core_term(daemon->core), next_job = core_next_job(daemon->core);
     restoration.term = (term > floor.term ? term : floor.term) + 1;
     restoration.next_job = next_job > floor.next_job ? next_job : floor.next_job;
+    if (restoration.next_job <= store_last_job_issued(daemon->store))
+        restoration.next_job = store_last_job_issued(daemon->store) + 1;
     /* Before anything can leave: were this copy put back once more, it must not use them again. */
     daemon->floor =
         (struct vault_floor){ restoration.term, restoration.next_job + BLOCK, floor.lease_us };

@@ -240,6 +240,27 @@ static void check_clock(struct doctor *doctor, const struct store_check *state)
         find(doctor, "clock", OK, NULL, "this clock is not behind what the journal has seen");
 }
 
+/* The highest job with files in the vault. Read it before the journal, which may grow. */
+static uint64_t last_vault_job(const struct doctor *doctor)
+{
+    uint64_t job;
+    struct diag diag;
+
+    return doctor->vault && vault_last_job(doctor->vault, &job, &diag) == 0 ? job : 0;
+}
+
+/* Completes `state->loss` with what only the vault can tell. */
+static bool has_loss(struct store_check *state, uint64_t vault_job)
+{
+    if (!state->loss.text[0] && !state->damaged && state->version <= state->version_known &&
+        vault_job >= state->next_job)
+        diag_fail(&state->loss, 0,
+                  "the journal ends early: it has no job after %" PRIu64
+                  ", but the vault has files of job %" PRIu64,
+                  state->next_job - 1, vault_job);
+    return state->loss.text[0];
+}
+
 static void check_state(struct doctor *doctor, struct store_check *state)
 {
     struct diag diag;
@@ -247,14 +268,22 @@ static void check_state(struct doctor *doctor, struct store_check *state)
     if (!check_directory(doctor, "state", doctor->place->state_dir))
         return;
     check_room(doctor, "state", doctor->place->state_dir);
+    uint64_t vault_job = last_vault_job(doctor);
+    pid_t locker = store_write_locker(doctor->place->state_dir);
     int r = store_check(doctor->place->state_dir, suspect, doctor, state, &diag);
+    if (locker > 0 && locker != state->holder)
+        find(doctor, "journal", FAIL, "end its transaction",
+             "the journal is stalled: process %d holds a write lock on state.db", (int)locker);
     if (r >= 0 && map_count(&doctor->suspects))
-        r = store_check(doctor->place->state_dir, look_again, doctor, state, &diag);
+        r = store_each_checkpoint(doctor->place->state_dir, look_again, doctor, &diag);
     map_done(&doctor->suspects);
     if (r < 0) {
         find(doctor, "journal", FAIL, NULL, "%s", diag.text);
         return;
     }
+    if (has_loss(state, vault_job))
+        find(doctor, "journal", state->is_copy ? WARN : FAIL,
+             state->is_copy ? NULL : STORE_LOSS_REMEDY, "%s", state->loss.text);
     check_version(doctor, state);
     if (state->version < 1 || state->version > state->version_known)
         return;
@@ -264,7 +293,7 @@ static void check_state(struct doctor *doctor, struct store_check *state)
              "as waferd(8) says",
              "%" PRIu64 " of %" PRIu64 " rows are damaged; the first: %s", state->damaged,
              state->rows, state->first_damage.text);
-    else
+    else if (!state->loss.text[0])
         find(doctor, "journal", OK, NULL,
              "the chain of %" PRIu64 " records in %" PRIu64 " rows is whole", state->records,
              state->rows);
@@ -360,6 +389,38 @@ Wafer__Doctor *doctor_examine(const struct doctor_place *place)
     return doctor.ret;
 }
 
+/* ---- a journal that ends early ---- */
+
+Wafer__Doctor *doctor_accept_loss(const struct doctor_place *place)
+{
+    struct doctor doctor = doctor_new(place);
+    struct store_check state;
+    struct diag diag;
+
+    open_vault(&doctor);
+    uint64_t vault_job = last_vault_job(&doctor);
+    vault_close(doctor.vault);
+    int r = store_check(place->state_dir, NULL, NULL, &state, &diag);
+    if (r >= 0 && !has_loss(&state, vault_job)) {
+        find(&doctor, "journal", OK, NULL, "no records are missing; nothing was changed");
+        return doctor.ret;
+    }
+    if (r >= 0 || r == -EBADMSG)
+        r = store_accept_loss(place->state_dir, wall_us(), &diag);
+    if (r >= 0)
+        r = store_check(place->state_dir, NULL, NULL, &state, &diag);
+    if (r < 0) {
+        find(&doctor, "journal", FAIL, NULL, "%s", diag.text);
+        return doctor.ret;
+    }
+    if (has_loss(&state, vault_job))
+        find(&doctor, "journal", WARN, NULL, "%s", state.loss.text);
+    find(&doctor, "journal", OK, NULL,
+         "the controller will continue after record %" PRIu64 " and will not reuse job IDs",
+         state.last_sequence);
+    return doctor.ret;
+}
+
 /* ---- a copy ---- */
 
 struct listing {
@@ -388,11 +449,10 @@ static int write_manifests(const char *to, uint64_t *ret_count, struct diag *dia
 {
     owned(free) char *path = text_format("%s/manifests.tsv", to);
     struct listing listing = { .file = fopen(path, "wxe") };
-    struct store_check state;
 
     if (!listing.file)
         return diag_fail(diag, -errno, "%s cannot be created: %s", path, strerror(errno));
-    int r = store_check(to, list_manifest, &listing, &state, diag);
+    int r = store_each_checkpoint(to, list_manifest, &listing, diag);
     bool written = fflush(listing.file) == 0 && fsync(fileno(listing.file)) == 0;
     int error = errno;
     fclose(listing.file);
@@ -411,7 +471,7 @@ Wafer__Doctor *doctor_backup(const struct doctor_place *place, const char *to)
 
     umask(077);
     if (store_backup(place->state_dir, to, wall_us(), &state, &diag) < 0) {
-        find(&doctor, "backup", FAIL, "take no such copy for one", "%s", diag.text);
+        find(&doctor, "backup", FAIL, "no backup was made", "%s", diag.text);
         return doctor.ret;
     }
     find(&doctor, "backup", OK, NULL,

@@ -16,4 +16,7 @@ Wafer__Doctor *doctor_examine(const struct doctor_place *place);
 /* Copy the state to `to`, with a list of the manifests that it needs of the vault. */
 Wafer__Doctor *doctor_backup(const struct doctor_place *place, const char *to);
 
+/* Let the controller start with a journal that ends early. Changes nothing if it does not. */
+Wafer__Doctor *doctor_accept_loss(const struct doctor_place *place);
+
 #endif

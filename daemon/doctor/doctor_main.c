@@ -16,7 +16,8 @@
 
 static int usage(void)
 {
-    fputs("usage: waferd-doctor {--config FILE | --dev DIR} [--backup DIR]\n", stderr);
+    fputs("usage: waferd-doctor {--config FILE | --dev DIR} [--backup DIR | --accept-loss]\n",
+          stderr);
     return EX_USAGE;
 }
 
@@ -30,12 +31,14 @@ static int write_out(Wafer__Doctor *doctor)
     return written ? EX_OK : EX_IOERR;
 }
 
-static int run(const struct doctor_place *place, const char *backup)
+static int run(const struct doctor_place *place, const char *backup, bool accept_loss)
 {
+    if (accept_loss)
+        return write_out(doctor_accept_loss(place));
     return write_out(backup ? doctor_backup(place, backup) : doctor_examine(place));
 }
 
-static int run_site(const char *path, const char *backup)
+static int run_site(const char *path, const char *backup, bool accept_loss)
 {
     owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
     owned(settings_free) struct settings *settings = NULL;
@@ -55,22 +58,24 @@ static int run_site(const char *path, const char *backup)
     }
     struct doctor_place place = { settings->state_dir, settings->vault_dir, settings->socket,
                                   settings->speed };
-    return run(&place, backup);
+    return run(&place, backup, accept_loss);
 }
 
-static int run_dev(const char *dir, const char *backup)
+static int run_dev(const char *dir, const char *backup, bool accept_loss)
 {
     owned(free) char *vault = text_format("%s/vault", dir);
     owned(free) char *socket = text_format("%s/waferd.sock", dir);
     struct doctor_place place = { dir, vault, socket, 0 };
 
-    return run(&place, backup);
+    return run(&place, backup, accept_loss);
 }
 
 int main(int argc, char **argv)
 {
     const char *config = NULL, *dev = NULL, *backup = NULL;
+    bool accept_loss = argc > 1 && strcmp(argv[argc - 1], "--accept-loss") == 0;
 
+    argc -= accept_loss;
     for (int i = 1; i < argc; i += 2) {
         const char **value = strcmp(argv[i], "--config") == 0   ? &config
                              : strcmp(argv[i], "--dev") == 0    ? &dev
@@ -82,6 +87,6 @@ int main(int argc, char **argv)
     }
     if (config && dev)
         return usage();
-    return dev ? run_dev(dev, backup)
-               : run_site(config ? config : SYSCONFDIR "/waferd/waferd.yaml", backup);
+    return dev ? run_dev(dev, backup, accept_loss)
+               : run_site(config ? config : SYSCONFDIR "/waferd/waferd.yaml", backup, accept_loss);
 }

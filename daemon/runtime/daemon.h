@@ -18,6 +18,8 @@
 
 #define DAEMON_PROGRAM "waferd " PACKAGE_VERSION
 
+#define DAEMON_LOCKED_TEXT "the journal is stalled: another process holds a write lock on state.db"
+
 struct agents;
 struct dev;
 struct logs;
@@ -49,6 +51,7 @@ struct daemon {
     uint64_t floor_try_at;    /* after a failure: the next job at which it is tried again */
 
     bool journal_full; /* the core was told so */
+    bool journal_locked;
     int64_t
         waiting_us; /* since when nothing became durable though something waits; 0: it does not */
     uint64_t waiting_mark;

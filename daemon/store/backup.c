@@ -13,7 +13,9 @@
 #include "base/memory.h"
 #include "store/database.h"
 #include "store/inside.h"
+#include "store/lock.h"
 #include "store/schema.h"
+#include "store/wal.h"
 
 static int copy_pages(sqlite3 *from, sqlite3 *to, struct diag *diag)
 {
@@ -28,7 +30,7 @@ static int copy_pages(sqlite3 *from, sqlite3 *to, struct diag *diag)
 }
 
 /* One file without a log, so that it can be carried about; whoever opens it learns what it is. */
-static int mark_copy(sqlite3 *copy, int64_t time_us, struct diag *diag)
+int backup_mark(sqlite3 *copy, int64_t time_us, struct diag *diag)
 {
     char sql[96];
     int r = schema_upgrade(copy, diag);
@@ -63,7 +65,7 @@ static int make_copy(const char *from, const char *to, int64_t time_us, struct d
         r = database_open_copy(to, &copy, diag);
     if (r >= 0)
         r = copy_pages(source, copy, diag);
-    return r < 0 ? r : mark_copy(copy, time_us, diag);
+    return r < 0 ? r : backup_mark(copy, time_us, diag);
 }
 
 static int finish_copy(const char *partial, const char *path, const char *dir, struct diag *diag)
@@ -88,17 +90,21 @@ int store_backup(const char *dir, const char *to, int64_t time_us, struct store_
 
     if (access(from, F_OK) < 0)
         return diag_fail(diag, -errno, "there is no state at %s: %s", from, strerror(errno));
+    const struct watermark watermark = watermark_read(dir);
+    int r = lock_holder(dir) > 0 ? 0 : wal_check(from, diag);
+    if (r < 0)
+        return r;
     if (mkdir(to, 0700) < 0)
         return diag_fail(diag, -errno, "%s cannot be created: %s%s", to, strerror(errno),
                          errno == EEXIST ? ": choose a new directory" : "");
-    int r = make_copy(from, partial, time_us, diag);
+    r = make_copy(from, partial, time_us, diag);
     if (r >= 0)
-        r = finish_copy(partial, path, to, diag);
-    if (r >= 0)
-        r = store_check(to, NULL, NULL, ret, diag);
+        r = check_file(partial, &watermark, ret, diag);
     if (r >= 0 && ret->damaged)
         r = diag_fail(diag, -EBADMSG, "what was copied is damaged: %s", ret->first_damage.text);
-    return r;
+    if (r >= 0 && ret->loss.text[0])
+        r = diag_fail(diag, -EBADMSG, "%s", ret->loss.text);
+    return r < 0 ? r : finish_copy(partial, path, to, diag);
 }
 
 int store_is_copy(struct store *store, bool *ret, struct diag *diag)

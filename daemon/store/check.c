@@ -1,5 +1,6 @@
 /* Reading a whole state directory without changing it. */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -7,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "store/database.h"
+#include "store/inside.h"
 #include "store/lock.h"
 #include "store/row.h"
 #include "store/schema.h"
@@ -52,6 +54,11 @@ static int on_record(void *userdata, Wafer__Record *record, struct diag *diag)
         ret->newest_us = record->time_us;
     if (record->clock)
         ret->speed = record->clock->speed;
+    uint64_t next_job = record->kind != WAFER__RECORD_KIND__JOB_SUBMITTED
+                            ? record->next_job
+                            : record->job + (record->array_count ? record->array_count : 1);
+    if (next_job > ret->next_job)
+        ret->next_job = next_job;
     ret->records++;
     wafer__record__free_unpacked(record, NULL);
     return 0;
@@ -161,16 +168,31 @@ static int check_version(struct checking *checking, struct diag *diag)
     return r;
 }
 
-int store_check(const char *dir,
-                void (*checkpoint)(void *userdata, const Wafer__CheckpointState *checkpoint),
-                void *userdata, struct store_check *ret, struct diag *diag)
+int check_integrity(sqlite3 *database, struct diag *diag)
 {
-    owned(free) char *path = text_format("%s/state.db", dir);
+    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
+    int r = database_prepare(database, "PRAGMA integrity_check(1)", &statement, diag);
+
+    if (r >= 0)
+        r = database_next(database, statement, diag);
+    if (r <= 0)
+        return r;
+    const char *text = (const char *)sqlite3_column_text(statement, 0);
+    if (strcmp(text, "ok") == 0)
+        return 0;
+    const char *line = strrchr(text, '\n');
+    return diag_fail(diag, -EBADMSG, "state.db is damaged (%s): restore a backup; see waferd(8)",
+                     line ? line + 1 : text);
+}
+
+static int check_all(const char *path, const struct watermark *watermark,
+                     void (*checkpoint)(void *userdata, const Wafer__CheckpointState *checkpoint),
+                     void *userdata, struct store_check *ret, struct diag *diag)
+{
     owned(database_close) sqlite3 *database = NULL;
     struct checking checking = { .ret = ret };
-
-    *ret = (struct store_check){ .holder = lock_holder(dir) };
     int r = open_state(path, ret->holder > 0, &database, diag);
+
     if (r < 0)
         return r;
     /* One moment for all of it. */
@@ -178,8 +200,56 @@ int store_check(const char *dir,
     r = database_run(database, "BEGIN", diag);
     if (r >= 0)
         r = check_version(&checking, diag);
-    if (r < 0 || ret->version < 1 || ret->version > ret->version_known)
+    if (r < 0 || ret->version > ret->version_known)
         return r;
-    r = check_journal(&checking, diag);
-    return r < 0 ? r : check_checkpoints(&checking, checkpoint, userdata, diag);
+    r = check_integrity(database, diag);
+    if (r >= 0 && ret->version > 0)
+        r = check_journal(&checking, diag);
+    if (r >= 0 && ret->version > 0)
+        r = check_checkpoints(&checking, checkpoint, userdata, diag);
+    if (r >= 0)
+        watermark_check(watermark, database, ret->last_sequence, &ret->loss);
+    return r;
+}
+
+int check_file(const char *path, const struct watermark *watermark, struct store_check *ret,
+               struct diag *diag)
+{
+    *ret = (struct store_check){ .next_job = 1 };
+    return check_all(path, watermark, NULL, NULL, ret, diag);
+}
+
+int store_check(const char *dir,
+                void (*checkpoint)(void *userdata, const Wafer__CheckpointState *checkpoint),
+                void *userdata, struct store_check *ret, struct diag *diag)
+{
+    owned(free) char *path = text_format("%s/state.db", dir);
+    /* Before the journal: a running controller advances both. */
+    const struct watermark watermark = watermark_read(dir);
+
+    *ret = (struct store_check){ .holder = lock_holder(dir), .next_job = 1 };
+    return check_all(path, &watermark, checkpoint, userdata, ret, diag);
+}
+
+int store_each_checkpoint(const char *dir,
+                          void (*each)(void *userdata, const Wafer__CheckpointState *checkpoint),
+                          void *userdata, struct diag *diag)
+{
+    owned(free) char *path = text_format("%s/state.db", dir);
+    owned(database_close) sqlite3 *database = NULL;
+    struct store_check counts = { .holder = lock_holder(dir) };
+    int r = open_state(path, counts.holder > 0, &database, diag);
+    struct checking checking = { .database = database, .ret = &counts };
+
+    return r < 0 ? r : check_checkpoints(&checking, each, userdata, diag);
+}
+
+/* SQLite's writer locks byte 120 of the WAL index. */
+pid_t store_write_locker(const char *dir)
+{
+    owned(free) char *path = text_format("%s/state.db-shm", dir);
+    owned(fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = 120, .l_len = 1 };
+
+    return fd < 0 || fcntl(fd, F_GETLK, &lock) < 0 || lock.l_type == F_UNLCK ? 0 : lock.l_pid;
 }

@@ -11,11 +11,24 @@
 
 struct store {
     int lock;
+    bool is_new;
+    int watermark_fd;
+    struct watermark watermark; /* as the previous process left it */
+    struct diag loss;           /* what the journal lacks; empty: nothing */
     struct reserve reserve;
     struct snapshots snapshots;
     struct writer *writer;
     sqlite3 *reader;       /* sees what has been committed */
     sqlite3_stmt *view_of; /* the reader's, of store_history_view(); NULL: not wanted yet */
 };
+
+/* Check the database file at `path`, which no process has open, against `watermark`. */
+int check_file(const char *path, const struct watermark *watermark, struct store_check *ret,
+               struct diag *diag);
+/* -EBADMSG  SQLite finds a damaged table or index */
+int check_integrity(sqlite3 *database, struct diag *diag);
+
+/* Make the next start treat the database as a restored backup. */
+int backup_mark(sqlite3 *copy, int64_t time_us, struct diag *diag);
 
 #endif

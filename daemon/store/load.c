@@ -116,7 +116,7 @@ static int load_row(struct load *load, struct row *row, struct diag *diag)
     if (row->first_sequence + held < load->next_sequence)
         return diag_fail(diag, -EBADMSG,
                          "the journal ends at record %" PRIu64 ", before the snapshot of record "
-                         "%" PRIu64 ": put a copy of the state in its place, as waferd(8) says",
+                         "%" PRIu64 ": " STORE_LOSS_REMEDY,
                          row->first_sequence + held - 1, load->next_sequence - 1);
     load->next_sequence = row->first_sequence + held;
     load->stored = row->chain;
@@ -197,7 +197,7 @@ static int load_rows(struct load *load, struct diag *diag)
     if (r == 0 && is_first && wanted > 1) /* rows are never deleted */
         return diag_fail(diag, -EBADMSG,
                          "the journal is empty, and there is a snapshot of record %" PRIu64
-                         ": put a copy of the state in its place, as waferd(8) says",
+                         ": " STORE_LOSS_REMEDY,
                          wanted - 1);
     return r < 0 ? r : 0;
 }
@@ -211,6 +211,8 @@ int store_load(struct store *store, const struct store_load_ops *ops, void *user
     int r = load_rows(&load, diag);
     if (r < 0)
         return r;
-    writer_start(store->writer, load.next_sequence, &load.stored);
+    watermark_check(&store->watermark, store->reader, load.next_sequence - 1, &store->loss);
+    writer_start(store->writer, load.next_sequence, &load.stored, store->watermark_fd,
+                 &store->watermark);
     return 0;
 }

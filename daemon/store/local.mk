@@ -13,10 +13,12 @@ libstore_a_SOURCES = \
   daemon/store/query.c \
   daemon/store/reserve.c daemon/store/reserve.h \
   daemon/store/row.c daemon/store/row.h \
+  daemon/store/salvage.c \
   daemon/store/schema.c daemon/store/schema.h \
   daemon/store/snapshot.c daemon/store/snapshot.h \
   daemon/store/store.c daemon/store/store.h \
   daemon/store/wal.c daemon/store/wal.h \
+  daemon/store/watermark.c daemon/store/watermark.h \
   daemon/store/writer.c daemon/store/writer.h
 
 # What a program that uses the store links, beside what the rest of it needs.

@@ -11,12 +11,14 @@
 
 void reserve_init(struct reserve *reserve, const char *dir)
 {
-    *reserve = (struct reserve){ .path = text_format("%s/reserve", dir) };
+    *reserve = (struct reserve){ .path = text_format("%s/reserve", dir),
+                                 .log_path = text_format("%s/state.db-wal", dir) };
 }
 
 void reserve_done(struct reserve *reserve)
 {
     free(reserve->path);
+    free(reserve->log_path);
     *reserve = (struct reserve){ .path = NULL };
 }
 
@@ -47,6 +49,12 @@ bool reserve_hold(struct reserve *reserve)
 
 void reserve_release(struct reserve *reserve)
 {
+    /* SQLite holds no lock on its log, so closing this descriptor releases none. */
+    owned(fd_close) int log = open(reserve->log_path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    struct stat status;
+
     unlink(reserve->path);
+    if (log >= 0 && fstat(log, &status) == 0) /* best effort: not every file system can */
+        fallocate(log, FALLOC_FL_KEEP_SIZE, status.st_size, STORE_RESERVE_BYTES / 4 * 3);
     reserve->held = false;
 }

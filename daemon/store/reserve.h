@@ -7,6 +7,7 @@
 
 struct reserve {
     char *path; /* DIR/reserve */
+    char *log_path;
     bool held;
 };
 
@@ -16,6 +17,7 @@ void reserve_done(struct reserve *reserve); /* the file stays */
 /* Make sure that the room is there; false while the disk is too full. To be had again after it was
  * released there must be as much room beside it: else the next commit would need it at once. */
 bool reserve_hold(struct reserve *reserve);
+/* Most of the space goes to the write-ahead log at once, before another program can take it. */
 void reserve_release(struct reserve *reserve);
 
 #endif

@@ -85,6 +85,7 @@ static int open_inside(struct store *store, const char *dir, struct diag *diag)
         r = lock_take(dir, &store->lock, diag);
     if (r < 0)
         return r;
+    store->is_new = access(path, F_OK) < 0;
     r = wal_check(path, diag);
     if (r < 0)
         return r;
@@ -93,6 +94,9 @@ static int open_inside(struct store *store, const char *dir, struct diag *diag)
     if (r < 0)
         return r;
     r = writer_new(database, &store->reserve, &store->writer, diag);
+    store->watermark = watermark_read(dir);
+    if (r >= 0)
+        r = watermark_open(dir, &store->watermark_fd, diag);
     if (r >= 0)
         r = database_open_reader(path, &store->reader, diag);
     if (r >= 0)
@@ -106,7 +110,7 @@ int store_open(const char *dir, struct store **ret, struct diag *diag)
 {
     owned(store_close) struct store *store = NEW(struct store);
 
-    store->lock = -1;
+    store->lock = store->watermark_fd = -1;
     int r = open_inside(store, dir, diag);
     if (r < 0)
         return r;
@@ -124,10 +128,26 @@ struct store *store_close(struct store *store)
     writer_free(store->writer);
     snapshots_done(&store->snapshots);
     reserve_done(&store->reserve);
+    fd_closep(&store->watermark_fd);
     if (store->lock >= 0)
         close(store->lock);
     free(store);
     return NULL;
+}
+
+const char *store_loss(const struct store *store)
+{
+    return store->loss.text[0] ? store->loss.text : NULL;
+}
+
+uint64_t store_last_job_issued(const struct store *store)
+{
+    return store->watermark.last_job;
+}
+
+bool store_is_new(const struct store *store)
+{
+    return store->is_new;
 }
 
 void store_queue(struct store *store, struct store_batch *batch)

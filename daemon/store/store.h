@@ -12,7 +12,8 @@
  *            handed back is the caller's again after store_close()
  *
  * In the directory: state.db and its log, lock (the pid of who has it), reserve (room for a full
- * disk), snapshots/. Nothing else in the process may open lock: closing it would give it up.
+ * disk), watermark, snapshots/. Nothing else in the process may open lock: closing it would give it
+ * up.
  */
 #ifndef WAFERD_STORE_STORE_H
 #define WAFERD_STORE_STORE_H
@@ -28,6 +29,9 @@
 struct store;
 
 #define STORE_RESERVE_BYTES (8 << 20) /* given up when the disk is full */
+
+#define STORE_LOSS_REMEDY                                                                          \
+    "restore a backup, or continue with 'wafer doctor --accept-loss'; see waferd(8)"
 
 /* Open or create DIR/state.db; lock the directory; upgrade an older schema.
  * -EBUSY     another process has it
@@ -59,6 +63,14 @@ struct store_load_ops {
 int store_load(struct store *store, const struct store_load_ops *ops, void *userdata,
                struct diag *diag);
 
+/* After store_load(): a sentence about acknowledged records that the journal no longer has, or
+ * NULL. The first commit erases the evidence. */
+const char *store_loss(const struct store *store);
+/* The highest job id that an earlier process is known to have issued; 0: not known. */
+uint64_t store_last_job_issued(const struct store *store);
+/* store_open() found no state.db and created it. */
+bool store_is_new(const struct store *store);
+
 /* This is a copy, made by store_backup(), that nobody has run yet: what was given out since is in
  * no journal. It is so until a STATE_RESTORED record is durable. */
 int store_is_copy(struct store *store, bool *ret, struct diag *diag);
@@ -72,6 +84,8 @@ struct store_check {
     uint64_t rows, records, last_sequence;
     uint64_t damaged; /* rows whose hash does not fit, or with records that cannot be read */
     struct diag first_damage;
+    struct diag loss;  /* acknowledged records that are missing; empty: none */
+    uint64_t next_job; /* the journal knows of no id from this one on */
     bool is_copy;
     int64_t newest_us;    /* of a record */
     uint32_t speed;       /* of the cluster clock; 0: not known */
@@ -79,14 +93,28 @@ struct store_check {
 };
 /* Read everything and change nothing. `checkpoint` is told of each checkpoint that the state points
  * at; it may be NULL. What is damaged is counted, not an error.
- * -ENOENT  there is no state here */
+ * -ENOENT  there is no state here; -EBADMSG  SQLite cannot read all of it */
 int store_check(const char *dir,
                 void (*checkpoint)(void *userdata, const Wafer__CheckpointState *checkpoint),
                 void *userdata, struct store_check *ret, struct diag *diag);
 
+/* Only list those checkpoints. */
+int store_each_checkpoint(const char *dir,
+                          void (*each)(void *userdata, const Wafer__CheckpointState *checkpoint),
+                          void *userdata, struct diag *diag);
+
+/* The process that is in a write transaction on state.db; 0: none. The caller must not have the
+ * database open: the call would release its locks. */
+pid_t store_write_locker(const char *dir);
+
+/* Keep what can be read of a journal that ends early, and mark the state as a restored backup. The
+ * write-ahead log is first copied to state.db-wal.damaged.
+ * -EBUSY  a controller is running; -EBADMSG  what remains is damaged too */
+int store_accept_loss(const char *dir, int64_t time_us, struct diag *diag);
+
 /* Copy the state as it is at one moment, of a running daemon too, to `to`, a new directory:
  * state.db marked as a copy, its chain read back, all of it synced. `to` is no state before it is
- * whole. -EEXIST  `to` is there already; -EBADMSG  what was copied is damaged */
+ * whole. -EEXIST  `to` is there already; -EBADMSG  the state is damaged or incomplete */
 int store_backup(const char *dir, const char *to, int64_t time_us, struct store_check *ret,
                  struct diag *diag);
 
@@ -110,6 +138,7 @@ int store_fd(const struct store *store);
 enum store_state {
     STORE_GOOD,
     STORE_FULL,   /* the disk is full: the reserve was released, room is wanted */
+    STORE_LOCKED, /* another process holds the write lock: commits wait for it */
     STORE_FAILED, /* a sync failed: nothing more is acknowledged; end the process */
 };
 

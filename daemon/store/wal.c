@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "store/store.h"
 
 /* Bytes of the head of the log and of a frame, and how many of them its checksum is of. */
 #define HEAD_BYTES       32
@@ -111,6 +112,26 @@ static bool frames_are_damaged(struct wal *wal)
     return false;
 }
 
+/* The sector with the header is unreadable. Each frame's checksum continues from the one stored in
+ * the frame before, so valid frames can still be recognised by trying every page size. */
+static bool has_frames(struct wal *wal)
+{
+    wal->is_big_endian = __BYTE_ORDER == __BIG_ENDIAN;
+    for (uint32_t size = PAGE_BYTES_LEAST; size <= PAGE_BYTES_MOST; size *= 2) {
+        ssize_t frame_bytes = FRAME_BYTES + (ssize_t)size;
+        wal->page_bytes = size;
+        for (off_t at = HEAD_BYTES;
+             pread(wal->fd, wal->frame, (size_t)frame_bytes, at) == frame_bytes;
+             at += frame_bytes) {
+            bool ends;
+            if (frame_fits(wal, &ends) && ends)
+                return true;
+            memcpy(wal->salts, wal->frame + 8, sizeof(wal->salts));
+        }
+    }
+    return false;
+}
+
 int wal_check(const char *path, struct diag *diag)
 {
     owned(free) char *name = text_format("%s-wal", path);
@@ -122,10 +143,10 @@ int wal_check(const char *path, struct diag *diag)
         return diag_fail(diag, -errno, "%s cannot be read: %s", name, strerror(errno));
     if (fd < 0 || read(fd, head, sizeof(head)) != sizeof(head))
         return 0;
-    if (head_fits(wal, head) ? !frames_are_damaged(wal) : !is_followed(wal))
+    if (head_fits(wal, head) ? !frames_are_damaged(wal) : !is_followed(wal) && !has_frames(wal))
         return 0;
     return diag_fail(diag, -EBADMSG,
-                     "%s is damaged, and what was committed behind that would be lost: put a copy "
-                     "of the state in its place, as waferd(8) says",
+                     "%s is damaged, and the commits after the damage cannot be "
+                     "read: " STORE_LOSS_REMEDY,
                      name);
 }

@@ -4,7 +4,8 @@
  * for a commit that was torn, and which nobody was told of; of a bit that changed later it makes a
  * silent loss of all that was committed since. The two are told apart by what follows: a commit
  * begins only when the one before it is synced, so that one which goes on from the end of another
- * proves all before it. Damage in the last two commits is taken for a torn one.
+ * proves all before it. Damage in the last two commits looks like a torn one: watermark.h detects
+ * that, and a log that was cut short.
  *
  * Source  https://www.sqlite.org/fileformat2.html, "The Write-Ahead Log" */
 #ifndef WAFERD_STORE_WAL_H

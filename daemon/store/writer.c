@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/eventfd.h>
+#include <sys/statvfs.h>
 #include <time.h>
 
 #include "base/buffer.h"
@@ -23,6 +24,8 @@
 #define CHECKPOINT_PAGES 4096 /* of the write-ahead log, before it is copied into the database */
 #define RETRY_MS         100  /* on a full disk, while something waits */
 #define ROOM_MS          250  /* on a full disk, while nothing waits */
+#define LOCK_MS          2000 /* until a foreign write lock is reported */
+#define PAGE_BYTES       8192
 
 enum statement { BEGIN, ADD_ROW, COMMIT, ROLLBACK, STATEMENTS };
 
@@ -55,7 +58,11 @@ struct writer {
     struct buffer frames;   /* of all that is pending */
     uint64_t next_sequence;
     struct digest chain;
-    int log_pages;
+    int log_pages, checkpoint_pages;
+    struct watermark watermark;
+    int watermark_fd;
+    bool watermark_is_dirty;
+    time_t watermark_synced_s;
 
     /* Under the mutex. */
     pthread_mutex_t mutex;
@@ -65,7 +72,7 @@ struct writer {
     uint64_t durable_sequence;
     enum store_state state;
     struct diag why;
-    bool stopping;
+    bool locked, stopping;
 };
 
 static void batches_append(struct batches *batches, struct batches *more)
@@ -87,6 +94,17 @@ static int count_log_pages(void *userdata, sqlite3 *database, const char *name, 
     assert(database == writer->database && name);
     writer->log_pages = pages;
     return SQLITE_OK;
+}
+
+/* On a small file system the log takes at most a sixteenth. */
+static int checkpoint_pages(sqlite3 *database)
+{
+    struct statvfs status;
+
+    if (statvfs(sqlite3_db_filename(database, "main"), &status) < 0)
+        return CHECKPOINT_PAGES;
+    uint64_t pages = (uint64_t)status.f_blocks * status.f_frsize / 16 / PAGE_BYTES;
+    return pages > 0 && pages < CHECKPOINT_PAGES ? (int)pages : CHECKPOINT_PAGES;
 }
 
 int writer_new(sqlite3 *database, struct reserve *reserve, struct writer **ret, struct diag *diag)
@@ -116,6 +134,8 @@ int writer_new(sqlite3 *database, struct reserve *reserve, struct writer **ret, 
     int r = history_new(database, &writer->history, diag);
     if (r < 0)
         return r;
+    writer->checkpoint_pages = checkpoint_pages(database);
+    sqlite3_busy_timeout(database, LOCK_MS);
     sqlite3_wal_hook(database, count_log_pages, writer);
     *ret = TAKE(writer);
     return 0;
@@ -135,7 +155,8 @@ struct writer *writer_free(struct writer *writer)
     history_free(writer->history);
     for (int i = 0; i < STATEMENTS; i++)
         sqlite3_finalize(writer->statements[i]);
-    if (writer->state == STORE_FAILED)
+    /* A log that ends early stays as it is, for the operator to examine. */
+    if (writer->state == STORE_FAILED || writer->watermark.sequence > writer->durable_sequence)
         database_abandon(writer->database);
     else
         database_close(writer->database);
@@ -168,6 +189,18 @@ static void enter_state(struct writer *writer, enum store_state state, const str
     pthread_mutex_unlock(&writer->mutex);
     if (changed)
         notify(writer);
+}
+
+/* Returns false when the store is being closed. */
+static bool set_locked(struct writer *writer, bool locked)
+{
+    pthread_mutex_lock(&writer->mutex);
+    bool changed = writer->locked != locked, stopping = writer->stopping;
+    writer->locked = locked;
+    pthread_mutex_unlock(&writer->mutex);
+    if (changed)
+        notify(writer);
+    return !stopping;
 }
 
 /* ---- the thread ---- */
@@ -204,7 +237,7 @@ static bool wait_for_work(struct writer *writer)
     pthread_mutex_lock(&writer->mutex);
     int r = 0;
     while (!writer->queued.head && !writer->pending.head && !writer->stopping && r == 0) {
-        if (writer->state == STORE_FULL) /* then it looks for room now and again */
+        if (writer->state == STORE_FULL || writer->watermark_is_dirty) /* see run() */
             r = pthread_cond_timedwait(&writer->wake, &writer->mutex, &until);
         else
             pthread_cond_wait(&writer->wake, &writer->mutex);
@@ -297,6 +330,37 @@ static int commit_row(struct writer *writer, const struct row *row, const struct
     return r;
 }
 
+/* The pending batches up to `last` are durable. */
+static void raise_watermark(struct writer *writer, const struct store_batch *last)
+{
+    struct watermark *watermark = &writer->watermark;
+
+    for (const struct store_batch *batch = writer->pending.head; batch != last->next;
+         batch = batch->next)
+        for (size_t i = 0; i < batch->count; i++) {
+            const Wafer__Record *record = batch->records[i];
+            watermark->sequence = record->sequence;
+            watermark->time_us = record->time_us;
+            if (record->kind == WAFER__RECORD_KIND__JOB_SUBMITTED)
+                watermark->last_job =
+                    record->job + (record->array_count ? record->array_count - 1 : 0);
+        }
+    watermark_write(writer->watermark_fd, watermark);
+    writer->watermark_is_dirty = true;
+}
+
+static void sync_watermark(struct writer *writer)
+{
+    struct timespec now;
+
+    monotonic_in(0, &now);
+    if (!writer->watermark_is_dirty || now.tv_sec == writer->watermark_synced_s)
+        return;
+    fdatasync(writer->watermark_fd);
+    writer->watermark_is_dirty = false;
+    writer->watermark_synced_s = now.tv_sec;
+}
+
 static void publish(struct writer *writer, const struct row *row, struct store_batch *last)
 {
     struct batches done = { .head = writer->pending.head, .tail = last };
@@ -315,10 +379,13 @@ static void publish(struct writer *writer, const struct row *row, struct store_b
     notify(writer);
 }
 
-/* Copy the log into the database once it is long. What is in the log is durable already. */
+/* Copy the log into the database once it is long, and after every commit on a full disk: the log
+ * then reuses the space that it has. What is in the log is durable already. */
 static int checkpoint(struct writer *writer, struct diag *diag)
 {
-    if (writer->log_pages < CHECKPOINT_PAGES)
+    bool is_full = writer->state == STORE_FULL;
+
+    if (writer->log_pages < (is_full ? 1 : writer->checkpoint_pages))
         return 0;
     errno = 0;
     int result =
@@ -326,7 +393,8 @@ static int checkpoint(struct writer *writer, struct diag *diag)
     writer->log_pages = 0; /* and counted anew at the next commit */
     if (result == SQLITE_OK || result == SQLITE_BUSY)
         return 0; /* a reader holds it up: the next commit tries again */
-    return database_fail(writer->database, result, diag);
+    int r = database_fail(writer->database, result, diag);
+    return r == -ENOSPC && is_full ? 0 : r;
 }
 
 /* True when the same may be tried again. */
@@ -340,7 +408,7 @@ static bool handle(struct writer *writer, int error, const struct diag *why)
         return released || pause_for_room(writer);
     }
     if (error == -EBUSY)
-        return true; /* somebody's shell holds a lock */
+        return set_locked(writer, true);
     enter_state(writer, STORE_FAILED, why);
     return false;
 }
@@ -364,12 +432,15 @@ static bool write_pending(struct writer *writer)
     do {
         last = gather_row(writer, &row);
         r = row.count ? commit_row(writer, &row, last, &why) : 0;
+        if (writer->locked && r != -EBUSY)
+            set_locked(writer, false);
         if (r < 0 && !handle(writer, r, &why))
             return false;
     } while (r < 0);
     if (row.count) {
         writer->next_sequence += row.count;
         writer->chain = row.chain;
+        raise_watermark(writer, last);
     }
     publish(writer, &row, last);
     r = checkpoint(writer, &why);
@@ -384,11 +455,13 @@ static void *run(void *userdata)
         if (writer->pending.head && !write_pending(writer))
             return NULL;
         look_for_room(writer);
+        sync_watermark(writer);
     }
     return NULL;
 }
 
-void writer_start(struct writer *writer, uint64_t next_sequence, const struct digest *chain)
+void writer_start(struct writer *writer, uint64_t next_sequence, const struct digest *chain,
+                  int watermark_fd, const struct watermark *watermark)
 {
     sigset_t all, old;
 
@@ -396,6 +469,8 @@ void writer_start(struct writer *writer, uint64_t next_sequence, const struct di
     writer->next_sequence = next_sequence;
     writer->durable_sequence = writer->queued_sequence = next_sequence - 1;
     writer->chain = *chain;
+    writer->watermark = *watermark;
+    writer->watermark_fd = watermark_fd;
     /* Signals are for the loop. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
@@ -448,7 +523,7 @@ int writer_fd(const struct writer *writer)
 enum store_state writer_state(struct writer *writer, struct diag *diag)
 {
     pthread_mutex_lock(&writer->mutex);
-    enum store_state state = writer->state;
+    enum store_state state = writer->locked ? STORE_LOCKED : writer->state;
     if (diag)
         *diag = writer->why;
     pthread_mutex_unlock(&writer->mutex);

@@ -11,6 +11,7 @@
 #include "base/digest.h"
 #include "store/reserve.h"
 #include "store/store.h"
+#include "store/watermark.h"
 
 struct writer;
 
@@ -20,8 +21,10 @@ int writer_new(sqlite3 *database, struct reserve *reserve, struct writer **ret, 
 struct writer *writer_free(struct writer *writer);
 OWNED_DEFINE(writer_free, struct writer *);
 
-/* Start the thread; the next record has the sequence `next`, and the row before it this chain. */
-void writer_start(struct writer *writer, uint64_t next_sequence, const struct digest *chain);
+/* Start the thread; the next record has the sequence `next`, and the row before it this chain.
+ * Each commit replaces `watermark` in the file `watermark_fd`, which stays the caller's. */
+void writer_start(struct writer *writer, uint64_t next_sequence, const struct digest *chain,
+                  int watermark_fd, const struct watermark *watermark);
 
 void writer_queue(struct writer *writer, struct store_batch *batch);
 struct store_batch *writer_take(struct writer *writer);
