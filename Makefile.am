@@ -11,7 +11,8 @@ AM_LDFLAGS = $(SAN_CFLAGS)
 
 BUILT_SOURCES =
 CLEANFILES =
-EXTRA_DIST = .clang-format .shellcheckrc .ci/packages .ci/run CHANGELOG.md LICENSE README.md quickstart
+EXTRA_DIST = .clang-format .clang-tidy .ruff.toml .shellcheckrc .ci/run docs scripts \
+  CHANGELOG.md CONTRIBUTING.md LICENSE README.md quickstart
 # Not among the others: to make, `check` is what runs the tests.
 dist-hook:
 	cp -p $(srcdir)/check $(distdir)/check
@@ -61,6 +62,12 @@ include man/local.mk
 include systemd/local.mk
 include debian/local.mk
 include tests/local.mk
+
+list-tests:
+	@printf '%s\n' $(TESTS)
+fuzzers: $(BUILT_SOURCES)
+	$(MAKE) $(AM_MAKEFLAGS) $(fuzz_programs)
+.PHONY: list-tests fuzzers
 
 # What all tests and simulated worlds reach: figures, which nothing stands or falls with. In a build of its own,
 # below this one; quicker with -j, as most tests wait.

@@ -70,8 +70,8 @@ PKG_CHECK_MODULES([CHECK],[check >= 0.15],[have_check=yes],[have_check=no])
 AM_CONDITIONAL([HAVE_CHECK],[test "$have_check" = yes])
 AS_IF([test "$have_check" = no],[AC_MSG_WARN([check >= 0.15 not found: `make check` will run no unit test])])
 AC_ARG_VAR([PROTOC_C],[the protoc-c compiler])
-AC_CHECK_PROGS([PROTOC_C],[protoc-c])
-AS_IF([test -z "$PROTOC_C"],[AC_MSG_ERROR([protoc-c not found: install protobuf-c-compiler])])
+AC_CHECK_PROGS([PROTOC_C],[protoc-c protoc]) # newer protobuf-c has only the plugin for protoc
+AS_IF([test -z "$PROTOC_C"],[AC_MSG_ERROR([neither protoc-c nor protoc found: install protobuf-c-compiler])])
 
 # systemd looks below /usr/local and /usr alike; with another prefix, say where.
 AC_ARG_WITH([systemdsystemunitdir],
