@@ -291,7 +291,7 @@ static Wafer__Job__Cost *view_cost(const Wafer__AttemptState *attempt, bool goes
         cost->amount = hundredths_text(attempt->cost_micro);
     cost->currency = text_copy(attempt->currency);
     cost->has_estimated = true;
-    cost->estimated = goes_on;
+    cost->estimated = goes_on || attempt->estimated;
     return cost;
 }
 
@@ -321,7 +321,7 @@ static Wafer__Attempt *view_attempt(const Wafer__AttemptState *state, bool goes_
     view->first_step = state->first_step;
     view->has_last_step = state->has_last_step;
     view->last_step = state->last_step;
-    view->has_steps_lost = !is_last; /* of the last nobody knows yet */
+    view->has_steps_lost = !is_last && !state->estimated;
     view->steps_lost = lost;
     view->time = view_split(split);
     view->cost = view_cost(state, goes_on);
@@ -338,6 +338,15 @@ struct account {
     struct split sum;
 };
 
+/* The time after an attempt's last sign of life in which it may or may not have run. */
+static int64_t unseen_after(const Wafer__Job *job, const Wafer__AttemptState *attempt)
+{
+    if (!attempt->estimated || !attempt->has_known_us)
+        return 0;
+    return positive(least(attempt->known_us, job->ended_at ? job->ended_at->us : INT64_MAX) -
+                    attempt->ended_us);
+}
+
 static Wafer__Attempt *account_attempt(struct account *account, size_t i)
 {
     const struct report_past *past = account->past;
@@ -348,6 +357,10 @@ static Wafer__Attempt *account_attempt(struct account *account, size_t i)
 
     split_wait(past, account->from_us, state->granted_us, account->not_before_us, &split);
     split_run(state, &split);
+    int64_t unseen_us = unseen_after(account->job, state);
+    split.total += unseen_us;
+    split.unknown += unseen_us;
+    account->cost.detect += has_failed(state) ? unseen_us : 0;
     if (!is_last)
         split.lost = lost_us(state, lost, &split);
     add_split(&account->sum, &split);
@@ -356,9 +369,9 @@ static Wafer__Attempt *account_attempt(struct account *account, size_t i)
         cost_wait(&account->cost, &split, account->unheard_us);
     cost_run(&account->cost, state, &split, after_failure,
              steps_kept(account->job, state, is_last ? NULL : past->attempts[i + 1]));
-    account->from_us = state->ended_us;
+    account->from_us = state->ended_us + unseen_us;
     account->not_before_us = state->has_not_before_us ? state->not_before_us : 0;
-    account->unheard_us = state->has_known_us ? positive(state->known_us - state->ended_us) : 0;
+    account->unheard_us = state->has_known_us ? positive(state->known_us - account->from_us) : 0;
     return view_attempt(state, is_last && past->last_goes_on, lost, is_last, &split);
 }
 
@@ -386,7 +399,7 @@ Wafer__JobReport *report_new(const Wafer__Job *job, const struct report_past *pa
     };
     struct split since = only_waited;
 
-    if (!job->steps_lost)
+    if (job->has_steps_lost && !job->steps_lost)
         account.sum.lost = 0;
     wafer__job_report__init(report);
     report->job = MESSAGE_COPY(job);

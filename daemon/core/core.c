@@ -235,6 +235,7 @@ static void on_unreadable(struct core *core, uint64_t id, uint64_t sequence)
     record.text = text;
 
     Wafer__JobState next;
+    Wafer__UsedState used;
     if (job && !job_state_is_terminal(job->state.state)) {
         /* What it held is not known for sure. A higher epoch makes whatever still runs an orphan,
          * which its agent is told to kill; and an agent refuses systems that are not free. Whoever
@@ -249,6 +250,8 @@ static void on_unreadable(struct core *core, uint64_t id, uint64_t sequence)
         SET(&next, cause, WAFER__CAUSE__JOURNAL_UNREADABLE);
         next.detail = text;
         next.n_systems = 0;
+        used = attempt_estimate_used(core, job);
+        next.used = &used;
         next.epoch++;
         SET(&next, version, next.version + 1);
         SET(&next, committed_step, checkpoint_committed_without(job, NULL));
@@ -402,8 +405,11 @@ static void restore_job(struct core *core, uint64_t id, const struct core_restor
         return;
     Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__JobState next = job->state;
-    if (next.attempt < last)
+    Wafer__UsedState used = attempt_estimate_used(core, job);
+    if (next.attempt < last) {
         next.attempt = last;
+        next.used = &used; /* the backup does not have the cost of the later attempts */
+    }
     if (next.epoch < epoch)
         next.epoch = epoch;
     SET(&next, version, next.version + 1);

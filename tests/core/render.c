@@ -58,6 +58,10 @@ void render_record(struct buffer *text, const Wafer__Record *record)
     if (record->attempt && record->attempt->has_known_us)
         buffer_format(text, " ran=%lld..%llds", (long long)(record->attempt->started_us / 1000000),
                       (long long)(record->attempt->ended_us / 1000000));
+    if (record->attempt && record->attempt->estimated)
+        buffer_append_text(text, " estimated");
+    if (record->progress)
+        number(text, "step", record->progress->step);
     if (record->checkpoint) {
         number(text, "checkpoint", record->checkpoint->number);
         number(text, "step", record->checkpoint->step);

@@ -16,7 +16,8 @@
 static struct core *make_core(const struct scenario_site *site)
 {
     static struct url allowed;
-    const struct core_pool pools[] = { { "wafer", "cs2", 10000000, "EUR", 0, site->mtbf_us },
+    const struct core_pool pools[] = { { "wafer", "cs2", site->price_micro, "EUR", 0,
+                                         site->mtbf_us },
                                        { "gpu", "gpu", 0, "EUR", 3, 1000 * HOUR_US } };
     const struct core_pool other_way[] = { pools[1], pools[0] };
     const struct core_config config = { .pools = site->gpu_first ? other_way : pools,
@@ -223,7 +224,8 @@ static struct core *replay(const struct scenario *scenario, const char *damaged)
 
 /* The controller ends and another reads its journal, but for the records `damaged`. With
  * `site=CANCELLED` the site has its third webhook told of jobs that are cancelled, and with
- * `pools=1` it has the first pool alone; `first=gpu`: its file names that first. */
+ * `pools=1` it has the first pool alone; `first=gpu`: its file names that first; `price=100`: a
+ * system-hour of the first pool costs 100 EUR. */
 static void on_restart(struct scenario *scenario)
 {
     const char *damaged = word(scenario, "damaged", NULL);
@@ -233,6 +235,7 @@ static void on_restart(struct scenario *scenario)
     scenario->site.silence_us = (int64_t)value(scenario, "silence", 0) * SECOND_US;
     scenario->site.mtbf_us = (int64_t)value(scenario, "mtbf", 0) * SECOND_US;
     scenario->site.pool_count = value(scenario, "pools", 2);
+    scenario->site.price_micro = (int64_t)value(scenario, "price", 10) * 1000000;
     scenario->site.gpu_first = word(scenario, "first", NULL);
     scenario->site.webhooks[2].on = 0;
     if (site)
@@ -402,6 +405,7 @@ struct scenario *scenario_new(void)
         .quotas = { scenario->site.quota_items, 0, 7 },
         .recovery = recovery_rules_default(),
         .pool_count = 2,
+        .price_micro = 10000000,
         .lease_us = 30 * SECOND_US,
     };
     scenario->core = make_core(&scenario->site);

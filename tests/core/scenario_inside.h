@@ -14,6 +14,7 @@
 
 /* What the files of the site say: from then on, also after a restart. */
 struct scenario_site {
+    int64_t price_micro;
     struct core_webhook webhooks[3];
     struct schedule_rules schedule;
     struct preempt_rules preempt;

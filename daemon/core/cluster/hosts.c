@@ -472,6 +472,7 @@ static void runs_there(struct core *core, struct host *host, const Wafer__Runnin
     divergence_passed(core, job, running->step);
     progress->phase = running->phase;
     attempt_times(core, job, running->times);
+    attempt_seen(core, job);
     if (job->state.state == WAFER__JOB__STATE__STOPPING)
         attempt_send_stop(core, job); /* in case that it did not arrive */
     stalled_there(core, job, running, told_us);
@@ -619,6 +620,7 @@ static void on_progress(struct core *core, struct host *host, const Wafer__Progr
     attempt_times(core, job, report->times);
     progress->step = report->step > progress->step ? report->step : progress->step;
     divergence_passed(core, job, report->step);
+    attempt_seen(core, job);
     if ((progress->has_loss = report->has_loss_micro || progress->has_loss) &&
         report->has_loss_micro)
         progress->loss_micro = report->loss_micro;

@@ -83,12 +83,15 @@ static Wafer__Job__Systems *systems_new(const struct core *core, const struct jo
 uint64_t job_step(const struct job *job)
 {
     const Wafer__SaveState *save = job->state.last_save;
+    const Wafer__ProgressState *recorded = job_used(&job->state)->progress;
     uint64_t step = job_progress(job)->step; /* 0 after a restart, until its agent is heard */
 
     if (!job_has_systems(job))
         return job->state.outcome ? job->state.outcome->step : job->state.committed_step;
     if (step < job->state.resume_step)
         step = job->state.resume_step;
+    if (recorded && step < recorded->step)
+        step = recorded->step;
     return save && save->step > step ? save->step : step;
 }
 
@@ -204,20 +207,19 @@ static Wafer__Job__Result *result_new(const struct job *job)
 
 static Wafer__Job__Cost *cost_new(const struct core *core, const struct job *job)
 {
-    const struct pool *pool = job_pool(core, job);
     Wafer__Job__Cost *cost = NEW(Wafer__Job__Cost);
     const Wafer__UsedState *used = job_used(&job->state);
     int64_t micro = used->cost_micro, system_us = used->system_us;
 
     wafer__job__cost__init(cost);
-    if (pool && job->state.has_granted_us && job->state.n_systems) {
+    if (job->state.has_granted_us && job->state.n_systems) {
         micro += attempt_cost(core, job, core->now_us);
         system_us += (core->now_us - job->state.granted_us) * (int64_t)job->state.n_systems;
     }
     SET(cost, system_s, system_us / SECOND_US);
     cost->amount = hundredths_text(micro);
     cost->currency = text_copy(core->pools[0].currency); /* all pools have one */
-    SET(cost, estimated, job->state.n_systems > 0);
+    SET(cost, estimated, job->state.n_systems > 0 || used->estimated);
     return cost;
 }
 
@@ -373,7 +375,8 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     SET(view, lineage, state->lineage);
     if (state->has_resumed_from)
         SET(view, resumed_from, state->resumed_from);
-    SET(view, steps_lost, state->steps_lost);
+    if (!job_used(state)->estimated)
+        SET(view, steps_lost, state->steps_lost);
     SET(view, version, state->version);
     return view;
 }

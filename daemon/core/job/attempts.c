@@ -84,6 +84,10 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     next.systems = numbers;
     next.n_systems = count;
     SET(&next, granted_us, core->now_us);
+    Wafer__UsedState used = *job_used(&job->state);
+    SET(&used, price_micro, job_pool(core, job)->price_micro);
+    used.progress = NULL;
+    next.used = &used;
     UNSET(&next, not_before_us);
     UNSET(&next, cause);
     next.detail = NULL;
@@ -224,6 +228,7 @@ static int final_state(const struct core *core, const struct job *job, Wafer__Ca
     case WAFER__CAUSE__NOTHING_TO_DO:
     case WAFER__CAUSE__CHECKPOINT_UNWRITABLE: return WAFER__JOB__STATE__FAILED;
     case WAFER__CAUSE__PREEMPTED:
+    case WAFER__CAUSE__BUDGET:
     case WAFER__CAUSE__SYSTEM_SLOW:
     case WAFER__CAUSE__REQUEUED: return -1;
     default: /* an agent's word: a newer one may know causes that we do not */
@@ -323,14 +328,21 @@ void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char
 
 /* ---- end ---- */
 
+int64_t attempt_price(const struct core *core, const struct job *job)
+{
+    if (job_used(&job->state)->has_price_micro)
+        return job->state.used->price_micro;
+    /* State schema 3 has no recorded price. */
+    const struct pool *pool = job_pool(core, job);
+    return pool ? pool->price_micro : 0;
+}
+
 int64_t attempt_cost(const struct core *core, const struct job *job, int64_t until_us)
 {
-    const struct pool *pool = job_pool(core, job);
-
-    if (!pool || !job->state.has_granted_us)
+    if (!job->state.has_granted_us)
         return 0;
     int64_t held_us = until_us - job->state.granted_us;
-    return (int64_t)((__int128)pool->price_micro * held_us * (int64_t)job->state.n_systems /
+    return (int64_t)((__int128)attempt_price(core, job) * held_us * (int64_t)job->state.n_systems /
                      HOUR_US);
 }
 
@@ -346,6 +358,10 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     *used = *job_used(&job->state);
     used->system_us += (over->ended_us - over->granted_us) * (int64_t)over->n_systems;
     used->cost_micro += over->cost_micro;
+    if (over->estimated)
+        SET(used, estimated, true);
+    UNSET(used, price_micro);
+    used->progress = NULL;
     next->used = used;
     if (over->has_started_us)
         SET(next, run_us, job->state.run_us + over->ended_us - over->started_us);
@@ -439,15 +455,15 @@ static int64_t limit_due_us(const struct job *job)
 static int64_t cost_due_us(const struct core *core, const struct job *job)
 {
     const struct job_terms *terms = &job->spec->terms;
-    const struct pool *pool = job_pool(core, job);
+    int64_t price_micro = attempt_price(core, job);
 
-    if (!terms->max_cost_micro || !pool || !pool->price_micro || !job->state.n_systems)
+    if (!terms->max_cost_micro || !price_micro || !job->state.n_systems)
         return INT64_MAX;
     int64_t left_micro = terms->max_cost_micro - job_used(&job->state)->cost_micro;
     if (left_micro < 0)
         left_micro = 0;
-    __int128 due_us = job->state.granted_us + (__int128)left_micro * HOUR_US / pool->price_micro /
-                                                  (int64_t)job->state.n_systems;
+    __int128 due_us = job->state.granted_us +
+                      (__int128)left_micro * HOUR_US / price_micro / (int64_t)job->state.n_systems;
     return due_us < INT64_MAX ? (int64_t)due_us : INT64_MAX;
 }
 
@@ -550,7 +566,8 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     bool is_held = rule->action == RECOVERY_HOLD;
 
     next->state = WAFER__JOB__STATE__PENDING;
-    if (cause == WAFER__CAUSE__PREEMPTED || cause == WAFER__CAUSE__SYSTEM_SLOW) {
+    if (cause == WAFER__CAUSE__PREEMPTED || cause == WAFER__CAUSE__BUDGET ||
+        cause == WAFER__CAUSE__SYSTEM_SLOW) {
         tries = 0; /* what it failed at before still counts */
     } else if (cause == WAFER__CAUSE__REQUEUED) {
         UNSET(next, failures);
@@ -691,8 +708,7 @@ static int64_t failed_us(const struct job *job, const struct ending *ending, Waf
     return cause == WAFER__CAUSE__SYSTEM_HUNG && stalled_us ? stalled_us : ending->failed_us;
 }
 
-/* Of an attempt that nobody saw end only that counts which is known of it: that it began its last
- * checkpoint. */
+/* An attempt whose end was not observed counts up to its last recorded sign of life. */
 static int64_t ended_us_of(const struct core *core, const struct job *job,
                            const struct ending *ending)
 {
@@ -700,12 +716,24 @@ static int64_t ended_us_of(const struct core *core, const struct job *job,
 
     if (!ending->unseen)
         return host_told_us(core, ending->ended_us, known_us);
+    const Wafer__ProgressState *progress = job_used(&job->state)->progress;
+    if (progress && progress->seen_us > known_us)
+        known_us = progress->seen_us;
     list_foreach (&job->checkpoints, link) {
         const Wafer__CheckpointState *state = &CONTAINER_OF(link, struct checkpoint, link)->state;
         if (state->fence->epoch == job->state.epoch && state->created_us > known_us)
             known_us = state->created_us;
     }
-    return known_us;
+    return known_us < core->now_us ? known_us : core->now_us;
+}
+
+/* Whether a job that counts steps is still at the step that it was submitted with. */
+static bool has_not_trained(const struct job *job, const struct ending *ending)
+{
+    const Wafer__JobState *state = &job->state;
+    uint64_t first = state->origin && !state->weights_only ? state->origin->step : 0;
+
+    return job->spec->terms.max_steps && ending->step <= first && job_step(job) <= first;
 }
 
 void attempt_ended(struct core *core, struct job *job, const struct ending *ending)
@@ -746,6 +774,11 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
 
     checkpoint_begun_lost(core, job);
     final = final_state(core, job, cause);
+    if (cause == WAFER__CAUSE__STOP_COST && has_not_trained(job, ending)) {
+        final = WAFER__JOB__STATE__FAILED;
+        free(text);
+        decided.detail = text = text_copy("stop.max_cost was reached before the first step");
+    }
     if (ending->cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE &&
         !checkpoint_unreadable(core, job, text ? text : "it could not be read back") &&
         cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE) {
@@ -760,6 +793,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     attempt_describe(core, job, ended_us, &over);
     SET(&over.state, cause, cause);
     over.state.detail = text;
+    if (ending->unseen)
+        SET(&over.state, estimated, true);
     if (cause_is_failure(cause) && since_us && since_us < ended_us)
         SET(&over.state, failed_us, since_us);
     if (ended_us < core->now_us)

@@ -50,6 +50,8 @@ int64_t job_too_late_us(const struct job *job);
 void job_timer_due(struct core *core, struct job *job);
 void job_timer_set(struct core *core, struct job *job);
 
+/* The price of a system-hour for the current attempt, which is fixed at allocation. */
+int64_t attempt_price(const struct core *core, const struct job *job);
 /* What the systems of the job have cost from their grant until then. */
 int64_t attempt_cost(const struct core *core, const struct job *job, int64_t until_us);
 
@@ -66,6 +68,12 @@ void attempt_describe(const struct core *core, const struct job *job, int64_t un
 /* What an agent says of its phases, which tells how long a start takes in the pool; NULL: nothing.
  */
 void attempt_times(const struct core *core, struct job *job, const Wafer__PhaseTimes *times);
+/* The agent has reported on the attempt. Records its progress every few minutes, so that the time
+ * and cost survive when the controller and the host fail together. */
+void attempt_seen(struct core *core, const struct job *job);
+/* The job's usage after journal records of it were lost. An attempt that was running counts up to
+ * its last sign of life, and the result is marked as an estimate. */
+Wafer__UsedState attempt_estimate_used(const struct core *core, const struct job *job);
 
 /* ---- failure_rate.c ---- */
 

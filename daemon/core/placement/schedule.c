@@ -144,17 +144,23 @@ static void leave_parked(struct pool *pool, struct job *job)
     quotas_unpark(job);
 }
 
+/* Since when the job has been gaining queue age. */
+static int64_t eligible_us(const struct job *job)
+{
+    const Wafer__UsedState *used = job->state.used;
+    int64_t since_us = used && used->has_eligible_us ? used->eligible_us : job->state.submitted_us;
+
+    return since_us > job->spec->terms.begin_us ? since_us : job->spec->terms.begin_us;
+}
+
 int64_t schedule_score(const struct core *core, const struct job *job,
                        int64_t ret_factors[static SCORE_TERMS])
 {
     const struct pool *pool = job_pool(core, job);
     int64_t too_late_us = job_too_late_us(job);
-    int64_t since_us = job->state.submitted_us > job->spec->terms.begin_us
-                           ? job->state.submitted_us
-                           : job->spec->terms.begin_us;
     const struct score_job scored = {
         .share = job->account ? job->account->share : SCORE_ONE,
-        .waited_us = core->now_us - since_us,
+        .waited_us = core->now_us - eligible_us(job),
         .slack_us = too_late_us == INT64_MAX ? INT64_MAX : too_late_us - core->now_us,
         .systems = job_systems_wanted(job),
         .pool_systems = (uint32_t)pool->systems,
@@ -221,7 +227,7 @@ static void set_terms(struct core *core, const struct pool *pool, struct job *jo
 {
     job->entry.number = job->state.id;
     job->entry.bucket = (uint16_t)priority_of(job);
-    job->entry.submitted_us = job->state.submitted_us;
+    job->entry.submitted_us = eligible_us(job);
     job->entry.limit_us = planned_limit_us(job);
     job->entry.reservation = reserved_number(core, job);
     if (scheduler_rules(pool->scheduler)->order == SCHEDULE_ORDER_POLICY)
@@ -560,6 +566,7 @@ void schedule_pass(struct core *core)
         unpark(core, &core->pools[i]);
     }
     meters_read(core);
+    meters_enforce(core);
     fill(core);
     for (size_t i = 0; i < core->pool_count; i++) {
         struct pool *pool = &core->pools[i];

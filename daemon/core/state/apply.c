@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "core/job/deliveries.h"
+#include "core/job/dependencies.h"
 #include "core/placement/reserved.h"
 #include "core/state/changes.h"
 #include "core/state/state.h"
@@ -74,6 +75,8 @@ static int apply(struct core *core, const Wafer__Record *record, struct diag *di
     }
     if (r < 0)
         return r;
+    if (record->progress)
+        job_change_progress(core, core_job(core, record->job), record->progress);
     if (record->checkpoint)
         checkpoint_change(core, record->checkpoint);
     if (record->delivery)
@@ -158,6 +161,21 @@ bool core_isolation_covers(const Wafer__Record *record, uint64_t job, uint64_t s
     return record->n_lost == 0; /* of a job that memory did not know */
 }
 
+/* A job gains no queue age while it is held, or waits for a dependency or for its begin time. Only
+ * a record ends such a wait early, so each record of such a job restarts the age. */
+static void restart_age(struct core *core, Wafer__JobState *next)
+{
+    const struct job *job =
+        next->state == WAFER__JOB__STATE__PENDING ? core_job(core, next->id) : NULL;
+
+    if (!job || (job->state.state != WAFER__JOB__STATE__HELD && !dependency_open(job) &&
+                 job->spec->terms.begin_us <= core->now_us))
+        return;
+    Wafer__UsedState used = *job_used(next);
+    SET(&used, eligible_us, core->now_us);
+    next->used = (Wafer__UsedState *)message_copy_into(&core->records->arena, &used.base);
+}
+
 void core_record(struct core *core, Wafer__Record *draft)
 {
     struct records *records = core->records;
@@ -171,6 +189,8 @@ void core_record(struct core *core, Wafer__Record *draft)
 
     /* The copy is made first: applying may free what the draft borrows. */
     Wafer__Record *record = (Wafer__Record *)message_copy_into(&records->arena, &draft->base);
+    if (record->job_state)
+        restart_age(core, record->job_state);
 
     int r = core_apply(core, record, &diag);
     assert(r == 0);

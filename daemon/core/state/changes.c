@@ -237,6 +237,17 @@ void job_change(struct core *core, struct job *job, const Wafer__JobState *next,
         quotas_opened(core, job);
 }
 
+void job_change_progress(struct core *core, struct job *job, const Wafer__ProgressState *progress)
+{
+    if (!job || !job_has_systems(job))
+        return; /* an earlier record of the job was unreadable */
+    Wafer__UsedState *before = job->state.used, used = *job_used(&job->state);
+    used.progress = (Wafer__ProgressState *)progress;
+    job->state.used = MESSAGE_COPY(&used);
+    wafer__used_state__free_unpacked(before, NULL);
+    hash_follow(core, &job->hash, &job->state.base);
+}
+
 int job_submit(struct core *core, const Wafer__Record *record, struct diag *diag)
 {
     uint32_t count = record->has_array_count ? record->array_count : 1;

@@ -18,6 +18,8 @@ int job_check(const struct core *core, const struct job *job, const Wafer__JobSt
               struct diag *diag);
 void job_change(struct core *core, struct job *job, const Wafer__JobState *next,
                 struct spec *spec /* NULL: the same */);
+/* Unlike job_change(), this does not cause a scheduling pass. `job` may be NULL. */
+void job_change_progress(struct core *core, struct job *job, const Wafer__ProgressState *progress);
 int job_submit(struct core *core, const Wafer__Record *record, struct diag *diag);
 
 /* `job` NULL: it is history, and checkpoint_stays(). */

@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/job/attempts.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
 #include "core/usage/quotas.h"
@@ -43,14 +44,6 @@ static struct account_sum sum_of(const struct core *core, const struct quota *qu
     };
 
     return accounts_sum(core, &filter, window_begin_us(days, us));
-}
-
-/* For how long those that run now add to that, if they go on until `us`. */
-static __int128 more_us(const struct core *core, uint32_t days, int64_t us)
-{
-    int64_t from_us = window_begin_us(days, us);
-
-    return us - (from_us > core->now_us ? from_us : core->now_us);
 }
 
 static int64_t saturate(__int128 value)
@@ -187,11 +180,9 @@ struct meter_opening meter_opening(const struct core *core, const struct quota *
         const struct meter_opening opening = {
             us,
             left_then(limits->system_us,
-                      sum_of(core, quota, limits->system_days, NULL, us).system_us +
-                          more_us(core, limits->system_days, us) * quota->used),
+                      sum_of(core, quota, limits->system_days, NULL, us).system_us),
             left_then(limits->budget_micro,
-                      sum_of(core, quota, limits->budget_days, limits->currency, us).cost_micro +
-                          more_us(core, limits->budget_days, us) * quota->cost_micro / HOUR_US),
+                      sum_of(core, quota, limits->budget_days, limits->currency, us).cost_micro),
         };
         if (opening.system_us > 0 && opening.cost_micro > 0)
             return opening;
@@ -426,10 +417,54 @@ void meters_read(struct core *core)
         read_meter(core, quota);
         if (quota->meter.spent != before)
             quota_reopen(core, quota);
+        core->pass_wanted |= quota->meter.spent && !before && quota->used; /* meters_enforce() */
         tell(core, quota);
     }
     forget_sets(core);
     forget_levels(core);
+}
+
+/* The quota whose hard limit the running job is exceeding, or NULL. */
+static const struct quota *overrun_by(const struct core *core, const struct job *job)
+{
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
+        const struct quota *quota = job_quota(job, kind);
+        if (quota && quota->meter.spent &&
+            (quota->meter.hours_left_us <= 0 || attempt_price(core, job)))
+            return quota;
+    }
+    return NULL;
+}
+
+static void enforce_on(struct core *core, const struct host *host)
+{
+    list_foreach (&host->systems, link) {
+        struct job *job = CONTAINER_OF(link, struct system, host_link)->job;
+        if (!job || job->state.state == WAFER__JOB__STATE__STOPPING)
+            continue;
+        const struct quota *quota = overrun_by(core, job);
+        if (!quota)
+            continue;
+        owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
+        owned(free) char *text = text_format(
+            "%s reached its %s", whose,
+            quota->meter.spent == METER_BUDGET ? "hard budget" : "limit of system-hours");
+        attempt_stop(core, job, WAFER__CAUSE__BUDGET, false, job_grace_us(job), text, NULL);
+    }
+}
+
+void meters_enforce(struct core *core)
+{
+    bool any = false;
+
+    list_foreach (&core->meters, link) {
+        const struct quota *quota = CONTAINER_OF(link, struct quota, meter_link);
+        any |= quota->meter.spent && quota->used;
+    }
+    /* After a restart, wait for each host's report: its jobs may have ended long ago. */
+    for (size_t i = 0; any && i < core->host_count; i++)
+        if (!core->hosts[i]->unheard)
+            enforce_on(core, core->hosts[i]);
 }
 
 /* ---- telling who hands a job in ---- */

@@ -2,8 +2,8 @@
  *
  * A window is some days of UTC, today among them; what is used then comes from the accounts and
  * from what runs. It is read again when it could have reached a limit at the rate that the quota
- * has systems, and when a day begins. Once it has, whoever waits is parked with the quota; who runs
- * goes on. What a quota is at is durable, so that each change is told of once. */
+ * has systems, and when a day begins. At a hard limit, pending jobs are parked with the quota and
+ * running jobs are stopped. What a quota is at is durable, so that each change is told of once. */
 #ifndef WAFERD_CORE_METERS_H
 #define WAFERD_CORE_METERS_H
 
@@ -44,6 +44,8 @@ void meter_lower(struct core *core, struct quota *quota);
 /* Read those that are due; before each pass at least. Those that changed are in core->open_quotas.
  */
 void meters_read(struct core *core);
+/* Tell the running jobs of exhausted quotas to checkpoint and return to pending. */
+void meters_enforce(struct core *core);
 /* When one is due; INT64_MAX: never. */
 int64_t meters_next(const struct core *core);
 

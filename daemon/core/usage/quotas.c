@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "core/job/attempts.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -294,8 +295,8 @@ bool quotas_let_back(const struct job *job)
 
 void quotas_count(struct core *core, struct job *job, int change)
 {
-    const struct pool *pool = job_pool(core, job);
-    int64_t cost_micro = pool ? pool->price_micro * (int64_t)job->state.n_systems : 0;
+    int64_t cost_micro =
+        job->state.n_systems ? attempt_price(core, job) * (int64_t)job->state.n_systems : 0;
 
     for (int i = 0; i < QUOTA_KINDS; i++) {
         struct quota *quota = job_quota(job, i);
