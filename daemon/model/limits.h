@@ -27,6 +27,13 @@
 #define LIMIT_AVOIDS            256 /* systems that one job keeps away from, the newest first */
 #define LIMIT_ROLLBACKS         64  /* of one job: each of its records carries them */
 
+/* Of one attempt of a program. */
+#define LIMIT_RANKS            256
+#define LIMIT_SECRETS          64
+#define LIMIT_SECRET_BYTES     (16 << 10)
+#define LIMIT_LOG_BYTES        (INT64_C(4) << 30)
+#define LIMIT_CHECKPOINT_FILES 16384
+
 /* Notifications that wait for a webhook; beyond it new ones are dropped, with a record. */
 #define LIMIT_RESERVATIONS       64 /* of the site */
 #define LIMIT_QUOTAS_BY_HAND     100
