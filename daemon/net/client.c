@@ -10,6 +10,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "model/limits.h"
+#include "model/message.h"
 #include "net/connect.h"
 #include "net/frame.h"
 #include "net/hello.h"
@@ -205,8 +206,18 @@ int client_attach(int fd, const char *name, const char *program, const char *rol
 
 int client_queue(struct client *client, const Wafer__Request *request, struct diag *diag)
 {
-    int r = frame_append(&client->out, &request->base, LIMIT_REQUEST_BYTES);
+    struct message_field field;
 
+    /* Every controller rejects the unknown fields of a job spec. */
+    if (client->peer->minor < NET_MINOR_STRICT &&
+        message_find_unknown(&request->base, &wafer__job_spec__descriptor, NET_LAX_FIELD_MAX,
+                             &field)) {
+        const ProtobufCFieldDescriptor *known =
+            protobuf_c_message_descriptor_get_field(field.type, field.number);
+        return diag_fail(diag, -EPROTO, "%s does not support '%s' in %s: upgrade the controller",
+                         client->peer->program, known ? known->name : "?", field.type->short_name);
+    }
+    int r = frame_append(&client->out, &request->base, LIMIT_REQUEST_BYTES);
     return r < 0 ? diag_fail(diag, r, "a request has %zu bytes, at most %d are allowed",
                              wafer__request__get_packed_size(request), LIMIT_REQUEST_BYTES)
                  : 0;

@@ -35,9 +35,7 @@ static bool is_printable(const char *text)
 
 static bool is_understood(const Wafer__Hello *peer)
 {
-    uint32_t apart = peer->minor > NET_MINOR ? peer->minor - NET_MINOR : NET_MINOR - peer->minor;
-
-    return peer->major == NET_MAJOR && apart <= 1;
+    return peer->major == NET_MAJOR && peer->minor <= NET_MINOR + 1;
 }
 
 int hello_read(const uint8_t *bytes, size_t length, const char *program, Wafer__Hello **ret,
@@ -59,8 +57,7 @@ int hello_read(const uint8_t *bytes, size_t length, const char *program, Wafer__
                          HELLO_PROGRAM_MAX);
     if (!is_understood(peer))
         return diag_fail(diag, -EPROTONOSUPPORT,
-                         "%s speaks protocol %u.%u and %s speaks %d.%d: they must be of one major "
-                         "and at most one minor apart",
+                         "%s speaks protocol %u.%u and %s speaks %d.%d: upgrade the older one",
                          peer->program, peer->major, peer->minor, program, NET_MAJOR, NET_MINOR);
 
     *ret = TAKE(peer);

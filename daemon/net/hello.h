@@ -12,7 +12,12 @@
 
 #define NET_MAGIC 0x57464452u /* "WFDR" */
 #define NET_MAJOR 1
-#define NET_MINOR 1
+#define NET_MINOR 2
+
+/* A controller before minor NET_MINOR_STRICT ignores request fields that it does not know. Those
+ * are numbered above NET_LAX_FIELD_MAX. */
+#define NET_MINOR_STRICT  2
+#define NET_LAX_FIELD_MAX 199
 
 #define HELLO_PROGRAM_MAX 256  /* bytes of a program's name and version */
 #define HELLO_LIMIT_BYTES 4096 /* of a Hello; a later minor may say more */
@@ -22,7 +27,7 @@ void hello_append(struct buffer *buffer, const char *program, const char *role);
 
 /* The peer's Hello out of a frame, to be freed with wafer__hello__free_unpacked().
  * -EPROTO           no Hello, or its program or role is empty, too long or holds control bytes
- * -EPROTONOSUPPORT  another major, or more than one minor apart; `diag` names both sides */
+ * -EPROTONOSUPPORT  another major, or more than one minor ahead; `diag` names both sides */
 int hello_read(const uint8_t *bytes, size_t length, const char *program, Wafer__Hello **ret,
                struct diag *diag);
 

@@ -7,7 +7,7 @@
  *   - enum values are ones that the schema knows, so that tables can be indexed with them;
  *   - what is not repeated comes once, and one member of a oneof: merging costs quadratic time;
  *   - messages nest LIMIT_DEPTH deep at most.
- * Fields that the schema does not know are allowed: the peer may be one minor ahead. */
+ * Fields that the schema does not know are kept. The core rejects a request that has one. */
 #ifndef WAFERD_NET_UNPACK_H
 #define WAFERD_NET_UNPACK_H
 
