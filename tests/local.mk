@@ -1,10 +1,11 @@
 # tests/ mirrors daemon/; each folder says what it may link
-EXTRA_DIST += tests/tap.h
+EXTRA_DIST += tests/README.md tests/tap.h
 # The longest first. Most of these wait more than they work; beside them runs what only works.
 if HAVE_CHECK
 include tests/dst/local.mk
 endif
 include tests/e2e/local.mk
+include tests/compat/local.mk
 include tests/service/local.mk
 if HAVE_CHECK
 include tests/base/local.mk
