@@ -167,7 +167,8 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
 {
     bool is_limited =
         quota->limits.systems != QUOTA_UNLIMITED || !list_is_empty(&quota->meter_link);
-    uint64_t pending = 0, running = 0, used = 0, admitted = 0, barred = 0;
+    uint64_t pending = 0, running = 0, used = 0, admitted = 0, barred = 0, stopping = 0;
+    bool may_overbook = false;
 
     for (size_t i = 0; i < job_count; i++) {
         const struct job *job = jobs[i];
@@ -177,6 +178,8 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
         pending += state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
         running += job_has_systems(job);
         used += job->state.n_systems;
+        stopping += state == WAFER__JOB__STATE__STOPPING ? job->state.n_systems : 0;
+        may_overbook |= job->admitted && (job->lends || job->has_claim);
         admitted += is_limited && job->admitted && !job->is_barred ? job->entry.systems : 0;
         barred += is_limited && job->admitted && job->is_barred ? job->entry.systems : 0;
         assert(job->admitted == (job->entry.chunk || job->has_claim));
@@ -191,9 +194,9 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
         assert(link->next == &quota->waiting ||
                job_comes_before(CONTAINER_OF(link, struct quota_seat, link)->job,
                                 CONTAINER_OF(link->next, struct quota_seat, link)->job));
-    assert(pending == quota->pending && running == quota->running);
+    assert(pending == quota->pending && running == quota->running && stopping == quota->stopping);
     assert(used == quota->used && admitted == quota->admitted && barred == quota->barred);
-    assert(!admitted || used + admitted <= quota->limits.systems ||
+    assert(!admitted || may_overbook || used + admitted <= quota->limits.systems ||
            !list_is_empty(&quota->open_link));
     assert(!admitted || !quota->meter.spent || !list_is_empty(&quota->open_link));
 }

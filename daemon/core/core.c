@@ -67,6 +67,7 @@ struct core *core_new(const struct core_config *config)
         list_init(&pool->parked);
         pool->shelved = &pool->parked;
         list_init(&pool->dormant);
+        list_init(&pool->stranded);
         quota_init(&pool->quota, QUOTA_QUEUE, pool->name);
     }
     return core;

@@ -26,8 +26,10 @@ libcore_a_SOURCES = \
   daemon/core/job/verifications.c \
   daemon/core/placement/claims.c daemon/core/placement/claims.h \
   daemon/core/placement/named.c daemon/core/placement/named.h \
+  daemon/core/placement/overtaking.c daemon/core/placement/overtaking.h \
   daemon/core/placement/places.c daemon/core/placement/places.h \
   daemon/core/placement/preemption.c daemon/core/placement/preemption.h \
+  daemon/core/placement/promises.c daemon/core/placement/promises.h \
   daemon/core/placement/reserved.c daemon/core/placement/reserved.h \
   daemon/core/placement/schedule.c daemon/core/placement/schedule.h \
   daemon/core/placement/schedule_choose.c \

@@ -290,7 +290,7 @@ static uint32_t priority_of(const struct ledger_job *job)
     return job->terms->priority ? job->terms->priority->value : PRIORITY_DEFAULT;
 }
 
-/* Only for a job that is more urgent and waits, and not twice in a row for the same. */
+/* Only for a job that is more urgent and waits. */
 static const char *preempted(const struct ledger *ledger, const struct ledger_job *job,
                              const Wafer__JobState *next)
 {
@@ -302,8 +302,6 @@ static const char *preempted(const struct ledger *ledger, const struct ledger_jo
         return "a job is stopped for one that does not wait";
     if (priority_of(by) >= priority_of(job))
         return "a job is stopped for one that is no more urgent";
-    if (job->state->has_preempted_for && job->state->preempted_for == by->id)
-        return "a job is stopped twice for the same one";
     return NULL;
 }
 

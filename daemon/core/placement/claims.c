@@ -8,11 +8,12 @@
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
 #include "core/job/attempts.h"
+#include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
-static struct claim *claim_of(const struct core *core, const struct job *job)
+struct claim *claim_of(const struct core *core, const struct job *job)
 {
     list_foreach (&core->claims, link) {
         struct claim *claim = CONTAINER_OF(link, struct claim, link);
@@ -20,6 +21,47 @@ static struct claim *claim_of(const struct core *core, const struct job *job)
             return claim;
     }
     return NULL;
+}
+
+struct job **claims_and_holders(const struct core *core, size_t *ret_count)
+{
+    struct job **jobs = NULL;
+    size_t count = 0, capacity = 0;
+
+    for (size_t i = 0; i < core->host_count; i++)
+        list_foreach (&core->hosts[i]->systems, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, host_link);
+            if (!system->job || system->job->state.systems[0] != system->state.number)
+                continue;
+            ARRAY_RESERVE(jobs, count, capacity);
+            jobs[count++] = system->job;
+        }
+    list_foreach (&core->claims, link) {
+        ARRAY_RESERVE(jobs, count, capacity);
+        jobs[count++] = CONTAINER_OF(link, struct claim, link)->job;
+    }
+    *ret_count = count;
+    return jobs;
+}
+
+/* The last of the stopping jobs whose share of a quota the job waits for, or NULL. */
+static const struct job *quota_blocker(const struct core *core, const struct job *job)
+{
+    const struct job *last = NULL;
+    size_t count = 0;
+    owned(free) struct job **jobs =
+        quotas_have_room(core, job) ? NULL : claims_and_holders(core, &count);
+
+    for (size_t i = 0; i < count; i++)
+        for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
+            const struct quota *quota = job_quota(job, kind);
+            if (quota && job_quota(jobs[i], kind) == quota &&
+                quota_keeps(quota, job->entry.systems) &&
+                jobs[i]->state.state == WAFER__JOB__STATE__STOPPING &&
+                (!last || forecast_end(core, jobs[i]) > forecast_end(core, last)))
+                last = jobs[i];
+        }
+    return last;
 }
 
 static void keep_for(struct core *core, struct system *system, struct claim *claim)
@@ -112,22 +154,36 @@ static bool is_open(const struct claim *claim)
     return true;
 }
 
+/* The systems on which the job can start now: the claimed ones, or others that became free first.
+ * Otherwise those would go to jobs of lower priority while it waits. */
+static bool find_systems(const struct core *core, const struct claim *claim, struct system **ret)
+{
+    if (!is_complete(claim))
+        return schedule_choose(core, claim->job, CHOOSE_FREE, ret) &&
+               promises_allow_start(core, claim->job, ret, core->now_us);
+    for (uint32_t i = 0; i < claim->count; i++)
+        ret[i] = claim->systems[i];
+    return true;
+}
+
 void claims_start(struct core *core, struct pool *pool)
 {
+    struct system *systems[LIMIT_SYSTEMS];
+
     list_foreach_safe (&core->claims, link) {
         struct claim *claim = CONTAINER_OF(link, struct claim, link);
         struct job *job = claim->job;
         if (job_pool(core, job) != pool)
             continue;
         bool is_put_off = schedule_is_put_off(core, job);
-        if (pool->stopped || (is_complete(claim) && !is_open(claim)) ||
+        if (pool->stopped || !pool_takes(pool, job->spec->terms.level) ||
+            reserved_is_missing(core, job) || (is_complete(claim) && !is_open(claim)) ||
             (is_put_off && !schedule_keeps_place(core, job))) {
             claim_release(core, job);
             schedule_review(core, job);
-        } else if (is_complete(claim) && !is_put_off) {
+        } else if (!is_put_off && quotas_have_room(core, job) &&
+                   find_systems(core, claim, systems)) {
             uint32_t count = claim->count;
-            owned(free) struct system **systems =
-                memory_copy(claim->systems, count * sizeof(*systems));
             claim_release(core, job); /* for as long as the grant takes */
             attempt_grant(core, job, systems, count);
         }
@@ -145,7 +201,9 @@ int64_t claim_start_us(const struct core *core, const struct job *job)
         int64_t end_us = holder ? forecast_end(core, holder) : core->now_us;
         start_us = end_us > start_us ? end_us : start_us;
     }
-    return start_us;
+    const struct job *blocker = quota_blocker(core, job);
+    return blocker && forecast_end(core, blocker) > start_us ? forecast_end(core, blocker)
+                                                             : start_us;
 }
 
 char *claim_text(const struct core *core, const struct job *job, uint64_t *ret_blocker)
@@ -167,6 +225,12 @@ char *claim_text(const struct core *core, const struct job *job, uint64_t *ret_b
     if (!host_answers(claim->host))
         return text_format("%u systems of host %s are kept for it, which is not connected",
                            claim->count, host);
+    if (!stopping && (last = quota_blocker(core, job))) {
+        *ret_blocker = last->state.id;
+        return text_format(
+            "systems of host %s are reserved for it; a job that uses its quota is being stopped",
+            host);
+    }
     if (!stopping)
         return text_format("%u systems of host %s are kept for it; what they share with others is "
                            "not free yet",

@@ -5,16 +5,19 @@
  * back-off is over, for some minutes: whoever came later would take its place for days.
  *
  * Invariants
- *   - claimed systems are granted to nobody else until the claim's job starts or changes in any
- *     way, or one of them breaks; the scheduler plans as if the job ran on them
+ *   - the scheduler plans as if the job ran on the claimed systems, and grants them to no other job
+ *   - a claim ends when its job starts or changes, when one of the systems fails, or when a job of
+ *     higher priority can use them
  *   - a claim is live: after a restart what is being stopped still is, and the same job lays it
  *     anew */
 #ifndef WAFERD_CORE_CLAIMS_H
 #define WAFERD_CORE_CLAIMS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
+struct claim;
 struct core;
 struct job;
 struct pool;
@@ -23,6 +26,11 @@ struct system;
 /* Keep these of one host, as many as the job gets, whoever still has them. It waits, and leaves the
  * queue. */
 void claim_lay(struct core *core, struct job *job, struct system *const *systems, uint32_t count);
+
+/* The job's claim, or NULL. */
+struct claim *claim_of(const struct core *core, const struct job *job);
+/* All jobs that hold or claim systems. The caller frees the array. */
+struct job **claims_and_holders(const struct core *core, size_t *ret_count);
 
 /* Start those of the pool whose claims are complete, if nothing else keeps them; before the
  * scheduler's pass. */

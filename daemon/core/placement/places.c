@@ -20,15 +20,23 @@ static size_t lane_of(struct lanes *lanes, const struct reserved_windows *window
     return lanes->count - 1;
 }
 
+struct holding {
+    struct lane_group *group;
+    const struct place_ends *ends;
+};
+
 static void hold(void *userdata, const struct job *job, uint32_t systems, int64_t until_us)
 {
     const int64_t shared[] = { job->entry.memory_mib, job->entry.workers };
+    const struct holding *holding = userdata;
 
-    lane_group_hold(userdata, shared, systems, job->entry.systems, until_us);
+    if (holding->ends && job->entry.is_running)
+        until_us = holding->ends->of(holding->ends->userdata, job);
+    lane_group_hold(holding->group, shared, systems, job->entry.systems, until_us);
 }
 
 static void fill_lanes(struct pool *pool, const struct group *group, bool avoided,
-                       struct lanes *lanes)
+                       const struct place_ends *ends, struct lanes *lanes)
 {
     const struct host *host = group->host;
     struct reserved_windows windows = { .items = NULL };
@@ -45,7 +53,9 @@ static void fill_lanes(struct pool *pool, const struct group *group, bool avoide
         if (pool->is_reserved)
             windows = reserved_windows_of(system);
         system->lane = lane_of(lanes, &windows, system);
-        if (holder)
+        if (ends && job && holder == &job->entry)
+            lane_free_from(&lanes->items[system->lane], ends->of(ends->userdata, job), 1);
+        else if (holder)
             lane_free_from(&lanes->items[system->lane], holder->end_us, 1);
         else if (host_answers(host))
             lane_idle(&lanes->items[system->lane], 1);
@@ -55,27 +65,32 @@ static void fill_lanes(struct pool *pool, const struct group *group, bool avoide
 /* What somebody who waits avoids comes first: of equals others are to take that. Lanes that nothing
  * keeps back are there although none of their systems may be granted now, so that what was planned
  * stays where it is. */
-static void fill_group(struct pool *pool, const struct group *group, struct lanes *lanes)
+static void fill_group(struct pool *pool, const struct group *group, const struct place_ends *ends,
+                       struct lanes *lanes)
 {
     int64_t shared[LANE_SHARED];
 
     if (!group->supply[pool - pool->core->pools].known)
         return;
     group_shared(group, shared);
-    group_each(group, hold, lanes_add_group(lanes, group->host->index, shared));
-    fill_lanes(pool, group, true, lanes);
+    struct holding holding = { lanes_add_group(lanes, group->host->index, shared), ends };
+    group_each(group, hold, &holding);
+    fill_lanes(pool, group, true, ends, lanes);
     if (!pool->is_reserved)
         lanes_add(lanes, NULL, 0, 0);
-    fill_lanes(pool, group, false, lanes);
+    fill_lanes(pool, group, false, ends, lanes);
 }
 
-static void fill(void *userdata, struct lanes *lanes)
+void places_fill(struct pool *pool, const struct place_ends *ends, struct lanes *lanes)
 {
-    struct pool *pool = userdata;
-
     for (size_t i = 0; i < pool->core->host_count; i++)
         for (size_t at = 0; at <= pool->core->hosts[i]->state.n_groups; at++)
-            fill_group(pool, &pool->core->hosts[i]->groups[at], lanes);
+            fill_group(pool, &pool->core->hosts[i]->groups[at], ends, lanes);
+}
+
+static void fill(void *pool, struct lanes *lanes)
+{
+    places_fill(pool, NULL, lanes);
 }
 
 void places_change(struct pool *pool)

@@ -13,6 +13,14 @@ struct pool;
  * waits, or only for jobs that name systems. */
 void places_change(struct pool *pool);
 
+/* Assumed end times of the jobs that hold or claim systems. */
+struct place_ends {
+    int64_t (*of)(const void *userdata, const struct job *job);
+    const void *userdata;
+};
+/* Add the pool's lanes to `lanes`. Without `ends`, jobs end as the scheduler expects. */
+void places_fill(struct pool *pool, const struct place_ends *ends, struct lanes *lanes);
+
 /* As they are now; lists ask for each of their jobs. */
 const struct lanes *places_now(const struct core *core, struct pool *pool);
 

@@ -3,34 +3,65 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/later.h"
 #include "base/memory.h"
 #include "base/sort.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
+#include "core/explain/forecast.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/placement/claims.h"
+#include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
 /* ---- whom to stop ---- */
 
-/* A job that runs on the host: what stopping it would cost. */
+/* A job that holds or claims systems, and what displacing it would cost. */
 struct victim {
     struct job *job;
-    uint32_t systems; /* that it would give back: some may be drained, or promised to another */
+    uint32_t systems; /* usable ones that it frees in the chosen place */
+    uint32_t rank;    /* the highest is displaced first */
     __int128 loss_us;
-    bool spared;
 };
 
+struct victims {
+    struct victim *items;
+    size_t count, capacity;
+};
+
+/* What is the same for every place. */
+struct search {
+    const struct core *core;
+    const struct pool *pool;
+    const struct job *job;
+    bool is_urgent;
+    int64_t shortfall[QUOTA_KINDS];
+    struct victims of_quotas; /* candidates that use a quota with a shortfall */
+};
+
+/* A place, which is a range of groups of one host, and the victims that make room there. */
 struct choice {
     struct host *host;
-    size_t first, end;      /* of its groups */
-    struct victim *victims; /* that are not spared: to be stopped */
-    size_t count;
+    size_t first, end;
+    struct victims victims;
+    uint32_t systems;               /* usable once the victims are gone */
+    int64_t shortfall[QUOTA_KINDS]; /* that remains then */
+    uint32_t rank;                  /* the lowest of the victims */
     __int128 loss_us;
 };
+
+bool preemption_is_urgent(const struct core *core, const struct job *job)
+{
+    return core->preempt.of && job->spec->terms.priority <= core->preempt.by;
+}
+
+static bool is_stopping(const struct job *job)
+{
+    return job->state.state == WAFER__JOB__STATE__STOPPING;
+}
 
 static int64_t unsaved_us(const struct core *core, const struct job *job)
 {
@@ -42,226 +73,250 @@ static int64_t unsaved_us(const struct core *core, const struct job *job)
     return core->now_us - since_us;
 }
 
-static bool may_be_stopped(const struct core *core, const struct job *job, const struct job *by)
+static bool may_displace(const struct search *search, const struct job *job)
 {
     uint32_t priority = job->spec->terms.priority;
 
-    return job->state.state != WAFER__JOB__STATE__STOPPING && priority >= core->preempt.of &&
-           priority > by->spec->terms.priority &&
-           !(job->state.has_preempted_for && job->state.preempted_for == by->state.id);
+    return priority > search->job->spec->terms.priority &&
+           (job->has_claim ||
+            (search->is_urgent && !is_stopping(job) && priority >= search->core->preempt.of));
 }
 
-/* Cheapest for what it gives back first; of equals whoever began last. */
+static struct job *holder_of(const struct system *system)
+{
+    return system->claim ? system->claim->job : system->job;
+}
+
+/* Whether the searching job can count on what `holder` has. `holder` may be NULL. */
+static bool is_leaving(const struct search *search, const struct job *holder)
+{
+    return !holder || holder->is_victim || (search->is_urgent && is_stopping(holder));
+}
+
+/* By rank, then by the loss per freed system, then the most recently started first. */
 static int by_loss(const void *a, const void *b)
 {
     const struct victim *one = a, *other = b;
-
     __int128 a_us = one->loss_us * other->systems, b_us = other->loss_us * one->systems;
 
+    if (one->rank != other->rank)
+        return one->rank > other->rank ? -1 : 1;
     if (a_us != b_us)
         return a_us < b_us ? -1 : 1;
     return (one->job->state.granted_us < other->job->state.granted_us) -
            (one->job->state.granted_us > other->job->state.granted_us);
 }
 
-/* For that job, if it were free. */
-static bool is_usable(const struct choice *choice, const struct system *system,
-                      const struct pool *pool, const struct job *by)
+static void victims_add(struct victims *victims, struct victim victim)
 {
-    return system->pool == pool && system->group->host == choice->host &&
+    ARRAY_RESERVE(victims->items, victims->count, victims->capacity);
+    victims->items[victims->count++] = victim;
+}
+
+static void victims_sort(struct victims *victims)
+{
+    if (victims->count)
+        sort_stable(victims->items, victims->count, sizeof(*victims->items), by_loss);
+}
+
+static void mark(const struct victims *victims, bool is_victim)
+{
+    for (size_t i = 0; i < victims->count; i++)
+        victims->items[i].job->is_victim = is_victim;
+}
+
+/* An urgent job that loses its claim can preempt again, so it ranks before all running jobs. */
+static struct victim victim_of(const struct core *core, struct job *job, uint32_t systems)
+{
+    return (struct victim){
+        .job = job,
+        .systems = systems,
+        .rank = job->spec->terms.priority + (preemption_is_urgent(core, job) ? JOB_PRIORITIES : 0),
+        .loss_us = (__int128)unsaved_us(core, job) * (int64_t)job->state.n_systems,
+    };
+}
+
+/* Whether the job could run on the system if it were free. */
+static bool is_usable(const struct search *search, const struct choice *choice,
+                      const struct system *system)
+{
+    return system->pool == search->pool && system->group->host == choice->host &&
            system->group->number >= choice->first && system->group->number < choice->end &&
-           !system->claim && !system->is_spare && system_is_healthy(system) &&
-           lane_choice_has(by->entry.choice, system->state.number) && reserved_is_open(system, by);
+           !system->is_spare && system_is_healthy(system) &&
+           lane_choice_has(search->job->entry.choice, system->state.number) &&
+           reserved_is_open(system, search->job);
 }
 
-static struct victim victim_of(const struct core *core, const struct choice *choice,
-                               const struct pool *pool, struct job *job, const struct job *by)
+static uint32_t usable_of(const struct search *search, const struct choice *choice,
+                          const struct job *job)
 {
-    struct victim victim = { .job = job,
-                             .loss_us =
-                                 (__int128)unsaved_us(core, job) * (int64_t)job->state.n_systems };
+    const struct claim *claim = job->has_claim ? claim_of(search->core, job) : NULL;
+    uint32_t count = 0;
 
-    for (size_t i = 0; i < job->state.n_systems; i++)
-        victim.systems += is_usable(choice, core_system(core, job->state.systems[i]), pool, by);
-    return victim;
+    for (uint32_t i = 0; i < job->entry.systems; i++)
+        count +=
+            is_usable(search, choice,
+                      claim ? claim->systems[i] : core_system(search->core, job->state.systems[i]));
+    return count;
 }
 
-/* So that each job is looked at once. */
-static bool is_first_usable(const struct core *core, const struct choice *choice,
-                            const struct pool *pool, const struct system *system,
-                            const struct job *by)
+/* The candidates in the place, best first. Also counts the systems that need no victim. */
+static struct victims find_victims(const struct search *search, struct choice *choice)
 {
-    const Wafer__JobState *state = &system->job->state;
-    size_t i = 0;
+    struct victims found = { .items = NULL };
 
-    while (!is_usable(choice, core_system(core, state->systems[i]), pool, by))
-        i++;
-    return state->systems[i] == system->state.number;
-}
-
-/* Of this pool, place and time: who could be stopped, and what is there or coming without that. */
-static void find_victims(const struct core *core, struct choice *choice, const struct pool *pool,
-                         const struct job *by, uint32_t *ret_there)
-{
-    size_t capacity = 0;
-
-    *ret_there = 0;
     for (size_t i = choice->first; i < choice->end; i++)
         list_foreach (&choice->host->groups[i].systems, link) {
             const struct system *system = CONTAINER_OF(link, struct system, group_link);
-            struct job *job = system->job;
-            if (!is_usable(choice, system, pool, by))
+            struct job *job = holder_of(system);
+            if ((job && job->is_victim) || !is_usable(search, choice, system))
                 continue;
-            if (!job || job->state.state == WAFER__JOB__STATE__STOPPING) {
-                ++*ret_there;
-                continue;
+            if (!job || is_leaving(search, job)) {
+                choice->systems++;
+            } else if (may_displace(search, job)) {
+                victims_add(&found, victim_of(search->core, job, usable_of(search, choice, job)));
+                job->is_victim = true; /* so that it is listed once */
             }
-            if (!may_be_stopped(core, job, by) || !is_first_usable(core, choice, pool, system, by))
-                continue;
-            ARRAY_RESERVE(choice->victims, choice->count, capacity);
-            choice->victims[choice->count++] = victim_of(core, choice, pool, job, by);
         }
-    if (choice->count)
-        sort_stable(choice->victims, choice->count, sizeof(*choice->victims), by_loss);
+    mark(&found, false);
+    victims_sort(&found);
+    return found;
 }
+
+struct staying {
+    const struct search *search;
+    int64_t used[LANE_SHARED];
+};
 
 static void add_staying(void *userdata, const struct job *job, uint32_t systems, int64_t until_us)
 {
-    int64_t *used = userdata;
+    struct staying *staying = userdata;
 
     (void)until_us;
-    if (job->is_victim || job->state.state == WAFER__JOB__STATE__STOPPING)
+    if (is_leaving(staying->search, job))
         return;
-    used[LANE_MEMORY] += lane_part(job->entry.memory_mib, systems, job->entry.systems);
-    used[LANE_WORKERS] += lane_part(job->entry.workers, systems, job->entry.systems);
+    staying->used[LANE_MEMORY] += lane_part(job->entry.memory_mib, systems, job->entry.systems);
+    staying->used[LANE_WORKERS] += lane_part(job->entry.workers, systems, job->entry.systems);
 }
 
 /* How many systems of the group the job could have once all victims are gone. */
-static uint32_t room_in(const struct choice *choice, const struct group *group,
-                        const struct pool *pool, const struct job *by)
+static uint32_t room_in(const struct search *search, const struct choice *choice,
+                        const struct group *group)
 {
-    const struct lane_demand demand = entry_demand(&by->entry);
-    int64_t used[LANE_SHARED] = { 0 };
+    const struct lane_demand demand = entry_demand(&search->job->entry);
+    struct staying staying = { .search = search };
     uint32_t systems = 0;
 
     list_foreach (&group->systems, link) {
         const struct system *system = CONTAINER_OF(link, struct system, group_link);
-        const struct job *job = system->job;
-        systems += is_usable(choice, system, pool, by) &&
-                   (!job || job->is_victim || job->state.state == WAFER__JOB__STATE__STOPPING);
+        systems += is_usable(search, choice, system) && is_leaving(search, holder_of(system));
     }
-    group_each(group, add_staying, used);
-    return group_limit(group, &demand, used, systems);
+    group_each(group, add_staying, &staying);
+    return group_limit(group, &demand, staying.used, systems);
 }
 
-/* Are there enough? `there` counts systems, which is all that matters where nothing is shared. */
-static bool is_enough(const struct choice *choice, const struct pool *pool, const struct job *by,
-                      uint32_t there)
+static bool has_systems(const struct search *search, const struct choice *choice)
 {
-    uint32_t room = 0;
+    uint32_t wanted = search->job->entry.systems, room = 0;
 
-    if (there < by->entry.systems || !pool->grouped)
-        return there >= by->entry.systems;
+    if (choice->systems < wanted || !search->pool->grouped)
+        return choice->systems >= wanted;
     for (size_t i = choice->first; i < choice->end; i++)
-        room += room_in(choice, &choice->host->groups[i], pool, by);
-    return room >= by->entry.systems;
+        room += room_in(search, choice, &choice->host->groups[i]);
+    return room >= wanted;
 }
 
-/* The cheapest until there are enough, then without those that the later ones made needless. False:
- * there are not enough. Whoever is to be stopped is marked. */
-static bool choose(struct choice *choice, const struct pool *pool, const struct job *by,
-                   uint32_t there)
+/* Whether `job` counts against a quota in which the searching job still lacks systems. */
+static bool uses_short_quota(const struct search *search, const int64_t *shortfall,
+                             const struct job *job)
 {
-    size_t taken = 0;
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
+        if (shortfall[kind] > 0 && job_quota(job, kind) == job_quota(search->job, kind))
+            return true;
+    return false;
+}
 
-    while (!is_enough(choice, pool, by, there) && taken < choice->count) {
-        there += choice->victims[taken].systems;
-        choice->victims[taken++].job->is_victim = true;
+static bool is_enough(const struct search *search, const struct choice *choice)
+{
+    return !uses_short_quota(search, choice->shortfall, search->job) && has_systems(search, choice);
+}
+
+/* Count the victim in (1) or out (-1). */
+static void count_victim(const struct search *search, struct choice *choice,
+                         const struct victim *victim, int change)
+{
+    victim->job->is_victim = change > 0;
+    choice->systems += (uint32_t)change * victim->systems;
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
+        if (job_quota(victim->job, kind) == job_quota(search->job, kind))
+            choice->shortfall[kind] -= change * (int64_t)victim->job->entry.systems;
+}
+
+static void take(const struct search *search, struct choice *choice, struct victim victim)
+{
+    victims_add(&choice->victims, victim);
+    count_victim(search, choice, &victim, 1);
+}
+
+/* Drop the victims that later ones made needless, and add up the cost of the rest. */
+static void spare_needless(const struct search *search, struct choice *choice)
+{
+    struct victims *victims = &choice->victims;
+    size_t kept = 0;
+
+    for (size_t i = victims->count; i-- > 0;) {
+        count_victim(search, choice, &victims->items[i], -1);
+        if (!is_enough(search, choice))
+            count_victim(search, choice, &victims->items[i], 1);
     }
-    bool enough = is_enough(choice, pool, by, there);
-    choice->count = taken;
-    choice->loss_us = 0;
-    for (size_t i = taken; enough && i-- > 0;) {
-        struct victim *victim = &choice->victims[i];
-        victim->job->is_victim = false;
-        victim->spared = is_enough(choice, pool, by, there - victim->systems);
-        victim->job->is_victim = !victim->spared;
-        if (victim->spared)
-            there -= victim->systems;
-        else
-            choice->loss_us += victim->loss_us;
+    for (size_t i = 0; i < victims->count; i++) {
+        const struct victim victim = victims->items[i];
+        if (!victim.job->is_victim)
+            continue;
+        victims->items[kept++] = victim;
+        choice->loss_us += victim.loss_us;
+        choice->rank = victim.rank < choice->rank ? victim.rank : choice->rank;
     }
+    victims->count = kept;
+}
+
+/* Take victims for systems, then for quota. False if there are not enough. */
+static bool choose(const struct search *search, struct choice *choice)
+{
+    struct victims found = find_victims(search, choice);
+
+    for (size_t i = 0; i < found.count && !has_systems(search, choice); i++)
+        take(search, choice, found.items[i]);
+    free(found.items);
+    for (size_t i = 0; i < search->of_quotas.count; i++) {
+        struct job *job = search->of_quotas.items[i].job;
+        if (!job->is_victim && uses_short_quota(search, choice->shortfall, job))
+            take(search, choice, victim_of(search->core, job, usable_of(search, choice, job)));
+    }
+    bool enough = is_enough(search, choice);
+    if (enough)
+        spare_needless(search, choice);
+    mark(&choice->victims, false);
     return enough;
 }
 
-static void mark(const struct choice *choice, bool is_victim)
+/* ---- where ---- */
+
+/* Add systems of the group: free ones, then those of stopping jobs, then those of victims. Returns
+ * the new length of `systems`. */
+static uint32_t add_of_group(const struct search *search, const struct choice *choice,
+                             const struct group *group, struct system **systems, uint32_t count)
 {
-    for (size_t i = 0; i < choice->count; i++)
-        choice->victims[i].job->is_victim = is_victim && !choice->victims[i].spared;
-}
-
-/* Some groups of one host, if that is better than `best`. */
-static void try_place(const struct core *core, const struct pool *pool, const struct job *job,
-                      struct choice choice, struct choice *best)
-{
-    uint32_t there;
-
-    find_victims(core, &choice, pool, job, &there);
-    bool enough = choose(&choice, pool, job, there);
-    mark(&choice, false);
-    if (enough && (!best->host || choice.loss_us < best->loss_us)) {
-        free(best->victims);
-        *best = choice;
-    } else {
-        free(choice.victims);
-    }
-}
-
-/* Over all hosts, and their groups: one group if that costs no more. False: none has enough. */
-static bool choose_place(const struct core *core, const struct pool *pool, const struct job *job,
-                         struct choice *best)
-{
-    *best = (struct choice){ .host = NULL };
-    for (size_t i = 0; i < core->host_count; i++) {
-        struct host *host = core->hosts[i];
-        size_t end = host->state.n_groups + 1;
-        if (!host_answers(host) || schedule_supply_on(core, job, host).healthy < job->entry.systems)
-            continue;
-        for (size_t at = 0; at < end && end > 1; at++)
-            if (host->groups[at].supply[pool - core->pools].healthy >= job->entry.systems)
-                try_place(core, pool, job, (struct choice){ host, at, at + 1, NULL, 0, 0 }, best);
-        if (end == 1 || !job->entry.one_group)
-            try_place(core, pool, job, (struct choice){ host, 0, end, NULL, 0, 0 }, best);
-    }
-    return best->host != NULL;
-}
-
-static void stop(struct core *core, struct job *victim, const struct job *by)
-{
-    owned(free) char *text =
-        text_format("for job %llu, which is more urgent", (unsigned long long)by->state.id);
-
-    attempt_preempt(core, victim, by->state.id, text);
-}
-
-/* Of the group, what is free or coming anyway goes before what victims give back. Gives how many
- * are in `systems` then. */
-static uint32_t add_of_group(const struct choice *choice, const struct group *group,
-                             const struct pool *pool, const struct job *job,
-                             struct system **systems, uint32_t count)
-{
-    uint32_t left = job->entry.systems - count;
-    uint32_t room = room_in(choice, group, pool, job);
+    uint32_t left = search->job->entry.systems - count;
+    uint32_t room = room_in(search, choice, group);
 
     left = room < left ? room : left;
-    for (int round = 0; round < 2; round++)
+    for (int round = 0; round < 3; round++)
         list_foreach (&group->systems, link) {
             struct system *system = CONTAINER_OF(link, struct system, group_link);
-            const struct job *holder = system->job;
-            if (!left || !is_usable(choice, system, pool, job))
-                continue;
-            bool is_there = !holder || holder->state.state == WAFER__JOB__STATE__STOPPING;
-            if (round == 0 ? is_there : !is_there && holder->is_victim) {
+            const struct job *holder = holder_of(system);
+            if (left && round == (holder ? 1 + holder->is_victim : 0) &&
+                is_leaving(search, holder) && is_usable(search, choice, system)) {
                 systems[count++] = system;
                 left--;
             }
@@ -269,74 +324,206 @@ static uint32_t add_of_group(const struct choice *choice, const struct group *gr
     return count;
 }
 
-/* As many systems of the choice as the job gets. */
-static void pick(const struct pool *pool, const struct job *job, const struct choice *choice,
-                 struct system **ret)
+/* The systems that the job gets. */
+static void pick(const struct search *search, const struct choice *choice, struct system **ret)
 {
     uint32_t count = 0;
 
-    mark(choice, true);
+    mark(&choice->victims, true);
     for (size_t i = choice->first; i < choice->end; i++)
-        count = add_of_group(choice, &choice->host->groups[i], pool, job, ret, count);
-    mark(choice, false);
-    assert(count == job->entry.systems);
+        count = add_of_group(search, choice, &choice->host->groups[i], ret, count);
+    mark(&choice->victims, false);
+    assert(count == search->job->entry.systems);
 }
 
-static bool try_claim(struct core *core, const struct pool *pool, struct job *job)
+/* The later of `us` and the time by which `job` has stopped. `job` may be NULL. */
+static int64_t stopped_by_us(const struct core *core, const struct job *job, int64_t us)
+{
+    if (!job || !job_has_systems(job))
+        return us;
+    int64_t end_us =
+        is_stopping(job) ? forecast_end(core, job) : later_us(core->now_us, job_grace_us(job));
+    return end_us > us ? end_us : us;
+}
+
+/* When the job starts on `systems` at the latest. */
+static int64_t start_us_of(const struct search *search, const struct choice *choice,
+                           struct system *const *systems)
+{
+    const struct core *core = search->core;
+    int64_t us = job_not_before_us(core, search->job);
+
+    us = us > core->now_us ? us : core->now_us;
+    for (uint32_t i = 0; i < search->job->entry.systems; i++)
+        us = stopped_by_us(core, systems[i]->job, us);
+    for (size_t i = 0; i < choice->victims.count; i++)
+        us = stopped_by_us(core, choice->victims.items[i].job, us);
+    return us;
+}
+
+static bool keeps_promises(const struct search *search, const struct choice *choice)
 {
     struct system *systems[LIMIT_SYSTEMS];
-    struct choice choice;
 
-    if (!choose_place(core, pool, job, &choice))
+    pick(search, choice, systems);
+    mark(&choice->victims, true);
+    bool keeps = promises_allow_start(search->core, search->job, systems,
+                                      start_us_of(search, choice, systems));
+    mark(&choice->victims, false);
+    return keeps;
+}
+
+static bool is_better(const struct choice *choice, const struct choice *best)
+{
+    return !best->host || choice->rank > best->rank ||
+           (choice->rank == best->rank && choice->loss_us < best->loss_us);
+}
+
+/* Keep `choice` as the new `best`, or free it. */
+static void keep_if(bool keep, const struct choice *choice, struct choice *best)
+{
+    free(keep ? best->victims.items : choice->victims.items);
+    if (keep)
+        *best = *choice;
+}
+
+static void try_place(const struct search *search, struct host *host, size_t first, size_t end,
+                      struct choice *best)
+{
+    struct choice choice = { .host = host, .first = first, .end = end, .rank = UINT32_MAX };
+
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
+        choice.shortfall[kind] = search->shortfall[kind];
+    keep_if(choose(search, &choice) && is_better(&choice, best), &choice, best);
+}
+
+/* One group is preferred to several if it costs no more. */
+static void try_host(const struct search *search, struct host *host, struct choice *best)
+{
+    const struct schedule_entry *entry = &search->job->entry;
+    struct choice choice = { .host = NULL };
+    size_t end = host->state.n_groups + 1;
+
+    if (!host_answers(host) ||
+        schedule_supply_on(search->core, search->job, host).healthy < entry->systems)
+        return;
+    for (size_t at = 0; at < end && end > 1; at++)
+        if (host->groups[at].supply[search->pool - search->core->pools].healthy >= entry->systems)
+            try_place(search, host, at, at + 1, &choice);
+    if (end == 1 || !entry->one_group)
+        try_place(search, host, 0, end, &choice);
+    keep_if(choice.host && is_better(&choice, best) && keeps_promises(search, &choice), &choice,
+            best);
+}
+
+/* False if displacing all candidates would still leave a quota short. */
+static bool find_quota_victims(struct search *search)
+{
+    struct choice all = { .host = NULL };
+    size_t count;
+
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
+        const struct quota *quota = job_quota(search->job, kind);
+        search->shortfall[kind] = quota_shortfall(search->core, quota, search->job);
+        if (!search->is_urgent && quota && quota_is_limited(quota))
+            search->shortfall[kind] += quota->stopping;
+        all.shortfall[kind] = search->shortfall[kind];
+    }
+    if (!uses_short_quota(search, search->shortfall, search->job))
+        return true;
+    owned(free) struct job **jobs = claims_and_holders(search->core, &count);
+    for (size_t i = 0; i < count; i++)
+        if (may_displace(search, jobs[i]) && uses_short_quota(search, search->shortfall, jobs[i]))
+            take(search, &all, victim_of(search->core, jobs[i], jobs[i]->entry.systems));
+    search->of_quotas = all.victims;
+    mark(&search->of_quotas, false);
+    victims_sort(&search->of_quotas);
+    return !uses_short_quota(search, all.shortfall, search->job);
+}
+
+struct decision {
+    struct victims victims;
+    struct system *systems[LIMIT_SYSTEMS];
+    int64_t start_us;
+};
+
+/* Search all hosts. On success the caller frees `ret->victims.items`. */
+static bool decide(const struct core *core, const struct job *job, struct decision *ret)
+{
+    struct search search = { .core = core,
+                             .pool = job_pool(core, job),
+                             .job = job,
+                             .is_urgent = preemption_is_urgent(core, job) };
+    struct choice best = { .host = NULL };
+
+    if (find_quota_victims(&search))
+        for (size_t i = 0; i < core->host_count; i++)
+            try_host(&search, core->hosts[i], &best);
+    free(search.of_quotas.items);
+    if (!best.host)
         return false;
-    pick(pool, job, &choice, systems);
-    for (size_t i = 0; i < choice.count; i++)
-        if (!choice.victims[i].spared)
-            stop(core, choice.victims[i].job, job);
-    /* Now it is known when they are gone, and others are planned behind that. */
-    claim_lay(core, job, systems, job->entry.systems);
-    free(choice.victims);
+    pick(&search, &best, ret->systems);
+    ret->victims = best.victims;
+    ret->start_us = start_us_of(&search, &best, ret->systems);
     return true;
 }
 
-/* If not, nobody behind it is. */
-static bool is_urgent(const struct core *core, const struct schedule_entry *entry)
+/* ---- acting on it ---- */
+
+bool preemption_try(struct core *core, struct job *job)
 {
-    return CONTAINER_OF(entry, const struct job, entry)->spec->terms.priority <= core->preempt.by;
+    struct decision decision;
+
+    if (!decide(core, job, &decision))
+        return false;
+    owned(free) struct victim *victims = decision.victims.items;
+    owned(free) char *text =
+        text_format("for job %llu, which is more urgent", (unsigned long long)job->state.id);
+    forecast_forget(core->forecast);
+    quotas_borrow(job);
+    for (size_t i = 0; i < decision.victims.count; i++)
+        if (victims[i].job->has_claim)
+            claim_release(core, victims[i].job);
+        else
+            attempt_preempt(core, victims[i].job, job->state.id, text);
+    /* After the stops, so that the claim is planned from their deadlines. */
+    claim_lay(core, job, decision.systems, job->entry.systems);
+    for (size_t i = 0; i < decision.victims.count; i++)
+        schedule_review(core, victims[i].job); /* one that lost its claim returns to the queue */
+    if (decision.start_us == core->now_us)
+        claims_start(core, job_pool(core, job));
+    return true;
+}
+
+static bool would_try(const struct core *core, const struct pool *pool, const struct job *job)
+{
+    return !pool->stopped && !core->journal_full && schedule_is_current(core, job) &&
+           (!job->admitted || preemption_is_urgent(core, job) || !list_is_empty(&core->claims));
+}
+
+bool preemption_would_start(const struct core *core, struct pool *pool, struct job *job)
+{
+    struct decision decision;
+
+    if (!would_try(core, pool, job) || !decide(core, job, &decision))
+        return false;
+    free(decision.victims.items);
+    return decision.start_us == core->now_us &&
+           (decision.victims.count || quotas_have_room(core, job));
 }
 
 uint64_t *preemption_preview(const struct core *core, struct pool *pool, struct job *job,
                              size_t *ret_count)
 {
-    struct choice choice = { .host = NULL };
-    uint64_t *ids = NULL;
+    struct decision decision;
 
     *ret_count = 0;
-    if (!core->preempt.of || pool->stopped || !job->entry.chunk || !is_urgent(core, &job->entry) ||
-        schedule_head(pool) != job || !choose_place(core, pool, job, &choice))
+    if (!would_try(core, pool, job) || !decide(core, job, &decision))
         return NULL;
-    ids = memory_new((choice.count + 1) * sizeof(*ids));
-    for (size_t i = 0; i < choice.count; i++)
-        if (!choice.victims[i].spared)
-            ids[(*ret_count)++] = choice.victims[i].job->state.id;
-    free(choice.victims);
+    uint64_t *ids = memory_new((decision.victims.count + 1) * sizeof(*ids));
+    for (size_t i = 0; i < decision.victims.count; i++)
+        if (job_has_systems(decision.victims.items[i].job))
+            ids[(*ret_count)++] = decision.victims.items[i].job->state.id;
+    free(decision.victims.items);
     return ids;
-}
-
-void preemption_claim(struct core *core, struct pool *pool, bool has_passed)
-{
-    struct schedule_entry *first = scheduler_first(pool->scheduler);
-    struct system *systems[LIMIT_SYSTEMS];
-    struct job *job;
-
-    if (!core->preempt.of || pool->stopped || !first || !is_urgent(core, first))
-        return;
-    /* Whoever is behind one that gets nothing gets nothing either: it would take what that waits
-     * for.
-     */
-    while ((job = schedule_head(pool)))
-        if (!is_urgent(core, &job->entry) ||
-            (!has_passed && schedule_choose(core, job, CHOOSE_FREE, systems)) ||
-            !try_claim(core, pool, job))
-            return;
 }

@@ -1,14 +1,15 @@
-/* preemption — an urgent job that does not fit takes the systems of jobs that are less so.
+/* preemption — a pending job takes systems and quota from jobs of lower priority.
  *
- * When a pass leaves the first job of a queue waiting, and the rules let its priority preempt, it
- * lays a claim (claims.h) to systems of one host: idle ones, those of jobs that are being stopped
- * anyway, and those of victims, which are told to save a checkpoint and wait again (PREEMPTED, no
- * failure of theirs). Of all choices that greedy search finds it takes the one that loses least
- * work, which is counted as the time since the newest checkpoint of a victim times its systems.
+ * Any job may take over the claim (claims.h) of a job of lower priority. An urgent job, one that
+ * the rules allow to preempt, may also wait for stopping jobs and evict running ones, which
+ * checkpoint and return to pending with the cause PREEMPTED. A victim that frees only quota may be
+ * in any pool.
  *
- * Invariants
- *   - a victim is never of the same or a more urgent priority, and never stopped for the same job
- *     twice in a row
+ * A greedy search takes the victims of the lowest priority first, and among those the ones that
+ * lose the least work: the time since the newest checkpoint, times the number of systems.
+ *
+ * Invariant
+ *   - a victim always has a lower priority than the job that displaces it
  *
  * Priorities are as in job_terms: 0 to 399, the lower the more urgent. */
 #ifndef WAFERD_CORE_PREEMPTION_H
@@ -28,11 +29,14 @@ struct preempt_rules {
     uint32_t by, of;
 };
 
-/* Lay claims for those that are first in the queue. Before the scheduler's pass only until one
- * comes that it may start: what is free beside them would go to others, which would be stopped at
- * once. */
-void preemption_claim(struct core *core, struct pool *pool, bool has_passed);
+bool preemption_is_urgent(const struct core *core, const struct job *job);
 
+/* Find systems and quota for the pending job, displace the victims if any are needed, and start the
+ * job or lay its claim. False if there is no way that keeps all promises (promises.h). */
+bool preemption_try(struct core *core, struct job *job);
+
+/* Whether preemption_try() would start the job at once although the scheduler does not. */
+bool preemption_would_start(const struct core *core, struct pool *pool, struct job *job);
 /* Whom a claim of this job, which waits, would stop: the caller's, or NULL. */
 uint64_t *preemption_preview(const struct core *core, struct pool *pool, struct job *job,
                              size_t *ret_count);

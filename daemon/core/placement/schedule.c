@@ -12,6 +12,7 @@
 #include "core/job/origins.h"
 #include "core/placement/claims.h"
 #include "core/placement/named.h"
+#include "core/placement/overtaking.h"
 #include "core/placement/places.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"
@@ -207,6 +208,9 @@ static void take_from_queue(struct core *core, struct pool *pool, struct job *jo
         schedule_array_opened(core, job->array);
     }
     quotas_withdraw(core, job);
+    if (job->lends)
+        quotas_opened(core, job);
+    job->lends = false;
     if (job->entry.chunk)
         scheduler_withdraw(pool->scheduler, &job->entry);
     else
@@ -217,6 +221,7 @@ static void take_from_queue(struct core *core, struct pool *pool, struct job *jo
 /* It waits with the scheduler, or systems are kept for it. */
 static void admit(struct job *job)
 {
+    job->lends = false;
     quotas_admit(job);
     if (job->array)
         job->array->waiting++;
@@ -247,6 +252,22 @@ static bool is_shut_out(const struct core *core, struct pool *pool, const struct
     return is_barred && quotas_limit(job);
 }
 
+static bool is_stranded(const struct core *core, const struct pool *pool, const struct job *job)
+{
+    if (pool->stopped || !pool->widest.expected)
+        return quotas_limit(job); /* nothing starts in this pool, but a quota spans pools */
+    return job->entry.systems > pool->widest.expected &&
+           schedule_shrinks_us(core, job) == INT64_MAX;
+}
+
+bool schedule_is_stranded(const struct core *core, const struct job *job)
+{
+    struct pool *pool = job_pool(core, job);
+
+    schedule_look_widest(core, pool);
+    return is_stranded(core, pool, job);
+}
+
 void schedule_describe(struct core *core, struct job *job)
 {
     const struct supply supply = schedule_supply_known(core, job);
@@ -269,6 +290,7 @@ static void place(struct core *core, struct pool *pool, struct job *job)
     if (!job->has_claim) /* which is for as many as it was laid for */
         job->entry.systems = schedule_wants(core, job, &supply);
     job->is_barred = is_shut_out(core, pool, job);
+    schedule_look_widest(core, pool);
     struct quota *quota = obstacle ? NULL : quotas_obstacle(job);
     if (job->has_claim) { /* until the next pass takes it, whatever keeps the job by now */
         list_push_tail(&pool->dormant, &job->parked_link);
@@ -280,6 +302,11 @@ static void place(struct core *core, struct pool *pool, struct job *job)
     } else if (obstacle) {
         park(&pool->parked, pool->shelved, job);
         pool->shelved = &job->parked_link;
+    } else if (is_stranded(core, pool, job)) {
+        list_push_tail(&pool->stranded, &job->parked_link);
+        pool->reviewed_stopped |= pool->stopped;
+        if (pool->widest.expected != pool->reviewed.expected)
+            pool->review_wanted = true; /* the supply may change back before the next pass */
     } else if (quota) {
         quota_park(quota, job);
     } else {
@@ -322,7 +349,9 @@ void schedule_admit(struct core *core, struct job *job)
 static void place_in_queue(struct core *core, struct pool *pool, struct job *job)
 {
     place(core, pool, job);
-    if (job->admitted)
+    if (job->has_claim)
+        quotas_opened(core, job); /* settled later: the scheduler may be walking its queue */
+    else if (job->admitted)
         put_off_others(core, job);
 }
 
@@ -354,15 +383,21 @@ void schedule_remove(struct core *core, struct job *job)
     pool->queued--;
 }
 
-/* It waits with the scheduler, and would again as it does: then what it was promised stands. */
-static bool keeps_place(struct core *core, struct pool *pool, struct job *job)
+bool schedule_is_current(const struct core *core, const struct job *job)
 {
     const struct supply supply = schedule_supply_known(core, job);
 
-    if (!named_is_chosen(core, job) || schedule_bar(core, job, pool) ||
-        schedule_wants(core, job, &supply) != job->entry.systems ||
-        reserved_number(core, job) != job->entry.reservation ||
-        planned_limit_us(job) != job->entry.limit_us)
+    return named_is_chosen(core, job) && !schedule_bar(core, job, job_pool(core, job)) &&
+           schedule_wants(core, job, &supply) == job->entry.systems &&
+           reserved_number(core, job) == job->entry.reservation &&
+           planned_limit_us(job) == job->entry.limit_us;
+}
+
+/* Whether a queued job would be queued again unchanged, and so keeps its reservation. */
+static bool keeps_place(struct core *core, struct pool *pool, struct job *job)
+{
+    schedule_look_widest(core, pool);
+    if (!schedule_is_current(core, job) || is_stranded(core, pool, job))
         return false;
     quotas_bar(core, job, is_shut_out(core, pool, job));
     return true;
@@ -438,6 +473,15 @@ static void on_grant(void *userdata, struct schedule_entry *entry, size_t domain
     struct job *job = job_of(entry);
     struct system *systems[LIMIT_SYSTEMS];
 
+    if (!quotas_have_room(core, job)) {
+        /* Its turn has come early, and a borrower still uses its share of a quota. */
+        schedule_remove(core, job);
+        schedule_add(core, job);
+        job->lends = true;
+        scheduler_refill(job_pool(core, job)->scheduler);
+        core->pass_wanted = true;
+        return;
+    }
     schedule_pick(core, job, core->hosts[domain], systems);
     schedule_start(core, job, systems, entry->systems);
 }
@@ -450,21 +494,24 @@ static void review_all(struct core *core, struct pool *pool)
     schedule_look_widest(core, pool);
     if (!pool->review_wanted && pool->reviewed.known == pool->widest.known &&
         pool->reviewed.healthy == pool->widest.healthy && pool->reviewed_systems == pool->systems &&
-        core->now_us < pool->turn_us)
+        pool->reviewed.expected == pool->widest.expected &&
+        pool->reviewed_stopped == pool->stopped && core->now_us < pool->turn_us)
         return;
     pool->review_wanted = false;
     pool->reviewed = pool->widest;
+    pool->reviewed_stopped = pool->stopped;
     pool->reviewed_systems = pool->systems;
     pool->turn_us = INT64_MAX;
     reserved_count(core, pool);
-    owned(free) struct job **waiting =
-        memory_new((scheduler_count(pool->scheduler) + 1) * sizeof(struct job *));
+    owned(free) struct job **waiting = memory_new((pool->queued + 1) * sizeof(struct job *));
     for (struct schedule_entry *entry = scheduler_first(pool->scheduler); entry;
          entry = scheduler_after(pool->scheduler, entry))
         waiting[count++] = job_of(entry);
+    list_foreach (&pool->stranded, link)
+        waiting[count++] = parked_job(link);
     for (size_t i = 0; i < count; i++) {
         struct job *job = waiting[i];
-        if (keeps_place(core, pool, job))
+        if (job->entry.chunk && keeps_place(core, pool, job))
             continue;
         take_from_queue(core, pool, job);
         place_in_queue(core, pool, job);
@@ -522,7 +569,7 @@ static void fill_quota(struct core *core, struct quota *quota)
     quota_settle(core, quota);
     list_foreach_safe (&quota->parked, link) {
         struct job *job = parked_job(link);
-        if (quota_is_full(quota))
+        if (quota_is_full(quota, job))
             return;
         job->is_barred = is_shut_out(core, job_pool(core, job), job);
         if (quotas_obstacle(job) == quota) {
@@ -573,11 +620,13 @@ void schedule_pass(struct core *core)
         spares_keep(core, pool);
         claims_start(core, pool);
         spares_use(core, pool, false);
-        preemption_claim(core, pool, false);
+        while (overtake_one(core, pool, false))
+            fill(core);
         if (!pool->stopped)
             scheduler_pass(pool->scheduler, core->now_us, on_grant, core);
         spares_use(core, pool, true);
-        preemption_claim(core, pool, true);
+        while (overtake_one(core, pool, true))
+            fill(core);
     }
 }
 

@@ -35,6 +35,11 @@ void schedule_pass(struct core *core);
 
 /* Something that its own obstacles hang on has changed; of a job that does not wait: nothing. */
 void schedule_review(struct core *core, struct job *job);
+/* Whether the pending job has no obstacle of its own and its entry is up to date. */
+bool schedule_is_current(const struct core *core, const struct job *job);
+/* Whether the pending job must wait for a repair or for its queue to start, and would block other
+ * jobs in the queue or in a quota meanwhile. Such a job waits outside both. */
+bool schedule_is_stranded(const struct core *core, const struct job *job);
 /* Fewer of its elements run or wait than before. */
 void schedule_array_opened(struct core *core, struct array *array);
 

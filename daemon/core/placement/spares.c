@@ -117,6 +117,16 @@ void spares_await(struct core *core, struct job *job)
     list_insert_after(place, &job_progress_change(job)->interrupted_link);
 }
 
+/* Whether a job of higher priority could start now on the free systems. */
+static bool is_outranked(const struct core *core, struct pool *pool, const struct job *job)
+{
+    const struct job *head = schedule_head(pool);
+    struct system *systems[LIMIT_SYSTEMS];
+
+    return head && head->spec->terms.priority < job->spec->terms.priority &&
+           schedule_choose(core, head, CHOOSE_FREE, systems);
+}
+
 void spares_use(struct core *core, struct pool *pool, bool has_passed)
 {
     struct system *systems[LIMIT_SYSTEMS];
@@ -129,6 +139,7 @@ void spares_use(struct core *core, struct pool *pool, bool has_passed)
         /* Where there are enough without them, it has its turn like others. If that has not come,
          * they are for who is ahead of it, and it takes none of them. */
         if (job_pool(core, job) != pool || !schedule_is_ready(core, job) ||
+            !quotas_have_room(core, job) || (!has_passed && is_outranked(core, pool, job)) ||
             (!has_passed && schedule_choose(core, job, CHOOSE_FREE, systems)) ||
             !schedule_choose(core, job, has_passed ? CHOOSE_SPARES : CHOOSE_SPARES | CHOOSE_FREE,
                              systems))

@@ -96,6 +96,8 @@ static Wafer__Plan *plan_new(struct request *request, struct job *job)
     plan->starts_now = job->entry.chunk && !pool->stopped && !core->journal_full &&
                        scheduler_would_start(pool->scheduler, &job->entry, core->now_us);
     if (!plan->starts_now)
+        plan->starts_now = preemption_would_start(core, pool, job);
+    if (!plan->starts_now)
         plan->stops = preemption_preview(core, pool, job, &plan->n_stops);
     schedule_remove(core, job);
     add_quotas(core, job, plan);

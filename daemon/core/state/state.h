@@ -102,6 +102,7 @@ struct quota {
     uint64_t pending;       /* jobs that wait or are held */
     uint64_t running;       /* jobs that hold systems ... */
     uint32_t used;          /* ... and how many */
+    uint32_t stopping;      /* the part of `used` that stopping jobs hold */
     uint32_t admitted;      /* systems that those of `waiting` want ... */
     uint32_t barred;        /* ... and those of them that are */
     struct list waiting;    /* quota_seat->link, as they are considered */
@@ -196,7 +197,8 @@ struct job {
     struct list checkpoints; /* checkpoint->link */
     struct account *account;
     struct schedule_entry entry;
-    /* pool->parked, pool->dormant, array->parked or quota->parked; account->holders */
+    /* pool->parked, pool->dormant, pool->stranded, array->parked or quota->parked; account->holders
+     */
     struct list parked_link;
     struct quota_seat
         *seats; /* QUOTA_KINDS of them, while it is admitted by a quota with a limit */
@@ -206,6 +208,7 @@ struct job {
     uint16_t in_group;         /* of its systems, while those of a group are counted; else 0 */
     bool admitted : 1;         /* by its quotas */
     bool is_barred : 1;        /* by windows, whatever is free: its quotas have room for others */
+    bool lends : 1;            /* a later job borrowed its share of a quota: quotas.h */
     bool is_victim : 1;        /* while preemption looks for some */
     bool has_claim : 1;        /* to systems: claims.h */
     bool is_changed : 1;       /* it is among core->changed */
@@ -289,6 +292,7 @@ struct pool {
     struct list parked;   /* job->parked_link, by id: something of their own keeps them */
     struct list *shelved; /* of these, where the last one came to be; or the list itself */
     struct list dormant;  /* job->parked_link: until a time comes, or another job is done */
+    struct list stranded; /* job->parked_link: schedule_is_stranded() */
     size_t queued;        /* PENDING: that the scheduler knows of, or parked */
     size_t systems;       /* known, whatever their state */
     size_t grouped;       /* of these: in groups */
@@ -300,6 +304,7 @@ struct pool {
     struct quota quota;
     struct supply reviewed;  /* `widest` when all its jobs were last looked at ... */
     size_t reviewed_systems; /* ... and `systems` */
+    bool reviewed_stopped;   /* ... and `stopped` */
     bool review_wanted;
     size_t named;                      /* jobs that wait and name systems, or avoid some */
     bool is_reserved;                  /* some reservation is of it */

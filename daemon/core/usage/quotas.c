@@ -239,12 +239,6 @@ static bool is_counted(const struct quota *quota)
     return quota && quota_is_limited(quota);
 }
 
-bool quota_is_full(const struct quota *quota)
-{
-    return quota->meter.spent || quota_keeps(quota, quota->narrowest) ||
-           (uint64_t)quota->used + quota->admitted >= quota->limits.systems;
-}
-
 bool quota_keeps(const struct quota *quota, uint32_t systems)
 {
     return (uint64_t)quota->used + systems > quota->limits.systems;
@@ -305,6 +299,8 @@ void quotas_count(struct core *core, struct job *job, int change)
         quota->pending += (uint64_t)(change * is_pending(job));
         quota->running += (uint64_t)(change * job_has_systems(job));
         quota->used += (uint32_t)(change * (int)job->state.n_systems);
+        if (job->state.state == WAFER__JOB__STATE__STOPPING)
+            quota->stopping += (uint32_t)(change * (int)job->state.n_systems);
         quota->cost_micro += change * cost_micro;
         if (change > 0 && job_has_systems(job)) {
             quota_reopen(core, quota); /* in a replay it need not have been admitted */
@@ -336,6 +332,76 @@ void quotas_opened(struct core *core, const struct job *job)
 static struct job *waiting_job(struct list *link)
 {
     return CONTAINER_OF(link, struct quota_seat, link)->job;
+}
+
+bool quota_is_full(const struct quota *quota, const struct job *job)
+{
+    bool displaces = !list_is_empty(&quota->waiting) &&
+                     job_comes_before(job, waiting_job(quota->waiting.previous));
+
+    return quota->meter.spent || quota_keeps(quota, quota->narrowest) ||
+           (!displaces && quota_keeps(quota, quota->admitted + 1));
+}
+
+static uint32_t claimed_by_others(const struct core *core, const struct quota *quota,
+                                  const struct job *job)
+{
+    uint32_t systems = 0;
+
+    list_foreach (&core->claims, link) {
+        const struct claim *claim = CONTAINER_OF(link, struct claim, link);
+        if (claim->job != job && job_quota(claim->job, quota->kind) == quota)
+            systems += claim->count;
+    }
+    return systems;
+}
+
+bool quotas_have_room(const struct core *core, const struct job *job)
+{
+    for (int i = 0; i < QUOTA_KINDS; i++) {
+        const struct quota *quota = job_quota(job, i);
+        if (!is_counted(quota))
+            continue;
+        uint32_t claimed = job->has_claim ? 0 : claimed_by_others(core, quota, job);
+        if (quota->meter.spent || quota_keeps(quota, claimed + job->entry.systems))
+            return false;
+    }
+    return true;
+}
+
+int64_t quota_shortfall(const struct core *core, const struct quota *quota, const struct job *job)
+{
+    if (!is_counted(quota))
+        return 0;
+    if (quota->meter.spent)
+        return QUOTA_UNLIMITED; /* no eviction helps */
+    return (int64_t)quota->used - quota->stopping + claimed_by_others(core, quota, job) +
+           job->entry.systems - quota->limits.systems;
+}
+
+void quotas_borrow(const struct job *job)
+{
+    for (int i = 0; i < QUOTA_KINDS && !job->admitted; i++) {
+        const struct quota *quota = job_quota(job, i);
+        if (!is_counted(quota) || !quota_keeps(quota, quota->admitted + job->entry.systems))
+            continue;
+        list_foreach (&quota->waiting, link)
+            waiting_job(link)->lends |= job_comes_before(waiting_job(link), job);
+    }
+}
+
+const struct job *quota_parked_lender(const struct quota *quota, const struct job *job)
+{
+    const struct job *first = list_is_empty(&quota->parked) ? NULL : parked_job(quota->parked.next);
+
+    return first && first->lends && job_comes_before(first, job) ? first : NULL;
+}
+
+static uint32_t owed_before(const struct quota *quota, const struct job *job)
+{
+    const struct job *lender = quota_parked_lender(quota, job);
+
+    return lender ? lender->entry.systems : 0;
 }
 
 /* Behind whom the job is to be: nearly always behind all, or beside the one that came last, `near`:
@@ -381,10 +447,11 @@ struct quota *quotas_obstacle(const struct job *job)
 {
     for (int i = 0; i < QUOTA_KINDS; i++) {
         struct quota *quota = job_quota(job, i);
-        uint32_t systems = job->entry.systems;
-        if (is_counted(quota) &&
-            (quota->meter.spent || (quota_keeps(quota, quota->admitted + quota->barred + systems) &&
-                                    quota_keeps(quota, admitted_before(quota, job) + systems))))
+        if (!is_counted(quota))
+            continue;
+        uint32_t systems = job->entry.systems + owed_before(quota, job);
+        if (quota->meter.spent || (quota_keeps(quota, quota->admitted + quota->barred + systems) &&
+                                   quota_keeps(quota, admitted_before(quota, job) + systems)))
             return quota;
     }
     return NULL;
@@ -514,7 +581,9 @@ char *quota_text(const struct core *core, const struct quota *quota, const struc
                  uint64_t *ret_blocker)
 {
     owned(free) char *whose = subject(quota->kind, quota->name);
-    uint32_t before = quota_keeps(quota, job->entry.systems) ? 0 : admitted_before(quota, job);
+    uint32_t before = quota_keeps(quota, job->entry.systems)
+                          ? 0
+                          : admitted_before(quota, job) + owed_before(quota, job);
 
     if (quota->meter.spent) {
         owned(free) char *used = meter_text(core, quota);
@@ -572,22 +641,26 @@ static void take_rules(struct core *core, const struct quota_rules *rules)
     }
 }
 
-/* `visit` each quota that there is. */
-static void each_quota(struct core *core, void (*visit)(struct core *core, struct quota *quota))
+void quotas_each(struct core *core, quota_fn visit, void *userdata)
 {
     size_t cursor = 0;
 
     for (struct quota *quota; (quota = map_next(&core->user_quotas, &cursor));)
-        visit(core, quota);
+        visit(userdata, quota);
     cursor = 0;
     for (struct quota *quota; (quota = map_next(&core->project_quotas, &cursor));)
         for (; quota; quota = quota->next)
-            visit(core, quota);
+            visit(userdata, quota);
     for (size_t i = 0; i < core->pool_count; i++)
-        visit(core, &core->pools[i].quota);
+        visit(userdata, &core->pools[i].quota);
 }
 
-static void set_limits(struct core *core, struct quota *quota)
+static void reopen(void *core, struct quota *quota)
+{
+    quota_reopen(core, quota);
+}
+
+static void set_limits(void *core, struct quota *quota)
 {
     quota->limits = find_limits(core, quota->kind, quota->uid, quota->name);
     meter_end(quota);
@@ -608,6 +681,10 @@ void quota_settle(struct core *core, struct quota *quota)
         struct job *job = waiting_job(link);
         bool stays =
             !quota->meter.spent && !quota_keeps(quota, admitted + (job->is_barred ? barred : 0));
+        if (!stays && job->has_claim)
+            stays = quota_shortfall(core, quota, job) <= 0;
+        else if (!stays && job->lends)
+            stays = !quota->meter.spent;
         if (!stays) {
             ARRAY_RESERVE(excess, count, capacity);
             excess[count++] = job;
@@ -637,21 +714,23 @@ static void renew(struct core *core, const struct quota_rules *rules)
         memory_new((ids_count(&core->jobs) + 1) * sizeof(struct job *));
     size_t count = 0, cursor = 0;
 
-    for (struct job *job; (job = ids_next(&core->jobs, &cursor));)
+    for (struct job *job; (job = ids_next(&core->jobs, &cursor));) {
+        job->lends = false;
         if (job->admitted)
             admitted[count++] = job;
+    }
     for (size_t i = 0; i < count; i++)
         quotas_withdraw(core, admitted[i]);
     if (rules)
         take_rules(core, rules);
-    each_quota(core, set_limits);
+    quotas_each(core, set_limits, core);
     core->meters_due_us = INT64_MIN;
     qsort(admitted, count, sizeof(struct job *), as_considered);
     for (size_t i = 0; i < count; i++)
         quotas_admit(admitted[i]); /* each goes to the end */
-    each_quota(core, quota_reopen);
+    quotas_each(core, reopen, core);
     for (size_t i = 0; i < core->pool_count; i++)
-        core->pools[i].review_wanted |= core->pools[i].is_reserved; /* who is barred */
+        core->pools[i].review_wanted = true; /* which jobs are barred or stranded */
     core->pass_wanted = true;
 }
 
@@ -662,7 +741,7 @@ void quotas_renew(struct core *core)
 
 void quotas_reopen(struct core *core)
 {
-    each_quota(core, quota_reopen);
+    quotas_each(core, reopen, core);
 }
 
 void core_set_quotas(struct core *core, const struct quota_rules *rules)

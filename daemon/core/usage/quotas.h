@@ -8,8 +8,14 @@
  * A job that windows of reservations bar from starting now waits with the scheduler too, in its
  * place; it uses up nothing for those who may start.
  *
- * Invariant
- *   - before each pass: used + admitted <= limits.systems, or nobody is admitted who is not barred
+ * A parked job may borrow the share of an earlier, admitted job if that does not delay the earlier
+ * job's planned start (overtaking.h). The lender stays with the scheduler. If its turn comes before
+ * the share is back, it is parked, and its share stays reserved against later jobs.
+ *
+ * Invariants
+ *   - a job starts only if used + its systems <= limits.systems
+ *   - before each pass: used + admitted <= limits.systems, unless all admitted jobs are barred, or
+ *     one of them lends or has a claim
  *
  * Other limits apply when a job comes or changes: request_quota.c. A job keeps the terms that it
  * has when they become stricter, and so do systems that it holds. */
@@ -142,7 +148,20 @@ void quotas_bar(struct core *core, struct job *job, bool is_barred);
 /* The last that waits with the scheduler where one of the job's quotas is exceeded; NULL: none is.
  */
 struct job *quotas_excess(const struct job *job);
-bool quota_is_full(const struct quota *quota);
+/* Whether it has no room for this parked job or any behind it. */
+bool quota_is_full(const struct quota *quota, const struct job *job);
+/* Whether the pending job may start now, beside running jobs and, unless it has one, claims. */
+bool quotas_have_room(const struct core *core, const struct job *job);
+/* How many systems the pending job lacks in the quota once all stopping jobs have ended, counting
+ * the claims of others. Zero or less: none. `quota` may be NULL. */
+int64_t quota_shortfall(const struct core *core, const struct quota *quota, const struct job *job);
+/* The job is about to overtake: the admitted jobs before it become lenders. */
+void quotas_borrow(const struct job *job);
+/* The lender that is first among the parked jobs, if it comes before `job`; otherwise NULL. */
+const struct job *quota_parked_lender(const struct quota *quota, const struct job *job);
+/* Visit every quota. */
+typedef void (*quota_fn)(void *userdata, struct quota *quota);
+void quotas_each(struct core *core, quota_fn visit, void *userdata);
 bool quota_is_limited(const struct quota *quota); /* of what may be used: not of what may wait */
 /* Those that it has no room for wait with the scheduler no longer: a limit was lowered, or in a
  * replay somebody started who was parked. */

@@ -1,0 +1,171 @@
+#include "core/placement/overtaking.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "base/sort.h"
+#include "core/explain/forecast.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+
+/* Of the queue and of each quota, a pass looks at this many jobs and tries this many of them. */
+enum { SCANNED_JOBS = 1000, TRIED_JOBS = 64 };
+
+struct candidates {
+    struct core *core;
+    struct pool *pool;
+    uint32_t displacing;       /* priorities below this number may displace some job */
+    uint32_t free, obtainable; /* the most systems of one host, without and with displacing */
+    struct job **jobs;
+    size_t count, capacity;
+};
+
+static uint32_t priority_of(const struct job *job)
+{
+    return job->spec->terms.priority;
+}
+
+static uint32_t displacing_priorities(const struct core *core)
+{
+    uint32_t bound = core->preempt.of ? core->preempt.by + 1 : 0;
+
+    list_foreach (&core->claims, link) {
+        uint32_t priority = priority_of(CONTAINER_OF(link, struct claim, link)->job);
+        bound = priority > bound ? priority : bound;
+    }
+    return bound;
+}
+
+/* An upper bound, computed on first use. */
+static uint32_t obtainable(struct candidates *candidates)
+{
+    const struct core *core = candidates->core;
+
+    if (candidates->obtainable != UINT32_MAX)
+        return candidates->obtainable;
+    candidates->obtainable = 0;
+    for (size_t i = 0; i < core->host_count; i++) {
+        uint32_t count = 0;
+        list_foreach (&core->hosts[i]->systems, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, host_link);
+            const struct job *job = system->job;
+            count += system->pool == candidates->pool &&
+                     (!job || job->state.state == WAFER__JOB__STATE__STOPPING ||
+                      (core->preempt.of && priority_of(job) >= core->preempt.of));
+        }
+        if (count > candidates->obtainable)
+            candidates->obtainable = count;
+    }
+    return candidates->obtainable;
+}
+
+/* Whether `job` must fail where `last` does, as the tasks of an array do. */
+static bool is_alike(const struct job *last, const struct job *job)
+{
+    return last->spec == job->spec && last->account == job->account && !last->state.epoch &&
+           !job->state.epoch && last->entry.systems == job->entry.systems;
+}
+
+static void consider(struct candidates *candidates, struct job *job)
+{
+    bool displaces = priority_of(job) < candidates->displacing;
+
+    if (job->entry.systems > (displaces ? obtainable(candidates) : candidates->free) ||
+        (!displaces && !quotas_have_room(candidates->core, job)) ||
+        (candidates->count && is_alike(candidates->jobs[candidates->count - 1], job)))
+        return;
+    ARRAY_RESERVE(candidates->jobs, candidates->count, candidates->capacity);
+    candidates->jobs[candidates->count++] = job;
+}
+
+static void add_queued(struct candidates *candidates)
+{
+    const struct scheduler *scheduler = candidates->pool->scheduler;
+    struct schedule_entry *entry = scheduler_first(scheduler);
+
+    if (!entry || entry->bucket >= candidates->displacing)
+        return;
+    struct job *head = schedule_head(candidates->pool);
+    entry = head ? &head->entry : NULL;
+    for (int scanned = 0; entry && entry->bucket < candidates->displacing &&
+                          scanned < SCANNED_JOBS && candidates->count < TRIED_JOBS;
+         scanned++) {
+        consider(candidates, CONTAINER_OF(entry, struct job, entry));
+        entry = scheduler_after(scheduler, entry);
+    }
+}
+
+static void add_parked(void *userdata, struct quota *quota)
+{
+    struct candidates *candidates = userdata;
+    bool has_room = candidates->free >= quota->narrowest && !quota_keeps(quota, quota->narrowest);
+    size_t most = candidates->count + TRIED_JOBS, scanned = 0;
+
+    if (quota->meter.spent || (quota->kind == QUOTA_QUEUE && quota != &candidates->pool->quota))
+        return;
+    list_foreach (&quota->parked, link) {
+        struct job *job = CONTAINER_OF(link, struct job, parked_link);
+        if ((!has_room && priority_of(job) >= candidates->displacing) ||
+            candidates->count == most || scanned == SCANNED_JOBS)
+            return;
+        if (job_quota(job, QUOTA_QUEUE) != &candidates->pool->quota)
+            continue;
+        scanned++;
+        consider(candidates, job);
+    }
+}
+
+/* Within a priority, queued jobs keep the scheduler's order and parked jobs follow by id. */
+static int by_priority(const void *a, const void *b)
+{
+    const struct job *one = *(struct job *const *)a, *other = *(struct job *const *)b;
+
+    if (priority_of(one) == priority_of(other) && (one->admitted || other->admitted))
+        return other->admitted - one->admitted;
+    return job_comes_before(one, other) ? -1 : 1;
+}
+
+static bool try_job(struct core *core, struct job *job, bool has_passed)
+{
+    struct system *systems[LIMIT_SYSTEMS];
+
+    if (!job->admitted && !schedule_is_current(core, job)) {
+        /* Parked jobs are not reviewed when their pool changes. */
+        forecast_forget(core->forecast);
+        schedule_review(core, job);
+        core->pass_wanted = true;
+        return true;
+    }
+    if (job->admitted && (!has_passed || !preemption_is_urgent(core, job)) &&
+        quotas_have_room(core, job) && schedule_choose(core, job, CHOOSE_FREE, systems))
+        return false; /* the scheduler decides */
+    return preemption_try(core, job);
+}
+
+bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
+{
+    struct candidates candidates = { .core = core,
+                                     .pool = pool,
+                                     .displacing = displacing_priorities(core),
+                                     .obtainable = UINT32_MAX };
+    bool found = false;
+
+    if (pool->stopped)
+        return false;
+    add_queued(&candidates);
+    if ((core->quota_rule_count || core->level_count) &&
+        pool->queued > scheduler_count(pool->scheduler)) {
+        candidates.free = schedule_widest(core, pool).free;
+        if (candidates.free || candidates.displacing)
+            quotas_each(core, add_parked, &candidates);
+    }
+    if (!candidates.count)
+        return false;
+    sort_stable(candidates.jobs, candidates.count, sizeof(struct job *), by_priority);
+    forecast_forget(core->forecast);
+    for (size_t i = 0; i < candidates.count && !found; i++)
+        found = try_job(core, candidates.jobs[i], has_passed);
+    forecast_forget(core->forecast);
+    free(candidates.jobs);
+    return found;
+}
