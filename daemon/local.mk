@@ -4,7 +4,6 @@ libdaemon_a_SOURCES = \
   daemon/api/checkpoint_read.c daemon/api/checkpoint_read.h \
   daemon/api/facts.c daemon/api/facts.h \
   daemon/api/history.c daemon/api/history.h \
-  daemon/api/list_filter.c daemon/api/list_filter.h \
   daemon/api/report.c daemon/api/report.h \
   daemon/api/session.c daemon/api/session.h \
   daemon/api/sight.c daemon/api/sight.h \

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "api/list_filter.h"
 #include "api/report.h"
 #include "api/session.h"
 #include "api/sight.h"
@@ -14,6 +13,7 @@
 #include "base/sort.h"
 #include "base/utf8.h"
 #include "log/log.h"
+#include "model/list_filter.h"
 #include "model/message.h"
 #include "model/view.h"
 #include "runtime/daemon.h"
@@ -233,9 +233,6 @@ void history_complete(struct daemon *daemon, const struct effect *effect)
 
 /* ---- jobs ---- */
 
-/* When so many were looked at, an answer is given, as of events. */
-#define JOBS_SEARCHED 100000
-
 struct job_collection {
     struct daemon *daemon;
     const Wafer__ListRequest *filter;
@@ -243,8 +240,8 @@ struct job_collection {
     Wafer__JobList *list;
     size_t
         live_count; /* the first items, by rising ids: what was in memory when it was asked for */
-    size_t capacity, limit, searched_count, fitting_count;
-    uint64_t last_job; /* that was looked at */
+    size_t capacity, limit;
+    size_t twice_count; /* of these: they have ended since, and are in history too */
 };
 
 static int by_id(const void *a, const void *b)
@@ -264,46 +261,47 @@ static Wafer__Job *fresh_copy(struct daemon *daemon, const Wafer__Job *view)
     return copy;
 }
 
+static bool selects(void *userdata, const Wafer__Job *view)
+{
+    const struct job_collection *jobs = userdata;
+
+    return (jobs->filter->all_users || view->uid == jobs->rights->uid) &&
+           list_shows(jobs->filter, view) &&
+           sight_job(jobs->rights, WAFER__ROLE__ACTION__show, view);
+}
+
 static void add_job(void *userdata, const Wafer__Job *view)
 {
     struct job_collection *jobs = userdata;
     Wafer__JobList *list = jobs->list;
-
-    jobs->searched_count++;
-    jobs->last_job = view->id;
-    if (!sight_job(jobs->rights, WAFER__ROLE__ACTION__show, view) ||
-        !list_shows(jobs->filter, view))
-        return;
     Wafer__Job **live = jobs->live_count ? bsearch(&view, list->items, jobs->live_count,
                                                    sizeof(*list->items), by_id)
                                          : NULL;
     if (live) { /* it has ended since */
         wafer__job__free_unpacked(*live, NULL);
         *live = fresh_copy(jobs->daemon, view);
+        jobs->twice_count++;
         return;
     }
-    jobs->fitting_count++;
-    if (list->n_items >= jobs->limit)
+    if (list->n_items >= jobs->limit && !jobs->filter->has_before)
         return;
     ARRAY_RESERVE(list->items, list->n_items, jobs->capacity);
     list->items[list->n_items++] = fresh_copy(jobs->daemon, view);
 }
 
-/* With a filter, what does not fit does not count: the search goes back until there are enough. */
-static int collect_jobs(struct job_collection *jobs, uid_t uid, bool is_filtered,
-                        uint64_t *ret_ended, struct diag *diag)
+/* A page has the highest ids, whether those jobs are active or have ended. */
+static void cut_page(Wafer__JobList *list, size_t limit)
 {
-    size_t part = is_filtered ? ITEMS_MAX : jobs->limit, wanted = 0;
-    int r;
+    size_t extra = list->n_items > limit ? list->n_items - limit : 0;
 
-    jobs->last_job = INT64_MAX;
-    do {
-        wanted += part;
-        r = store_history_jobs(jobs->daemon->store, jobs->filter->all_users, uid, jobs->last_job,
-                               part, add_job, jobs, ret_ended, diag);
-    } while (r >= 0 && is_filtered && jobs->searched_count == wanted && wanted < JOBS_SEARCHED &&
-             jobs->list->n_items < jobs->limit);
-    return r;
+    if (!list->n_items)
+        return;
+    qsort(list->items, list->n_items, sizeof(*list->items), by_id);
+    for (size_t i = 0; i < extra; i++)
+        wafer__job__free_unpacked(list->items[i], NULL);
+    list->n_items -= extra;
+    memmove(list->items, list->items + extra, list->n_items * sizeof(*list->items));
+    list->truncated |= extra > 0;
 }
 
 static Wafer__JobList *job_list_new(struct daemon *daemon)
@@ -341,20 +339,30 @@ static void answer_list(struct daemon *daemon, const struct effect *effect)
                                    .live_count = list->n_items,
                                    .capacity = list->n_items,
                                    .limit = limit_of(request->has_limit, request->limit) };
-    uint64_t ended_count;
+    bool is_page = request->has_before;
+    const struct store_job_query query = {
+        .selects = selects,
+        .labels = request->labels,
+        .label_count = request->n_labels,
+        .since_us = list_since_us(request, list->generated_at->us),
+        .before = is_page && request->before < INT64_MAX ? request->before : INT64_MAX,
+        .limit = jobs.limit + is_page, /* one more tells that another page follows */
+        .each = add_job,
+        .userdata = &jobs,
+    };
+    uint64_t ended_count = 0;
     struct diag diag;
-    bool some = request->all_users && !rights_reach_all(&rights, WAFER__ROLE__ACTION__show);
-    int r = collect_jobs(&jobs, effect->uid, request->n_states || request->queue || some,
-                         &ended_count, &diag);
-    if (r < 0) {
+    if (store_history_jobs(daemon->store, &query, is_page ? NULL : &ended_count, &diag) < 0) {
         fail(daemon, effect, &diag);
         return;
     }
-    list->total += jobs.fitting_count;
-    if (!some && ended_count > jobs.searched_count) /* else that is not the caller's business */
-        list->total += ended_count - jobs.searched_count;
     list->has_truncated = true;
-    list->truncated = list->total > list->n_items;
+    if (is_page) {
+        cut_page(list, jobs.limit);
+    } else {
+        list->total += ended_count - jobs.twice_count;
+        list->truncated = list->total > list->n_items;
+    }
     sessions_reply(daemon->sessions, effect->client, response);
 }
 

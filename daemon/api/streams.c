@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
-#include "api/list_filter.h"
 #include "base/cleanup.h"
 #include "base/list.h"
 #include "base/memory.h"
+#include "model/list_filter.h"
 #include "model/message.h"
 
 enum stream_kind { STREAM_JOB, STREAM_LIST, STREAM_EVENTS };
@@ -209,7 +209,8 @@ static void tell_list(struct streams *streams, struct stream *stream, const Wafe
     Wafer__JobIds ids = WAFER__JOB_IDS__INIT;
     Wafer__Job *item = (Wafer__Job *)view;
 
-    if (list_shows(stream->filter, view)) {
+    if (list_shows(stream->filter, view) &&
+        list_matches_labels(stream->filter, view->labels, view->n_labels)) {
         jobs.schema = (char *)"wafer.job.list/v1";
         jobs.n_items = 1;
         jobs.items = &item;

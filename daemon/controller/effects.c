@@ -86,7 +86,7 @@ static void carry_out(struct daemon *daemon, const struct effect *effect)
     }
 }
 
-/* A search in history may look at 100,000 jobs. */
+/* A search in history may scan the index of all ended jobs. */
 static bool reads_history(const struct effect *effect)
 {
     return effect->type == EFFECT_HISTORY || effect->type == EFFECT_SUBSCRIBE;

@@ -28,6 +28,7 @@ libmodel_a_SOURCES = \
   daemon/model/job_terms.c \
   daemon/model/label.c daemon/model/label.h \
   daemon/model/limits.h \
+  daemon/model/list_filter.c daemon/model/list_filter.h \
   daemon/model/message.c daemon/model/message.h \
   daemon/model/message_pack.c \
   daemon/model/priority.c daemon/model/priority.h \

@@ -47,6 +47,11 @@ const char *client_peer_program(const struct client *client)
     return client->peer->program;
 }
 
+uint32_t client_peer_minor(const struct client *client)
+{
+    return client->peer->minor;
+}
+
 int client_fd(const struct client *client)
 {
     return client->fd;

@@ -50,4 +50,6 @@ int client_queue(struct client *client, const Wafer__Request *request, struct di
  * responses until -EAGAIN: several may have come in one read. */
 int client_receive(struct client *client, int timeout_ms, Wafer__Response **ret, struct diag *diag);
 
+uint32_t client_peer_minor(const struct client *client); /* of the protocol */
+
 #endif

@@ -5,11 +5,15 @@
 #include "base/memory.h"
 #include "model/message.h"
 #include "store/database.h"
+#include "store/job_index.h"
+#include "store/storage.h"
 #include "store/store.h"
 
 /* Specs seen lately are shared. One that fell out of here is stored once more, which costs room
  * but no reading. */
 #define SPEC_SLOTS 4096
+
+#define OWNER_AND_PROJECT "coalesce(?5, " STORAGE_UID("?2") "), " STORAGE_PROJECT("?2")
 
 struct spec_slot {
     struct digest digest;
@@ -23,7 +27,6 @@ enum statement {
     PUT_UPDATED,
     ADD_JOB,
     CHANGE_JOB,
-    COUNT_JOBS,
     PUT_CHECKPOINT,
     DELETE_CHECKPOINT,
     FORGET_COPY,
@@ -39,9 +42,9 @@ static const char *const sql[STATEMENTS] = {
     [PUT_UPDATED] = "INSERT OR REPLACE INTO updated VALUES (?1, ?2)",
     [CHANGE_JOB] = "UPDATE job SET view = ?4, state = ?5 WHERE id = ?1",
     [ADD_JOB] = "INSERT INTO job VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT (id) DO NOTHING",
-    [COUNT_JOBS] = "INSERT INTO ended VALUES (?1, ?2) ON CONFLICT DO UPDATE SET count = count + ?2",
-    [PUT_CHECKPOINT] = "INSERT INTO checkpoint VALUES (?1, ?2, ?3, ?4)"
-                       " ON CONFLICT DO UPDATE SET step = ?3, body = ?4",
+    [PUT_CHECKPOINT] =
+        "INSERT INTO checkpoint VALUES (?1, ?2, ?3, ?4, checkpoint_bytes(?4), " OWNER_AND_PROJECT
+        ") ON CONFLICT DO UPDATE SET step = ?3, body = ?4, bytes = excluded.bytes",
     [FORGET_COPY] = "DELETE FROM copy",
     [DELETE_CHECKPOINT] = "DELETE FROM checkpoint WHERE number = ?1",
 };
@@ -50,8 +53,7 @@ struct history {
     sqlite3 *database;
     sqlite3_stmt *statements[STATEMENTS];
     struct spec_slot *specs;
-    uint32_t ended_uid; /* so many jobs of this user have ended in a row, and are not counted yet */
-    uint64_t ended_count;
+    struct job_index *index;
 };
 
 OWNED_DEFINE(history_free, struct history *);
@@ -67,6 +69,9 @@ int history_new(sqlite3 *database, struct history **ret, struct diag *diag)
         if (r < 0)
             return r;
     }
+    int r = job_index_new(database, &history->index, diag);
+    if (r < 0)
+        return r;
     *ret = TAKE(history);
     return 0;
 }
@@ -77,6 +82,7 @@ struct history *history_free(struct history *history)
         return NULL;
     for (int i = 0; i < STATEMENTS; i++)
         sqlite3_finalize(history->statements[i]);
+    job_index_free(history->index);
     free(history->specs);
     free(history);
     return NULL;
@@ -86,7 +92,7 @@ void history_rolled_back(struct history *history)
 {
     for (int i = 0; i < SPEC_SLOTS; i++)
         history->specs[i].number = 0;
-    history->ended_count = 0;
+    job_index_forget(history->index);
 }
 
 static int step(struct history *history, enum statement which, struct diag *diag)
@@ -211,14 +217,7 @@ static int put_job(struct history *history, const Wafer__Record *record, const s
 
 int history_finish(struct history *history, struct diag *diag)
 {
-    sqlite3_stmt *statement = history->statements[COUNT_JOBS];
-
-    if (!history->ended_count)
-        return 0;
-    database_bind(statement, 1, history->ended_uid);
-    database_bind(statement, 2, history->ended_count);
-    history->ended_count = 0;
-    return step(history, COUNT_JOBS, diag);
+    return job_index_flush(history->index, diag);
 }
 
 /* A job ends once, but a later record may bring a newer view of it. It is added first, because
@@ -231,16 +230,14 @@ static int add_job(struct history *history, const Wafer__Record *record, const s
         return r;
     if (!sqlite3_changes(history->database))
         return put_job(history, record, frame, CHANGE_JOB, diag);
-    if (record->job_state->uid != history->ended_uid)
-        r = history_finish(history, diag);
-    history->ended_uid = record->job_state->uid;
-    history->ended_count++;
-    return r;
+    return job_index_add(history->index, record->job_state->uid, record->view, diag);
 }
 
-static int put_checkpoint(struct history *history, const Wafer__CheckpointState *checkpoint,
+static int put_checkpoint(struct history *history, const Wafer__Record *record,
                           const struct frame *frame, struct diag *diag)
 {
+    const Wafer__CheckpointState *checkpoint = record->checkpoint;
+
     if (checkpoint->state == WAFER__CHECKPOINT__STATE__DELETED) {
         database_bind(history->statements[DELETE_CHECKPOINT], 1, checkpoint->number);
         return step(history, DELETE_CHECKPOINT, diag);
@@ -250,6 +247,7 @@ static int put_checkpoint(struct history *history, const Wafer__CheckpointState 
     database_bind(statement, 2, checkpoint->job);
     database_bind(statement, 3, checkpoint->step);
     bind_part(statement, 4, frame, RECORD_CHECKPOINT);
+    bind_optional(statement, 5, record->job_state, record->job_state ? record->job_state->uid : 0);
     return step(history, PUT_CHECKPOINT, diag);
 }
 
@@ -271,6 +269,6 @@ int history_add(struct history *history, const Wafer__Record *record, const stru
     if (r >= 0 && record->kind == WAFER__RECORD_KIND__STATE_RESTORED)
         r = step(history, FORGET_COPY, diag);
     if (r >= 0 && record->checkpoint)
-        r = put_checkpoint(history, record->checkpoint, frame, diag);
+        r = put_checkpoint(history, record, frame, diag);
     return r;
 }

@@ -20,6 +20,7 @@ struct store {
     struct writer *writer;
     sqlite3 *reader;       /* sees what has been committed */
     sqlite3_stmt *view_of; /* the reader's, of store_history_view(); NULL: not wanted yet */
+    sqlite3_stmt *checkpoints_of; /* likewise, of store_history_checkpoints() */
 };
 
 /* Check the database file at `path`, which no process has open, against `watermark`. */

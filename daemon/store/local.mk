@@ -8,6 +8,7 @@ libstore_a_SOURCES = \
   daemon/store/frame.c daemon/store/frame.h \
   daemon/store/history.c daemon/store/history.h \
   daemon/store/inside.h \
+  daemon/store/job_index.c daemon/store/job_index.h \
   daemon/store/load.c \
   daemon/store/lock.c daemon/store/lock.h \
   daemon/store/query.c \
@@ -16,6 +17,7 @@ libstore_a_SOURCES = \
   daemon/store/salvage.c \
   daemon/store/schema.c daemon/store/schema.h \
   daemon/store/snapshot.c daemon/store/snapshot.h \
+  daemon/store/storage.c daemon/store/storage.h \
   daemon/store/store.c daemon/store/store.h \
   daemon/store/wal.c daemon/store/wal.h \
   daemon/store/watermark.c daemon/store/watermark.h \

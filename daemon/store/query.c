@@ -62,16 +62,18 @@ static int read_checkpoints(struct store *store, sqlite3_stmt *statement, uint64
 int store_history_checkpoints(struct store *store, uint64_t job, Wafer__CheckpointState ***ret,
                               size_t *ret_count, struct diag *diag)
 {
-    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
     Wafer__CheckpointState **checkpoints = NULL;
     size_t count = 0;
-    int r = prepare(store, "SELECT body FROM checkpoint WHERE job = ?1 ORDER BY step, number",
-                    &statement, diag);
+    int r = store->checkpoints_of
+                ? 0
+                : prepare(store, "SELECT body FROM checkpoint WHERE job = ?1 ORDER BY step, number",
+                          &store->checkpoints_of, diag);
 
     if (r < 0)
         return r;
-    database_bind(statement, 1, job);
-    r = read_checkpoints(store, statement, job, &checkpoints, &count, diag);
+    database_bind(store->checkpoints_of, 1, job);
+    r = read_checkpoints(store, store->checkpoints_of, job, &checkpoints, &count, diag);
+    sqlite3_reset(store->checkpoints_of);
     if (r < 0) {
         store_checkpoints_free(checkpoints, count);
         return r;
@@ -354,47 +356,4 @@ int store_history_name(struct store *store, uid_t uid, const char *name, uint64_
         return r < 0 ? r : -ENOENT;
     *ret_id = (uint64_t)sqlite3_column_int64(statement, 0);
     return 0;
-}
-
-static int count_jobs(struct store *store, bool all, uid_t uid, uint64_t *ret, struct diag *diag)
-{
-    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
-    int r = prepare(store, "SELECT total(count) FROM ended WHERE ?1 OR uid = ?2", &statement, diag);
-
-    if (r < 0)
-        return r;
-    database_bind(statement, 1, all);
-    database_bind(statement, 2, uid);
-    r = next(store, statement, diag);
-    if (r < 0)
-        return r;
-    *ret = (uint64_t)sqlite3_column_int64(statement, 0);
-    return 0;
-}
-
-int store_history_jobs(struct store *store, bool all, uid_t uid, uint64_t before, size_t limit,
-                       void (*each)(void *userdata, const Wafer__Job *view), void *userdata,
-                       uint64_t *ret_total, struct diag *diag)
-{
-    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
-    int r = prepare(store,
-                    all ? "SELECT view, id FROM job WHERE id < ?3 ORDER BY id DESC LIMIT ?1"
-                        : "SELECT view, id FROM job WHERE uid = ?2 AND id < ?3"
-                          " ORDER BY id DESC LIMIT ?1",
-                    &statement, diag);
-
-    if (r < 0)
-        return r;
-    database_bind(statement, 1, limit);
-    if (!all)
-        database_bind(statement, 2, uid);
-    database_bind(statement, 3, before);
-    while ((r = next(store, statement, diag)) > 0) {
-        Wafer__Job *view = (Wafer__Job *)unpack(statement, 0, &wafer__job__descriptor);
-        if (!view)
-            return fail_malformed("job", (uint64_t)sqlite3_column_int64(statement, 1), diag);
-        each(userdata, view);
-        wafer__job__free_unpacked(view, NULL);
-    }
-    return r < 0 ? r : count_jobs(store, all, uid, ret_total, diag);
 }

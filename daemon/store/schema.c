@@ -5,8 +5,20 @@
 
 #include "base/memory.h"
 #include "store/database.h"
+#include "store/job_index.h"
+#include "store/storage.h"
 
 #define APPLICATION_ID 0x57464452 /* "WFDR" */
+
+#define JOB_INDEX_VERSION 4
+#define OWNER_OF_ROW      STORAGE_UID("checkpoint.job")
+#define PROJECT_OF_ROW    STORAGE_PROJECT("checkpoint.job")
+#define COUNT_STORAGE(row, change)                                                                 \
+    " WHEN " change " != 0 BEGIN INSERT INTO storage VALUES (" row ".uid, " row                    \
+    ".project, " change ") ON CONFLICT DO UPDATE SET bytes = bytes + excluded.bytes; END;"
+#define COUNT_ADDED   COUNT_STORAGE("new", "new.bytes")
+#define COUNT_CHANGED COUNT_STORAGE("new", "new.bytes - old.bytes")
+#define COUNT_DELETED COUNT_STORAGE("old", "-old.bytes")
 
 /* steps[n] makes version n + 1 from version n. A step is never changed once it is released: a new
  * version adds one, and the directory of each older version stays in tests/store/. */
@@ -45,6 +57,25 @@ static const char *const steps[] = {
     "CREATE TABLE copy (made_us INTEGER NOT NULL) STRICT;",
     /* role      the one that somebody chose to act with */
     "ALTER TABLE event ADD COLUMN role TEXT; ALTER TABLE submission ADD COLUMN role TEXT;",
+    /* job_bucket, job_index  job_index.h; they replace `ended`
+     * storage                storage.h */
+    "DROP TABLE ended; DROP INDEX job_by_uid;"
+    "CREATE TABLE job_bucket (number INTEGER PRIMARY KEY, uid INTEGER NOT NULL,"
+    " project TEXT NOT NULL, class INTEGER NOT NULL, state INTEGER NOT NULL, queue TEXT NOT NULL,"
+    " count INTEGER NOT NULL, UNIQUE (uid, project, class, state, queue)) STRICT;"
+    "CREATE TABLE job_index (bucket INTEGER NOT NULL, id INTEGER NOT NULL,"
+    " submitted_us INTEGER NOT NULL, labels BLOB NOT NULL, PRIMARY KEY (bucket, id))"
+    " STRICT, WITHOUT ROWID;"
+    "CREATE TABLE storage (uid INTEGER NOT NULL, project TEXT NOT NULL, bytes INTEGER NOT NULL,"
+    " PRIMARY KEY (uid, project)) STRICT, WITHOUT ROWID;"
+    "ALTER TABLE checkpoint ADD COLUMN bytes INTEGER NOT NULL DEFAULT 0;"
+    "ALTER TABLE checkpoint ADD COLUMN uid INTEGER NOT NULL DEFAULT 0;"
+    "ALTER TABLE checkpoint ADD COLUMN project TEXT NOT NULL DEFAULT '';"
+    "CREATE TRIGGER checkpoint_added AFTER INSERT ON checkpoint" COUNT_ADDED
+    "CREATE TRIGGER checkpoint_changed AFTER UPDATE ON checkpoint" COUNT_CHANGED
+    "CREATE TRIGGER checkpoint_deleted AFTER DELETE ON checkpoint" COUNT_DELETED
+    "UPDATE checkpoint SET bytes = checkpoint_bytes(body), uid = " OWNER_OF_ROW
+    ", project = " PROJECT_OF_ROW ";",
 };
 
 #define VERSION ((int64_t)ELEMENTS(steps))
@@ -59,6 +90,8 @@ static int run_step(sqlite3 *database, int64_t version, struct diag *diag)
     if (r < 0)
         return r;
     r = database_run(database, steps[version], diag);
+    if (r >= 0 && version + 1 == JOB_INDEX_VERSION)
+        r = job_index_build(database, diag);
     if (r >= 0)
         r = database_run(database, stamp, diag);
     if (r >= 0)
@@ -100,6 +133,7 @@ int schema_upgrade(sqlite3 *database, struct diag *diag)
                          "%lld: install the newer version again",
                          sqlite3_db_filename(database, "main"), (long long)version,
                          (long long)VERSION);
+    storage_add_functions(database);
     for (; version < VERSION; version++) {
         r = run_step(database, version, diag);
         if (r < 0)

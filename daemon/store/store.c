@@ -124,6 +124,7 @@ struct store *store_close(struct store *store)
         return NULL;
     /* The reader first: the last connection tidies the log away, and it may not write. */
     sqlite3_finalize(store->view_of);
+    sqlite3_finalize(store->checkpoints_of);
     database_close(store->reader);
     writer_free(store->writer);
     snapshots_done(&store->snapshots);

@@ -197,11 +197,25 @@ int store_history_range(struct store *store, uint64_t first, uint64_t count,
 /* Newest ended job of that name and user. */
 int store_history_name(struct store *store, uid_t uid, const char *name, uint64_t *ret_id);
 
-/* Ended jobs with ids below `before`, newest first, at most `limit`; of everybody when `all` is
- * set. `each` borrows; the views are as of their ends. */
-int store_history_jobs(struct store *store, bool all, uid_t uid, uint64_t before, size_t limit,
-                       void (*each)(void *userdata, const Wafer__Job *view), void *userdata,
+struct store_job_query {
+    /* Gets a view with only uid, project, class, state and queue. NULL: all are selected. */
+    bool (*selects)(void *userdata, const Wafer__Job *view);
+    Wafer__KeyValue *const *labels; /* a job must have all; at most a few hundred */
+    size_t label_count;
+    int64_t since_us; /* submitted then or later */
+    uint64_t before;  /* only lower ids; at most INT64_MAX */
+    size_t limit;
+    void (*each)(void *userdata, const Wafer__Job *view); /* borrowed, as of the job's end */
+    void *userdata;
+};
+/* The newest ended jobs that match, newest first. `ret_total` (or NULL) counts all that match. */
+int store_history_jobs(struct store *store, const struct store_job_query *query,
                        uint64_t *ret_total, struct diag *diag);
+
+/* The bytes of stored checkpoints, for each user and project (or NULL) that has any. */
+int store_storage(struct store *store,
+                  void (*each)(void *userdata, uid_t uid, const char *project, int64_t bytes),
+                  void *userdata, struct diag *diag);
 
 /* Bring view->checkpoint up to date. A job has ended for good, its checkpoints have not: they are
  * verified, found corrupt or removed later. */

@@ -76,8 +76,12 @@ static const char *events(uint64_t job, size_t limit)
 
 static void say_job(void *userdata, const Wafer__Job *view)
 {
-    ck_assert_ptr_null(userdata);
     buffer_format(&said, "%llu %s\n", (unsigned long long)view->id, view->name);
+}
+
+static bool is_of_user(void *userdata, const Wafer__Job *view)
+{
+    return view->uid == *(uid_t *)userdata;
 }
 
 static const char *jobs(bool all, uid_t uid, size_t limit, uint64_t total)
@@ -86,8 +90,12 @@ static const char *jobs(bool all, uid_t uid, size_t limit, uint64_t total)
     uint64_t told;
 
     buffer_clear(&said);
-    ck_assert_int_eq(
-        store_history_jobs(store, all, uid, INT64_MAX, limit, say_job, NULL, &told, &diag), 0);
+    const struct store_job_query query = { .selects = all ? NULL : is_of_user,
+                                           .before = INT64_MAX,
+                                           .limit = limit,
+                                           .each = say_job,
+                                           .userdata = &uid };
+    ck_assert_int_eq(store_history_jobs(store, &query, &told, &diag), 0);
     ck_assert_uint_eq(told, total);
     return text();
 }

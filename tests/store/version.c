@@ -287,9 +287,10 @@ void version_say(const char *dir, struct buffer *said)
     ck_assert_msg(store_open(dir, &store, &diag) == 0, "%s", diag.text);
     ck_assert_msg(store_load(store, &ops, said, &diag) == 0, "%s", diag.text);
     struct say_jobs jobs = { .store = store, .said = said };
-    ck_assert_msg(
-        store_history_jobs(store, true, 0, INT64_MAX, 100, on_job, &jobs, &total, &diag) == 0, "%s",
-        diag.text);
+    const struct store_job_query query = {
+        .before = INT64_MAX, .limit = 100, .each = on_job, .userdata = &jobs
+    };
+    ck_assert_msg(store_history_jobs(store, &query, &total, &diag) == 0, "%s", diag.text);
     ck_assert_msg(store_history_events(store, 0, INT64_MAX, 100, on_event, said, &diag) == 0, "%s",
                   diag.text);
     store_close(store);

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "core/job/attempts.h"
 #include "core/request/request.h"
+#include "model/list_filter.h"
 
 #define LIST_DEFAULT 1000
 #define LIST_MAX     200000
@@ -109,6 +110,10 @@ static bool is_listed(struct request *request, const struct job *job)
         return false;
     if (asked->queue && strcmp(job_queue(job), asked->queue) != 0)
         return false;
+    if ((asked->has_before && job->state.id >= asked->before) ||
+        job->state.submitted_us < list_since_us(asked, request->core->now_us) ||
+        !list_matches_labels(asked, job->spec->message->labels, job->spec->message->n_labels))
+        return false;
     /* One that has ended and is still in memory, for its last checkpoint, is in history already. */
     if (job_state_is_terminal(job->state.state))
         return false;
@@ -147,6 +152,8 @@ static void list_jobs(struct request *request, struct listed *ret)
     ret->shown = ret->total < limit ? ret->total : limit;
     if (ret->shown)
         qsort(ret->jobs, ret->total, sizeof(*ret->jobs), by_id);
+    if (ret->shown && asked->has_before)
+        memmove(ret->jobs, ret->jobs + ret->total - ret->shown, ret->shown * sizeof(*ret->jobs));
 }
 
 static void answer_rows(struct request *request, const struct listed *listed)
@@ -186,6 +193,11 @@ void on_list(struct request *request)
     bool streams = asked->has_watch && asked->watch, ended = asked->has_ended && asked->ended;
     struct listed listed;
 
+    if (asked->n_labels > LIST_LABELS_MAX) {
+        answer_error(request, "E_FIELD", EX_DATAERR, NULL,
+                     text_format("a filter may have at most %d labels", LIST_LABELS_MAX));
+        return;
+    }
     list_jobs(request, &listed);
     /* One that the site no longer has may still have jobs, live or ended. */
     if (asked->queue && !listed.total && !ended && !queue_target(request, asked->queue)) {
@@ -201,6 +213,7 @@ void on_list(struct request *request)
     Wafer__JobList *list = response->jobs = NEW(Wafer__JobList);
     wafer__job_list__init(list);
     LIST_BEGIN(list, "wafer.job.list/v1", request->core->now_us, listed.shown, listed.total);
+    list->has_total = !asked->has_before;
     bool fits = add_jobs(request->core, &listed, list);
     free(listed.jobs);
     if (!fits) {

@@ -1,0 +1,48 @@
+#include "store/storage.h"
+
+#include "model/view.h"
+#include "store/database.h"
+#include "store/inside.h"
+
+static void checkpoint_bytes(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    Wafer__CheckpointState *checkpoint = wafer__checkpoint_state__unpack(
+        NULL, (size_t)sqlite3_value_bytes(values[0]), sqlite3_value_blob(values[0]));
+    bool counts = checkpoint && (checkpoint->state == WAFER__CHECKPOINT__STATE__VERIFIED ||
+                                 checkpoint->state == WAFER__CHECKPOINT__STATE__CORRUPT);
+
+    sqlite3_result_int64(context, counts ? view_checkpoint_bytes(checkpoint) : 0);
+    wafer__checkpoint_state__free_unpacked(checkpoint, NULL);
+}
+
+static void spec_project(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, (size_t)sqlite3_value_bytes(values[0]),
+                                                   sqlite3_value_blob(values[0]));
+
+    sqlite3_result_text(context, spec && spec->project ? spec->project : "", -1, SQLITE_TRANSIENT);
+    wafer__job_spec__free_unpacked(spec, NULL);
+}
+
+void storage_add_functions(sqlite3 *database)
+{
+    sqlite3_create_function(database, "checkpoint_bytes", 1, SQLITE_UTF8, NULL, checkpoint_bytes,
+                            NULL, NULL);
+    sqlite3_create_function(database, "spec_project", 1, SQLITE_UTF8, NULL, spec_project, NULL,
+                            NULL);
+}
+
+int store_storage(struct store *store,
+                  void (*each)(void *userdata, uid_t uid, const char *project, int64_t bytes),
+                  void *userdata, struct diag *diag)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *rows = NULL;
+    int r = database_prepare(store->reader,
+                             "SELECT uid, nullif(project, ''), bytes FROM storage WHERE bytes > 0",
+                             &rows, diag);
+
+    while (r >= 0 && (r = database_next(store->reader, rows, diag)) > 0)
+        each(userdata, (uid_t)sqlite3_column_int64(rows, 0),
+             (const char *)sqlite3_column_text(rows, 1), sqlite3_column_int64(rows, 2));
+    return r;
+}
