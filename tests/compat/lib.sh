@@ -7,6 +7,7 @@ start_controller() {
         site_places | grep -v '^platforms_dir:'
         echo "platforms_dir: $folder/policies/platforms"
         echo "policies_dir: $folder/policies"
+        echo 'snapshot_every: 1000'
         echo 'pools: [{name: wafer, platform: cs3}, {name: gpu, platform: h100x8}]'
     } >"$folder/site.yaml"
     site_begin

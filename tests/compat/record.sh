@@ -5,6 +5,7 @@
 archive=$(realpath "$1")
 speed=500
 must() { "$@" || exit 1; }
+has_snapshot() { [ -n "$(ls state/snapshots)" ]; }
 
 cd "$folder" || exit 1
 mkdir state vault
@@ -29,8 +30,10 @@ must wafer quota set project:nlp --set systems=2
 must wafer queue stop gpu --reason upgrade
 must save_answers released
 
-# A clean stop leaves a snapshot. Job 6 is running at the crash, so it is only in the journal.
-stop_all
+# Cause a snapshot. Job 6 comes after it and is running at the crash, so it is only in the journal.
+for round in $(seq 500); do must wafer update -q 3 --set "title=round-$round" >/dev/null; done
+must within 60 has_snapshot
+stop_all # which empties the write-ahead log
 must start_controller
 must wafer submit --limit unlimited job.yaml
 must within 60 has_saved 6 600
