@@ -16,6 +16,7 @@
 #include "config.h"
 #include "model/bind_field.h"
 #include "net/client.h"
+#include "net/hello.h"
 
 #define PROGRAM           "wafer " PACKAGE_VERSION
 #define ANSWER_TIMEOUT_MS 30000 /* and to the first word: somebody may have to type a password */
@@ -263,6 +264,11 @@ int connection_receive(struct connection *connection, Wafer__Response **ret)
         return message_refused(connection->command, response->error);
     *ret = TAKE(response);
     return 0;
+}
+
+bool connection_is_legacy(const struct connection *connection)
+{
+    return client_peer_minor(connection->client) < NET_MINOR_STRICT;
 }
 
 bool connection_is_broken(const struct connection *connection)

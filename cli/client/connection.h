@@ -35,6 +35,9 @@ int connection_answer(struct connection *connection, Wafer__Response **ret);
 /* The same, but an error is told and its code returned. */
 int connection_receive(struct connection *connection, Wafer__Response **ret);
 
+/* The controller is version 0.1.0. */
+bool connection_is_legacy(const struct connection *connection);
+
 /* Nothing more can come; it was told. */
 bool connection_is_broken(const struct connection *connection);
 

@@ -23,6 +23,7 @@ struct list_watcher {
     Wafer__JobList list; /* what is shown; the items are ours */
     size_t capacity;
     bool is_screen; /* drawn again, not told line by line */
+    uint64_t omitted; /* matching jobs that the first response had no room for */
     bool is_dirty;
     bool began_again; /* the next list is all there is */
     int64_t interval_us, next_draw_us;
@@ -132,6 +133,10 @@ static void take_response(struct list_watcher *watcher, Wafer__Response *respons
         take_job(watcher, job);
     }
     if (response->body_case == WAFER__RESPONSE__BODY_JOBS) {
+        if (response->jobs->has_total)
+            watcher->omitted = response->jobs->truncated ? response->jobs->total - count : 0;
+        if (response->jobs->truncated && !watcher->is_screen)
+            noun_tell_rest(watcher->command, count, response->jobs->total);
         response->jobs->n_items = 0; /* taken */
         watcher->is_dirty = true;    /* that there are none is news too */
     }
@@ -152,7 +157,7 @@ static void draw(struct list_watcher *watcher)
     screen_clear(&watcher->command->out);
     job_filter_sort(watcher->filter, shown.items, shown.n_items);
     shown.has_total = true;
-    shown.total = shown.n_items;
+    shown.total = shown.n_items + watcher->omitted;
     if (shown.n_items > watcher->filter->limit)
         shown.n_items = watcher->filter->limit;
     if (!noun_print_list(watcher->command, &job_noun, &shown.base))

@@ -5,6 +5,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
+#include "cli/client/list_pages.h"
 #include "cli/client/list_watch.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -64,14 +65,22 @@ static int read_filter(const struct command *command, Wafer__ListRequest *body,
     return exit;
 }
 
-static void print_jobs(const struct command *command, const struct job_filter *filter,
-                       Wafer__JobList *jobs, const Wafer__SystemList *systems)
+static int print_jobs(const struct command *command, const struct job_filter *filter,
+                      struct connection *connection, Wafer__Request *request, Wafer__JobList *jobs,
+                      const Wafer__SystemList *systems)
 {
+    bool has_limit = job_filter_is_given(filter) || command_has(command, FLAG_COUNT);
+    int exit = 0;
+
     for (size_t i = 0; i < jobs->n_items; i++)
         user_fill(jobs->items[i]);
-    job_filter_apply(command, filter, jobs);
-    if (!noun_print_list(command, &job_noun, &jobs->base))
+    if (connection_is_legacy(connection))
+        job_filter_apply(command, filter, jobs);
+    else if (has_limit)
+        exit = list_pages_complete(connection, request, filter, filter->limit, jobs);
+    if (!exit && !noun_print_list(command, &job_noun, &jobs->base))
         job_list_print_all(command, jobs, systems);
+    return exit;
 }
 
 /* Each job is gone again before the next one is unpacked. */
@@ -116,9 +125,14 @@ static int list_once(const struct command *command, const struct job_filter *fil
 
     Wafer__ListRequest *list = request->list;
     bool is_names = command->format == FORMAT_NAME && !list->ended;
+    bool is_legacy = connection_is_legacy(connection);
+    bool needs_views = is_legacy ? job_filter_is_given(filter) : filter->order.is_given;
 
-    list->has_brief = list->brief =
-        (command->format == FORMAT_TABLE || is_names) && !job_filter_is_given(filter);
+    list->has_brief = list->brief = (command->format == FORMAT_TABLE || is_names) && !needs_views;
+    if (!is_legacy && job_filter_is_given(filter))
+        list->limit = filter->order.is_given        ? LIST_PAGE_JOBS
+                      : filter->limit == UINT64_MAX ? NAMES_MAX
+                                                    : (uint32_t)filter->limit;
     /* Who takes names from here means to do something to all of them. */
     if (is_names && !list->has_limit) {
         list->has_limit = true;
@@ -146,8 +160,7 @@ static int list_once(const struct command *command, const struct job_filter *fil
         return print_rows(command, jobs->rows, of_systems);
     if (jobs->body_case != WAFER__RESPONSE__BODY_JOBS)
         return message_fail(command, EXIT_PROTOCOL, "the controller sent no list of jobs");
-    print_jobs(command, filter, jobs->jobs, of_systems);
-    return 0;
+    return print_jobs(command, filter, connection, request, jobs->jobs, of_systems);
 }
 
 /* What the user's settings say of the table; -o says otherwise. */
@@ -179,6 +192,8 @@ static int list_jobs(const struct command *command)
     request.list = &body;
     if (!exit)
         exit = connection_open(command, &connection);
+    if (!exit && !connection_is_legacy(connection))
+        job_filter_delegate(&filter, &body);
     if (!exit)
         exit = command_has(command, FLAG_WATCH)
                    ? list_watch(command, &filter, &connection, &request, interval_us)

@@ -50,8 +50,31 @@ int job_filter_read(const struct command *command, struct job_filter *ret,
     return exit;
 }
 
+void job_filter_delegate(struct job_filter *filter, Wafer__ListRequest *request)
+{
+    request->labels = filter->pairs = memory_new(filter->label_count * sizeof(*filter->pairs));
+    request->n_labels = filter->label_count;
+    for (size_t i = 0; i < filter->label_count; i++) {
+        Wafer__KeyValue *pair = filter->pairs[i] = NEW(Wafer__KeyValue);
+        size_t length = strcspn(filter->labels[i], "=");
+        wafer__key_value__init(pair);
+        pair->key = text_copy_length(filter->labels[i], length);
+        pair->value = text_copy(filter->labels[i] + length + 1);
+    }
+    wafer__time__init(&filter->since_time);
+    wafer__duration__init(&filter->since_duration);
+    filter->since_time.us = filter->since_duration.us = filter->since.us;
+    if (filter->since.is_given && filter->since.is_ago)
+        request->submitted_within = &filter->since_duration;
+    else if (filter->since.is_given)
+        request->submitted_since = &filter->since_time;
+}
+
 void job_filter_done(struct job_filter *filter)
 {
+    for (size_t i = 0; filter->pairs && i < filter->label_count; i++)
+        wafer__key_value__free_unpacked(filter->pairs[i], NULL);
+    free(filter->pairs);
     list_order_done(&filter->order);
 }
 

@@ -1,5 +1,7 @@
-/* job_filter — what of a list of jobs is shown, and in which order, where the controller does not
- * choose: --label, --since, --sort, and --limit after them. */
+/* job_filter — --label, --since, --sort and --limit of a list of jobs.
+ *
+ * The controller filters and the client sorts. A 0.1.0 controller does not know --label and
+ * --since; the client then filters the first 10,000 jobs and warns if there are more. */
 #ifndef WAFERD_CLI_JOB_FILTER_H
 #define WAFERD_CLI_JOB_FILTER_H
 
@@ -14,11 +16,17 @@ struct job_filter {
     struct moment since;
     struct list_order order;
     uint64_t limit; /* UINT64_MAX: all that came */
+    /* What the request borrows after job_filter_delegate(). */
+    Wafer__KeyValue **pairs;
+    Wafer__Time since_time;
+    Wafer__Duration since_duration;
 };
 
 /* Also what the request must ask for, so that there is enough to choose from. */
 int job_filter_read(const struct command *command, struct job_filter *ret,
                     Wafer__ListRequest *request);
+/* Put --label and --since into the request. */
+void job_filter_delegate(struct job_filter *filter, Wafer__ListRequest *request);
 void job_filter_done(struct job_filter *filter);
 static inline void job_filter_donep(struct job_filter *filter)
 {
