@@ -120,6 +120,8 @@ static void take_answer(struct changes *changes, size_t i, Wafer__Response *resp
         int exit = message_refused(changes->command, response->error);
         changes->exit = changes->exit ? changes->exit : exit;
     } else if (i < changes->count && !changes->responses[i]) {
+        if (response->warning)
+            message_note(changes->command, "warning: %s", response->warning);
         changes->responses[i] = response;
         return;
     }

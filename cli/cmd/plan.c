@@ -6,6 +6,7 @@
 #include "cli/client/connection.h"
 #include "cli/cmd/plan_page.h"
 #include "cli/cmd/spec.h"
+#include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
@@ -222,5 +223,7 @@ int run_plan(const struct command *command)
     request.plan = &body;
     exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_PLAN), &response);
     wafer__job_spec__free_unpacked(body.spec, NULL);
+    if (!exit && response->warning)
+        message_note(command, "warning: %s", response->warning);
     return exit ? exit : plan_print(command, response->plan);
 }

@@ -283,22 +283,17 @@ static void step(struct session *session, const Wafer__Request *message, const s
     daemon_step(daemon, &input);
 }
 
-/* The windows of a reservation that is to be made: the core knows no zones. */
+/* The windows of a reservation that is to be made: the core reads no zone files. */
 static void step_with_calendar(struct session *session, const Wafer__Request *message)
 {
-    struct calendar_windows windows = { .items = NULL };
     struct fact_calendar calendar = { .refusal = NULL };
     const struct facts facts = { .calendar = &calendar };
     struct diag diag;
 
-    if (calendars_expand(message->reservation_new->calendar,
-                         daemon_time_us(session->sessions->daemon), &windows, &diag) < 0)
-        calendar.refusal = diag.text;
-    calendar.windows = windows.items;
-    calendar.count = windows.count;
-    calendar.known_until_us = windows.known_until_us;
+    calendars_facts(session->sessions->daemon, message->reservation_new->calendar, &calendar,
+                    &diag);
     step(session, message, &facts);
-    calendar_windows_done(&windows);
+    calendars_facts_done(&calendar);
 }
 
 static void step_with_facts(struct session *session, const Wafer__Request *message)

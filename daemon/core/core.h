@@ -108,6 +108,9 @@ struct fact_calendar {
     size_t count;
     int64_t known_until_us; /* those that begin before; INT64_MAX: there are no others */
     const char *refusal;    /* NULL, or why they cannot be told */
+    /* For a new reservation: its time zone, and those of core_reservation_zone() by slot. NULL
+     * where a calendar names none. */
+    struct zone *zone, **other_zones;
 };
 
 /* What history knows about a job that is no longer in memory. The shell attaches it when a request
@@ -374,5 +377,8 @@ void core_set_watched(struct core *core, bool watched);
 
 /* Walk every object and assert the invariants I2-I4, I7-I9, I12-I15 of the design. For tests. */
 void core_check(const struct core *core);
+
+/* The time zone of the reservation in this slot, which is below LIMIT_RESERVATIONS; or NULL. */
+const char *core_reservation_zone(const struct core *core, size_t slot);
 
 #endif

@@ -16,6 +16,7 @@ libcore_a_SOURCES = \
   daemon/core/job/attempt_state.c \
   daemon/core/job/attempts.c daemon/core/job/attempts.h \
   daemon/core/job/checkpoints.c daemon/core/job/checkpoints.h \
+  daemon/core/job/compatibility.c daemon/core/job/compatibility.h \
   daemon/core/job/deliveries.c daemon/core/job/deliveries.h \
   daemon/core/job/dependencies.c daemon/core/job/dependencies.h \
   daemon/core/job/divergence.c daemon/core/job/divergence.h \

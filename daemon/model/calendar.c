@@ -119,6 +119,71 @@ int calendar_expand(const Wafer__Calendar *calendar, const struct zone *zone, in
     return 0;
 }
 
+/* Dates and weekdays, and so all daylight-saving rules, repeat after 28 years. */
+#define CYCLE_US (DAY_US * 28 * YEAR_DAYS)
+
+/* One window of a calendar. */
+struct cursor {
+    const Wafer__Calendar *calendar;
+    struct start start;
+    int64_t day, from_us, until_us;
+};
+
+/* Move on to the first window that ends after `us`. False if there is none. */
+static bool cursor_seek(struct cursor *cursor, int64_t us)
+{
+    const Wafer__Calendar *calendar = cursor->calendar;
+    bool repeats = calendar->every != WAFER__CALENDAR__EVERY__once;
+    int64_t near = (us - calendar->duration->us) / DAY_US - 2;
+
+    if (repeats && cursor->day < near)
+        cursor->day = near;
+    for (;; cursor->day++) {
+        cursor->from_us = start_us(&cursor->start, cursor->day);
+        cursor->until_us = cursor->from_us + calendar->duration->us;
+        if (!repeats)
+            return cursor->until_us > us;
+        if ((calendar->until && cursor->from_us >= calendar->until->us) ||
+            (cursor->day > near + YEAR_DAYS && cursor->day > cursor->start.day + YEAR_DAYS))
+            return false; /* past its end, or it names no valid weekday */
+        if (cursor->until_us > us && is_on(calendar, cursor->day, cursor->start.day))
+            return true;
+    }
+}
+
+static bool cursor_init(struct cursor *cursor, const Wafer__Calendar *calendar,
+                        const struct zone *zone, int64_t now_us)
+{
+    struct diag diag;
+
+    *cursor = (struct cursor){ .calendar = calendar, .start = { .zone = zone } };
+    if (read_start(calendar, &cursor->start, &diag) < 0)
+        return false;
+    cursor->day = cursor->start.day;
+    return cursor_seek(cursor, now_us);
+}
+
+bool calendar_overlap(const Wafer__Calendar *a, const struct zone *a_zone, const Wafer__Calendar *b,
+                      const struct zone *b_zone, int64_t now_us, Wafer__WindowState *ret)
+{
+    struct cursor one, other;
+
+    if (!cursor_init(&one, a, a_zone, now_us) || !cursor_init(&other, b, b_zone, now_us))
+        return false;
+    int64_t horizon_us = (one.from_us > other.from_us ? one.from_us : other.from_us) + CYCLE_US;
+    for (;;) {
+        struct cursor *first = one.until_us < other.until_us ? &one : &other;
+        int64_t from_us = one.from_us > other.from_us ? one.from_us : other.from_us;
+        if (from_us < first->until_us) {
+            ret->from_us = from_us;
+            ret->until_us = first->until_us;
+            return true;
+        }
+        if (from_us > horizon_us || !cursor_seek(first, from_us))
+            return false;
+    }
+}
+
 void calendar_windows_done(struct calendar_windows *windows)
 {
     free(windows->items);

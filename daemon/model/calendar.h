@@ -33,6 +33,11 @@ int calendar_expand(const Wafer__Calendar *calendar, const struct zone *zone, in
                     struct calendar_windows *ret, struct diag *diag);
 void calendar_windows_done(struct calendar_windows *windows);
 
+/* The first interval that ends after `now_us` and lies in a window of both calendars, however far
+ * ahead. False if there is none. Both calendars must have passed calendar_expand(). */
+bool calendar_overlap(const Wafer__Calendar *a, const struct zone *a_zone, const Wafer__Calendar *b,
+                      const struct zone *b_zone, int64_t now_us, Wafer__WindowState *ret);
+
 /* "daily at 02:00 Europe/Berlin for 2h until ...": the caller frees. */
 char *calendar_text(const Wafer__Calendar *calendar);
 

@@ -59,6 +59,35 @@ int calendars_expand(const Wafer__Calendar *calendar, int64_t now_us, struct cal
     return r < 0 ? r : calendar_expand(calendar, zone, now_us, ret, diag);
 }
 
+void calendars_facts(const struct daemon *daemon, const Wafer__Calendar *calendar,
+                     struct fact_calendar *ret, struct diag *diag)
+{
+    struct calendar_windows windows = { .items = NULL };
+
+    *ret = (struct fact_calendar){ .other_zones =
+                                       memory_new(LIMIT_RESERVATIONS * sizeof(struct zone *)) };
+    int r = calendar->zone ? read_zone(calendar->zone, &ret->zone, diag) : 0;
+    if (r == 0)
+        r = calendar_expand(calendar, ret->zone, daemon_time_us(daemon), &windows, diag);
+    for (size_t i = 0; i < LIMIT_RESERVATIONS && r == 0; i++) {
+        const char *name = core_reservation_zone(daemon->core, i);
+        r = name ? read_zone(name, &ret->other_zones[i], diag) : 0;
+    }
+    ret->refusal = r < 0 ? diag->text : NULL;
+    ret->windows = windows.items;
+    ret->count = windows.count;
+    ret->known_until_us = windows.known_until_us;
+}
+
+void calendars_facts_done(struct fact_calendar *facts)
+{
+    for (size_t i = 0; i < LIMIT_RESERVATIONS; i++)
+        zone_free(facts->other_zones[i]);
+    free(facts->other_zones);
+    zone_free(facts->zone);
+    free(facts->windows);
+}
+
 static int settle(Wafer__ZonedTime *time, const char *field, struct diag *diag)
 {
     owned(zone_free) struct zone *zone = NULL;

@@ -1,8 +1,8 @@
 /* calendars — the windows of reservations and the times of jobs, with what this machine knows of
  * time zones.
  *
- * Zones are files of tzdata, below TZDIR or /usr/share/zoneinfo. The core is told windows, never
- * zones: what it has decided does not change with the next tzdata. */
+ * Zones are files of tzdata, below TZDIR or /usr/share/zoneinfo. The core records windows, never
+ * zones, so what it has decided does not change with the next tzdata. */
 #ifndef WAFERD_CALENDARS_H
 #define WAFERD_CALENDARS_H
 
@@ -15,6 +15,12 @@ struct daemon;
  * -EINVAL  the zone or the calendar makes no sense; other errors: of reading the zone's file */
 int calendars_expand(const Wafer__Calendar *calendar, int64_t now_us, struct calendar_windows *ret,
                      struct diag *diag);
+
+/* What the core needs for a new reservation with this calendar. `ret->refusal` points into `diag`.
+ */
+void calendars_facts(const struct daemon *daemon, const Wafer__Calendar *calendar,
+                     struct fact_calendar *ret, struct diag *diag);
+void calendars_facts_done(struct fact_calendar *facts);
 
 /* Of a job file: from what clocks show in the zone that it names, if any, to when that is.
  * -EINVAL  there is no such zone, or they show that twice or never; other errors as above */

@@ -385,7 +385,9 @@ static struct fact_calendar expand(const Wafer__Calendar *calendar, int64_t now_
 
     int r = calendar_expand(calendar, NULL, now_us, &windows, &diag);
     ck_assert_msg(r == 0, "%s", diag.text);
-    return (struct fact_calendar){ windows.items, windows.count, windows.known_until_us, NULL };
+    return (struct fact_calendar){ .windows = windows.items,
+                                   .count = windows.count,
+                                   .known_until_us = windows.known_until_us };
 }
 
 static size_t take_names(struct scenario *scenario, const char *key, char *names[static WORDS])

@@ -276,7 +276,7 @@ static void check_limit(unsigned limit, const char *before, const char *after, c
 
 START_TEST(a_site_has_so_many_reservations_and_quotas_by_hand)
 {
-    check_limit(LIMIT_RESERVATIONS, "reserve name=m", "from=2h for=1h",
+    check_limit(LIMIT_RESERVATIONS, "reserve name=m", "from=2h for=1h force=1",
                 "the most that a site may have");
     check_limit(LIMIT_QUOTAS_BY_HAND, "ask quota_set rule.uid=", "rule.systems=1",
                 "quotas are set by hand already");

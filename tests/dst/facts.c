@@ -129,8 +129,9 @@ bool controller_request(struct world *world, unsigned client, const Wafer__Reque
         if (calendar_expand(request->reservation_new->calendar, NULL, world_cluster_us(world),
                             &windows, &diag) < 0)
             world_fail(world, "the calendar of a reservation: %s", diag.text);
-        calendar =
-            (struct fact_calendar){ windows.items, windows.count, windows.known_until_us, NULL };
+        calendar = (struct fact_calendar){ .windows = windows.items,
+                                           .count = windows.count,
+                                           .known_until_us = windows.known_until_us };
         facts.calendar = &calendar;
         input.request.facts = &facts;
     }

@@ -229,6 +229,37 @@ START_TEST(a_single_window_is_at_a_time_that_there_is_once)
 }
 END_TEST
 
+/* Against daily windows from 08:00 to 10:00 in Berlin. All windows last two hours. */
+static const struct {
+    const char *start;
+    Wafer__Calendar__Every every;
+    const char *overlap; /* where the first begins */
+} others[] = {
+    { "2026-01-10T09:00:00Z", WAFER__CALENDAR__EVERY__once, NULL }, /* adjacent */
+    { "2026-01-10T08:59:00Z", WAFER__CALENDAR__EVERY__once, "2026-01-10T08:59:00Z" },
+    { "2090-01-10T06:00:00Z", WAFER__CALENDAR__EVERY__once, "2090-01-10T07:00:00Z" },
+    { "2026-01-01T09:00:00Z", WAFER__CALENDAR__EVERY__daily, NULL },
+    /* Adjacent in winter, overlapping from the change to summer time on. */
+    { "2026-01-01T05:00:00Z", WAFER__CALENDAR__EVERY__daily, "2026-03-29T06:00:00Z" },
+    { "2026-01-01T05:00:00Z", WAFER__CALENDAR__EVERY__weekly, "2026-04-02T06:00:00Z" },
+};
+
+START_TEST(the_first_overlap_is_found_however_far_ahead)
+{
+    owned(zone_free) struct zone *zone = berlin();
+    Wafer__Calendar daily = make("2026-01-01T08:00", WAFER__CALENDAR__EVERY__daily);
+    Wafer__Calendar other = make(others[_i].start, others[_i].every);
+    Wafer__WindowState found;
+
+    other.zone = NULL;
+    bool overlaps =
+        calendar_overlap(&daily, zone, &other, NULL, at("2026-01-01T00:00:00Z"), &found);
+    ck_assert_int_eq(overlaps, others[_i].overlap != NULL);
+    if (overlaps)
+        ck_assert_int_eq(found.from_us, at(others[_i].overlap));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("calendar");
@@ -242,6 +273,7 @@ int main(void)
     tcase_add_test(tcase, what_makes_no_sense_is_refused);
     tcase_add_loop_test(tcase, a_single_window_is_at_a_time_that_there_is_once, 0,
                         ELEMENTS(changed));
+    tcase_add_loop_test(tcase, the_first_overlap_is_found_however_far_ahead, 0, ELEMENTS(others));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -35,7 +35,7 @@ enum outcome { NOT_STARTED, STARTED, SUCCEEDED, UNSUCCESSFUL, ENDED_UNSTARTED, O
 static const unsigned char table[][OUTCOMES] = {
     [AFTEROK] = { WAITING, WAITING, MET, NEVER, NEVER },
     [AFTERANY] = { WAITING, WAITING, MET, MET, MET },
-    [AFTERNOTOK] = { WAITING, WAITING, NEVER, MET, MET },
+    [AFTERNOTOK] = { WAITING, WAITING, NEVER, MET, NEVER },
     [AFTERSTART] = { WAITING, MET, MET, MET, NEVER },
 };
 
@@ -428,11 +428,12 @@ char *dependency_text(const Wafer__DependencyState *dependency)
 {
     static const char *const one[] = { [AFTEROK] = "has not succeeded",
                                        [AFTERANY] = "has not ended",
-                                       [AFTERNOTOK] = "has not ended without success",
+                                       [AFTERNOTOK] = "has not run and failed",
                                        [AFTERSTART] = "has not started" };
     static const char *const whole[] = { [AFTEROK] = "has not wholly succeeded",
                                          [AFTERANY] = "has not wholly ended",
-                                         [AFTERNOTOK] = "has not ended without success",
+                                         [AFTERNOTOK] =
+                                             "has not ended with a task that ran and failed",
                                          [AFTERSTART] = "has not wholly started" };
 
     return text_format("%s %llu %s", dependency->array ? "array" : "job",

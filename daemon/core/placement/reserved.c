@@ -71,6 +71,31 @@ bool reserved_covers(const struct reserved *reserved, const struct system *syste
            is_among(state->hosts, state->n_hosts, system->host->state.name);
 }
 
+static bool is_of_whole_pool(const Wafer__ReservationState *state)
+{
+    return !state->n_systems && !state->n_hosts && !state->n_groups;
+}
+
+bool reserved_share_systems(const struct core *core, const struct reserved *a,
+                            const struct reserved *b)
+{
+    size_t cursor = 0;
+
+    if (strcmp(a->state->pool, b->state->pool) != 0)
+        return false;
+    if (is_of_whole_pool(a->state) || is_of_whole_pool(b->state))
+        return true;
+    for (const struct system *system; (system = map_next(&core->systems, &cursor));)
+        if (reserved_covers(a, system) && reserved_covers(b, system))
+            return true;
+    return false;
+}
+
+const char *core_reservation_zone(const struct core *core, size_t slot)
+{
+    return core->reserved[slot] ? core->reserved[slot]->state->calendar->zone : NULL;
+}
+
 /* ---- lanes ---- */
 
 static void forget_windows(struct pool *pool)
@@ -488,6 +513,31 @@ static int64_t room_us(const struct core *core, const Wafer__ReservationState *s
     return most_us;
 }
 
+static const Wafer__WindowState *window_after(const Wafer__ReservationState *state, int64_t us)
+{
+    for (size_t i = 0; i < state->n_windows; i++)
+        if (state->windows[i]->until_us > us)
+            return state->windows[i];
+    return NULL;
+}
+
+/* Another reservation that takes systems from what is left of the next window of `own`; or NULL. */
+static const struct reserved *overlapping(const struct core *core, const struct reserved *own)
+{
+    const Wafer__WindowState *next = own ? window_after(own->state, core->now_us) : NULL;
+
+    for (size_t i = 0; next && i < LIMIT_RESERVATIONS; i++) {
+        const struct reserved *other = core->reserved[i];
+        if (!other || other == own)
+            continue;
+        const Wafer__WindowState *window =
+            window_after(other->state, next->from_us > core->now_us ? next->from_us : core->now_us);
+        if (window && window->from_us < next->until_us && reserved_share_systems(core, own, other))
+            return other;
+    }
+    return NULL;
+}
+
 bool reserved_conflicts(const struct core *core, const struct job *job,
                         struct reserved_conflict *ret)
 {
@@ -509,13 +559,14 @@ bool reserved_conflicts(const struct core *core, const struct job *job,
         return false;
     *ret = (struct reserved_conflict){ .span_us = obstacle.span_us,
                                        .edge_us = obstacle.edge_us,
+                                       .overlap = overlapping(core, own),
                                        .window = obstacle.reservation
                                                      ? core->reserved[obstacle.reservation - 1]
                                                      : NULL };
     return true;
 }
 
-char *reserved_conflict_text(const struct job *job, const struct reserved_conflict *conflict)
+static char *window_text(const struct job *job, const struct reserved_conflict *conflict)
 {
     char edge[TIMESTAMP_TEXT_SIZE], span[DURATION_TEXT_SIZE];
     const char *name = conflict->window ? conflict->window->state->name : NULL;
@@ -544,4 +595,14 @@ char *reserved_conflict_text(const struct job *job, const struct reserved_confli
                               : "reservation %s begins at %s%s; a limit of at most %s would fit",
                        name, edge,
                        job->entry.limit_us == INT64_MAX ? ", and the job has no limit" : "", span);
+}
+
+char *reserved_conflict_text(const struct job *job, const struct reserved_conflict *conflict)
+{
+    owned(free) char *text = window_text(job, conflict);
+
+    if (!conflict->overlap)
+        return TAKE(text);
+    return text_format("%s; reservation %s overlaps %s", text, conflict->overlap->state->name,
+                       job->spec->terms.reservation);
 }

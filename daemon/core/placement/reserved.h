@@ -5,7 +5,7 @@
  * run into one, but for those that name the reservation and are of its users: they start within one
  * of its windows, on its systems only, and end within it. In another pool, to which such a job may
  * have been moved, its reservation means nothing. A job that runs when a window begins runs
- * on (made with force, or because its limit was made longer): nothing is stopped for a reservation.
+ * on (made with force, or an operator extended its limit): nothing is stopped for a reservation.
  *
  * Drained systems are in no lane, whatever their windows.
  *
@@ -34,6 +34,9 @@ struct system;
 struct reserved *reserved_named(const struct core *core, const char *name);
 const Wafer__ReservationState *reserved_state(const struct reserved *reserved);
 bool reserved_covers(const struct reserved *reserved, const struct system *system);
+/* Whether some system belongs to both. */
+bool reserved_share_systems(const struct core *core, const struct reserved *a,
+                            const struct reserved *b);
 
 /* When the system is kept back; until the next reservation changes. */
 struct reserved_windows {
@@ -82,10 +85,11 @@ void reserved_count(struct core *core, const struct pool *pool);
 /* Its windows alone keep the job, which waits, from starting now; or the job is longer than any
  * window that it may run in, whatever else it waits for. */
 struct reserved_conflict {
-    int64_t span_us;               /* so long a job could start now; 0: none could */
-    int64_t edge_us;               /* when the window begins (span > 0), or ends */
-    int64_t room_us;               /* > 0: no window of the job's own is longer from now on */
-    const struct reserved *window; /* whose; NULL: of one whose windows are not known that far */
+    int64_t span_us;                /* so long a job could start now; 0: none could */
+    int64_t edge_us;                /* when the window begins (span > 0), or ends */
+    int64_t room_us;                /* > 0: no window of the job's own is longer from now on */
+    const struct reserved *overlap; /* overlaps the next window of the job's own; or NULL */
+    const struct reserved *window;  /* whose; NULL: of one whose windows are not known that far */
 };
 bool reserved_conflicts(const struct core *core, const struct job *job,
                         struct reserved_conflict *ret);

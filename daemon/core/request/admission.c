@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "core/job/deliveries.h"
+#include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
@@ -246,6 +247,37 @@ static bool check_deadline(struct request *request, const struct candidate *job)
     return deadline_is_ahead(request, job->id, job->terms, left_us > 0 ? left_us : 0);
 }
 
+/* A running job was started under its old limit. Only a caller who manages reservations may extend
+ * it at the expense of others. */
+static bool check_extension(struct request *request, const struct candidate *job)
+{
+    const struct extension extension = { .job = job->asked->previous,
+                                         .whole_array = job->asked->whole_array,
+                                         .limit_us = job->terms->limit_us,
+                                         .deadline_us = job->terms->deadline_us };
+
+    if (!extension.job)
+        return true;
+    bool may_override = rights_permit(request->rights, WAFER__ROLE__ACTION__reserve, NULL);
+    if (may_override && request->warning)
+        return true; /* one warning is enough for an array */
+    char *conflict = promises_broken_by(request->core, &extension);
+    if (!conflict || !may_override)
+        return accept_unless(request, job, job->changed & USES_LIMIT ? "limit" : "deadline",
+                             conflict);
+    request_warn(request, text_format("operator override: %s", conflict));
+    free(conflict);
+    return true;
+}
+
+/* Only warns: the job may finish before its time limit. */
+static bool check_budget(struct request *request, const struct candidate *job)
+{
+    request_warn(request, meter_overrun_warning(request->core, &job->party, job->terms,
+                                                job->systems, job->asked->job_count));
+    return true;
+}
+
 static const struct {
     bool (*passes)(struct request *request, const struct candidate *job);
     unsigned inputs;
@@ -261,6 +293,8 @@ static const struct {
     { check_quota, USES_POOL | USES_SYSTEMS | USES_LIMIT },
     { check_spec_size, USES_SPEC },
     { check_deadline, USES_TIMES | USES_LIMIT },
+    { check_extension, USES_TIMES | USES_LIMIT },
+    { check_budget, USES_FIXED },
 };
 
 /* The fewest systems that the job can run on when it asks for `count`. */

@@ -442,6 +442,32 @@ static bool is_understood(struct request *request)
     return false;
 }
 
+void request_warn(struct request *request, char *text)
+{
+    owned(free) char *added = text;
+
+    if (!added)
+        return;
+    owned(free) char *before = request->warning;
+    request->warning = before ? text_format("%s; %s", before, added) : TAKE(added);
+}
+
+/* The reply is among the effects from `first` on. */
+static void attach_warning(struct request *request, size_t first)
+{
+    const struct effects *effects = request->core->effects;
+
+    for (size_t i = first; request->warning && i < effects->count; i++) {
+        Wafer__Response *response = effects->items[i].response;
+        if (effects->items[i].type != EFFECT_REPLY ||
+            response->body_case == WAFER__RESPONSE__BODY_ERROR)
+            continue;
+        request_warn(request, response->warning);
+        response->warning = TAKE(request->warning);
+    }
+    free(request->warning);
+}
+
 void request_handle(struct core *core, const struct input *input)
 {
     const struct verb verb = verb_of(input->request.message->body_case);
@@ -480,6 +506,8 @@ void request_handle(struct core *core, const struct input *input)
                text_copy("that takes a role which you do not have (wafer whoami)"));
         return;
     }
+    size_t first_effect = core->effects->count;
     verb.handle(&request);
+    attach_warning(&request, first_effect);
     assert(request.judged || verb.about != ABOUT_JOB);
 }

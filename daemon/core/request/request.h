@@ -14,11 +14,15 @@ struct request {
     uid_t uid;
     Wafer__Role__Action action;  /* what is asked for, as the rules name it */
     const struct rights *rights; /* of the caller, now */
+    char *warning;               /* for the reply: request_warn() */
     bool judged;                 /* the rules were asked, or it was refused anyway */
     Wafer__KeyState *key;        /* recorded with the first that it makes or changes; NULL: none */
 };
 
 /* ---- request.c: answers ---- */
+
+/* Add a warning to the reply, unless the request is refused. Takes `text`, which may be NULL. */
+void request_warn(struct request *request, char *text);
 
 /* What people call it: "13_2" of an element of an array, else "13". */
 struct job_label {
@@ -89,6 +93,7 @@ struct admission {
     const char *queue;  /* target pool; NULL keeps the pool of `previous` */
     uint32_t systems;   /* overrides the count in the spec, unless 0 */
     uint64_t job_count; /* jobs that the request creates, or moves to `queue` */
+    bool whole_array;   /* all tasks of the array of `previous` change alike */
     bool is_released;   /* `previous` is held and would be queued again */
 };
 

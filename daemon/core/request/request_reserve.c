@@ -279,6 +279,40 @@ static bool is_clear(struct request *request, const Wafer__ReservationState *nex
     return false;
 }
 
+/* Neither of two overlapping reservations can be used, so only forced maintenance may overlap. */
+static bool is_disjoint(struct request *request, const Wafer__ReservationState *next,
+                        const struct fact_calendar *calendar)
+{
+    const struct core *core = request->core;
+    const struct reserved imagined = { .state = (Wafer__ReservationState *)next };
+
+    for (size_t i = 0; i < LIMIT_RESERVATIONS; i++) {
+        const struct reserved *other = core->reserved[i];
+        char from[TIMESTAMP_TEXT_SIZE], until[TIMESTAMP_TEXT_SIZE];
+        Wafer__WindowState overlap;
+        if (!other)
+            continue;
+        bool is_maintenance = !next->n_uids || !other->state->n_uids;
+        if ((is_maintenance && request->message->reservation_new->force) ||
+            !reserved_share_systems(core, &imagined, other) ||
+            !calendar_overlap(next->calendar, calendar->zone, other->state->calendar,
+                              calendar->other_zones ? calendar->other_zones[i] : NULL, core->now_us,
+                              &overlap))
+            continue;
+        timestamp_format(overlap.from_us, from);
+        timestamp_format(overlap.until_us, until);
+        refuse(request, 0, "E_BUSY", EXIT_STATE, NULL,
+               text_format("reservation %s would overlap reservation %s from %s to %s" HINT
+                           "choose another time or other systems%s",
+                           next->name, other->state->name, from, until,
+                           is_maintenance
+                               ? ", or use --force to let the maintenance take precedence"
+                               : ""));
+        return false;
+    }
+    return true;
+}
+
 void on_reservation_new(struct request *request)
 {
     const Wafer__ReservationNewRequest *asked = request->message->reservation_new;
@@ -310,7 +344,7 @@ void on_reservation_new(struct request *request)
     if (calendar->known_until_us < INT64_MAX)
         SET(&next, known_until_us, calendar->known_until_us);
     next.reason = asked->reason;
-    if (!is_clear(request, &next))
+    if (!is_disjoint(request, &next, calendar) || !is_clear(request, &next))
         return;
     owned(free) char *when = calendar_text(asked->calendar);
     owned(free) char *text = text_format("reservation %s: %s%s%s", next.name, when,

@@ -3,7 +3,9 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "base/hint.h"
 #include "base/memory.h"
+#include "core/job/compatibility.h"
 #include "core/job/dependencies.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
@@ -269,6 +271,27 @@ const Wafer__CheckpointState *checkpoint_verified(const struct job *job, uint64_
     return checkpoint_choose(states, count, step, epoch);
 }
 
+/* Whether the job can load a checkpoint of `origin`. On false the request has been refused. */
+static bool is_compatible(struct request *request, const char *field, const Wafer__JobSpec *spec,
+                          const Wafer__JobSpec *origin)
+{
+    owned(free) char *error = compatibility_error(origin, spec);
+
+    if (error) {
+        refuse(request, 0, "E_CHECKPOINT", EX_DATAERR, field,
+               text_format("the checkpoint does not fit this job: %s", error));
+        return false;
+    }
+    owned(free) char *warning =
+        spec->resume->init_from ? NULL : compatibility_warning(origin, spec);
+    if (warning)
+        request_warn(request,
+                     text_format("resume.from restores the optimizer state and the position in the "
+                                 "data, but %s; use resume.init_from to load only the weights",
+                                 warning));
+    return true;
+}
+
 /* "JOB@STEP": a verified checkpoint of a job that the caller may read, for one of `spec`, which is
  * of class `level`. NULL: answered. */
 static const Wafer__CheckpointState *named_checkpoint(struct request *request, const char *field,
@@ -293,6 +316,8 @@ static const Wafer__CheckpointState *named_checkpoint(struct request *request, c
     owned(spec_free) Wafer__JobSpec *ended =
         known && !job ? wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data) : NULL;
     if (known && !categories_cover(request, spec, job ? job->spec->message : ended))
+        return NULL;
+    if (known && !is_compatible(request, field, spec, job ? job->spec->message : ended))
         return NULL;
     if (known && job)
         found = checkpoint_verified(job, step, epoch);

@@ -218,6 +218,7 @@ static bool may_change(struct request *request, const struct job *job, struct ch
         return false;
     const struct admission admission = {
         .previous = job,
+        .whole_array = job->array && array_target(request, asked->target),
         .spec = change->spec,
         .terms = &change->terms,
         .systems = change->other_count ? 0 : job->state.systems_count,

@@ -478,6 +478,60 @@ static char *warning_of(const struct core *core, const struct quota *quota)
     return text_format("%s: %s", whose, what);
 }
 
+/* A warning if the need exceeds what is left of the quota; otherwise NULL. */
+static char *overrun_text(const struct core *core, const struct quota *quota,
+                          const struct meter_reading *need)
+{
+    const struct quota_limits *limits = &quota->limits;
+    const struct meter_reading used = meter_reading(core, quota);
+    int64_t needed = need->cost_micro, left = left_of(limits->budget_micro, used.cost_micro);
+    const char *unit = limits->currency;
+
+    if (!needed || needed <= left) {
+        left = left_of(limits->system_us, used.system_us);
+        if (need->system_us <= left)
+            return NULL;
+        needed = need->system_us / (HOUR_US / SECOND_US); /* millionths of an hour */
+        left /= HOUR_US / SECOND_US;
+        unit = "system-hours";
+    }
+    if (left <= 0 && limits->warn_micro != INT64_MAX && unit == limits->currency)
+        return NULL; /* meter_warning() says so */
+    owned(free) char *needed_text = hundredths_text(needed);
+    owned(free) char *left_text = hundredths_text(left > 0 ? left : 0);
+    owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
+    return text_format("the job may use up to %s %s, but %s has %s left; running jobs are stopped "
+                       "when that is spent",
+                       needed_text, unit, whose, left_text);
+}
+
+char *meter_overrun_warning(const struct core *core, const struct quota_party *party,
+                            const struct job_terms *terms, uint32_t systems, uint64_t job_count)
+{
+    int64_t system_us = saturate((__int128)terms->limit_us * systems);
+    int64_t cost_micro = saturate((__int128)system_us * party->pool->price_micro / HOUR_US);
+    struct quota_limits limits[QUOTA_KINDS];
+    char *warning = NULL;
+
+    if (terms->max_cost_micro && terms->max_cost_micro < cost_micro)
+        cost_micro = terms->max_cost_micro;
+    const struct meter_reading need = { saturate((__int128)system_us * job_count),
+                                        saturate((__int128)cost_micro * job_count) };
+    quotas_limits(core, party, limits);
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS && system_us && !warning; kind++) {
+        if (!is_metered(&limits[kind]))
+            continue;
+        /* A party without jobs has no quota object. */
+        const struct quota quota = { .kind = kind,
+                                     .uid = party->uid,
+                                     .limits = limits[kind],
+                                     .name = kind == QUOTA_QUEUE ? party->pool->name
+                                                                 : (char *)party->project };
+        warning = overrun_text(core, &quota, &need);
+    }
+    return warning;
+}
+
 char *meter_warning(const struct core *core, const struct quota_party *party)
 {
     const struct quota *quotas[] = {

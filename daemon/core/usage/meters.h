@@ -14,6 +14,7 @@
 #include "record.pb-c.h"
 
 struct core;
+struct job_terms;
 struct quota_level;
 struct quota;
 struct quota_party;
@@ -76,6 +77,10 @@ char *meter_text(const struct core *core, const struct quota *quota);
 char *meter_budget_text(const struct core *core, const struct quota *quota);
 /* What a budget of the party warns of; NULL: nothing. The caller frees. */
 char *meter_warning(const struct core *core, const struct quota_party *party);
+/* A warning if `job_count` such jobs would reach a hard limit of the party before their time limit;
+ * otherwise NULL. The caller frees. */
+char *meter_overrun_warning(const struct core *core, const struct quota_party *party,
+                            const struct job_terms *terms, uint32_t systems, uint64_t job_count);
 
 /* What was set by hand for it, if that is in force; or NULL. */
 const Wafer__QuotaRule *quota_set_by_hand(const struct core *core, enum quota_kind kind, uid_t uid,
