@@ -197,19 +197,21 @@ const struct verb verbs[] = {
       "meanwhile.\n",
       run_update },
     { NULL, "resume", "ID", 1, 1,
-      TAKES(FLAG_FROM) | TAKES(FLAG_RESUME_SYSTEMS) | TAKES(FLAG_POOL) | TAKES(FLAG_PLAN),
+      TAKES(FLAG_FROM) | TAKES(FLAG_RESUME_SYSTEMS) | TAKES(FLAG_POOL) | TAKES(FLAG_PLAN) |
+          TAKES(FLAG_KEY),
       "go on from a checkpoint",
       "A live job gets a new attempt. An ended one is final: a new job goes on from its\n"
       "checkpoint. Only verified checkpoints are taken. --plan only tells: from what it would go\n"
       "on, what is lost, and whether it would start now (0) or wait (2).\n",
       run_resume },
     { NULL, "fallback", "ID", 1, 1,
-      TAKES(FLAG_POOL) | TAKES(FLAG_FROM) | TAKES(FLAG_REASON) | TAKES(FLAG_PLAN),
+      TAKES(FLAG_POOL) | TAKES(FLAG_FROM) | TAKES(FLAG_REASON) | TAKES(FLAG_PLAN) | TAKES(FLAG_KEY),
       "go on in the pool that the job names for that",
       "From its newest verified checkpoint, or the one that --from names. --plan only tells what\n"
       "would be lost, and whether it would start now (0) or wait (2).\n",
       run_fallback },
-    { NULL, "return", "ID", 1, 1, TAKES(FLAG_FROM) | TAKES(FLAG_REASON) | TAKES(FLAG_PLAN),
+    { NULL, "return", "ID", 1, 1,
+      TAKES(FLAG_FROM) | TAKES(FLAG_REASON) | TAKES(FLAG_PLAN) | TAKES(FLAG_KEY),
       "go back from there to the job's own pool", "As fallback, the same way back.\n", run_return },
     { "ckpt", "ls", "ID", 1, 1, TAKES(FLAG_FIRST) | TAKES(FLAG_SORT) | TAKES(FLAG_WATCH),
       "checkpoints of a job", NULL, run_ckpt_ls },

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "base/cleanup.h"
@@ -13,8 +14,10 @@
 #include "base/utf8.h"
 #include "cli/client/ssh.h"
 #include "cli/options/message.h"
+#include "cli/text/user.h"
 #include "config.h"
 #include "model/bind_field.h"
+#include "model/request.h"
 #include "net/client.h"
 #include "net/hello.h"
 
@@ -22,6 +25,8 @@
 #define ANSWER_TIMEOUT_MS 30000 /* and to the first word: somebody may have to type a password */
 #define REOPEN_TRY_US     (30 * SECOND_US) /* a socket may be there long before its controller is */
 #define REOPEN_PAUSE_MS   200
+#define SEND_TRIES        5
+#define RESEND_PAUSE_US   100000          /* doubles with each try */
 #define REOPEN_QUIET_US   (3 * SECOND_US) /* a restart takes less: nobody need hear of it */
 
 struct connection {
@@ -29,6 +34,8 @@ struct connection {
     struct client *client;
     pid_t ssh; /* 0: there is none */
     uint64_t last_id;
+    unsigned unanswered; /* changes that were sent, and have no reply yet */
+    const char *key;     /* of the last one; borrowed from its request */
     int error; /* why it ended */
     int told;  /* the exit code, if that was told already */
     struct diag why;
@@ -55,6 +62,22 @@ static const char *address_of(const struct command *command)
     return command->ssh_host ? command->ssh_host : command->socket_path;
 }
 
+static int tell_no_access(const struct command *command, const char *path)
+{
+    struct stat status;
+    owned(free) char *group = stat(path, &status) == 0 && status.st_mode & S_IWGRP
+                                  ? user_group_name(status.st_gid)
+                                  : NULL;
+
+    if (group)
+        return message_fail(command, EXIT_DENIED,
+                            "may not connect to '%s'" HINT
+                            "ask to be added to group '%s', then log in again",
+                            path, group);
+    return message_fail(command, EXIT_DENIED,
+                        "may not connect to '%s'" HINT "ask for access to that socket", path);
+}
+
 int connection_refused(const struct command *command, int error, const struct diag *diag)
 {
     const char *path = address_of(command);
@@ -68,15 +91,17 @@ int connection_refused(const struct command *command, int error, const struct di
                             "'waferd --dev DIR' and --socket DIR/waferd.sock",
                             path);
     case -EACCES:
-    case -EPERM:
-        return message_fail(command, EXIT_DENIED,
-                            "may not connect to '%s'" HINT "ask for access to that socket", path);
+    case -EPERM: return tell_no_access(command, path);
     case -EPROTONOSUPPORT:
         return message_fail(command, EXIT_PROTOCOL,
                             "%s" HINT "use the client that came with the controller", diag->text);
     case -EPROTO:
     case -EMSGSIZE:
-        return message_fail(command, EXIT_PROTOCOL, "'%s' is no waferd: %s", path, diag->text);
+        return message_fail(
+            command, EXIT_PROTOCOL, "'%s' is no waferd: %s%s", path, diag->text,
+            command->ssh_host ? HINT
+                "check that the shell startup files there, such as .bashrc, print nothing"
+                              : "");
     case -ENAMETOOLONG:
     case -EINVAL:
         return message_fail(command, setting_exit(command->address), "%s: %s",
@@ -195,6 +220,10 @@ static int send_request(struct connection *connection, Wafer__Request *request)
         return went_wrong(connection, diag_fail(&diag, -EILSEQ, "%s: not UTF-8", garbled), &diag);
     request->id = ++connection->last_id;
     int r = client_send(connection->client, request, &diag);
+    if (r == 0 && request_changes_state(request)) {
+        connection->unanswered++;
+        connection->key = request_properties(request).key;
+    }
     return r < 0 ? went_wrong(connection, r, &diag) : 0;
 }
 
@@ -206,7 +235,7 @@ static int receive_response(struct connection *connection, Wafer__Response **ret
     int r = 0;
 
     switch (connection_next(connection, deadline_us, ret)) {
-    case NEXT_RESPONSE: return 0;
+    case NEXT_RESPONSE: connection->unanswered -= connection->unanswered > 0; return 0;
     case NEXT_GONE: return connection->error;
     case NEXT_INTERRUPTED: r = diag_fail(&diag, -EINTR, "interrupted"); break;
     case NEXT_DEADLINE:
@@ -219,8 +248,30 @@ static int receive_response(struct connection *connection, Wafer__Response **ret
     return went_wrong(connection, r, &diag);
 }
 
+static int tell_unknown(const struct command *command, int exit, const char *why, const char *key)
+{
+    if (key)
+        return message_fail(command, exit,
+                            "%s; the outcome is unknown, and the job may be running" HINT
+                            "to retry safely, repeat the command with --key '%s'",
+                            why, key);
+    return message_fail(
+        command, exit,
+        "%s; the outcome is unknown" HINT "'wafer events' shows whether the change was made", why);
+}
+
 int connection_gone(const struct connection *connection)
 {
+    int error = connection->error;
+    int exit = connection->told                                ? connection->told
+               : error == -EINTR                               ? EXIT_INTERRUPTED
+               : error == -EPROTO || error == -EPROTONOSUPPORT ? EXIT_PROTOCOL
+                                                               : EXIT_UNREACHABLE;
+
+    if (connection->unanswered && error != -EILSEQ && error != -EMSGSIZE)
+        return tell_unknown(connection->command, exit,
+                            error == -EPIPE ? "the controller went away" : connection->why.text,
+                            connection->key);
     return connection->told ? connection->told : connection_tell_end(connection);
 }
 
@@ -316,15 +367,25 @@ int connection_ask(const struct command *command, Wafer__Request *request, bit_s
     return exit ? exit : connection_call(connection, request, bodies, ret);
 }
 
+static enum next wait_for(int fd, int64_t deadline_us);
+
 int connection_call_again(struct connection **connection, Wafer__Request *request, bit_set bodies,
                           Wafer__Response **ret)
 {
+    const struct command *command = (*connection)->command;
     int r = call(*connection, request, bodies, ret);
+    int64_t deadline_us =
+        connection_now_us() + (int64_t)timeout_ms(command, ANSWER_TIMEOUT_MS) * 1000;
 
-    if (r == -EPIPE) {
-        int64_t limit_us = (int64_t)timeout_ms((*connection)->command, ANSWER_TIMEOUT_MS) * 1000;
-        if (connection_reopen(connection, connection_now_us() + limit_us) == NEXT_RESPONSE)
-            r = call(*connection, request, bodies, ret);
+    for (int tries = 1; r == -EPIPE && tries < SEND_TRIES; tries++) {
+        if (tries > 1)
+            wait_for(-1, connection_now_us() + (RESEND_PAUSE_US << (tries - 2)));
+        if (connection_reopen(connection, deadline_us) != NEXT_RESPONSE)
+            break;
+        r = call(*connection, request, bodies, ret);
+        /* A busy controller refuses before it looks up the key. */
+        if (r == EXIT_BUSY && request_changes_state(request))
+            return tell_unknown(command, r, "the first reply was lost", (*connection)->key);
     }
     return r < 0 ? connection_gone(*connection) : r;
 }

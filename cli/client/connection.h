@@ -49,8 +49,8 @@ int connection_call(struct connection *connection, Wafer__Request *request, bit_
 int connection_ask(const struct command *command, Wafer__Request *request, bit_set bodies,
                    Wafer__Response **ret);
 
-/* The same, but when the controller goes away before it answers, connect again and send it once
- * more. Only for requests that may arrive twice. */
+/* The same, but when the controller goes away before it answers, connect again and resend it, up
+ * to five times in all. Only for requests that may arrive twice. */
 int connection_call_again(struct connection **connection, Wafer__Request *request, bit_set bodies,
                           Wafer__Response **ret);
 

@@ -16,7 +16,7 @@
 
 #define SSH_FAILED 255 /* what ssh exits with for reasons of its own */
 #define NOT_FOUND  127 /* what a shell does for a program that is not there */
-#define WORDS_MAX  14
+#define WORDS_MAX  16
 
 /* [USER@]HOST[:PORT], or with the host in brackets where it has colons itself. */
 static const char *split_port(char *host)
@@ -38,8 +38,9 @@ static void run_ssh(const struct command *command, unsigned wait_s, int fd)
 {
     char *host = text_copy(command->ssh_host);
     const char *port = split_port(host);
-    const char *words[WORDS_MAX] = { "ssh", "-T" };
-    size_t count = 2;
+    const char *words[WORDS_MAX] = { "ssh", "-T", "-oRemoteCommand=none",
+                                     "-oServerAliveInterval=15" };
+    size_t count = 4;
     sigset_t none;
 
     if (port) {

@@ -71,7 +71,9 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     body.pool = (char *)command->values[FLAG_POOL];
     body.has_systems = systems > 0;
     body.systems = (uint32_t)systems;
-    body.key = plans ? NULL : key;
+    body.key = plans                            ? NULL
+               : command_has(command, FLAG_KEY) ? (char *)command->values[FLAG_KEY]
+                                                : key;
     body.has_plan = body.plan = plans;
     body.has_move = move != WAFER__RESUME_REQUEST__MOVE__none;
     body.move = move;

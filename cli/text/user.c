@@ -46,7 +46,7 @@ void user_fill(Wafer__Job *job)
         job->user = text_copy(user_name(job->uid));
 }
 
-static char *group_name(gid_t gid)
+char *user_group_name(gid_t gid)
 {
     const struct group *entry = getgrgid(gid);
 
@@ -69,8 +69,8 @@ void user_fill_groups(Wafer__Whoami *who)
     if (!entry || getgrouplist(entry->pw_name, who->gid, groups, &count) < 0)
         count = 0;
     who->groups = memory_new(((size_t)count + 1) * sizeof(*who->groups));
-    who->groups[who->n_groups++] = group_name(who->gid);
+    who->groups[who->n_groups++] = user_group_name(who->gid);
     for (int i = 0; i < count; i++)
         if (groups[i] != who->gid)
-            who->groups[who->n_groups++] = group_name(groups[i]);
+            who->groups[who->n_groups++] = user_group_name(groups[i]);
 }

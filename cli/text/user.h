@@ -10,6 +10,9 @@
 /* The name, or the number as a text. Valid until the next call for another user. */
 const char *user_name(uid_t uid);
 
+/* The same for a group; the caller frees. */
+char *user_group_name(gid_t gid);
+
 /* Is that group the caller's own, as many systems give each user one? */
 bool user_is_alone_in(gid_t gid);
 

@@ -2,6 +2,27 @@
 
 #define PROPERTIES(...) ((struct request_properties){ __VA_ARGS__ })
 
+bool request_changes_state(const Wafer__Request *request)
+{
+    const struct request_properties properties = request_properties(request);
+
+    switch (request->body_case) {
+    case WAFER__REQUEST__BODY_WATCH:
+    case WAFER__REQUEST__BODY_LOGS:
+    case WAFER__REQUEST__BODY_CHECKPOINT_SHOW:
+    case WAFER__REQUEST__BODY_CHECKPOINT_VERIFY:
+    case WAFER__REQUEST__BODY_SYSTEM_SHOW:
+    case WAFER__REQUEST__BODY_VERSION:
+    case WAFER__REQUEST__BODY_QUEUE_LIST:
+    case WAFER__REQUEST__BODY_WHOAMI:
+    case WAFER__REQUEST__BODY_PLAN:
+    case WAFER__REQUEST__BODY_QUOTA_SHOW:
+    case WAFER__REQUEST__BODY_RESERVATION_LIST: return false;
+    default: /* only queries have large replies */
+        return !properties.has_large_reply && !properties.is_dry_run;
+    }
+}
+
 struct request_properties request_properties(const Wafer__Request *request)
 {
     switch (request->body_case) { /* no default: adding a request makes the compiler point here */

@@ -18,4 +18,7 @@ struct request_properties {
 
 struct request_properties request_properties(const Wafer__Request *request);
 
+/* Whether the request may change anything, so that a lost reply leaves its outcome unknown. */
+bool request_changes_state(const Wafer__Request *request);
+
 #endif

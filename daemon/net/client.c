@@ -158,6 +158,16 @@ static int next_frame(struct client *client, int64_t deadline_ms, const uint8_t 
 /* ---- the interface ----------------------------------------------------------------------------
  */
 
+/* How many printable characters the peer's first bytes begin with, up to a line. */
+static int text_length(const struct client *client)
+{
+    int length = 0;
+
+    while (length < 80 && client->chunk[length] >= ' ' && client->chunk[length] <= '~')
+        length++;
+    return length;
+}
+
 static int greet(struct client *client, const char *role, int64_t deadline_ms, struct diag *diag)
 {
     const uint8_t *bytes;
@@ -169,6 +179,8 @@ static int greet(struct client *client, const char *role, int64_t deadline_ms, s
         return diag_fail(diag, -ETIMEDOUT,
                          "'%s' did not say Hello within %d ms: it is busy or stopped", client->path,
                          client->timeout_ms);
+    if (r == -EMSGSIZE && text_length(client) > 1)
+        return diag_fail(diag, r, "it sent the text \"%.*s\"", text_length(client), client->chunk);
     if (r < 0)
         return r;
     return hello_read(bytes, length, client->program, &client->peer, diag);

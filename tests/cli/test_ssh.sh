@@ -16,18 +16,19 @@ if [ -e "$SSH_WORDS.first" ]; then mv "$SSH_WORDS.first" "$SSH_WORDS.second"; fi
 exec "$@"
 END
 chmod +x "$folder/bin/ssh"
+options='-oRemoteCommand=none -oServerAliveInterval=15'
 SSH_WORDS=$folder/words && export SSH_WORDS
 
 printf -- '--- list\njobs: {schema: x, items: [{id: 7, name: gpt, state: RUNNING}]}\n' >"$folder/list"
 
 run list ls -q --server ssh://head
-exits 0 && echo 7 | out_is && echo "-T -- head wafer proxy" | cmp -s - "$folder/words"
+exits 0 && echo 7 | out_is && echo "-T $options -- head wafer proxy" | cmp -s - "$folder/words"
 ok "--server ssh://HOST asks there"
 run list ls -q --server ssh://ada@head:2222 --no-input
-exits 0 && echo 7 | out_is && echo "-T -p 2222 -o BatchMode=yes -- ada@head wafer proxy" | cmp -s - "$folder/words"
+exits 0 && echo 7 | out_is && echo "-T $options -p 2222 -o BatchMode=yes -- ada@head wafer proxy" | cmp -s - "$folder/words"
 ok "with a user, a port, and no questions"
 run list ls -q --server 'ssh://[fe80::1]:22'
-exits 0 && echo "-T -p 22 -- fe80::1 wafer proxy" | cmp -s - "$folder/words"
+exits 0 && echo "-T $options -p 22 -- fe80::1 wafer proxy" | cmp -s - "$folder/words"
 ok "an address with colons stands in brackets"
 WAFER_SERVER=ssh://head run list ls -v --server ssh://other -o name
 exits 0 && err_has "'waferd 0.1.0' answers at 'other'" && grep -q other "$folder/words"
@@ -88,7 +89,7 @@ rm "$folder/config/waferd/config.yaml"
 # A controller that starts again.
 printf -- '--- watch\nmore: true\njob: {id: 7, state: RUNNING}\n--- close\n--- watch\njob: {id: 7, state: SUCCEEDED}\n' >"$folder/restart"
 run restart wait 7 --server ssh://head
-exits 0 && echo "job 7: SUCCEEDED" | out_is && echo "-T -- head wafer proxy --timeout 30s" | cmp -s - "$folder/words"
+exits 0 && echo "job 7: SUCCEEDED" | out_is && echo "-T $options -- head wafer proxy --timeout 30s" | cmp -s - "$folder/words"
 ok "a restart of the controller is waited out over there"
 : >"$folder/words.first"
 run restart wait 7 --server ssh://head
