@@ -1,13 +1,22 @@
 #include "base/memory.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+static _Noreturn void out_of_memory(void)
+{
+    fprintf(stderr, "%s: out of memory\n", program_invocation_short_name);
+    _exit(EX_OSERR);
+}
 
 static void *or_die(void *pointer)
 {
     if (!pointer)
-        abort();
+        out_of_memory();
     return pointer;
 }
 
@@ -46,7 +55,7 @@ char *text_vformat(const char *format, va_list arguments)
 {
     char *text;
     if (vasprintf(&text, format, arguments) < 0)
-        abort();
+        out_of_memory();
     return text;
 }
 

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 
 #define CHUNK_BYTES (256 << 10)
+#define LINE_CHUNKS 256 /* a file with a line of 64 MiB is not text */
 
 struct lines {
     gzFile file;
@@ -66,11 +67,15 @@ static int read_more(struct lines *lines, struct diag *diag)
 
 int lines_next(struct lines *lines, struct line *ret, struct diag *diag)
 {
+    unsigned chunks = 0;
     char *end;
 
     *ret = (struct line){ .number = lines->number + 1 };
     while (!(end = memchr(lines->bytes + lines->at, '\n', lines->length))) {
         if (lines->length == CHUNK_BYTES) { /* of a line without end only its beginning stays */
+            if (++chunks > LINE_CHUNKS)
+                return diag_fail(diag, -EBADMSG, "%s: line %llu is longer than 64 MiB", lines->name,
+                                 (unsigned long long)ret->number);
             lines->length = LINE_MAX_BYTES + 1;
             ret->is_cut = true;
         }

@@ -356,7 +356,7 @@ int main(int argc, char **argv)
         options.systems[0] = trace.machine;
         options.systems_count = 1;
     }
-    if (!options.systems[0])
+    if (!options.systems[0] || (!trace.count && trace.omissions[TRACE_MALFORMED].count))
         exit = trace.count
                    ? fail(EX_USAGE, "the trace does not say how large its machine was: give "
                                     "--systems N")

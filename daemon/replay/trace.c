@@ -172,7 +172,7 @@ int trace_read(int fd, const char *name, struct trace *ret, struct diag *diag)
     while ((r = lines_next(lines, &line, diag)) > 0) {
         bool is_first = !read_line;
         if (is_first)
-            read_line = reader_for(line.text);
+            read_line = memchr(line.text, 0, line.length) ? NULL : reader_for(line.text);
         if (is_first && read_line == trace_read_philly)
             continue; /* names of columns */
         if (!read_line) {

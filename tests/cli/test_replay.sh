@@ -2,7 +2,7 @@
 # wafer replay: what it prints, what it refuses. That its schedules are right is what tests/oracle is
 # for.
 . "$top_srcdir/tests/cli/lib.sh"
-plan 42
+plan 44
 small=$top_srcdir/tests/oracle/excerpt/excerpt.swf
 cd "$folder" || exit 99
 
@@ -31,6 +31,18 @@ ok "rules have the names that flags take"
 alone replay --systems 4 --schedule x.csv --backfill none,easy three.swf
 exits 64 && err_has '--schedule: of one run, not of 2'
 ok "a file is of one run"
+
+head -c 70000000 /dev/zero | tr '\0' 1 | gzip -1 >line.gz && head -c 9000 /dev/zero >zeros
+alone replay --systems 4 line.gz
+exits 65 && err_has 'line 1 is longer than 64 MiB' && alone replay --systems 4 zeros && exits 65
+ok "an endless line and a binary file are rejected"
+
+# A sanitizer cannot start under such a limit.
+! prlimit --as=100000000 "$wafer" --version >out 2>err || {
+    yes "$(swf 1 0 1 1 1)" | prlimit --as=100000000 "$wafer" replay --systems 4 - >out 2>err
+    [ $? -eq 71 ] && err_has 'out of memory'
+}
+ok "a trace that does not fit into memory is reported as such"
 
 alone replay three.swf
 exits 64 && err_has 'give --systems N'
