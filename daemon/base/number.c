@@ -47,7 +47,8 @@ const char *number_scan(const char *text, unsigned flags, struct number *ret)
     struct number number = { 0 };
     const char *p = text;
 
-    if (!is_digit(*p) || (p[0] == '0' && is_digit(p[1])))
+    bool is_fraction = (flags & NUMBER_EXPONENT) && *p == '.'; /* .5, as YAML allows */
+    if ((!is_digit(*p) && !is_fraction) || (p[0] == '0' && is_digit(p[1])))
         return NULL;
     for (; is_digit(*p); p++)
         push_digit(&number, *p, false);

@@ -44,7 +44,7 @@ static int refuse(const char *text, const char *rest, struct diag *diag)
                      text, rest);
 }
 
-int size_parse(const char *text, int64_t *ret_bytes, struct diag *diag)
+int size_parse_exact(const char *text, int64_t *ret_bytes, struct diag *diag)
 {
     struct number number;
     int64_t bytes;
@@ -59,8 +59,17 @@ int size_parse(const char *text, int64_t *ret_bytes, struct diag *diag)
         return refuse(text, rest, diag);
     if (number_times(&number, unit, NUMBER_UP, &bytes) < 0 || bytes > INT64_MAX - (int64_t)MIB)
         return diag_fail(diag, -ERANGE, "%s: too large, at most 8388607T", text);
-    *ret_bytes = (bytes + (int64_t)MIB - 1) / (int64_t)MIB * (int64_t)MIB;
+    *ret_bytes = bytes;
     return 0;
+}
+
+int size_parse(const char *text, int64_t *ret_bytes, struct diag *diag)
+{
+    int r = size_parse_exact(text, ret_bytes, diag);
+
+    if (r == 0)
+        *ret_bytes = (*ret_bytes + (int64_t)MIB - 1) / (int64_t)MIB * (int64_t)MIB;
+    return r;
 }
 
 void size_format(int64_t bytes, char ret[static SIZE_TEXT_SIZE])

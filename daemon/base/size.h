@@ -13,6 +13,8 @@
 
 /* -EINVAL: not a size; -ERANGE: 0, negative, or beyond int64 */
 int size_parse(const char *text, int64_t *ret_bytes, struct diag *diag);
+/* The same without rounding up to whole MiB. */
+int size_parse_exact(const char *text, int64_t *ret_bytes, struct diag *diag);
 
 /* As size_parse() reads it: the largest unit that leaves a whole number. */
 void size_format(int64_t bytes, char ret[static SIZE_TEXT_SIZE]);

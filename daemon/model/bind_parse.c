@@ -1,9 +1,11 @@
 #include <errno.h>
+#include <jansson.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yaml.h>
 
+#include "base/buffer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "model/bind_tree.h"
@@ -324,6 +326,40 @@ static bool read_text(struct reader *reader, const char *text, size_t length)
     return good;
 }
 
+/* The value of the escape \uXXXX at `text`, in valid JSON. */
+static unsigned escaped_unit(const char *text)
+{
+    const char digits[] = { text[2], text[3], text[4], text[5], '\0' };
+
+    return (unsigned)strtoul(digits, NULL, 16);
+}
+
+/* JSON escapes a character beyond U+FFFF as two surrogates, which libyaml rejects. Returns a JSON
+ * document with YAML's \UXXXXXXXX in their place, or NULL for any other text. */
+static char *join_surrogates(const char *text, size_t length)
+{
+    owned(buffer_done) struct buffer joined = BUFFER_EMPTY;
+
+    if (!memmem(text, length, "\\ud", 3) && !memmem(text, length, "\\uD", 3))
+        return NULL;
+    json_t *json = json_loadb(text, length, JSON_DECODE_ANY, NULL);
+    if (!json)
+        return NULL;
+    json_decref(json);
+    for (size_t i = 0, step; i < length; i += step) {
+        step = text[i] == '\\' ? 2 : 1;
+        unsigned high = step == 2 && text[i + 1] == 'u' ? escaped_unit(text + i) : 0;
+        if (high < 0xd800 || high > 0xdbff) {
+            buffer_append(&joined, text + i, step);
+            continue;
+        }
+        buffer_format(&joined, "\\U%08X",
+                      0x10000 + ((high - 0xd800) << 10) + escaped_unit(text + i + 6) - 0xdc00);
+        step = 12;
+    }
+    return buffer_text(&joined);
+}
+
 int tree_parse(const char *text, size_t length, size_t limit, struct node **ret,
                struct bind_errors *errors)
 {
@@ -341,7 +377,8 @@ int tree_parse(const char *text, size_t length, size_t limit, struct node **ret,
     }
     if (tree_check_bytes(text, length, errors) < 0)
         return -EINVAL;
-    bool good = read_text(&reader, text, length);
+    owned(free) char *joined = join_surrogates(text, length);
+    bool good = read_text(&reader, joined ? joined : text, joined ? strlen(joined) : length);
     owned(node_free) struct node *root = reader.root;
     if (!good)
         return -EINVAL;

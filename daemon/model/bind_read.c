@@ -210,7 +210,11 @@ static void refuse_unknown(const struct reading *reading, const ProtobufCMessage
     const char *nearest = bind_nearest(node->key, names);
     for (unsigned depth = 0; !elsewhere && depth < 4; depth++)
         elsewhere = find_key(reading->root, node->key, depth);
-    if (elsewhere)
+    if (strcmp(node->key, "true") == 0 &&
+        protobuf_c_message_descriptor_get_field_by_name(type, "on"))
+        refuse(reading, path, node->key_at,
+               "unknown key" HINT "write \"on\" in quotes: YAML 1.1 tools turn it into true");
+    else if (elsewhere)
         refuse(reading, path, node->key_at, "unknown key here" HINT "did you mean %s?", elsewhere);
     else if (nearest)
         refuse(reading, path, node->key_at, "unknown key" HINT "did you mean %s?", nearest);

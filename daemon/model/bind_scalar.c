@@ -77,7 +77,10 @@ static int read_signed(const char *text, uint64_t max, int64_t *ret, struct diag
 /* jansson reads and writes numbers the same way in every locale. */
 static int read_double(const char *text, double *ret, struct diag *diag)
 {
-    json_t *value = json_loads(text, JSON_DECODE_ANY, NULL);
+    int sign = text[0] == '-';
+    owned(free) char *json =
+        text_format("%.*s%s%s", sign, text, text[sign] == '.' ? "0" : "", text + sign);
+    json_t *value = json_loads(json, JSON_DECODE_ANY, NULL);
     bool good = json_is_number(value);
 
     if (good)
@@ -88,10 +91,14 @@ static int read_double(const char *text, double *ret, struct diag *diag)
 
 static int read_bool(const char *text, protobuf_c_boolean *ret, struct diag *diag)
 {
-    if (strcmp(text, "true") && strcmp(text, "false"))
-        return diag_fail(diag, -EINVAL, "\"%.80s\" is neither true nor false", text);
-    *ret = text[0] == 't';
-    return 0;
+    static const char *const words[] = { "false", "true", "False", "True", "FALSE", "TRUE" };
+
+    for (size_t i = 0; i < ELEMENTS(words); i++)
+        if (strcmp(text, words[i]) == 0) {
+            *ret = i % 2;
+            return 0;
+        }
+    return diag_fail(diag, -EINVAL, "\"%.80s\" is neither true nor false", text);
 }
 
 static int read_enum(const char *text, const ProtobufCEnumDescriptor *type, int *ret,

@@ -110,7 +110,8 @@ static void write_list(struct buffer *buffer, const ProtobufCMessage *message,
 static void write_field(struct buffer *buffer, const ProtobufCMessage *message,
                         const ProtobufCFieldDescriptor *field, unsigned indent)
 {
-    buffer_format(buffer, "%s:", field->name);
+    write_text(buffer, field->name); /* YAML 1.1 reads a bare `on` as true */
+    buffer_append_text(buffer, ":");
     if (field_is_pairs(field)) {
         write_pairs(buffer, message, field, indent + 2);
         return;

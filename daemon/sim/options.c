@@ -86,7 +86,7 @@ static int filler_parse(const char *text, int64_t *ret, struct diag *diag)
         *ret = 0;
         return 0;
     }
-    int r = size_parse(text, ret, diag);
+    int r = size_parse_exact(text, ret, diag);
     if (r == 0 && *ret > INT64_C(1) << 30)
         r = diag_fail(diag, -EINVAL, "'%.80s' is more than 1 GiB", text);
     return r < 0 ? diag_prefix(diag, -EINVAL, "--filler") : 0;

@@ -31,7 +31,7 @@ static const struct {
     { "-", -EINVAL, UNTOUCHED, NULL },
     { "2,3", -EINVAL, UNTOUCHED, NULL },
     { "2.", -EINVAL, UNTOUCHED, NULL },
-    { ".5", -EINVAL, UNTOUCHED, NULL },
+    { ".5", 0, 500000, "0.5" },
     { "+1", -EINVAL, UNTOUCHED, NULL },
     { "--1", -EINVAL, UNTOUCHED, NULL },
     { "01", -EINVAL, UNTOUCHED, NULL },
