@@ -64,15 +64,18 @@ static void write_stderr(int priority, const char *text)
 
 static void write_journal(int priority, const struct log_about *about, const char *text)
 {
-    struct iovec fields[6];
-    char *texts[6];
+    struct iovec fields[7];
+    char *texts[7];
     int count = 0;
 
     texts[count++] = text_format("MESSAGE=%s", text);
     texts[count++] = text_format("PRIORITY=%d", priority);
     texts[count++] = text_format("SYSLOG_IDENTIFIER=%s", output.program);
-    if (about && about->job)
-        texts[count++] = text_format("JOB_ID=%" PRIu64, about->job);
+    if (about && about->job) {
+        texts[count++] = text_format("WAFER_JOB_ID=%" PRIu64, about->job);
+        texts[count++] =
+            text_format("JOB_ID=%" PRIu64, about->job); /* systemd uses this name too */
+    }
     if (about && about->attempt)
         texts[count++] = text_format("ATTEMPT=%" PRIu32, about->attempt);
     if (about && about->system)

@@ -1,7 +1,7 @@
 /* log — what operators read: structured fields where the journal listens, else lines on stderr.
  *
- * `journalctl JOB_ID=7` shows what waferd and wafersim say of a job; ATTEMPT= and SYSTEM= likewise.
- * Texts may come from anybody: they go through utf8_escape(). Thread: the loop's. */
+ * `journalctl WAFER_JOB_ID=7` shows what waferd and wafersim say of a job; ATTEMPT= and SYSTEM=
+ * likewise. Texts may come from anybody: they go through utf8_escape(). Thread: the loop's. */
 #ifndef WAFERD_LOG_LOG_H
 #define WAFERD_LOG_LOG_H
 

@@ -101,7 +101,7 @@ job=$(as alice "$wafer" submit -q /job.yaml 2>"$folder/out")
 within 10 runs && same "$(field "$job" .user)/$(field "$job" .uid)" "alice/$(inside id -u alice)"
 ok 'a job runs, and belongs to who handed it in'
 for program in waferd wafersim; do
-    text=. && within 5 journal_has "SYSLOG_IDENTIFIER=$program" JOB_ID="$job" ATTEMPT=1
+    text=. && within 5 journal_has "SYSLOG_IDENTIFIER=$program" WAFER_JOB_ID="$job" ATTEMPT=1
     ok "the journal finds by job and attempt what $program says"
 done
 text='JOB_STARTED' && within 5 journal_has JOB_ID="$job" && ! journal_has JOB_ID=4711
