@@ -7,6 +7,14 @@ dist_platforms_DATA = \
   policies/platforms/h100x8.yaml \
   policies/platforms/ipu-pod16.yaml
 
+formatsdir = $(pkgdatadir)/formats
+dist_formats_DATA = \
+  policies/formats/dcp.yaml \
+  policies/formats/file.yaml \
+  policies/formats/hf.yaml \
+  policies/formats/lightning.yaml \
+  policies/formats/modelzoo.yaml
+
 EXTRA_DIST += policies/recovery.yaml policies/roles.yaml policies/scheduling.yaml
 
 # A waferd that is not installed finds the platforms beside itself, also when it was built elsewhere.

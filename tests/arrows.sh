@@ -20,7 +20,9 @@ net     model base
 notify  model base
 log     base
 replay  config core scheduler policy model base
-sim     engine net vault log model base
+archive model base
+exec    archive engine net model base
+sim     exec archive engine net vault log model base
 async   model base
 config  core scheduler policy net notify model base
 runtime config core store vault model base
@@ -32,7 +34,7 @@ cli/text    model base
 cli/options cli/text model base
 cli/view    cli/options cli/text model base
 cli/client  cli/view cli/options cli/text net model base
-cli/cmd     cli/client cli/view cli/options cli/text net model base
+cli/cmd     archive cli/client cli/view cli/options cli/text net model base
 cli         cli/cmd cli/client cli/view cli/options cli/text net model base
 '
 
@@ -43,7 +45,7 @@ sodium.h      base vault notify
 yaml.h        model
 jansson.h     model
 systemd/      net notify log sim async runtime services api controller
-pthread.h     store sim async
+pthread.h     store sim exec async
 curl/         notify
 zlib.h        replay
 microhttpd.h

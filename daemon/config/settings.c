@@ -11,6 +11,8 @@
 #include "model/limits.h"
 #include "net/address.h"
 
+#define PROGRAM_LEASE_US (5 * MINUTE_US)
+
 #define LEASE_US       (15 * SECOND_US)
 #define LEASE_LEAST_US (1 * SECOND_US)
 #define LEASE_MOST_US  (10 * MINUTE_US)
@@ -149,6 +151,8 @@ static void check_site(struct findings *findings, const Wafer__Site *site)
         findings_add(findings, "speed", "%u is not from 1 to %d", site->speed, CLOCK_SPEED_MAX);
     if (site->lease && (site->lease->us < LEASE_LEAST_US || site->lease->us > LEASE_MOST_US))
         findings_add(findings, "lease", "it must be from 1s to 10m");
+    if (site->program_lease && site->program_lease->us > DAY_US)
+        findings_add(findings, "program_lease", "must be at most 1d");
     if (site->has_snapshot_every && site->snapshot_every < SNAPSHOT_LEAST)
         findings_add(findings, "snapshot_every", "it must be at least %d records", SNAPSHOT_LEAST);
 }
@@ -207,6 +211,7 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
     settings->platforms_dir = text_copy(site->platforms_dir);
     settings->speed = site->has_speed ? site->speed : 1;
     settings->lease_us = site->lease ? site->lease->us : LEASE_US;
+    settings->program_lease_us = site->program_lease ? site->program_lease->us : PROGRAM_LEASE_US;
     settings->snapshot_every = site->has_snapshot_every ? site->snapshot_every : SNAPSHOT_EVERY;
     for (size_t i = 0; i < site->n_pools; i++)
         add_pool(settings, site->pools[i]->name, site->pools[i]->platform,
@@ -234,6 +239,7 @@ int settings_dev(const struct options *options, const char *platforms_dir, struc
     settings->platforms_dir = text_copy(platforms_dir);
     settings->speed = options->speed;
     settings->lease_us = LEASE_US;
+    settings->program_lease_us = PROGRAM_LEASE_US;
     settings->snapshot_every = SNAPSHOT_EVERY;
     policy_files_init(settings);
     for (size_t i = 0; i < options->pool_count; i++)

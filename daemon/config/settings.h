@@ -34,7 +34,7 @@ struct settings {
     struct url *notify_allow; /* their paths are of `site` */
     size_t notify_allow_count;
     uint32_t speed;
-    int64_t lease_us;
+    int64_t lease_us, program_lease_us;
     uint64_t snapshot_every;
     bool dev;
     Wafer__Site *site;

@@ -353,6 +353,7 @@ static void add_arguments(struct dev *dev, const struct options *options)
     add_option(dev, "--socket", text_copy(settings->agent_socket));
     add_option(dev, "--vault", text_copy(settings->vault_dir));
     add_option(dev, "--platforms", text_copy(settings->platforms_dir));
+    add_option(dev, "--spool", text_format("%s/spool", options->dev_dir));
     add_option(dev, "--host", text_copy("dev"));
     add_option(dev, "--seed", text_format("%" PRIu64, options->seed));
     decimal_format(options->fault_micro, factor);

@@ -47,7 +47,9 @@ static struct core *new_core(const struct settings *settings)
     struct core_config core = {
         .pools = settings->pools,
         .pool_count = settings->pool_count,
+        .speed = settings->speed,
         .lease_us = settings->lease_us,
+        .program_lease_us = settings->program_lease_us,
         /* An agent counts its lease from before we heard from it, so that it has always run out
          * first; this is for clocks that run at unlike speeds, and for stopping. */
         .lease_margin_us = settings->lease_us / 2,

@@ -54,6 +54,8 @@ struct core_config {
     const struct core_pool *pools; /* copied */
     size_t pool_count;             /* >= 1; the first is the default queue */
     int64_t lease_us;              /* real time: a silent link is lost after lease and margin */
+    uint32_t speed;                /* of the cluster clock whenever it is not frozen */
+    int64_t program_lease_us;      /* replaces a shorter lease_us on a host that runs programs */
     int64_t lease_margin_us;
     int64_t silence_us;  /* real time: nothing starts where it is silent so long; 0: until lost */
     uid_t operator_uid;  /* beside root: may act on every job, until core_set_access() */

@@ -66,6 +66,7 @@ static void job_free(struct job *job)
 {
     forget_open(job);
     run_free(job->run);
+    program_free(job->program);
     free(job->units);
     free(job->written);
     free(job);
@@ -121,9 +122,9 @@ static void forget_idle(struct agent *agent)
 }
 
 /* Keep the job in the list where it belongs. */
-static void file(struct agent *agent, struct job *job)
+void agent_file(struct agent *agent, struct job *job)
 {
-    bool is_idle = !job->run && !job->ended && job->written_count == 0;
+    bool is_idle = !job->run && !job->program && !job->ended && job->written_count == 0;
 
     if (is_idle == job->is_idle)
         return;
@@ -135,7 +136,7 @@ static void file(struct agent *agent, struct job *job)
     forget_idle(agent);
 }
 
-static void release_units(const struct agent *agent, struct job *job)
+void agent_release_units(const struct agent *agent, struct job *job)
 {
     for (size_t i = 0; i < job->unit_count; i++) {
         job->units[i]->job = NULL;
@@ -148,13 +149,14 @@ static void release_units(const struct agent *agent, struct job *job)
 static void drop_run(struct agent *agent, struct job *job)
 {
     timer_set(&agent->runs, &job->run->timer, INT64_MAX);
-    release_units(agent, job);
+    agent_release_units(agent, job);
     job->run = run_free(job->run);
     agent->running--;
 }
 
 /* A higher fence than the one here: whatever the old one did is void. The order lets in only those
- * that are higher; true if it is. */
+ * that are higher; true if it is. An old program is killed first, and the order is ignored until
+ * that has ended: the controller repeats it. */
 static bool let_in(struct agent *agent, uint64_t id, const Wafer__Fence *fence, struct job **ret,
                    struct agent_effects *effects)
 {
@@ -171,6 +173,10 @@ static bool let_in(struct agent *agent, uint64_t id, const Wafer__Fence *fence, 
     *ret = job;
     if (!is_new && fence_compare(fence, job->term, job->epoch) <= 0)
         return false;
+    if (job->program) {
+        program_kill(job, WAFER__CAUSE__CANCELLED, effects);
+        return false;
+    }
     if (job->run) {
         agent_switch_off(agent, job, effects);
         drop_run(agent, job);
@@ -201,7 +207,7 @@ static void refuse(struct agent *agent, struct job *job, Wafer__Cause cause, con
     end->system = text_copy(system);
     job->ended = end;
     send_end(job, effects);
-    file(agent, job);
+    agent_file(agent, job);
 }
 
 static void forget_written(struct job *job, size_t i)
@@ -220,7 +226,7 @@ static size_t least_needed(const struct job *job)
     return 0;
 }
 
-static void keep_written(struct job *job, Wafer__CheckpointReport *report)
+void agent_keep_written(struct job *job, Wafer__CheckpointReport *report)
 {
     if (job->written_count == WRITTEN_MAX)
         forget_written(job, least_needed(job));
@@ -233,7 +239,7 @@ void agent_collect(struct agent *agent, struct job *job, struct agent_effects *e
     struct run *run = job->run;
 
     if (run->written)
-        keep_written(job, TAKE(run->written));
+        agent_keep_written(job, TAKE(run->written));
     run_flush_log(run, effects);
     bool has_news = run->has_news;
     if (run->is_window_over)
@@ -246,7 +252,7 @@ void agent_collect(struct agent *agent, struct job *job, struct agent_effects *e
     } else {
         timer_set(&agent->runs, &run->timer, run_next_us(run));
     }
-    file(agent, job);
+    agent_file(agent, job);
     if (has_news)
         agent_send_report(agent, false, effects);
 }
@@ -355,7 +361,7 @@ static int take_units(struct agent *agent, struct job *job, const Wafer__StartJo
     for (size_t i = 0; i < start->n_systems; i++) {
         int r = take_unit(agent, job, start->systems[i], diag);
         if (r < 0) {
-            release_units(agent, job);
+            agent_release_units(agent, job);
             return r;
         }
     }
@@ -379,6 +385,17 @@ static const struct unit *refusing_unit(const struct job *job)
     return NULL;
 }
 
+/* A key from a later release must not be ignored. */
+static int check_fields(const Wafer__JobSpec *spec, struct diag *diag)
+{
+    struct message_field field;
+
+    if (!message_find_unknown(&spec->base, NULL, UINT32_MAX, &field))
+        return 0;
+    return diag_fail(diag, -ENOTSUP, "the agent does not know field %u of %s; upgrade the agent",
+                     field.number, field.type->short_name);
+}
+
 static void launch(struct agent *agent, struct job *job, const Wafer__StartJob *start,
                    struct agent_effects *effects)
 {
@@ -389,7 +406,7 @@ static void launch(struct agent *agent, struct job *job, const Wafer__StartJob *
         refuse(agent, job, WAFER__CAUSE__LAUNCH_REFUSED, "the spec cannot be read", NULL, effects);
         return;
     }
-    if (take_units(agent, job, start, &diag) < 0) {
+    if (check_fields(spec, &diag) < 0 || take_units(agent, job, start, &diag) < 0) {
         wafer__job_spec__free_unpacked(spec, NULL);
         refuse(agent, job, WAFER__CAUSE__LAUNCH_REFUSED, diag.text, NULL, effects);
         return;
@@ -398,15 +415,20 @@ static void launch(struct agent *agent, struct job *job, const Wafer__StartJob *
     if (broken) {
         const char *name = broken->name;
         wafer__job_spec__free_unpacked(spec, NULL);
-        release_units(agent, job);
+        agent_release_units(agent, job);
         refuse(agent, job, WAFER__CAUSE__LAUNCH_REFUSED, "its spool is a read-only file system",
                name, effects);
+        return;
+    }
+    if (spec->program) {
+        wafer__job_spec__free_unpacked(spec, NULL);
+        program_launch(agent, job, start, effects);
         return;
     }
     int r = run_new(&agent->run_config, start, spec, job->units[0]->platform, unit_names(job),
                     &job->run, &diag);
     if (r < 0) {
-        release_units(agent, job);
+        agent_release_units(agent, job);
         refuse(agent, job,
                r == -EBADMSG ? WAFER__CAUSE__CHECKPOINT_UNREADABLE : WAFER__CAUSE__CONFIG,
                diag.text, NULL, effects);
@@ -417,6 +439,21 @@ static void launch(struct agent *agent, struct job *job, const Wafer__StartJob *
     agent_tell_run(agent, job);
     run_begin(job->run, agent->now_us, effects);
     agent_collect(agent, job, effects);
+}
+
+bool agent_adopt_program(struct agent *agent, const Wafer__RunLaunch *launch)
+{
+    const Wafer__StartJob *start = launch->start;
+    struct job *job;
+
+    if (map_get(&agent->jobs, start->job))
+        return false;
+    let_in(agent, start->job, start->fence, &job, NULL);
+    job->units = memory_new((start->n_systems + 1) * sizeof(*job->units));
+    for (size_t i = 0; i < start->n_systems; i++) /* those that this host still has */
+        take_unit(agent, job, start->systems[i], NULL);
+    program_init(agent, job, launch->started_us);
+    return true;
 }
 
 static void on_start(struct agent *agent, const Wafer__StartJob *start,
@@ -461,6 +498,8 @@ static void on_stop(struct agent *agent, const Wafer__StopJob *stop, struct agen
         refuse(agent, job, stop->cause, "stopped before it began", NULL, effects);
     } else if (fence_compare(stop->fence, job->term, job->epoch) < 0) {
         return;
+    } else if (job->program) {
+        program_stop(job, stop, effects);
     } else if (job->run) {
         stop_run(agent, job, stop, effects);
     } else if (job->ended) {
@@ -475,7 +514,7 @@ static void on_ended_ack(struct agent *agent, const Wafer__JobFence *ack)
     if (!job || !job->ended)
         return;
     wafer__attempt_end__free_unpacked(TAKE(job->ended), NULL);
-    file(agent, job);
+    agent_file(agent, job);
 }
 
 static void on_checkpoint_ack(struct agent *agent, const Wafer__CheckpointAck *ack,
@@ -496,7 +535,7 @@ static void on_checkpoint_ack(struct agent *agent, const Wafer__CheckpointAck *a
                 run_on_cadence(job->run, agent->now_us, ack->cadence);
             run_flush_log(job->run, effects);
         }
-        file(agent, job);
+        agent_file(agent, job);
         return;
     }
 }

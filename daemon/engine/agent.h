@@ -22,6 +22,7 @@
 #include "agent.pb-c.h"
 #include "base/diag.h"
 #include "platform.pb-c.h"
+#include "run.pb-c.h"
 #include "site.pb-c.h"
 
 struct agent;
@@ -63,6 +64,7 @@ enum agent_effect_type {
     AGENT_LOG,     /* text -> the log of (job, attempt) at offset; no answer */
     AGENT_RESTART, /* this process ends at once, and another begins that knows nothing */
     AGENT_CUT_OFF, /* nothing arrives here or from here any more, until `until_us` */
+    AGENT_PROGRAM, /* `start` a program in the pool `text`, or give it an `order` */
 };
 
 struct agent_shard {
@@ -83,6 +85,8 @@ struct agent_effect {
     uint64_t offset;                /* LOG */
     char *text;                     /* LOG: whole lines */
     int64_t until_us;               /* CUT_OFF */
+    Wafer__StartJob *start;         /* PROGRAM: one of these two */
+    Wafer__RunOrder *order;
 };
 
 struct agent_effects {
@@ -98,8 +102,8 @@ void agent_on_link(struct agent *agent, int64_t now_us, struct agent_effects *ef
 void agent_on_heartbeat(struct agent *agent, int64_t now_us, struct agent_effects *effects);
 void agent_on_message(struct agent *agent, int64_t now_us, const Wafer__ToAgent *message,
                       struct agent_effects *effects);
-/* No beat within the lease: every job here stops at once, unsaved; its end is kept for the next
- * registration. */
+/* No beat within the lease: every modelled job stops at once, unsaved, and its end is kept for the
+ * next registration. Programs have their own lease, which their supervisors enforce. */
 void agent_on_lease_end(struct agent *agent, int64_t now_us, struct agent_effects *effects);
 /* Advance everything to `now_us`. */
 void agent_on_time(struct agent *agent, int64_t now_us, struct agent_effects *effects);
@@ -117,6 +121,16 @@ bool agent_on_written(struct agent *agent, int64_t now_us, uint64_t job, uint64_
 void agent_on_read(struct agent *agent, int64_t now_us, uint64_t job, uint64_t term, uint64_t epoch,
                    int error, const char *why, const struct agent_shard *shards, size_t shard_count,
                    struct agent_effects *effects);
+
+/* Take over a program that an earlier process started. False: the job is already known here. */
+bool agent_adopt_program(struct agent *agent, const Wafer__RunLaunch *launch);
+/* The state of a job's program. An end frees its systems. */
+void agent_on_program(struct agent *agent, int64_t now_us, uint64_t id,
+                      const Wafer__RunStatus *status, struct agent_effects *effects);
+void agent_on_program_checkpoint(struct agent *agent, const Wafer__CheckpointReport *report,
+                                 struct agent_effects *effects);
+/* Its processes survive SIGKILL, so its systems are down until they are healed. */
+void agent_on_program_unkillable(struct agent *agent, uint64_t id, struct agent_effects *effects);
 
 /* For the shell and tests. */
 size_t agent_running(const struct agent *agent);

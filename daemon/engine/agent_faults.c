@@ -181,7 +181,9 @@ static void settle_all(struct agent *agent, struct unit *unit, unsigned count,
         struct unit *each = unit_neighbour(unit, i);
         if (!each->job)
             continue;
-        if (each->down) {
+        if (each->job->program) {
+            program_apply_faults(each->job, effects);
+        } else if (each->down) {
             agent_end_run(agent, each->job, WAFER__CAUSE__SYSTEM_FAILED, "the system crashed",
                           each->name, effects);
         } else {
@@ -273,7 +275,7 @@ static bool strike_run(struct agent *agent, struct unit *unit, Wafer__FaultKind 
 /* Of its program: it ends at the same step on whatever system. */
 static void plant_bug(const struct agent *agent, struct unit *unit, struct unit_fault *fault)
 {
-    if (!unit->job)
+    if (!unit->job || !unit->job->run)
         return;
     run_catch_up(unit->job->run, agent->now_us);
     int64_t next = (int64_t)run_step(unit->job->run) + 1;

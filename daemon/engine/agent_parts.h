@@ -8,12 +8,19 @@
 #include "engine/run.h"
 #include "engine/units.h"
 
+struct program {
+    Wafer__RunningJob *running; /* as last reported by the shell */
+    bool has_started;
+    const struct unit *crashed, *hung; /* NULL: none of its systems has that fault */
+};
+
 struct job {
     struct list link; /* in `active` while something of it is open, else in `idle` */
     bool is_idle;
     int64_t idle_since_us;
     uint64_t id, term, epoch; /* the highest fence seen */
     struct run *run;
+    struct program *program; /* instead of a run */
     struct unit **units; /* of the run */
     size_t unit_count;
     uint64_t timed_steps, window_steps; /* of the run; of these, in the window */
@@ -43,6 +50,19 @@ void agent_end_run(struct agent *agent, struct job *job, Wafer__Cause cause, con
                    const char *system, struct agent_effects *effects);
 /* After anything that happened to the run: collect what came of it. */
 void agent_collect(struct agent *agent, struct job *job, struct agent_effects *effects);
+void agent_file(struct agent *agent, struct job *job);
+void agent_release_units(const struct agent *agent, struct job *job);
+void agent_keep_written(struct job *job, Wafer__CheckpointReport *report); /* takes it */
+
+/* agent_program.c. The job already has its systems. */
+void program_init(struct agent *agent, struct job *job, int64_t started_us);
+struct program *program_free(struct program *program); /* always NULL */
+void program_launch(struct agent *agent, struct job *job, const Wafer__StartJob *start,
+                    struct agent_effects *effects);
+void program_stop(const struct job *job, const Wafer__StopJob *stop, struct agent_effects *effects);
+void program_kill(const struct job *job, Wafer__Cause cause, struct agent_effects *effects);
+/* A crash kills a program, and a hang freezes it. Faults of the training model do not apply. */
+void program_apply_faults(struct job *job, struct agent_effects *effects);
 
 /* agent_faults.c: an order; what is due at a system; what a run must know of its systems. */
 void agent_on_fault(struct agent *agent, const Wafer__InjectFault *order,

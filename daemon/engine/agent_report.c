@@ -53,6 +53,8 @@ static void report_job(struct agent *agent, struct job *job, Wafer__Report *repo
 {
     if (job->run)
         report->running[report->n_running++] = running_job(job->run, agent->now_us);
+    if (job->program)
+        report->running[report->n_running++] = MESSAGE_COPY(job->program->running);
     /* As they were written: to whom a newer one is known, an older one that is not was deleted. So
      * is one of an attempt that is over: its end waits until they all fit. */
     for (size_t i = 0; i < job->written_count; i++) {

@@ -14,6 +14,10 @@ static void effect_done(struct agent_effect *effect)
     free(effect->shards);
     if (effect->resume)
         wafer__checkpoint_state__free_unpacked(effect->resume, NULL);
+    if (effect->type == AGENT_PROGRAM) {
+        wafer__start_job__free_unpacked(effect->start, NULL);
+        wafer__run_order__free_unpacked(effect->order, NULL);
+    }
     free(effect->text);
 }
 

@@ -3,6 +3,7 @@ noinst_LIBRARIES += libengine.a
 libengine_a_SOURCES = \
   daemon/engine/agent.c daemon/engine/agent.h daemon/engine/agent_parts.h \
   daemon/engine/agent_faults.c \
+  daemon/engine/agent_program.c \
   daemon/engine/agent_report.c \
   daemon/engine/cadence.c daemon/engine/cadence.h \
   daemon/engine/chance.c daemon/engine/chance.h \

@@ -8,6 +8,7 @@
 #include "model/job.h"
 #include "model/job_name.h"
 #include "model/limits.h"
+#include "model/program.h"
 #include "model/url.h"
 
 #define PARAMETERS_MAX UINT64_C(1000000000000000)
@@ -50,8 +51,6 @@ static void check_supported(const struct bind_report *report, const Wafer__JobSp
         const char *field;
         bool is_set;
     } later[] = {
-        { "program", spec->program },
-        { "checkpoint.dir", spec->checkpoint && spec->checkpoint->dir },
         { "retention", spec->retention },
         { "cost", spec->cost },
     };
@@ -311,11 +310,13 @@ static void check_data(const struct bind_report *report, const Wafer__JobSpec *s
 
 static bool is_evaluated(const Wafer__JobSpec *spec)
 {
-    return spec->quality && spec->quality->every;
+    return spec->program || (spec->quality && spec->quality->every);
 }
 
-static void check_quality(const struct bind_report *report, const Wafer__QualitySpec *quality)
+static void check_quality(const struct bind_report *report, const Wafer__JobSpec *spec)
 {
+    const Wafer__QualitySpec *quality = spec->quality;
+
     if (!quality)
         return;
     if (!quality->metric)
@@ -327,7 +328,7 @@ static void check_quality(const struct bind_report *report, const Wafer__Quality
         check_count(report, "quality.every.steps", quality->every->steps);
     if (quality->has_direction && !quality->target)
         bind_refuse(report, "quality.direction", "wants a target beside it");
-    if (quality->target && !quality->every)
+    if (quality->target && !is_evaluated(spec))
         bind_refuse(report, "quality.target", "eval_loss is measured only with quality.every");
 }
 
@@ -467,8 +468,9 @@ int job_spec_check(const Wafer__JobSpec *spec, const struct bind_places *places,
     check_times(&report, spec);
     check_fallback(&report, spec->fallback);
     check_workload(&report, spec);
+    program_check(&report, spec);
     check_data(&report, spec);
-    check_quality(&report, spec->quality);
+    check_quality(&report, spec);
     check_stop(&report, spec);
     check_checkpoint(&report, spec);
     check_resume(&report, spec->resume);

@@ -40,7 +40,9 @@ static uint64_t max_steps(const Wafer__JobSpec *spec)
         if (step_tokens)
             steps = tokens / step_tokens + (tokens % step_tokens != 0);
     }
-    if (spec->stop && spec->stop->max_steps && spec->stop->max_steps->value < steps)
+    if (spec->program) /* 0: unknown */
+        steps = spec->program->steps ? spec->program->steps->value : 0;
+    if (spec->stop && spec->stop->max_steps && (!steps || spec->stop->max_steps->value < steps))
         steps = spec->stop->max_steps->value;
     return steps;
 }

@@ -31,6 +31,7 @@ libmodel_a_SOURCES = \
   daemon/model/list_filter.c daemon/model/list_filter.h \
   daemon/model/message.c daemon/model/message.h \
   daemon/model/message_pack.c \
+  daemon/model/program.c daemon/model/program.h \
   daemon/model/priority.c daemon/model/priority.h \
   daemon/model/request.c daemon/model/request.h \
   daemon/model/shape.c daemon/model/shape.h \

@@ -4,6 +4,7 @@ libnet_a_SOURCES = \
   daemon/net/activation.c daemon/net/activation.h \
   daemon/net/address.c daemon/net/address.h \
   daemon/net/bucket.c daemon/net/bucket.h \
+  daemon/net/channel.c daemon/net/channel.h \
   daemon/net/client.c daemon/net/client.h \
   daemon/net/connect.c daemon/net/connect.h \
   daemon/net/frame.c daemon/net/frame.h \

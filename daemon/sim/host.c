@@ -9,9 +9,11 @@
 #include <time.h>
 
 #include "base/duration.h"
+#include "base/later.h"
 #include "base/map.h"
 #include "base/memory.h"
 #include "engine/lease.h"
+#include "exec/spool.h"
 #include "log/log.h"
 #include "model/limits.h"
 #include "net/connect.h"
@@ -48,7 +50,9 @@ struct host {
     struct workers *shard_workers, *log_workers;
     struct logs *logs;
     struct agent *agent;
+    struct programs *programs;
     struct agent_effects effects;
+    bool is_carrying_out;
     struct map progress_sent; /* by job: when, as struct sent */
     struct notices *notices;
 
@@ -63,6 +67,7 @@ struct host {
     int connect_error; /* logged already */
     int64_t backoff_us;
     struct lease lease;
+    int64_t program_lease_us;
 
     /* All on CLOCK_BOOTTIME: a machine that slept has not renewed its lease. */
     sd_event_source *on_time, *on_heartbeat, *on_lease, *on_connect, *on_welcome, *on_linger;
@@ -73,14 +78,6 @@ struct sent {
 };
 
 /* --- timers --- */
-
-static int64_t boottime_us(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return now.tv_sec * SECOND_US + now.tv_nsec / 1000;
-}
 
 static void timer_at(sd_event_source *timer, int64_t due_us)
 {
@@ -239,6 +236,13 @@ static void carry_out_one(struct host *host, struct agent_effect *effect)
         raise(SIGKILL); /* nothing of it is kept, as after any other kill */
         break;
     case AGENT_CUT_OFF: link_cut(host, effect->until_us); break;
+    case AGENT_PROGRAM:
+        if (effect->start)
+            programs_start(host->programs, effect->start, effect->text, host->pace.clock.speed,
+                           take_time(host));
+        else
+            programs_order(host->programs, effect->job, effect->order);
+        break;
     case AGENT_LOG:
         logs_add(host->logs, effect->job, effect->epoch, effect->attempt, effect->offset,
                  effect->text, strlen(effect->text));
@@ -246,11 +250,16 @@ static void carry_out_one(struct host *host, struct agent_effect *effect)
     }
 }
 
-/* After anything that the agent was told. */
+/* Call after each input to the agent. Starting a program gives the agent further input, whose
+ * effects join the list that is being carried out. */
 static void carry_out(struct host *host)
 {
+    if (host->is_carrying_out)
+        return;
+    host->is_carrying_out = true;
     for (size_t i = 0; i < host->effects.count; i++)
         carry_out_one(host, &host->effects.items[i]);
+    host->is_carrying_out = false;
     agent_effects_clear(&host->effects);
     arm_time(host);
 }
@@ -273,6 +282,55 @@ static bool on_shards(void *userdata, const struct shards_answer *answer)
     return is_wanted;
 }
 
+/* --- programs --- */
+
+static bool on_program_found(void *userdata, const Wafer__RunLaunch *launch)
+{
+    return agent_adopt_program(((struct host *)userdata)->agent, launch);
+}
+
+static void on_program_status(void *userdata, uint64_t job, const Wafer__RunStatus *status)
+{
+    struct host *host = userdata;
+
+    if (status->end) /* the last progress is exempt from the rate limit */
+        free(map_remove(&host->progress_sent, job));
+    agent_on_program(host->agent, take_time(host), job, status, &host->effects);
+    carry_out(host);
+}
+
+static void on_program_checkpoint(void *userdata, const Wafer__CheckpointReport *report)
+{
+    struct host *host = userdata;
+
+    agent_on_program_checkpoint(host->agent, report, &host->effects);
+    carry_out(host);
+}
+
+static void on_program_log(void *userdata, Wafer__LogLines *lines)
+{
+    Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
+
+    message.log = lines;
+    send_message(userdata, &message);
+}
+
+static void on_program_unkillable(void *userdata, uint64_t job)
+{
+    struct host *host = userdata;
+
+    agent_on_program_unkillable(host->agent, job, &host->effects);
+    carry_out(host);
+}
+
+static const struct programs_ops programs_ops = {
+    .on_found = on_program_found,
+    .on_status = on_program_status,
+    .on_checkpoint = on_program_checkpoint,
+    .on_log = on_program_log,
+    .on_unkillable = on_program_unkillable,
+};
+
 /* --- messages --- */
 
 static void announce(struct host *host)
@@ -286,6 +344,8 @@ static void renew_lease(struct host *host, const int64_t *echo_us)
 {
     lease_renew(&host->lease, echo_us, boottime_us());
     timer_at(host->on_lease, lease_due_us(&host->lease));
+    if (host->lease.runs)
+        programs_renew(host->programs, later_us(host->lease.from_us, host->program_lease_us));
 }
 
 static void on_welcome(struct host *host, const Wafer__Welcome *welcome)
@@ -294,6 +354,8 @@ static void on_welcome(struct host *host, const Wafer__Welcome *welcome)
 
     host->welcomed = true;
     lease_grant(&host->lease, welcome->lease_us);
+    host->program_lease_us =
+        welcome->has_program_lease_us ? welcome->program_lease_us : host->lease.span_us;
     renew_lease(host, welcome->has_echo_us ? &welcome->echo_us : NULL);
     host->backoff_us = BACKOFF_FIRST_US;
     host->connect_error = 0;
@@ -319,6 +381,7 @@ static void on_message(struct host *host, const Wafer__ToAgent *message)
         take_anchor(host, message->clock);
     if (message->beat)
         renew_lease(host, message->beat->has_echo_us ? &message->beat->echo_us : NULL);
+    programs_on_message(host->programs, message);
     notices_order(host->notices, message);
     agent_on_message(host->agent, take_time(host), message, &host->effects);
     carry_out(host);
@@ -412,11 +475,13 @@ static int on_lease(sd_event_source *source, uint64_t usec, void *userdata)
 {
     struct host *host = userdata;
 
-    log_warning("the controller has heard nothing of us, or we nothing of it, for %" PRId64
-                " ms: the lease ends; jobs stopped: %zu",
-                host->lease.span_us / 1000, agent_running(host->agent));
+    size_t before = agent_running(host->agent);
+
     lease_end(&host->lease);
     agent_on_lease_end(host->agent, take_time(host), &host->effects);
+    log_warning("no contact with the controller for %" PRId64
+                " ms: the lease ends; jobs stopped: %zu",
+                host->lease.span_us / 1000, before - agent_running(host->agent));
     carry_out(host);
     if (host->link)
         link_drop(host, "the controller is silent");
@@ -543,6 +608,10 @@ int host_new(sd_event *event, const struct host_config *config, struct host **re
     agent.progress_us = PROGRESS_US;
     host->agent = agent_new(&agent);
     host->notices = notices_new();
+    r = programs_new(event, config->programs, host->vault, &programs_ops, host, &host->programs,
+                     diag);
+    if (r < 0)
+        return r;
     timer_in(host->on_connect, 0);
     if (config->linger_us > 0)
         timer_in(host->on_linger, config->linger_us);
@@ -560,6 +629,7 @@ struct host *host_free(struct host *host)
     host->ending = true;
     host->link = link_free(host->link);
     host->cut = link_free(host->cut);
+    programs_free(host->programs);
     workers_free(host->shard_workers);
     workers_free(host->log_workers);
     logs_free(host->logs);

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/diag.h"
 #include "engine/agent.h"
+#include "sim/programs.h"
 
 struct host;
 
@@ -19,12 +20,13 @@ struct host_config { /* borrowed for the host's life */
     const char *program;       /* "wafersim 0.1.0" */
     struct agent_config agent; /* boot id and times are filled in */
     int64_t linger_us;         /* end so long after the controller was seen last; 0: never */
+    const struct programs_config *programs;
 };
 
 /* -ENOTDIR and others: the vault cannot be used */
 int host_new(sd_event *event, const struct host_config *config, struct host **ret,
              struct diag *diag);
-/* Whatever runs dies unsaved, as with the power cut; what was handed to the disk is finished. */
+/* Modelled jobs die unsaved, and programs keep running. Pending writes are finished. */
 struct host *host_free(struct host *host); /* always NULL */
 OWNED_DEFINE(host_free, struct host *);
 

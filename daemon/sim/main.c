@@ -85,6 +85,7 @@ static int host_run(const struct options *options, const struct agent_pool *pool
         .socket = options->socket,
         .vault = options->vault,
         .program = PROGRAM,
+        .programs = &options->programs,
         .linger_us = options->linger_us,
         .agent = { .host = options->host,
                    .pools = pools,

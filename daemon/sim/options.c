@@ -15,6 +15,7 @@
 #include "base/size.h"
 #include "model/fault.h"
 #include "model/limits.h"
+#include "model/program.h"
 
 enum { FILLER_DEFAULT_BYTES = 64 << 10, NUMBER_DIGITS = 4 /* of LIMIT_SYSTEMS */ };
 
@@ -39,6 +40,10 @@ const char options_usage[] =
     "                     (default 0: never)\n"
     "  --site FILE        the controller's site file: where a pool has `faults`, as that says\n"
     "  --linger DURATION  end when the controller has been gone so long (default: never)\n"
+    "  --spool DIR        run real programs, and keep their state in DIR (default: run none)\n"
+    "  --run-socket PATH  start programs through this socket of systemd, as their owners\n"
+    "  --env VARIABLE     TARGET:NAME=VALUE: set a variable for programs on a system or pool\n"
+    "  --ports RANGE      FIRST-LAST: ports for MASTER_PORT (default 20000-29399)\n"
     "  --help, --version\n";
 
 /* --- values --- */
@@ -218,6 +223,60 @@ static int groups_add(struct options *options, const char *text, struct diag *di
     return r;
 }
 
+/* --- programs --- */
+
+static bool is_hosted(const struct options *options, const char *name)
+{
+    for (size_t i = 0; i < options->pool_count; i++) {
+        const struct pool_option *pool = &options->pools[i];
+        size_t length = strlen(pool->prefix);
+        uint64_t number;
+        if (strcmp(name, pool->name) == 0 ||
+            (strncmp(name, pool->prefix, length) == 0 && name[length] != '0' &&
+             number_parse("", name + length, pool->count, &number, NULL) == 0))
+            return true;
+    }
+    return false;
+}
+
+static int variable_add(struct options *options, const char *text, struct diag *diag)
+{
+    struct programs_config *config = &options->programs;
+    owned(free) char *target = text_copy(text);
+    char *name = strchr(target, ':'), *value = name ? strchr(name, '=') : NULL;
+
+    if (!value || !variable_name_is_valid(name + 1, (size_t)(value - name - 1)))
+        return diag_fail(diag, -EINVAL,
+                         "--env '%.80s': expected TARGET:NAME=VALUE, such as "
+                         "g1:CUDA_VISIBLE_DEVICES=0",
+                         text);
+    *name++ = *value++ = '\0';
+    if (!is_hosted(options, target))
+        return diag_fail(diag, -EINVAL, "--env: no earlier --pool has a pool or system '%.80s'",
+                         target);
+    struct system_variable added = { TAKE(target), WAFER__KEY_VALUE__INIT };
+    added.variable.key = name;
+    added.variable.value = value;
+    config->variables = memory_resize(config->variables, config->variable_count + 1, sizeof(added));
+    config->variables[config->variable_count++] = added;
+    return 0;
+}
+
+static int ports_parse(const char *text, struct programs_config *ret, struct diag *diag)
+{
+    owned(free) char *copy = text_copy(text);
+    char *rest = copy;
+    uint64_t first = 0, last = 0;
+
+    if (number_parse("", strsep(&rest, "-"), UINT16_MAX, &first, NULL) < 0 || !rest ||
+        number_parse("", rest, UINT16_MAX, &last, NULL) < 0 || first < 1024 || first > last)
+        return diag_fail(diag, -EINVAL, "--ports '%.80s': expected FIRST-LAST, from 1024 to 65535",
+                         text);
+    ret->first_port = (uint32_t)first;
+    ret->last_port = (uint32_t)last;
+    return 0;
+}
+
 /* --- the command line --- */
 
 enum {
@@ -232,6 +291,10 @@ enum {
     OPTION_FAULTS,
     OPTION_SITE,
     OPTION_LINGER,
+    OPTION_SPOOL,
+    OPTION_RUN_SOCKET,
+    OPTION_ENV,
+    OPTION_PORTS,
     OPTION_HELP,
     OPTION_VERSION
 };
@@ -241,7 +304,7 @@ static int option_take(struct options *options, int option, const char *value, s
     switch (option) {
     case OPTION_SOCKET: options->socket = value; return 0;
     case OPTION_VAULT: options->vault = value; return 0;
-    case OPTION_PLATFORMS: options->platforms = value; return 0;
+    case OPTION_PLATFORMS: options->platforms = options->programs.platforms = value; return 0;
     case OPTION_POOL: return pool_add(options, value, diag);
     case OPTION_GROUPS: return groups_add(options, value, diag);
     case OPTION_HOST:
@@ -256,6 +319,10 @@ static int option_take(struct options *options, int option, const char *value, s
         return duration_parse(value, &options->linger_us, diag) < 0
                    ? diag_prefix(diag, -EINVAL, "--linger")
                    : 0;
+    case OPTION_SPOOL: options->programs.spool = value; return 0;
+    case OPTION_RUN_SOCKET: options->programs.run_socket = value; return 0;
+    case OPTION_ENV: return variable_add(options, value, diag);
+    case OPTION_PORTS: return ports_parse(value, &options->programs, diag);
     case OPTION_HELP: options->what = OPTIONS_HELP; return 0;
     case OPTION_VERSION: options->what = OPTIONS_VERSION; return 0;
     default: return -EINVAL;
@@ -298,12 +365,18 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "faults", required_argument, NULL, OPTION_FAULTS },
         { "site", required_argument, NULL, OPTION_SITE },
         { "linger", required_argument, NULL, OPTION_LINGER },
+        { "spool", required_argument, NULL, OPTION_SPOOL },
+        { "run-socket", required_argument, NULL, OPTION_RUN_SOCKET },
+        { "env", required_argument, NULL, OPTION_ENV },
+        { "ports", required_argument, NULL, OPTION_PORTS },
         { "help", no_argument, NULL, OPTION_HELP },
         { "version", no_argument, NULL, OPTION_VERSION },
         { NULL, 0, NULL, 0 },
     };
 
     *ret = (struct options){ .seed = 1, .filler_bytes = FILLER_DEFAULT_BYTES };
+    /* Below torchrun's default ports and the kernel's ephemeral range. */
+    ret->programs = (struct programs_config){ .first_port = 20000, .last_port = 29399 };
     optind = 1;
     opterr = 0;
     for (int option; (option = getopt_long(argc, argv, ":", known, NULL)) != -1;) {
@@ -327,6 +400,9 @@ void options_done(struct options *options)
 {
     for (size_t i = 0; i < options->pool_count; i++)
         pool_done(&options->pools[i]);
+    for (size_t i = 0; i < options->programs.variable_count; i++)
+        free(options->programs.variables[i].target);
+    free(options->programs.variables);
     free(options->pools);
     free(options->host);
 }

@@ -7,6 +7,7 @@
 
 #include "base/diag.h"
 #include "engine/agent.h"
+#include "sim/programs.h"
 
 struct pool_option { /* NAME=PLATFORM:COUNT[:PREFIX] */
     char *name, *platform, *prefix;
@@ -25,6 +26,7 @@ struct options {
     int64_t filler_bytes;
     int64_t fault_micro; /* so many times as many faults as in the field; 0: none */
     int64_t linger_us;   /* 0: never */
+    struct programs_config programs;
 };
 
 extern const char options_usage[];

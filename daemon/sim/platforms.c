@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <regex.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -171,4 +172,40 @@ int site_read(const char *path, Wafer__Site **ret, struct buffer *errors)
 {
     return read_as(&wafer__site__descriptor, path, NULL, site_check, (ProtobufCMessage **)ret,
                    errors);
+}
+
+static void pattern_check(const struct bind_report *report, const char *field, const char *pattern)
+{
+    regex_t compiled;
+
+    if (regcomp(&compiled, pattern, REG_EXTENDED) == 0)
+        regfree(&compiled);
+    else
+        bind_refuse(report, field, "'%.80s' is not an extended regular expression", pattern);
+}
+
+static void format_check(const ProtobufCMessage *message, const char *name,
+                         const struct bind_places *places, struct bind_errors *errors)
+{
+    const Wafer__CheckpointFormat *format = (const Wafer__CheckpointFormat *)message;
+    const struct bind_report report = { places, errors };
+
+    text_check(errors, places, "apiVersion", format->apiversion, "wafer/v1");
+    text_check(errors, places, "kind", format->kind, "CheckpointFormat");
+    text_check(errors, places, "name", format->name, name);
+    for (size_t i = 0; i < format->n_checkpoints; i++)
+        pattern_check(&report, "checkpoints", format->checkpoints[i]);
+    for (size_t i = 0; i < format->n_progress; i++)
+        pattern_check(&report, "progress", format->progress[i]->pattern);
+    if (format->per_rank && !strchr(format->per_rank, '*'))
+        bind_refuse(&report, "per_rank", "must contain a * for the rank");
+}
+
+int checkpoint_format_read(const char *platforms, const char *name, Wafer__CheckpointFormat **ret,
+                           struct buffer *errors)
+{
+    owned(free) char *path = text_format("%s/../formats/%s.yaml", platforms, name);
+
+    return read_as(&wafer__checkpoint_format__descriptor, path, name, format_check,
+                   (ProtobufCMessage **)ret, errors);
 }

@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "base/diag.h"
 #include "platform.pb-c.h"
+#include "run.pb-c.h"
 #include "site.pb-c.h"
 
 /* Read <directory>/<name>.yaml. Free with wafer__platform__free_unpacked().
@@ -14,5 +15,9 @@ int platform_read(const char *directory, const char *name, Wafer__Platform **ret
 
 /* A site file, for the faults of its pools; free with wafer__site__free_unpacked(). Likewise. */
 int site_read(const char *path, Wafer__Site **ret, struct buffer *errors);
+
+/* Read NAME.yaml from the directory `formats` beside `platforms`. */
+int checkpoint_format_read(const char *platforms, const char *name, Wafer__CheckpointFormat **ret,
+                           struct buffer *errors);
 
 #endif

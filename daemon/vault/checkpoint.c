@@ -172,6 +172,18 @@ static int length_differs(const struct vault_place *place, const char *name, int
 
 /* --- shards --- */
 
+int shard_open(struct vault *vault, const struct vault_place *place, uint32_t index, int flags,
+               int *ret_fd)
+{
+    owned(opened_done) struct opened opened = OPENED_NONE;
+    char name[NAME_SIZE];
+    int64_t bytes;
+
+    shard_format(name, index);
+    int r = place_open(vault, place, flags & O_CREAT, &opened, NULL);
+    return r < 0 ? r : file_open(opened.place, name, flags, ret_fd, &bytes);
+}
+
 int vault_shard_write(struct vault *vault, const struct vault_place *place, uint32_t index,
                       const void *bytes, size_t length, struct digest *ret_digest,
                       struct diag *diag)

@@ -8,6 +8,7 @@ libvault_a_SOURCES = \
   daemon/vault/inside.h \
   daemon/vault/log.c \
   daemon/vault/space.c daemon/vault/space.h \
+  daemon/vault/stream.c \
   daemon/vault/vault.c daemon/vault/vault.h
 
 # What programs and tests link to have a vault, before the libraries of base.

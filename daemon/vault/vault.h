@@ -66,6 +66,17 @@ int vault_shard_read(struct vault *vault, const struct vault_place *place, uint3
 int vault_shard_part(struct vault *vault, const struct vault_place *place, uint32_t index,
                      uint64_t offset, size_t bytes_max, struct buffer *ret, struct diag *diag);
 
+/* Store `bytes` from a blocking socket as the synced shards of `place`. The caller frees the
+ * shards. A failure leaves nothing behind. -EPIPE: the stream ended early; -ENOSPC; -EFBIG */
+int vault_stream_write(struct vault *vault, const struct vault_place *place, int socket,
+                       uint64_t bytes, Wafer__ShardState ***ret_shards, size_t *ret_count,
+                       struct diag *diag);
+
+/* Send all shards in order. A shard's last bytes are sent only if its digest is right, so a
+ * complete stream is a correct one. -EPIPE: the reader has gone; -ENOENT; -EBADMSG */
+int vault_stream_read(struct vault *vault, const Wafer__CheckpointState *checkpoint, int socket,
+                      struct diag *diag);
+
 /* Write the manifest and sync file and directories. The same manifest again gives the same result;
  * another one for a place that has one is -EEXIST, one that belongs elsewhere -EINVAL. */
 int vault_manifest_write(struct vault *vault, const struct vault_place *place,

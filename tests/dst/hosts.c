@@ -124,6 +124,7 @@ static void agent_carry_out(struct world *world, unsigned number, struct agent_e
         }
         case AGENT_RESTART: /* hosts crash here without being asked, and are cut off */
         case AGENT_CUT_OFF:
+        case AGENT_PROGRAM:
         case AGENT_LOG: break;
         }
     }

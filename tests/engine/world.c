@@ -254,6 +254,7 @@ void world_settle(struct world *world)
         case AGENT_READ: on_read(world, effect); break;
         case AGENT_LOG: on_log(world, effect); break;
         case AGENT_RESTART: world->restarts++; break;
+        case AGENT_PROGRAM: break;
         case AGENT_CUT_OFF: world->cut_until_us = effect->until_us; break;
         }
     }

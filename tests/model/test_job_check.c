@@ -195,10 +195,14 @@ static const struct {
       "after[0]: \"7.1\" is no job (7), array (7) or element of one (7_3)\n" },
 
     /* keys of the schema that this version does not act on are refused, never ignored */
-    { { "program={command: [true]}" }, "program: not supported in this version (leave it out)\n" },
-    { { "program={command: [true]}", "workload=null" },
-      "program: not supported in this version (leave it out)\n" },
-    { { "checkpoint.dir=/x" }, "checkpoint.dir: not supported in this version (leave it out)\n" },
+    { { "program={command: [true]}" }, "" },
+    { { "program={command: [true]}", "workload=null" }, "" },
+    { { "program={workdir: /}" }, "program: set exactly one of command and script\n" },
+    { { "program={command: [true], secrets: [TOKEN=hunter2]}" },
+      "program.secrets: entry 1 is not a variable name; list names only, never values\n" },
+    { { "program={command: [true], ranks_per_system: 0}" },
+      "program.ranks_per_system: the job would have 0 ranks; it must have 1 to 256\n" },
+    { { "checkpoint.dir=/x" }, "checkpoint.dir: applies only to a job with a program\n" },
     { { "retention={logs: 90d}" }, "retention: not supported in this version (leave it out)\n" },
     { { "cost={center: '4711'}" }, "cost: not supported in this version (leave it out)\n" },
 };

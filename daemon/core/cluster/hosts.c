@@ -14,6 +14,8 @@
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
+#define PROGRAM_MARGIN_US (15 * SECOND_US)
+
 static struct host *host_of(const struct core *core, uint64_t link)
 {
     return map_get(&core->links, link);
@@ -204,11 +206,40 @@ static int64_t site_lease_us(const struct core *core)
     return core->config.lease_us + core->config.lease_margin_us;
 }
 
+static int64_t program_lease_us(const struct core *core)
+{
+    const struct core_config *config = &core->config;
+
+    return config->program_lease_us > config->lease_us ? config->program_lease_us
+                                                       : config->lease_us;
+}
+
+/* With its margin. For programs the margin covers the watchdog of their supervisors. */
+static int64_t host_lease_us(const struct core *core, const Wafer__HostState *host)
+{
+    int64_t span_us = program_lease_us(core) + PROGRAM_MARGIN_US;
+
+    return host->programs && span_us > site_lease_us(core) ? span_us : site_lease_us(core);
+}
+
+static bool runs_programs(const struct host *host)
+{
+    list_foreach (&host->systems, link) {
+        const struct job *job = CONTAINER_OF(link, struct system, host_link)->job;
+        if (job && job->spec->message->program)
+            return true;
+    }
+    return false;
+}
+
 static void record_host(struct core *core, Wafer__HostState *next)
 {
     Wafer__Record record = WAFER__RECORD__INIT;
 
-    SET(next, lease_us, site_lease_us(core));
+    /* Programs outlive their agent, and may still hold a longer lease from before this start. */
+    if (!next->programs || next->lease_us < host_lease_us(core, next) ||
+        core->mono_us >= core->leases_end_us)
+        SET(next, lease_us, host_lease_us(core, next));
     record.kind = WAFER__RECORD_KIND__HOST_CHANGED;
     record.host = next;
     record.text = next->name;
@@ -223,18 +254,34 @@ static void host_boot(struct core *core, struct host **host, const Wafer__Report
     next.boot_id = report->boot_id;
     next.groups = report->groups;
     next.n_groups = report->n_groups;
+    if (*host && (*host)->state.programs) {
+        SET(&next, programs, true);
+        SET(&next, lease_us, (*host)->state.lease_us);
+    }
     record_host(core, &next);
     *host = core_host(core, report->host);
 }
 
-/* The site has another lease than before. Its Welcome may be lost, so a shorter one is what the
- * host has only when all that were granted before this start have ended. */
+/* Record a change of the host's lease: the site has another, or its last program has ended. A
+ * Welcome may be lost, so a shorter lease applies only once all from before this start have ended.
+ */
 static void host_follow_lease(struct core *core, const struct host *host)
 {
     Wafer__HostState next = host->state;
 
-    if (next.lease_us < site_lease_us(core) ||
-        (next.lease_us > site_lease_us(core) && core->mono_us >= core->leases_end_us))
+    next.has_programs = next.programs = next.programs && runs_programs(host);
+    int64_t wanted_us = host_lease_us(core, &next);
+    if (next.lease_us < wanted_us ||
+        (next.lease_us > wanted_us && core->mono_us >= core->leases_end_us))
+        record_host(core, &next);
+}
+
+void host_expect_program(struct core *core, const struct host *host)
+{
+    Wafer__HostState next = host->state;
+
+    SET(&next, programs, true);
+    if (!host->state.programs)
         record_host(core, &next);
 }
 
@@ -258,6 +305,8 @@ static void welcome(struct core *core, struct host *host, const Wafer__Report *r
 
     body.clock = &anchor;
     body.lease_us = core->config.lease_us;
+    if (core->config.program_lease_us)
+        SET(&body, program_lease_us, program_lease_us(core));
     body.term = core->term;
     body.has_echo_us = report->has_sent_us;
     body.echo_us = report->sent_us;
@@ -547,9 +596,14 @@ static void attempt_reported_end(struct core *core, struct host *host, const Waf
                                  .detail = end->detail,
                                  .system = end->system,
                                  .signal = end->signal,
+                                 .exit = end->exit,
                                  .trouble = trouble_of(end),
                                  .times = end->times,
                                  .ended_us = end->time_us };
+        if (job->spec->message->program && end->has_digest) { /* it simulated the workload */
+            ending.cause = WAFER__CAUSE__CONFIG;
+            ending.detail = "the agent is too old to run programs; restart wafersim";
+        }
         if (end->started)
             attempt_started(core, job, end->started_us); /* its own word for that was lost */
         /* The failed system must not be granted again before its own report says what it is. */
@@ -608,6 +662,20 @@ static void on_report(struct core *core, uint64_t link, const Wafer__Report *rep
     health_ask(core, host);
 }
 
+static void warn_of_restart(struct core *core, struct job *job, uint64_t step)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    owned(free) char *text =
+        text_format("the program did not load its checkpoint of step %llu: it reports step %llu",
+                    (unsigned long long)job->state.resume_step, (unsigned long long)step);
+
+    job_progress_change(job)->restart_warned = true;
+    record.kind = WAFER__RECORD_KIND__JOB_WARNING;
+    SET(&record, job, job->state.id);
+    record.text = text;
+    core_record(core, &record);
+}
+
 static void on_progress(struct core *core, struct host *host, const Wafer__Progress *report)
 {
     struct job *job = job_running_here(core, host, report->job, report->fence);
@@ -624,6 +692,9 @@ static void on_progress(struct core *core, struct host *host, const Wafer__Progr
     if ((progress->has_loss = report->has_loss_micro || progress->has_loss) &&
         report->has_loss_micro)
         progress->loss_micro = report->loss_micro;
+    progress->total_steps = report->total_steps;
+    if (report->has_restarted_step && !progress->restart_warned)
+        warn_of_restart(core, job, report->restarted_step);
     progress->has_rate = report->has_samples_per_s_micro;
     progress->samples_per_s_micro = report->samples_per_s_micro;
     progress->has_eta = report->has_eta_us;
@@ -705,7 +776,7 @@ int64_t core_lease_us(const struct core *core)
 
 static int64_t lease_end(const struct core *core, const struct host *host)
 {
-    int64_t end_us = host->contact_mono_us + site_lease_us(core);
+    int64_t end_us = host->contact_mono_us + host_lease_us(core, &host->state);
 
     return end_us > core->leases_end_us ? end_us : core->leases_end_us;
 }

@@ -26,4 +26,7 @@ void host_check_leases(struct core *core);
 int64_t host_next_lease(const struct core *core);
 void host_clock_changed(struct core *core);
 
+/* Call before granting its systems to a program: the longer program lease then applies. */
+void host_expect_program(struct core *core, const struct host *host);
+
 #endif

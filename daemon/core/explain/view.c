@@ -104,11 +104,12 @@ static Wafer__Job__Progress *progress_new(const struct job *job, bool brief)
 
     wafer__job__progress__init(progress);
     SET(progress, step, job_step(job));
-    if (terms->max_steps)
-        SET(progress, max_steps, terms->max_steps);
+    if (terms->max_steps || live->total_steps)
+        SET(progress, max_steps, terms->max_steps ? terms->max_steps : live->total_steps);
     if (brief)
         return progress;
-    SET(progress, samples, progress->step * terms->batch);
+    if (terms->batch)
+        SET(progress, samples, progress->step * terms->batch);
     if (live->has_loss)
         progress->loss = view_decimal(live->loss_micro);
     if (runs && live->has_rate) {
@@ -366,6 +367,11 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
         SET(view->exit, first_failure, state->outcome->first_failure);
     if (state->outcome && state->outcome->has_signal)
         SET(view->exit, signal, state->outcome->signal);
+    const Wafer__ProgramExit *exit = state->outcome ? state->outcome->exit : NULL;
+    if (exit && exit->has_code)
+        SET(view->exit, code, exit->code);
+    if (exit && exit->has_out_of_memory)
+        SET(view->exit, out_of_memory, exit->out_of_memory);
     view->result = result_new(job);
     view->pool = text_copy(pool ? pool->name : NULL);
     view->platform = text_copy(pool ? pool->platform : NULL);

@@ -79,6 +79,8 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
         assert(system_is_healthy(systems[i]));
         numbers[i] = systems[i]->state.number;
     }
+    if (job->spec->message->program)
+        host_expect_program(core, systems[0]->host);
     next.state = WAFER__JOB__STATE__STARTING;
     next.epoch++;
     next.systems = numbers;
@@ -151,6 +153,8 @@ void attempt_send_start(struct core *core, struct job *job)
     start.n_systems = job->state.n_systems;
     if (job->state.has_array_index)
         SET(&start, array_index, job->state.array_index);
+    if (job->spec->message->program)
+        SET(&start, uid, job->state.uid);
     Wafer__CadenceTerms cadence = cadence_terms(core, job);
     start.cadence = &cadence;
     owned(free) Wafer__BatchWindow **skip = divergence_windows(&job->state, &start.n_skip);
@@ -353,7 +357,9 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
                           Wafer__OutcomeState *outcome, Wafer__UsedState *used)
 {
     uint64_t known = job_step(job);
-    uint64_t step = ending->step > known ? ending->step : known;
+    /* The final files of a program may be stored under the number after its last step. */
+    bool is_exact = ending->exit && ending->cause == WAFER__CAUSE__FINISHED;
+    uint64_t step = ending->step > known || is_exact ? ending->step : known;
 
     *used = *job_used(&job->state);
     used->system_us += (over->ended_us - over->granted_us) * (int64_t)over->n_systems;
@@ -373,6 +379,9 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     for (size_t i = 0; ending->system && i < job->state.n_systems; i++)
         if (strcmp(core_system(core, job->state.systems[i])->state.name, ending->system) == 0)
             SET(outcome, first_failure, (uint32_t)i);
+    outcome->exit = ending->exit;
+    if (ending->exit && ending->exit->has_rank)
+        SET(outcome, first_failure, ending->exit->rank);
     if (ending->signal)
         SET(outcome, signal, ending->signal);
     if (ending->digest && ending->digest->len)
@@ -553,6 +562,16 @@ void attempt_judge(struct core *core, struct job *job)
                &next, moved ? moved : "no checkpoint of its last attempt can be used", NULL);
 }
 
+/* A program that exits with an error before its first step most likely has a mistake in its command
+ * or code. It is retried only if the job asks for that. */
+static bool failed_at_start_up(const struct job *job, const Wafer__OutcomeState *outcome)
+{
+    return outcome->exit && outcome->exit->has_code && outcome->step == 0 &&
+           job->state.attempt == 1 && !job->spec->message->retry;
+}
+
+/* Retry the job, move it to its fallback pool, or hold it. A program that has used up its retries
+ * fails instead of being held, so that its submitter and its dependants get an outcome. */
 static void wait_again(struct core *core, struct job *job, Wafer__JobState *next,
                        Wafer__Cause cause, bool started, const char *text,
                        Wafer__AttemptState *attempt)
@@ -581,11 +600,19 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     }
     /* Whether it got on is not known before the verdict on what it has saved. */
     bool is_open = started && !terms->retry_counts_all && checkpoint_is_awaited(job);
-    bool is_over = tries > max && !is_open;
+    bool program_failed = cause == WAFER__CAUSE__PROGRAM && job->spec->message->program;
+    bool is_over =
+        (tries > max || (program_failed && failed_at_start_up(job, next->outcome))) && !is_open;
+    bool retries_at_once = program_failed && tries == 1 && !rule->backoff_first_us &&
+                           next->outcome->step > job->state.resume_step;
     const struct pool *other =
         is_over && !is_held ? fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT) : NULL;
     if (other) {
         fall_back(core, job, next, other, text, attempt);
+        return;
+    }
+    if (is_over && program_failed && !is_held) {
+        end_with(core, next, WAFER__JOB__STATE__FAILED, text, NULL, attempt);
         return;
     }
     if (is_over || is_held) {
@@ -594,7 +621,7 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
                                  : cause);
     } else if (tries > max) {
         SET(next->outcome, last_try, true); /* attempt_judge() has the last word */
-    } else if (tries) {
+    } else if (tries && !retries_at_once) {
         int64_t wait_us = started ? recovery_wait_us(rule, terms, cause, tries)
                                   : launch_wait_us(launch, cause, tries);
         if (wait_us)
@@ -761,7 +788,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
                        job->state.launch_refusals >= core->recovery.launch.max);
     decided.cause = cause;
     /* Who cancelled it may have said why, which the agent does not repeat. */
-    if (cause != ending->cause || (cause == WAFER__CAUSE__CANCELLED && !ending->detail))
+    if (cause != ending->cause ||
+        (!ending->detail && (cause == WAFER__CAUSE__CANCELLED || ending->exit)))
         decided.detail = job->state.detail;
     if (!failed)
         decided.system = NULL;

@@ -12,6 +12,7 @@ struct ending {
     const char *detail;
     const char *system;
     int32_t signal;                 /* that ended the program; 0: none */
+    Wafer__ProgramExit *exit;       /* NULL: not a program */
     const Wafer__Trouble *trouble;  /* NULL: not of that kind */
     const Wafer__PhaseTimes *times; /* NULL: as last heard of */
     int64_t failed_us;              /* when it went wrong; 0: when it ended */

@@ -269,13 +269,15 @@ struct divergence_verdict divergence_judge(struct core *core, struct job *job,
         verdict.state = WAFER__JOB__STATE__FAILED;
         return verdict;
     }
-    if (cause == WAFER__CAUSE__NAN_LOSS && triage(core, state, trouble, system)) {
+    /* A program need not repeat its steps exactly, so its NaN proves nothing about a system. */
+    bool is_triaged = cause == WAFER__CAUSE__NAN_LOSS && !job->spec->message->program;
+    if (is_triaged && triage(core, state, trouble, system)) {
         verdict.state = WAFER__JOB__STATE__FAILED;
         verdict.text = text_copy("the same again: it is the data or the code");
         return verdict;
     }
-    bool is_of_system = cause == WAFER__CAUSE__GRADIENT_OUTLIER ||
-                        (cause == WAFER__CAUSE__NAN_LOSS && trouble->step != state->nan_step);
+    bool is_of_system =
+        cause == WAFER__CAUSE__GRADIENT_OUTLIER || (is_triaged && trouble->step != state->nan_step);
     Wafer__RollbackState *rollback = add_rollback(state, core->now_us, cause);
     rollback->epoch = job->state.epoch;
     rollback->from_step = ending->step;

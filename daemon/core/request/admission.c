@@ -71,6 +71,19 @@ static bool check_pool(struct request *request, const struct candidate *job)
                                      job->asked->queue, request->core->pools[0].name));
 }
 
+static bool check_speed(struct request *request, const struct candidate *job)
+{
+    uint32_t speed = request->core->config.speed;
+
+    if (!job->spec->program || speed <= 1)
+        return true;
+    return accept_unless(
+        request, job, "program",
+        text_format("programs run in real time, but the cluster clock runs at speed %u" HINT
+                    "restart waferd with --speed 1, or set speed: 1 in its configuration file",
+                    speed));
+}
+
 static bool check_class(struct request *request, const struct candidate *job)
 {
     const struct pool *pool = job->party.pool;
@@ -283,6 +296,7 @@ static const struct {
     unsigned inputs;
 } checks[] = {
     { check_pool, USES_POOL },
+    { check_speed, USES_FIXED },
     { check_class, USES_POOL },
     { check_reservation, USES_POOL | USES_RESERVATION },
     { check_currency, USES_POOL },

@@ -335,7 +335,7 @@ static const Wafer__CheckpointState *named_checkpoint(struct request *request, c
 bool nothing_to_do(struct request *request, const struct job_terms *terms,
                    const Wafer__CheckpointState *from)
 {
-    if (!from || from->step < terms->max_steps)
+    if (!from || !terms->max_steps || from->step < terms->max_steps)
         return false;
     refuse(request, from->job, "E_FIELD", EX_DATAERR, "resume",
            text_format("nothing to do: the checkpoint is at step %llu, the job ends at %llu",

@@ -476,6 +476,7 @@ void host_change(struct core *core, const Wafer__HostState *next)
     host->state.boot_id = text_copy(next->boot_id);
     free(before);
     SET(&host->state, lease_us, next->lease_us);
+    host->state.has_programs = host->state.programs = next->programs;
     groups_change(core, host, next);
     hash_replace(core, &host->hash, &host->state.base);
 }

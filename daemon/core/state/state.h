@@ -182,6 +182,8 @@ struct progress {                 /* live */
     int64_t stalled_us; /* no step of the attempt has ended since then; 0: they do */
     Wafer__Job__Phase phase;
     uint64_t step;
+    uint64_t total_steps; /* as a program reports it; 0: unknown */
+    bool restart_warned;  /* the program ignored its checkpoint, and that was recorded */
     int64_t loss_micro, samples_per_s_micro, eta_us;
     bool has_loss, has_rate, has_eta, has_times, has_cadence;
     Wafer__PhaseTimes times; /* of the attempt */

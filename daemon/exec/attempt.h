@@ -1,0 +1,23 @@
+/* attempt — the fixed facts about the attempt that this wafer-run process serves. */
+#ifndef WAFERD_EXEC_ATTEMPT_H
+#define WAFERD_EXEC_ATTEMPT_H
+
+#include <stdint.h>
+
+#include "exec/spool.h"
+#include "job.pb-c.h"
+
+struct attempt {
+    int spool[SPOOL_FILES];
+    const Wafer__RunLaunch *launch;
+    const Wafer__JobSpec *spec;
+    const char *user, *home, *shell; /* of the job's owner */
+    const char *cgroup;              /* NULL without systemd */
+    /* Absolute paths, the same for every attempt of the job. The second is inside the first. */
+    const char *scratch_dir, *checkpoint_dir;
+    uint32_t ranks_per_system, world_size;
+};
+
+#define LEASE_EXPIRED "the program lease expired without contact to the controller"
+
+#endif

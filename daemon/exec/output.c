@@ -1,0 +1,245 @@
+#include "exec/output.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/cleanup.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+
+#define LOG_DEFAULT_BYTES (UINT64_C(256) << 20)
+#define PARTIAL_US        SECOND_US
+#define MASK              "***"
+enum {
+    READ_BYTES = 64 << 10,
+    LINE_BYTES = 16 << 10,
+    TAIL_BYTES = 64 << 10,
+    UNWRITTEN_BYTES = 8 << 20
+};
+
+static void add_time(const struct output *output, struct buffer *log)
+{
+    int64_t now_us = launch_time_us(output->attempt->launch);
+    time_t seconds = (time_t)(now_us / SECOND_US);
+    char text[32] = "";
+    struct tm parts;
+
+    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &parts));
+    buffer_format(log, "%s.%03dZ ", text, (int)(now_us / 1000 % 1000));
+}
+
+/* Where the next line goes, with its time already there. */
+static struct buffer *begin_line(struct output *output)
+{
+    const Wafer__Size *limit = output->attempt->spec->program->max_log;
+    uint64_t limit_bytes = limit ? (uint64_t)limit->bytes : LOG_DEFAULT_BYTES;
+    struct buffer *tail = &output->tail, *log = &output->unwritten;
+
+    if (!output->is_capped && output->bytes + log->length >= limit_bytes) {
+        output->is_capped = true;
+        add_time(output, log);
+        buffer_format(log,
+                      "ctl the log reached its limit of %" PRIu64 " MiB (program.max_log); only "
+                      "the end of the remaining output is kept\n",
+                      limit_bytes >> 20);
+    }
+    while (tail->length > TAIL_BYTES) {
+        size_t length = (size_t)((uint8_t *)rawmemchr(buffer_data(tail), '\n') - buffer_data(tail));
+        output->dropped_bytes += length + 1;
+        buffer_take(tail, length + 1);
+    }
+    if (output->is_capped || tail->length > 0 || log->length > UNWRITTEN_BYTES) /* a full disk */
+        log = tail;
+    add_time(output, log);
+    return log;
+}
+
+void output_note(struct output *output, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    owned(free) char *text = text_vformat(format, arguments);
+    va_end(arguments);
+    owned(free) char *line = utf8_escape(text, strlen(text));
+    buffer_format(begin_line(output), "ctl %s\n", line);
+}
+
+static void log_text(struct output *output, const struct stream *stream, const struct buffer *text,
+                     size_t from)
+{
+    struct buffer *log = begin_line(output);
+
+    buffer_format(log, "%s [%" PRIu32 "] ", stream->is_error ? "err" : "out", stream->rank);
+    buffer_append(log, buffer_data(text) + from, text->length - from);
+    buffer_append(log, "\n", 1);
+}
+
+/* Log the unlogged part of the line, or else the redraw before it. */
+static void log_pending(struct output *output, struct stream *stream)
+{
+    if (stream->line.length > stream->logged_bytes)
+        log_text(output, stream, &stream->line, stream->logged_bytes);
+    else if (stream->redraw.length > 0)
+        log_text(output, stream, &stream->redraw, 0);
+    buffer_clear(&stream->redraw);
+    stream->logged_bytes = stream->line.length;
+    stream->due_us = 0;
+}
+
+static void parse_line(struct output *output, struct stream *stream)
+{
+    *buffer_reserve(&stream->line, 1) = '\0';
+    const char *line = (char *)buffer_data(&stream->line);
+
+    if (stream->is_error && (strstr(line, "MemoryError") || strstr(line, "std::bad_alloc") ||
+                             strstr(line, "can't allocate memory")))
+        stream->saw_out_of_memory = true;
+    if (*line)
+        output->on_line(output->userdata, stream->rank, line);
+}
+
+static void end_line(struct output *output, struct stream *stream, bool is_return)
+{
+    struct buffer *line = &stream->line;
+
+    if (is_return && line->length > stream->logged_bytes) {
+        buffer_clear(&stream->redraw);
+        buffer_append(&stream->redraw, buffer_data(line) + stream->logged_bytes,
+                      line->length - stream->logged_bytes);
+    } else if (!is_return && line->length == 0 && stream->redraw.length == 0) {
+        log_text(output, stream, line, 0);
+    } else if (!is_return) {
+        log_pending(output, stream);
+    }
+    parse_line(output, stream);
+    buffer_clear(line);
+    stream->logged_bytes = 0;
+    stream->after_return = is_return;
+}
+
+/* The length of the longest secret that `bytes` begins with. SIZE_MAX: more input must decide. */
+static size_t secret_at(const struct strings *secrets, const uint8_t *bytes, size_t length,
+                        bool is_last)
+{
+    size_t longest = 0;
+
+    for (size_t i = 0; i < secrets->count; i++) {
+        if ((uint8_t)secrets->items[i][0] != bytes[0])
+            continue;
+        size_t whole = strlen(secrets->items[i]);
+        if (memcmp(secrets->items[i], bytes, whole < length ? whole : length) != 0)
+            continue;
+        if (whole > length && !is_last)
+            return SIZE_MAX;
+        if (whole <= length && whole > longest)
+            longest = whole;
+    }
+    return longest;
+}
+
+static void split_lines(struct output *output, struct stream *stream, bool is_last)
+{
+    const uint8_t *bytes = buffer_data(&stream->held);
+    size_t length = stream->held.length, i = 0;
+
+    while (i < length) {
+        size_t secret = secret_at(output->secrets, bytes + i, length - i, is_last);
+        if (secret == SIZE_MAX)
+            break;
+        if (secret > 0)
+            buffer_append_text(&stream->line, MASK);
+        else if (bytes[i] == '\n' || bytes[i] == '\r')
+            end_line(output, stream, bytes[i] == '\r');
+        else
+            buffer_append(&stream->line, bytes + i, 1);
+        if (stream->line.length >= LINE_BYTES)
+            end_line(output, stream, false);
+        i += secret > 0 ? secret : 1;
+    }
+    buffer_take(&stream->held, i);
+}
+
+void output_feed(struct output *output, struct stream *stream, const void *bytes, size_t length)
+{
+    buffer_append(&stream->held, bytes, length);
+    split_lines(output, stream, false);
+    output->printed_us = boottime_us();
+    if (!stream->due_us && (stream->line.length > 0 || stream->redraw.length > 0))
+        stream->due_us = output->printed_us + PARTIAL_US;
+}
+
+bool output_read(struct output *output, struct stream *stream)
+{
+    uint8_t bytes[READ_BYTES];
+
+    if (stream->fd < 0)
+        return false;
+    ssize_t length = read(stream->fd, bytes, sizeof(bytes));
+    if (length > 0)
+        output_feed(output, stream, bytes, (size_t)length);
+    else if (length == 0 || errno != EAGAIN)
+        output_close(output, stream);
+    return length > 0;
+}
+
+void output_tick(struct output *output, struct stream *stream)
+{
+    if (!stream->due_us || boottime_us() < stream->due_us)
+        return;
+    log_pending(output, stream);
+    /* A progress bar is drawn whole. Any other unterminated line may stop inside a number. */
+    if (stream->after_return)
+        parse_line(output, stream);
+}
+
+void output_close(struct output *output, struct stream *stream)
+{
+    split_lines(output, stream, true);
+    stream->due_us = 1;
+    output_tick(output, stream);
+    fd_closep(&stream->fd);
+    buffer_done(&stream->held);
+    buffer_done(&stream->line);
+    buffer_done(&stream->redraw);
+    *stream = (struct stream){ .fd = -1, .saw_out_of_memory = stream->saw_out_of_memory };
+}
+
+static void release_tail(struct output *output)
+{
+    if (output->dropped_bytes > 0) {
+        add_time(output, &output->unwritten);
+        buffer_format(&output->unwritten, "ctl %" PRIu64 " bytes of the log were dropped here\n",
+                      output->dropped_bytes);
+    }
+    buffer_append(&output->unwritten, buffer_data(&output->tail), output->tail.length);
+    buffer_clear(&output->tail);
+    output->dropped_bytes = 0;
+}
+
+bool output_flush(struct output *output)
+{
+    struct buffer *log = &output->unwritten;
+
+    if (!output->is_capped && log->length == 0 && output->tail.length > 0)
+        release_tail(output);
+    ssize_t n =
+        log->length ? write(output->attempt->spool[SPOOL_LOG], buffer_data(log), log->length) : 0;
+    if (n <= 0)
+        return false;
+    buffer_take(log, (size_t)n);
+    output->bytes += (uint64_t)n;
+    return true;
+}
+
+void output_finish(struct output *output)
+{
+    release_tail(output);
+    while (output_flush(output))
+        ;
+    buffer_done(&output->unwritten);
+    buffer_done(&output->tail);
+}

@@ -1,0 +1,53 @@
+/* output — turns what the ranks print into the attempt's log.
+ *
+ * A log line is "TIME out [RANK] text", "TIME err [RANK] text" or "TIME ctl text". Secrets are
+ * masked before anything else sees them. A carriage return ends a line, and such redraws are logged
+ * once a second. Beyond the size limit only the last 64 KiB are kept, and written at the end. */
+#ifndef WAFERD_EXEC_OUTPUT_H
+#define WAFERD_EXEC_OUTPUT_H
+
+#include <stdbool.h>
+
+#include "base/buffer.h"
+#include "exec/environment.h"
+
+struct output {
+    const struct attempt *attempt;
+    const struct strings *secrets;
+    void (*on_line)(void *userdata, uint32_t rank, const char *line);
+    void *userdata;
+    struct buffer unwritten, tail;
+    uint64_t bytes, dropped_bytes;
+    bool is_capped;
+    int64_t printed_us; /* when a rank last printed */
+};
+
+struct stream { /* stdout or stderr of one rank */
+    int fd;     /* -1: closed */
+    uint32_t rank;
+    bool is_error;
+    bool saw_out_of_memory;
+    struct buffer held;   /* may be the beginning of a secret */
+    struct buffer line;   /* not terminated yet */
+    size_t logged_bytes;  /* of `line` */
+    struct buffer redraw; /* the last line that ended with a carriage return, if not logged */
+    bool after_return;
+    int64_t due_us; /* when `line` or `redraw` is logged at the latest; 0: nothing is waiting */
+};
+
+void output_note(struct output *output, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Read what is available, up to the size of a pipe. Returns false if there was nothing. */
+bool output_read(struct output *output, struct stream *stream);
+void output_feed(struct output *output, struct stream *stream, const void *bytes, size_t length);
+/* Log an unterminated line that has waited long enough. */
+void output_tick(struct output *output, struct stream *stream);
+/* Log the rest and free the stream's buffers. */
+void output_close(struct output *output, struct stream *stream);
+
+/* Write to the spool. Returns true if the log grew. */
+bool output_flush(struct output *output);
+void output_finish(struct output *output);
+
+#endif

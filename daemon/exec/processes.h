@@ -1,0 +1,31 @@
+/* processes — find and signal the processes of an attempt through /proc.
+ *
+ * Both halves of wafer-run are subreapers, so a process of the job stays their descendant even
+ * after setsid() or the exit of its parent. */
+#ifndef WAFERD_EXEC_PROCESSES_H
+#define WAFERD_EXEC_PROCESSES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+void processes_signal_descendants(int signal);
+
+/* Kill and reap all descendants. False if some are left after `patience_us`. */
+bool processes_kill_descendants(int64_t patience_us);
+
+/* Kill each process whose initial environment holds `variable` (NAME=VALUE); returns how many. */
+size_t processes_kill_marked(const char *variable);
+
+/* This process's cgroup v2 directory, which the caller frees, or NULL. */
+char *cgroup_own(void);
+bool cgroup_is_populated(const char *cgroup);
+
+/* How many processes the OOM killer has ended in `cgroup`; on the whole host if that is NULL or has
+ * no memory controller. */
+uint64_t processes_oom_kills(const char *cgroup);
+
+/* The directory of the running executable. The caller frees it. */
+char *processes_own_directory(void);
+
+#endif

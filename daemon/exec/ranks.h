@@ -1,0 +1,37 @@
+/* ranks — the main processes of a program. */
+#ifndef WAFERD_EXEC_RANKS_H
+#define WAFERD_EXEC_RANKS_H
+
+#include <sys/types.h>
+
+#include "exec/output.h"
+
+struct rank {
+    pid_t pid;                /* 0: it has exited */
+    int status;               /* as waitpid() gave it */
+    int64_t stopped_us;       /* since when a signal has stopped it; 0: it is running */
+    struct stream streams[2]; /* stdout, stderr */
+};
+
+struct ranks {
+    struct rank *items;
+    uint32_t count, alive;
+    const struct rank *first_failure; /* NULL: none has failed */
+    bool has_descendants;             /* ranks, or processes that they left behind */
+};
+
+/* Reserve a free TCP port for the rendezvous until this process exits. -EADDRINUSE */
+int ranks_reserve_port(const Wafer__RunLaunch *launch, unsigned *ret, struct diag *diag);
+
+/* Start all ranks in the current directory. On failure some may be running. */
+int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct start_facts *facts,
+                struct output *output, struct diag *diag);
+
+/* Collect the state changes of all children. */
+void ranks_reap(struct ranks *ranks);
+void ranks_signal(const struct ranks *ranks, int signal);
+
+/* "rank 1 exited with code 2". The caller frees it. */
+char *ranks_describe_failure(const struct ranks *ranks);
+
+#endif

@@ -1,0 +1,76 @@
+/* supervisor_state — shared by the files of the supervisor. Times are CLOCK_BOOTTIME. */
+#ifndef WAFERD_EXEC_SUPERVISOR_STATE_H
+#define WAFERD_EXEC_SUPERVISOR_STATE_H
+
+#include "exec/ranks.h"
+#include "exec/saves.h"
+#include "exec/supervisor.h"
+#include "exec/transfer.h"
+
+enum stage {
+    STAGE_RESTORE,
+    STAGE_RUN,
+    STAGE_DRAIN, /* the processes are gone; their last checkpoint is being stored */
+    STAGE_DONE,
+};
+
+struct supervisor {
+    const struct attempt *attempt;
+    enum stage stage;
+    int64_t started_us, drained_us; /* when STAGE_RUN and STAGE_DRAIN began */
+    struct start_facts facts;
+    struct ranks ranks;
+    struct output output;
+    struct progress progress;
+
+    int agent; /* -1: not connected */
+    bool has_news, is_urgent;
+    int64_t sent_us;
+
+    /* The outcome. The first cause decides. */
+    Wafer__Cause cause;
+    char *detail;
+    Wafer__ProgramExit exit;
+    int signal;
+    uint64_t oom_kills; /* before the start */
+    enum writers writers;
+    bool is_signalled;
+    int64_t kill_us;    /* the end of the grace period; 0: none */
+    int64_t blocked_us; /* when the program last had to wait for us */
+    bool is_frozen, are_stopped;
+    char *suspended; /* why, under checkpoint.on_error: pause */
+
+    struct saves saves;
+    struct save save; /* being uploaded */
+    int64_t save_begun_us, scan_us, retry_us;
+    bool has_last_save, keeps_scratch;
+    struct transfer transfer;
+    uint64_t transfer_number; /* rises to ask the agent for a new one */
+    struct extraction extraction;
+
+    int announce_listener, announcer; /* one client at a time; -1: none */
+    Wafer__Announcement *announcement;
+    int64_t announce_deadline_us;
+    bool save_is_announced;
+};
+
+/* supervisor.c */
+void supervisor_start_ranks(struct supervisor *self);
+/* Kill the job and store nothing more. */
+void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *detail);
+/* Stop or continue all processes, as `is_frozen` and `suspended` say. */
+void supervisor_pause(struct supervisor *self);
+void supervisor_read_output(struct supervisor *self);
+
+/* supervisor_checkpoints.c */
+void checkpoints_on_order(struct supervisor *self, const Wafer__RunOrder *order, int *stream);
+void checkpoints_on_new_agent(struct supervisor *self);
+void checkpoints_on_restored(struct supervisor *self);
+void checkpoints_on_announce(struct supervisor *self);
+void checkpoints_tick(struct supervisor *self);
+
+/* supervisor_status.c */
+void status_send(struct supervisor *self);
+void status_record_end(struct supervisor *self);
+
+#endif

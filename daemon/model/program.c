@@ -1,0 +1,96 @@
+#include "model/program.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "model/limits.h"
+
+bool variable_name_is_valid(const char *name, size_t length)
+{
+    static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_0123456789";
+
+    return length > 0 && length <= LIMIT_KEY_BYTES && strspn(name, allowed) >= length &&
+           !(name[0] >= '0' && name[0] <= '9');
+}
+
+static void check_variables(const struct bind_report *report, const Wafer__Program *program)
+{
+    for (size_t i = 0; i < program->n_env; i++)
+        if (!variable_name_is_valid(program->env[i]->key, strlen(program->env[i]->key)))
+            bind_refuse(report, "program.env",
+                        "\"%.80s\" is not a variable name (letters, digits and _)",
+                        program->env[i]->key);
+    if (program->n_secrets > LIMIT_SECRETS) {
+        bind_refuse(report, "program.secrets", "%zu secrets exceed the limit of %d",
+                    program->n_secrets, LIMIT_SECRETS);
+        return;
+    }
+    for (size_t i = 0; i < program->n_secrets; i++) {
+        const char *name = program->secrets[i];
+        /* The entry is not quoted: it may be the secret itself. */
+        if (!variable_name_is_valid(name, strlen(name)))
+            bind_refuse(report, "program.secrets",
+                        "entry %zu is not a variable name; list names only, never values", i + 1);
+        for (size_t j = 0; j < program->n_env; j++)
+            if (strcmp(program->env[j]->key, name) == 0)
+                bind_refuse(report, "program.env", "%s is a secret; remove it from env", name);
+    }
+}
+
+static void check_limits(const struct bind_report *report, const Wafer__JobSpec *spec)
+{
+    const Wafer__Program *program = spec->program;
+    uint64_t each = program->has_ranks_per_system ? program->ranks_per_system : 1;
+    uint64_t ranks = each * (spec->systems ? spec->systems->count : 1);
+
+    if (each == 0 || ranks > LIMIT_RANKS)
+        bind_refuse(report, "program.ranks_per_system",
+                    "the job would have %" PRIu64 " ranks; it must have 1 to %d", ranks,
+                    LIMIT_RANKS);
+    if (program->steps && program->steps->value == 0)
+        bind_refuse(report, "program.steps", "must be at least 1");
+    if (program->max_log && program->max_log->bytes > LIMIT_LOG_BYTES)
+        bind_refuse(report, "program.max_log", "exceeds the limit of 4G");
+}
+
+static void check_checkpoint(const struct bind_report *report, const Wafer__JobSpec *spec)
+{
+    const Wafer__CheckpointSpec *checkpoint = spec->checkpoint;
+    const struct {
+        const char *field;
+        bool is_set;
+    } keys[] = {
+        { "checkpoint.dir", checkpoint->dir },
+        { "checkpoint.format", checkpoint->has_format },
+        { "checkpoint.marker", checkpoint->marker },
+    };
+
+    for (size_t i = 0; i < ELEMENTS(keys) && !spec->program; i++)
+        if (keys[i].is_set)
+            bind_refuse(report, keys[i].field, "applies only to a job with a program");
+    if (checkpoint->marker && (!*checkpoint->marker || strchr(checkpoint->marker, '/')))
+        bind_refuse(report, "checkpoint.marker", "must be a file name, such as .metadata");
+    if (checkpoint->dir && !*checkpoint->dir)
+        bind_refuse(report, "checkpoint.dir", "must not be empty");
+}
+
+void program_check(const struct bind_report *report, const Wafer__JobSpec *spec)
+{
+    const Wafer__Program *program = spec->program;
+
+    if (spec->checkpoint)
+        check_checkpoint(report, spec);
+    if (!program)
+        return;
+    if ((program->n_command > 0) == (program->script != NULL))
+        bind_refuse(report, "program", "set exactly one of command and script");
+    else if (program->n_command > 0 && !*program->command[0])
+        bind_refuse(report, "program.command", "the name of the executable is empty");
+    if (spec->divergence && spec->divergence->has_spike &&
+        spec->divergence->spike != WAFER__DIVERGENCE_SPEC__ANSWER__ignore)
+        bind_refuse(report, "divergence.spike",
+                    "loss spikes are detected only in modelled workloads; remove this key");
+    check_variables(report, program);
+    check_limits(report, spec);
+}

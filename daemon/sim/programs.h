@@ -1,0 +1,56 @@
+/* programs — the agent's side of real programs: starts a supervisor for each attempt, finds them
+ * again after a restart, and moves their logs and checkpoints to the vault.
+ *
+ * The spool directory holds `lease`, attempts/JOB.TERM.EPOCH (see exec/spool.h) and, without
+ * systemd, the jobs' scratch directories in `work`. */
+#ifndef WAFERD_SIM_PROGRAMS_H
+#define WAFERD_SIM_PROGRAMS_H
+
+#include <systemd/sd-event.h>
+
+#include "base/diag.h"
+#include "run.pb-c.h"
+#include "vault/vault.h"
+
+struct system_variable { /* --env TARGET:NAME=VALUE */
+    char *target;        /* a pool or a system */
+    Wafer__KeyValue variable;
+};
+
+struct programs_config {    /* borrowed */
+    const char *spool;      /* NULL: this agent runs no programs */
+    const char *run_socket; /* of wafer-run.socket; NULL: start wafer-run directly */
+    const char *platforms;  /* the directory `formats` is beside it */
+    uint32_t first_port, last_port;
+    struct system_variable *variables;
+    size_t variable_count;
+};
+
+/* They may be called from within any function below. Messages are borrowed. */
+struct programs_ops {
+    /* An attempt was found in the spool. False: a later attempt of its job is known. */
+    bool (*on_found)(void *userdata, const Wafer__RunLaunch *launch);
+    void (*on_status)(void *userdata, uint64_t job, const Wafer__RunStatus *status);
+    void (*on_checkpoint)(void *userdata, const Wafer__CheckpointReport *report);
+    void (*on_log)(void *userdata, Wafer__LogLines *lines); /* already in the vault */
+    void (*on_unkillable)(void *userdata, uint64_t job);
+};
+
+struct programs;
+
+/* Adopts every attempt in the spool, so call it before registering with the controller. */
+int programs_new(sd_event *event, const struct programs_config *config, struct vault *vault,
+                 const struct programs_ops *ops, void *userdata, struct programs **ret,
+                 struct diag *diag);
+struct programs *programs_free(struct programs *programs); /* the jobs keep running; always NULL */
+OWNED_DEFINE(programs_free, struct programs *);
+
+/* `speed` and `now_us` are those of the cluster clock. A failure arrives through on_status(). */
+void programs_start(struct programs *programs, const Wafer__StartJob *start, const char *pool,
+                    int64_t speed, int64_t now_us);
+void programs_order(struct programs *programs, uint64_t job, const Wafer__RunOrder *order);
+/* Sees each message of the controller, for its acknowledgements. */
+void programs_on_message(struct programs *programs, const Wafer__ToAgent *message);
+void programs_renew(struct programs *programs, int64_t deadline_boottime_us);
+
+#endif

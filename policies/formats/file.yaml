@@ -1,0 +1,17 @@
+# Plain files or directories, such as those of torch.save. Keys: wafer-run(8).
+apiVersion: wafer/v1
+kind: CheckpointFormat
+name: file
+checkpoints:
+  - '(step|iter)[-_=]?([0-9]+).*\.(pt|pth|ckpt|bin|safetensors|npz|pkl|h5|keras|msgpack|tar)$'
+  - '(^|[-_=]|epoch|ckpt|checkpoint)([0-9]+)\.(pt|pth|ckpt|bin|safetensors|npz|pkl|h5|keras|msgpack|pth\.tar)$'
+  - '^(step|iter|epoch|ckpt|checkpoint|global_step)[-_=]?([0-9]+)$'
+  - '\.(pt|pth|ckpt|bin|safetensors|npz|pkl|h5|keras|msgpack|tar)$'
+needs_progress: true            # a failed torch.save leaves a closed, valid file without data
+progress:
+  - pattern: '(^|[^[:alpha:]/])([Ss]tep|[Ii]ter|[Ii]teration)["'']?[ =:]+([0-9]+)( ?/ ?([0-9]+))?'
+    groups: [skip, skip, step, skip, total]
+  - pattern: '(^|[^[:alpha:]_/ ] *|[Tt]rain[_/ ])[Ll]oss["'']?[ =:]+([-+.0-9]+|[Nn]a[Nn]\b|inf\b)'
+    groups: [skip, loss]
+  - pattern: '([Ee]val|[Vv]al|[Vv]alidation)[_/ ][Ll]oss["'']?[ =:]+([-+.0-9]+)'
+    groups: [skip, eval_loss]
