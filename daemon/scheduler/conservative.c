@@ -207,6 +207,24 @@ static void plan_new(const struct pass *pass)
     }
 }
 
+/* The entry's reservation is due, but a job is overrunning there. Start it in another domain that
+ * has room beside all reservations. */
+static void start_elsewhere(const struct pass *pass, struct schedule_entry *entry)
+{
+    struct scheduler *scheduler = pass->scheduler;
+
+    for (size_t i = 0; i < scheduler->domain_count; i++) {
+        const struct domain *domain = &scheduler->domains[i];
+        if (domain->idle < entry->systems ||
+            profile_least(&domain->profile, pass->now_us, later_us(pass->now_us, entry->limit_us)) <
+                entry->systems)
+            continue;
+        scheduler->roomier = true;
+        pass_start(pass, entry, i);
+        return;
+    }
+}
+
 static void start_due(const struct pass *pass)
 {
     struct scheduler *scheduler = pass->scheduler;
@@ -229,6 +247,8 @@ static void start_due(const struct pass *pass)
         struct schedule_entry *entry = scheduler->candidates[i];
         if (scheduler->domains[entry->domain].idle >= entry->systems)
             pass_start(pass, entry, entry->domain);
+        else
+            start_elsewhere(pass, entry);
     }
 }
 

@@ -191,6 +191,9 @@ void account_charge(struct core *core, const struct job *job, const Wafer__JobSt
     int64_t from_us = state->granted_us;
     int64_t cost_micro = job_used(next)->cost_micro - job_used(state)->cost_micro;
 
+    for (int kind = 0; until_us < core->now_us && kind < QUOTA_KINDS; kind++)
+        if (job->account->quotas[kind])
+            meter_lower(core, job->account->quotas[kind]);
     if (!state->has_granted_us || until_us <= from_us)
         return;
     struct account *account = account_get(core, project_of(job), state->uid, pool_of(core, job));
@@ -213,9 +216,6 @@ void account_charge(struct core *core, const struct job *job, const Wafer__JobSt
         rehash(core, account, day);
     }
     forget_old(core, account);
-    for (int kind = 0; until_us < core->now_us && kind < QUOTA_KINDS; kind++)
-        if (account->quotas[kind])
-            meter_lower(core, account->quotas[kind]);
 }
 
 void account_load(struct core *core, const Wafer__UsageState *state)
