@@ -229,6 +229,23 @@ static void make_update(struct world *world, Wafer__Request *request, uint64_t j
     update->n_set = 1;
 }
 
+/* The owner of a running job asks for more time. */
+static void make_extension(struct world *world, Wafer__Request *request, uid_t uid, uint64_t id)
+{
+    const struct ledger *ledger = &world->controller.ledger;
+    Wafer__UpdateRequest *update = BODY(request, UPDATE, update, Wafer__UpdateRequest);
+
+    for (uint64_t other = 1; other <= ledger->last_job; other++) {
+        const struct ledger_job *job = ledger_job(ledger, other);
+        if (job && job->state->uid == uid && job->state->n_systems)
+            id = other;
+    }
+    update->target = target(id);
+    update->set = memory_new(sizeof(*update->set));
+    update->set[update->n_set++] =
+        text_format("limit=%llds", (long long)world_while(world, 10, 90));
+}
+
 /* A dense world has so many jobs and no more; a sparse one so many at a time. */
 static bool may_submit(const struct world *world)
 {
@@ -243,7 +260,7 @@ static Wafer__Request *make(struct world *world, uid_t uid)
     Wafer__Request *request = MESSAGE_NEW(Wafer__Request, request);
     uint64_t job = some_job(world);
 
-    switch (world_below(world, 26)) {
+    switch (world_below(world, 27)) {
     case 0: {
         Wafer__CancelRequest *cancel = BODY(request, CANCEL, cancel, Wafer__CancelRequest);
         cancel->target = target(job);
@@ -291,6 +308,7 @@ static Wafer__Request *make(struct world *world, uid_t uid)
     case 16: BODY(request, SYSTEM_LIST, system_list, Wafer__SystemListRequest); break;
     case 17: make_reservation(world, request); break;
     case 18: make_update(world, request, job); break;
+    case 19: make_extension(world, request, uid, job); break;
     default:
         if (may_submit(world))
             make_submit(world, request);

@@ -8,6 +8,7 @@
 #include "controller.h"
 #include "engine/effects.h"
 #include "model/job.h"
+#include "scheduling.h"
 #include "store/frame.h"
 
 #define ALL_EVERY 1000 /* steps: then everything is looked at, whether or not a step touched it */
@@ -340,13 +341,18 @@ void controller_step(struct world *world, struct input *input)
     input->mono_us = world->now_us - world->controller.boot_us;
     if (world->story)
         story_tell(world->story, &world->controller.ledger, input, world->ahead_us);
+    struct audit audit = { .core = world->controller.core, .quotas = site_quotas(world) };
+    audit_before(&audit, input);
     core_step(world->controller.core, input, &records, &effects);
+    audit_after(&audit, input, &records);
     if (input->type == INPUT_AGENT && input->agent.message->report)
         check_repeats(world, input->agent.message->report, &records, &effects);
     if (world->story)
         story_follow(world->story, core_sequence(world->controller.core),
                      core_next_job(world->controller.core) - 1);
     controller_follow(world, &records, &effects);
+    if (audit.failure)
+        world_fail(world, "%s", audit.failure);
 }
 
 void controller_next(const struct world *world, int64_t *ret_us)

@@ -4,10 +4,12 @@
 
 #include "core/job/dependencies.h"
 #include "core/job/retention.h"
+#include "core/placement/promises.h"
 #include "core/placement/schedule.h"
 #include "core/usage/quotas.h"
 #include "engine/metrics.h"
 #include "engine/training.h"
+#include "model/calendar.h"
 
 const struct guard_entry guards[GUARDS] = {
     [GUARD_FENCE] = { .name = "fence",
@@ -45,6 +47,11 @@ const struct guard_entry guards[GUARDS] = {
     [GUARD_UNREADABLE] = { .name = "unreadable",
                            .says = "what could not be read is not started from again",
                            .rare = true },
+    [GUARD_STRANDED] = { .name = "stranded", .says = "a job in a stopped queue reserves no quota" },
+    [GUARD_OVERTAKE] = { .name = "overtake", .says = "a job takes capacity from lower priorities" },
+    [GUARD_BUDGET] = { .name = "budget", .says = "running jobs stop at a hard budget" },
+    [GUARD_EXTENSION] = { .name = "extension", .says = "an owner's extension breaks no promise" },
+    [GUARD_OVERLAP] = { .name = "overlap", .says = "reservations overlap only by force" },
     [GUARD_CURSOR] = { .name = "cursor",
                        .says = "the place in the data comes back with the weights" },
     [GUARD_METRICS] = { .name = "metrics",
@@ -173,6 +180,37 @@ GUARDED(void, checkpoint_begun_lost, struct core *core, struct job *job)
 GUARDED(bool, checkpoint_unreadable, struct core *core, struct job *job, const char *why)
 {
     return gone == GUARD_UNREADABLE || __real_checkpoint_unreadable(core, job, why);
+}
+
+GUARDED(bool, quotas_limit, const struct job *job)
+{
+    return gone != GUARD_STRANDED && __real_quotas_limit(job);
+}
+
+GUARDED(bool, overtake_one, struct core *core, struct pool *pool, bool has_passed)
+{
+    /* Borrowing would hide a stranded job's hold on a quota. */
+    if (gone == GUARD_STRANDED && !core->preempt.of && list_is_empty(&core->claims))
+        return false;
+    return gone != GUARD_OVERTAKE && __real_overtake_one(core, pool, has_passed);
+}
+
+GUARDED(void, meters_enforce, struct core *core)
+{
+    if (gone != GUARD_BUDGET)
+        __real_meters_enforce(core);
+}
+
+GUARDED(char *, promises_broken_by, const struct core *core, const struct extension *extension)
+{
+    return gone == GUARD_EXTENSION ? NULL : __real_promises_broken_by(core, extension);
+}
+
+GUARDED(bool, calendar_overlap, const Wafer__Calendar *a, const struct zone *a_zone,
+        const Wafer__Calendar *b, const struct zone *b_zone, int64_t now_us,
+        Wafer__WindowState *ret)
+{
+    return gone != GUARD_OVERLAP && __real_calendar_overlap(a, a_zone, b, b_zone, now_us, ret);
 }
 
 GUARDED(void, training_load, struct training *training, const uint8_t *const *shards,

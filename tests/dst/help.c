@@ -48,6 +48,11 @@ static const struct {
     { "I26 a fallback is one recorded move", "ledger.c, oracle.c", NULL },
     { "I27 what fails often is quarantined, and then not granted", "ledger.c", NULL },
     { "I28 no detector destroys data", "ledger.c", "what stays, stays whoever asks" },
+    { "I29 a job that cannot run blocks no job that can", "scheduling.c",
+      "not in pools with groups or reservations" },
+    { "I30 capacity goes to the highest priority that can use it", "scheduling.c",
+      "not in pools with groups or reservations" },
+    { "I31 reserved starts, reservations and hard budgets hold", "scheduling.c", NULL },
 };
 
 void help_print(void)

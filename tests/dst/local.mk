@@ -13,6 +13,7 @@ tests_dst_dst_SOURCES = \
   tests/dst/ledger.c tests/dst/ledger.h \
   tests/dst/oracle.c \
   tests/dst/recovery.c \
+  tests/dst/scheduling.c tests/dst/scheduling.h \
   tests/dst/scratch.c tests/dst/scratch.h \
   tests/dst/shrink.c tests/dst/shrink.h \
   tests/dst/site.c \
@@ -34,6 +35,7 @@ tests_dst_guarded = \
   _mark_point \
   attempt_send_start \
   attempt_send_stop \
+  calendar_overlap \
   checkpoint_begun_lost \
   checkpoint_is_awaited \
   checkpoint_is_origin \
@@ -45,7 +47,11 @@ tests_dst_guarded = \
   deliveries_recover \
   dependency_open \
   effect_checkpoint \
+  meters_enforce \
   metrics_load \
+  overtake_one \
+  promises_broken_by \
+  quotas_limit \
   retention_decide \
   schedule_count \
   training_load

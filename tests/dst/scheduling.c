@@ -1,0 +1,268 @@
+/* The scheduling invariants I29 to I31. They count systems and jobs afresh, and use neither the
+ * scheduler's queue nor the quota counters. */
+#include "scheduling.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/later.h"
+#include "base/memory.h"
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
+#include "core/explain/forecast.h"
+#include "core/job/attempts.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule_inside.h"
+#include "core/state/state.h"
+#include "core/usage/accounts.h"
+
+static void fail(struct audit *audit, char *text)
+{
+    if (audit->failure)
+        free(text);
+    else
+        audit->failure = text;
+}
+
+static uint32_t priority_of(const struct job *job)
+{
+    return job->spec->terms.priority;
+}
+
+static bool is_stopping(const struct job *job)
+{
+    return job->state.state == WAFER__JOB__STATE__STOPPING;
+}
+
+static bool has_spent_budget(const struct audit *audit, uid_t uid)
+{
+    const struct core *core = audit->core;
+    const struct quota_rules quotas = audit->quotas;
+    const struct quota_limits *limits = &quotas.items->limits;
+    const struct account_filter filter = { .of_user = true, .uid = uid };
+
+    if (!quotas.count || !limits->currency)
+        return false;
+    int64_t tomorrow_us = core->now_us + DAY_US;
+    return accounts_sum(core, &filter, tomorrow_us - limits->system_days * DAY_US).system_us >=
+               limits->system_us ||
+           accounts_sum(core, &filter, tomorrow_us - limits->budget_days * DAY_US).cost_micro >=
+               limits->budget_micro;
+}
+
+/* ---- I29, I30 ---- */
+
+/* Whether the job waits only for other jobs to end. */
+static bool is_eligible(const struct audit *audit, const struct job *job)
+{
+    const struct core *core = audit->core;
+
+    if (job->state.state != WAFER__JOB__STATE__PENDING)
+        return false;
+    const struct pool *pool = job_pool(core, job);
+    return !pool->stopped && !schedule_bar(core, job, pool) &&
+           (schedule_systems_for(core, job) <= schedule_widest(core, pool).expected ||
+            schedule_shrinks_us(core, job) < INT64_MAX) &&
+           !has_spent_budget(audit, job->state.uid);
+}
+
+/* Whether `job` is entitled to what `holder` holds or claims. `holder` may be NULL. */
+static bool yields(const struct core *core, const struct job *holder, const struct job *job)
+{
+    if (!holder || holder->has_claim)
+        return !holder || priority_of(holder) > priority_of(job);
+    return core->preempt.of && priority_of(job) <= core->preempt.by &&
+           (is_stopping(holder) || priority_of(holder) >= core->preempt.of);
+}
+
+/* Whether one host has enough systems that the job is entitled to now, or may get by `by_us`. */
+static bool has_systems(const struct core *core, const struct job *job, int64_t by_us)
+{
+    for (size_t i = 0; i < core->host_count; i++) {
+        uint32_t count = 0;
+        list_foreach (&core->hosts[i]->systems, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, host_link);
+            const struct job *holder = system->claim ? system->claim->job : system->job;
+            if (system->pool != job_pool(core, job))
+                continue;
+            if (by_us > core->now_us)
+                count += !holder || holder->has_claim || yields(core, holder, job) ||
+                         holder->entry.end_us <= by_us;
+            else
+                count += host_answers(system->host) && system_is_healthy(system) &&
+                         !system->is_spare && yields(core, holder, job);
+        }
+        if (count && count >= schedule_systems_for(core, job))
+            return true;
+    }
+    return false;
+}
+
+static bool has_quota(const struct audit *audit, const struct job *job)
+{
+    const struct core *core = audit->core;
+    const struct quota_rules quotas = audit->quotas;
+    uint32_t systems = schedule_systems_for(core, job);
+    size_t cursor = 0;
+
+    for (const struct job *other; (other = ids_next(&core->jobs, &cursor));)
+        if (other->state.uid == job->state.uid && (other->has_claim || job_has_systems(other)) &&
+            !yields(core, other, job))
+            systems += other->entry.systems;
+    return !quotas.count || systems <= quotas.items->limits.systems;
+}
+
+/* Whether the urgent `job` could preempt and finish before `other` can possibly start. */
+static bool ends_before(const struct core *core, const struct job *job, const struct job *other)
+{
+    int64_t start_us = core->now_us;
+    size_t cursor = 0;
+
+    if (!preemption_is_urgent(core, job) || schedule_is_put_off(core, job) ||
+        scheduler_rules(job_pool(core, job)->scheduler)->backfill == SCHEDULE_BACKFILL_NONE)
+        return false;
+    for (const struct job *victim; (victim = ids_next(&core->jobs, &cursor));) {
+        int64_t gone_us = is_stopping(victim) ? victim->entry.end_us
+                                              : later_us(core->now_us, job_grace_us(victim));
+        if (job_has_systems(victim) && gone_us > start_us)
+            start_us = gone_us;
+    }
+    return !has_systems(core, other, later_us(start_us, job->entry.limit_us));
+}
+
+/* Whether an eligible job of the same or a higher priority competes for its systems or quota. */
+static bool has_rival(const struct audit *audit, const struct job *job)
+{
+    const struct core *core = audit->core;
+    size_t cursor = 0;
+
+    /* Under conservative backfill, a job whose reserved systems are late does not take over the
+     * reservations of others. */
+    if (job->entry.chunk && job->entry.planned_us <= core->now_us &&
+        scheduler_count(job_pool(core, job)->scheduler) > 1)
+        return true;
+    for (const struct job *other; (other = ids_next(&core->jobs, &cursor));) {
+        if (other == job || priority_of(other) > priority_of(job) || !is_eligible(audit, other))
+            continue;
+        if ((other->state.uid == job->state.uid && audit->quotas.count) ||
+            (job_pool(core, other) == job_pool(core, job) && !ends_before(core, job, other)))
+            return true;
+    }
+    return false;
+}
+
+static void check_pending(struct audit *audit, const struct job *job)
+{
+    const struct core *core = audit->core;
+
+    if (job->entry.choice || job_pool(core, job)->is_laned ||
+        !has_systems(core, job, core->now_us) || !is_eligible(audit, job) ||
+        !has_quota(audit, job) || has_rival(audit, job))
+        return;
+    fail(audit, text_format("job %" PRIu64
+                            " is blocked only by jobs that are ineligible or have a lower priority",
+                            job->state.id));
+}
+
+/* ---- I31 ---- */
+
+static void check_running(struct audit *audit, const struct job *job)
+{
+    if (!is_stopping(job) && host_answers(job_host(audit->core, job)) &&
+        has_spent_budget(audit, job->state.uid))
+        fail(audit,
+             text_format("job %" PRIu64 " keeps running beyond a hard budget", job->state.id));
+}
+
+static size_t windows_between(const struct system *system, int64_t from_us, int64_t until_us)
+{
+    const struct reserved_windows windows = reserved_windows_of(system);
+    size_t count = 0;
+
+    for (size_t i = 0; i < windows.count; i++)
+        count += windows.items[i].from_us < until_us && windows.items[i].until_us > from_us;
+    return count;
+}
+
+static void check_reservation(struct audit *audit, const Wafer__ReservationState *made)
+{
+    const struct core *core = audit->core;
+    size_t cursor = 0;
+
+    for (const struct system *system; (system = map_next(&core->systems, &cursor));)
+        if (reserved_covers(reserved_named(core, made->name), system) &&
+            windows_between(system, made->windows[0]->from_us, made->windows[0]->until_us) > 1)
+            fail(audit, text_format("reservation %s overlaps another without force", made->name));
+}
+
+static struct commitments commitments_of(const struct core *core, uint64_t id)
+{
+    const struct job *job = core_job(core, id);
+
+    if (!job || !job_has_systems(job))
+        return (struct commitments){ .job = 0 };
+    struct commitments found = { .job = id, .end_us = job->entry.end_us };
+    const struct schedule_entry *first = scheduler_first(job_pool(core, job)->scheduler);
+    if (first && !first->choice) {
+        const struct job *head = CONTAINER_OF(first, const struct job, entry);
+        found.head = head->state.id;
+        found.head_start_us = forecast_start(core, head);
+        forecast_forget(core->forecast);
+    }
+    return found;
+}
+
+void audit_before(struct audit *audit, const struct input *input)
+{
+    int64_t due_us, mono_us;
+
+    if (input->type != INPUT_REQUEST || input->request.subject.uid == 0 ||
+        input->request.message->body_case != WAFER__REQUEST__BODY_UPDATE)
+        return;
+    struct commitments found =
+        commitments_of(audit->core, input->request.message->update->target->job);
+    core_next(audit->core, &due_us, &mono_us);
+    if (due_us <= input->time_us || found.head_start_us <= input->time_us)
+        found.head = 0; /* the plan is out of date */
+    audit->before = found;
+}
+
+static void check_extension(struct audit *audit, const struct commitments *before,
+                            bool is_only_change)
+{
+    const struct core *core = audit->core;
+    const struct commitments after = commitments_of(core, before->job);
+    const struct job *job = core_job(core, before->job);
+
+    if (!after.job || is_stopping(job) || after.end_us <= before->end_us)
+        return;
+    for (size_t i = 0; i < job->state.n_systems; i++)
+        if (windows_between(core_system(core, job->state.systems[i]), before->end_us, after.end_us))
+            fail(audit, text_format("job %" PRIu64 " was extended into a reservation", after.job));
+    if (is_only_change && after.head == before->head && after.head_start_us > before->head_start_us)
+        fail(audit, text_format("the extension of job %" PRIu64 " delays job %" PRIu64, after.job,
+                                after.head));
+}
+
+void audit_after(struct audit *audit, const struct input *input, const struct records *records)
+{
+    const struct core *core = audit->core;
+    int64_t due_us, mono_us;
+    size_t cursor = 0;
+
+    if (audit->before.job)
+        check_extension(audit, &audit->before, records->count == 1);
+    if (input->type == INPUT_REQUEST && records->count &&
+        records->items[0]->kind == WAFER__RECORD_KIND__RESERVATION_CHANGED &&
+        !input->request.message->reservation_new->force)
+        check_reservation(audit, records->items[0]->reservation);
+    core_next(core, &due_us, &mono_us);
+    if ((!records->count && input->type != INPUT_TIMER) || core->journal_full ||
+        due_us <= core->now_us)
+        return; /* nothing has changed, or the core has not finished reacting */
+    for (const struct job *job; (job = ids_next(&core->jobs, &cursor));)
+        if (job_has_systems(job))
+            check_running(audit, job);
+        else if (job->state.state == WAFER__JOB__STATE__PENDING)
+            check_pending(audit, job);
+}
