@@ -11,8 +11,8 @@
 enum statement { FIND_BUCKET, ADD_BUCKET, COUNT, ADD_JOB, STATEMENTS };
 
 static const char *const sql[STATEMENTS] = {
-    [FIND_BUCKET] = "SELECT number FROM job_bucket"
-                    " WHERE (uid, project, class, state, queue) = (?1, ?2, ?3, ?4, ?5)",
+    [FIND_BUCKET] = ("SELECT number FROM job_bucket"
+                     " WHERE (uid, project, class, state, queue) = (?1, ?2, ?3, ?4, ?5)"),
     [ADD_BUCKET] = "INSERT INTO job_bucket VALUES (NULL, ?1, ?2, ?3, ?4, ?5, 0)",
     [COUNT] = "UPDATE job_bucket SET count = count + ?2 WHERE number = ?1",
     [ADD_JOB] = "INSERT INTO job_index VALUES (?1, ?2, ?3, ?4)",
