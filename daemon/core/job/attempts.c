@@ -175,13 +175,15 @@ void attempt_send_start(struct core *core, struct job *job)
 
 void attempt_started(struct core *core, struct job *job, int64_t told_us)
 {
-    if (job->state.state != WAFER__JOB__STATE__STARTING)
+    if (!job_has_systems(job) || job->state.has_started_us)
         return;
     Wafer__JobState next = job->state;
     int64_t started_us = host_told_us(core, told_us, next.granted_us);
     owned(free) char *text = text_format("attempt %u", job->state.attempt + 1);
 
-    next.state = WAFER__JOB__STATE__RUNNING;
+    /* A job that was told to stop before its start was reported has run all the same. */
+    if (next.state == WAFER__JOB__STATE__STARTING)
+        next.state = WAFER__JOB__STATE__RUNNING;
     next.attempt++;
     UNSET(&next, launch_refusals);
     SET(&next, started_us, started_us);
