@@ -18,6 +18,7 @@
 #include "model/limits.h"
 #include "net/hello.h"
 #include "runtime/daemon.h"
+#include "vault/anchor.h"
 
 #define LOCK_WAIT_MS  2000
 #define LOCK_PAUSE_MS 50
@@ -167,7 +168,18 @@ static int read_boot_id(char ret[static 64], struct diag *diag)
     return 0;
 }
 
-static int set_clock(struct daemon *daemon, int64_t newest_us, struct diag *diag)
+/* Only a later restore needs the anchor, so a failure does not stop the start. */
+static void save_anchor(struct daemon *daemon)
+{
+    Wafer__ClockState state;
+    struct diag diag;
+
+    clock_state(&daemon->clock, &state);
+    if (vault_anchor_write(daemon->vault, &state, &diag) < 0)
+        log_warning("%s", diag.text);
+}
+
+static int set_clock(struct daemon *daemon, int64_t newest_us, bool is_copy, struct diag *diag)
 {
     const struct settings *settings = daemon->settings;
     struct timespec wall;
@@ -187,7 +199,12 @@ static int set_clock(struct daemon *daemon, int64_t newest_us, struct diag *diag
         .may_freeze = settings->dev,
         .stood_still = settings->dev && !dev_systems_are_alive(settings->state_dir),
     };
+    Wafer__ClockState *saved = is_copy ? vault_anchor_read(daemon->vault) : NULL;
+    if (saved && (!start.journaled || saved->cluster_us > start.journaled->cluster_us))
+        start.journaled = saved;
     int64_t behind_us = clock_begin(&daemon->clock, &start);
+    wafer__clock_state__free_unpacked(saved, NULL);
+    save_anchor(daemon);
     if (behind_us > SECOND_US && settings->speed == 1) {
         char text[TIMESTAMP_TEXT_SIZE];
         timestamp_format(daemon->clock.cluster_us / SECOND_US * SECOND_US, text);
@@ -268,7 +285,7 @@ int startup(struct daemon *daemon, struct diag *diag)
     if (r >= 0)
         r = restore_prepare(daemon, &is_copy, diag);
     if (r >= 0)
-        r = set_clock(daemon, loading.newest_us, diag);
+        r = set_clock(daemon, loading.newest_us, is_copy, diag);
     if (r >= 0 && is_copy)
         r = restore_begin(daemon, diag);
     if (r >= 0)
