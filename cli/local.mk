@@ -2,6 +2,7 @@
 noinst_LIBRARIES += libcli.a
 libcli_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -DHELPERDIR='"$(libexecdir)/waferd"'
 libcli_a_SOURCES = \
+  cli/client/attach.c cli/client/attach.h \
   cli/client/connection.c cli/client/connection.h \
   cli/client/follow.c cli/client/follow.h \
   cli/client/helper.c cli/client/helper.h \
@@ -12,6 +13,7 @@ libcli_a_SOURCES = \
   cli/client/submission.c cli/client/submission.h \
   cli/client/targets.c cli/client/targets.h \
   cli/client/watch.c cli/client/watch.h \
+  cli/cmd/announce.c \
   cli/cmd/change.c \
   cli/cmd/checkpoint.c \
   cli/cmd/completion.c \
@@ -25,6 +27,7 @@ libcli_a_SOURCES = \
   cli/cmd/list.c \
   cli/cmd/logs.c \
   cli/cmd/plan.c cli/cmd/plan_page.h \
+  cli/cmd/program_spec.c cli/cmd/program_spec.h \
   cli/cmd/proxy.c \
   cli/cmd/queue.c \
   cli/cmd/quota.c \
@@ -70,7 +73,7 @@ libcli_a_SOURCES = \
   cli/view/progress.c cli/view/progress.h \
   cli/view/top_frame.c cli/view/top_frame.h
 
-CLI_LIBS = libcli.a $(NET_LIBS) $(MODEL_LIBS)
+CLI_LIBS = libcli.a libckptarchive.a $(NET_LIBS) $(MODEL_LIBS)
 
 bin_PROGRAMS += wafer
 wafer_CPPFLAGS = $(libcli_a_CPPFLAGS)

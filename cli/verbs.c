@@ -37,6 +37,20 @@ const struct flag flags[FLAGS] = {
     [FLAG_WAIT] = { "wait", 0, NULL, false, "wait for the end and exit with its outcome" },
     [FLAG_FOLLOW_JOB] = { "follow", 'f', NULL, false, "show progress until the end, as --wait" },
     [FLAG_PLAN] = { "plan", 0, NULL, false, "only tell what would become of it, as 'wafer plan'" },
+    [FLAG_DETACH] = { "detach", 'd', NULL, false, "only submit the job" },
+    [FLAG_CHECKPOINT_FORMAT] = { "checkpoint-format", 0, "NAME", false,
+                                 "hf, lightning, dcp, modelzoo or file" },
+    [FLAG_RESUME_ARGS] = { "resume-args", 0, "WORDS", false,
+                           "arguments to append when the program resumes" },
+    [FLAG_RANKS_PER_SYSTEM] = { "ranks-per-system", 0, "N", false,
+                                "processes on each system (default 1)" },
+    [FLAG_LAUNCH] = { "launch", 0, "MODE", false, "per_rank (default), or per_host for torchrun" },
+    [FLAG_FALLBACK] = { "fallback", 0, "POOL", false, "the pool that the job may fall back to" },
+    [FLAG_ENV] = { "env", 0, "NAME[=VALUE]", false, "set or pass on a variable; may be repeated" },
+    [FLAG_SECRET] = { "secret", 0, "NAME", false,
+                      "pass on a variable without recording it; may be repeated" },
+    [FLAG_STEP] = { "step", 0, "N", false, "the training step that the checkpoint holds" },
+    [FLAG_RANK] = { "rank", 0, "N", false, "only the output of this rank of a program" },
     [FLAG_MINE] = { "mine", 0, NULL, false, "your own jobs (default)" },
     [FLAG_ALL_USERS] = { "all-users", 0, NULL, false, "jobs of everybody" },
     [FLAG_ALL] = { "all", 0, NULL, false, "ended jobs too" },
@@ -130,13 +144,23 @@ const struct flag flags[FLAGS] = {
 
 #define ANY_NUMBER 100000
 
+#define SUBMIT_FLAGS                                                                               \
+    (TAKES(FLAG_SET) | TAKES(FLAG_NAME) | TAKES(FLAG_QUEUE) | TAKES(FLAG_PRIORITY) |               \
+     TAKES(FLAG_SYSTEMS) | TAKES(FLAG_LIMIT) | TAKES(FLAG_ARRAY) | TAKES(FLAG_KEY) |               \
+     TAKES(FLAG_HOLD) | TAKES(FLAG_WAIT) | TAKES(FLAG_FOLLOW_JOB) | TAKES(FLAG_BEGIN) |            \
+     TAKES(FLAG_DEADLINE) | TAKES(FLAG_AFTER) | TAKES(FLAG_RESERVATION) | TAKES(FLAG_PLAN))
+
 const struct verb verbs[] = {
-    { NULL, "submit", "FILE|-", 1, 1,
-      TAKES(FLAG_SET) | TAKES(FLAG_NAME) | TAKES(FLAG_QUEUE) | TAKES(FLAG_PRIORITY) |
-          TAKES(FLAG_SYSTEMS) | TAKES(FLAG_LIMIT) | TAKES(FLAG_ARRAY) | TAKES(FLAG_KEY) |
-          TAKES(FLAG_HOLD) | TAKES(FLAG_WAIT) | TAKES(FLAG_FOLLOW_JOB) | TAKES(FLAG_BEGIN) |
-          TAKES(FLAG_DEADLINE) | TAKES(FLAG_AFTER) | TAKES(FLAG_RESERVATION) | TAKES(FLAG_PLAN),
-      "hand in a job file",
+    { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,
+      SUBMIT_FLAGS | TAKES(FLAG_DETACH) | TAKES(FLAG_CHECKPOINT_FORMAT) | TAKES(FLAG_RESUME_ARGS) |
+          TAKES(FLAG_RANKS_PER_SYSTEM) | TAKES(FLAG_LAUNCH) | TAKES(FLAG_FALLBACK) |
+          TAKES(FLAG_ENV) | TAKES(FLAG_SECRET) | TAKES(FLAG_PROPAGATE_EXIT),
+      "run a program as a job and stream its output",
+      "Flags come before PROGRAM. The job uses the current directory and PATH, and saves its\n"
+      "checkpoints in ${WAFER_CKPT_DIR}. The exit status is the job's outcome. Ctrl-C cancels\n"
+      "the job. See wafer-run(1).\n",
+      run_submit },
+    { NULL, "submit", "FILE|-", 1, 1, SUBMIT_FLAGS, "hand in a job file",
       "FILE is a job file, wafer-job(5); - reads it from standard input. Ctrl-C during --wait or\n"
       "--follow leaves the job running.\n",
       run_submit },
@@ -165,7 +189,7 @@ const struct verb verbs[] = {
       run_top },
     { NULL, "logs", "ID", 1, 1,
       TAKES(FLAG_FOLLOW) | TAKES(FLAG_TAIL) | TAKES(FLAG_ATTEMPT) | TAKES(FLAG_RAW) |
-          TAKES(FLAG_SINCE) | TAKES(FLAG_STREAM) | TAKES(FLAG_TIMESTAMPS),
+          TAKES(FLAG_SINCE) | TAKES(FLAG_STREAM) | TAKES(FLAG_RANK) | TAKES(FLAG_TIMESTAMPS),
       "what a job printed", "-f ends with the job and exits with its outcome.\n", run_logs },
     { NULL, "events", "[ID]", 0, 1,
       TAKES(FLAG_FOLLOW) | TAKES(FLAG_COUNT) | TAKES(FLAG_SINCE) | TAKES(FLAG_BEFORE) |
@@ -223,8 +247,13 @@ const struct verb verbs[] = {
     { "ckpt", "unpin", "CKPT...", 1, ANY_NUMBER, 0, "let retention decide again", NULL,
       run_ckpt_unpin },
     { "ckpt", "export", "CKPT DIR", 2, 2, 0, "copy a checkpoint into a new directory",
-      "DIR gets its shards, and manifest.json, which says what they are. wafer-ckpt(1).\n",
+      "CKPT is JOB@STEP, or a job for its newest checkpoint. DIR gets a program's original\n"
+      "files, or the shards and manifest.json of a modelled workload. See wafer-ckpt(1).\n",
       run_ckpt_export },
+    { "ckpt", "announce", "PATH", 1, 1, TAKES(FLAG_STEP),
+      "store a checkpoint, from inside a running program",
+      "PATH is a file or directory. The command returns once the program may overwrite it.\n",
+      run_ckpt_announce },
     { "ckpt", "prune", "ID", 1, 1, TAKES(FLAG_DRY_RUN),
       "delete what neither checkpoint.keep nor a pin keeps", NULL, run_ckpt_prune },
     { "system", "ls", NULL, 0, 0, TAKES(FLAG_FIRST) | TAKES(FLAG_SORT) | TAKES(FLAG_WATCH),

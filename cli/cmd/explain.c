@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
+#include "cli/client/attach.h"
 #include "cli/client/connection.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
@@ -113,6 +114,7 @@ static void print_page(const struct command *command, const Wafer__Explanation *
     explanation_print_checks(command, explanation, false, "not because");
     print_start(command, explanation);
     print_attempts(command, explanation);
+    job_page_stderr(command, explanation->job);
     job_page_unsaved(command, "checkpoint", explanation->job);
     explanation_print_advice(command, explanation, "you can");
 }
@@ -205,6 +207,7 @@ int run_explain(const struct command *command)
     if (exit)
         return exit;
     user_fill(response->explanation->job);
+    attach_stderr_tail(command, response->explanation->job);
     item.schema = (char *)"wafer.explain/v1";
     item.item = response->explanation;
     if (output_document(command, &item.base))

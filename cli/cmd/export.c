@@ -7,8 +7,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "archive/archive.h"
+#include "archive/files.h"
 #include "base/cleanup.h"
 #include "base/digest.h"
+#include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
@@ -27,7 +30,7 @@ struct export
     const char *dir;
     Wafer__CheckpointTarget target;
     Wafer__Manifest *manifest;
-    uint32_t files; /* that were begun */
+    struct extraction *extraction; /* of a program's files; NULL: shards are copied as they are */
 };
 
 static char *file_path(const struct export *export, uint32_t file)
@@ -61,6 +64,14 @@ static int cannot_write(const struct export *export, const char *path)
 static int write_bytes(const struct export *export, const char *path, int fd, const void *bytes,
                        size_t length)
 {
+    struct diag diag;
+
+    if (export->extraction) {
+        int r = extraction_feed(export->extraction, bytes, length, &diag);
+        return r < 0 ? message_fail(export->command, r == -EBADMSG ? EXIT_IO : EXIT_CANNOT_CREATE,
+                                    "%s", diag.text)
+                     : 0;
+    }
     for (const char *rest = bytes, *end = rest + length; rest < end;) {
         ssize_t n = write(fd, rest, (size_t)(end - rest));
         if (n < 0)
@@ -113,13 +124,11 @@ static int write_files(struct export *export)
 {
     uint32_t shards = (uint32_t) export->manifest->checkpoint->n_shards;
 
-    while (export->files <= shards) {
-        uint32_t file = export->files;
+    for (uint32_t file = 0; file <= shards; file++) {
         owned(free) char *path = file_path(export, file);
         owned(fd_close) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
         if (fd < 0)
             return cannot_write(export, path);
-        export->files++;
         int exit =
             file < shards ? copy_shard(export, file, path, fd) : write_manifest(export, path, fd);
         if (exit)
@@ -130,13 +139,67 @@ static int write_files(struct export *export)
     return 0;
 }
 
-static void remove_files(const struct export *export)
+static int extract_files(struct export *export)
 {
-    for (uint32_t i = 0; i < export->files; i++) {
-        owned(free) char *path = file_path(export, i);
-        unlink(path);
+    owned(fd_close) int root = open(export->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct extraction extraction;
+    int exit = root < 0 ? cannot_write(export, export->dir) : 0;
+
+    extraction_init(&extraction, root, true);
+    export->extraction = &extraction;
+    for (uint32_t i = 0; !exit && i < export->manifest->checkpoint->n_shards; i++)
+        exit = copy_shard(export, i, export->dir, -1);
+    if (!exit && !extraction.is_complete)
+        exit = message_fail(export->command, EXIT_IO, "the checkpoint is truncated");
+    extraction_done(TAKE(export->extraction));
+    return exit;
+}
+
+/* Of the latest attempt, because a rollback abandons the higher steps of an earlier one. */
+static const Wafer__Checkpoint *newest_of(const Wafer__CheckpointList *list)
+{
+    const Wafer__Checkpoint *newest = NULL;
+
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__Checkpoint *each = list->items[i];
+        if (each->state >= WAFER__CHECKPOINT__STATE__WRITTEN &&
+            each->state <= WAFER__CHECKPOINT__STATE__VERIFIED &&
+            (!newest || each->attempt > newest->attempt ||
+             (each->attempt == newest->attempt && each->step > newest->step)))
+            newest = each;
     }
-    rmdir(export->dir);
+    return newest;
+}
+
+/* The newest checkpoint of a job. That of a job that has just ended may await its verification. */
+static int find_newest(struct export *export, const char *job)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__CheckpointListRequest body = WAFER__CHECKPOINT_LIST_REQUEST__INIT;
+    int64_t deadline_us =
+        connection_now_us() +
+        (export->command->timeout_us ? export->command->timeout_us : 10 * MINUTE_US);
+    Wafer__Target target;
+    int exit = target_read(export->command, job, &target);
+
+    body.target = &target;
+    request.body_case = WAFER__REQUEST__BODY_CHECKPOINT_LIST;
+    request.checkpoint_list = &body;
+    for (; !exit; connection_pause(export->connection, SECOND_US / 10)) {
+        owned(response_free) Wafer__Response *response = NULL;
+        exit = connection_call(export->connection, &request, BIT(WAFER__RESPONSE__BODY_CHECKPOINTS),
+                               &response);
+        if (exit)
+            break;
+        const Wafer__Checkpoint *newest = newest_of(response->checkpoints);
+        if (!newest)
+            return message_fail(export->command, EXIT_NOTHING_MATCHED, "job %s has no checkpoint",
+                                job);
+        if (newest->state == WAFER__CHECKPOINT__STATE__VERIFIED ||
+            connection_now_us() > deadline_us)
+            return checkpoint_target_read(export->command, newest->id, &export->target);
+    }
+    return exit;
 }
 
 /* As the controller shows it. */
@@ -167,13 +230,16 @@ int run_ckpt_export(const struct command *command)
     owned(response_free) Wafer__Response *response = NULL;
     struct export export = { .command = command, .dir = command->targets[1] };
     int exit = noun_check_columns(command, &checkpoint_noun);
+    bool has_step = strchr(command->targets[0], '@') != NULL;
 
-    if (!exit)
+    if (!exit && has_step)
         exit = checkpoint_target_read(command, command->targets[0], &export.target);
 
     if (!exit)
         exit = connection_open(command, &connection);
     export.connection = connection;
+    if (!exit && !has_step)
+        exit = find_newest(&export, command->targets[0]);
     if (!exit)
         exit = ask(&export, NULL, 0, &response);
     if (exit)
@@ -187,8 +253,8 @@ int run_ckpt_export(const struct command *command)
     connection_catch_interrupt(); /* it would leave half a checkpoint */
     if (mkdir(export.dir, 0700) < 0)
         return cannot_write(&export, export.dir);
-    exit = write_files(&export);
+    exit = export.manifest->resume->archive ? extract_files(&export) : write_files(&export);
     if (exit)
-        remove_files(&export);
+        files_remove_tree(AT_FDCWD, export.dir);
     return exit ? exit : tell(&export);
 }

@@ -88,11 +88,16 @@ static void print_bytes(struct log_reader *reader, const uint8_t *bytes, size_t 
     fwrite(shown, 1, length, stdout);
 }
 
+static bool selects_lines(const struct log_reader *reader)
+{
+    return reader->lines.stream || *reader->lines.rank;
+}
+
 static void print_text(struct log_reader *reader, const Wafer__LogChunk *chunk)
 {
     owned(buffer_done) struct buffer newer = BUFFER_EMPTY;
 
-    if (!command_has(reader->command, FLAG_SINCE) && !reader->lines.stream &&
+    if (!command_has(reader->command, FLAG_SINCE) && !selects_lines(reader) &&
         !command_has(reader->command, FLAG_TIMESTAMPS)) {
         print_bytes(reader, chunk->text.data, chunk->text.len);
         return;
@@ -230,6 +235,7 @@ int run_logs(const struct command *command)
     Wafer__LogsRequest body = WAFER__LOGS_REQUEST__INIT;
     struct log_reader reader = { .command = command, .body = &body };
     Wafer__Target target;
+    uint64_t rank = 0;
     int exit = 0;
 
     if (command_has(command, FLAG_OUTPUT) && !command_is_for_people(command) &&
@@ -244,6 +250,10 @@ int run_logs(const struct command *command)
     if (!exit)
         exit = read_stream(command, &reader.lines.stream);
     if (!exit)
+        exit = command_number(command, FLAG_RANK, UINT32_MAX, &rank);
+    if (command_has(command, FLAG_RANK))
+        snprintf(reader.lines.rank, sizeof(reader.lines.rank), " [%u] ", (unsigned)rank);
+    if (!exit)
         exit = connection_open(command, &connection);
     if (!exit)
         exit = read_since(command, connection, &reader.lines.since_us);
@@ -254,14 +264,14 @@ int run_logs(const struct command *command)
 
     reader.deadline_us = watch_deadline_us(command);
     reader.tail = body.tail;
-    reader.lines.shows = !command_has(command, FLAG_SINCE) && !reader.lines.stream;
+    reader.lines.shows = !command_has(command, FLAG_SINCE) && !selects_lines(&reader);
     reader.lines.with_times = command_has(command, FLAG_TIMESTAMPS);
     reader.lines.utc = command->utc;
     body.target = &target;
     body.has_follow = body.follow = command_has(command, FLAG_FOLLOW);
     body.has_tail = command_has(command, FLAG_TAIL);
-    exit = reader.lines.stream && body.has_tail ? print_tail(&reader, &connection)
-                                                : print_stream(&reader, &connection);
+    exit = selects_lines(&reader) && body.has_tail ? print_tail(&reader, &connection)
+                                                   : print_stream(&reader, &connection);
     log_lines_done(&reader.lines);
     /* One attempt of several has no outcome of its own. */
     if (!exit && output_flush() && command_has(command, FLAG_FOLLOW) && !target.has_attempt)

@@ -2,6 +2,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "cli/client/attach.h"
 #include "cli/client/connection.h"
 #include "cli/client/targets.h"
 #include "cli/cmd/report.h"
@@ -134,8 +135,10 @@ int run_show(const struct command *command)
     shown.responses = memory_new(shown.count * sizeof(*shown.responses));
     exit = show_targets(&shown, &targets, connection);
     for (size_t i = 0; i < shown.count && !command_has(command, FLAG_SPEC); i++)
-        if (shown.responses[i])
+        if (shown.responses[i]) {
             add_faults(connection, shown.responses[i]->show->job);
+            attach_stderr_tail(command, shown.responses[i]->show->job);
+        }
     if (command_has(command, FLAG_SPEC))
         failed = print_specs(&shown);
     else if (!print_formatted(&shown))

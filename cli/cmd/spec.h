@@ -6,8 +6,8 @@
 #include "cli/options/command.h"
 #include "job.pb-c.h"
 
-/* The first target is its path, or - for standard input. 0, or an exit status after a message. The
- * caller's. */
+/* The first target is its path, or - for standard input; for `wafer run`, the targets are the
+ * program. Returns 0, or an exit status after a message. The caller frees the result. */
 int spec_read(const struct command *command, Wafer__JobSpec **ret);
 
 #endif

@@ -10,9 +10,11 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "cli/client/attach.h"
 #include "cli/client/connection.h"
 #include "cli/client/follow.h"
 #include "cli/client/submission.h"
+#include "cli/cmd/program_spec.h"
 #include "cli/cmd/spec.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -85,10 +87,18 @@ static const struct {
     enum flag_id flag;
     const char *key;
 } direct[] = {
-    { FLAG_NAME, "name" },         { FLAG_QUEUE, "queue" },
-    { FLAG_PRIORITY, "priority" }, { FLAG_LIMIT, "limit" },
-    { FLAG_ARRAY, "array" },       { FLAG_BEGIN, "begin" },
-    { FLAG_DEADLINE, "deadline" }, { FLAG_RESERVATION, "reservation" },
+    { FLAG_NAME, "name" },
+    { FLAG_QUEUE, "queue" },
+    { FLAG_PRIORITY, "priority" },
+    { FLAG_LIMIT, "limit" },
+    { FLAG_ARRAY, "array" },
+    { FLAG_BEGIN, "begin" },
+    { FLAG_DEADLINE, "deadline" },
+    { FLAG_RESERVATION, "reservation" },
+    { FLAG_LAUNCH, "program.launch" },
+    { FLAG_FALLBACK, "fallback.pool" },
+    { FLAG_CHECKPOINT_FORMAT, "checkpoint.format" },
+    { FLAG_RANKS_PER_SYSTEM, "program.ranks_per_system" },
 };
 
 enum { SET_SYSTEMS = ELEMENTS(direct), SET_SYSTEMS_MIN, SET_AFTER, SETS };
@@ -195,18 +205,23 @@ static void fill_defaults(const struct command *command, Wafer__JobSpec *spec)
 
 int spec_read(const struct command *command, Wafer__JobSpec **ret)
 {
-    const char *path = command->targets[0];
+    owned(free) char *made = command_runs_program(command) ? program_spec_text(command) : NULL;
+    const char *path = made ? "command line" : command->targets[0];
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     owned(sets_done) struct sets sets = { .all = NULL };
     struct bind_errors errors = { .count = 0 };
     int exit = sets_make(command, &sets);
 
-    if (!exit)
+    if (made)
+        buffer_append_text(&text, made);
+    else if (!exit)
         exit = read_job_file(command, path, &text);
     if (exit)
         return exit;
     if (job_spec_read((const char *)buffer_data(&text), text.length, sets.all, ret, &errors) < 0)
         exit = message_bind(command, strcmp(path, "-") == 0 ? "stdin" : path, &errors);
+    else if ((exit = program_spec_complete(command, *ret)))
+        wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     else
         fill_defaults(command, *ret);
     bind_errors_done(&errors);
@@ -223,6 +238,20 @@ static size_t count_jobs(const Wafer__JobSpec *spec)
     if (!spec->array || job_array_parse(spec->array, &first, &last, &parallel) < 0)
         return 1;
     return (size_t)last - first + 1;
+}
+
+/* Whether the command stays until the job has ended. */
+static bool waits(const struct command *command)
+{
+    return command_has(command, FLAG_FOLLOW_JOB) || command_has(command, FLAG_WAIT) ||
+           (command_runs_program(command) && !command_has(command, FLAG_DETACH));
+}
+
+/* Whether standard output is the program's. With -o json and the like it describes the job. */
+static bool is_attached(const struct command *command)
+{
+    return command_runs_program(command) && !command_has(command, FLAG_DETACH) &&
+           (command_is_for_people(command) || !command_has(command, FLAG_OUTPUT));
 }
 
 static void print_sentence(const struct command *command, const Wafer__Job *job, size_t count)
@@ -251,7 +280,7 @@ static bool is_brief(const struct command *command)
 
 static void print_submitted(const struct command *command, Wafer__Job *job, size_t count)
 {
-    bool goes_on = command_has(command, FLAG_FOLLOW_JOB) || command_has(command, FLAG_WAIT);
+    bool goes_on = waits(command);
 
     if (!is_brief(command))
         user_fill(job); /* a directory service may be asked for that */
@@ -264,8 +293,12 @@ static void print_submitted(const struct command *command, Wafer__Job *job, size
 }
 
 static int follow_submitted(const struct command *command, struct connection **connection,
-                            const Wafer__Job *job, size_t count)
+                            const Wafer__Job *job, const Wafer__JobSpec *spec)
 {
+    const Wafer__Program *program = spec->program;
+    bool has_ranks = program && program->launch != WAFER__PROGRAM__LAUNCH__per_host &&
+                     (program->ranks_per_system > 1 || (spec->systems && spec->systems->count > 1));
+    size_t count = count_jobs(spec);
     struct targets targets = { .count = count };
 
     targets.items = memory_new(count * sizeof(*targets.items));
@@ -276,7 +309,9 @@ static int follow_submitted(const struct command *command, struct connection **c
         if (job->has_array_id)
             targets.items[i] = target_of_element(job, (uint32_t)i);
     }
-    int exit = follow_jobs(command, connection, &targets, command_has(command, FLAG_FOLLOW_JOB));
+    int exit = is_attached(command) ? attach_jobs(command, connection, &targets, has_ranks)
+                                    : follow_jobs(command, connection, &targets,
+                                                  command_has(command, FLAG_FOLLOW_JOB));
     free(targets.items);
     return exit;
 }
@@ -312,9 +347,12 @@ static int submit_spec(const struct command *command, Wafer__JobSpec *spec)
     const Wafer__Job__WaitReason *reason = jobs[0]->reason;
     if (reason && reason->code == WAFER__JOB__REASON__NeverFits)
         message_note(command, "warning: it cannot start as it is: %s", reason->detail);
-    print_submitted(command, jobs[0], count);
-    if (command_has(command, FLAG_FOLLOW_JOB) || command_has(command, FLAG_WAIT))
-        exit = follow_submitted(command, &connection, jobs[0], count);
+    if (!is_attached(command))
+        print_submitted(command, jobs[0], count);
+    else if (!command_has(command, FLAG_QUIET))
+        message_note(command, "submitted job %" PRIu64, jobs[0]->id);
+    if (waits(command))
+        exit = follow_submitted(command, &connection, jobs[0], spec);
     return exit;
 }
 
@@ -329,7 +367,9 @@ int run_submit(const struct command *command)
         exit = spec_read(command, &spec);
     if (exit)
         return exit;
-    exit = submit_spec(command, spec);
+    exit = program_spec_store_secrets(command, spec);
+    if (!exit)
+        exit = submit_spec(command, spec);
     wafer__job_spec__free_unpacked(spec, NULL);
     return exit;
 }

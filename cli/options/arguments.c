@@ -41,7 +41,7 @@ static const char *verb_called(const char *group, const char *name)
         const char *name, *verb;
     } others[] = {
         { "list", "ls" },        { "jobs", "ls" },     { "status", "ls" },     { "squeue", "ls" },
-        { "qstat", "ls" },       { "run", "submit" },  { "sbatch", "submit" }, { "qsub", "submit" },
+        { "qstat", "ls" },       { "srun", "run" },    { "sbatch", "submit" }, { "qsub", "submit" },
         { "create", "submit" },  { "create", "new" },  { "add", "new" },       { "kill", "cancel" },
         { "stop", "cancel" },    { "rm", "cancel" },   { "delete", "cancel" }, { "delete", "rm" },
         { "scancel", "cancel" }, { "qdel", "cancel" }, { "info", "show" },     { "get", "show" },
@@ -133,6 +133,10 @@ static void store_flag(struct command *command, enum flag_id id, const char *val
         command->labels[command->label_count++] = value;
     if (id == FLAG_AFTER)
         command->afters[command->after_count++] = value;
+    if (id == FLAG_ENV)
+        command->variables[command->variable_count++] = value;
+    if (id == FLAG_SECRET)
+        command->secrets[command->secret_count++] = value;
 }
 
 /* `value`: what stood after '=' or the letter, or NULL. */
@@ -229,11 +233,15 @@ int arguments_parse(int argc, char *const *argv, struct command *command)
     command->sets = memory_new(((size_t)argc + 1) * sizeof(*command->sets));
     command->labels = memory_new(((size_t)argc + 1) * sizeof(*command->labels));
     command->afters = memory_new(((size_t)argc + 1) * sizeof(*command->afters));
+    command->variables = memory_new(((size_t)argc + 1) * sizeof(*command->variables));
+    command->secrets = memory_new(((size_t)argc + 1) * sizeof(*command->secrets));
     command->targets = memory_new(((size_t)argc + 1) * sizeof(*command->targets));
     while (words.next < argc) {
         const char *word = argv[words.next++];
         int exit;
 
+        /* As with srun, everything after the program's name belongs to the program. */
+        options_ended |= command->target_count > 0 && command_runs_program(command);
         if (options_ended || word[0] != '-' || !word[1])
             exit = take_word(command, word);
         else if (word[1] != '-')

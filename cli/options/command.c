@@ -230,6 +230,8 @@ void command_done(struct command *command)
     free(command->targets);
     free(command->labels);
     free(command->afters);
+    free(command->variables);
+    free(command->secrets);
     settings_done(&command->settings);
 }
 

@@ -73,6 +73,16 @@ enum flag_id {
     FLAG_WAIT,
     FLAG_FOLLOW_JOB,
     FLAG_PLAN,
+    FLAG_DETACH,
+    FLAG_CHECKPOINT_FORMAT,
+    FLAG_RESUME_ARGS,
+    FLAG_RANKS_PER_SYSTEM,
+    FLAG_LAUNCH,
+    FLAG_FALLBACK,
+    FLAG_ENV,
+    FLAG_SECRET,
+    FLAG_STEP,
+    FLAG_RANK,
     FLAG_MINE,
     FLAG_ALL_USERS,
     FLAG_ALL,
@@ -202,6 +212,8 @@ struct command {
     size_t label_count;
     const char **afters; /* of --after, in order */
     size_t after_count;
+    const char **variables, **secrets; /* of --env and --secret */
+    size_t variable_count, secret_count;
     const char **targets;
     size_t target_count;
 
@@ -246,6 +258,12 @@ static inline bool verb_has(const struct verb *verb, enum flag_id flag)
     if (!verb || flag < FLAGS_EVERYWHERE)
         return !verb && flag < FLAGS_EVERYWHERE;
     return verb->flags & TAKES(flag);
+}
+
+/* Are the targets a program and its arguments? */
+static inline bool command_runs_program(const struct command *command)
+{
+    return verb_has(command->verb, FLAG_DETACH);
 }
 
 /* May this verb take that flag? */

@@ -282,6 +282,12 @@ static void print_times(const struct command *command, const Wafer__Job *job)
                     job->cost->amount, job->cost->currency ? job->cost->currency : "");
 }
 
+void job_page_stderr(const struct command *command, const Wafer__Job *job)
+{
+    for (size_t i = 0; job->exit && i < job->exit->n_stderr_tail; i++)
+        page_field(command, i ? "" : "stderr", job->exit->stderr_tail[i]);
+}
+
 static void print_result(const struct command *command, const Wafer__Job *job)
 {
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
@@ -290,6 +296,8 @@ static void print_result(const struct command *command, const Wafer__Job *job)
         add_part(&value, "exit code %" PRId32, job->exit->code);
     if (job->exit && job->exit->has_signal)
         add_part(&value, "signal %" PRId32, job->exit->signal);
+    if (job->exit && job->exit->out_of_memory)
+        add_part(&value, "out of memory");
     if (job->exit && job->exit->has_first_failure)
         add_part(&value, "first failure on rank %" PRIu32, job->exit->first_failure);
     if (job->result && job->result->has_final_step)
@@ -334,6 +342,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     print_times(command, job);
     fault_cost_page(command, job->faults);
     print_result(command, job);
+    job_page_stderr(command, job);
     print_labels(command, job);
     if (show->n_events)
         page_heading(command, STYLE_NONE, "newest events");

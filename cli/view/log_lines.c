@@ -32,8 +32,12 @@ static void judge(struct log_lines *lines, struct buffer *ret)
     if (has_time) {
         bool is_of_stream =
             !lines->stream ||
-            (length == LOG_HEAD_BYTES && strncmp(head + LOG_TIME_BYTES + 1, lines->stream, 3) == 0);
-        lines->shows = us >= lines->since_us && is_of_stream;
+            (length >= LOG_HEAD_BYTES && strncmp(head + LOG_TIME_BYTES + 1, lines->stream, 3) == 0);
+        size_t rank_bytes = strlen(lines->rank);
+        bool is_of_rank =
+            !rank_bytes || (length == LOG_HEAD_BYTES + rank_bytes &&
+                            memcmp(head + LOG_HEAD_BYTES, lines->rank, rank_bytes) == 0);
+        lines->shows = us >= lines->since_us && is_of_stream && is_of_rank;
         lines->time_us = us;
     }
     if (lines->shows && lines->with_times)
@@ -53,7 +57,7 @@ void log_lines_take(struct log_lines *lines, const uint8_t *bytes, size_t length
         size_t end = newline ? (size_t)(newline - bytes) : length;
 
         if (!lines->in_line) {
-            size_t missing = LOG_HEAD_BYTES - lines->head.length;
+            size_t missing = LOG_HEAD_BYTES + strlen(lines->rank) - lines->head.length;
             size_t taken = end - i < missing ? end - i : missing;
             buffer_append(&lines->head, bytes + i, taken);
             i += taken;

@@ -1,0 +1,263 @@
+#include "cli/client/attach.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "cli/client/watch.h"
+#include "cli/options/message.h"
+#include "cli/text/text.h"
+#include "cli/view/log_lines.h"
+#include "cli/view/output.h"
+#include "model/job.h"
+
+#define POLL_US (SECOND_US / 4) /* for Ctrl-C */
+enum { TAIL_SEARCH_LINES = 2000, TAIL_LINES = 8, TAIL_LINE_BYTES = 400 };
+
+static volatile sig_atomic_t interrupted;
+
+struct attachment {
+    const struct command *command;
+    const struct targets *targets;
+    bool with_ranks, is_cancelled;
+    int64_t deadline_us;
+    Wafer__LogsRequest logs;
+    struct buffer text; /* an incomplete line */
+    struct text_filter filter;
+    int told_reason;
+};
+
+/* The length of the first line with its newline; 0 if it is incomplete. */
+static size_t line_length(const struct buffer *text)
+{
+    const uint8_t *newline = memchr(buffer_data(text), '\n', text->length);
+
+    return newline ? (size_t)(newline + 1 - buffer_data(text)) : 0;
+}
+
+static bool has_tag(const uint8_t *line, size_t length, const char *tag)
+{
+    return length > LOG_TIME_BYTES + strlen(tag) &&
+           memcmp(line + LOG_TIME_BYTES, tag, strlen(tag)) == 0;
+}
+
+static void print_line(struct attachment *self, const uint8_t *line, size_t length)
+{
+    const struct command *command = self->command;
+    bool is_output = has_tag(line, length, " out [");
+    const struct screen *screen = is_output ? &command->out : &command->err;
+    size_t skipped = length > LOG_HEAD_BYTES + 1 ? LOG_HEAD_BYTES + 1 : 0;
+
+    if (!is_output)
+        fflush(stdout);
+    if (!is_output && !has_tag(line, length, " err [")) {
+        if (!command_has(command, FLAG_QUIET))
+            message_note(command, "%.*s", (int)(length - skipped - 1), line + skipped);
+        return;
+    }
+    const uint8_t *space = memchr(line + skipped, ' ', length - skipped);
+    if (space && !self->with_ranks)
+        skipped = (size_t)(space + 1 - line);
+    length -= skipped;
+    owned(free) char *shown = screen->is_terminal ? text_filter(&self->filter, line + skipped,
+                                                                length, screen->is_utf8, &length)
+                                                  : NULL;
+    fwrite(shown ? (uint8_t *)shown : line + skipped, 1, length, is_output ? stdout : stderr);
+}
+
+static void on_chunk(struct attachment *self, const Wafer__LogChunk *chunk)
+{
+    if (chunk->missed_bytes)
+        message_note(self->command, "%" PRIu64 " bytes of output are missing", chunk->missed_bytes);
+    if (!chunk->text.len)
+        return;
+    buffer_append(&self->text, chunk->text.data, chunk->text.len);
+    for (size_t length; (length = line_length(&self->text)); buffer_take(&self->text, length))
+        print_line(self, buffer_data(&self->text), length);
+    self->logs.has_from_attempt = self->logs.has_from_offset = true;
+    self->logs.from_attempt = chunk->attempt;
+    self->logs.from_offset = chunk->offset + chunk->text.len;
+}
+
+/* Say why there is no output. */
+static void on_view(struct attachment *self, const Wafer__Job *job)
+{
+    int reason = job->reason ? (int)job->reason->code : -1;
+
+    if (job->reason && reason != self->told_reason && !command_has(self->command, FLAG_QUIET))
+        message_note(self->command, "job %" PRIu64 " is %s (%s); see 'wafer explain %" PRIu64 "'",
+                     job->id, job_state_name(job->state), job_reason_name(job->reason->code),
+                     job->id);
+    self->told_reason = reason;
+}
+
+static int ask_for_logs(struct connection *connection, Wafer__LogsRequest *body)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_LOGS;
+    request.logs = body;
+    return connection_send(connection, &request);
+}
+
+static int open_streams(struct attachment *self, struct connection *connection)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__WatchRequest body = WAFER__WATCH_REQUEST__INIT;
+
+    body.target = self->logs.target;
+    request.body_case = WAFER__REQUEST__BODY_WATCH;
+    request.watch = &body;
+    int exit = connection_send(connection, &request);
+    return exit ? exit : ask_for_logs(connection, &self->logs);
+}
+
+static int cancel(struct attachment *self)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__CancelRequest body = WAFER__CANCEL_REQUEST__INIT;
+    Wafer__Target all = WAFER__TARGET__INIT;
+
+    self->is_cancelled = true;
+    all.has_job = true;
+    all.job = self->targets->items[0].job; /* without an index, it means the whole array */
+    body.target = &all;
+    request.body_case = WAFER__REQUEST__BODY_CANCEL;
+    request.cancel = &body;
+    message_note(self->command, "cancelling job %" PRIu64 "; press Ctrl-C again to stop waiting",
+                 all.job);
+    return connection_ask(self->command, &request, ~(bit_set)0, &response);
+}
+
+/* Until both the log and the watch of one job have ended. */
+static int copy_output(struct attachment *self, struct connection **connection)
+{
+    int exit = open_streams(self, *connection);
+
+    for (int streams = 2; !exit && streams > 0;) {
+        owned(response_free) Wafer__Response *response = NULL;
+        enum next next = connection_next(*connection, connection_now_us() + POLL_US, &response);
+
+        if (next == NEXT_GONE) {
+            next = connection_reopen(connection, self->deadline_us);
+            streams = 2;
+            exit = next == NEXT_GONE       ? connection_gone(*connection)
+                   : next == NEXT_RESPONSE ? open_streams(self, *connection)
+                                           : 0;
+        }
+        if (self->deadline_us >= 0 && connection_now_us() >= self->deadline_us)
+            return message_fail(self->command, EXIT_WAIT_TIMEOUT,
+                                "--timeout has expired; the job is still active");
+        if (!exit && interrupted && !self->is_cancelled)
+            exit = cancel(self);
+        if (!response)
+            continue;
+        if (response->body_case == WAFER__RESPONSE__BODY_ERROR)
+            return message_refused(self->command, response->error);
+        if (response->body_case == WAFER__RESPONSE__BODY_LOG)
+            on_chunk(self, response->log);
+        if (response->body_case == WAFER__RESPONSE__BODY_JOB)
+            on_view(self, response->job);
+        if (!output_flush())
+            return EXIT_BROKEN_PIPE;
+        streams -= !response->more;
+    }
+    return exit;
+}
+
+static bool on_ended(void *userdata, const Wafer__Job *before, const Wafer__Job *job)
+{
+    const struct command *command = userdata;
+    const char *detail = job->detail ? job->detail : "";
+    owned(free) char *text = utf8_escape(detail, strlen(detail));
+
+    if (job_state_is_terminal(job->state) &&
+        (job->state != WAFER__JOB__STATE__SUCCEEDED || !command_has(command, FLAG_QUIET)))
+        fprintf(stderr, "job %" PRIu64 ": %s%s%s\n", job->id, job_state_name(job->state),
+                *text ? ": " : "", text);
+    return true;
+}
+
+static void on_interrupt(int signal)
+{
+    interrupted = 1;
+}
+
+int attach_jobs(const struct command *command, struct connection **connection,
+                const struct targets *targets, bool with_ranks)
+{
+    const struct sigaction once = { .sa_handler = on_interrupt,
+                                    .sa_flags = (int)(SA_RESETHAND | SA_RESTART) };
+    struct attachment self = { .command = command,
+                               .targets = targets,
+                               .with_ranks = with_ranks,
+                               .deadline_us = watch_deadline_us(command) };
+    const struct watch outcome = { .command = command,
+                                   .targets = targets,
+                                   .as_program = command_has(command, FLAG_PROPAGATE_EXIT),
+                                   .deadline_us = -1,
+                                   .on_job = on_ended,
+                                   .userdata = (void *)command };
+    int exit = 0;
+
+    sigaction(SIGINT, &once, NULL);
+    for (size_t i = 0; !exit && i < targets->count; i++) {
+        wafer__logs_request__init(&self.logs);
+        self.logs.target = &targets->items[i];
+        self.logs.has_follow = self.logs.follow = true;
+        self.told_reason = -1;
+        exit = copy_output(&self, connection);
+    }
+    buffer_done(&self.text);
+    return exit ? exit : watch_jobs(&outcome, connection);
+}
+
+static void keep_stderr(struct buffer *text, Wafer__Job__Exit *exit)
+{
+    owned(free) char *tag = text_format(" err [%" PRIu32 "] ", exit->first_failure);
+    size_t skipped = LOG_TIME_BYTES + strlen(tag);
+
+    for (size_t length; (length = line_length(text)); buffer_take(text, length)) {
+        if (!has_tag(buffer_data(text), length - 1, tag))
+            continue;
+        if (exit->n_stderr_tail == TAIL_LINES) {
+            free(exit->stderr_tail[0]);
+            memmove(exit->stderr_tail, exit->stderr_tail + 1,
+                    --exit->n_stderr_tail * sizeof(char *));
+        }
+        size_t kept = length - 1 - skipped;
+        exit->stderr_tail = memory_resize(exit->stderr_tail, TAIL_LINES, sizeof(char *));
+        exit->stderr_tail[exit->n_stderr_tail++] = utf8_repair(
+            (char *)buffer_data(text) + skipped, kept < TAIL_LINE_BYTES ? kept : TAIL_LINE_BYTES);
+    }
+}
+
+void attach_stderr_tail(const struct command *command, Wafer__Job *job)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    Wafer__LogsRequest body = WAFER__LOGS_REQUEST__INIT;
+    Wafer__Target target = target_of_job(job);
+
+    /* Only the failure of a program's rank says whether memory ran out. */
+    if (!job->exit || !job->exit->has_out_of_memory || connection_open(command, &connection))
+        return;
+    target.has_attempt = body.has_tail = true;
+    target.attempt = job->attempt;
+    body.target = &target;
+    body.tail = TAIL_SEARCH_LINES;
+    for (bool more = ask_for_logs(connection, &body) == 0; more;) {
+        owned(response_free) Wafer__Response *response = NULL;
+        if (connection_answer(connection, &response) ||
+            response->body_case != WAFER__RESPONSE__BODY_LOG)
+            return;
+        if (response->log->text.len)
+            buffer_append(&text, response->log->text.data, response->log->text.len);
+        keep_stderr(&text, job->exit);
+        more = response->more;
+    }
+}
