@@ -170,8 +170,9 @@ struct input {
         } verdict;                          /* INPUT_MANIFEST, INPUT_VERIFIED, INPUT_DELETED */
         struct {
             uint64_t delivery; /* its number */
-            int error;         /* 0: the webhook has it; else a negative errno */
+            int error; /* 0: the webhook has it; else a negative errno; -EIDRM: do not retry */
             const char *text;  /* with an error */
+            int64_t retry_after_us; /* the least wait that the receiver asks for */
         } notified;
         struct {
             enum trace_event event;

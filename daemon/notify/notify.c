@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "notify/transfers.h"
 
-/* The posts to one origin. */
+/* The posts to one origin, or with the same `lane`. */
 struct lane {
     struct list link; /* notify->lanes */
     char *origin;
@@ -46,10 +46,12 @@ struct notify {
 
 /* ---- lanes ---- */
 
-static struct lane *lane_of(struct notify *notify, const char *text)
+static struct lane *lane_of(struct notify *notify, const struct notify_post *post)
 {
     struct url url;
-    char *origin = url_parse(text, &url, NULL) < 0 ? text_copy("") : url_origin(&url);
+    char *origin = post->lane                             ? text_copy(post->lane)
+                   : url_parse(post->url, &url, NULL) < 0 ? text_copy("")
+                                                          : url_origin(&url);
 
     list_foreach (&notify->lanes, link) {
         struct lane *lane = CONTAINER_OF(link, struct lane, link);
@@ -246,7 +248,7 @@ static int explain(const struct try *try, CURLcode result, struct diag *diag)
         return diag_fail(diag, -EIO, "%s", *try->error ? try->error : curl_easy_strerror(result));
     if (status >= 200 && status <= 299)
         return diag_fail(diag, -EIO, "the response was cut off in its head");
-    return diag_fail(diag, -EPROTO, "HTTP status %ld%s", status,
+    return diag_fail(diag, status == 410 ? -EIDRM : -EPROTO, "HTTP status %ld%s", status,
                      status >= 300 && status <= 399 ? " (redirects are not followed)" : "");
 }
 
@@ -260,6 +262,11 @@ static void on_done(void *userdata, CURL *easy, CURLcode result)
     struct notify_post *post = try->post;
     struct lane *lane = try->lane;
     int error = explain(try, result, &diag);
+    curl_off_t after_s = 0;
+    curl_easy_getinfo(easy, CURLINFO_RETRY_AFTER, &after_s);
+    post->retry_after_s = after_s < 0                    ? 0
+                          : after_s < NOTIFY_RETRY_MAX_S ? after_s
+                                                         : NOTIFY_RETRY_MAX_S;
     try_free(try);
     leave(notify, lane);
     notify->ops->done(notify->userdata, post, error, diag.text);
@@ -267,12 +274,14 @@ static void on_done(void *userdata, CURL *easy, CURLcode result)
 
 /* ---- turns ---- */
 
-/* A lane that may begin one more post, and is now the last in line; NULL: none. */
+/* A lane that may begin one more post, and is now the last in line; NULL: none. Every lane may
+ * have one post under way, however many receivers hang. */
 static struct lane *next_lane(struct notify *notify)
 {
     list_foreach (&notify->lanes, link) {
         struct lane *lane = CONTAINER_OF(link, struct lane, link);
-        if (lane->active < NOTIFY_PER_ORIGIN && !list_is_empty(&lane->waiting)) {
+        if (lane->active < (notify->active < NOTIFY_AT_ONCE ? NOTIFY_PER_ORIGIN : 1) &&
+            !list_is_empty(&lane->waiting)) {
             list_remove(link);
             list_push_tail(&notify->lanes, link);
             return lane;
@@ -285,14 +294,14 @@ static int on_turn(sd_event_source *source, void *userdata)
 {
     struct notify *notify = userdata;
 
-    for (struct lane *lane; notify->active < NOTIFY_AT_ONCE && (lane = next_lane(notify));)
+    for (struct lane *lane; (lane = next_lane(notify));)
         start(notify, lane);
     return 0;
 }
 
 void notify_post(struct notify *notify, struct notify_post *post)
 {
-    list_push_tail(&lane_of(notify, post->url)->waiting, &post->link);
+    list_push_tail(&lane_of(notify, post)->waiting, &post->link);
     wake(notify);
 }
 

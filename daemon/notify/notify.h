@@ -8,7 +8,7 @@
  *     webhook-timestamp: SECONDS     of this try, since 1970 UTC
  *     webhook-signature: v1,BASE64   where there is a secret (secret.h)
  *
- * http_proxy, https_proxy and no_proxy of the environment are honoured.
+ * http_proxy, https_proxy, all_proxy and no_proxy of the environment are honoured.
  *
  * Errors     0 or a negative errno with a sentence that never holds more of an address than its
  *            origin
@@ -26,9 +26,10 @@
 #include "model/url.h"
 #include "notify/secret.h"
 
-#define NOTIFY_TIMEOUT_MS   10000
+#define NOTIFY_TIMEOUT_MS   15000
+#define NOTIFY_RETRY_MAX_S  3600  /* of a Retry-After header */
 #define NOTIFY_PER_ORIGIN   4     /* at once */
-#define NOTIFY_AT_ONCE      32    /* in all */
+#define NOTIFY_AT_ONCE      32    /* in all, beside one for each lane */
 #define NOTIFY_RESPONSE_MAX 16384 /* bytes of a response that are taken before it is cut off */
 
 struct notify;
@@ -37,13 +38,16 @@ struct notify_post {
     const char *id;
     const char *url;
     const struct secret *secret; /* NULL: no signature */
+    const char *lane;            /* posts with the same one take turns; NULL: the origin */
+    int64_t retry_after_s;       /* for done(): what the response asked for, or 0 */
     struct list link;            /* notify's own */
 };
 
 struct notify_ops {
     /* Its turn has come: what to send, which is freed. Called from the loop. -errno: it fails. */
     int (*body)(void *userdata, struct notify_post *post, char **ret, struct diag *diag);
-    /* It was acknowledged (0), or not. Called from the loop, never from notify_post(). */
+    /* It was acknowledged (0), or not; -EIDRM: status 410, the endpoint is gone. Called from the
+     * loop, never from notify_post(). */
     void (*done)(void *userdata, struct notify_post *post, int error, const char *text);
 };
 

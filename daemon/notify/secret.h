@@ -15,13 +15,16 @@
 
 struct secret;
 
-/* White space around it is no part of it. -EINVAL; the diag never holds the text. */
+/* One key, or several during a rotation, each starting with its prefix. White space is ignored.
+ * -EINVAL; the diag never holds the text. */
 int secret_parse(const char *text, struct secret **ret, struct diag *diag);
 bool secret_is_equal(const struct secret *a, const struct secret *b); /* either may be NULL */
 struct secret *secret_free(struct secret *secret);                    /* wiped; always NULL */
 OWNED_DEFINE(secret_free, struct secret *);
 
-#define SECRET_SIGNATURE_SIZE 48 /* "v1,", 44 characters, and the end */
+#define SECRET_KEYS_MAX 4
+/* For each key "v1,", 44 characters, and a space or the end. */
+#define SECRET_SIGNATURE_SIZE (SECRET_KEYS_MAX * 48)
 
 void secret_sign(const struct secret *secret, const char *id, int64_t timestamp_s, const char *body,
                  char ret[static SECRET_SIGNATURE_SIZE]);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/digest.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "config/webhook_settings.h"
 #include "model/bind.h"
@@ -145,10 +146,11 @@ static void on_done(void *userdata, struct notify_post *post, int error, const c
 {
     struct webhooks *webhooks = userdata;
     struct sending *sending = CONTAINER_OF(post, struct sending, post);
-    struct input input = {
-        .type = INPUT_NOTIFIED,
-        .notified = { .delivery = sending->delivery->number, .error = error, .text = text }
-    };
+    struct input input = { .type = INPUT_NOTIFIED,
+                           .notified = { .delivery = sending->delivery->number,
+                                         .error = error,
+                                         .text = text,
+                                         .retry_after_us = post->retry_after_s * SECOND_US } };
 
     daemon_step(webhooks->daemon, &input);
     sending_free(sending);
@@ -166,6 +168,7 @@ void webhooks_send(struct webhooks *webhooks, const struct effect *effect)
     make_id(delivery, sending->id);
     list_push_tail(&webhooks->sendings, &sending->link);
     sending->post.id = sending->id;
+    sending->post.lane = sending->delivery->webhook;
     if (delivery->url)
         sending->url = text_copy(delivery->url);
     else if (find_webhook(settings, delivery->webhook, &place))

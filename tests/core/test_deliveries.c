@@ -27,7 +27,7 @@ START_TEST(beyond_the_limit_of_a_user_what_is_new_is_dropped_with_a_record)
     ck_assert_uint_eq(count(said, " NOTIFY_QUEUED "), LIMIT_DELIVERIES_PER_UID);
     ck_assert_uint_eq(count(said, " NOTIFY_DROPPED "), 10);
     ck_assert_uint_eq(count(said, "  notify delivery="), LIMIT_DELIVERIES_PER_UID);
-    ck_assert_ptr_nonnull(strstr(said, "not sent, 1000 wait already (1000 of this user)"));
+    ck_assert_ptr_nonnull(strstr(said, "not sent, the backlog is full (1000 queued)"));
     /* Nobody else is held up, and there is room again as soon as one has arrived. */
     said = scenario_run(scenario, "2s cancel job=1011 uid=1001");
     ck_assert_uint_eq(count(said, " NOTIFY_QUEUED "), 1);

@@ -1,5 +1,6 @@
 #include "core/job/deliveries.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,9 +13,46 @@
 #define RETRY_MOST_US  HOUR_US
 #define TRIES          36 /* their waits add up to a day */
 
-unsigned delivery_count(const struct core *core, uid_t uid)
+/* ---- backlogs ---- */
+
+/* A notification counts in two backlogs. The first is that of its user at its endpoint. The second
+ * bounds memory: that of all users at a site webhook, or of all URLs that its user has named. */
+enum { BACKLOG_OWN, BACKLOG_SHARED, BACKLOGS };
+
+static uint64_t backlog_key(const Wafer__DeliveryState *state, int backlog)
 {
-    return (unsigned)(uintptr_t)map_get(&core->delivery_counts, uid);
+    const char *target = state->webhook ? state->webhook : state->url;
+    owned(free) char *text = backlog == BACKLOG_OWN ? text_format("%u %s", state->uid, target)
+                             : state->webhook       ? text_format("* %s", target)
+                                                    : text_format("%u *", state->uid);
+    struct digest digest;
+    uint64_t key;
+
+    digest_of(text, strlen(text), &digest);
+    memcpy(&key, digest.bytes, sizeof(key));
+    return key >> 1;
+}
+
+static unsigned backlog_count(const struct core *core, uint64_t key)
+{
+    return (unsigned)(uintptr_t)map_get(&core->delivery_counts, key);
+}
+
+unsigned delivery_backlog(const struct core *core, const Wafer__DeliveryState *state)
+{
+    return backlog_count(core, backlog_key(state, BACKLOG_OWN));
+}
+
+void delivery_count(struct core *core, const Wafer__DeliveryState *state, bool added)
+{
+    for (int backlog = 0; backlog < BACKLOGS; backlog++) {
+        uint64_t key = backlog_key(state, backlog);
+        unsigned count = added ? backlog_count(core, key) + 1 : backlog_count(core, key) - 1;
+        if (count)
+            map_put(&core->delivery_counts, key, (void *)(uintptr_t)count);
+        else
+            map_remove(&core->delivery_counts, key);
+    }
 }
 
 /* ---- what is owed ---- */
@@ -157,10 +195,11 @@ static void queue(struct core *core, const struct job *job, int event, int64_t a
     else
         state.webhook = (char *)target;
     owned(free) char *what = describe(&state);
-    unsigned count = delivery_count(core, state.uid);
-    if (count >= LIMIT_DELIVERIES_PER_UID || map_count(&core->deliveries) >= LIMIT_DELIVERIES) {
-        owned(free) char *text = text_format("%s: not sent, %zu wait already (%u of this user)",
-                                             what, map_count(&core->deliveries), count);
+    unsigned count = delivery_backlog(core, &state);
+    unsigned shared = backlog_count(core, backlog_key(&state, BACKLOG_SHARED));
+    if (count >= LIMIT_DELIVERIES_PER_UID || shared >= LIMIT_DELIVERIES) {
+        owned(free) char *text = text_format("%s: not sent, the backlog is full (%u queued)", what,
+                                             count >= LIMIT_DELIVERIES_PER_UID ? count : shared);
         record_delivery(core, WAFER__RECORD_KIND__NOTIFY_DROPPED, &state, text);
         return;
     }
@@ -266,18 +305,22 @@ static int64_t retry_wait_us(const Wafer__DeliveryState *state)
     return wait_us - wait_us / 4 + (int64_t)(chance % (uint64_t)(wait_us / 2));
 }
 
-static void failed(struct core *core, struct delivery *delivery, const char *what, const char *why)
+static void failed(struct core *core, struct delivery *delivery, const char *what,
+                   const struct input *input)
 {
+    const char *why = input->notified.text;
     Wafer__DeliveryState next = delivery->state;
 
     SET(&next, failures, next.failures + 1);
-    if (next.failures >= TRIES) {
-        owned(free) char *text =
-            text_format("%s: given up after %u tries: %s", what, next.failures, why);
+    if (next.failures >= TRIES || input->notified.error == -EIDRM) {
+        owned(free) char *text = text_format("%s: given up after %u %s: %s", what, next.failures,
+                                             next.failures == 1 ? "try" : "tries", why);
         record_delivery(core, WAFER__RECORD_KIND__NOTIFY_DROPPED, &next, text);
         return;
     }
     int64_t wait_us = retry_wait_us(&next);
+    if (wait_us < input->notified.retry_after_us)
+        wait_us = input->notified.retry_after_us;
     owned(free) char *text =
         text_format("%s: %s; next try in %lld.%lld s", what, why, (long long)(wait_us / SECOND_US),
                     (long long)(wait_us % SECOND_US / (SECOND_US / 10)));
@@ -293,7 +336,7 @@ void delivery_verdict(struct core *core, const struct input *input)
         return; /* no try of it is under way */
     owned(free) char *what = describe(&delivery->state);
     if (input->notified.error < 0)
-        failed(core, delivery, what, input->notified.text);
+        failed(core, delivery, what, input);
     else
         record_delivery(core, WAFER__RECORD_KIND__NOTIFY_DELIVERED, &delivery->state, what);
 }

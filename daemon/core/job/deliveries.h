@@ -17,7 +17,9 @@ void deliveries_send(struct core *core);    /* the end of the step */
 void deliveries_recover(struct core *core); /* all that are there */
 void deliveries_due(struct core *core);     /* by the clock: the next tries */
 void delivery_verdict(struct core *core, const struct input *input);
-unsigned delivery_count(const struct core *core, uid_t uid);
+/* How many notifications of the same user are queued for the same endpoint. */
+unsigned delivery_backlog(const struct core *core, const Wafer__DeliveryState *state);
+void delivery_count(struct core *core, const Wafer__DeliveryState *state, bool added);
 /* NULL, or why the site does not send what this rule of the job asks for; the caller frees. */
 char *delivery_refusal(const struct core *core, const Wafer__JobSpec *spec,
                        const Wafer__NotifySpec *rule);

@@ -558,17 +558,6 @@ void key_forget(struct core *core, uint64_t hash)
 
 /* ---- deliveries ---- */
 
-static void count_delivery(struct core *core, uid_t uid, bool added)
-{
-    unsigned count = delivery_count(core, uid);
-
-    count = added ? count + 1 : count - 1;
-    if (count)
-        map_put(&core->delivery_counts, uid, (void *)(uintptr_t)count);
-    else
-        map_remove(&core->delivery_counts, uid);
-}
-
 void delivery_add(struct core *core, const Wafer__DeliveryState *state)
 {
     struct delivery *delivery = NEW(struct delivery);
@@ -578,14 +567,14 @@ void delivery_add(struct core *core, const Wafer__DeliveryState *state)
     delivery->state.url = text_copy(state->url);
     list_init(&delivery->owed_link);
     map_put(&core->deliveries, state->number, delivery);
-    count_delivery(core, state->uid, true);
+    delivery_count(core, state, true);
     hash_replace(core, &delivery->hash, &delivery->state.base);
 }
 
 void delivery_free(struct core *core, struct delivery *delivery)
 {
     map_remove(&core->deliveries, delivery->state.number);
-    count_delivery(core, delivery->state.uid, false);
+    delivery_count(core, &delivery->state, false);
     hash_replace(core, &delivery->hash, NULL);
     list_remove(&delivery->owed_link);
     timer_clear(&core->retries, &delivery->timer);

@@ -418,7 +418,7 @@ struct core {
     struct map system_names;    /* hash of its name -> the first such system */
     uint64_t report_count;      /* of reports of all hosts */
     struct map origins;         /* number of a checkpoint -> how many jobs hold it as an origin */
-    struct map delivery_counts; /* by uid: how many of `deliveries` */
+    struct map delivery_counts; /* by backlog: how many of `deliveries` */
     struct timers timers;       /* cluster time */
     struct timers retries;      /* monotonic time: of deliveries */
     struct list owed;           /* deliveries that leave at the end of the step */
