@@ -163,9 +163,23 @@ static void stop_when_flushed(struct daemon *daemon)
         sd_event_exit(daemon->event, EX_OK);
 }
 
+/* One batch at a time is on its way to the disk, since every reply waits behind it. A batch has
+ * records unless it is the last of its request, so its commit brings the next turn. */
+static void continue_batches(struct daemon *daemon)
+{
+    while (core_has_batches(daemon->core) &&
+           pipeline_is_released(&daemon->pipeline, daemon->batch_mark)) {
+        struct input input = { .type = INPUT_BATCH };
+        daemon_step(daemon, &input);
+        daemon->batch_mark = pipeline_mark(&daemon->pipeline);
+        pipeline_seal(&daemon->pipeline);
+    }
+}
+
 static void turn(struct daemon *daemon)
 {
     pipeline_seal(&daemon->pipeline);
+    continue_batches(daemon);
     note_progress(daemon);
     sessions_turn(daemon->sessions);
     streams_turn(daemon->streams);

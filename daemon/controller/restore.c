@@ -173,6 +173,7 @@ int restore_begin(struct daemon *daemon, struct diag *diag)
 {
     struct core_restoration restoration = { .last_attempt = last_attempt,
                                             .checkpoints = checkpoints,
+                                            .loss = store_loss(daemon->store),
                                             .userdata = daemon->vault };
     struct vault_floor floor;
     int r = find_floor(daemon, &floor, diag);

@@ -22,6 +22,7 @@
 
 #define LOCK_WAIT_MS  2000
 #define LOCK_PAUSE_MS 50
+#define BATCH_TASKS   1000
 
 struct unreadable {
     uint64_t job, sequence;
@@ -58,6 +59,7 @@ static struct core *new_core(const struct settings *settings)
         .operator_uid = geteuid(),
         .version = PACKAGE_VERSION,
         .protocol = NET_MAJOR,
+        .batch_tasks = BATCH_TASKS,
         .schedule = settings->schedule,
         .preempt = settings->preempt,
         .webhooks = settings->webhooks,

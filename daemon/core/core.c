@@ -17,6 +17,7 @@
 #include "core/placement/places.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
+#include "core/request/batch.h"
 #include "core/state/changes.h"
 #include "core/state/state.h"
 #include "core/trace.h"
@@ -44,6 +45,7 @@ struct core *core_new(const struct core_config *config)
     core->recovery = recovery_rules_default();
     core->score = score_rules_default();
     core->scored_us = INT64_MIN;
+    list_init(&core->batches);
     list_init(&core->verifications);
     core->forecast = forecast_new();
     core->access = access_built_in(config->operator_uid);
@@ -129,6 +131,7 @@ struct core *core_free(struct core *core)
         free(core->pools[i].currency);
         scheduler_free(core->pools[i].scheduler);
     }
+    batches_free(core);
     forecast_free(core->forecast);
     quota_rules_done(core);
     for (size_t i = 0; i < core->level_count; i++)
@@ -348,6 +351,7 @@ void core_step(struct core *core, const struct input *input, struct records *rec
     step_begin(core, input->time_us, input->mono_us, records, effects);
     switch (input->type) { /* no default: adding an input makes the compiler point here */
     case INPUT_REQUEST: request_handle(core, input); break;
+    case INPUT_BATCH: batches_continue(core); break;
     case INPUT_AGENT: host_message(core, input->agent.link, input->agent.message); break;
     case INPUT_LINK_CLOSED: host_link_closed(core, input->link); break;
     case INPUT_TIMER: on_timer(core); break;
@@ -442,8 +446,10 @@ void core_restore(struct core *core, int64_t time_us, int64_t mono_us,
     size_t count = 0, cursor = 0;
 
     step_begin(core, time_us, mono_us, records, effects);
-    owned(free) char *text = text_format("the state was put back from a copy; jobs from %llu on",
-                                         (unsigned long long)restoration->next_job);
+    owned(free) char *text =
+        text_format("the state was put back from a copy; jobs from %llu on%s%s",
+                    (unsigned long long)restoration->next_job, restoration->loss ? "; " : "",
+                    restoration->loss ? restoration->loss : "");
     record.kind = WAFER__RECORD_KIND__STATE_RESTORED;
     record.text = text;
     SET(&record, term, restoration->term);
@@ -617,6 +623,11 @@ void core_set_scores(struct core *core, const struct score_rules *rules,
 const Wafer__ClockState *core_clock(const struct core *core)
 {
     return core->clock;
+}
+
+bool core_has_batches(const struct core *core)
+{
+    return !list_is_empty(&core->batches);
 }
 
 size_t core_live_jobs(const struct core *core)

@@ -61,6 +61,7 @@ struct core_config {
     uid_t operator_uid;  /* beside root: may act on every job, until core_set_access() */
     const char *version; /* what a client that asks is told; outlives the core */
     uint32_t protocol;
+    uint32_t batch_tasks;                /* of an array that one step changes; 0: all */
     const struct core_webhook *webhooks; /* these and the next: until core_set_webhooks() */
     size_t webhook_count;
     struct schedule_rules schedule; /* of every pool, until core_set_schedule() */
@@ -88,6 +89,7 @@ enum input_type {
     INPUT_CLOCK,        /* the shell set the cluster clock */
     INPUT_UNREADABLE,   /* at start-up: a record of this job could not be read */
     INPUT_SETTINGS,     /* at start-up: what the site's files say */
+    INPUT_BATCH,        /* continue a large request, while core_has_batches() */
     INPUT_TRACE,        /* a replay: what happened in the first pool */
     INPUT_CALENDAR,     /* answer to EFFECT_CALENDAR */
     INPUT_RELOADED,     /* the shell read the site's files again; what holds now was set before */
@@ -294,6 +296,7 @@ void core_recover(struct core *core, int64_t time_us, int64_t mono_us, struct re
 struct core_restoration {
     uint64_t term;     /* above any that was ever used */
     uint64_t next_job; /* no lower id is given from now on */
+    const char *loss;  /* what the journal is known to lack, for the event; or NULL */
     /* The highest attempt of the job that has left anything behind; 0: none. */
     uint32_t (*last_attempt)(void *userdata, uint64_t job);
     /* The checkpoints of the job that have a manifest, with its digest; the core frees them. */
@@ -373,6 +376,7 @@ void core_set_webhooks(struct core *core, const struct core_webhook *webhooks, s
 void core_set_classes(struct core *core, size_t pool, unsigned classes);
 
 const Wafer__ClockState *core_clock(const struct core *core); /* NULL before the first */
+bool core_has_batches(const struct core *core); /* a request needs another INPUT_BATCH */
 size_t core_live_jobs(const struct core *core);
 
 /* EFFECT_CHANGED costs a view of the job each time: the shell says whether anybody watches. */

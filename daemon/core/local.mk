@@ -38,6 +38,7 @@ libcore_a_SOURCES = \
   daemon/core/placement/schedule_supply.c \
   daemon/core/placement/spares.c daemon/core/placement/spares.h \
   daemon/core/request/admission.c \
+  daemon/core/request/batch.c daemon/core/request/batch.h \
   daemon/core/request/request.c daemon/core/request/request.h \
   daemon/core/request/request_admin.c \
   daemon/core/request/request_advice.c \

@@ -55,6 +55,7 @@ struct daemon {
     int64_t
         waiting_us; /* since when nothing became durable though something waits; 0: it does not */
     uint64_t waiting_mark;
+    uint64_t batch_mark; /* of the last INPUT_BATCH, in the pipeline */
     bool watched; /* and that somebody watches jobs */
     bool stopping;
     sd_event_source *journal, *turn, *more, *cluster_timer, *lease_timer, *log_timer, *stop_timer;

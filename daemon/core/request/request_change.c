@@ -7,6 +7,7 @@
 #include "core/job/attempts.h"
 #include "core/job/dependencies.h"
 #include "core/job/divergence.h"
+#include "core/request/batch.h"
 #include "core/request/request.h"
 
 /* ---- changes ---- */
@@ -31,7 +32,7 @@ void record_change(struct request *request, Wafer__RecordKind kind, struct job *
     effect_changed(request->core, job);
 }
 
-static void cancel(struct request *request, struct job *job)
+static bool cancel(struct request *request, struct job *job)
 {
     const Wafer__CancelRequest *asked = request->message->cancel;
     bool now = asked->has_now && asked->now;
@@ -44,6 +45,7 @@ static void cancel(struct request *request, struct job *job)
     else
         job_end(request->core, job, WAFER__JOB__STATE__CANCELLED, WAFER__CAUSE__CANCELLED, text,
                 &request->uid);
+    return true;
 }
 
 void on_cancel(struct request *request)
@@ -58,39 +60,13 @@ void on_cancel(struct request *request)
         answer_job(request, job); /* it lives, and who asks may cancel it */
         return;
     }
-    uint64_t id = job->state.id;
     if (request->message->cancel->own && job->state.uid != request->uid) {
         answer_error(request, "E_OTHERS", EX_USAGE, NULL,
                      text_format("job %s is somebody else's" HINT "--yes says that you mean it",
                                  job_label(&job->state).text));
         return;
     }
-    if (array) {
-        list_foreach_safe (&array->elements, link) {
-            struct job *element = CONTAINER_OF(link, struct job, array_link);
-            /* The array itself goes with its last element. */
-            bool last = link_next == &array->elements;
-            if (!job_state_is_terminal(element->state.state))
-                cancel(request, element);
-            if (last)
-                break;
-        }
-    } else {
-        cancel(request, job);
-    }
-    job = core_job(request->core, id);
-    if (job) {
-        answer_job(request, job);
-        return;
-    }
-    /* It is final and gone from memory: the record that ended it holds what people see. */
-    const struct records *records = request->core->records;
-    for (size_t i = records->count; i-- > 0;)
-        if (records->items[i]->view && records->items[i]->view->id == id) {
-            answer_view(request, MESSAGE_COPY(records->items[i]->view));
-            return;
-        }
-    assert(false);
+    batch_apply(request, job, array, BATCH_LAST_TO_FIRST, cancel);
 }
 
 static void hold(struct request *request, struct job *job)
@@ -144,6 +120,13 @@ static bool may_be_held(const struct request *request, const struct job *job)
            gives_reason(request, job);
 }
 
+static bool hold_if_possible(struct request *request, struct job *job)
+{
+    if (may_be_held(request, job))
+        hold(request, job);
+    return is_held(job);
+}
+
 void on_hold(struct request *request)
 {
     struct array *array = array_target(request, request->message->hold->target);
@@ -151,27 +134,11 @@ void on_hold(struct request *request)
 
     if (!job)
         return;
-    bool any = false;
-    if (array) {
-        list_foreach (&array->elements, link) {
-            struct job *element = CONTAINER_OF(link, struct job, array_link);
-            if (may_be_held(request, element))
-                hold(request, element);
-            any |= is_held(element);
-        }
-    } else {
-        if (may_be_held(request, job))
-            hold(request, job);
-        any = is_held(job);
-    }
-    if (!any) {
+    if (!batch_apply(request, job, array, BATCH_FIRST_TO_LAST, hold_if_possible))
         refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
                text_format("job %s is %s: only a waiting job can be held" HINT
                            "to pause it requeue it, then hold it",
                            job_label(&job->state).text, job_state_name(job->state.state)));
-        return;
-    }
-    answer_job(request, job);
 }
 
 bool may_release(const struct request *request, const struct job *job)
@@ -217,7 +184,7 @@ struct unreleased {
     struct job *denied, *late;
 };
 
-static bool release_held(struct request *request, struct job *job, struct unreleased *ret)
+static bool is_releasable(struct request *request, struct job *job, struct unreleased *ret)
 {
     if (!is_held(job))
         return false;
@@ -230,6 +197,15 @@ static bool release_held(struct request *request, struct job *job, struct unrele
         ret->late = job;
         return false;
     }
+    return true;
+}
+
+static bool release_held(struct request *request, struct job *job)
+{
+    struct unreleased ignored;
+
+    if (!is_releasable(request, job, &ignored))
+        return false;
     release(request, job);
     return true;
 }
@@ -243,16 +219,15 @@ void on_release(struct request *request)
         return;
     uint64_t id = job->state.id;
     struct unreleased left = { .denied = NULL };
-    bool is_released = false;
+    if (batch_apply(request, job, array, BATCH_FIRST_TO_LAST, release_held))
+        return;
     if (array) {
         list_foreach (&array->elements, link)
-            is_released |= release_held(request, CONTAINER_OF(link, struct job, array_link), &left);
+            is_releasable(request, CONTAINER_OF(link, struct job, array_link), &left);
     } else {
-        is_released = release_held(request, job, &left);
+        is_releasable(request, job, &left);
     }
-    if (is_released)
-        answer_job(request, job);
-    else if (left.denied)
+    if (left.denied)
         refuse(request, left.denied->state.id, "E_DENIED", EXIT_DENIED, NULL,
                text_format("job %s is held by an operator" HINT "ask one",
                            job_label(&left.denied->state).text));
@@ -278,6 +253,15 @@ void requeue(struct request *request, struct job *job, const char *reason)
     record_change(request, WAFER__RECORD_KIND__JOB_RELEASED, job, &next, reason);
 }
 
+static bool requeue_task(struct request *request, struct job *job)
+{
+    bool backs_off = job->state.state == WAFER__JOB__STATE__PENDING && job->state.has_not_before_us;
+
+    if (job_has_systems(job) || backs_off) /* the others are pending already */
+        requeue(request, job, request->message->requeue->reason);
+    return true;
+}
+
 void on_requeue(struct request *request)
 {
     const Wafer__RequeueRequest *asked = request->message->requeue;
@@ -287,13 +271,8 @@ void on_requeue(struct request *request)
     if (!job)
         return;
     if (array) {
-        list_foreach (&array->elements, link) {
-            struct job *element = CONTAINER_OF(link, struct job, array_link);
-            bool backs_off = element->state.state == WAFER__JOB__STATE__PENDING &&
-                             element->state.has_not_before_us;
-            if (job_has_systems(element) || backs_off) /* the others wait as they would then */
-                requeue(request, element, asked->reason);
-        }
+        batch_apply(request, job, array, BATCH_LAST_TO_FIRST, requeue_task);
+        return;
     } else if (job->state.state == WAFER__JOB__STATE__HELD) {
         refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
                text_format("job %s is held" HINT "release it", job_label(&job->state).text));

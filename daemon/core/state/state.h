@@ -425,6 +425,7 @@ struct core {
     bool watched;
     uint64_t *changed; /* ids of jobs that watchers hear of at the end of the step */
     size_t changed_count, changed_capacity;
+    struct list batches;       /* of batch.c: requests that are partly done */
     struct list verifications; /* that clients wait for */
     int64_t leases_end_us;     /* monotonic: then every lease of before this start has ended */
     bool journal_full;
