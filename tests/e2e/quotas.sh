@@ -100,8 +100,9 @@ second=$((first + 1))
 run 0 submit --set project=vision "$folder/job.yaml" && err_has 'of 1000.00 EUR are spent in 400 days' &&
     reason_is "$second" Resources
 ok 'also to whom hands in a job, which may start nevertheless'
-budget 5 20.00 && within 20 is "$second" .reason.code BudgetSpent && runs "$first" && within 20 tells 'of 20.00 EUR are spent'
-ok 'a hard one holds what waits, and what runs goes on'
+budget 5 20.00 && within 20 is "$second" .reason.code BudgetSpent && within 20 is "$first" .reason.code BudgetSpent &&
+    within 20 tells 'of 20.00 EUR are spent'
+ok 'a hard budget blocks pending jobs and stops running ones'
 kill -9 "$daemon" && wait "$daemon" 2>/dev/null
 site_begin
 run 0 cancel --yes --now "$first" && within 20 all_free && run 0 explain "$second" && out_has 'BudgetSpent' &&
