@@ -601,10 +601,11 @@ static ProtobufCMessage *minimal(const ProtobufCMessageDescriptor *type)
     char *message = memory_new(type->sizeof_message);
 
     protobuf_c_message_init(type, message);
-    for (const ProtobufCFieldDescriptor *field = type->fields;
-         field < type->fields + type->n_fields; field++)
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
         if (field->label == PROTOBUF_C_LABEL_REQUIRED && field->type == PROTOBUF_C_TYPE_MESSAGE)
             *(ProtobufCMessage **)(message + field->offset) = minimal(field->descriptor);
+    }
     return (ProtobufCMessage *)message;
 }
 
