@@ -29,6 +29,7 @@ libdaemon_a_SOURCES = \
   daemon/services/logs.c daemon/services/logs.h \
   daemon/services/ring.c daemon/services/ring.h \
   daemon/services/snapshot_policy.c daemon/services/snapshot_policy.h \
+  daemon/services/storage.c daemon/services/storage.h \
   daemon/services/webhooks.c daemon/services/webhooks.h
 libdaemon_a_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"' -DSBINDIR='"$(sbindir)"'
 

@@ -170,6 +170,7 @@ int run_ckpt_prune(const struct command *command)
 
     body.target = &target;
     body.has_dry_run = body.dry_run = command_has(command, FLAG_DRY_RUN);
+    body.has_all = body.all = command_has(command, FLAG_PRUNE_ALL);
     request.body_case = WAFER__REQUEST__BODY_CHECKPOINT_PRUNE;
     request.checkpoint_prune = &body;
     return exit ? exit : list_checkpoints(command, &request);

@@ -112,15 +112,32 @@ static void cell_of_money(struct table *table, const Wafer__Quota *quota)
                      quota->budget_window_s / DAY_S);
 }
 
+static void cell_of_storage(struct table *table, const Wafer__Quota *quota)
+{
+    if (quota->has_storage_max_bytes)
+        table_format(table,
+                     quota->storage_bytes >= quota->storage_max_bytes ? STYLE_BAD : STYLE_NONE,
+                     "%s of %s", units_bytes(quota->storage_bytes).text,
+                     units_bytes(quota->storage_max_bytes).text);
+    else
+        table_cell(table, STYLE_NONE,
+                   quota->storage_bytes ? units_bytes(quota->storage_bytes).text : NULL);
+}
+
 static void print_table(const struct command *command, const Wafer__QuotaList *list)
 {
     static const struct column columns[] = {
         { "KIND", 0, 0, false },     { "NAME", 8, 0, false },   { "SYSTEMS", 0, 0, true },
         { "RUNNING", 0, 0, true },   { "PENDING", 0, 0, true }, { "ARRAY", 0, 3, true },
         { "MAX LIMIT", 0, 2, true }, { "DEFAULT", 0, 4, true }, { "HOURS", 0, 1, true },
-        { "SPENT", 0, 1, true },
+        { "SPENT", 0, 1, true },     { "STORAGE", 0, 1, true },
     };
-    owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
+    bool has_storage = false;
+
+    for (size_t i = 0; i < list->n_items; i++)
+        has_storage |= list->items[i]->storage_bytes || list->items[i]->has_storage_max_bytes;
+    owned(table_free) struct table *table =
+        table_new(columns, ELEMENTS(columns) - !has_storage, &command->out);
 
     for (size_t i = 0; i < list->n_items; i++) {
         const Wafer__Quota *quota = list->items[i];
@@ -138,6 +155,8 @@ static void print_table(const struct command *command, const Wafer__QuotaList *l
         cell_of_seconds(table, quota->has_limit_default_s, quota->limit_default_s);
         cell_of_hours(table, quota);
         cell_of_money(table, quota);
+        if (has_storage)
+            cell_of_storage(table, quota);
     }
     table_print(table, !command_has(command, FLAG_NO_HEADER));
     for (size_t i = 0; i < list->n_items; i++)

@@ -212,6 +212,10 @@ static void check_windows(struct findings *findings, const char *field,
     owned(free) char *hours = text_format("%s.system_hours", field);
     owned(free) char *budget = text_format("%s.budget", field);
 
+    if (rule->storage &&
+        (rule->queue || (rule->has_every && rule->every == WAFER__QUOTA_PARTY__KIND__queue)))
+        findings_add(findings, field,
+                     "storage can be limited for users and projects, not for queues");
     if (rule->system_hours)
         check_window(findings, hours, rule->system_hours->window);
     if (!rule->budget)

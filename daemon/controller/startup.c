@@ -18,6 +18,7 @@
 #include "model/limits.h"
 #include "net/hello.h"
 #include "runtime/daemon.h"
+#include "services/storage.h"
 #include "vault/anchor.h"
 
 #define LOCK_WAIT_MS  2000
@@ -222,6 +223,7 @@ static int set_clock(struct daemon *daemon, int64_t newest_us, bool is_copy, str
 
 static void recover(struct daemon *daemon, const struct loading *loading)
 {
+    storage_update(daemon);
     core_recover(daemon->core, daemon_time_us(daemon), daemon_mono_us(),
                  pipeline_records(&daemon->pipeline), pipeline_effects(&daemon->pipeline));
     for (size_t i = 0; i < loading->unreadable_count; i++) {

@@ -22,6 +22,7 @@
 #include "core/state/state.h"
 #include "core/trace.h"
 #include "core/usage/accounts.h"
+#include "core/usage/storage.h"
 
 #define RELOAD_TEXT_BYTES 256 /* of what changed, in its record; the log has all of it */
 
@@ -154,6 +155,7 @@ struct core *core_free(struct core *core)
     map_done(&core->spec_bytes);
     map_done(&core->deliveries);
     map_done(&core->delivery_counts);
+    storage_free(core);
     accounts_free(core);
     free_shares(core);
     map_done(&core->arrays);

@@ -322,6 +322,15 @@ void core_set_scores(struct core *core, const struct score_rules *rules,
 /* Copied. Whoever holds systems keeps them, and each job the terms that it came with. */
 void core_set_quotas(struct core *core, const struct quota_rules *rules);
 
+/* The checkpoints that one user has stored in one project (or NULL). */
+struct core_storage {
+    uid_t uid;
+    char *project;
+    int64_t bytes;
+};
+/* Replaces all totals. Takes `items` and their strings. */
+void core_set_storage(struct core *core, struct core_storage *items, size_t count);
+
 /* Of a replay with groups: the next of which the entry, which runs, has systems, and how many it
  * has there. Start with *cursor = 0; false: there is no further one. */
 bool core_trace_holds(const struct core *core, const struct schedule_entry *entry, size_t *cursor,

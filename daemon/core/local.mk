@@ -65,5 +65,6 @@ libcore_a_SOURCES = \
   daemon/core/trace.c daemon/core/trace.h \
   daemon/core/usage/accounts.c daemon/core/usage/accounts.h \
   daemon/core/usage/meters.c daemon/core/usage/meters.h \
+  daemon/core/usage/storage.c daemon/core/usage/storage.h \
   daemon/core/usage/quotas.c daemon/core/usage/quotas.h
 CORE_LIBS = libcore.a libscheduler.a $(POLICY_LIBS)

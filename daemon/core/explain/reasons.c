@@ -13,6 +13,7 @@
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"
 #include "core/placement/spares.h"
+#include "core/usage/storage.h"
 
 #define REASON(name) WAFER__JOB__REASON__##name
 
@@ -214,7 +215,8 @@ static bool exceeds_quota(const struct pending *pending, enum quota_kind kind)
 {
     const struct quota *quota = job_quota(pending->job, kind);
 
-    return quota && (quota->meter.spent == METER_HOURS || quota_keeps(quota, wanted(pending)));
+    return quota && (quota->meter.spent == METER_HOURS || quota->meter.spent == METER_STORAGE ||
+                     quota_keeps(quota, wanted(pending)));
 }
 
 static char *quota_line(const struct pending *pending, enum quota_kind kind)
@@ -231,6 +233,10 @@ static char *quota_line(const struct pending *pending, enum quota_kind kind)
         buffer_format(&text, "%s%lld of %lld system-hours", text.length ? ", " : "",
                       (long long)(meter_reading(pending->core, quota).system_us / HOUR_US),
                       (long long)(limits->system_us / HOUR_US));
+    if (limits->storage_bytes) {
+        owned(free) char *stored = storage_text(pending->core, quota);
+        buffer_format(&text, "%s%s", text.length ? ", " : "", stored);
+    }
     if (!text.length)
         return NULL;
     owned(free) char *used = buffer_text(&text);

@@ -120,6 +120,11 @@ void retention_decide(const struct core *core, const Wafer__JobState *job,
     keep_from_before(job, states, count, ret);
 }
 
+enum retention retention_needed(const struct core *core, const State *state)
+{
+    return checkpoint_is_settled(state) ? hold_on(core, state) : RETAINED_UNSETTLED;
+}
+
 char *retention_text(enum retention why, const struct job_terms *terms)
 {
     switch (why) {

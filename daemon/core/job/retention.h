@@ -23,6 +23,9 @@ enum retention {
 void retention_decide(const struct core *core, const Wafer__JobState *job,
                       const struct job_terms *terms, Wafer__CheckpointState *const *states,
                       size_t count, enum retention *ret);
+/* The same when the user wants all deleted: only what is pinned or needed by an active job stays.
+ */
+enum retention retention_needed(const struct core *core, const Wafer__CheckpointState *state);
 /* In words; NULL when it may go. */
 char *retention_text(enum retention why, const struct job_terms *terms);
 /* Copies of the verified ones that go when `good` is verified too. Free each, and the array. */

@@ -375,9 +375,9 @@ static struct verb verb_of(Wafer__Request__BodyCase body)
     case WAFER__REQUEST__BODY_CHECKPOINT_VERIFY:
         return (struct verb){ on_checkpoint_verify, ABOUT_JOB, MAY(checkpoint), true };
     case WAFER__REQUEST__BODY_CHECKPOINT_PIN:
-        return (struct verb){ on_checkpoint_pin, ABOUT_JOB, MAY(checkpoint), true };
+        return (struct verb){ on_checkpoint_pin, ABOUT_JOB, MAY(checkpoint), false };
     case WAFER__REQUEST__BODY_CHECKPOINT_PRUNE:
-        return (struct verb){ on_checkpoint_prune, ABOUT_JOB, MAY(checkpoint), true };
+        return (struct verb){ on_checkpoint_prune, ABOUT_JOB, MAY(checkpoint), false };
     case WAFER__REQUEST__BODY_SYSTEM_LIST:
         return (struct verb){ on_system_list, ABOUT_POOL, MAY(systems), false };
     case WAFER__REQUEST__BODY_SYSTEM_SHOW:
@@ -494,7 +494,8 @@ void request_handle(struct core *core, const struct input *input)
     }
     if (core->journal_full && verb.makes_journal_longer && !asked.is_dry_run) {
         refuse(&request, 0, "E_FULL", EX_TEMPFAIL, NULL,
-               text_copy("the controller's disk is full" HINT "only cancel and release are served; "
+               text_copy("the controller's disk is full" HINT
+                         "only cancel, release and ckpt prune are served; "
                          "try again later"));
         return;
     }

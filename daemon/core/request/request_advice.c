@@ -249,6 +249,8 @@ static void advise_quota(struct advising *advising, enum quota_kind kind)
     const struct quota *quota = job_quota(advising->job, kind);
     uint32_t most = quota->limits.systems;
 
+    if (quota->meter.spent == METER_STORAGE)
+        add(advising, text_copy("delete checkpoints with 'wafer ckpt prune --all ID'"), NULL);
     if (most != QUOTA_UNLIMITED && !quota->meter.spent)
         advise_fewer(advising, quota->used < most ? most - quota->used : most);
     advise_look(advising, quota);

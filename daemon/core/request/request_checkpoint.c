@@ -254,9 +254,14 @@ void on_checkpoint_prune(struct request *request)
     owned(free) enum retention *decided = memory_new(chosen.count * sizeof(*decided));
     owned(free) char **details = memory_new(chosen.count * sizeof(*details));
 
+    if (asked->all)
+        terms.keep_every_steps = terms.keep_last = terms.keep_best = 0;
     retention_decide(request->core,
                      chosen.job ? &chosen.job->state : request->input->request.facts->state, &terms,
                      chosen.states, chosen.count, decided);
+    bool has_ended = !chosen.job || job_state_is_terminal(chosen.job->state.state);
+    for (size_t i = 0; asked->all && has_ended && i < chosen.count; i++)
+        decided[i] = retention_needed(request->core, chosen.states[i]);
     for (size_t i = 0; i < chosen.count; i++)
         details[i] = decided[i] != RETAINED_NOT ? retention_text(decided[i], &terms)
                                                 : text_copy(dry ? "would be deleted" : "deleted");

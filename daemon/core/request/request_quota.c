@@ -8,9 +8,11 @@
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "base/size.h"
 #include "core/request/request.h"
 #include "core/usage/accounts.h"
 #include "core/usage/meters.h"
+#include "core/usage/storage.h"
 #include "model/bind.h"
 #include "model/job_name.h"
 
@@ -204,6 +206,10 @@ Wafer__Quota *view_quota(const struct core *core, const struct quota *quota)
     VIEW_LIMITS(view, &quota->limits);
     SET(view, by_hand, quota_set_by_hand(core, quota->kind, quota->uid, quota->name) != NULL);
     view_windows(core, quota, view);
+    if (quota->kind != QUOTA_QUEUE)
+        SET(view, storage_bytes, storage_used(core, quota));
+    if (quota->limits.storage_bytes)
+        SET(view, storage_max_bytes, quota->limits.storage_bytes);
     return view;
 }
 
@@ -461,6 +467,9 @@ static bool rule_is_right(struct request *request, const Wafer__QuotaRule *rule)
     } else if (rule->queue && !core_pool(request->core, rule->queue)) {
         field = "queue";
         why = text_format("there is no queue '%s'", rule->queue);
+    } else if (rule->queue && rule->storage) {
+        field = "storage";
+        why = text_copy("storage can be limited for users and projects, not for queues");
     } else if (rule->budget) {
         field = "budget";
         why = text_copy("money is changed in scheduling.yaml alone");
@@ -498,6 +507,11 @@ static void add_limits(struct buffer *text, const Wafer__QuotaRule *rule)
     add_count(text, "array", rule->has_array, rule->array);
     add_duration(text, "max_limit", rule->max_limit);
     add_duration(text, "default_limit", rule->default_limit);
+    if (rule->storage) {
+        char size[SIZE_TEXT_SIZE];
+        size_format(rule->storage->bytes, size);
+        buffer_format(text, ", storage %s", size);
+    }
     if (rule->system_hours) {
         add_count(text, "system_hours", true, rule->system_hours->max);
         add_duration(text, "in", rule->system_hours->window);

@@ -411,6 +411,8 @@ struct core {
     struct map user_quotas;    /* by uid */
     struct map project_quotas; /* hash of its name -> the first such */
     struct list meters;        /* quota->meter_link */
+    struct core_storage *storage;
+    size_t storage_count;
     int64_t meters_due_us;
     struct list open_quotas;    /* quota->open_link */
     struct list claims;         /* claim->link */

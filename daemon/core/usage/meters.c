@@ -12,13 +12,14 @@
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
 #include "core/usage/quotas.h"
+#include "core/usage/storage.h"
 
 /* ---- reading ---- */
 
 static bool is_metered(const struct quota_limits *limits)
 {
     return limits->system_us != INT64_MAX || limits->budget_micro != INT64_MAX ||
-           limits->warn_micro != INT64_MAX;
+           limits->warn_micro != INT64_MAX || limits->storage_bytes;
 }
 
 static int64_t today_us(const struct core *core)
@@ -113,9 +114,10 @@ static void read_meter(struct core *core, struct quota *quota)
         .systems = quota->used,
         .cost_micro = quota->cost_micro,
     };
-    meter->spent = meter->hard_left_micro <= 0 ? METER_BUDGET
-                   : meter->hours_left_us <= 0 ? METER_HOURS
-                                               : METER_LEFT;
+    meter->spent = storage_is_spent(core, quota) ? METER_STORAGE
+                   : meter->hard_left_micro <= 0 ? METER_BUDGET
+                   : meter->hours_left_us <= 0   ? METER_HOURS
+                                                 : METER_LEFT;
     meter->is_soft = meter->soft_left_micro <= 0;
     plan(core, quota);
 }
@@ -175,7 +177,8 @@ struct meter_opening meter_opening(const struct core *core, const struct quota *
 
     if (!quota->meter.spent)
         return METER_OPEN;
-    for (uint32_t day = 1; day <= days; day++) {
+    /* Storage does not come back with time. */
+    for (uint32_t day = 1; day <= days && quota->meter.spent != METER_STORAGE; day++) {
         int64_t us = today_us(core) + (int64_t)day * DAY_US;
         const struct meter_opening opening = {
             us,
@@ -336,6 +339,10 @@ char *meter_text(const struct core *core, const struct quota *quota)
 {
     const struct quota_limits *limits = &quota->limits;
 
+    if (quota->meter.spent == METER_STORAGE) {
+        owned(free) char *used = storage_text(core, quota);
+        return text_format("%s are used", used);
+    }
     if (quota->meter.spent == METER_BUDGET)
         return meter_budget_text(core, quota);
     return text_format("%lld of %lld system-hours are used in %u day%s",
@@ -430,7 +437,8 @@ static const struct quota *overrun_by(const struct core *core, const struct job 
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
         const struct quota *quota = job_quota(job, kind);
         if (quota && quota->meter.spent &&
-            (quota->meter.hours_left_us <= 0 || attempt_price(core, job)))
+            (quota->meter.spent == METER_STORAGE || quota->meter.hours_left_us <= 0 ||
+             attempt_price(core, job)))
             return quota;
     }
     return NULL;
@@ -446,9 +454,11 @@ static void enforce_on(struct core *core, const struct host *host)
         if (!quota)
             continue;
         owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
-        owned(free) char *text = text_format(
-            "%s reached its %s", whose,
-            quota->meter.spent == METER_BUDGET ? "hard budget" : "limit of system-hours");
+        owned(free) char *text =
+            text_format("%s reached its %s", whose,
+                        quota->meter.spent == METER_BUDGET    ? "hard budget"
+                        : quota->meter.spent == METER_STORAGE ? "storage quota"
+                                                              : "limit of system-hours");
         attempt_stop(core, job, WAFER__CAUSE__BUDGET, false, job_grace_us(job), text, NULL);
     }
 }

@@ -20,9 +20,10 @@ struct quota;
 struct quota_party;
 
 enum meter_spent {
-    METER_LEFT,   /* something, or there is no limit */
-    METER_HOURS,  /* no system-hours are left */
-    METER_BUDGET, /* no money is */
+    METER_LEFT,    /* something, or there is no limit */
+    METER_HOURS,   /* no system-hours are left */
+    METER_BUDGET,  /* no money is */
+    METER_STORAGE, /* no checkpoint storage is */
 };
 
 struct meter {

@@ -41,6 +41,8 @@ void quota_limits_take(struct quota_limits *limits, const Wafer__QuotaRule *rule
         limits->limit_max_us = rule->max_limit->us;
     if (rule->default_limit)
         limits->limit_default_us = rule->default_limit->us;
+    if (rule->storage)
+        limits->storage_bytes = rule->storage->bytes;
     if (rule->system_hours) {
         limits->system_us = (int64_t)rule->system_hours->max * HOUR_US;
         limits->system_days = (uint32_t)(rule->system_hours->window->us / DAY_US);

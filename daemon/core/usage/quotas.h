@@ -50,6 +50,7 @@ struct quota_limits {
     int64_t warn_micro, budget_micro; /* of `currency`, in `budget_days`; INT64_MAX: no limit */
     const char *currency;             /* NULL: neither */
     uint32_t budget_days;
+    int64_t storage_bytes; /* of checkpoints; 0: no limit */
 };
 
 #define QUOTA_LIMITS_NONE QUOTA_LIMITS_OF(QUOTA_UNLIMITED)

@@ -1,0 +1,58 @@
+#include "core/usage/storage.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/size.h"
+
+#define MIB (INT64_C(1) << 20)
+
+int64_t storage_used(const struct core *core, const struct quota *quota)
+{
+    int64_t bytes = 0;
+
+    for (size_t i = 0; i < core->storage_count; i++) {
+        const struct core_storage *item = &core->storage[i];
+        if ((quota->kind == QUOTA_USER && item->uid == quota->uid) ||
+            (quota->kind == QUOTA_PROJECT && item->project &&
+             strcmp(item->project, quota->name) == 0))
+            bytes += item->bytes;
+    }
+    return bytes;
+}
+
+bool storage_is_spent(const struct core *core, const struct quota *quota)
+{
+    return quota->limits.storage_bytes && storage_used(core, quota) >= quota->limits.storage_bytes;
+}
+
+char *storage_text(const struct core *core, const struct quota *quota)
+{
+    char used[SIZE_TEXT_SIZE] = "0M", limit[SIZE_TEXT_SIZE];
+    int64_t bytes = storage_used(core, quota) / MIB * MIB;
+
+    if (bytes)
+        size_format(bytes, used);
+    size_format(quota->limits.storage_bytes, limit);
+    return text_format("%s of %s of checkpoint storage", used, limit);
+}
+
+void storage_free(struct core *core)
+{
+    for (size_t i = 0; i < core->storage_count; i++)
+        free(core->storage[i].project);
+    free(core->storage);
+}
+
+void core_set_storage(struct core *core, struct core_storage *items, size_t count)
+{
+    storage_free(core);
+    core->storage = items;
+    core->storage_count = count;
+    list_foreach (&core->meters, link) {
+        struct quota *quota = CONTAINER_OF(link, struct quota, meter_link);
+        if (storage_is_spent(core, quota) != (quota->meter.spent == METER_STORAGE))
+            quota->meter.due_us = core->meters_due_us = INT64_MIN;
+    }
+}
