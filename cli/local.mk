@@ -3,6 +3,7 @@ noinst_LIBRARIES += libcli.a
 libcli_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir) -DHELPERDIR='"$(libexecdir)/waferd"'
 libcli_a_SOURCES = \
   cli/client/attach.c cli/client/attach.h \
+  cli/client/accounts.c cli/client/accounts.h \
   cli/client/connection.c cli/client/connection.h \
   cli/client/follow.c cli/client/follow.h \
   cli/client/helper.c cli/client/helper.h \
@@ -28,6 +29,7 @@ libcli_a_SOURCES = \
   cli/cmd/logs.c \
   cli/cmd/plan.c cli/cmd/plan_page.h \
   cli/cmd/program_spec.c cli/cmd/program_spec.h \
+  cli/cmd/policy.c \
   cli/cmd/proxy.c \
   cli/cmd/queue.c \
   cli/cmd/quota.c \

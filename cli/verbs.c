@@ -270,6 +270,10 @@ const struct verb verbs[] = {
       "Kinds, and what their values say, are in wafer-system(1); a wrong one lists them all.\n",
       run_system_fault },
     { "system", "heal", "SYSTEM", 1, 1, 0, "end all faults of a system", NULL, run_system_heal },
+    { "system", "rm", "[SYSTEM...]", 0, ANY_NUMBER, TAKES(FLAG_HOSTS) | TAKES(FLAG_REASON),
+      "remove decommissioned systems or hosts",
+      "Their agent must no longer report them. A system that is reported again returns.\n",
+      run_system_rm },
     { "queue", "ls", NULL, 0, 0, TAKES(FLAG_FIRST) | TAKES(FLAG_SORT) | TAKES(FLAG_WATCH),
       "list queues", NULL, run_queue_ls },
     { "queue", "show", "QUEUE", 1, 1, 0, "everything about a queue", NULL, run_queue_show },
@@ -306,6 +310,11 @@ const struct verb verbs[] = {
       run_resv_new },
     { "resv", "rm", "RESERVATION", 1, 1, TAKES(FLAG_REASON), "let all jobs use its systems again",
       NULL, run_resv_rm },
+    { "policy", "reload", NULL, 0, 0, TAKES(FLAG_CONFIG),
+      "make the controller reread its configuration and policies",
+      "Waits for the result. Exits with 78 if the files are rejected; nothing is applied then.\n"
+      "--config takes the controller's socket from that site file.\n",
+      run_policy_reload },
     { NULL, "doctor", "[DIR]", 0, 1,
       TAKES(FLAG_CONFIG) | TAKES(FLAG_BACKUP) | TAKES(FLAG_ACCEPT_LOSS),
       "is the controller's state whole, and what is around it as it should be",
@@ -348,6 +357,7 @@ const struct group groups[] = {
     { "system", "the systems that jobs run on" },
     { "queue", "where jobs wait; each has the systems of one pool" },
     { "quota", "limits of users, projects and queues" },
+    { "policy", "the configuration of the controller" },
     { "resv", "times at which systems are kept back" },
 };
 const size_t groups_count = ELEMENTS(groups);

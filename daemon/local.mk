@@ -1,6 +1,7 @@
 # daemon/*.c — start up, feed inputs to the core, carry out its effects
 noinst_LIBRARIES += libdaemon.a
 libdaemon_a_SOURCES = \
+  daemon/api/accounts.c daemon/api/accounts.h \
   daemon/api/checkpoint_read.c daemon/api/checkpoint_read.h \
   daemon/api/facts.c daemon/api/facts.h \
   daemon/api/history.c daemon/api/history.h \

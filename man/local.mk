@@ -11,7 +11,7 @@ man_of_change = man/wafer-cancel.1 man/wafer-hold.1 man/wafer-release.1 man/wafe
 man_of_system = man/wafer-queue.1 man/wafer-quota.1
 man_of_explain = man/wafer-plan.1
 man_of_doctor = man/wafer-whoami.1 man/wafer-config.1 man/wafer-schema.1 man/wafer-completion.1 \
-  man/wafer-proxy.1 man/wafer-version.1 man/wafer-help.1
+  man/wafer-policy.1 man/wafer-proxy.1 man/wafer-version.1 man/wafer-help.1
 man_links = $(man_of_ls) $(man_of_explain) $(man_of_change) $(man_of_system) $(man_of_doctor)
 nodist_man_MANS = $(man_links)
 CLEANFILES += $(man_links)

@@ -5,7 +5,7 @@ EXTRA_DIST += $(systemd_templates:=.in) systemd/waferd.socket systemd/wafersim.s
 CLEANFILES += $(systemd_templates)
 
 $(systemd_templates): Makefile
-	$(AM_V_GEN)$(MKDIR_P) systemd && sed -e 's|@sbindir[@]|$(sbindir)|g' \
+	$(AM_V_GEN)$(MKDIR_P) systemd && sed -e 's|@sbindir[@]|$(sbindir)|g' -e 's|@bindir[@]|$(bindir)|g' \
 	  -e 's|@sysconfdir[@]|$(sysconfdir)|g' -e 's|@pkgdatadir[@]|$(pkgdatadir)|g' \
 	  <$(srcdir)/$@.in >$@.tmp && mv $@.tmp $@
 systemd/waferd.service: systemd/waferd.service.in

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <pwd.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,7 +12,9 @@
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "base/utf8.h"
+#include "cli/client/accounts.h"
 #include "cli/client/ssh.h"
 #include "cli/options/message.h"
 #include "cli/text/user.h"
@@ -26,6 +29,7 @@
 #define REOPEN_TRY_US     (30 * SECOND_US) /* a socket may be there long before its controller is */
 #define REOPEN_PAUSE_MS   200
 #define SEND_TRIES        5
+#define LOOKUP_ID         UINT64_MAX      /* of requests that callers do not see */
 #define RESEND_PAUSE_US   100000          /* doubles with each try */
 #define REOPEN_QUIET_US   (3 * SECOND_US) /* a restart takes less: nobody need hear of it */
 
@@ -39,6 +43,8 @@ struct connection {
     int error; /* why it ended */
     int told;  /* the exit code, if that was told already */
     struct diag why;
+    Wafer__Response **early; /* those that arrived during a lookup, oldest first */
+    size_t early_count, early_capacity;
 };
 
 static volatile sig_atomic_t interrupted;
@@ -174,6 +180,9 @@ struct connection *connection_close(struct connection *connection)
 {
     if (!connection)
         return NULL;
+    for (size_t i = 0; i < connection->early_count; i++)
+        response_free(connection->early[i]);
+    free(connection->early);
     client_free(connection->client);
     if (connection->ssh)
         ssh_wait(connection->ssh);
@@ -340,7 +349,7 @@ static int call(struct connection *connection, Wafer__Request *request, bit_set 
 
     if (response->body_case == WAFER__RESPONSE__BODY_ERROR)
         return message_refused(connection->command, response->error);
-    if (!(bodies & BIT(response->body_case)))
+    if (!(bodies & BODY_BIT(response->body_case)))
         return message_fail(connection->command, EXIT_PROTOCOL,
                             "'%s' gave an answer to another question" HINT
                             "use the client that came "
@@ -388,6 +397,90 @@ int connection_call_again(struct connection **connection, Wafer__Request *reques
             return tell_unknown(command, r, "the first reply was lost", (*connection)->key);
     }
     return r < 0 ? connection_gone(*connection) : r;
+}
+
+/* ---- names of users ------------------------------------------------------------------------ */
+
+int connection_find_user(struct connection *connection, const char *name, bool *ret_found,
+                         uint32_t *ret_uid)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__Accounts body = WAFER__ACCOUNTS__INIT;
+    Wafer__Account user = WAFER__ACCOUNT__INIT, *users[] = { &user };
+    uint64_t number = 0;
+
+    *ret_found = number_parse_whole(name, UINT32_MAX - 1, &number) == 0;
+    *ret_uid = (uint32_t)number;
+    if (connection_is_legacy(connection)) { /* it cannot be asked */
+        const struct passwd *entry = connection->ssh ? NULL : getpwnam(name);
+        if (connection->ssh && !*ret_found)
+            message_note(connection->command,
+                         "this controller is too old to look up user names: use a uid");
+        *ret_found |= entry != NULL;
+        *ret_uid = entry ? entry->pw_uid : *ret_uid;
+        return 0;
+    }
+    user.name = (char *)name;
+    body.users = users;
+    body.n_users = 1;
+    request.body_case = WAFER__REQUEST__BODY_ACCOUNTS;
+    request.accounts = &body;
+    int exit =
+        connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_ACCOUNTS), &response);
+    if (!exit && response->accounts->n_users == 1 && response->accounts->users[0]->has_id) {
+        accounts_remember(response->accounts);
+        *ret_found = true;
+        *ret_uid = response->accounts->users[0]->id;
+    }
+    return exit;
+}
+
+/* If this fails the ids are shown as numbers, and the next receive finds the error. */
+static void look_up(struct connection *connection, Wafer__Accounts *accounts)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__Response *response;
+    struct diag diag;
+    int limit_ms = timeout_ms(connection->command, ANSWER_TIMEOUT_MS);
+
+    request.id = LOOKUP_ID;
+    request.body_case = WAFER__REQUEST__BODY_ACCOUNTS;
+    request.accounts = accounts;
+    if (connection_is_legacy(connection) || client_send(connection->client, &request, &diag) < 0)
+        return;
+    while (client_receive(connection->client, limit_ms, &response, &diag) == 0) {
+        if (response->id == LOOKUP_ID) {
+            if (response->body_case == WAFER__RESPONSE__BODY_ACCOUNTS)
+                accounts_remember(response->accounts);
+            response_free(response);
+            return;
+        }
+        ARRAY_RESERVE(connection->early, connection->early_count, connection->early_capacity);
+        connection->early[connection->early_count++] = response;
+    }
+}
+
+/* client_receive() without a wait. Over ssh it also fetches the names that the response needs. */
+static int receive_named(struct connection *connection, Wafer__Response **ret, struct diag *diag)
+{
+    int r = 0;
+
+    if (connection->early_count) {
+        *ret = connection->early[0];
+        memmove(connection->early, connection->early + 1,
+                --connection->early_count * sizeof(*connection->early));
+    } else {
+        while ((r = client_receive(connection->client, 0, ret, diag)) == 0 &&
+               (*ret)->id == LOOKUP_ID)
+            response_free(TAKE(*ret)); /* it came too late */
+    }
+    for (Wafer__Accounts *unknown;
+         r == 0 && connection->ssh && (unknown = accounts_unknown(*ret));) {
+        look_up(connection, unknown);
+        wafer__accounts__free_unpacked(unknown, NULL);
+    }
+    return r;
 }
 
 /* ---- streams ------------------------------------------------------------------------------- */
@@ -440,7 +533,7 @@ enum next connection_next(struct connection *connection, int64_t deadline_us, Wa
 {
     for (;;) {
         struct diag diag = { .text = "" };
-        int r = client_receive(connection->client, 0, ret, &diag);
+        int r = receive_named(connection, ret, &diag);
 
         if (r == 0)
             return NEXT_RESPONSE;

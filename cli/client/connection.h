@@ -13,6 +13,9 @@
 
 struct connection;
 
+/* In place of BIT() for a body that is numbered above 127. */
+#define BODY_BIT(body) BIT((body) % 128)
+
 static inline void response_free(Wafer__Response *response)
 {
     wafer__response__free_unpacked(response, NULL);
@@ -53,6 +56,10 @@ int connection_ask(const struct command *command, Wafer__Request *request, bit_s
  * to five times in all. Only for requests that may arrive twice. */
 int connection_call_again(struct connection **connection, Wafer__Request *request, bit_set bodies,
                           Wafer__Response **ret);
+
+/* A user of the controller's host, by name or number. */
+int connection_find_user(struct connection *connection, const char *name, bool *ret_found,
+                         uint32_t *ret_uid);
 
 /* ---- streams ------------------------------------------------------------------------------- */
 

@@ -1,6 +1,5 @@
 /* quota — what users, projects and queues use of what they may. */
 #include <inttypes.h>
-#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +7,6 @@
 #include "base/date.h"
 #include "base/hint.h"
 #include "base/memory.h"
-#include "base/number.h"
 #include "cli/client/connection.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -165,25 +163,33 @@ static void print_table(const struct command *command, const Wafer__QuotaList *l
                         kind_name(list->items[i]), list->items[i]->name);
 }
 
-/* A user of this machine, by name or number. */
-static bool find_user(const char *name, uint32_t *ret_uid)
+/* Put the uid of `user` into the request. It must exist, unless the request names a project too. */
+static int find_user(const struct command *command, struct connection *connection, const char *user,
+                     Wafer__Request *request)
 {
-    const struct passwd *entry = getpwnam(name);
-    uint64_t uid;
+    bool shows = request->body_case == WAFER__REQUEST__BODY_QUOTA_SHOW, found;
+    uint32_t *uid = shows ? &request->quota_show->uid : &request->quota_set->rule->uid;
+    int exit = connection_find_user(connection, user, &found, uid);
 
-    if (!entry && number_parse_whole(name, UINT32_MAX - 1, &uid) < 0)
-        return false;
-    *ret_uid = entry ? entry->pw_uid : (uint32_t)uid;
-    return true;
+    *(shows ? &request->quota_show->has_uid : &request->quota_set->rule->has_uid) = found;
+    if (exit || found || (shows && request->quota_show->project))
+        return exit;
+    return message_fail(command, EXIT_NOTHING_MATCHED,
+                        "there is no user '%s' on the controller's host", user);
 }
 
-static int ask(const struct command *command, Wafer__Request *request)
+static int ask(const struct command *command, Wafer__Request *request, const char *user)
 {
+    owned(connection_close) struct connection *connection = NULL;
     owned(response_free) Wafer__Response *response = NULL;
     int exit = noun_check_columns(command, &quota_noun);
 
     if (!exit)
-        exit = connection_ask(command, request, BIT(WAFER__RESPONSE__BODY_QUOTAS), &response);
+        exit = connection_open(command, &connection);
+    if (!exit && user)
+        exit = find_user(command, connection, user, request);
+    if (!exit)
+        exit = connection_call(connection, request, BIT(WAFER__RESPONSE__BODY_QUOTAS), &response);
     if (exit)
         return exit;
     for (size_t i = 0; i < response->quotas->n_items; i++)
@@ -200,10 +206,7 @@ static int read_party(const struct command *command, const char *party, Wafer__Q
     size_t length = name ? (size_t)(name - party) : 0;
 
     if (length == 4 && strncmp(party, "user", length) == 0) {
-        ret->has_uid = find_user(name + 1, &ret->uid);
-        if (!ret->has_uid)
-            return message_fail(command, EXIT_NOTHING_MATCHED, "there is no user '%s' here",
-                                name + 1);
+        ret->user = (char *)name + 1;
     } else if (length == 7 && strncmp(party, "project", length) == 0) {
         ret->project = (char *)name + 1;
     } else if (length == 5 && strncmp(party, "queue", length) == 0) {
@@ -227,16 +230,13 @@ int run_quota_show(const struct command *command)
         if (exit)
             return exit;
     } else if (party) { /* all that have that name */
-        rule.project = rule.queue = (char *)party;
-        rule.has_uid = find_user(party, &rule.uid);
+        rule.user = rule.project = rule.queue = (char *)party;
     }
-    body.has_uid = rule.has_uid;
-    body.uid = rule.uid;
     body.project = rule.project;
     body.queue = rule.queue;
     request.body_case = WAFER__REQUEST__BODY_QUOTA_SHOW;
     request.quota_show = &body;
-    return ask(command, &request);
+    return ask(command, &request, rule.user);
 }
 
 /* ---- by hand ---- */
@@ -270,6 +270,7 @@ static int set_limits(const struct command *command, Wafer__QuotaRule *party)
     if (exit)
         return exit;
     owned(rule_free) Wafer__QuotaRule *rule = (Wafer__QuotaRule *)message_copy(&party->base);
+    free(TAKE(rule->user)); /* the request names a uid */
     for (size_t i = 0; i < command->set_count; i++)
         bind_set(&rule->base, command->sets[i], &errors);
     exit = errors.count ? message_bind(command, "--set", &errors) : 0;
@@ -278,7 +279,7 @@ static int set_limits(const struct command *command, Wafer__QuotaRule *party)
     body.reason = (char *)command->values[FLAG_REASON];
     request.body_case = WAFER__REQUEST__BODY_QUOTA_SET;
     request.quota_set = &body;
-    return exit ? exit : ask(command, &request);
+    return exit ? exit : ask(command, &request, party->user);
 }
 
 int run_queue_set(const struct command *command)

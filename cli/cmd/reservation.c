@@ -1,6 +1,5 @@
 /* reservation — the verbs of `wafer resv`. */
 #include <inttypes.h>
-#include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -146,14 +145,18 @@ int run_resv_ls(const struct command *command)
                      print_table);
 }
 
-static int call_for_one(const struct command *command, Wafer__Request *request,
+/* `connection` NULL: open one. */
+static int call_for_one(const struct command *command, struct connection *connection,
+                        Wafer__Request *request,
                         void (*print)(const struct command *, const Wafer__Reservation *))
 {
     owned(response_free) Wafer__Response *response = NULL;
+    const bit_set body = BIT(WAFER__RESPONSE__BODY_RESERVATIONS);
     int exit = noun_check_columns(command, &reservation_noun);
 
     if (!exit)
-        exit = connection_ask(command, request, BIT(WAFER__RESPONSE__BODY_RESERVATIONS), &response);
+        exit = connection ? connection_call(connection, request, body, &response)
+                          : connection_ask(command, request, body, &response);
     for (size_t i = 0; !exit && i < response->reservations->n_items; i++) {
         const Wafer__Reservation *item = response->reservations->items[i];
         if (!noun_print_item(command, &reservation_noun, &item->base, false) &&
@@ -197,7 +200,7 @@ int run_resv_show(const struct command *command)
     body.name = (char *)command->targets[0];
     request.body_case = WAFER__REQUEST__BODY_RESERVATION_LIST;
     request.reservation_list = &body;
-    return call_for_one(command, &request, print_page);
+    return call_for_one(command, NULL, &request, print_page);
 }
 
 /* ---- new ---- */
@@ -238,18 +241,15 @@ static void words_free(char **words)
 }
 OWNED_DEFINE(words_free, char **);
 
-static int find_uid(const struct command *command, const char *name, uint32_t *ret)
+static int find_uid(const struct command *command, struct connection *connection, const char *name,
+                    uint32_t *ret)
 {
-    const struct passwd *user = getpwnam(name);
-    uint64_t number;
+    bool found;
+    int exit = connection_find_user(connection, name, &found, ret);
 
-    if (user)
-        *ret = user->pw_uid;
-    else if (number_parse_whole(name, UINT32_MAX - 1, &number) == 0)
-        *ret = (uint32_t)number;
-    else
-        return message_fail(command, EXIT_USAGE, "--users: there is no user '%s'", name);
-    return 0;
+    return exit || found
+               ? exit
+               : message_fail(command, EXIT_USAGE, "--users: there is no user '%s'", name);
 }
 
 static int find_value(const struct command *command, enum flag_id flag,
@@ -305,6 +305,7 @@ int run_resv_new(const struct command *command)
     Wafer__Calendar calendar = WAFER__CALENDAR__INIT;
     Wafer__Duration duration = WAFER__DURATION__INIT;
     Wafer__Time until = WAFER__TIME__INIT;
+    owned(connection_close) struct connection *connection = NULL;
     size_t on_count, user_count;
     owned(words_free) char **on = words_of(command, FLAG_ON, &on_count);
     owned(words_free) char **users = words_of(command, FLAG_USERS, &user_count);
@@ -317,8 +318,10 @@ int run_resv_new(const struct command *command)
     calendar.duration = &duration;
     calendar.until = &until;
     int exit = read_calendar(command, &calendar, days, on, on_count);
+    if (!exit && user_count)
+        exit = connection_open(command, &connection);
     for (size_t i = 0; !exit && i < user_count; i++)
-        exit = find_uid(command, users[i], &uids[i]);
+        exit = find_uid(command, connection, users[i], &uids[i]);
     if (exit)
         return exit;
     body.name = (char *)command->targets[0];
@@ -333,7 +336,7 @@ int run_resv_new(const struct command *command)
     body.has_force = body.force = command_has(command, FLAG_FORCE);
     request.body_case = WAFER__REQUEST__BODY_RESERVATION_NEW;
     request.reservation_new = &body;
-    return call_for_one(command, &request, print_new);
+    return call_for_one(command, connection, &request, print_new);
 }
 
 /* ---- rm ---- */
@@ -352,5 +355,5 @@ int run_resv_rm(const struct command *command)
     body.reason = (char *)command->values[FLAG_REASON];
     request.body_case = WAFER__REQUEST__BODY_RESERVATION_REMOVE;
     request.reservation_remove = &body;
-    return call_for_one(command, &request, print_removed);
+    return call_for_one(command, NULL, &request, print_removed);
 }

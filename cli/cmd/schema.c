@@ -51,6 +51,7 @@ static const struct {
     { "wafer.plan/v1", &wafer__plan_item__descriptor, NULL },
     { "wafer.diff/v1", &wafer__difference_list__descriptor, NULL },
     { "wafer.doctor/v1", &wafer__doctor__descriptor, NULL },
+    { "wafer.reload/v1", &wafer__reload__descriptor, NULL },
     { "wafer.replay/v1", &wafer__replay__descriptor, NULL },
     { "wafer.whoami/v1", &wafer__whoami_item__descriptor, NULL },
     { "wafer.removal/v1", &wafer__removal__descriptor, NULL },

@@ -120,7 +120,7 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
         const Wafer__System *system = list->items[i];
         owned(free) char *why = why_text(system);
 
-        busy += system->has_job;
+        busy += system->busy || system->has_job;
         table_cell(table, STYLE_NONE, system->name);
         table_cell(table, STYLE_NONE, system->pool);
         table_cell(table, STYLE_NONE, system->platform);
@@ -129,7 +129,7 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
         if (system->has_job)
             table_format(table, STYLE_NONE, "%" PRIu64, system->job);
         else
-            table_cell(table, STYLE_NONE, NULL);
+            table_cell(table, STYLE_NONE, system->busy ? "busy" : NULL);
         table_cell(table, STYLE_NONE,
                    system->since ? units_time(system->since->us, command->utc).text : NULL);
         table_cell(table, STYLE_NONE, why);
@@ -164,6 +164,8 @@ static void print_page(const struct command *command, const Wafer__System *syste
     page_time(command, "since", system->since);
     if (system->has_job)
         page_format(command, "job", "%" PRIu64, system->job);
+    else if (system->busy)
+        page_field(command, "job", "one that you may not see");
     if (system->reason)
         page_field(command, "reason", system->reason);
     if (system->drained) {
@@ -287,6 +289,34 @@ int run_system_heal(const struct command *command)
     request.body_case = WAFER__REQUEST__BODY_SYSTEM_FAULT;
     request.system_fault = &body;
     return call_for_one(command, &request, print_heal);
+}
+
+int run_system_rm(const struct command *command)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    owned(free) char *text = text_copy(command->values[FLAG_HOSTS]);
+    owned(free) char **hosts = memory_new((text ? strlen(text) + 1 : 0) * sizeof(*hosts));
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__SystemRemoveRequest body = WAFER__SYSTEM_REMOVE_REQUEST__INIT;
+
+    if (!command->target_count && !text)
+        return message_fail(command, EXIT_USAGE, "name the systems to remove, or give --hosts");
+    for (char *rest = text, *host; (host = strsep(&rest, ","));)
+        hosts[body.n_hosts++] = host;
+    body.hosts = hosts;
+    body.names = (char **)command->targets;
+    body.n_names = command->target_count;
+    body.reason = (char *)command->values[FLAG_REASON];
+    request.body_case = WAFER__REQUEST__BODY_SYSTEM_REMOVE;
+    request.system_remove = &body;
+    int exit = noun_check_columns(command, &system_noun);
+    if (!exit)
+        exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &response);
+    if (exit || noun_print_list(command, &system_noun, &response->systems->base))
+        return exit;
+    for (size_t i = 0; i < response->systems->n_items; i++)
+        output_line(command, "system %s: removed", response->systems->items[i]->name);
+    return 0;
 }
 
 static int drain(const struct command *command, bool drained)

@@ -3,12 +3,25 @@
 #include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/map.h"
 #include "base/memory.h"
 
-#define GROUPS_MAX 1024
+static struct map remembered[2]; /* users, groups: id -> name */
+
+void user_remember(bool is_group, uint32_t id, const char *name)
+{
+    free(map_remove(&remembered[is_group], id));
+    map_put(&remembered[is_group], id, name ? text_copy(name) : text_format("%u", id));
+}
+
+bool user_is_remembered(bool is_group, uint32_t id)
+{
+    return map_get(&remembered[is_group], id);
+}
 
 const char *user_name(uid_t uid)
 {
@@ -16,6 +29,8 @@ const char *user_name(uid_t uid)
     static uid_t last_uid;
     static char last_name[64];
 
+    if (user_is_remembered(false, uid))
+        return map_get(&remembered[false], uid);
     if (last_name[0] && last_uid == uid)
         return last_name;
     const struct passwd *entry = getpwuid(uid);
@@ -48,6 +63,8 @@ void user_fill(Wafer__Job *job)
 
 char *user_group_name(gid_t gid)
 {
+    if (user_is_remembered(true, gid))
+        return text_copy(map_get(&remembered[true], gid));
     const struct group *entry = getgrgid(gid);
 
     return entry ? text_copy(entry->gr_name) : text_format("%lu", (unsigned long)gid);
@@ -61,16 +78,8 @@ void user_fill_quota(Wafer__Quota *quota)
 
 void user_fill_groups(Wafer__Whoami *who)
 {
-    const struct passwd *entry = getpwuid(who->uid);
-    gid_t groups[GROUPS_MAX];
-    int count = GROUPS_MAX;
-
-    /* Of a user that is in no list, only the one group is known. */
-    if (!entry || getgrouplist(entry->pw_name, who->gid, groups, &count) < 0)
-        count = 0;
-    who->groups = memory_new(((size_t)count + 1) * sizeof(*who->groups));
+    who->groups = memory_new((who->n_gids + 1) * sizeof(*who->groups));
     who->groups[who->n_groups++] = user_group_name(who->gid);
-    for (int i = 0; i < count; i++)
-        if (groups[i] != who->gid)
-            who->groups[who->n_groups++] = user_group_name(groups[i]);
+    for (size_t i = 1; i < who->n_gids; i++)
+        who->groups[who->n_groups++] = user_group_name(who->gids[i]);
 }

@@ -1,4 +1,5 @@
-/* user — names of the people behind user ids, from this machine's account database. */
+/* user — names of the people behind user ids: what a remote controller has said, or else what this
+ * machine's account database says. */
 #ifndef WAFERD_CLI_USER_H
 #define WAFERD_CLI_USER_H
 
@@ -13,6 +14,10 @@ const char *user_name(uid_t uid);
 /* The same for a group; the caller frees. */
 char *user_group_name(gid_t gid);
 
+/* What the controller's host calls a user or group; NULL: its number. */
+void user_remember(bool is_group, uint32_t id, const char *name);
+bool user_is_remembered(bool is_group, uint32_t id);
+
 /* Is that group the caller's own, as many systems give each user one? */
 bool user_is_alone_in(gid_t gid);
 
@@ -21,7 +26,7 @@ void user_fill(Wafer__Job *job);
 
 void user_fill_quota(Wafer__Quota *quota); /* likewise; of a user */
 
-/* The names of the user's groups, the one that the controller saw first. */
+/* The names of the groups that the controller saw, the primary one first. */
 void user_fill_groups(Wafer__Whoami *who);
 
 #endif

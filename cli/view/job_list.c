@@ -171,7 +171,7 @@ static void add_system_counts(struct buffer *line, const Wafer__SystemList *syst
 
     for (size_t i = 0; i < systems->n_items; i++) {
         const Wafer__System *system = systems->items[i];
-        busy += system->has_job;
+        busy += system->busy || system->has_job;
         drained += system->has_drained && system->drained;
         down += system->has_state && system->state != WAFER__SYSTEM__STATE__UP;
     }

@@ -86,7 +86,7 @@ static enum use use_of(const Wafer__System *system)
 {
     if (system->has_state && system->state != WAFER__SYSTEM__STATE__UP)
         return USE_DOWN;
-    if (system->has_job)
+    if (system->busy || system->has_job)
         return USE_BUSY;
     return system->drained ? USE_DRAINED : system->quarantined ? USE_QUARANTINED : USE_FREE;
 }

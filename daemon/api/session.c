@@ -385,6 +385,8 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
     if (!may_ask(session)) {
         turn_away(session, message, "E_BUSY",
                   "too many requests, or too many that were refused" HINT "try again in a second");
+    } else if (session->sessions->daemon->journal_locked) {
+        turn_away(session, message, "E_BUSY", DAEMON_LOCKED_TEXT HINT "'wafer doctor' names it");
     } else if (daemon_is_stuck(session->sessions->daemon)) {
         turn_away(session, message, "E_FULL",
                   "the controller's disk is full: nothing can be answered until there is room");

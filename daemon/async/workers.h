@@ -17,10 +17,11 @@
 struct workers;
 
 enum task_kind {
-    TASK_CORE,  /* what the core waits for, and what takes no longer than one sync or two */
-    TASK_VAULT, /* whole checkpoints are read, or deleted */
-    TASK_READ,  /* clients read, as much as they like */
-    TASK_FILES, /* a site's files are read again: whoever knows its people may be slow */
+    TASK_CORE,     /* what the core waits for, and what takes no longer than one sync or two */
+    TASK_VAULT,    /* whole checkpoints are read, or deleted */
+    TASK_READ,     /* clients read, as much as they like */
+    TASK_FILES,    /* a site's files are read again: whoever knows its people may be slow */
+    TASK_ACCOUNTS, /* clients look up users; that must not delay a reload */
     TASK_KINDS,
 };
 

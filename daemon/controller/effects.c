@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "api/accounts.h"
 #include "api/checkpoint_read.h"
 #include "api/history.h"
 #include "api/session.h"
@@ -10,6 +11,7 @@
 #include "api/streams.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "controller/reload.h"
 #include "log/log.h"
 #include "model/job.h"
 #include "runtime/daemon.h"
@@ -26,6 +28,17 @@ static void reply(struct daemon *daemon, const struct effect *effect)
 {
     history_complete(daemon, effect);
     sessions_reply(daemon->sessions, effect->client, effect->response);
+}
+
+static void answer(struct daemon *daemon, const struct effect *effect)
+{
+    switch (effect->message->body_case) {
+    case WAFER__REQUEST__BODY_RELOAD:
+        reload(daemon, effect->uid, effect->client, effect->request);
+        break;
+    case WAFER__REQUEST__BODY_ACCOUNTS: accounts_answer(daemon, effect); break;
+    default: history_answer(daemon, effect);
+    }
 }
 
 static void subscribe(struct daemon *daemon, const struct effect *effect)
@@ -71,7 +84,7 @@ static void carry_out(struct daemon *daemon, const struct effect *effect)
 {
     switch (effect->type) { /* no default: adding an effect makes the compiler point here */
     case EFFECT_REPLY: reply(daemon, effect); break;
-    case EFFECT_HISTORY: history_answer(daemon, effect); break;
+    case EFFECT_HISTORY: answer(daemon, effect); break;
     case EFFECT_SUBSCRIBE: subscribe(daemon, effect); break;
     case EFFECT_LOGS: serve_logs(daemon, effect); break;
     case EFFECT_AGENT: agents_send(daemon->agents, effect->link, effect->to_agent); break;

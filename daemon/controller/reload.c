@@ -4,11 +4,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
 #include <systemd/sd-daemon.h>
 
+#include "api/session.h"
 #include "async/workers.h"
 #include "base/digest.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "config/findings.h"
 #include "config/policy_files.h"
 #include "config/webhook_settings.h"
@@ -332,6 +335,7 @@ struct reading {
     struct task task;
     struct daemon *daemon;
     uid_t uid;
+    uint64_t client, request;
     char *path;
     struct settings *fresh; /* NULL: `errors` says why */
     struct buffer errors;
@@ -359,6 +363,63 @@ static void drop(struct task *task)
     free(reading);
 }
 
+static char **split_lines(const struct buffer *lines, size_t *ret_count)
+{
+    owned(free) char *text =
+        lines->length ? utf8_repair((char *)buffer_data(lines), lines->length) : NULL;
+    char **items = NULL;
+    size_t capacity = 0;
+
+    *ret_count = 0;
+    for (char *rest = text, *line; (line = strsep(&rest, "\n")) && *line;) {
+        ARRAY_RESERVE(items, *ret_count, capacity);
+        items[(*ret_count)++] = text_copy(line);
+    }
+    return items;
+}
+
+/* The first mistake; the log has all of them. */
+static Wafer__Error *refusal_new(const struct buffer *errors)
+{
+    Wafer__Error *error = NEW(Wafer__Error);
+    owned(free) char *text = utf8_repair((char *)buffer_data(errors), errors->length);
+    size_t length = strcspn(text, "\n");
+
+    wafer__error__init(error);
+    error->code = text_copy("E_CONFIG");
+    error->exit = EX_CONFIG;
+    error->message = text_format("nothing was reloaded: %.*s", (int)length, text);
+    if (text[length] && text[length + 1])
+        error->hint = text_copy("the controller's log lists further errors");
+    return error;
+}
+
+/* `report` NULL: refused. */
+static void reply(const struct reading *reading, const struct reload_report *report)
+{
+    struct effects *effects = pipeline_effects(&reading->daemon->pipeline);
+
+    if (!reading->client)
+        return;
+    Wafer__Response *response = NEW(Wafer__Response);
+    wafer__response__init(response);
+    response->id = reading->request;
+    if (report) {
+        Wafer__Reload *result = response->reload = NEW(Wafer__Reload);
+        response->body_case = WAFER__RESPONSE__BODY_RELOAD;
+        wafer__reload__init(result);
+        result->schema = text_copy("wafer.reload/v1");
+        result->applied = split_lines(&report->applied, &result->n_applied);
+        result->needs_restart = split_lines(&report->waiting, &result->n_needs_restart);
+    } else {
+        response->body_case = WAFER__RESPONSE__BODY_ERROR;
+        response->error = refusal_new(&reading->errors);
+    }
+    ARRAY_RESERVE(effects->items, effects->count, effects->capacity);
+    effects->items[effects->count++] =
+        (struct effect){ .type = EFFECT_REPLY, .client = reading->client, .response = response };
+}
+
 static void apply(struct reading *reading)
 {
     struct daemon *daemon = reading->daemon;
@@ -368,6 +429,7 @@ static void apply(struct reading *reading)
     if (!fresh || has_no_secret(fresh, &reading->errors) ||
         settings_may_follow(running, fresh, &reading->errors) < 0) {
         record(daemon, reading->uid, true, &reading->errors);
+        reply(reading, NULL);
         tell_refused(running, &reading->errors);
         return;
     }
@@ -375,6 +437,7 @@ static void apply(struct reading *reading)
     daemon_set_policies(daemon);
     if (report.applied_count > 0)
         record(daemon, reading->uid, false, &report.applied);
+    reply(reading, &report);
     tell_applied(running, &report);
     reload_report_done(&report);
 }
@@ -386,14 +449,21 @@ static void finish(struct task *task)
     drop(task);
 }
 
-void reload(struct daemon *daemon, uid_t uid)
+void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request)
 {
+    if (daemon->settings->dev) {
+        sessions_reply_error(daemon->sessions, client, request, "E_CONFIG", EX_CONFIG,
+                             "a controller started with --dev has no files to reload");
+        return;
+    }
     struct reading *reading = NEW(struct reading);
 
     sd_notify(0, "RELOADING=1\nSTATUS=reading the site file");
     reading->task = (struct task){ .run = run, .finish = finish, .drop = drop, .kind = TASK_FILES };
     reading->daemon = daemon;
     reading->uid = uid;
+    reading->client = client;
+    reading->request = request;
     reading->path = text_copy(daemon->settings->path);
     workers_add(daemon->workers, &reading->task);
 }

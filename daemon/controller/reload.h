@@ -1,4 +1,4 @@
-/* reload — SIGHUP: what a site's files say is read again. All of it holds, or nothing of it.
+/* reload — what a site's files say is read again. All of it holds, or nothing of it.
  *
  * settings_read() makes a new struct settings of everything that the files say; settings_apply()
  * moves what can change while we run into the settings that run. What is set up once, such as the
@@ -33,8 +33,8 @@ void settings_apply(struct settings *running, struct settings *fresh, struct rel
 char *settings_text(const struct settings *settings);
 
 /* Read them on a worker, then apply, and tell the log and the service manager; `uid` asked for it.
- */
-void reload(struct daemon *daemon, uid_t uid);
+ * `request` of `client` gets the result once its records are durable; client 0: a signal asked. */
+void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request);
 
 /* Hand the core what the settings say of policy. */
 void daemon_set_policies(struct daemon *daemon);

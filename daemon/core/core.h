@@ -215,7 +215,7 @@ struct records {
 
 enum effect_type {
     EFFECT_REPLY,           /* response -> client */
-    EFFECT_HISTORY,         /* answer this request of a client from history: nothing in memory */
+    EFFECT_HISTORY,         /* answer this request from what the core lacks: history, or files */
     EFFECT_SUBSCRIBE,       /* the stream that this request asks for begins here */
     EFFECT_LOGS,            /* serve the logs of `job` to this client; it may see them */
     EFFECT_AGENT,           /* to_agent -> link */

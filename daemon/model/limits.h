@@ -57,6 +57,7 @@
 #define LIMIT_FRAME_MS            30000 /* from its first byte to its last */
 
 #define LIMIT_VERIFICATIONS_PER_UID 16 /* asked for, and not answered yet */
+#define LIMIT_ACCOUNTS              1024 /* users and groups that one request looks up */
 
 /* Real time. Of a host that lives something comes at least so often; of one of which nothing came
  * for so long, or two thirds of a shorter lease, it is said, and nothing starts there. */

@@ -28,6 +28,7 @@ struct request_properties request_properties(const Wafer__Request *request)
     switch (request->body_case) { /* no default: adding a request makes the compiler point here */
     case WAFER__REQUEST__BODY_SUBMIT:
         return PROPERTIES(.spec = request->submit->spec, .key = request->submit->key);
+    case WAFER__REQUEST__BODY_ACCOUNTS:
     case WAFER__REQUEST__BODY_LIST:
     case WAFER__REQUEST__BODY_SYSTEM_LIST: return PROPERTIES(.has_large_reply = true);
     case WAFER__REQUEST__BODY_SHOW:
@@ -63,6 +64,8 @@ struct request_properties request_properties(const Wafer__Request *request)
                                         request->checkpoint_prune->dry_run);
     case WAFER__REQUEST__BODY_SYSTEM_DRAIN:
         return PROPERTIES(.reason = request->system_drain->reason);
+    case WAFER__REQUEST__BODY_SYSTEM_REMOVE:
+        return PROPERTIES(.reason = request->system_remove->reason);
     case WAFER__REQUEST__BODY_QUEUE: return PROPERTIES(.reason = request->queue->reason);
     case WAFER__REQUEST__BODY_UPDATE: return PROPERTIES(.job = request->update->target);
     case WAFER__REQUEST__BODY_REPORT:
@@ -84,6 +87,7 @@ struct request_properties request_properties(const Wafer__Request *request)
     case WAFER__REQUEST__BODY_WHOAMI:
     case WAFER__REQUEST__BODY_QUOTA_SHOW:
     case WAFER__REQUEST__BODY_RESERVATION_LIST:
+    case WAFER__REQUEST__BODY_RELOAD:
     case WAFER__REQUEST__BODY__NOT_SET:
     case _WAFER__REQUEST__BODY__CASE_IS_INT_SIZE: break;
     }

@@ -68,13 +68,26 @@ static bool is_drain(const Wafer__Record *record)
     return record->system->drained && record->system->drained_us == record->time_us;
 }
 
+static const char *system_kind(const Wafer__Record *record)
+{
+    switch (record->has_system_event ? record->system_event : 0) {
+    case WAFER__RECORD__SYSTEM_EVENT__FAILED: return "SYSTEM_FAILED";
+    case WAFER__RECORD__SYSTEM_EVENT__QUARANTINED: return "SYSTEM_QUARANTINED";
+    case WAFER__RECORD__SYSTEM_EVENT__SUSPECT: return "SYSTEM_SUSPECT";
+    case WAFER__RECORD__SYSTEM_EVENT__FAULT_INJECTED: return "SYSTEM_FAULT_INJECTED";
+    case WAFER__RECORD__SYSTEM_EVENT__REMOVED: return "SYSTEM_REMOVED";
+    default:
+        return is_drain(record) ? "SYSTEM_DRAINED" : NAME_IN(system_kinds, record->system->state);
+    }
+}
+
 static const char *kind_of(const Wafer__Record *record)
 {
     if (record->kind == WAFER__RECORD_KIND__CHECKPOINT_CHANGED && record->checkpoint)
         return record->checkpoint->doubted ? "CHECKPOINT_DOUBTED"
                                            : NAME_IN(checkpoint_kinds, record->checkpoint->state);
     if (record->kind == WAFER__RECORD_KIND__SYSTEM_CHANGED && record->system)
-        return is_drain(record) ? "SYSTEM_DRAINED" : NAME_IN(system_kinds, record->system->state);
+        return system_kind(record);
     if (record->kind == WAFER__RECORD_KIND__QUEUE_CHANGED && record->queue)
         return record->queue->stopped ? "QUEUE_STOPPED" : "QUEUE_STARTED";
     return NAME_IN(kinds, record->kind);

@@ -59,7 +59,7 @@ open(sys.argv[2], "w").close()
 signal.pause()' "$state/state.db" "$folder/locked" &
 locker=$!
 within 20 test -e "$folder/locked" && run 69 --timeout 1s submit --hold "$folder/job.yaml" &&
-    within 20 grep -q 'journal is stalled' "$folder/waferd.log" &&
+    within 20 grep -q 'journal is stalled' "$folder/waferd.log" && run 75 ls && err_has 'write lock' &&
     run 1 doctor --config "$site" && out_has "process $locker holds a write lock"
 ok 'a foreign write lock is logged, and doctor names its process'
 kill "$locker"

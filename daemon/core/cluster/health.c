@@ -23,12 +23,19 @@ const char *health_text(const struct system *system)
                                                              : "waiting for its health check";
 }
 
-static void record(struct core *core, Wafer__SystemState *next, const char *text)
+/* `event` 0: the new state tells what happened. */
+static void record(struct core *core, Wafer__SystemState *next, Wafer__Record__SystemEvent event,
+                   const char *text)
 {
+    const Wafer__SystemState *was = &core_system(core, next->number)->state;
     Wafer__Record record = WAFER__RECORD__INIT;
 
     record.kind = WAFER__RECORD_KIND__SYSTEM_CHANGED;
     record.system = next;
+    if (next->quarantined && !was->quarantined)
+        SET(&record, system_event, WAFER__RECORD__SYSTEM_EVENT__QUARANTINED);
+    else if (event)
+        SET(&record, system_event, event);
     record.text = (char *)text;
     core_record(core, &record);
 }
@@ -110,7 +117,7 @@ void health_blame(struct core *core, struct system *system, int64_t failed_us, c
     owned(free) char *text =
         text_format("%s failed%s%s%s", next.name, why ? ": " : "", why ? why : "",
                     change.reason ? "; it is in quarantine" : "");
-    record(core, &next, text);
+    record(core, &next, WAFER__RECORD__SYSTEM_EVENT__FAILED, text);
     health_change_done(&change);
 }
 
@@ -122,7 +129,7 @@ void health_doubt(struct core *core, struct system *system, const char *why)
     if (!system->host->checks || next.has_unchecked_us)
         return;
     SET(&next, unchecked_us, core->now_us);
-    record(core, &next, text);
+    record(core, &next, WAFER__RECORD__SYSTEM_EVENT__SUSPECT, text);
 }
 
 void health_distrust(struct core *core, struct system *system, const char *why)
@@ -136,7 +143,7 @@ void health_distrust(struct core *core, struct system *system, const char *why)
     if (system->host->checks)
         SET(&next, unchecked_us, core->now_us);
     quarantine(core, &next, text_copy(why), &change);
-    record(core, &next, text);
+    record(core, &next, 0, text);
     health_change_done(&change);
 }
 
@@ -154,7 +161,7 @@ void health_refused(struct core *core, const struct job *job, const char *name, 
     SET(&next, drained, true);
     SET(&next, drained_us, core->now_us);
     next.drain_reason = (char *)(why ? why : "it refused to start a job");
-    record(core, &next, text);
+    record(core, &next, 0, text);
 }
 
 void health_trust(const struct core *core, Wafer__SystemState *next)
@@ -238,7 +245,7 @@ void health_due(struct core *core, struct system *system)
 
     UNSET(&next, quarantined);
     next.quarantine_reason = NULL;
-    record(core, &next, text);
+    record(core, &next, 0, text);
     health_ask(core, system->host);
 }
 
@@ -361,6 +368,6 @@ void health_checked(struct core *core, struct host *host, const Wafer__SystemChe
     owned(free) char *text = message->healthy ? text_format("%s passed its health check", next.name)
                                               : text_format("%s is in quarantine: %s", next.name,
                                                             next.quarantine_reason);
-    record(core, &next, text);
+    record(core, &next, 0, text);
     health_change_done(&change);
 }

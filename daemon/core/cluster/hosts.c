@@ -96,7 +96,7 @@ static void end_job_of(struct core *core, struct system *system, Wafer__Cause ca
 static void system_set(struct core *core, struct system *system, Wafer__System__State state,
                        const char *reason)
 {
-    if (system->state.state == state)
+    if (system->state.state == state || system->state.removed)
         return;
     Wafer__SystemState next = system->state;
     if (next.state == WAFER__SYSTEM__STATE__DOWN)
@@ -105,6 +105,11 @@ static void system_set(struct core *core, struct system *system, Wafer__System__
     next.reason = (char *)reason;
     UNSET(&next, slow_permille);
     record_system(core, &next, core->now_us);
+}
+
+void hosts_lose_system(struct core *core, struct system *system)
+{
+    system_set(core, system, WAFER__SYSTEM__STATE__LOST, "it is being removed");
 }
 
 /* As its host says that it is. */
@@ -166,11 +171,13 @@ static bool may_have(const struct host *host, const struct system *system)
 
 static void system_hosted(struct core *core, struct host *host, const Wafer__HostedSystem *hosted)
 {
-    struct system *system = core_system_named(core, hosted->name);
+    struct system *system = core_system_ever_named(core, hosted->name);
 
-    if (!system) {
+    if (!system || system->state.removed) {
         Wafer__SystemState next = WAFER__SYSTEM_STATE__INIT;
-        next.number = core->next_system;
+        next.number = system ? system->state.number : core->next_system;
+        if (system)
+            system->is_gone = false;
         next.name = hosted->name;
         next.pool = hosted->pool;
         next.platform = hosted->platform;

@@ -29,4 +29,7 @@ void host_clock_changed(struct core *core);
 /* Call before granting its systems to a program: the longer program lease then applies. */
 void host_expect_program(struct core *core, const struct host *host);
 
+/* Mark an idle system as lost, before it is removed. */
+void hosts_lose_system(struct core *core, struct system *system);
+
 #endif

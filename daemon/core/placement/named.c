@@ -50,7 +50,7 @@ static const struct spec *look(const struct core *core, const struct job *job)
     spec->named_count = 0;
     spec->named_among = map_count(&core->systems);
     for (size_t i = 0; i < systems->n_names; i++) {
-        const struct system *system = core_system_named(core, systems->names[i]);
+        const struct system *system = core_system_ever_named(core, systems->names[i]);
         if (system)
             spec->named[spec->named_count++] = system;
     }
@@ -69,7 +69,7 @@ bool named_allows(const struct core *core, const struct job *job, const struct s
 /* NULL: there is none of that name in the pool. */
 static struct system *named_system(const struct core *core, const struct job *job, const char *name)
 {
-    struct system *system = core_system_named(core, name);
+    struct system *system = core_system_ever_named(core, name);
 
     return system && system->pool == job_pool(core, job) ? system : NULL;
 }

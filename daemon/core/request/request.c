@@ -411,6 +411,12 @@ static struct verb verb_of(Wafer__Request__BodyCase body)
         return (struct verb){ on_reservation_new, ABOUT_POOL, MAY(reserve), true };
     case WAFER__REQUEST__BODY_RESERVATION_REMOVE:
         return (struct verb){ on_reservation_remove, ABOUT_POOL, MAY(reserve), true };
+    case WAFER__REQUEST__BODY_SYSTEM_REMOVE:
+        return (struct verb){ on_system_remove, ABOUT_POOL, MAY(operate), true };
+    case WAFER__REQUEST__BODY_RELOAD:
+        return (struct verb){ on_reload, ABOUT_NOTHING, MAY(operate), false };
+    case WAFER__REQUEST__BODY_ACCOUNTS:
+        return (struct verb){ on_accounts, ABOUT_NOTHING, MAY(show), false };
     case WAFER__REQUEST__BODY__NOT_SET:
     case _WAFER__REQUEST__BODY__CASE_IS_INT_SIZE: break;
     }

@@ -4,8 +4,10 @@
 #include <sysexits.h>
 
 #include "base/duration.h"
+#include "base/hint.h"
 #include "base/memory.h"
 #include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
 #include "core/request/request.h"
 #include "model/fault.h"
 
@@ -20,6 +22,7 @@ static void answer_system(struct request *request, struct system *const *systems
     LIST_BEGIN(list, "wafer.system.list/v1", request->core->now_us, count, count);
     for (size_t i = 0; i < count; i++) {
         list->items[i] = view_system(request->core, systems[i]);
+        SET(list->items[i], busy, list->items[i]->has_job);
         if (list->items[i]->has_job && !may(request, WAFER__ROLE__ACTION__show, systems[i]->job))
             UNSET(list->items[i], job);
     }
@@ -40,7 +43,8 @@ void on_system_list(struct request *request)
     size_t count = 0, cursor = 0;
 
     for (struct system *system; (system = map_next(map, &cursor));)
-        systems[count++] = system;
+        if (!system->state.removed)
+            systems[count++] = system;
     qsort(systems, count, sizeof(*systems), by_number);
     answer_system(request, systems, count);
 }
@@ -73,6 +77,8 @@ static void record_fault(struct request *request, const struct system *system, c
 
     if (heal)
         health_trust(request->core, &next);
+    else
+        SET(&record, system_event, WAFER__RECORD__SYSTEM_EVENT__FAULT_INJECTED);
     record.kind = WAFER__RECORD_KIND__SYSTEM_CHANGED;
     record.system = &next;
     record.text = text;
@@ -158,6 +164,106 @@ void on_system_drain(struct request *request)
     core_record(request->core, &record);
     health_ask(request->core, system->host);
     answer_system(request, &system, 1);
+}
+
+static bool is_listed(const char *name, char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    return false;
+}
+
+static bool has_a_system(const struct host *host)
+{
+    list_foreach (&host->systems, link)
+        if (!CONTAINER_OF(link, struct system, host_link)->state.removed)
+            return true;
+    return false;
+}
+
+/* False: refused. */
+static bool names_exist(struct request *request, const Wafer__SystemRemoveRequest *asked)
+{
+    for (size_t i = 0; i < asked->n_names; i++)
+        if (!system_target(request, asked->names[i]))
+            return false;
+    for (size_t i = 0; i < asked->n_hosts; i++) {
+        const struct host *host = core_host(request->core, asked->hosts[i]);
+        if (!host || !has_a_system(host)) {
+            refuse(request, 0, "E_SYSTEM", EXIT_STATE, NULL,
+                   text_format("there is no host '%s'", asked->hosts[i]));
+            return false;
+        }
+    }
+    return true;
+}
+
+/* False: refused. A system that its agent still reports would return at once. */
+static bool is_removable(struct request *request, const struct system *system)
+{
+    if (system->host->link && !system->is_gone)
+        refuse(request, 0, "E_STATE", EXIT_STATE, NULL,
+               text_format("host %s still reports system %s" HINT
+                           "drain the system, then stop its agent or restart the agent without it",
+                           system->state.host, system->state.name));
+    else if (system->job)
+        refuse(request, 0, "E_STATE", EXIT_STATE, NULL,
+               text_format("system %s still has a job" HINT "wait until its host's lease has ended",
+                           system->state.name));
+    else
+        return true;
+    return false;
+}
+
+static void remove_system(struct request *request, struct system *system)
+{
+    const char *reason = request->message->system_remove->reason;
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__SystemState next = WAFER__SYSTEM_STATE__INIT;
+    owned(free) char *text = text_format("%s is removed%s%s", system->state.name,
+                                         reason ? ": " : "", reason ? reason : "");
+
+    /* It leaves the pool only after claims and spares have let go of it. */
+    hosts_lose_system(request->core, system);
+    next.number = system->state.number;
+    next.name = system->state.name;
+    next.pool = (char *)"";
+    next.platform = system->state.platform;
+    next.host = system->state.host;
+    next.state = WAFER__SYSTEM__STATE__LOST;
+    next.since_us = request->core->now_us;
+    SET(&next, removed, true);
+    record.kind = WAFER__RECORD_KIND__SYSTEM_CHANGED;
+    record.system = &next;
+    record.text = text;
+    SET(&record, system_event, WAFER__RECORD__SYSTEM_EVENT__REMOVED);
+    SET(&record, uid, request->uid);
+    core_record(request->core, &record);
+}
+
+/* All or none. The reply shows the systems as they were. */
+void on_system_remove(struct request *request)
+{
+    const Wafer__SystemRemoveRequest *asked = request->message->system_remove;
+    const struct map *map = &request->core->systems;
+    owned(free) struct system **systems = memory_new(map_count(map) * sizeof(*systems));
+    size_t count = 0, cursor = 0;
+
+    if (!names_exist(request, asked))
+        return;
+    for (struct system *system; (system = map_next(map, &cursor));)
+        if (!system->state.removed &&
+            (is_listed(system->state.name, asked->names, asked->n_names) ||
+             is_listed(system->state.host, asked->hosts, asked->n_hosts)))
+            systems[count++] = system;
+    qsort(systems, count, sizeof(*systems), by_number);
+    for (size_t i = 0; i < count; i++)
+        if (!is_removable(request, systems[i]))
+            return;
+    answer_system(request, systems, count);
+    for (size_t i = 0; i < count; i++)
+        remove_system(request, systems[i]);
 }
 
 /* ---- queues ---- */
@@ -311,6 +417,37 @@ static void add_quota(const struct request *request, Wafer__Whoami__Limits *ret)
         SET(ret, limit_default_s, own->limit_default_us / SECOND_US);
 }
 
+/* For those who could also send SIGHUP. Roles do not decide: a reload is how they are repaired. */
+void on_reload(struct request *request)
+{
+    if (request->uid == 0 || request->uid == request->core->config.operator_uid)
+        hand_on(request, EFFECT_HISTORY, 0);
+    else
+        refuse(request, 0, "E_DENIED", EXIT_DENIED, NULL,
+               text_copy("only root and the controller's user may reload its configuration"));
+}
+
+void on_accounts(struct request *request)
+{
+    const Wafer__Accounts *asked = request->message->accounts;
+
+    if (asked->n_users + asked->n_groups <= LIMIT_ACCOUNTS)
+        hand_on(request, EFFECT_HISTORY, 0);
+    else
+        answer_error(
+            request, "E_FIELD", EX_DATAERR, NULL,
+            text_format("at most %d users and groups can be looked up at once", LIMIT_ACCOUNTS));
+}
+
+static void add_gids(const struct subject *subject, Wafer__Whoami *ret)
+{
+    ret->gids = memory_new((subject->group_count + 1) * sizeof(*ret->gids));
+    ret->gids[ret->n_gids++] = subject->gid;
+    for (size_t i = 0; i < subject->group_count; i++)
+        if (subject->groups[i] != subject->gid)
+            ret->gids[ret->n_gids++] = subject->groups[i];
+}
+
 void on_whoami(struct request *request)
 {
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_WHOAMI);
@@ -319,6 +456,7 @@ void on_whoami(struct request *request)
     wafer__whoami__init(view);
     SET(view, uid, request->uid);
     SET(view, gid, request->input->request.subject.gid);
+    add_gids(&request->input->request.subject, view);
     add_roles(request->rights, view);
     view->role = text_copy(request->input->request.subject.role);
     SET(view, clearance, rights_clearance(request->rights));

@@ -182,7 +182,7 @@ void core_name_system(struct core *core, struct system *system)
         map_put(&core->system_names, slot, system);
 }
 
-struct system *core_system_named(const struct core *core, const char *name)
+struct system *core_system_ever_named(const struct core *core, const char *name)
 {
     struct system *system = map_get(&core->system_names, name_slot(name));
     size_t cursor = 0;
@@ -193,6 +193,13 @@ struct system *core_system_named(const struct core *core, const char *name)
         if (strcmp(system->state.name, name) == 0)
             return system;
     return NULL;
+}
+
+struct system *core_system_named(const struct core *core, const char *name)
+{
+    struct system *system = core_system_ever_named(core, name);
+
+    return system && !system->state.removed ? system : NULL;
 }
 
 struct host *core_host(const struct core *core, const char *name)

@@ -464,6 +464,8 @@ struct job *core_job(const struct core *core, uint64_t id);
 struct checkpoint *core_checkpoint(const struct core *core, uint64_t number);
 struct system *core_system(const struct core *core, uint32_t number);
 struct system *core_system_named(const struct core *core, const char *name);
+/* Also one that was removed: it stays as a LOST system without a pool. */
+struct system *core_system_ever_named(const struct core *core, const char *name);
 void core_name_system(struct core *core, struct system *system); /* a new one can be found by it */
 struct host *core_host(const struct core *core, const char *name);
 struct pool *core_pool(const struct core *core, const char *name);

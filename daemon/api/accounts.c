@@ -1,0 +1,96 @@
+#include "api/accounts.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <string.h>
+
+#include "api/session.h"
+#include "async/workers.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "model/message.h"
+
+#define ENTRY_BYTES (4 << 20) /* a group's entry lists all its members */
+
+struct lookup {
+    struct task task;
+    struct daemon *daemon;
+    uint64_t client, request;
+    Wafer__Accounts *accounts;
+};
+
+static void complete(Wafer__Account *account, uint32_t id, const char *name)
+{
+    account->has_id = true;
+    account->id = id;
+    if (!account->name)
+        account->name = utf8_repair(name, strlen(name));
+}
+
+static void find_user(Wafer__Account *account, char *buffer)
+{
+    struct passwd entry, *found = NULL;
+
+    if (account->has_id)
+        getpwuid_r(account->id, &entry, buffer, ENTRY_BYTES, &found);
+    else if (account->name)
+        getpwnam_r(account->name, &entry, buffer, ENTRY_BYTES, &found);
+    if (found)
+        complete(account, found->pw_uid, found->pw_name);
+}
+
+static void find_group(Wafer__Account *account, char *buffer)
+{
+    struct group entry, *found = NULL;
+
+    if (account->has_id)
+        getgrgid_r(account->id, &entry, buffer, ENTRY_BYTES, &found);
+    else if (account->name)
+        getgrnam_r(account->name, &entry, buffer, ENTRY_BYTES, &found);
+    if (found)
+        complete(account, found->gr_gid, found->gr_name);
+}
+
+static void run(struct task *task)
+{
+    const Wafer__Accounts *accounts = CONTAINER_OF(task, struct lookup, task)->accounts;
+    owned(free) char *buffer = memory_resize(NULL, 1, ENTRY_BYTES);
+
+    for (size_t i = 0; i < accounts->n_users; i++)
+        find_user(accounts->users[i], buffer);
+    for (size_t i = 0; i < accounts->n_groups; i++)
+        find_group(accounts->groups[i], buffer);
+}
+
+static void drop(struct task *task)
+{
+    struct lookup *lookup = CONTAINER_OF(task, struct lookup, task);
+
+    wafer__accounts__free_unpacked(lookup->accounts, NULL);
+    free(lookup);
+}
+
+static void finish(struct task *task)
+{
+    const struct lookup *lookup = CONTAINER_OF(task, struct lookup, task);
+    Wafer__Response response = WAFER__RESPONSE__INIT;
+
+    response.id = lookup->request;
+    response.body_case = WAFER__RESPONSE__BODY_ACCOUNTS;
+    response.accounts = lookup->accounts;
+    sessions_reply(lookup->daemon->sessions, lookup->client, &response);
+    drop(task);
+}
+
+void accounts_answer(struct daemon *daemon, const struct effect *effect)
+{
+    struct lookup *lookup = NEW(struct lookup);
+
+    lookup->task =
+        (struct task){ .run = run, .finish = finish, .drop = drop, .kind = TASK_ACCOUNTS };
+    lookup->daemon = daemon;
+    lookup->client = effect->client;
+    lookup->request = effect->request;
+    lookup->accounts = MESSAGE_COPY(effect->message->accounts);
+    workers_add(daemon->workers, &lookup->task);
+}
