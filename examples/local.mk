@@ -13,3 +13,15 @@ dist_examples_DATA = \
   examples/morning.swf \
   examples/pool.yaml \
   examples/webhook-receiver.py
+
+programexamplesdir = $(examplesdir)/programs
+dist_programexamples_DATA = \
+  examples/programs/charlm.c \
+  examples/programs/ddp.yaml \
+  examples/programs/hf.yaml \
+  examples/programs/lightning.yaml \
+  examples/programs/train_ddp.py \
+  examples/programs/train_hf.py \
+  examples/programs/train_lightning.py
+noinst_PROGRAMS += examples/programs/charlm
+examples_programs_charlm_LDADD = -lm

@@ -4,6 +4,7 @@ EXTRA_DIST += tests/README.md tests/tap.h
 if HAVE_CHECK
 include tests/dst/local.mk
 endif
+include tests/programs/local.mk
 include tests/e2e/local.mk
 include tests/compat/local.mk
 include tests/service/local.mk
@@ -20,6 +21,7 @@ include tests/log/local.mk
 include tests/net/local.mk
 include tests/notify/local.mk
 include tests/replay/local.mk
+include tests/exec/local.mk
 include tests/sim/local.mk
 include tests/daemon/local.mk
 include tests/cli/local.mk

@@ -327,6 +327,13 @@ static void check_floor(struct doctor *doctor)
 
 /* ---- the process ---- */
 
+static void check_programs(struct doctor *doctor)
+{
+    if (doctor->place->speed == 0)
+        find(doctor, "programs", OK, NULL,
+             "--dev starts programs directly, without the cgroup and watchdog of systemd");
+}
+
 /* Does a controller answer, and is it what is installed? */
 static void check_socket(struct doctor *doctor, const struct store_check *state)
 {
@@ -384,6 +391,7 @@ Wafer__Doctor *doctor_examine(const struct doctor_place *place)
     check_state(&doctor, &state);
     check_floor(&doctor);
     check_socket(&doctor, &state);
+    check_programs(&doctor);
     check_limits(&doctor, state.holder);
     vault_close(doctor.vault);
     return doctor.ret;

@@ -9,7 +9,7 @@ checkpoints:
   - '\.(pt|pth|ckpt|bin|safetensors|npz|pkl|h5|keras|msgpack|tar)$'
 needs_progress: true            # a failed torch.save leaves a closed, valid file without data
 progress:
-  - pattern: '(^|[^[:alpha:]/])([Ss]tep|[Ii]ter|[Ii]teration)["'']?[ =:]+([0-9]+)( ?/ ?([0-9]+))?'
+  - pattern: '(^|[^[:alpha:]_/]|global_)([Ss]tep|[Ii]ter|[Ii]teration)["'']?[ =:]+([0-9]+)( ?/ ?([0-9]+))?'
     groups: [skip, skip, step, skip, total]
   - pattern: '(^|[^[:alpha:]_/ ] *|[Tt]rain[_/ ])[Ll]oss["'']?[ =:]+([-+.0-9]+|[Nn]a[Nn]\b|inf\b)'
     groups: [skip, loss]

@@ -43,3 +43,4 @@ bench: all
 CLEANFILES += bench.json tests/bench/loop_watch.so $(tests_bench_programs)
 EXTRA_DIST += tests/bench/main.sh tests/bench/null.yaml tests/bench/long.yaml tests/bench/idle.yaml \
   tests/bench/loop_watch.c
+EXTRA_DIST += tests/bench/programs.sh tests/bench/programs_systemd.sh tests/peers/slurm.sh

@@ -256,6 +256,9 @@ figure sqlite_rows_per_s "$rows" rows/s null "300 B, one index, batches of 256 o
 figure protobuf_unpack_per_s "$(best unpack_per_s)" messages/s null "a submission of $(value request_bytes) B"
 figure unix_round_trips_per_s "$(best round_trips_per_s)" trips/s null "300 B each way, one client; median $(value round_trip_median_ms) ms"
 
+say 'real programs'
+"$jobs/programs.sh" >>"$dir/figures" || die 'failed: programs.sh'
+
 jq -s . "$dir/figures" >"$json"
 jq -r '.[] | [.name, .value, .unit, .limit // "-", .note] | @tsv' "$json" | awk -F '\t' '
     function short(x) { return x == "-" ? x : x >= 100 ? sprintf("%.0f", x) : sprintf("%.3g", x) }

@@ -22,8 +22,9 @@ property() { inside systemctl show -P "$2" "$1"; }
 is_active() { inside systemctl is-active --quiet "$1"; }
 systems_are_up() { [ "$(wafer -o json system ls | jq '[.items[] | select(.state == "UP")] | length')" = 6 ]; }
 state() { wafer -o json show 1 | jq -r '"\(.item.state)/\(.item.attempt)"'; }
-runs() { [ "$(state)" = RUNNING/1 ]; }
-state_is_later() { case $(state) in RUNNING/[2-9]) ;; *) false ;; esac; }
+attempt=RUNNING/1
+runs() { [ "$(state)" = "$attempt" ]; }
+state_is_later() { case $(state) in "$attempt") false ;; RUNNING/*) ;; *) false ;; esac; }
 # Not what others have in /var/tmp: the layer below is a machine that goes on.
 leftovers() {
     inside find /etc /lib/systemd /run /usr/bin /usr/lib /usr/sbin /usr/share /var -xdev \
@@ -53,6 +54,32 @@ ok 'the systems start'
 inside useradd --no-create-home alice && inside usermod -a -G wafer alice &&
     as alice wafer submit -q /usr/share/doc/wafer/examples/cerebras-gpt-111m.yaml >"$folder/out" 2>&1 && within 10 runs
 ok 'a member of the group wafer hands in an example'
+
+# Two users run a program each. It tries to read the other's checkpoint and the controller's state.
+mkdir -m 1777 "$root/meeting"
+cat >"$root/meeting/job" <<'END'
+echo "$USER" >"$WAFER_CKPT_DIR/model"
+(umask 022 && echo "$WAFER_CKPT_DIR/model" >"/meeting/$USER")
+until [ -s "/meeting/$1" ] && [ -e /meeting/go ]; do sleep 0.1; done
+! cat "$(cat "/meeting/$1")" && ! ls /var/lib/waferd && ! ls "/proc/$PPID/fd" && [ "$(id -un)" = "$USER" ]
+END
+inside useradd -G wafer user1 && inside useradd -G wafer user2 &&
+    first=$(as user1 wafer run -q --detach sh /meeting/job user2) && second=$(as user2 wafer run -q --detach sh /meeting/job user1) &&
+    within 60 ls "$root/meeting/user1" "$root/meeting/user2" && inside systemctl restart waferd wafersim@local &&
+    touch "$root/meeting/go" && wafer wait --timeout 2m "$first" "$second" >"$folder/out" &&
+    same "$(wafer -o json show "$first" | jq .item.attempt)" 1
+ok "two users' programs survive a restart of both services and cannot read each other's files"
+as user1 wafer ckpt export "$first" /meeting/own >"$folder/out" 2>&1 && same "$(cat "$root/meeting/own/model")" user1 &&
+    ! as user2 wafer ckpt export "$first" /meeting/other >"$folder/out" 2>&1 && ! as user2 wafer logs "$first" >"$folder/out" 2>&1
+ok "only the owner gets a program's model and log"
+! wafer run true && grep -q 'root may not run programs' "$folder/out"
+ok 'root may not run programs by default'
+# shellcheck disable=SC2016 # for the job
+as user1 wafer run --timeout 2m sh -c '[ $WAFER_ATTEMPT = 2 ] || { setsid sleep 998 & kill -STOP $PPID; wait; }' >"$folder/out" 2>&1 &&
+    ! inside pgrep -u user1 -x sleep
+ok 'a job that stops its supervisor is killed'
+within 60 state_is_later
+attempt=$(state)
 
 controller=$(property waferd MainPID)
 systems=$(property wafersim@local MainPID)

@@ -1,0 +1,94 @@
+#!/bin/sh
+# programs.sh [jobs|restart|checkpoint]...: real programs beside Slurm, torchrun and cp, one JSON figure per line.
+# A comparison is left out if its peer is missing: scripts/install-deps bench torch, and WAFERD_TORCH_PYTHON.
+# shellcheck disable=SC1091,SC2016
+set -eu
+top_builddir=$(realpath "${top_builddir:-.}") top_srcdir=$(realpath "${top_srcdir:-$(dirname "$0")/../..}")
+export top_builddir top_srcdir
+. "$top_srcdir/tests/peers/slurm.sh"
+dir=$(mktemp -d "${BENCH_DIR:-/var/tmp}/waferd-bench.XXXXXX")
+export WAFER_SOCKET="$dir/dev/waferd.sock" PATH="$top_builddir:$PATH"
+cd "$dir"
+waferd --dev "$dir/dev" --speed 1 --pool wafer=cs3:256 2>waferd.log &
+daemon=$!
+trap 'set +e; slurm_stop; kill $daemon; wait $daemon; rm -rf "$dir"' EXIT
+trap 'exit 130' INT TERM
+
+now() { date +%s.%N; }
+calc() { awk "BEGIN { printf \"%.4g\n\", $1 }"; }
+median() { sort -g | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
+seconds() { began=$(now) && "$@" >/dev/null && calc "$(now) - $began"; }
+await() { timeout 600 sh -c "until $1; do sleep 0.02; done" 2>/dev/null; }
+figure() { jq -cn --arg name "$1" --argjson value "$2" --arg note "$3" '{$name, $value, unit: "x", limit: null, $note}'; }
+
+slurm_array() { sbatch -Q -o /dev/null --array 1-1000 true.sh && await '[ "$(wc -l <slurm/done)" -ge 1000 ]'; }
+start_ms() { # the median from before the submitting command to the first command of the job
+    for i in $(seq 15); do
+        rm -f stamp && sleep "0.$((i * 37 % 90 + 10))" && began=$(now)
+        "$@" >/dev/null && await '[ -s stamp ]' && calc "($(cat stamp) - $began) * 1000"
+    done | median
+}
+
+bench_jobs() {
+    slurm_is_installed || { echo '# Slurm is missing: its comparisons are left out' >&2 && return; }
+    printf '#!/bin/true\n' >true.sh
+    printf '#!/bin/sh\nexec date +%%s.%%N >stamp\n' >stamp.sh && chmod +x stamp.sh
+    ours=$(for _ in 1 2 3; do seconds wafer run -q --detach --wait --array 1-1000 /bin/true; done | median)
+    our_start=$(start_ms wafer run -q --detach ./stamp.sh)
+    slurm_start "$dir/slurm" 4 64 "JobCompType=jobcomp/filetxt
+JobCompLoc=$dir/slurm/done
+SchedulerParameters=defer,batch_sched_delay=1,sched_interval=1,sched_min_interval=0,default_queue_depth=10000,bf_interval=1,bf_continue"
+    theirs=$(seconds slurm_array)
+    their_start=$(start_ms sbatch -Q -o /dev/null stamp.sh)
+    slurm_stop
+    systemd=$("$top_srcdir/tests/bench/programs_systemd.sh" | sed -n 's/^rate //p')
+    figure program_jobs_vs_slurm "$(calc "$theirs / $ours")" \
+        "an array of 1,000 /bin/true on 256 slots: $(calc "1000 / $ours") jobs/s, Slurm $(calc "1000 / $theirs"); under systemd ${systemd:-n/a}"
+    figure program_start_vs_slurm "$(calc "$their_start / $our_start")" "median of 15: $our_start ms, Slurm $their_start ms"
+}
+
+restart_ms() { # the median from the kill of a rank to the first command of its successor
+    : >stamps && "$@" >restart.log 2>&1 && awk 'NR > 1 && NR % 2 { print ($1 - killed) * 1000 } { killed = $1 }' stamps | median
+}
+
+bench_restart() {
+    [ -n "${WAFERD_TORCH_PYTHON-}" ] || { echo '# WAFERD_TORCH_PYTHON is not set: torchrun is left out' >&2 && return; }
+    head -c 1M /dev/urandom >small
+    cat >dies.sh <<'END'
+[ "$RANK" = 0 ] || { [ "$(wc -l <stamps)" -ge 18 ] || exec sleep 99; exit 0; }
+date +%s.%N >>stamps
+n=$(wc -l <stamps)
+[ "$n" -lt 18 ] || exit 0
+[ -z "${WAFER_JOB_ID-}" ] || wafer ckpt announce small --step "$n"
+sleep "0.$((500 + n * 7))"
+date +%s.%N >>stamps
+kill -9 $$
+END
+    ours=$(restart_ms wafer run --systems 2 sh dies.sh)
+    theirs=$(restart_ms env TORCH_DISABLE_SHARE_RDZV_TCP_STORE=1 "$WAFERD_TORCH_PYTHON" -m torch.distributed.run \
+        --master-addr 127.0.0.1 --nproc-per-node 2 --max-restarts 20 --no-python sh dies.sh)
+    figure restart_vs_torchrun "$(calc "$theirs / $ours")" "2 ranks, median of 9: $ours ms with a 1 MiB restore, torchrun $theirs ms"
+}
+
+copy_and_hash() { cp -r --reflink=never large copy && sync copy/* && b2sum copy/*; }
+peak_mb() { awk '/^VmHWM/ { printf "%d", $2 / 1024 }' "/proc/$1/status"; }
+
+bench_checkpoint() {
+    mkdir large && head -c 1G /dev/urandom >large/0
+    for i in 1 2 3 4; do cp --reflink=never large/0 large/$i; done
+    sync
+    theirs=$(seconds copy_and_hash)
+    rm -r copy && sync
+    id=$(wafer run -q --detach sh -c 'echo $PPID >supervisor; date +%s.%N >began
+        wafer ckpt announce large --step 1 && touch stored && exec sleep 999')
+    await '[ -e stored ]' && await "wafer ckpt ls $id | grep -qE 'COMMITTED|VERIFIED'"
+    ours=$(calc "$(now) - $(cat began)")
+    await "wafer ckpt ls $id | grep -q VERIFIED"
+    figure checkpoint_vs_copy "$(calc "$theirs / $ours")" \
+        "5 GiB: $ours s, cp with sync and b2sum $theirs s; peak MB in all: supervisor $(peak_mb "$(cat supervisor)"), agent $(peak_mb "$(cut -d' ' -f1 dev/wafersim.pid)"), controller $(peak_mb $daemon)"
+    wafer cancel -q --now "$id" >/dev/null
+}
+
+await 'wafer run -q true'
+[ $# -gt 0 ] || set -- jobs restart checkpoint
+for part; do "bench_$part"; done

@@ -1,0 +1,122 @@
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/random.h"
+#include "exec/output.h"
+#include "exec/progress.h"
+#include "sim/platforms.h"
+#include "tap.h"
+
+#define NONE INT64_MIN
+enum { TIME_BYTES = 25 };
+
+static struct progress progress;
+
+static void on_line(void *userdata, uint32_t rank, const char *line)
+{
+    progress_read(&progress, rank, line, 1);
+}
+
+/* The log of `text`, which arrives in seeded pieces, without the times. */
+static char *log_of(const char *text, uint64_t seed)
+{
+    char *values[] = { (char *)"abab1", (char *)"two\nlines" };
+    const struct strings secrets = { values, ELEMENTS(values) };
+    const Wafer__JobSpec spec = { .program = &(Wafer__Program)WAFER__PROGRAM__INIT };
+    const Wafer__RunLaunch launch = WAFER__RUN_LAUNCH__INIT;
+    const struct attempt attempt = { .launch = &launch, .spec = &spec };
+    struct output output = { .attempt = &attempt, .secrets = &secrets, .on_line = on_line };
+    struct stream stream = { .fd = -1 };
+    struct buffer lines = BUFFER_EMPTY;
+    struct random random;
+
+    random_init(&random, seed);
+    for (size_t length; *text; text += length) {
+        length = strnlen(text, 1 + random_below(&random, 7));
+        output_feed(&output, &stream, text, length);
+    }
+    output_close(&output, &stream);
+    owned(free) char *log = buffer_text(&output.unwritten);
+    for (char *rest = log, *line; *(line = strsep(&rest, "\n"));)
+        buffer_format(&lines, "%s;", line + TIME_BYTES + strlen("out [0] "));
+    return buffer_text(&lines);
+}
+
+static const struct {
+    const char *printed, *logged;
+} lines[] = {
+    { "a\n\nb", "a;;b;" },
+    { "a\r\nb\r\n", "a;b;" },
+    { "\r1%\r2%\r3%\nend\n", "3%;end;" },
+    { "ababab1 abab\n", "ab*** abab;" },
+    { "<two\nlines> two\nline", "<***> two;line;" },
+};
+
+START_TEST(the_log_does_not_depend_on_how_output_is_split)
+{
+    progress_init(&progress, NULL);
+    for (uint64_t seed = 1; seed <= 50; seed++) {
+        owned(free) char *log = log_of(lines[_i].printed, seed);
+        ck_assert_str_eq(log, lines[_i].logged);
+    }
+}
+END_TEST
+
+static const struct {
+    const char *format, *printed;
+    uint64_t step, total;
+    int64_t loss_micro, eval_micro;
+    bool is_nan;
+} reports[] = {
+    { "file", "INFO wafer: step=7 total=9 loss=1e-2 eval_loss=2\nstep 8\n", 7, 9, 10000, 2000000,
+      false },
+    { "file", "wafer: step=-1 total=1e99 loss=x\n", 0, 0, NONE, NONE, false },
+    { "file", "iter 20: loss 2.5000, time 3ms\n", 20, 0, 2500000, NONE, false },
+    { "file", "step 250: train loss 1.5, val loss 2.0\n", 250, 0, 1500000, 2000000, false },
+    { "file", "{\"step\": 3, \"loss\": 4.5e-1}\n", 3, 0, 450000, NONE, false },
+    { "file", "max_step=900 save_steps: 5 eval_iter = 200\nloss info: none\n", 0, 0, NONE, NONE,
+      false },
+    { "dcp", "Step 5/10 | Loss: NaN\n", 5, 10, NONE, NONE, true },
+    { "hf",
+      "\r  0%|  | 0/100 [00:00<?]\r 10%|# | 10/100 [00:01]\n{'loss': '3.913', 'epoch': '1'}\n"
+      " 50%|# | 30/60 [00:01]\n{'eval_loss': 3.5}\nMap: 99%|##| 99/100 [00:01]\n",
+      10, 100, 3913000, 3500000, false },
+    { "lightning", "\rEpoch 2:  50%|# | 5/10 [00:01, v_num=0, val_loss=0.5, train_loss=0.25]", 25,
+      0, 250000, 500000, false },
+    { "modelzoo", "INFO:   | Train Device=CSX, Step=40, Loss=6.5, Rate=9 samples/sec\n", 40, 0,
+      6500000, NONE, false },
+};
+
+START_TEST(shipped_formats_read_step_and_loss)
+{
+    const char *top = getenv("top_srcdir");
+    owned(free) char *platforms = text_format("%s/policies/platforms", top ? top : ".");
+    owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
+    Wafer__Progress got = WAFER__PROGRESS__INIT;
+    Wafer__CheckpointFormat *format;
+
+    ck_assert_int_eq(checkpoint_format_read(platforms, reports[_i].format, &format, &errors), 0);
+    progress_init(&progress, format);
+    free(log_of(reports[_i].printed, 1));
+    progress_report(&progress, &got);
+    ck_assert_uint_eq(got.step, reports[_i].step);
+    ck_assert_uint_eq(got.total_steps, reports[_i].total);
+    ck_assert_int_eq(got.has_loss_micro ? got.loss_micro : NONE, reports[_i].loss_micro);
+    ck_assert_int_eq(got.has_eval_micro ? got.eval_micro : NONE, reports[_i].eval_micro);
+    ck_assert_int_eq(progress.saw_nan, reports[_i].is_nan);
+    progress_done(&progress);
+    wafer__checkpoint_format__free_unpacked(format, NULL);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("output");
+    TCase *tcase = tcase_create("output");
+
+    tcase_add_loop_test(tcase, the_log_does_not_depend_on_how_output_is_split, 0, ELEMENTS(lines));
+    tcase_add_loop_test(tcase, shipped_formats_read_step_and_loss, 0, ELEMENTS(reports));
+    suite_add_tcase(suite, tcase);
+    return tap_run(suite);
+}

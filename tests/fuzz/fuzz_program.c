@@ -1,0 +1,65 @@
+/* What a program controls: its output, and the archive of its checkpoint. */
+#include <assert.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "archive/archive.h"
+#include "archive/files.h"
+#include "exec/output.h"
+#include "exec/progress.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void on_line(void *userdata, uint32_t rank, const char *line)
+{
+    Wafer__Progress report = WAFER__PROGRESS__INIT;
+    static int64_t now_us;
+
+    progress_read(userdata, rank, line, ++now_us);
+    progress_report(userdata, &report);
+    assert(report.eta_us >= 0);
+}
+
+static void as_output(const uint8_t *data, size_t size)
+{
+    char *secret = (char *)"qqx";
+    const struct strings secrets = { &secret, 1 };
+    const Wafer__JobSpec spec = { .program = &(Wafer__Program)WAFER__PROGRAM__INIT };
+    const Wafer__RunLaunch launch = WAFER__RUN_LAUNCH__INIT;
+    const struct attempt attempt = { .launch = &launch, .spec = &spec };
+    struct progress progress;
+    struct output output = {
+        .attempt = &attempt, .secrets = &secrets, .on_line = on_line, .userdata = &progress
+    };
+    struct stream stream = { .fd = -1 };
+
+    progress_init(&progress, NULL);
+    output_feed(&output, &stream, "wafer: step=", 12);
+    output_feed(&output, &stream, data, size / 2);
+    output_feed(&output, &stream, data + size / 2, size - size / 2);
+    output_close(&output, &stream);
+    assert(!memmem(buffer_data(&output.unwritten), output.unwritten.length, secret, 3));
+    buffer_done(&output.unwritten);
+    buffer_done(&output.tail);
+}
+
+static void as_archive(const uint8_t *data, size_t size)
+{
+    char directory[] = "/tmp/waferd-fuzz.XXXXXX";
+    struct extraction extraction;
+
+    if (!mkdtemp(directory))
+        abort();
+    owned(fd_close) int root = open(directory, O_DIRECTORY);
+    extraction_init(&extraction, root, false);
+    extraction_feed(&extraction, data, size, NULL);
+    extraction_done(&extraction);
+    files_remove_tree(AT_FDCWD, directory);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    as_output(data, size);
+    as_archive(data, size);
+    return 0;
+}
