@@ -52,6 +52,7 @@ static size_t limit_of(protobuf_c_boolean has_limit, uint32_t limit)
 
 struct event_collection {
     struct daemon *daemon;
+    uint64_t client;
     const struct rights *rights; /* of the caller; NULL: all of it was judged before */
     struct {
         uint64_t job; /* 0: none yet */
@@ -101,7 +102,8 @@ static void add_event(void *userdata, const Wafer__Event *event)
     Wafer__Event *item = (Wafer__Event *)message_copy(&event->base);
     if (item->text) { /* one that is not UTF-8 would cost the client all others */
         free(item->text);
-        item->text = utf8_repair(event->text, strlen(event->text));
+        owned(free) char *text = sight_event_text(events->daemon, events->client, event);
+        item->text = utf8_repair(text, strlen(text));
     }
     ARRAY_RESERVE(events->items, events->count, events->capacity);
     events->items[events->count++] = item;
@@ -175,7 +177,8 @@ static int send_events(struct daemon *daemon, const struct effect *effect, bool 
 {
     const Wafer__EventsRequest *request = effect->message->events;
     struct rights rights;
-    owned(event_collection_done) struct event_collection events = { .rights = &rights };
+    owned(event_collection_done) struct event_collection events = { .client = effect->client,
+                                                                    .rights = &rights };
     Wafer__Response response = WAFER__RESPONSE__INIT;
     Wafer__EventList list;
     struct diag diag;
@@ -216,7 +219,7 @@ uint64_t history_tell_events(struct daemon *daemon, const struct effect *effect,
 void history_complete(struct daemon *daemon, const struct effect *effect)
 {
     Wafer__Response *response = effect->response;
-    struct event_collection events = { .count = 0 };
+    struct event_collection events = { .client = effect->client };
     struct diag diag;
 
     if (response->body_case != WAFER__RESPONSE__BODY_SHOW || response->show->n_events > 0)
@@ -370,7 +373,7 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
 {
     Wafer__Response response = WAFER__RESPONSE__INIT;
     Wafer__ShowResponse show = WAFER__SHOW_RESPONSE__INIT;
-    owned(event_collection_done) struct event_collection events = { .count = 0 };
+    owned(event_collection_done) struct event_collection events = { .client = effect->client };
     struct rights rights;
     struct store_job job;
     struct diag diag;

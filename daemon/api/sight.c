@@ -6,6 +6,7 @@
 #include "api/session.h"
 #include "base/memory.h"
 #include "model/job.h"
+#include "model/mentions.h"
 #include "runtime/daemon.h"
 
 /* ---- whose ---- */
@@ -79,6 +80,36 @@ bool sight_job(const struct rights *rights, Wafer__Role__Action action, const Wa
 {
     const struct object object = object_of_view(view);
     return rights_permit(rights, action, &object);
+}
+
+struct reader {
+    struct daemon *daemon;
+    uint64_t client;
+};
+
+static bool reader_sees(void *userdata, uint64_t job)
+{
+    const struct reader *reader = userdata;
+    owned(sight_object_done) struct sight_object object;
+    struct rights rights;
+
+    sight_object_of_job(reader->daemon, job, &object);
+    return sight_rights(reader->daemon, reader->client, &rights) &&
+           (object.known ? rights_permit(&rights, WAFER__ROLE__ACTION__show, &object.object)
+                         : rights_reach_all(&rights, WAFER__ROLE__ACTION__show));
+}
+
+char *sight_event_text(struct daemon *daemon, uint64_t client, const Wafer__Event *event)
+{
+    struct reader reader = { daemon, client };
+    bool names_others =
+        event->system || (event->has_cause && (event->cause == WAFER__CAUSE__PREEMPTED ||
+                                               event->cause == WAFER__CAUSE__LAUNCH_REFUSED));
+
+    /* What a person wrote stays as it is. */
+    return event->text && names_others && !event->has_uid
+               ? mentions_hide(event->text, reader_sees, &reader)
+               : text_copy(event->text);
 }
 
 bool sight_event(const struct rights *rights, const Wafer__Event *event,

@@ -40,4 +40,8 @@ bool sight_job(const struct rights *rights, Wafer__Role__Action action, const Wa
 bool sight_event(const struct rights *rights, const Wafer__Event *event,
                  const struct sight_object *object);
 
+/* The event's text without the ids of other jobs that the client may not see; NULL: it has no text.
+ * The caller frees. */
+char *sight_event_text(struct daemon *daemon, uint64_t client, const Wafer__Event *event);
+
 #endif

@@ -21,6 +21,7 @@
 #include "controller/restore.h"
 #include "controller/startup.h"
 #include "log/log.h"
+#include "model/message.h"
 #include "runtime/daemon.h"
 #include "services/agents.h"
 #include "services/logs.h"
@@ -335,7 +336,17 @@ static int send_to_client(void *userdata, uint64_t client, const Wafer__Response
 {
     struct daemon *daemon = userdata;
 
-    return sessions_send(daemon->sessions, client, response);
+    if (response->body_case != WAFER__RESPONSE__BODY_EVENTS)
+        return sessions_send(daemon->sessions, client, response);
+    Wafer__Response *shown = (Wafer__Response *)message_copy(&response->base);
+    for (size_t i = 0; i < shown->events->n_items; i++) {
+        free(shown->events->items[i]->text);
+        shown->events->items[i]->text =
+            sight_event_text(daemon, client, response->events->items[i]);
+    }
+    int r = sessions_send(daemon->sessions, client, shown);
+    wafer__response__free_unpacked(shown, NULL);
+    return r;
 }
 
 static int make_parts(struct daemon *daemon, struct diag *diag)

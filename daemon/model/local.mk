@@ -29,6 +29,7 @@ libmodel_a_SOURCES = \
   daemon/model/label.c daemon/model/label.h \
   daemon/model/limits.h \
   daemon/model/list_filter.c daemon/model/list_filter.h \
+  daemon/model/mentions.c daemon/model/mentions.h \
   daemon/model/message.c daemon/model/message.h \
   daemon/model/message_pack.c \
   daemon/model/program.c daemon/model/program.h \

@@ -73,4 +73,20 @@ for query in 'show 1' 'ls --all-users' 'events 1' 'resv show course'; do
     remote $query && out_has "$one" && ! out_has stranger
     ok "and so are those in the output of $query"
 done
+
+as_user resume 1 --plan -o json
+same "$(jq -c '.item | [.resumption.job, .spec]' "$folder/out")" '[1,null]' && { as_user resume 1 --plan || out_has 'plan  job'; }
+ok 'the plan of a resume has no job file for a user who may not read it'
+run 0 submit --systems 4 --priority p1 "$folder/job.yaml" && within 60 runs 2 && has_event 1 'for job 2' &&
+    as_user show 1 && ! out_has 'job 2' && as_user events 1 && out_has 'for another job' && ! out_has 'job 2'
+ok 'a preempted job does not name a job that its owner may not see'
+as_user system ls && out_has '4 busy'
+ok 'the systems of that job count as busy'
+setpriv --reuid=1 --regid=1 --clear-groups "$folder/bin/wafer" events -f >"$folder/followed" 2>&1 &
+simulators="$simulators $!"
+within 20 test -s "$folder/followed" && run 0 cancel -y --now 1 2 &&
+    run 1 submit --wait --set 'workload.input.bad=[{batch: 300, effect: spike}]' --set divergence.spike=stop "$folder/job.yaml" &&
+    run 0 events && grep -q 'SYSTEM_SUSPECT.*job 3' "$folder/out" && as_user events && out_has SYSTEM_SUSPECT && ! out_has 'job 3' &&
+    within 20 grep -q SYSTEM_SUSPECT "$folder/followed" && ! grep -q 'job 3' "$folder/followed"
+ok 'system events name a job only to those who may see it'
 finish

@@ -6,6 +6,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "core/placement/schedule.h"
+#include "model/mentions.h"
 
 bool system_is_healthy(const struct system *system)
 {
@@ -64,7 +65,9 @@ static void quarantine(const struct core *core, Wafer__SystemState *next, char *
     SET(next, quarantined, true);
     SET(next, quarantined_until_us,
         later_us(core->now_us, quarantine_span_us(rule, next->quarantines)));
-    next->quarantine_reason = ret->reason = reason;
+    next->quarantine_reason = ret->reason =
+        mentions_hide(reason, NULL, NULL); /* all users see it */
+    free(reason);
     next->n_failed_us = 0;
 }
 
@@ -160,7 +163,8 @@ void health_refused(struct core *core, const struct job *job, const char *name, 
                     (unsigned long long)job->state.id, why ? ": " : "", why ? why : "");
     SET(&next, drained, true);
     SET(&next, drained_us, core->now_us);
-    next.drain_reason = (char *)(why ? why : "it refused to start a job");
+    owned(free) char *reason = mentions_hide(why ? why : "it refused to start a job", NULL, NULL);
+    next.drain_reason = reason;
     record(core, &next, 0, text);
 }
 

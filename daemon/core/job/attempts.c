@@ -15,6 +15,7 @@
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 #include "model/given_up.h"
+#include "model/mentions.h"
 
 #define KILL_US MINUTE_US /* a job that is killed ends within */
 
@@ -325,7 +326,9 @@ void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char
     next.state = WAFER__JOB__STATE__STOPPING;
     next.stop = &stop;
     SET(&next, cause, WAFER__CAUSE__PREEMPTED);
-    next.detail = (char *)text;
+    /* Unlike the event, the detail is the same for every reader. */
+    owned(free) char *hidden = mentions_hide(text, NULL, NULL);
+    next.detail = core_job(core, by)->state.uid == next.uid ? (char *)text : hidden;
     SET(&next, preempted_for, by);
     stop.deadline_us = later_us(core->now_us, job_grace_us(job));
     record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next, text, NULL);

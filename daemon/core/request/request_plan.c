@@ -118,6 +118,10 @@ static void answer(struct request *request, Wafer__Plan *plan, Wafer__Plan__Resu
         for (size_t i = 0; i < plan->explanation->n_advice; i++)
             free(TAKE(plan->explanation->advice[i]->command));
     }
+    const Wafer__Job *job = plan->explanation->job;
+    const struct object object = { job->uid, job->project, job->class_ };
+    if (resumption && !rights_permit(request->rights, WAFER__ROLE__ACTION__read, &object))
+        wafer__job_spec__free_unpacked(TAKE(plan->spec), NULL);
     plan->resumption = resumption;
     if (resumption && pool) {
         resumption->pool_classes = memory_new(32 * sizeof(*resumption->pool_classes));

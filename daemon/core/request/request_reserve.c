@@ -271,11 +271,14 @@ static bool is_clear(struct request *request, const Wafer__ReservationState *nex
         return true;
     char first[TIMESTAMP_TEXT_SIZE];
     timestamp_format(next->windows[0]->from_us, first);
+    owned(free) char *which =
+        may(request, WAFER__ROLE__ACTION__show, core_job(request->core, ids[0]))
+            ? text_format(", the first job %llu", (unsigned long long)ids[0])
+            : text_copy("");
     refuse(request, 0, "E_BUSY", EXIT_STATE, NULL,
-           text_format("%zu job%s would still run there at %s, the first job %llu" HINT
-                       "give it a limit, "
+           text_format("%zu job%s would still run there at %s%s" HINT "give it a limit, "
                        "move it, or use --force (it then runs on)",
-                       count, count == 1 ? "" : "s", first, (unsigned long long)ids[0]));
+                       count, count == 1 ? "" : "s", first, which));
     return false;
 }
 
