@@ -12,6 +12,7 @@
  *     --- interrupt           send SIGINT to the command
  *     --- garbage             send bytes that are no frame
  *
+ * User lookups need no step: the only user is root.
  * Requests are appended to the file FAKE_REQUESTS as YAML. Exit 99: the command asked something
  * else, or did not ask all; what went wrong is on stderr. */
 #include <errno.h>
@@ -198,12 +199,32 @@ static void take_steps(struct server *server)
     }
 }
 
+static void answer_accounts(struct server *server, Wafer__Request *request)
+{
+    Wafer__Response response = WAFER__RESPONSE__INIT;
+
+    for (size_t i = 0; i < request->accounts->n_users; i++) {
+        Wafer__Account *user = request->accounts->users[i];
+        user->has_id |= user->name && strcmp(user->name, "root") == 0;
+    }
+    response.id = request->id;
+    response.body_case = WAFER__RESPONSE__BODY_ACCOUNTS;
+    response.accounts = request->accounts;
+    frame_append(&server->out, &response.base, RESPONSE_LIMIT);
+    flush_out(server);
+    wafer__request__free_unpacked(request, NULL);
+}
+
 static void take_request(struct server *server, const uint8_t *bytes, size_t length)
 {
     Wafer__Request *request = wafer__request__unpack(NULL, length, bytes);
 
     if (!request)
         give_up("no request", "cannot unpack");
+    if (request->body_case == WAFER__REQUEST__BODY_ACCOUNTS) {
+        answer_accounts(server, request);
+        return;
+    }
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field(&wafer__request__descriptor, request->body_case);
     struct step *step = current(server);

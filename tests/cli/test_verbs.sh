@@ -139,7 +139,8 @@ ok "resv new sends when, where and for whom, and tells who still runs there"
 
 alone resv new m --for 1h
 exits 64 && err_has "--start TIME and --for DUR" && alone resv new m --start 2026-01-19T13:00 --for 1h --on mon,someday
-exits 64 && err_has "--on: 'someday' is none of mon, tue, wed" && alone resv new m --start x --for 1h --users nobody-of-that-name
+exits 64 && err_has "--on: 'someday' is none of mon, tue, wed" && : >"$folder/empty" &&
+    run empty resv new m --start x --for 1h --users nobody-of-that-name
 exits 64 && err_has "there is no user 'nobody-of-that-name'"
 ok "what a reservation is to be is checked before it is sent"
 
