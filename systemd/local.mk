@@ -1,20 +1,21 @@
 # systemd — the service as systemd runs it, and the files that an operator begins with
-systemd_templates = systemd/waferd.service systemd/wafersim@.service systemd/waferd.yaml
+systemd_templates = systemd/waferd.service systemd/wafersim@.service systemd/waferd.yaml systemd/wafer-run@.service
 EXTRA_DIST += $(systemd_templates:=.in) systemd/waferd.socket systemd/wafersim.slice \
-  systemd/local.conf
+  systemd/local.conf systemd/wafer-run.conf systemd/wafer-run.socket
 CLEANFILES += $(systemd_templates)
 
 $(systemd_templates): Makefile
-	$(AM_V_GEN)$(MKDIR_P) systemd && sed -e 's|@sbindir[@]|$(sbindir)|g' -e 's|@bindir[@]|$(bindir)|g' \
+	$(AM_V_GEN)$(MKDIR_P) systemd && sed -e 's|@sbindir[@]|$(sbindir)|g' -e 's|@libexecdir[@]|$(libexecdir)|g' -e 's|@bindir[@]|$(bindir)|g' \
 	  -e 's|@sysconfdir[@]|$(sysconfdir)|g' -e 's|@pkgdatadir[@]|$(pkgdatadir)|g' \
 	  <$(srcdir)/$@.in >$@.tmp && mv $@.tmp $@
 systemd/waferd.service: systemd/waferd.service.in
 systemd/wafersim@.service: systemd/wafersim@.service.in
+systemd/wafer-run@.service: systemd/wafer-run@.service.in
 systemd/waferd.yaml: systemd/waferd.yaml.in
 
 if SYSTEMD_UNITS
 systemdsystemunit_DATA = systemd/waferd.service systemd/wafersim@.service \
-  systemd/waferd.socket systemd/wafersim.slice
+  systemd/waferd.socket systemd/wafersim.slice systemd/wafer-run.socket systemd/wafer-run@.service
 dist_sysusers_DATA = systemd/sysusers.d/waferd.conf
 dist_tmpfiles_DATA = systemd/tmpfiles.d/waferd.conf
 endif
@@ -30,6 +31,8 @@ install-site: systemd/waferd.yaml
 	  $(INSTALL_DATA) $(srcdir)/systemd/local.conf '$(systemd_sites)/wafersim/local.conf'
 	test -e '$(systemd_sites)/policies/roles.yaml' || \
 	  $(INSTALL_DATA) $(srcdir)/policies/roles.yaml '$(systemd_sites)/policies/roles.yaml'
+	test -e '$(systemd_sites)/wafer-run.conf' || \
+	  $(INSTALL_DATA) $(srcdir)/systemd/wafer-run.conf '$(systemd_sites)/wafer-run.conf'
 uninstall-local: uninstall-site
 uninstall-site: systemd/waferd.yaml
 	! cmp -s systemd/waferd.yaml '$(systemd_sites)/waferd.yaml' || rm '$(systemd_sites)/waferd.yaml'
@@ -37,4 +40,6 @@ uninstall-site: systemd/waferd.yaml
 	  rm '$(systemd_sites)/wafersim/local.conf'
 	! cmp -s $(srcdir)/policies/roles.yaml '$(systemd_sites)/policies/roles.yaml' || \
 	  rm '$(systemd_sites)/policies/roles.yaml'
+	! cmp -s $(srcdir)/systemd/wafer-run.conf '$(systemd_sites)/wafer-run.conf' || \
+	  rm '$(systemd_sites)/wafer-run.conf'
 .PHONY: install-site uninstall-site
