@@ -207,6 +207,59 @@ static void plan_new(const struct pass *pass)
     }
 }
 
+/* Take (-1) or give back (1) the systems of the `count` reservations from `place` on. */
+static void occupy_from(struct scheduler *scheduler, struct waiting_place place, size_t count,
+                        int64_t sign)
+{
+    while (count) {
+        const struct schedule_entry *entry = waiting_walk(&scheduler->waiting, &place);
+        if (entry->planned_us == INT64_MAX)
+            continue;
+        occupy(&scheduler->domains[entry->domain], entry, entry->planned_us, sign);
+        count--;
+    }
+}
+
+static bool fits_idle(const struct scheduler *scheduler, const struct schedule_entry *entry)
+{
+    for (size_t i = 0; i < scheduler->domain_count; i++)
+        if (scheduler->domains[i].idle >= entry->systems)
+            return true;
+    return false;
+}
+
+/* If only reservations of lower priority keep the first job that is not due from starting now, it
+ * becomes due and they are given back. False if that is not the case. */
+static bool displace_lower(const struct pass *pass)
+{
+    struct scheduler *scheduler = pass->scheduler;
+    struct waiting_place place = { 0, 0 };
+    struct schedule_entry *first, *entry;
+    size_t left = scheduler->planned_count, domain;
+
+    while ((first = waiting_walk(&scheduler->waiting, &place)) && first->planned_us <= pass->now_us)
+        left--;
+    if (!first || first->planned_us == INT64_MAX || !fits_idle(scheduler, first))
+        return false;
+    for (entry = first; left && entry->bucket == first->bucket;
+         entry = waiting_walk(&scheduler->waiting, &place))
+        left -= entry->planned_us < INT64_MAX;
+    if (!left)
+        return false;
+    place = waiting_place_of(entry);
+    occupy_from(scheduler, place, left, 1);
+    int64_t us = earliest(scheduler->domains, scheduler->domain_count, first, pass->now_us,
+                          pass->now_us + 1, &domain);
+    occupy_from(scheduler, place, left, -1);
+    if (us == INT64_MAX)
+        return false;
+    reservation_give_back(scheduler, first);
+    reservation_make(scheduler, first, domain, us);
+    make_room(pass, place);
+    scheduler->plan_wanted = true;
+    return true;
+}
+
 /* The entry's reservation is due, but a job is overrunning there. Start it in another domain that
  * has room beside all reservations. */
 static void start_elsewhere(const struct pass *pass, struct schedule_entry *entry)
@@ -298,7 +351,9 @@ void pass_conservative(const struct pass *pass)
     size_t count;
     do { /* who starts makes room for a further reservation, which may be due as well */
         count = scheduler->waiting.count;
-        plan_new(pass);
+        do
+            plan_new(pass);
+        while (displace_lower(pass));
         start_due(pass);
     } while (scheduler->waiting.count < count);
     backfill_behind(pass);

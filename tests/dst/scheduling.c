@@ -136,10 +136,12 @@ static bool has_rival(const struct audit *audit, const struct job *job)
     const struct core *core = audit->core;
     size_t cursor = 0;
 
-    /* Under conservative backfill, a job whose reserved systems are late does not take over the
-     * reservations of others. */
-    if (job->entry.chunk && job->entry.planned_us <= core->now_us &&
-        scheduler_count(job_pool(core, job)->scheduler) > 1)
+    /* Under conservative backfill, a job does not take over the reservations of others if its own
+     * systems are late, or while a pending job names or avoids systems. */
+    const struct pool *pool = job_pool(core, job);
+    if (job->entry.chunk && scheduler_count(pool->scheduler) > 1 &&
+        (job->entry.planned_us <= core->now_us ||
+         (job->entry.planned_us < INT64_MAX && pool->named)))
         return true;
     for (const struct job *other; (other = ids_next(&core->jobs, &cursor));) {
         if (other == job || priority_of(other) > priority_of(job) || !is_eligible(audit, other))

@@ -125,14 +125,33 @@ static int by_priority(const void *a, const void *b)
     return job_comes_before(one, other) ? -1 : 1;
 }
 
+/* Parked jobs are not reviewed when their pool or their array changes. A whole array may be out of
+ * date, so all are done at once. */
+static void review_parked(struct core *core, const struct quota *quota)
+{
+    owned(free) struct job **stale = NULL;
+    size_t count = 0, capacity = 0;
+
+    list_foreach (&quota->parked, link) {
+        struct job *job = CONTAINER_OF(link, struct job, parked_link);
+        if (schedule_is_current(core, job))
+            continue;
+        ARRAY_RESERVE(stale, count, capacity);
+        stale[count++] = job;
+    }
+    for (size_t i = 0; i < count; i++)
+        schedule_review(core, stale[i]);
+}
+
 static bool try_job(struct core *core, struct job *job, bool has_passed)
 {
     struct system *systems[LIMIT_SYSTEMS];
 
     if (!job->admitted && !schedule_is_current(core, job)) {
-        /* Parked jobs are not reviewed when their pool changes. */
         forecast_forget(core->forecast);
-        schedule_review(core, job);
+        for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
+            if (job_quota(job, kind))
+                review_parked(core, job_quota(job, kind));
         core->pass_wanted = true;
         return true;
     }

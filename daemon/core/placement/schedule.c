@@ -304,9 +304,9 @@ static void place(struct core *core, struct pool *pool, struct job *job)
         pool->shelved = &job->parked_link;
     } else if (is_stranded(core, pool, job)) {
         list_push_tail(&pool->stranded, &job->parked_link);
-        pool->reviewed_stopped |= pool->stopped;
-        if (pool->widest.expected != pool->reviewed.expected)
-            pool->review_wanted = true; /* the supply may change back before the next pass */
+        if (pool->widest.expected != pool->reviewed.expected ||
+            pool->stopped != pool->reviewed_stopped)
+            pool->review_wanted = true; /* either may change back before the next pass */
     } else if (quota) {
         quota_park(quota, job);
     } else {
@@ -511,7 +511,8 @@ static void review_all(struct core *core, struct pool *pool)
         waiting[count++] = parked_job(link);
     for (size_t i = 0; i < count; i++) {
         struct job *job = waiting[i];
-        if (job->entry.chunk && keeps_place(core, pool, job))
+        if (job->entry.chunk ? keeps_place(core, pool, job)
+                             : is_stranded(core, pool, job) && schedule_is_current(core, job))
             continue;
         take_from_queue(core, pool, job);
         place_in_queue(core, pool, job);
