@@ -46,7 +46,7 @@ int run_ckpt_announce(const struct command *command)
     int r = channel < 0 ? channel : channel_send(channel, &request.base, NULL, 0);
     if (r == 0)
         r = channel_receive(channel, &wafer__announcement__descriptor, &reply, NULL, 0);
-    if (r < 0)
+    if (!reply)
         return message_fail(command, EXIT_UNREACHABLE, "cannot reach the job's supervisor: %s",
                             strerror(-r));
     if (reply->error)

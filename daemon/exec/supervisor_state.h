@@ -14,6 +14,7 @@ enum stage {
     STAGE_DONE,
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */
 struct supervisor {
     const struct attempt *attempt;
     enum stage stage;

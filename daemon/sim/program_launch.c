@@ -39,11 +39,11 @@ static int make_directory(int parent, const char *name, mode_t mode)
 int launch_open_spool(struct programs *programs, struct diag *diag)
 {
     const char *path = programs->config->spool;
-    owned(fd_close) int spool = make_directory(AT_FDCWD, path, 0711), work = -1;
+    owned(fd_close) int spool = make_directory(AT_FDCWD, path, 0711);
+    owned(fd_close) int work = spool < 0 ? -1 : make_directory(spool, "work", 0711);
     owned(free) char *absolute = NULL;
 
-    if (spool < 0 || (work = make_directory(spool, "work", 0711)) < 0 ||
-        (programs->directory = make_directory(spool, "attempts", 0700)) < 0 ||
+    if (work < 0 || (programs->directory = make_directory(spool, "attempts", 0700)) < 0 ||
         (programs->lease = openat(spool, "lease", O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0 ||
         !(absolute = realpath(path, NULL)))
         return diag_fail(diag, -errno, "cannot use the spool %s: %s", path, strerror(errno));
