@@ -153,7 +153,8 @@ static void explain(const struct core *core, const struct job *job, const struct
     } else if (obstacle) {
         ret->reason = obstacle->code;
         ret->detail = obstacle->detail(&pending, &ret->blocker_job);
-    } else if (!job->entry.chunk && (quota = quotas_obstacle(job))) {
+    } else if (!job->entry.chunk && (quota = quotas_obstacle(job)) &&
+               (quota->meter.spent || !schedule_is_stranded(core, job))) {
         ret->reason = quota_reason(quota);
         ret->detail = quota_text(core, quota, job, ret->is_brief ? NULL : &ret->blocker_job);
     } else if ((ret->detail = reserved_broken_text(core, job, wanted))) {
