@@ -69,6 +69,9 @@ static void score_all(struct scheduler *scheduler, int64_t now_us)
     for (struct schedule_entry *entry; (entry = waiting_walk(&scheduler->waiting, &place));)
         entry->score = score_wfp(now_us - entry->submitted_us, entry->limit_us, entry->systems);
     waiting_sort(&scheduler->waiting, by_score);
+    /* A job without a reservation may now be within the depth. */
+    scheduler->plan_wanted |=
+        scheduler_plans(scheduler) && scheduler->waiting.count > reservations_depth(scheduler);
 }
 
 void scheduler_score(struct scheduler *scheduler, scheduler_score_fn score, void *userdata)
