@@ -70,20 +70,26 @@ static bool delays_in_pool(struct comparison *comparison, const struct pool *poo
         struct lane_demand demand = entry_demand(entry);
         struct lane_place before, after;
         uint32_t open;
-        bool is_fixed = !comparison->replans && entry->planned_us < INT64_MAX;
-        int64_t from_us = is_fixed ? max_us(now_us, entry->planned_us) : now_us;
-        if (!lanes_find(&comparison->before, &demand, from_us,
-                        reservations ? INT64_MAX : now_us + 1, &before))
+        struct lane_demand held = demand;
+        held.span_us = entry_span_us(entry);
+        /* An existing reservation must keep its time and host: replanning may not find another. */
+        bool is_fixed = !comparison->replans && entry->planned_us < INT64_MAX &&
+                        lanes_fit(&comparison->before, &held, entry->domain,
+                                  max_us(now_us, entry->planned_us), &before);
+        if (!is_fixed && !lanes_find(&comparison->before, &demand, now_us,
+                                     reservations ? INT64_MAX : now_us + 1, &before))
             continue;
-        if (before.start_us > now_us && !lanes_are_closed(&comparison->before, &demand, &open))
+        if (reservations && before.start_us > now_us &&
+            !lanes_are_closed(&comparison->before, &demand, &open))
             reservations--;
         if (before.start_us >= comparison->horizon_us)
             continue;
-        if (!lanes_find(&comparison->after, &demand, from_us, before.start_us + 1, &after))
+        if (is_fixed
+                ? !lanes_fit(&comparison->after, &held, entry->domain, before.start_us, &after)
+                : !lanes_find(&comparison->after, &demand, now_us, before.start_us + 1, &after))
             return true;
-        demand.span_us = entry_span_us(entry);
-        lanes_take(&comparison->before, &demand, &before, &comparison->shares);
-        lanes_take(&comparison->after, &demand, &after, &comparison->shares);
+        lanes_take(&comparison->before, &held, &before, &comparison->shares);
+        lanes_take(&comparison->after, &held, &after, &comparison->shares);
     }
     return false;
 }
