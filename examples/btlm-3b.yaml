@@ -1,13 +1,17 @@
-# BTLM-3B-8K, first stage: 4.7e11 tokens of SlimPajama at 2,048 tokens a sequence. The second stage
+# BTLM-3B-8K, first stage: 4.7e11 tokens of SlimPajama at 2,048 tokens per sequence. The second stage
 # (1.57e11 tokens at 8,192, batch 480) would be a job that starts from its weights:
 # `resume: {init_from: JOB@119727}`.
 #
-# Its SwiGLU layers have a filter of 6,826 = 8/3 of the hidden size, so that a layer has the 12 h^2
-# parameters of a GPT layer: 2.65e9 in all, in spite of its name.
+# Its SwiGLU feed-forward size is 6,826, or 8/3 of the hidden size. Each layer therefore has 12 h^2
+# parameters, like a GPT layer. The total is 2.65e9, despite the model's name.
 #
 # Source: arXiv 2309.11568, "BTLM-3B-8K: 7B Parameter Performance in a 3B Parameter Model"; batch,
-# steps and precision in github.com/Cerebras/modelzoo. It ran on Condor Galaxy 1; on how many of its
-# 64 CS-2 is not published: 8 here. It was saved every 200 steps; limit and what is kept are ours.
+# steps and precision are from github.com/Cerebras/modelzoo. It was trained on an unpublished number of
+# the 64 CS-2 systems of Condor Galaxy 1, with a checkpoint every 200 steps. The system count, time
+# limit and retention were chosen for this example.
+#
+# This job needs 8 systems, and the default pool has 4. Start the controller with
+# `waferd --dev DIR --pool cs3:8`.
 apiVersion: wafer/v1
 kind: Job
 name: btlm-3b

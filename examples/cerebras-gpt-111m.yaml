@@ -2,7 +2,8 @@
 #
 # Source: arXiv 2304.03208, "Cerebras-GPT: Open Compute-Optimal Language Models", and its model card
 # (shape, batch, steps, cross-entropy on the test split of the Pile, which is the target below);
-# configurations in github.com/Cerebras/modelzoo (systems, precision, cadence). The limit is ours.
+# configurations in github.com/Cerebras/modelzoo (systems, precision, checkpoint interval).
+# The time limit was chosen for this example.
 apiVersion: wafer/v1
 kind: Job
 name: cerebras-gpt-111m

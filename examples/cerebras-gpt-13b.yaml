@@ -1,12 +1,16 @@
 # Cerebras-GPT 13B: 2.57e11 tokens, 2.3e22 FLOPs.
 #
-# The run used two batch sizes, 720 and later 1080 sequences, on 8 and then 12 systems. A job has
-# one: here 720 with the 174,335 steps of the model card, on 8. It is the same 2.57e11 tokens as the
-# other published configuration, 1080 x 116,223 steps on 12.
+# The original run used a batch size of 720 on 8 systems, and later 1080 on 12. A job has one batch
+# size, so this example uses 720 for the model card's 174,335 steps. The other published
+# configuration, 1080 x 116,223 steps on 12 systems, has the same number of tokens.
 #
 # Source: arXiv 2304.03208, "Cerebras-GPT: Open Compute-Optimal Language Models", and its model card
 # (shape, batch, steps, cross-entropy on the test split of the Pile, which is the target below);
-# configurations in github.com/Cerebras/modelzoo (systems, precision). Limit and cadence are ours.
+# configurations in github.com/Cerebras/modelzoo (systems, precision).
+# The time limit and checkpoint interval were chosen for this example.
+#
+# This job needs 8 systems, and the default pool has 4. Start the controller with
+# `waferd --dev DIR --pool cs3:8`.
 apiVersion: wafer/v1
 kind: Job
 name: cerebras-gpt-13b

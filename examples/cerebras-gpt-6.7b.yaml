@@ -2,7 +2,11 @@
 #
 # Source: arXiv 2304.03208, "Cerebras-GPT: Open Compute-Optimal Language Models", and its model card
 # (shape, batch, steps, cross-entropy on the test split of the Pile, which is the target below);
-# configurations in github.com/Cerebras/modelzoo (systems, precision). Limit and cadence are ours.
+# configurations in github.com/Cerebras/modelzoo (systems, precision).
+# The time limit and checkpoint interval were chosen for this example.
+#
+# This job needs 8 systems, and the default pool has 4. Start the controller with
+# `waferd --dev DIR --pool cs3:8`.
 apiVersion: wafer/v1
 kind: Job
 name: cerebras-gpt-6.7b

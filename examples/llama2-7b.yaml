@@ -1,12 +1,15 @@
-# Llama 2 7B: 2e12 tokens at 4,096 tokens a sequence.
+# Llama 2 7B: 2e12 tokens at 4,096 tokens per sequence.
 #
-# Its parameters are given, 6.74e9: its layers have other parts than those of GPT (a gated filter of
-# 11,008, output weights of their own), which the formula from layers and hidden would miss.
+# The parameter count is explicit, because the estimate from `layers` and `hidden` assumes GPT layers.
+# Llama has a gated feed-forward size of 11,008 and untied output weights.
 #
 # Source: arXiv 2307.09288, "Llama 2: Open Foundation and Fine-Tuned Chat Models" (tokens and
-# sequence); batch, steps, precision and cadence as github.com/Cerebras/modelzoo configures this
-# model for wafers (2e12 tokens / (1024 x 4096) = 476,837 steps). Systems and limit are ours: at the
-# 32 sequences a second that are published for one CS-3, eight need three weeks.
+# sequence length). Batch, steps, precision and checkpoint interval are from github.com/Cerebras/modelzoo
+# (2e12 tokens / (1024 x 4096) = 476,837 steps). The system count and time limit were chosen for this
+# example. At the published 32 sequences per second on one CS-3, eight systems need three weeks.
+#
+# This job needs 8 systems, and the default pool has 4. Start the controller with
+# `waferd --dev DIR --pool cs3:8`.
 apiVersion: wafer/v1
 kind: Job
 name: llama2-7b

@@ -1,4 +1,5 @@
-# Two hosts for 'wafer replay --systems': of the first, each two systems share 8 TiB of MemoryX. waferd.scheduling(5)
+# A pool of two hosts for `wafer replay --systems pool.yaml`; see waferd.scheduling(5).
+# On the first host, each pair of systems shares 8 TiB of MemoryX.
 apiVersion: wafer/v1
 kind: Pool
 hosts:

@@ -3,8 +3,8 @@
 
     webhook-receiver.py SECRET-FILE [PORT]
 
-The secret file is the one that the site file names. What a receiver must do is in verify(): compare
-the signature, refuse what is older than five minutes, and take an id that it has seen as delivered.
+SECRET-FILE holds the webhook's key; see waferd.yaml(5). A receiver must verify the signature, reject
+messages older than five minutes, and acknowledge a repeated ID without processing it again.
 """
 import base64
 import hashlib
@@ -22,7 +22,7 @@ seen = set()
 
 
 def verify(headers, body):
-    """True when the body comes from somebody who has the secret, and is not a replay."""
+    """Return whether the message is recent and has a valid signature."""
     stamp = headers.get("webhook-timestamp", "")
     if not stamp.isdigit() or abs(time.time() - int(stamp)) > TOLERANCE_S:
         return False
@@ -37,7 +37,7 @@ class Receiver(http.server.BaseHTTPRequestHandler):
         if not verify(self.headers, body):
             self.send_error(401)
             return
-        self.send_response(204)  # before any work: whoever is slow is asked again
+        self.send_response(204)  # reply first, because a slow response causes a retry
         self.end_headers()
         if self.headers["webhook-id"] in seen:
             return

@@ -1,8 +1,8 @@
-# What is done after a failure: waferd.policies(5).
+# The response to failures. See waferd.policies(5).
 apiVersion: wafer/v1
 kind: Recovery
 serial: 1
-failures:                       # by class of what ended an attempt; a job's own `retry` holds within these
+failures:                       # one rule per failure class; it bounds each job's own `retry`
   system: {action: shrink}      # retry, elsewhere, shrink, hold or fail
   network: {action: shrink}
   store: {action: retry}
@@ -11,13 +11,13 @@ failures:                       # by class of what ended an attempt; a job's own
   configuration: {action: fail}
   data: {action: retry}
   divergence: {action: retry}
-                                # the ninth, operator, has no rule: what people asked for is done, and is no failure
+                                # Intentional stops, such as cancel or preemption, have no rule.
 launch: {max: 6, backoff: {first: 1s, max: 1m}}
-checkpoints: {max: 4h}          # the longest interval of `every: auto`
-shrink_after: 2m                # so long a job waits for all its systems, before it goes on with fewer
-avoid: 1h                       # a job, the system that failed under it, where others work
-quarantine:                     # of systems that fail so often; each in a row is twice as long
+checkpoints: {max: 4h}          # the longest interval for `checkpoint.every: auto`
+shrink_after: 2m                # how long a job waits for failed systems before it resumes on fewer
+avoid: 1h                       # how long a job avoids a system that failed while running it
+quarantine:                     # for repeated failures; each consecutive quarantine is twice as long
   after: [{failures: 2, within: 5m}, {failures: 4, within: 1d}]
   first: 10m
   max: 1d
-# spares: [{queue: wafer, systems: 2}]   # kept back for jobs that were interrupted; default: none
+# spares: [{queue: wafer, systems: 2}]   # reserved for jobs whose system failed; default: none

@@ -1,12 +1,12 @@
-# Who may do what. Default deny: what no line here permits is refused. waferd.policies(5)
+# Roles and permissions. Anything that this file does not permit is denied. See waferd.policies(5).
 #
-#   own      on one's own jobs
-#   project  on jobs of the projects of the binding
-#   all      on all jobs; and on what is nobody's: systems, queues, the record of refusals
+#   own      actions on the user's own jobs
+#   project  actions on jobs of the binding's projects
+#   all      actions on all jobs, and on systems, queues and the record of denied requests
 #
-# To a project that a binding names, only those submit whom such a binding names, and `all`.
+# Once a binding names a project, submitting to it requires such a binding, or `submit` under `all`.
 #
-# Raise `serial` with each change, then: systemctl reload waferd
+# After each change, increase `serial` and run: systemctl reload waferd
 apiVersion: wafer/v1
 kind: Roles
 serial: 1
@@ -17,19 +17,19 @@ roles:
     own: [submit, show, read, hold, release, cancel, requeue, resume, update, checkpoint]
     all: [systems]
 
-  # Colleagues of a project see that a job exists and how it goes, not what it holds.
+  # Project members see the status of each other's jobs, but not their logs or checkpoints.
   - name: member
     clearance: internal
     own: [submit, show, read, hold, release, cancel, requeue, resume, update, checkpoint]
     project: [show]
     all: [systems]
 
-  # No content: neither logs nor checkpoints.
+  # Operators cannot read logs or checkpoints.
   - name: operator
     all: [show, hold, release, cancel, requeue, systems, operate, queues, reserve,
           audit]
 
-  # All that an operator does, and jobs that go before all others.
+  # Administrators have every permission, including priority p0.
   - name: admin
     clearance: restricted
     all: [submit, urgent, show, read, hold, release, cancel, requeue, resume, update, checkpoint,

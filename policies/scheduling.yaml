@@ -1,16 +1,16 @@
-# In which order jobs start, and which may pass others: waferd.policies(5).
+# Queue order, backfill, quotas and preemption. See waferd.policies(5).
 apiVersion: wafer/v1
 kind: Scheduling
 serial: 1
 backfill: easy          # none, easy, easy_sjbf or conservative
 order: fcfs             # within a priority: fcfs, sjf, wfp or policy
-depth: 1000             # conservative: so many jobs have a reservation
-# quotas:                      # default: as much as there is; `wafer quota show` tells what is used
+depth: 1000             # the number of jobs with a reserved start under conservative backfill
+# quotas:                      # default: no limits; `wafer quota show` prints usage
 #   - {every: user, systems: 8, pending: 1000, max_limit: 2d}
 #   - {project: nlp, systems: 24, system_hours: {max: 5000, window: 30d}}
 #   - {project: vision, budget: {soft: "800.00 EUR", hard: "1000.00 EUR", window: 30d}}
-# preempt: {by: p1, of: p3}    # p0 and p1 may have jobs of p3 stopped, which save and wait again
-# For order: policy, with what holds by default; waferd.policies(5) has the arithmetic.
+# preempt: {by: p1, of: p3}    # p0 and p1 jobs may preempt p3 jobs, which checkpoint and requeue
+# Settings for `order: policy`. The weights and half-life shown are the defaults.
 # weights: {fair_share: 1000, age: 100, size: 0, deadline: 100}
 # half_life: 7d
 # shares: [{project: nlp, shares: 3}, {project: nlp, user: anna, shares: 2}]

@@ -1,4 +1,5 @@
-# One CS-2. Where a figure comes from is said behind it; "assumed" is a guess that nobody published.
+# One CS-2.
+# Comments give the source of each figure. "assumed" marks an estimate without a published source.
 #
 # [USC] arXiv 2409.00287, table V    [ALCF] argonne-lcf/user-guides, docs/ai-testbed/cerebras
 # [SURV] survey pages quoting the vendor's data sheets    [SNL] report of a 1T-parameter run
@@ -10,16 +11,16 @@ title: Cerebras CS-2 (WSE-2)
 target: wafer
 rate:
   peak_pflops: 7.5                # dense FP16 at 1.1 GHz [USC]
-  # Parts of the peak with the FLOPs of attention counted.
+  # Fractions of the peak, including attention FLOPs.
   realised_fraction: 0.267        # 0.267, 0.266, 0.273 at 6.7B, 13B, 20B [USC]
   realised_fraction_small: 0.21   # 0.195 and 0.230 at 256M and 590M [USC]
-  per_layer_ms: 0.5               # 0.5 to 5 published; twice the batch at equal speed leaves no more [USC]
+  per_layer_ms: 0.5               # published: 0.5 to 5; equal throughput at twice the batch implies the low end [USC]
   weights_gb_per_s: 150           # 12 x 100 GbE [SURV]
-  scaling_efficiency: 0.956       # 15.3 times at 16 systems [SNL]; that was CS-3
+  scaling_efficiency: 0.956       # 15.3x speedup on 16 systems, measured on CS-3 [SNL]
 phases:
   compile: {min: 5m, max: 60m}    # 5 to 34 min on CS-2, 57 min on CS-3 [ALCF]
   compile_cached: {min: 10s, max: 80s}    # [ALCF]
-  start: {min: 40s, max: 70s}     # pods up until ingress: 50 s, 70 s [ALCF]
+  start: {min: 40s, max: 70s}     # from pod startup to ingress readiness: 50 s, 70 s [ALCF]
   program: {min: 85s, max: 140s}  # 85, 121, 136 s; independent of size [ALCF]
   weights_floor: 10s              # 10.5 s for GPT-2 small [ALCF]
   weights_s_per_1e9: 12           # 87 s for 7B [ALCF]
@@ -28,7 +29,7 @@ phases:
   cleanup: 20s                    # assumed
 faults:
   mtbf: 454d                      # 2.2 fail-stops in 1000 unit-days, assumed from GPU fleets
-price_per_hour: 18.00 EUR         # assumed; about 1.5 million USD each, bulk, over ten years
+price_per_hour: 18.00 EUR         # assumed: a bulk price of about 1.5 million USD, spread over ten years
 operators:                        # assumed from the layers of [MZ]; the graph is static [TD-lim]
   - attention
   - embedding

@@ -1,4 +1,5 @@
-# One CS-3. Where a figure comes from is said behind it; "assumed" is a guess that nobody published.
+# One CS-3.
+# Comments give the source of each figure. "assumed" marks an estimate without a published source.
 #
 # [ALCF] argonne-lcf/user-guides, docs/ai-testbed/cerebras    [LOG-L2] public log of a Llama2-7B run
 # [SURV] survey pages quoting the vendor's data sheets    [SNL] report of a 1T-parameter run
@@ -10,16 +11,16 @@ title: Cerebras CS-3 (WSE-3)
 target: wafer
 rate:
   peak_pflops: 12.5               # assumed: dense FP16 is a tenth of the marketing peak, as on CS-2
-  # Parts of the peak with the FLOPs of attention counted.
+  # Fractions of the peak, including attention FLOPs.
   realised_fraction: 0.265        # 0.287 for GPT-J 6B [ALCF], 0.242 for Llama2-7B [LOG-L2]
-  realised_fraction_small: 0.252  # not published: twice the speed of a CS-2
-  per_layer_ms: 5                 # 0.17 s a step beside the batch, 32 layers [LOG-L2]
+  realised_fraction_small: 0.252  # assumed: twice the speed of a CS-2
+  per_layer_ms: 5                 # 0.17 s of fixed overhead per step with 32 layers [LOG-L2]
   weights_gb_per_s: 150           # 12 x 100 GbE [SURV]
-  scaling_efficiency: 0.956       # 15.3 times at 16 systems [SNL]
+  scaling_efficiency: 0.956       # 15.3x speedup on 16 systems [SNL]
 phases:
-  compile: {min: 5m, max: 60m}    # 57 min for Llama2-7B [LOG-L2]; less for smaller ones on CS-2
+  compile: {min: 5m, max: 60m}    # 57 min for Llama2-7B [LOG-L2]; less for smaller models on CS-2
   compile_cached: {min: 10s, max: 80s}    # 10 s [ALCF], 60 and 80 s [LOG-L2]
-  start: {min: 40s, max: 60s}     # pods up until ingress: 40 to 50 s, once 170 s [LOG-L2]
+  start: {min: 40s, max: 60s}     # from pod startup to ingress readiness: 40 to 50 s, once 170 s [LOG-L2]
   program: {min: 220s, max: 245s} # independent of size [ALCF][LOG-L2]
   weights_floor: 10s              # 13 s at least [ALCF]
   weights_s_per_1e9: 2.5          # 13 to 24 s for 7B, 18 s for 8B [ALCF][LOG-L2]

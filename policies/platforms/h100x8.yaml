@@ -1,5 +1,5 @@
-# One node of eight H100 SXM 80 GB. Where a figure comes from is said behind it; "assumed" is a guess
-# that nobody published.
+# One node with eight H100 SXM 80 GB GPUs.
+# Comments give the source of each figure. "assumed" marks an estimate without a published source.
 #
 # [STAS] stas00/ml-engineering    [LLMF] mosaicml/llm-foundry, scripts/train/benchmarking
 # [L3] arXiv 2407.21783, table 5    [MERC] mercatus-ai.com, May 2026
@@ -10,7 +10,7 @@ title: 8 x NVIDIA H100 SXM 80 GB
 target: gpu
 rate:
   peak_pflops: 7.912              # 8 x 989 TF dense bf16 [STAS]
-  # Parts of the peak with the FLOPs of attention counted.
+  # Fractions of the peak, including attention FLOPs.
   realised_fraction: 0.42         # 0.464, 0.398, 0.381 at 7B, 13B, 30B on one node [LLMF]
   realised_fraction_small: 0.37   # 0.35 to 0.38 at 760M [LLMF]
   per_layer_ms: 0.2               # assumed
@@ -20,15 +20,15 @@ phases:
   compile: {min: 30s, max: 3m}    # assumed: graph capture and tuning
   compile_cached: {min: 10s, max: 30s}    # assumed
   start: {min: 20s, max: 60s}     # assumed
-  program: {min: 10s, max: 40s}   # assumed: communicators
+  program: {min: 10s, max: 40s}   # assumed: communicator setup
   weights_floor: 5s               # assumed
-  weights_s_per_1e9: 4            # assumed: 16 bytes a parameter at 4 GB/s
-  save_s_per_1e9: 8               # assumed: 16 bytes a parameter at 2 GB/s
-  stall_s_per_1e9: 0.1            # assumed: 16 bytes a parameter over 8 PCIe links at 20 GB/s
+  weights_s_per_1e9: 4            # assumed: 16 bytes per parameter at 4 GB/s
+  save_s_per_1e9: 8               # assumed: 16 bytes per parameter at 2 GB/s
+  stall_s_per_1e9: 0.1            # assumed: 16 bytes per parameter over 8 PCIe links at 20 GB/s
   evaluate_fraction: 0.02         # assumed
   cleanup: 10s                    # assumed
 faults:
-  mtbf: 263d                      # 419 stops of 16,384 GPUs in 54 days, eight to a node [L3]
-price_per_hour: 24.00 EUR         # 8 x 3.00 of 1.99 to 5.00 USD [MERC]
-# No list of operators: a GPU compiles them all.
+  mtbf: 263d                      # 419 interruptions on 16,384 GPUs in 54 days, eight per node [L3]
+price_per_hour: 24.00 EUR         # 8 x 3.00; GPU prices range from 1.99 to 5.00 USD [MERC]
+# There is no `operators` list, because GPUs support all operators.
 precisions: [bf16, fp16, fp32]
