@@ -218,7 +218,7 @@ static const struct {
     { serve_minor_apart, 0, "" },
     { serve_newer, -EPROTONOSUPPORT,
       "waferd 0.3.0 speaks protocol 1.4 and wafer 0.1.0 speaks 1.2" },
-    { serve_http, -EMSGSIZE, "at most 4096 bytes" },
+    { serve_http, -EMSGSIZE, "it sent the text" },
     { serve_other_protocol, -EPROTO, "no Hello" },
     { serve_nothing, -ETIMEDOUT, "did not say Hello within 50 ms" },
 };
