@@ -8,7 +8,7 @@
 #include "store/database.h"
 #include "store/inside.h"
 
-enum statement { FIND_BUCKET, ADD_BUCKET, COUNT, ADD_JOB, STATEMENTS };
+enum statement { FIND_BUCKET, ADD_BUCKET, COUNT, ADD_JOB, ADD_LABELS, STATEMENTS };
 
 static const char *const sql[STATEMENTS] = {
     [FIND_BUCKET] = ("SELECT number FROM job_bucket"
@@ -16,6 +16,8 @@ static const char *const sql[STATEMENTS] = {
     [ADD_BUCKET] = "INSERT INTO job_bucket VALUES (NULL, ?1, ?2, ?3, ?4, ?5, 0)",
     [COUNT] = "UPDATE job_bucket SET count = count + ?2 WHERE number = ?1",
     [ADD_JOB] = "INSERT INTO job_index VALUES (?1, ?2, ?3, ?4)",
+    [ADD_LABELS] = "INSERT INTO label_set VALUES (?1, ?3, 1, ?2, ?2) ON CONFLICT DO UPDATE"
+                   " SET count = count + 1, first = min(first, ?2), last = max(last, ?2)",
 };
 
 struct job_index {
@@ -102,6 +104,13 @@ int job_index_add(struct job_index *index, uint32_t uid, const Wafer__Job *view,
     database_bind(add, 2, view->id);
     database_bind(add, 3, view->submitted_at ? (uint64_t)view->submitted_at->us : 0);
     database_bind_bytes(add, 4, labels.bytes, labels.length);
+    r = database_step(index->database, add, diag);
+    if (r < 0 || !labels.length)
+        return r;
+    add = index->statements[ADD_LABELS];
+    database_bind(add, 1, bucket);
+    database_bind(add, 2, view->id);
+    database_bind_bytes(add, 3, labels.bytes, labels.length);
     return database_step(index->database, add, diag);
 }
 
@@ -173,10 +182,8 @@ static int choose_buckets(sqlite3 *database, const struct store_job_query *query
 }
 
 /* User text enters the statement as hexadecimal digits only. */
-static void append_conditions(struct buffer *where, const struct store_job_query *query)
+static void append_label_conditions(struct buffer *where, const struct store_job_query *query)
 {
-    if (query->since_us > 0)
-        buffer_format(where, " AND submitted_us >= %" PRId64, query->since_us);
     for (size_t i = 0; i < query->label_count; i++) {
         owned(buffer_done) struct buffer label = BUFFER_EMPTY;
         append_label(&label, query->labels[i]);
@@ -185,6 +192,31 @@ static void append_conditions(struct buffer *where, const struct store_job_query
             buffer_format(where, "%02x", buffer_data(&label)[k]);
         buffer_append_text(where, "')");
     }
+}
+
+/* What is known of the matching jobs before job_index is read. */
+struct bounds {
+    uint64_t count;
+    uint64_t first, before; /* their ids, half-open */
+};
+
+static int narrow_by_labels(sqlite3 *database, const char *where, struct bounds *bounds,
+                            struct diag *diag)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *sets = NULL;
+    owned(free) char *text =
+        text_format("SELECT sum(count), min(first), max(last) + 1 FROM label_set WHERE %s", where);
+    int r = database_prepare(database, text, &sets, diag);
+
+    if (r >= 0)
+        r = database_next(database, sets, diag);
+    if (r <= 0)
+        return r;
+    uint64_t end = (uint64_t)sqlite3_column_int64(sets, 2);
+    bounds->count = (uint64_t)sqlite3_column_int64(sets, 0);
+    bounds->first = (uint64_t)sqlite3_column_int64(sets, 1);
+    bounds->before = end < bounds->before ? end : bounds->before;
+    return 0;
 }
 
 /* Lowers `*before` to the last id that was passed on. */
@@ -215,23 +247,32 @@ int store_history_jobs(struct store *store, const struct store_job_query *query,
 {
     owned(buffer_done) struct buffer numbers = BUFFER_EMPTY;
     owned(buffer_done) struct buffer conditions = BUFFER_EMPTY;
-    uint64_t before = query->before, in_buckets, count = 0;
+    struct bounds bounds = { .before = query->before };
+    uint64_t count = 0;
     int64_t rest = 0;
-    int r = choose_buckets(store->reader, query, &numbers, &in_buckets, diag);
+    int r = choose_buckets(store->reader, query, &numbers, &bounds.count, diag);
 
     if (r < 0)
         return r;
-    append_conditions(&conditions, query);
-    owned(free) char *list = buffer_text(&numbers), *where = buffer_text(&conditions);
-    owned(free) char *from = text_format("FROM job_index WHERE bucket IN (%s)%s", list, where);
-    r = emit_jobs(store, query, from, &before, &count, diag);
+    owned(free) char *list = buffer_text(&numbers);
+    buffer_format(&conditions, "bucket IN (%s)", list);
+    append_label_conditions(&conditions, query);
+    owned(free) char *where = buffer_text(&conditions);
+    if (query->label_count && ret_total) /* a page reads too little of the index to gain from it */
+        r = narrow_by_labels(store->reader, where, &bounds, diag);
+    owned(free) char *from =
+        text_format("FROM job_index WHERE submitted_us >= %" PRId64 " AND %s AND id >= %" PRIu64,
+                    query->since_us, where, bounds.first);
+    if (r >= 0)
+        r = emit_jobs(store, query, from, &bounds.before, &count, diag);
     if (r < 0 || !ret_total)
         return r;
-    if (count == query->limit && (*where || query->before < INT64_MAX)) {
-        owned(free) char *text = text_format("SELECT count(*) %s AND id < %" PRIu64, from, before);
+    if (count == query->limit && (query->since_us > 0 || query->before < INT64_MAX)) {
+        owned(free) char *text =
+            text_format("SELECT count(*) %s AND id < %" PRIu64, from, bounds.before);
         r = database_integer(store->reader, text, &rest, diag);
-    } else if (count == query->limit && in_buckets > count) {
-        rest = (int64_t)(in_buckets - count);
+    } else if (count == query->limit && bounds.count > count) {
+        rest = (int64_t)(bounds.count - count);
     }
     *ret_total = count + (uint64_t)rest;
     return r;

@@ -3,7 +3,8 @@
  * A bucket holds the ended jobs with the same owner, project, data class, state and queue. There
  * are few buckets, so visibility and the filters on state and queue are decided once per bucket,
  * and their totals are sums. Table job_index has a narrow row for each job, ordered by bucket and
- * id, which the filters on labels and submission time scan.
+ * id, which the filters on labels and submission time scan. Table label_set has the number and the
+ * id range of the jobs with identical labels, which usually saves most of that scan.
  *
  * Errors  0 or a negative errno with a sentence in `diag` */
 #ifndef WAFERD_STORE_JOB_INDEX_H

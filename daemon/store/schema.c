@@ -57,14 +57,17 @@ static const char *const steps[] = {
     "CREATE TABLE copy (made_us INTEGER NOT NULL) STRICT;",
     /* role      the one that somebody chose to act with */
     "ALTER TABLE event ADD COLUMN role TEXT; ALTER TABLE submission ADD COLUMN role TEXT;",
-    /* job_bucket, job_index  job_index.h; they replace `ended`
-     * storage                storage.h */
+    /* job_bucket, job_index, label_set  job_index.h; they replace `ended`
+     * storage                           storage.h */
     "DROP TABLE ended; DROP INDEX job_by_uid;"
     "CREATE TABLE job_bucket (number INTEGER PRIMARY KEY, uid INTEGER NOT NULL,"
     " project TEXT NOT NULL, class INTEGER NOT NULL, state INTEGER NOT NULL, queue TEXT NOT NULL,"
     " count INTEGER NOT NULL, UNIQUE (uid, project, class, state, queue)) STRICT;"
     "CREATE TABLE job_index (bucket INTEGER NOT NULL, id INTEGER NOT NULL,"
     " submitted_us INTEGER NOT NULL, labels BLOB NOT NULL, PRIMARY KEY (bucket, id))"
+    " STRICT, WITHOUT ROWID;"
+    "CREATE TABLE label_set (bucket INTEGER NOT NULL, labels BLOB NOT NULL, count INTEGER NOT NULL,"
+    " first INTEGER NOT NULL, last INTEGER NOT NULL, PRIMARY KEY (bucket, labels))"
     " STRICT, WITHOUT ROWID;"
     "CREATE TABLE storage (uid INTEGER NOT NULL, project TEXT NOT NULL, bytes INTEGER NOT NULL,"
     " PRIMARY KEY (uid, project)) STRICT, WITHOUT ROWID;"

@@ -166,6 +166,7 @@ for round in 1 2 3 4 5 6 7 8 9 10; do end_array 100000 common; done
 keep filter_state_ "$here/commands" repeat 5 "$top_builddir/wafer" ls --state FAILED
 keep filter_rare_ "$here/commands" repeat 5 "$top_builddir/wafer" ls --all --label sweep=rare
 keep filter_common_ "$here/commands" repeat 5 "$top_builddir/wafer" ls --all --label sweep=common
+keep filter_since_ "$here/commands" repeat 5 "$top_builddir/wafer" ls --all --since 2000-01-01
 
 say 'passes of the scheduler, and replays'
 for pending in 1000 10000 100000 1000000; do
@@ -220,8 +221,8 @@ figure job_end_to_end_per_s "$(median null_ended_per_s)" jobs/s "$(calc "64 * $s
     "$(spread null_ended_per_s) in 5 rounds; they end where they are compiled; CPU us a job: loop $(value null_waferd_main_us), writer $(value null_waferd_rest_us), wafersim $(value null_wafersim_main_us) + $(value null_wafersim_rest_us); limit: 64 systems, one sync a job"
 figure ls_10k_ms "$(value ls_median_ms)" ms "$(calc "10064 / unpack_per_s * 1000 + process_median_ms")" \
     "median of 15, least $(value ls_least_ms); limit: a process that unpacks as many requests"
-figure ls_filter_1m_ms "$(value filter_rare_median_ms)" ms null \
-    "median of 5, a label of the 2 oldest among 1,000,000 ended jobs; a label of all $(value filter_common_median_ms); --state $(value filter_state_median_ms)"
+figure ls_filter_1m_ms "$(for filter in state rare common since; do value "filter_${filter}_median_ms"; done | sort -g | tail -n 1)" ms null \
+    "1,000,000 ended array tasks, the slowest median of 5: --state $(value filter_state_median_ms), a rare --label $(value filter_rare_median_ms), a common one $(value filter_common_median_ms), --since $(value filter_since_median_ms)"
 figure restart_100k_s "$(median restart_s)" s "$(calc "100000 / unpack_per_s")" \
     "kill -9 to the first answer, $(value live_jobs) live jobs; limit: unpacking as many requests"
 figure pending_bytes_per_job "$(calc '(memory_after - memory_before) / 90000')" B "$(value request_bytes)" \

@@ -37,6 +37,7 @@ INSERT INTO job_bucket VALUES (2,1000,'',0,0,'',1);
 CREATE TABLE job_index (bucket INTEGER NOT NULL, id INTEGER NOT NULL, submitted_us INTEGER NOT NULL, labels BLOB NOT NULL, PRIMARY KEY (bucket, id)) STRICT, WITHOUT ROWID;
 INSERT INTO job_index VALUES (1,3,0,X'');
 INSERT INTO job_index VALUES (2,1,0,X'');
+CREATE TABLE label_set (bucket INTEGER NOT NULL, labels BLOB NOT NULL, count INTEGER NOT NULL, first INTEGER NOT NULL, last INTEGER NOT NULL, PRIMARY KEY (bucket, labels)) STRICT, WITHOUT ROWID;
 CREATE TABLE storage (uid INTEGER NOT NULL, project TEXT NOT NULL, bytes INTEGER NOT NULL, PRIMARY KEY (uid, project)) STRICT, WITHOUT ROWID;
 CREATE TRIGGER checkpoint_added AFTER INSERT ON checkpoint WHEN new.bytes != 0 BEGIN INSERT INTO storage VALUES (new.uid, new.project, new.bytes) ON CONFLICT DO UPDATE SET bytes = bytes + excluded.bytes; END;
 CREATE TRIGGER checkpoint_changed AFTER UPDATE ON checkpoint WHEN new.bytes - old.bytes != 0 BEGIN INSERT INTO storage VALUES (new.uid, new.project, new.bytes - old.bytes) ON CONFLICT DO UPDATE SET bytes = bytes + excluded.bytes; END;
