@@ -1,2 +1,2 @@
 # tests/man — the man pages against the programs and the schemas
-dist_check_SCRIPTS += tests/man/lint.sh
+dist_check_SCRIPTS += tests/man/lint.sh tests/man/guides.sh
