@@ -46,6 +46,7 @@ libcli_a_SOURCES = \
   cli/cmd/version.c \
   cli/cmd/wait.c \
   cli/cmd/whoami.c \
+  cli/options/aliases.c cli/options/aliases.h \
   cli/options/arguments.c cli/options/arguments.h \
   cli/options/command.c cli/options/command.h \
   cli/options/message.c cli/options/message.h \

@@ -157,7 +157,8 @@ Wafer__Target target_of_element(const Wafer__Job *job, uint32_t number)
     target.job = job->array_id + number;
     /* The id of the first is that of the array too: its index says which is meant. */
     target.has_index = number == 0;
-    target.index = job->array_index - (uint32_t)(job->id - job->array_id);
+    target.index = job->has_array_first ? job->array_first
+                                        : job->array_index - (uint32_t)(job->id - job->array_id);
     return target;
 }
 

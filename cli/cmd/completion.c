@@ -21,17 +21,10 @@
 static const struct {
     const char *word, *kind;
 } kinds[] = {
-    { "ID", "@jobs" },
-    { "SYSTEM", "@systems" },
-    { "CKPT", "@checkpoints" },
-    { "FILE", "@files" },
-    { "QUEUE", "@queues" },
-    { "NAME", "@schemas" },
-    { "TOPIC", "@topics" },
-    { "A", "@jobs" },
-    { "B", "@jobs" },
-    { "DIR", "@files" },
-    { "RESERVATION", "@reservations" },
+    { "ID", "@jobs" },      { "SYSTEM", "@systems" }, { "CKPT", "@checkpoints" },
+    { "FILE", "@files" },   { "QUEUE", "@queues" },   { "NAME", "@schemas" },
+    { "TOPIC", "@topics" }, { "A", "@jobs" },         { "B", "@jobs" },
+    { "DIR", "@files" },    { "TRACE", "@files" },    { "RESERVATION", "@reservations" },
 };
 
 /* "SYSTEM crash" becomes "@systems crash": a kind, or words between bars, for each target. */
@@ -276,7 +269,8 @@ static void print_bash(void)
         "    fi\n"
         "    case $words in\n"
         "    @any) return ;;\n"
-        "    @files) compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -f -- \"$cur\")); "
+        "    @files) compopt -o filenames 2>/dev/null; mapfile -t COMPREPLY < <(compgen -f -- "
+        "\"$cur\"); "
         "return ;;\n"
         "    @*|*'|'*) words=$(_wafer_names \"$words\") ;;\n"
         "    esac\n"

@@ -49,7 +49,7 @@ static void print_job(const struct command *command, const Wafer__Plan *plan)
         job->has_resumed_from ? ", goes on from a checkpoint" : "");
     if (terms.array_first <= terms.array_last)
         page_format(command, "array", "%" PRIu32 " elements; this is about the first",
-                    terms.array_last - terms.array_first + 1);
+                    terms.array_size);
     print_memory(command, plan->spec);
 }
 

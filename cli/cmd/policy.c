@@ -68,6 +68,9 @@ int run_policy_reload(const struct command *command)
     if (!exit)
         exit =
             connection_ask(&addressed, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), &response);
+    for (char *rest = exit ? NULL : response->warning, *line;
+         (line = strsep(&rest, "\n")) && *line;)
+        message_note(command, "warning: %s", line);
     if (exit || output_document(command, &response->reload->base) ||
         command_has(command, FLAG_QUIET))
         return exit;

@@ -1,4 +1,5 @@
 /* report — where the time of jobs went, for people (Markdown), programs (JSON) and sheets (CSV). */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -105,6 +106,20 @@ static const char *end_text(const Wafer__Attempt *attempt)
 
 /* ---- Markdown ---- */
 
+/* Escape what Markdown would read as markup. An underscore inside a word is not markup. */
+static char *markdown_text(const char *text)
+{
+    struct buffer escaped = BUFFER_EMPTY;
+
+    for (const char *p = text; *p; p++) {
+        bool is_inside = p > text && isalnum((unsigned char)p[-1]) && isalnum((unsigned char)p[1]);
+        if (strchr("\\`*[]<>&|~#$", *p) || (*p == '_' && !is_inside))
+            buffer_append_text(&escaped, "\\");
+        buffer_append(&escaped, *p == '\n' ? " " : p, 1);
+    }
+    return buffer_text(&escaped);
+}
+
 static void print_times(const struct command *command, const Wafer__JobReport *report)
 {
     output_line(command, "| time | |");
@@ -128,7 +143,8 @@ static void print_attempts(const struct command *command, const Wafer__JobReport
     for (size_t i = 0; i < report->n_attempts; i++) {
         const Wafer__Attempt *attempt = report->attempts[i];
         owned(buffer_done) struct buffer line = BUFFER_EMPTY;
-        owned(free) char *systems = systems_text(attempt), *cost = cost_text(attempt->cost);
+        owned(free) char *names = systems_text(attempt), *systems = markdown_text(names);
+        owned(free) char *cost = cost_text(attempt->cost);
 
         buffer_format(&line, "| %s | %s | %s to %s | %s |",
                       attempt->attempt ? count_text(true, attempt->attempt).text : "-", systems,
@@ -146,14 +162,17 @@ static void print_attempts(const struct command *command, const Wafer__JobReport
 static void print_markdown(const struct command *command, const Wafer__JobReport *report)
 {
     const Wafer__Job *job = report->job;
-    owned(free) char *cost = cost_text(job->cost), *why = job_why_text(job);
+    owned(free) char *cost = cost_text(job->cost), *reason = job_why_text(job);
+    owned(free) char *why = markdown_text(reason),
+                     *name = markdown_text(job->name ? job->name : "-");
+    owned(free) char *user = markdown_text(job->user ? job->user : "-");
 
-    output_line(command, "# job %s %s: %s", job_id_text(job).text, job->name ? job->name : "-",
+    output_line(command, "# job %s %s: %s", job_id_text(job).text, name,
                 job->has_state ? job_state_name(job->state) : "-");
     output_line(command, "%s", "");
     output_line(command, "- submitted %s by %s",
                 job->submitted_at ? units_time(job->submitted_at->us, command->utc).text : UNKNOWN,
-                job->user ? job->user : "-");
+                user);
     if (job->ended_at)
         output_line(command, "- ended %s", units_time(job->ended_at->us, command->utc).text);
     if (*why)
@@ -196,6 +215,8 @@ static void put(struct line *line, const char *text)
     bool quoted = strpbrk(value, ",\"\r\n") != NULL;
     fputs(line->has_fields ? "," : "", stdout);
     fputs(quoted ? "\"" : "", stdout);
+    if (strchr("=+-@\t\r", *value)) /* a spreadsheet would read a formula */
+        putchar('\'');
     for (; *value; value++) {
         if (*value == '"')
             putchar('"');
@@ -381,11 +402,11 @@ static int read_format(const struct command *command, enum report_format *ret)
     *ret = format_of(command, REPORT_MARKDOWN);
     if (!name)
         return 0;
-    if (strcmp(name, "md") == 0)
+    if (strcasecmp(name, "md") == 0)
         *ret = REPORT_MARKDOWN;
-    else if (strcmp(name, "json") == 0)
+    else if (strcasecmp(name, "json") == 0)
         *ret = REPORT_JSON;
-    else if (strcmp(name, "csv") == 0)
+    else if (strcasecmp(name, "csv") == 0)
         *ret = REPORT_CSV;
     else
         return message_fail(command, EXIT_USAGE,

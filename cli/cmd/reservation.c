@@ -18,6 +18,7 @@
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
 #include "cli/view/page.h"
+#include "model/bind_scalar.h"
 #include "model/calendar.h"
 
 static const Wafer__Time *next_from(const Wafer__Reservation *item)
@@ -255,7 +256,7 @@ static int find_uid(const struct command *command, struct connection *connection
 static int find_value(const struct command *command, enum flag_id flag,
                       const ProtobufCEnumDescriptor *type, const char *word, int *ret)
 {
-    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value_by_name(type, word);
+    const ProtobufCEnumValue *value = scalar_find_enum(type, word);
     owned(buffer_done) struct buffer names = BUFFER_EMPTY;
 
     for (size_t i = 0; i < type->n_values; i++)

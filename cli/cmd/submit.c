@@ -22,8 +22,10 @@
 #include "cli/view/job_text.h"
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
+#include "model/bind_spelling.h"
 #include "model/job.h"
 #include "model/limits.h"
+#include "model/relative_time.h"
 
 #define WRITER_TIMEOUT_MS 1000 /* of a pipe that is given as a job file */
 
@@ -128,10 +130,13 @@ static int set_systems(const struct command *command, char **ret_count, char **r
 
     if (!text)
         return 0;
-    if (dots == text || (dots && !dots[2]))
+    if (!dots && *text)
+        dots = strchr(text + 1, '-'); /* as in sbatch --nodes=2-4 */
+    const char *count = dots ? dots + (*dots == '.' ? 2 : 1) : text;
+    if (dots == text || (dots && !*count))
         return message_fail(command, EXIT_USAGE, "--systems: '%s' is no number like 4 or 2..4",
                             text);
-    *ret_count = text_format("systems.count=%s", dots ? dots + 2 : text);
+    *ret_count = text_format("systems.count=%s", count);
     if (dots)
         *ret_min = text_format("systems.min=%.*s", (int)(dots - text), text);
     return 0;
@@ -144,7 +149,10 @@ static int add_after(const struct command *command, const char *text, struct buf
         if (kind == 0 || kind + 1 >= length)
             return message_fail(command, EXIT_USAGE,
                                 "--after: '%.*s' is not KIND:ID, as in afterok:7", (int)length, p);
-        buffer_format(list, "{%.*s: %.*s},", (int)kind, p, (int)(length - kind - 1), p + kind + 1);
+        bool is_start = strncmp(p, "after:", 6) == 0; /* Slurm's name for afterstart */
+        for (const char *id = p + kind; *id == ':'; id += 1 + strcspn(id + 1, ":,"))
+            buffer_format(list, "{%.*s%s: %.*s},", (int)kind, p, is_start ? "start" : "",
+                          (int)strcspn(id + 1, ":,"), id + 1);
         p += length + (p[length] == ',');
     }
     return 0;
@@ -203,6 +211,41 @@ static void fill_defaults(const struct command *command, Wafer__JobSpec *spec)
     fill_default(&spec->project, command_setting(command, SETTING_PROJECT));
 }
 
+/* The client resolves now+1h, so that a request that it sends again is identical. */
+static int resolve_times(const struct command *command, Wafer__JobSpec *spec)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
+
+    if (!time_is_relative(spec->begin) && !time_is_relative(spec->deadline))
+        return 0;
+    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
+    request.queue_list = &body;
+    int exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), &response);
+    if (exit || !response->queues->generated_at)
+        return exit;
+    time_resolve(spec->begin, response->queues->generated_at->us);
+    time_resolve(spec->deadline, response->queues->generated_at->us);
+    return 0;
+}
+
+static void warn_of_spellings(const struct command *command, const char *path,
+                              const struct buffer *text)
+{
+    owned(node_free) struct node *root = NULL;
+    struct bind_errors errors = { .count = 0 };
+    struct buffer warnings = BUFFER_EMPTY;
+
+    if (tree_parse((const char *)buffer_data(text), text->length, LIMIT_JOB_FILE_BYTES, &root,
+                   &errors) == 0)
+        spelling_warn(root, path, &warnings);
+    bind_errors_done(&errors);
+    owned(free) char *lines = buffer_text(&warnings);
+    for (char *rest = lines, *line; (line = strsep(&rest, "\n")) && *line;)
+        message_note(command, "warning: %s", line);
+}
+
 int spec_read(const struct command *command, Wafer__JobSpec **ret)
 {
     owned(free) char *made = command_runs_program(command) ? program_spec_text(command) : NULL;
@@ -220,10 +263,12 @@ int spec_read(const struct command *command, Wafer__JobSpec **ret)
         return exit;
     if (job_spec_read((const char *)buffer_data(&text), text.length, sets.all, ret, &errors) < 0)
         exit = message_bind(command, strcmp(path, "-") == 0 ? "stdin" : path, &errors);
-    else if ((exit = program_spec_complete(command, *ret)))
+    else if ((exit = program_spec_complete(command, *ret)) || (exit = resolve_times(command, *ret)))
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     else
         fill_defaults(command, *ret);
+    if (!exit)
+        warn_of_spellings(command, path, &text);
     bind_errors_done(&errors);
     return exit;
 }
@@ -233,11 +278,7 @@ int spec_read(const struct command *command, Wafer__JobSpec **ret)
 /* An array is one submission of many jobs, whose ids rise from the first. */
 static size_t count_jobs(const Wafer__JobSpec *spec)
 {
-    uint32_t first, last, parallel;
-
-    if (!spec->array || job_array_parse(spec->array, &first, &last, &parallel) < 0)
-        return 1;
-    return (size_t)last - first + 1;
+    return spec->array ? job_array_indices(spec->array, NULL) : 1;
 }
 
 /* Whether the command stays until the job has ended. */

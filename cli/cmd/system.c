@@ -324,12 +324,17 @@ static int drain(const struct command *command, bool drained)
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SystemDrainRequest body = WAFER__SYSTEM_DRAIN_REQUEST__INIT;
 
-    body.name = (char *)command->targets[0];
     body.drained = drained;
     body.reason = (char *)command->values[FLAG_REASON];
     request.body_case = WAFER__REQUEST__BODY_SYSTEM_DRAIN;
     request.system_drain = &body;
-    return call_for_one(command, &request, print_drain);
+    int exit = 0;
+    for (size_t i = 0; i < command->target_count; i++) {
+        body.name = (char *)command->targets[i];
+        int failed = call_for_one(command, &request, print_drain);
+        exit = exit ? exit : failed;
+    }
+    return exit;
 }
 
 int run_system_drain(const struct command *command)

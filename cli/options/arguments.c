@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "cli/options/aliases.h"
 #include "cli/options/message.h"
 #include "model/bind.h"
 
@@ -50,7 +51,7 @@ static const char *verb_called(const char *group, const char *name)
     for (size_t i = 0; i < ELEMENTS(others); i++)
         if (strcmp(others[i].name, name) == 0 && verb_find(group, others[i].verb))
             return others[i].verb;
-    return NULL;
+    return group ? NULL : alias_find_command(name);
 }
 
 char *verb_suggest(const struct group *group, const char *name)
@@ -158,11 +159,28 @@ static int take_flag(struct command *command, struct words *words, enum flag_id 
     return 0;
 }
 
+/* If `*id` is FLAGS, look the spelling up among the aliases. Fails for one that has only advice. */
+static int apply_alias(const struct command *command, const char *spelling, enum flag_id *id)
+{
+    const struct flag_alias *alias = *id == FLAGS ? alias_find_flag(command->verb, spelling) : NULL;
+
+    if (alias && alias->advice)
+        return message_fail(command, EXIT_USAGE, "unknown flag '%s'" HINT "%s", spelling,
+                            alias->advice);
+    if (alias)
+        *id = alias->flag;
+    return 0;
+}
+
 static int take_long(struct command *command, struct words *words, const char *word)
 {
     size_t length = strcspn(word, "=");
     enum flag_id id = flag_find(command->verb, word, length);
+    owned(free) char *spelling = text_format("--%.*s", (int)length, word);
+    int exit = apply_alias(command, spelling, &id);
 
+    if (exit)
+        return exit;
     if (id == FLAGS)
         return unknown_flag(command, word, length);
     return take_flag(command, words, id, word[length] ? word + length + 1 : NULL);
@@ -172,7 +190,10 @@ static int take_letters(struct command *command, struct words *words, const char
 {
     for (; *letters; letters++) {
         enum flag_id id = letter_find(command->verb, *letters);
+        int exit = apply_alias(command, (const char[]){ '-', *letters, 0 }, &id);
 
+        if (exit)
+            return exit;
         if (id == FLAGS)
             return message_fail(command, EXIT_USAGE,
                                 "unknown flag '-%c'" HINT

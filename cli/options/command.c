@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/decimal.h"
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
@@ -26,7 +27,7 @@ static bool format_parse(const char *text, enum format *ret, const char **ret_co
 
     for (enum format i = 0; i < FORMATS; i++) {
         bool has_columns = i == FORMAT_COLUMNS;
-        if (strlen(format_names[i]) != length || strncmp(text, format_names[i], length) != 0 ||
+        if (strlen(format_names[i]) != length || strncasecmp(text, format_names[i], length) != 0 ||
             has_columns != (text[length] == '='))
             continue;
         *ret = i;
@@ -76,7 +77,7 @@ static int read_color(struct command *command)
     const struct setting *color = command_setting(command, SETTING_COLOR);
 
     for (enum color_choice i = 0; i < ELEMENTS(names); i++) {
-        if (strcmp(color->value, names[i]) == 0) {
+        if (strcasecmp(color->value, names[i]) == 0) {
             screen_init(&command->out, stdout, i);
             screen_init(&command->err, stderr, i);
             return 0;
@@ -268,7 +269,8 @@ int command_number(const struct command *command, enum flag_id flag, uint64_t ma
 {
     const char *text = command->values[flag];
 
-    if (text && number_parse_whole(text, maximum, ret) < 0)
+    if (text && number_parse_whole(text, maximum, ret) < 0 &&
+        (count_parse(text, ret, NULL) < 0 || *ret > maximum))
         return message_fail(command, EXIT_USAGE, "--%s: '%s' is not a whole number up to %" PRIu64,
                             flags[flag].name, text, maximum);
     return 0;

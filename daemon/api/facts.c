@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/hint.h"
 #include "base/memory.h"
 #include "model/job.h"
@@ -110,9 +111,30 @@ bool facts_wanted(const struct core *core, const Wafer__Request *request, uid_t 
     return ret->has_target || ret->after;
 }
 
-/* 7_3 is the element with index 3 of the array whose first element is job 7; numbers rise with
- * indices. Any element tells where the indices begin, and the first ended job from 7 on is one,
- * if any has ended. */
+/* The job ID of the task with this index, in the array that `job` belongs to. */
+static int task_id(const struct store_job *job, uint32_t index, uint64_t *ret)
+{
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, job->spec.len, job->spec.data);
+    uint32_t count = spec && spec->array ? job_array_indices(spec->array, NULL) : 0;
+    owned(free) uint32_t *indices = memory_new((count + 1) * sizeof(*indices));
+
+    if (count)
+        job_array_indices(spec->array, indices);
+    wafer__job_spec__free_unpacked(spec, NULL);
+    if (!count) { /* the spec is unreadable: assume no gaps; is_meant() checks the result */
+        *ret = job->state->id + index - job->state->array_index;
+        return 0;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        if (indices[i] == index) {
+            *ret = job->state->array_id + i;
+            return 0;
+        }
+    return -ENOENT;
+}
+
+/* 7_3 is the task with index 3 of the array whose first task is job 7. If any task has ended, the
+ * first ended job from 7 on is one of them, and its spec lists the indices. */
 static int array_element(struct store *store, const Wafer__Target *target, uint64_t *ret)
 {
     struct store_job job;
@@ -125,7 +147,7 @@ static int array_element(struct store *store, const Wafer__Target *target, uint6
     if (r < 0)
         return r;
     if (job.state->has_array_id && job.state->array_id == target->job)
-        *ret = id + target->index - job.state->array_index;
+        r = task_id(&job, target->index, ret);
     else
         r = -ENOENT;
     store_job_done(&job);

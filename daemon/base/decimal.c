@@ -1,14 +1,17 @@
 #include "base/decimal.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/keyword.h"
 #include "base/memory.h"
 #include "base/number.h"
 
-#define MICRO 1000000
+#define MICRO   1000000
+#define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 int decimal_parse(const char *text, int64_t *ret_micro, struct diag *diag)
 {
@@ -17,7 +20,7 @@ int decimal_parse(const char *text, int64_t *ret_micro, struct diag *diag)
     const char *rest = number_scan(text + (text[0] == '-'), NUMBER_EXPONENT, &number);
 
     if (!rest || *rest)
-        return diag_fail(diag, -EINVAL, "\"%s\" is not a number (like 2.30)", text);
+        return diag_fail(diag, -EINVAL, "\"%s\" is not a number; use a form such as 2.30", text);
     int r = number_times(&number, MICRO, NUMBER_EXACT, &micro);
     if (r < 0)
         return diag_fail(diag, -ERANGE, "%s: %s", text,
@@ -52,18 +55,36 @@ char *hundredths_text(int64_t micro)
     return text_format("%" PRId64 ".%02" PRId64, micro / MICRO, micro % MICRO / (MICRO / 100));
 }
 
+/* The factor of a suffix, as in 7B; 0 if it is unknown. */
+static uint64_t count_factor(const char *suffix)
+{
+    static const char *const names[] = { "k thousand", "M million", "B G bn billion",
+                                         "T trillion", "P",         "E" };
+    uint64_t factor = 1;
+
+    for (size_t i = 0; *suffix && i < ELEMENTS(names); i++) {
+        factor *= 1000;
+        if (keyword_in(suffix + strspn(suffix, " "), names[i]))
+            return factor;
+    }
+    return *suffix ? 0 : 1;
+}
+
 int count_parse(const char *text, uint64_t *ret, struct diag *diag)
 {
     struct number number;
     int64_t value;
-    const char *rest = number_scan(text, NUMBER_EXPONENT, &number);
+    const char *rest =
+        number_scan(text + (*text == '+'), NUMBER_EXPONENT | NUMBER_GROUPED, &number);
+    uint64_t factor = rest ? count_factor(rest) : 0;
 
-    if (!rest || *rest)
-        return diag_fail(diag, -EINVAL, "\"%s\" is not a count (like 24334 or 26.3e9)", text);
-    int r = number_times(&number, 1, NUMBER_EXACT, &value);
+    if (!factor)
+        return diag_fail(diag, -EINVAL,
+                         "\"%s\" is not a count; use a form such as 24334, 26.3e9 or 7B", text);
+    int r = number_times(&number, factor, NUMBER_EXACT, &value);
     if (r < 0)
         return diag_fail(diag, -ERANGE, "%s: %s", text,
-                         r == -EDOM ? "not a whole number" : "too large");
+                         r == -EDOM ? "not an integer" : "too large");
     *ret = (uint64_t)value;
     return 0;
 }
@@ -78,16 +99,22 @@ int money_parse(const char *text, int64_t *ret_micro, char ret_currency[static C
 {
     struct number number;
     int64_t micro;
-    const char *rest = number_scan(text, 0, &number);
+    bool is_prefix = strspn(text, LETTERS) == 3; /* EUR 900 */
+    const char *amount = is_prefix ? text + 3 + strspn(text + 3, " ") : text;
+    const char *rest = number_scan(amount, NUMBER_GROUPED, &number);
+    const char *currency = is_prefix || !rest ? text : rest + strspn(rest, " ");
 
-    if (!rest || rest[0] != ' ' || strspn(rest + 1, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != 3 || rest[4])
-        return diag_fail(diag, -EINVAL, "\"%s\" is not an amount of money (like 900.00 EUR)", text);
+    if (!rest || strspn(currency, LETTERS) != 3 || (is_prefix ? *rest : currency[3]))
+        return diag_fail(diag, -EINVAL,
+                         "\"%s\" is not an amount of money; use a form such as 900.00 EUR", text);
     int r = number_times(&number, MICRO, NUMBER_EXACT, &micro);
     if (r < 0)
         return diag_fail(diag, -ERANGE, "%s: %s", text,
                          r == -EDOM ? "more than six decimals" : "too large");
     *ret_micro = micro;
-    memcpy(ret_currency, rest + 1, CURRENCY_TEXT_SIZE);
+    for (size_t i = 0; i < 3; i++)
+        ret_currency[i] = (char)toupper((unsigned char)currency[i]);
+    ret_currency[3] = '\0';
     return 0;
 }
 

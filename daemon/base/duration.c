@@ -6,9 +6,9 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/cleanup.h"
+#include "base/keyword.h"
 #include "base/memory.h"
 #include "base/number.h"
 
@@ -17,127 +17,87 @@ static const struct {
     int64_t us;
 } units[] = { { 'd', DAY_US }, { 'h', HOUR_US }, { 'm', MINUTE_US }, { 's', SECOND_US } };
 
-/* One or two digits below `limit`, at most `width` of them; returns what follows, or NULL. */
-static const char *scan_field(const char *text, size_t width_min, int64_t limit, int64_t *ret)
+/* From large to small. */
+static const struct {
+    const char *names;
+    int64_t us;
+} unit_names[] = {
+    { "w wk wks week weeks", 7 * DAY_US },      { "d day days", DAY_US },
+    { "h hr hrs hour hours", HOUR_US },         { "m min mins minute minutes", MINUTE_US },
+    { "s sec secs second seconds", SECOND_US }, { "ms msec millisecond milliseconds", 1000 },
+};
+
+static int add(const struct number *number, int64_t unit_us, int64_t *sum_us)
 {
-    size_t width = strspn(text, "0123456789");
+    int64_t us;
+    int r = number_times(number, (uint64_t)unit_us, NUMBER_EXACT, &us);
 
-    if (width < width_min || width > 2)
-        return NULL;
-    *ret = 0;
-    for (size_t i = 0; i < width; i++)
-        *ret = *ret * 10 + (text[i] - '0');
-    return *ret < limit ? text + width : NULL;
-}
-
-/* D-H, D-H:MM, D-H:MM:SS: what follows the dash */
-static int parse_after_days(const char *text, int64_t *ret_us)
-{
-    int64_t hours, minutes = 0, seconds = 0;
-    const char *p = scan_field(text, 1, 24, &hours);
-
-    if (p && *p == ':')
-        p = scan_field(p + 1, 2, 60, &minutes);
-    if (p && *p == ':')
-        p = scan_field(p + 1, 2, 60, &seconds);
-    if (!p || *p)
-        return -EINVAL;
-    *ret_us = hours * HOUR_US + minutes * MINUTE_US + seconds * SECOND_US;
-    return 0;
-}
-
-/* M:SS, H:MM:SS: what follows the first number, and the unit that makes of the first */
-static int parse_after_first(const char *text, int64_t *ret_unit_us, int64_t *ret_us)
-{
-    int64_t second, third;
-    const char *p = scan_field(text, 2, 60, &second);
-
-    if (p && !*p) {
-        *ret_unit_us = MINUTE_US;
-        *ret_us = second * SECOND_US;
-        return 0;
-    }
-    p = p && *p == ':' ? scan_field(p + 1, 2, 60, &third) : NULL;
-    if (!p || *p)
-        return -EINVAL;
-    *ret_unit_us = HOUR_US;
-    *ret_us = second * MINUTE_US + third * SECOND_US;
-    return 0;
-}
-
-static int parse_clock(const char *text, const char *mark, int64_t *ret_us)
-{
-    owned(free) char *digits = text_copy_length(text, (size_t)(mark - text));
-    int64_t unit_us = DAY_US, rest_us;
-    uint64_t first;
-    int r = *mark == '-' ? parse_after_days(mark + 1, &rest_us)
-                         : parse_after_first(mark + 1, &unit_us, &rest_us);
-
-    if (r == 0)
-        r = number_parse_whole(digits, (uint64_t)(DURATION_MAX_US / unit_us), &first);
     if (r < 0)
-        return r;
-    *ret_us = (int64_t)first * unit_us + rest_us;
+        return r == -ERANGE ? r : -EINVAL;
+    if (us > DURATION_MAX_US)
+        return -ERANGE;
+    *sum_us += us;
     return 0;
 }
 
-/* 1h30m: each unit once, from large to small */
-static int parse_units(const char *text, int64_t *ret_us)
+/* M:S, H:M:S, D-H, D-H:M or D-H:M:S. As in Slurm, a field may be short or oversized. */
+static int parse_clock(const char *text, int64_t *sum_us)
 {
-    int64_t sum = 0;
-    size_t unit = 0;
+    size_t unit = strchr(text, '-') ? 0 : strchr(text, ':') != strrchr(text, ':') ? 1 : 2;
 
-    for (const char *p = text; *p; unit++) {
+    for (; unit < ELEMENTS(units); unit++) {
         struct number number;
-        int64_t us;
-
-        p = number_scan(p, 0, &number);
-        if (!p)
-            return -EINVAL;
-        while (unit < ELEMENTS(units) && units[unit].letter != *p)
-            unit++;
-        if (unit == ELEMENTS(units))
-            return -EINVAL;
-        p++;
-        int r = number_times(&number, (uint64_t)units[unit].us, NUMBER_EXACT, &us);
-        if (r < 0)
-            return r == -ERANGE ? r : -EINVAL;
-        if (us > DURATION_MAX_US)
-            return -ERANGE;
-        sum += us;
+        text = number_scan(text, NUMBER_PADDED, &number);
+        int r = text ? add(&number, units[unit].us, sum_us) : -EINVAL;
+        if (r < 0 || !*text)
+            return r;
+        if (*text++ != (unit == 0 ? '-' : ':'))
+            break;
     }
-    *ret_us = sum;
+    return -EINVAL;
+}
+
+/* 1h30m or "1 hour 30 minutes": each unit once, from large to small. */
+static int parse_units(const char *text, int64_t *sum_us)
+{
+    for (size_t unit = 0; *text; unit++) {
+        struct number number;
+
+        text = number_scan(text, NUMBER_PADDED, &number);
+        if (!text)
+            return -EINVAL;
+        text += strspn(text, " ");
+        size_t length = strcspn(text, "0123456789., ");
+        owned(free) char *word = text_copy_length(text, length);
+        while (unit < ELEMENTS(unit_names) && !keyword_in(word, unit_names[unit].names))
+            unit++;
+        int r = unit < ELEMENTS(unit_names) ? add(&number, unit_names[unit].us, sum_us) : -EINVAL;
+        if (r < 0)
+            return r;
+        text += length + strspn(text + length, ", ");
+    }
     return 0;
 }
 
-/* ms, msec, milliseconds: their first letter would stand for what is much more. */
-static bool is_smaller_unit(const char *word)
-{
-    return strncasecmp(word, "ms", 2) == 0 || strncasecmp(word, "mil", 3) == 0 ||
-           strncasecmp(word, "mic", 3) == 0;
-}
-
-/* "10 minuts" means 10m: the number, then the first letter of the word. */
 static int refuse(const char *text, struct diag *diag)
 {
-    size_t digits = strspn(text, "0123456789.");
-    const char *word = text + digits + strspn(text + digits, " \t");
-    char letter = (char)tolower((unsigned char)*word);
+    struct number number;
+    int64_t days;
+    const char *word = number_scan(text, NUMBER_PADDED, &number);
 
-    if (digits && !text[digits])
-        return diag_fail(diag, -EINVAL, "%s: a bare number is not a duration (%sm? %ss?)", text,
+    if (word && !*word)
+        return diag_fail(diag, -EINVAL, "%s needs a unit: %sm for minutes or %ss for seconds", text,
                          text, text);
-    bool is_word = letter && strchr("dhms", letter) && isalpha((unsigned char)word[1]);
-
-    if (digits && is_word && !is_smaller_unit(word))
-        return diag_fail(diag, -EINVAL, "\"%s\" is not a duration (try %.*s%c)", text, (int)digits,
-                         text, letter);
-    if (strcmp(text, "unlimited") == 0)
-        return diag_fail(diag, -EINVAL, "unlimited is not a duration (leave the key out)");
+    word = word ? word + strspn(word, " ") : "";
+    bool is_year = keyword_in(word, "y yr yrs year years");
+    if ((is_year || keyword_in(word, "mo mon month months")) &&
+        number_times(&number, is_year ? 365 : 30, NUMBER_UP, &days) == 0)
+        return diag_fail(diag, -EINVAL,
+                         "\"%s\" has no fixed length; use days, such as %" PRId64 "d", text, days);
+    if (keyword_means(text, "unlimited"))
+        return diag_fail(diag, -EINVAL, "this duration cannot be unlimited");
     return diag_fail(diag, -EINVAL,
-                     "\"%s\" is not a duration: its units are d, h, m and s (like 90m, 1.5s, "
-                     "1-00:00:00)",
-                     text);
+                     "\"%s\" is not a duration; use a form such as 90m, 1h30m or 1-00:00:00", text);
 }
 
 int duration_parse(const char *text, int64_t *ret_us, struct diag *diag)
@@ -146,21 +106,26 @@ int duration_parse(const char *text, int64_t *ret_us, struct diag *diag)
     int64_t us = 0;
     int r = -EINVAL;
 
-    if (text[0] == '-' && strspn(text + 1, "0123456789"))
-        return diag_fail(diag, -ERANGE, "%s: a duration is more than 0", text);
-    if (*mark == ':' || *mark == '-')
-        r = parse_clock(text, mark, &us);
-    else if (*text && *mark)
+    if ((text[0] == '-' && isdigit((unsigned char)text[1])) || strcmp(text, "0") == 0)
+        r = 0;
+    else if (*mark == ':' || *mark == '-')
+        r = parse_clock(text, &us);
+    else if (strncmp(text, "PT", 2) == 0) /* ISO 8601 */
+        r = parse_units(text + 2, &us);
+    else if (*text)
         r = parse_units(text, &us);
-    else if (strcmp(text, "0") == 0)
-        return diag_fail(diag, -ERANGE, "0: a duration is more than 0");
 
     if (r == -EINVAL)
         return refuse(text, diag);
     if (r < 0 || us > DURATION_MAX_US)
         return diag_fail(diag, -ERANGE, "%s: longer than 36500 days", text);
     if (us == 0)
-        return diag_fail(diag, -ERANGE, "%s: a duration is more than 0", text);
+        return diag_fail(diag, -ERANGE, "%s: a duration must be greater than 0", text);
+    if (strcmp(mark, "M") == 0 && us <= 12 * MINUTE_US) /* systemd reads M as months */
+        return diag_fail(diag, -EINVAL,
+                         "%s is ambiguous: write %" PRId64 "m for minutes or %" PRId64
+                         "d for months",
+                         text, us / MINUTE_US, us / MINUTE_US * 30);
     *ret_us = us;
     return 0;
 }

@@ -11,6 +11,7 @@ libbase_a_SOURCES = \
   daemon/base/duration.c daemon/base/duration.h \
   daemon/base/hint.c daemon/base/hint.h \
   daemon/base/ids.c daemon/base/ids.h \
+  daemon/base/keyword.c daemon/base/keyword.h \
   daemon/base/later.h \
   daemon/base/list.h \
   daemon/base/map.c daemon/base/map.h \

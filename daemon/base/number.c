@@ -42,23 +42,36 @@ static const char *scan_exponent(const char *text, struct number *number)
     return p;
 }
 
+/* Whether `at` separates digit groups of the number that begins at `text`. */
+static bool is_separator(const char *text, const char *at)
+{
+    if (*at == '_')
+        return is_digit(at[1]);
+    return *at && strchr(", '", *at) && *text != '0' && strspn(text, "0123456789") <= 3 &&
+           strspn(at + 1, "0123456789") == 3;
+}
+
 const char *number_scan(const char *text, unsigned flags, struct number *ret)
 {
     struct number number = { 0 };
     const char *p = text;
 
-    bool is_fraction = (flags & NUMBER_EXPONENT) && *p == '.'; /* .5, as YAML allows */
-    if ((!is_digit(*p) && !is_fraction) || (p[0] == '0' && is_digit(p[1])))
+    bool is_fraction =
+        (flags & (NUMBER_EXPONENT | NUMBER_PADDED)) && *p == '.'; /* .5, as YAML allows */
+    if ((!is_digit(*p) && !is_fraction) ||
+        (p[0] == '0' && is_digit(p[1]) && !(flags & NUMBER_PADDED)))
         return NULL;
-    for (; is_digit(*p); p++)
+    for (; is_digit(*p); p++) {
         push_digit(&number, *p, false);
+        p += (flags & NUMBER_GROUPED) && is_separator(text, p + 1);
+    }
     if (*p == '.') {
         if (!is_digit(*++p))
             return NULL;
         for (; is_digit(*p); p++)
             push_digit(&number, *p, true);
     }
-    if ((flags & NUMBER_EXPONENT) && (*p == 'e' || *p == 'E')) {
+    if ((flags & NUMBER_EXPONENT) && (*p == 'e' || *p == 'E') && p[1]) {
         p = scan_exponent(p, &number);
         if (!p)
             return NULL;

@@ -13,6 +13,8 @@ struct number {
 
 enum {
     NUMBER_EXPONENT = 1, /* 26.3e9 */
+    NUMBER_GROUPED = 2,  /* 10_000, 10,000, 10 000 */
+    NUMBER_PADDED = 4,   /* 04, .5 */
 };
 
 /* Scan the number at the start of `text`: digits, perhaps with a point and digits; no sign, no

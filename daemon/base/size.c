@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/keyword.h"
 #include "base/memory.h"
 #include "base/number.h"
 
@@ -18,29 +19,38 @@ static const struct {
     const char *name;
     uint64_t bytes;
 } units[] = {
-    { "T", TIB },         { "G", GIB },      { "M", MIB },
-    { "K", KIB },         { "TiB", TIB },    { "GiB", GIB },
-    { "MiB", MIB },       { "KiB", KIB },    { "TB", 1000000000000 },
-    { "GB", 1000000000 }, { "MB", 1000000 }, { "KB", 1000 },
+    { "T", TIB },
+    { "G", GIB },
+    { "M", MIB },
+    { "K", KIB },
 };
 
 static uint64_t unit_bytes(const char *name)
 {
-    for (size_t i = 0; i < ELEMENTS(units); i++)
-        if (strcmp(name, units[i].name) == 0)
-            return units[i].bytes;
-    return 0;
+    static const char prefixes[] = "kKmMgGtTpPeE";
+
+    name += strspn(name, " ");
+    if (keyword_in(name, "B byte bytes"))
+        return 1;
+    const char *prefix = *name ? strchr(prefixes, *name) : NULL;
+    if (!prefix || (name[1] && !keyword_in(name + 1, "i iB B")))
+        return 0;
+    uint64_t bytes = 1;
+    for (const char *p = prefixes; p <= prefix; p += 2)
+        bytes *= keyword_equal(name + 1, "B") ? 1000 : KIB;
+    return bytes;
 }
 
 static int refuse(const char *text, const char *rest, struct diag *diag)
 {
     if (!rest)
-        return diag_fail(diag, -EINVAL, "\"%s\" is not a size (like 512M, 1.5T, 200GB)", text);
+        return diag_fail(diag, -EINVAL,
+                         "\"%s\" is not a size; use a form such as 512M, 1.5T or 200GB", text);
     if (!*rest)
-        return diag_fail(diag, -EINVAL, "%s: a bare number is not a size (%sM? %sG?)", text, text,
-                         text);
+        return diag_fail(diag, -EINVAL, "%s needs a unit, such as %sM or %sG", text, text, text);
     return diag_fail(diag, -EINVAL,
-                     "\"%s\": %s is not a unit (K M G T: powers of 1024; KB MB GB TB: of 1000)",
+                     "\"%s\": unknown unit %s; use K, M, G, T (powers of 1024) or KB, MB, GB, TB "
+                     "(powers of 1000)",
                      text, rest);
 }
 
@@ -50,15 +60,15 @@ int size_parse_exact(const char *text, int64_t *ret_bytes, struct diag *diag)
     int64_t bytes;
 
     if (text[0] == '-' && isdigit((unsigned char)text[1]))
-        return diag_fail(diag, -ERANGE, "%s: a size is more than 0", text);
-    const char *rest = number_scan(text, 0, &number);
+        return diag_fail(diag, -ERANGE, "%s: a size must be greater than 0", text);
+    const char *rest = number_scan(text, NUMBER_PADDED, &number);
     if (rest && number.digits == 0 && (!*rest || unit_bytes(rest)))
-        return diag_fail(diag, -ERANGE, "%s: a size is more than 0", text);
+        return diag_fail(diag, -ERANGE, "%s: a size must be greater than 0", text);
     uint64_t unit = rest ? unit_bytes(rest) : 0;
     if (!unit)
         return refuse(text, rest, diag);
     if (number_times(&number, unit, NUMBER_UP, &bytes) < 0 || bytes > INT64_MAX - (int64_t)MIB)
-        return diag_fail(diag, -ERANGE, "%s: too large, at most 8388607T", text);
+        return diag_fail(diag, -ERANGE, "%s: too large; the maximum is 8388607T", text);
     *ret_bytes = bytes;
     return 0;
 }

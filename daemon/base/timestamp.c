@@ -9,6 +9,7 @@
 
 #include "base/date.h"
 #include "base/duration.h"
+#include "base/keyword.h"
 
 /* Exactly `width` digits, then `after` (0: nothing is asked); returns what follows, or NULL. */
 static const char *scan(const char *text, size_t width, const char *after, int64_t *ret)
@@ -33,7 +34,7 @@ static const char *scan_fraction(const char *text, int64_t *ret_us)
     if (!text || *text != '.')
         return text;
     digits = strspn(++text, "0123456789");
-    if (digits == 0 || digits > 6)
+    if (digits == 0 || digits > 9)
         return NULL;
     for (size_t i = 0; i < 6; i++)
         us = us * 10 + (i < digits ? text[i] - '0' : 0);
@@ -43,15 +44,20 @@ static const char *scan_fraction(const char *text, int64_t *ret_us)
 
 static const char *scan_offset(const char *text, int64_t *ret_s)
 {
-    int64_t hours, minutes;
+    int64_t hours, minutes = 0;
 
-    if (text && (*text == 'Z' || *text == 'z')) {
-        *ret_s = 0;
-        return text + 1;
-    }
-    if (!text || (*text != '+' && *text != '-'))
+    if (!text)
         return NULL;
-    const char *rest = scan(scan(text + 1, 2, ":", &hours), 2, NULL, &minutes);
+    text += *text == ' ';
+    if (keyword_in(text, "Z UTC GMT")) {
+        *ret_s = 0;
+        return text + strlen(text);
+    }
+    if (*text != '+' && *text != '-')
+        return NULL;
+    const char *rest = scan(text + 1, 2, NULL, &hours);
+    if (rest && *rest)
+        rest = scan(rest + (*rest == ':'), 2, NULL, &minutes);
     if (!rest || hours > 23 || minutes > 59)
         return NULL;
     *ret_s = (hours * 3600 + minutes * 60) * (*text == '-' ? -1 : 1);
@@ -60,17 +66,19 @@ static const char *scan_offset(const char *text, int64_t *ret_s)
 
 static int refuse(const char *text, const char *after_minutes, struct diag *diag)
 {
-    const char *space = strchr(text, ' ');
+    const char *space = strrchr(text, ' ');
 
     if (after_minutes && space && isalpha((unsigned char)space[1]))
         return diag_fail(diag, -EINVAL,
-                         "\"%s\": a named zone is not read here; write the offset, "
-                         "like 2026-02-01T08:00:00+01:00",
+                         "\"%s\": a time zone name is not supported here; write the offset, as in "
+                         "2026-02-01T08:00:00+01:00",
                          text);
     if (after_minutes && !strpbrk(after_minutes, "Zz+-"))
-        return diag_fail(diag, -EINVAL, "\"%s\" has no offset from UTC (end it in Z or +01:00)",
+        return diag_fail(diag, -EINVAL,
+                         "\"%s\" has no offset from UTC; append Z or an offset such as +01:00",
                          text);
-    return diag_fail(diag, -EINVAL, "\"%s\" is not a time (like 2026-02-01T08:00:00+01:00)", text);
+    return diag_fail(diag, -EINVAL,
+                     "\"%s\" is not a time; use a form like 2026-02-01T08:00:00+01:00", text);
 }
 
 int timestamp_parse(const char *text, int64_t *ret_us, struct diag *diag)
@@ -84,7 +92,7 @@ int timestamp_parse_offset(const char *text, int64_t *ret_us, int64_t *ret_offse
                            struct diag *diag)
 {
     int64_t year, month, day, hour, minute, second = 0, fraction_us = 0, offset_s;
-    const char *p = scan(scan(scan(text, 4, "-", &year), 2, "-", &month), 2, "Tt", &day);
+    const char *p = scan(scan(scan(text, 4, "-/", &year), 2, "-/", &month), 2, "Tt ", &day);
 
     p = scan(scan(p, 2, ":", &hour), 2, NULL, &minute);
     const char *after_minutes = p;
@@ -94,7 +102,7 @@ int timestamp_parse_offset(const char *text, int64_t *ret_us, int64_t *ret_offse
     if (!p || *p)
         return refuse(text, after_minutes, diag);
     if (!date_is_valid(year, month, day) || hour > 23 || minute > 59 || second > 59)
-        return diag_fail(diag, -EINVAL, "\"%s\" is no date and time of the calendar", text);
+        return diag_fail(diag, -EINVAL, "\"%s\" is not a valid date and time", text);
     int64_t s = date_to_days(year, month, day) * DAY_S + hour * 3600 + minute * 60 + second;
     *ret_us = (s - offset_s) * SECOND_US + fraction_us;
     *ret_offset_s = offset_s;
@@ -104,16 +112,16 @@ int timestamp_parse_offset(const char *text, int64_t *ret_us, int64_t *ret_offse
 int timestamp_parse_local(const char *text, int64_t *ret_s, struct diag *diag)
 {
     int64_t year, month, day, hour, minute, second = 0;
-    const char *p = scan(scan(scan(text, 4, "-", &year), 2, "-", &month), 2, "Tt ", &day);
+    const char *p = scan(scan(scan(text, 4, "-/", &year), 2, "-/", &month), 2, "Tt ", &day);
 
     p = scan(scan(p, 2, ":", &hour), 2, NULL, &minute);
     if (p && *p == ':')
         p = scan(p + 1, 2, NULL, &second);
     if (!p || *p)
-        return diag_fail(diag, -EINVAL, "\"%s\" is no time of a clock on the wall (like %s)", text,
+        return diag_fail(diag, -EINVAL, "\"%s\" is not a local time; use a form like %s", text,
                          "2026-02-01T08:00");
     if (!date_is_valid(year, month, day) || hour > 23 || minute > 59 || second > 59)
-        return diag_fail(diag, -EINVAL, "\"%s\" is no date and time of the calendar", text);
+        return diag_fail(diag, -EINVAL, "\"%s\" is not a valid date and time", text);
     *ret_s = date_to_days(year, month, day) * DAY_S + hour * 3600 + minute * 60 + second;
     return 0;
 }

@@ -9,7 +9,7 @@
 
 #define TIMESTAMP_TEXT_SIZE 48
 
-/* 2026-02-01T08:00:00+01:00, at most six decimals of a second. A local time with the name of a zone
+/* 2026-02-01T08:00:00+01:00, truncated to whole microseconds. A local time with the name of a zone
  * is refused: what it means depends on files that may differ between two machines. -EINVAL */
 int timestamp_parse(const char *text, int64_t *ret_us, struct diag *diag);
 /* And by how much clocks with that offset are ahead of UTC. */

@@ -210,18 +210,18 @@ int zone_parse(const void *bytes, size_t length, struct zone **ret, struct diag 
 
     /* The first block is for readers that know of 32 bits only. */
     if (!read_header(at, length, &block) || block_bytes(&block, 4) > length - HEADER_BYTES)
-        return diag_fail(diag, -EINVAL, "it is no TZif file of version 2 or later");
+        return diag_fail(diag, -EINVAL, "not a TZif file of version 2 or later");
     uint64_t skipped = HEADER_BYTES + block_bytes(&block, 4);
     at += skipped;
     length -= skipped;
     if (!read_header(at, length, &block) || !block.types ||
         block_bytes(&block, 8) > length - HEADER_BYTES)
-        return diag_fail(diag, -EINVAL, "it ends too early, or has no types");
+        return diag_fail(diag, -EINVAL, "the file is truncated or has no time types");
     at += HEADER_BYTES;
     length -= HEADER_BYTES;
     if (!read_transitions(at, &block, zone) ||
         !read_footer(at + block_bytes(&block, 8), length - block_bytes(&block, 8), zone))
-        return diag_fail(diag, -EINVAL, "its transitions or its footer make no sense");
+        return diag_fail(diag, -EINVAL, "the file has invalid transitions or an invalid footer");
     *ret = TAKE(zone);
     return 0;
 }
@@ -316,7 +316,6 @@ int zone_utc_sure_s(const struct zone *zone, const char *name, int64_t local_s, 
     timestamp_format(early_s * SECOND_US, early);
     timestamp_format(late_s * SECOND_US, late);
     return diag_fail(diag, -EINVAL,
-                     "clocks in %s show %.19s %s, as they are changed: write %s or %s, without a "
-                     "zone",
-                     name, shown, is_early ? "twice" : "never", early, late);
+                     "in %s, %.19s %s because of a clock change; write %s or %s, without a zone",
+                     name, shown, is_early ? "occurs twice" : "does not exist", early, late);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "model/bind_spelling.h"
 #include "model/limits.h"
 
 static void add_lines(struct buffer *lines, struct bind_errors *errors, const char *file)
@@ -47,6 +48,17 @@ void findings_add_absent(struct findings *findings, const char *field, const cha
     add_lines(&findings->absent->lines, &errors, findings->file);
 }
 
+void findings_warn(struct findings *findings, const char *field, const char *text)
+{
+    struct bind_errors errors = { .count = 0 };
+    const struct bind_report report = { findings->places, &errors };
+
+    if (!findings->warnings)
+        return;
+    bind_refuse(&report, field, "%s", text);
+    add_lines(findings->warnings, &errors, findings->file);
+}
+
 /* ---- files ---- */
 
 static int read_all(int fd, size_t limit, struct buffer *ret)
@@ -66,17 +78,18 @@ static int read_all(int fd, size_t limit, struct buffer *ret)
 
 static const char *reason(int error)
 {
-    return error == -EFBIG ? "it is larger than 256 KiB" : strerror(-error);
+    return error == -EFBIG ? "larger than 256 KiB" : strerror(-error);
 }
 
 /* Whoever can write the file decides what it says. */
 static bool is_guarded(struct findings *findings, const struct stat *st)
 {
     if (st->st_uid != 0 && st->st_uid != geteuid())
-        findings_add(findings, NULL, "it belongs to uid %u: it must be root's, or uid %u's",
+        findings_add(findings, NULL,
+                     "the file is owned by uid %u; the owner must be root or uid %u",
                      (unsigned)st->st_uid, (unsigned)geteuid());
     else if (st->st_mode & (S_IWGRP | S_IWOTH))
-        findings_add(findings, NULL, "others may write it: chmod go-w");
+        findings_add(findings, NULL, "the file is writable by other users; run chmod go-w");
     else
         return true;
     return false;
@@ -93,7 +106,7 @@ int findings_read(struct findings *findings, const ProtobufCMessageDescriptor *t
     int r = fd < 0 || fstat(fd, &st) < 0 ? -errno : 0;
 
     if (r == 0 && !S_ISREG(st.st_mode)) {
-        findings_add(findings, NULL, "it is not a regular file");
+        findings_add(findings, NULL, "not a regular file");
         return -EINVAL;
     }
     if (r == 0 && guarded && !is_guarded(findings, &st))
@@ -101,8 +114,8 @@ int findings_read(struct findings *findings, const ProtobufCMessageDescriptor *t
     if (r == 0)
         r = read_all(fd, LIMIT_POLICY_FILE_BYTES, &text);
     if (r < 0) {
-        findings_add(findings, NULL, "it cannot be read: %s",
-                     r == -ELOOP ? "it is a link" : reason(r));
+        findings_add(findings, NULL, "cannot read the file: %s",
+                     r == -ELOOP ? "symbolic links are not allowed" : reason(r));
         return -EINVAL;
     }
     return bind_yaml(type, (const char *)buffer_data(&text), text.length, LIMIT_POLICY_FILE_BYTES,
@@ -113,9 +126,9 @@ void findings_check_kind(struct findings *findings, const char *version, const c
                          const char *wanted)
 {
     if (strcmp(version, "wafer/v1") != 0)
-        findings_add(findings, "apiVersion", "\"%s\" is not known (only wafer/v1 is)", version);
+        findings_add(findings, "apiVersion", "\"%s\" is not supported; use wafer/v1", version);
     if (strcmp(kind, wanted) != 0)
-        findings_add(findings, "kind", "\"%s\" is not what this file is for (%s)", kind, wanted);
+        findings_add(findings, "kind", "found \"%s\", expected %s", kind, wanted);
 }
 
 static const void *member(const ProtobufCMessage *file, const char *name)
@@ -147,8 +160,10 @@ int findings_read_policy(struct findings *findings, const ProtobufCMessageDescri
     findings_check_kind(findings, *(char *const *)member(file, "apiVersion"),
                         *(char *const *)member(file, "kind"), type->short_name);
     if (!policy_serial(file))
-        findings_add(findings, "serial", "it must be at least 1");
+        findings_add(findings, "serial", "must be at least 1");
     check(findings, file);
+    if (findings->warnings)
+        spelling_warn(findings->places->root, findings->file, findings->warnings);
     if (findings->errors.count > 0) {
         protobuf_c_message_free_unpacked(file, NULL);
         return -EINVAL;

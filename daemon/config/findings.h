@@ -17,8 +17,9 @@ struct findings {
     const char *file;
     struct bind_places *places;
     struct bind_errors errors;
-    struct buffer *lines;  /* "file:line:column: field: text\n", added when it is done */
-    struct absent *absent; /* NULL: a name that is gone is among the findings too */
+    struct buffer *lines;    /* "file:line:column: field: text\n", added when it is done */
+    struct absent *absent;   /* NULL: a name that is gone is among the findings too */
+    struct buffer *warnings; /* like `lines`, for what is accepted; may be NULL */
 };
 
 void findings_done(struct findings *findings);
@@ -33,6 +34,9 @@ __attribute__((format(printf, 3, 4))) void findings_add(struct findings *finding
 /* The same for a name that is gone, which is not among the findings. */
 __attribute__((format(printf, 3, 4))) void
 findings_add_absent(struct findings *findings, const char *field, const char *format, ...);
+
+/* Report something that is accepted but probably not intended. */
+void findings_warn(struct findings *findings, const char *field, const char *text);
 
 /* Read the file as a message of this type. `guarded`: only if it is no link, belongs to root or us,
  * and nobody else may write it. -EINVAL with what is wrong in the findings */

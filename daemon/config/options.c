@@ -13,32 +13,32 @@
 #define DEV_SPEED 600
 
 const char options_help[] =
-    "waferd - controller of a pool of simulated wafer-scale systems\n"
+    "waferd - the Waferd cluster controller\n"
     "\n"
-    "  waferd [--config FILE]                 run as the site file says\n"
-    "  waferd [--config FILE] --check-config  only check it: exit 0, or 78 with what is wrong\n"
+    "  waferd [--config FILE]                 run with a configuration file\n"
+    "  waferd [--config FILE] --check-config  validate it; exit 78 if it has errors\n"
     "  waferd --dev DIR [--pool [NAME=]PLATFORM[:COUNT]]... [--speed N] [--seed N]\n"
     "              [--faults FACTOR]\n"
-    "                                         run for one person, everything below DIR,\n"
-    "                                         with simulated systems of its own\n"
+    "                                         run a single-user cluster under DIR,\n"
+    "                                         with simulated systems\n"
     "  waferd --help | --version\n"
     "\n"
-    "  --config FILE    site file (default " SYSCONFDIR "/waferd/waferd.yaml)\n"
-    "  --pool ...       systems of a pool; NAME is wafer unless given\n"
+    "  --config FILE    configuration file (default " SYSCONFDIR "/waferd/waferd.yaml)\n"
+    "  --pool ...       define a pool; NAME defaults to wafer\n"
     "                   (default wafer=cs3:4 and gpu=h100x8:2)\n"
-    "  --speed N        cluster seconds in a real second (default 600)\n"
-    "  --seed N         of everything that is random in the simulated systems (default 1)\n"
-    "  --faults FACTOR  simulated systems fail by themselves, FACTOR times as often as in the\n"
-    "                   field (default 0: never)\n"
+    "  --speed N        cluster seconds per real second (default 600)\n"
+    "  --seed N         random seed for the simulated systems (default 1)\n"
+    "  --faults FACTOR  inject random faults at FACTOR times the real-world\n"
+    "                   failure rate (default 0: no faults)\n"
     "\n"
-    "waferd(8) says more; `wafer help` is for those who submit jobs.\n";
+    "See waferd(8). To submit jobs, see `wafer help`.\n";
 
 static int parse_number(const char *flag, const char *text, uint64_t least, uint64_t most,
                         uint64_t *ret, struct diag *diag)
 {
     if (number_parse_whole(text, most, ret) < 0 || *ret < least)
-        return diag_fail(diag, -EINVAL, "%s: '%s' is not a whole number from %llu to %llu", flag,
-                         text, (unsigned long long)least, (unsigned long long)most);
+        return diag_fail(diag, -EINVAL, "%s: '%s' is not an integer from %llu to %llu", flag, text,
+                         (unsigned long long)least, (unsigned long long)most);
     return 0;
 }
 
@@ -111,7 +111,7 @@ static int on_faults(struct options *options, const char *value, struct diag *di
 static int on_config(struct options *options, const char *value, struct diag *diag)
 {
     if (!*value)
-        return diag_fail(diag, -EINVAL, "--config: the name of a file is missing");
+        return diag_fail(diag, -EINVAL, "--config requires a file name");
     options->config_path = value;
     return 0;
 }
@@ -119,7 +119,7 @@ static int on_config(struct options *options, const char *value, struct diag *di
 static int on_dev(struct options *options, const char *value, struct diag *diag)
 {
     if (!*value)
-        return diag_fail(diag, -EINVAL, "--dev: the name of a directory is missing");
+        return diag_fail(diag, -EINVAL, "--dev requires a directory name");
     options->dev_dir = value;
     return 0;
 }
@@ -203,7 +203,7 @@ int options_parse(int argc, char *const *argv, struct options *ret, struct diag 
         if (!flag->has_value && value)
             return diag_fail(diag, -EINVAL, "%s takes no value", flag->name);
         if (flag->has_value && !value && !(value = argv[++i]))
-            return diag_fail(diag, -EINVAL, "%s: its value is missing", flag->name);
+            return diag_fail(diag, -EINVAL, "%s requires a value", flag->name);
         int r = flag->on(&options, value, diag);
         if (r < 0)
             return r;
@@ -212,10 +212,11 @@ int options_parse(int argc, char *const *argv, struct options *ret, struct diag 
     }
     if (options.action == OPTIONS_RUN || options.action == OPTIONS_CHECK_CONFIG) {
         if (dev_flag && !options.dev_dir)
-            return diag_fail(diag, -EINVAL, "%s goes with --dev DIR only: the site file says it",
+            return diag_fail(diag, -EINVAL,
+                             "%s requires --dev DIR; otherwise, use the configuration file",
                              dev_flag);
         if (options.dev_dir && (options.config_path || options.action == OPTIONS_CHECK_CONFIG))
-            return diag_fail(diag, -EINVAL, "--dev reads no site file: leave out %s",
+            return diag_fail(diag, -EINVAL, "--dev does not read a configuration file; remove %s",
                              options.config_path ? "--config" : "--check-config");
     }
     *ret = options;

@@ -109,10 +109,10 @@ void recovery_file_check_pools(struct findings *findings, const Wafer__Recovery 
         for (size_t n = 0; n < pool_count; n++)
             is_known |= strcmp(pools[n].name, queue) == 0;
         if (!is_known)
-            findings_add(findings, field, "there is no queue '%.80s' here", queue);
+            findings_add(findings, field, "unknown queue '%.80s'", queue);
         for (size_t n = 0; n < i; n++)
             if (strcmp(file->spares[n]->queue, queue) == 0)
-                findings_add(findings, field, "spares[%zu] is for the same queue", n);
+                findings_add(findings, field, "duplicates the queue of spares[%zu]", n);
     }
 }
 
@@ -120,14 +120,15 @@ static void check_quarantine(struct findings *findings, const Wafer__QuarantineR
                              const struct quarantine_rule *rule)
 {
     if (said->n_after > QUARANTINE_LIMITS_MAX)
-        findings_add(findings, "quarantine.after", "more than %d", QUARANTINE_LIMITS_MAX);
+        findings_add(findings, "quarantine.after", "must have at most %d entries",
+                     QUARANTINE_LIMITS_MAX);
     for (size_t i = 0; i < said->n_after; i++) {
         owned(free) char *field = text_format("quarantine.after[%zu].failures", i);
         if (!said->after[i]->failures || said->after[i]->failures > QUARANTINE_FAILURES_MAX)
-            findings_add(findings, field, "it must be from 1 to %d", QUARANTINE_FAILURES_MAX);
+            findings_add(findings, field, "must be between 1 and %d", QUARANTINE_FAILURES_MAX);
     }
     if (rule->first_us > rule->max_us)
-        findings_add(findings, "quarantine", "first is longer than max");
+        findings_add(findings, "quarantine", "first must not exceed max");
 }
 
 static void check_file(struct findings *findings, ProtobufCMessage *message)
@@ -137,21 +138,22 @@ static void check_file(struct findings *findings, ProtobufCMessage *message)
     struct class_rule classes[CLASS_RULES];
 
     if (rules.launch.backoff_first_us > rules.launch.backoff_max_us)
-        findings_add(findings, "launch.backoff", "first is longer than max");
+        findings_add(findings, "launch.backoff", "first must not exceed max");
     if (rules.save.min_us > rules.save.max_us)
-        findings_add(findings, "checkpoints", "min is longer than max");
+        findings_add(findings, "checkpoints", "min must not exceed max");
     if (file->quarantine)
         check_quarantine(findings, file->quarantine, &rules.quarantine);
     if (!file->failures)
         return;
     if (file->failures->divergence && file->failures->divergence->backoff)
-        findings_add(findings, "failures.divergence.backoff", "nothing waits after a divergence");
+        findings_add(findings, "failures.divergence.backoff",
+                     "backoff does not apply after a divergence; remove this key");
     class_rules(file->failures, classes);
     for (int i = 0; i < CLASS_RULES; i++) {
         const struct recovery_rule *rule = &rules.classes[classes[i].class];
         owned(free) char *field = text_format("failures.%s.backoff", classes[i].name);
         if (rule->backoff_first_us > rule->backoff_max_us)
-            findings_add(findings, field, "first is longer than max");
+            findings_add(findings, field, "first must not exceed max");
     }
 }
 

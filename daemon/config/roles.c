@@ -24,7 +24,7 @@ static bool is_not_found(int error)
 static bool may_be_absent(struct findings *findings, const char *field, const char *kind,
                           const char *name, int error)
 {
-    static const char gone[] = "there is none of that name on this machine";
+    static const char gone[] = "not found on this host";
 
     if (findings->absent && is_not_found(error)) {
         findings_add_absent(findings, field, "%s \"%.80s\": %s", kind, name, gone);

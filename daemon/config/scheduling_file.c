@@ -39,21 +39,41 @@ static void check_share(struct findings *findings, const Wafer__Scheduling *file
     if (!share->shares)
         findings_add(findings, field, "shares must be at least 1");
     if (share->user && share->has_uid) {
-        findings_add(findings, field, "has both uid and user: one of them");
+        findings_add(findings, field, "set only one of uid and user");
     } else if (share->user && roles_find_user(findings, field, share->user, &uid)) {
         share->has_uid = true;
         share->uid = uid;
     }
     for (size_t j = 0; j < i; j++)
         if (is_same(share, file->shares[j]))
-            findings_add(findings, field, "is there twice");
+            findings_add(findings, field, "duplicates an earlier entry");
 }
 
 static void check_weights(struct findings *findings, const Wafer__Weights *weights)
 {
     if (weights && (weights->fair_share > SCORE_WEIGHT_MAX || weights->age > SCORE_WEIGHT_MAX ||
                     weights->size > SCORE_WEIGHT_MAX || weights->deadline > SCORE_WEIGHT_MAX))
-        findings_add(findings, "weights", "at most %d each", SCORE_WEIGHT_MAX);
+        findings_add(findings, "weights", "each weight must be at most %d", SCORE_WEIGHT_MAX);
+}
+
+static void warn_of_unused(struct findings *findings, const Wafer__Scheduling *file)
+{
+    const struct schedule_rules rules = scheduling_file_rules(file);
+    const struct {
+        const char *key;
+        bool is_set;
+    } keys[] = {
+        { "weights", file->weights },     { "half_life", file->half_life },
+        { "age_full", file->age_full },   { "deadline_within", file->deadline_within },
+        { "recompute", file->recompute }, { "shares", file->n_shares > 0 },
+    };
+
+    for (size_t i = 0; i < ELEMENTS(keys); i++)
+        if (keys[i].is_set && rules.order != SCHEDULE_ORDER_POLICY)
+            findings_warn(findings, keys[i].key,
+                          "has no effect on scheduling without 'order: policy'");
+    if (file->has_depth && rules.backfill != SCHEDULE_BACKFILL_CONSERVATIVE)
+        findings_warn(findings, "depth", "has no effect without 'backfill: conservative'");
 }
 
 static void check_file(struct findings *findings, ProtobufCMessage *message)
@@ -61,12 +81,15 @@ static void check_file(struct findings *findings, ProtobufCMessage *message)
     Wafer__Scheduling *file = (Wafer__Scheduling *)message;
 
     if (file->preempt && file->preempt->by->value >= file->preempt->of->value)
-        findings_add(findings, "preempt", "by must be more urgent than of, as in {by: p1, of: p3}");
+        findings_add(
+            findings, "preempt",
+            "preempt.by must be a higher priority than preempt.of, as in {by: p1, of: p3}");
     check_weights(findings, file->weights);
+    warn_of_unused(findings, file);
     for (size_t i = 0; i < file->n_shares; i++)
         check_share(findings, file, i);
     if (file->has_depth && !file->depth)
-        findings_add(findings, "depth", "it must be at least 1");
+        findings_add(findings, "depth", "must be at least 1");
 }
 
 int scheduling_file_read(struct findings *findings, Wafer__Scheduling **ret)
@@ -179,8 +202,7 @@ static bool read_party(struct findings *findings, const char *field, const Wafer
                   (rule->queue != NULL);
 
     if (parties != 1) {
-        findings_add(findings, field, "it names %s of every, user, uid, project and queue: one",
-                     parties ? "several" : "none");
+        findings_add(findings, field, "set exactly one of every, user, uid, project and queue");
         return false;
     }
     ret->every = rule->has_every;
@@ -203,7 +225,8 @@ static void check_window(struct findings *findings, const char *field,
                          const Wafer__Duration *window)
 {
     if (!quota_window_fits(window))
-        findings_add(findings, field, "a window is of whole days, at most %d", ACCOUNT_DAYS);
+        findings_add(findings, field, "window must be a whole number of days, at most %d",
+                     ACCOUNT_DAYS);
 }
 
 static void check_windows(struct findings *findings, const char *field,
@@ -223,11 +246,11 @@ static void check_windows(struct findings *findings, const char *field,
     const Wafer__Money *soft = rule->budget->soft, *hard = rule->budget->hard;
     check_window(findings, budget, rule->budget->window);
     if (!soft && !hard)
-        findings_add(findings, budget, "it has neither soft nor hard");
+        findings_add(findings, budget, "requires soft, hard or both");
     else if (soft && hard && strcmp(soft->currency, hard->currency) != 0)
-        findings_add(findings, budget, "soft and hard are of two currencies");
+        findings_add(findings, budget, "soft and hard must use the same currency");
     else if (soft && hard && soft->micro > hard->micro)
-        findings_add(findings, budget, "soft is above hard");
+        findings_add(findings, budget, "soft must not exceed hard");
 }
 
 static struct quota_limits read_limits(const Wafer__QuotaRule *rule)
@@ -262,16 +285,17 @@ void scheduling_file_quotas(struct findings *findings, const Wafer__Scheduling *
         if (!read_party(findings, field, rule, &rules[i]))
             continue;
         if (rule->queue && !is_pool(pools, pool_count, rule->queue))
-            findings_add(findings, field, "there is no queue '%.80s' here", rule->queue);
+            findings_add(findings, field, "unknown queue '%.80s'", rule->queue);
         check_windows(findings, field, rule);
         const char *currency = rules[i].limits.currency;
         if (currency && !is_currency(pools, pool_count, currency))
-            findings_add(findings, field, "no pool is paid for in %s", currency);
+            findings_add(findings, field, "no pool is priced in %s", currency);
         if (rules[i].limits.limit_default_us > rules[i].limits.limit_max_us)
-            findings_add(findings, field, "default_limit is above max_limit");
+            findings_add(findings, field, "default_limit must not exceed max_limit");
         for (size_t n = 0; n < i; n++)
             if (is_same_party(&rules[n], &rules[i]))
-                findings_add(findings, field, "quotas[%zu] is for the same one", n);
+                findings_add(findings, field,
+                             "duplicates the user, project or queue of quotas[%zu]", n);
     }
     *ret = (struct quota_rules){ rules, file->n_quotas, file->serial };
 }

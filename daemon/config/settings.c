@@ -1,10 +1,14 @@
 #include "config/settings.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/duration.h"
+#include "base/keyword.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "config/policy_files.h"
 #include "config/webhook_settings.h"
 #include "model/job_name.h"
@@ -27,6 +31,35 @@ static bool is_file_name(const char *name)
     return *name && *name != '.' && !strchr(name, '/') && strlen(name) <= LIMIT_NAME_BYTES;
 }
 
+static int is_yaml(const struct dirent *entry)
+{
+    const char *dot = strrchr(entry->d_name, '.');
+
+    return entry->d_name[0] != '.' && dot && keyword_in(dot + 1, "yaml yml json");
+}
+
+/* If `dir` has platforms but not this one, list them. read_platform() reports all other errors. */
+static void check_platform(struct findings *findings, const char *field, const char *dir,
+                           const char *name)
+{
+    owned(free) char *path = text_format("%s/%s.yaml", dir, name);
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+    owned(free) struct dirent **entries = NULL;
+    int count =
+        access(path, F_OK) < 0 && errno == ENOENT ? scandir(dir, &entries, is_yaml, alphasort) : 0;
+
+    for (int i = 0; i < count; i++) {
+        owned(free) struct dirent *entry = entries[i];
+        const char *dot = strrchr(entry->d_name, '.');
+        if (strcmp(dot, ".yaml") == 0)
+            buffer_format(&names, "%s%.*s", names.length ? ", " : "", (int)(dot - entry->d_name),
+                          entry->d_name);
+    }
+    if (names.length)
+        findings_add(findings, field, "%s does not exist; the platforms are %.*s", path,
+                     (int)names.length, (const char *)buffer_data(&names));
+}
+
 /* `currency`: of the other pools; NULL: it is the first. */
 static Wafer__Platform *read_platform(const char *dir, const char *name, const char *currency,
                                       struct buffer *errors)
@@ -40,12 +73,12 @@ static Wafer__Platform *read_platform(const char *dir, const char *name, const c
     Wafer__Platform *platform = (Wafer__Platform *)message;
     findings_check_kind(&findings, platform->apiversion, platform->kind, "Platform");
     if (strcmp(platform->name, name) != 0)
-        findings_add(&findings, "name", "\"%s\" is not the name of the file, %s", platform->name,
+        findings_add(&findings, "name", "\"%s\" must match the file name, %s", platform->name,
                      name);
     /* Jobs move between pools, and what they cost is one sum. */
     if (currency && strcmp(platform->price_per_hour->currency, currency) != 0)
         findings_add(&findings, "price_per_hour",
-                     "it is in %s, but the pool before is paid for in %s",
+                     "the currency is %s, but other pools use %s; use one currency",
                      platform->price_per_hour->currency, currency);
     return platform;
 }
@@ -85,16 +118,47 @@ static unsigned classes_of(const Wafer__Pool *pool)
 
 /* ---- policies ---- */
 
+/* A misnamed file is only reported: reading it would change a running site's policy on upgrade. */
+static void warn_of_unread(const char *dir, const char *site_path, struct buffer *warnings)
+{
+    owned(free) struct dirent **entries = NULL;
+    int count = scandir(dir, &entries, is_yaml, alphasort);
+
+    if (count < 0)
+        buffer_format(warnings, "cannot list policies_dir %s: %s\n", dir, strerror(errno));
+    for (int i = 0; i < count; i++) {
+        owned(free) struct dirent *entry = entries[i];
+        const struct policy_file *file = policy_files;
+        while (file->name && strcmp(file->name, entry->d_name) != 0)
+            file++;
+        if (file->name || strcmp(entry->d_name, basename(site_path)) == 0)
+            continue;
+        owned(free) char *name = utf8_escape(entry->d_name, strlen(entry->d_name));
+        buffer_format(warnings, "%s/%s is ignored; a policy file must be named", dir, name);
+        for (file = policy_files; file->name; file++)
+            buffer_format(warnings, "%s %s",
+                          file == policy_files ? ""
+                          : file[1].name       ? ","
+                                               : " or",
+                          file->name);
+        buffer_append_text(warnings, "\n");
+    }
+}
+
 static void read_policies(struct settings *settings, const char *dir, struct buffer *errors,
                           struct absent *absent)
 {
+    struct buffer warnings = BUFFER_EMPTY;
+
+    warn_of_unread(dir, settings->path, &warnings);
     for (const struct policy_file *file = policy_files; file->name; file++) {
         owned(free) char *path = text_format("%s/%s", dir, file->name);
-        owned(findings_done) struct findings findings = { .file = path,
-                                                          .lines = errors,
-                                                          .absent = absent };
+        owned(findings_done) struct findings findings = {
+            .file = path, .lines = errors, .absent = absent, .warnings = &warnings
+        };
         file->read(settings, &findings);
     }
+    settings->warnings = buffer_text(&warnings);
 }
 
 /* ---- the site ---- */
@@ -118,19 +182,23 @@ static void check_socket(struct findings *findings, const char *field, const cha
 static void check_pools(struct findings *findings, const Wafer__Site *site)
 {
     if (site->n_pools == 0)
-        findings_add(findings, "pools", "there must be at least one: {name: wafer, platform: cs3}");
+        findings_add(findings, "pools",
+                     "requires at least one entry, such as {name: wafer, platform: cs3}");
     if (site->n_pools > POOLS_MAX)
-        findings_add(findings, "pools", "more than %d", POOLS_MAX);
+        findings_add(findings, "pools", "must have at most %d entries", POOLS_MAX);
     for (size_t i = 0; i < site->n_pools; i++) {
         owned(free) char *name = text_format("pools[%zu].name", i);
         owned(free) char *platform = text_format("pools[%zu].platform", i);
         if (!job_name_is_valid(site->pools[i]->name)) /* job files name it */
-            findings_add(findings, name, "\"%s\" is not a name", site->pools[i]->name);
+            findings_add(findings, name, "\"%s\" is not a valid name", site->pools[i]->name);
         if (!is_file_name(site->pools[i]->platform))
-            findings_add(findings, platform, "\"%s\" is not a name", site->pools[i]->platform);
+            findings_add(findings, platform, "\"%s\" is not a valid name",
+                         site->pools[i]->platform);
+        else
+            check_platform(findings, platform, site->platforms_dir, site->pools[i]->platform);
         for (size_t j = 0; j < i; j++)
             if (strcmp(site->pools[i]->name, site->pools[j]->name) == 0)
-                findings_add(findings, name, "pool \"%s\" is there twice", site->pools[i]->name);
+                findings_add(findings, name, "pool \"%s\" is defined twice", site->pools[i]->name);
     }
 }
 
@@ -145,16 +213,17 @@ static void check_site(struct findings *findings, const Wafer__Site *site)
     check_socket(findings, "socket", site->socket);
     check_socket(findings, "agent_socket", site->agent_socket);
     if (strcmp(site->socket, site->agent_socket) == 0)
-        findings_add(findings, "agent_socket", "it must be another than `socket`");
+        findings_add(findings, "agent_socket", "must differ from socket");
     check_pools(findings, site);
     if (site->has_speed && (site->speed < 1 || site->speed > CLOCK_SPEED_MAX))
-        findings_add(findings, "speed", "%u is not from 1 to %d", site->speed, CLOCK_SPEED_MAX);
+        findings_add(findings, "speed", "%u is out of range; use 1 to %d", site->speed,
+                     CLOCK_SPEED_MAX);
     if (site->lease && (site->lease->us < LEASE_LEAST_US || site->lease->us > LEASE_MOST_US))
-        findings_add(findings, "lease", "it must be from 1s to 10m");
+        findings_add(findings, "lease", "must be between 1s and 10m");
     if (site->program_lease && site->program_lease->us > DAY_US)
         findings_add(findings, "program_lease", "must be at most 1d");
     if (site->has_snapshot_every && site->snapshot_every < SNAPSHOT_LEAST)
-        findings_add(findings, "snapshot_every", "it must be at least %d records", SNAPSHOT_LEAST);
+        findings_add(findings, "snapshot_every", "must be at least %d records", SNAPSHOT_LEAST);
 }
 
 static int read_site(const char *path, struct settings *settings, struct buffer *errors)
@@ -185,6 +254,7 @@ struct settings *settings_free(struct settings *settings)
     for (const struct policy_file *file = policy_files; file->name; file++)
         file->free(settings);
     free(settings->path);
+    free(settings->warnings);
     free(settings->state_dir);
     free(settings->vault_dir);
     free(settings->socket);

@@ -38,6 +38,7 @@ struct settings {
     uint64_t snapshot_every;
     bool dev;
     Wafer__Site *site;
+    char *warnings; /* a line for each policy file or key that has no effect; may be NULL */
 };
 
 struct settings *settings_free(struct settings *settings); /* always NULL */

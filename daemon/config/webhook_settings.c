@@ -47,7 +47,8 @@ static int read_file(const char *path, bool guarded, char ret[static SECRET_FILE
     if (!S_ISREG(st.st_mode))
         return diag_fail(diag, -EINVAL, "%s is not a regular file", path);
     if (guarded && st.st_mode & 077)
-        return diag_fail(diag, -EACCES, "%s may be read by others: its mode must be 0600", path);
+        return diag_fail(diag, -EACCES, "%s is accessible to other users; set its mode to 0600",
+                         path);
     ssize_t length = st.st_size <= SECRET_FILE_MAX ? read(fd, ret, SECRET_FILE_MAX) : -1;
     if (length < 0)
         return diag_fail(diag, -EINVAL, "%s cannot be read as a secret", path);
@@ -84,21 +85,20 @@ static void check_webhook(struct findings *findings, const Wafer__Site *site, si
     struct diag diag;
 
     if (!job_name_is_valid(webhook->name) || strcmp(webhook->name, "project") == 0)
-        findings_add(findings, name, "\"%s\" is not a name that a webhook may have", webhook->name);
+        findings_add(findings, name, "\"%s\" is not a valid webhook name", webhook->name);
     for (size_t j = 0; j < i; j++)
         if (strcmp(site->webhooks[j]->name, webhook->name) == 0)
-            findings_add(findings, name, "webhook \"%s\" is there twice", webhook->name);
+            findings_add(findings, name, "webhook \"%s\" is defined twice", webhook->name);
     if (url_parse(webhook->url, &url, &diag) < 0)
         findings_add(findings, address, "%s", diag.text);
     if (webhook->secret && !is_path(webhook->secret) && !job_name_is_valid(webhook->secret))
-        findings_add(findings, secret,
-                     "it is neither the name of a credential nor an absolute path");
+        findings_add(findings, secret, "must be a credential name or an absolute path");
 }
 
 void webhook_settings_check(struct findings *findings, const Wafer__Site *site)
 {
     if (site->n_webhooks > WEBHOOKS_MAX)
-        findings_add(findings, "webhooks", "more than %d", WEBHOOKS_MAX);
+        findings_add(findings, "webhooks", "must have at most %d entries", WEBHOOKS_MAX);
     for (size_t i = 0; i < site->n_webhooks; i++)
         check_webhook(findings, site, i);
     for (size_t i = 0; i < site->n_notify_allow; i++) {
@@ -109,7 +109,7 @@ void webhook_settings_check(struct findings *findings, const Wafer__Site *site)
             findings_add(findings, field, "%s", diag.text);
         else if (strchr(url.path, '?'))
             findings_add(findings, field,
-                         "it has a query: an address allows what is below its path");
+                         "must not contain a query; an entry allows every URL under its path");
     }
 }
 
@@ -151,8 +151,8 @@ int webhook_settings_have_secrets(const struct settings *settings, struct diag *
     for (size_t i = 0; i < settings->webhook_count; i++)
         if (settings->site->webhooks[i]->secret && !settings->secrets[i])
             return diag_fail(diag, -ENOKEY,
-                             "the secret of webhook %s is credential '%s', and this process has "
-                             "none (LoadCredential= gives them)",
+                             "webhook %s needs the credential '%s', but this process has no "
+                             "credentials; set LoadCredential= in the service unit",
                              settings->webhooks[i].name, settings->site->webhooks[i]->secret);
     return 0;
 }

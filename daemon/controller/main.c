@@ -48,6 +48,9 @@ static int run_site(const struct options *options)
                           options->action == OPTIONS_CHECK_CONFIG ? NULL : &absent);
 
     warn_of(&absent);
+    for (char *rest = settings ? settings->warnings : NULL, *line;
+         (line = strsep(&rest, "\n")) && *line;)
+        log_warning("%s", line);
     return run_with(r, settings, &errors, options);
 }
 

@@ -411,6 +411,9 @@ static void reply(const struct reading *reading, const struct reload_report *rep
         result->schema = text_copy("wafer.reload/v1");
         result->applied = split_lines(&report->applied, &result->n_applied);
         result->needs_restart = split_lines(&report->waiting, &result->n_needs_restart);
+        const char *warnings = reading->fresh->warnings;
+        if (warnings && *warnings)
+            response->warning = utf8_repair(warnings, strlen(warnings));
     } else {
         response->body_case = WAFER__RESPONSE__BODY_ERROR;
         response->error = refusal_new(&reading->errors);
@@ -439,6 +442,8 @@ static void apply(struct reading *reading)
         record(daemon, reading->uid, false, &report.applied);
     reply(reading, &report);
     tell_applied(running, &report);
+    for (char *rest = fresh->warnings, *line; (line = strsep(&rest, "\n")) && *line;)
+        log_warning("%s", line);
     reload_report_done(&report);
 }
 

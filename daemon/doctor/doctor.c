@@ -392,6 +392,9 @@ Wafer__Doctor *doctor_examine(const struct doctor_place *place)
     check_floor(&doctor);
     check_socket(&doctor, &state);
     check_programs(&doctor);
+    for (const char *line = place->warnings; line && *line; line += strcspn(line, "\n") + 1)
+        find(&doctor, "policies", WARN, "correct the policy files, then run 'wafer policy reload'",
+             "%.*s", (int)strcspn(line, "\n"), line);
     check_limits(&doctor, state.holder);
     vault_close(doctor.vault);
     return doctor.ret;

@@ -7,7 +7,8 @@
 
 struct doctor_place {
     const char *state_dir, *vault_dir, *socket;
-    uint32_t speed; /* of the site; 0: of --dev, as the journal says */
+    uint32_t speed;       /* of the site; 0: of --dev, as the journal says */
+    const char *warnings; /* about the policy files, one per line; may be NULL */
 };
 
 /* The caller frees. */

@@ -57,7 +57,7 @@ static int run_site(const char *path, const char *backup, bool accept_loss)
         return EX_CONFIG;
     }
     struct doctor_place place = { settings->state_dir, settings->vault_dir, settings->socket,
-                                  settings->speed };
+                                  settings->speed, settings->warnings };
     return run(&place, backup, accept_loss);
 }
 
@@ -65,7 +65,7 @@ static int run_dev(const char *dir, const char *backup, bool accept_loss)
 {
     owned(free) char *vault = text_format("%s/vault", dir);
     owned(free) char *socket = text_format("%s/waferd.sock", dir);
-    struct doctor_place place = { dir, vault, socket, 0 };
+    struct doctor_place place = { dir, vault, socket, 0, NULL };
 
     return run(&place, backup, accept_loss);
 }

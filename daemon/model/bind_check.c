@@ -32,7 +32,7 @@ static void check_text(const struct bind_report *report, const char *text, size_
     size_t length = strlen(text), valid = utf8_valid_length(text, length);
 
     if (length > limit)
-        refuse(report, path, "%zu bytes: more than the %zu that a text may have", length, limit);
+        refuse(report, path, "the string has %zu bytes; the limit is %zu", length, limit);
     else if (valid < length)
         refuse(report, path, "not UTF-8: byte 0x%02x at offset %zu",
                (unsigned)(unsigned char)text[valid], valid);
@@ -64,7 +64,7 @@ static void check_value(const struct bind_report *report, const ProtobufCFieldDe
     } else if (field->type == PROTOBUF_C_TYPE_ENUM) {
         int number = *(const int *)value;
         if (!protobuf_c_enum_descriptor_get_value(field->descriptor, number))
-            refuse(report, path, "%d is a word that this version does not know", number);
+            refuse(report, path, "enum value %d is unknown to this version", number);
     } else if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
         const struct bind_text *type = bind_text_find(field->descriptor);
         if (type)
@@ -108,7 +108,8 @@ static void check_field(const struct bind_report *report, const ProtobufCMessage
     size_t count = field_count(message, field);
 
     if (count > LIMIT_LIST_LENGTH) {
-        refuse(report, path, "%zu elements: more than %d", count, LIMIT_LIST_LENGTH);
+        refuse(report, path, "the list has %zu elements; the limit is %d", count,
+               LIMIT_LIST_LENGTH);
         return;
     }
     if (field_is_pairs(field)) {
@@ -130,7 +131,7 @@ static void check_message(const struct bind_report *report, const ProtobufCMessa
     const ProtobufCMessageDescriptor *type = message->descriptor;
 
     for (unsigned i = 0; i < message->n_unknown_fields; i++)
-        refuse(report, path, "holds key number %u, which this version does not know",
+        refuse(report, path, "field number %u is unknown to this version",
                (unsigned)message->unknown_fields[i].tag);
     for (unsigned i = 0; i < type->n_fields; i++) {
         const struct path item = { .parent = path, .name = type->fields[i].name };
@@ -138,7 +139,7 @@ static void check_message(const struct bind_report *report, const ProtobufCMessa
         if (field_is_set(message, &type->fields[i]))
             check_field(report, message, &type->fields[i], &item);
         else if (type->fields[i].label == PROTOBUF_C_LABEL_REQUIRED)
-            refuse(report, &item, "missing, and it must be there");
+            refuse(report, &item, "is required");
     }
 }
 

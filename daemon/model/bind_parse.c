@@ -8,6 +8,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "model/bind_anchors.h"
 #include "model/bind_tree.h"
 #include "model/limits.h"
 
@@ -67,10 +68,14 @@ struct reader {
     yaml_parser_t parser;
     struct bind_errors *errors;
     const char *text;
+    size_t length;
     struct node *stack[LIMIT_DEPTH]; /* open sequences and mappings: ours until they end */
     struct node *keys[LIMIT_DEPTH];  /* of an open mapping: the key that waits for its value */
     unsigned depth;
     struct node *root;
+    char *names[LIMIT_DEPTH]; /* the anchor of each open node, or NULL */
+    bool merges[LIMIT_DEPTH]; /* the open mapping has a merge key */
+    struct anchors anchors;
 };
 
 static struct mark mark_from(yaml_mark_t mark)
@@ -83,6 +88,19 @@ static void add_error(struct reader *reader, struct mark at, const char *text)
     bind_errors_add(reader->errors, at.line, at.column, NULL, "%s", text);
 }
 
+/* The character at libyaml's character index, or 0 at the end. */
+static uint32_t character_at(const struct reader *reader, size_t index)
+{
+    uint32_t point = 0;
+
+    for (size_t at = 0; at < reader->length; index--) {
+        at += utf8_next(reader->text + at, reader->length - at, &point);
+        if (index == 0)
+            return point;
+    }
+    return 0;
+}
+
 static void report_syntax(struct reader *reader)
 {
     const yaml_parser_t *parser = &reader->parser;
@@ -90,7 +108,13 @@ static void report_syntax(struct reader *reader)
 
     if (parser->error == YAML_READER_ERROR) /* which has no mark, only an offset */
         at = mark_of_offset(reader->text, parser->problem_offset);
-    if (parser->context)
+    uint32_t point = character_at(reader, parser->problem_mark.index);
+    if (point == '\t')
+        add_error(reader, at, "YAML does not allow a tab here; use spaces");
+    else if (point == '@' || point == '`' || point == '%')
+        bind_errors_add(reader->errors, at.line, at.column, NULL,
+                        "a value that starts with %c must be quoted", (int)point);
+    else if (parser->context)
         bind_errors_add(reader->errors, at.line, at.column, NULL, "%s, %s at %zu:%zu",
                         parser->problem, parser->context, parser->context_mark.line + 1,
                         parser->context_mark.column + 1);
@@ -105,13 +129,12 @@ static void take_key(struct reader *reader, struct node *key)
 {
     reader->keys[reader->depth - 1] = key;
     if (key->kind != NODE_SCALAR) {
-        add_error(reader, key->at, "a key is a plain word, not a list or mapping");
+        add_error(reader, key->at, "a key must be a string, not a list or mapping");
         key->kind = NODE_REFUSED;
     } else if (!key->quoted && strcmp(key->text, "<<") == 0) {
-        add_error(reader, key->at, "merge keys (<<) are not read here: write the keys out");
-        key->kind = NODE_REFUSED;
+        reader->merges[reader->depth - 1] = true;
     } else if (key->length != strlen(key->text)) {
-        add_error(reader, key->at, "a key holds a NUL character");
+        add_error(reader, key->at, "a key must not contain a NUL character");
         key->kind = NODE_REFUSED;
     }
 }
@@ -151,18 +174,27 @@ static bool wants_key(const struct reader *reader)
            !reader->keys[reader->depth - 1];
 }
 
-static void refuse_properties(struct reader *reader, struct mark at, const yaml_char_t *anchor,
-                              const yaml_char_t *tag)
+/* Place a finished node as a key or value, and save it under its anchor, if any. */
+static bool place_node(struct reader *reader, struct node *node, const char *anchor)
 {
-    if (anchor)
-        bind_errors_add(reader->errors, at.line, at.column, NULL,
-                        "anchors (&%s) are not read here: write the value out", anchor);
+    if (anchor && !anchors_define(&reader->anchors, anchor, node, reader->errors)) {
+        node_free(node);
+        return false;
+    }
+    if (!wants_key(reader))
+        return place_value(reader, node);
+    take_key(reader, node);
+    return true;
+}
+
+static void refuse_tag(struct reader *reader, struct mark at, const yaml_char_t *tag)
+{
     if (tag) {
         static const char core[] = "tag:yaml.org,2002:"; /* written as !! */
         bool is_core = strncmp((const char *)tag, core, strlen(core)) == 0;
 
         bind_errors_add(reader->errors, at.line, at.column, NULL,
-                        "tags (%s%s) are not read here: leave it out", is_core ? "!!" : "",
+                        "YAML tags (%s%s) are not supported; remove the tag", is_core ? "!!" : "",
                         (const char *)tag + (is_core ? strlen(core) : 0));
     }
 }
@@ -172,16 +204,12 @@ static bool on_scalar(struct reader *reader, const yaml_event_t *event)
     struct node *node = node_new(NODE_SCALAR, mark_from(event->start_mark));
     const yaml_char_t *tag = event->data.scalar.tag;
 
-    refuse_properties(reader, node->at, event->data.scalar.anchor, tag);
+    refuse_tag(reader, node->at, tag);
     node->text =
         text_copy_length((const char *)event->data.scalar.value, event->data.scalar.length);
     node->length = event->data.scalar.length;
     node->quoted = event->data.scalar.style != YAML_PLAIN_SCALAR_STYLE;
-    if (wants_key(reader)) {
-        take_key(reader, node);
-        return true;
-    }
-    return place_value(reader, node);
+    return place_node(reader, node, (const char *)event->data.scalar.anchor);
 }
 
 static bool on_start(struct reader *reader, enum node_kind kind, const yaml_event_t *event)
@@ -189,15 +217,18 @@ static bool on_start(struct reader *reader, enum node_kind kind, const yaml_even
     bool mapping = kind == NODE_MAPPING;
     struct mark at = mark_from(event->start_mark);
 
-    refuse_properties(
-        reader, at, mapping ? event->data.mapping_start.anchor : event->data.sequence_start.anchor,
-        mapping ? event->data.mapping_start.tag : event->data.sequence_start.tag);
+    refuse_tag(reader, at,
+               mapping ? event->data.mapping_start.tag : event->data.sequence_start.tag);
     if (reader->depth == LIMIT_DEPTH) {
         bind_errors_add(reader->errors, at.line, at.column, NULL, "nested deeper than %d levels",
                         LIMIT_DEPTH);
         return false;
     }
     reader->stack[reader->depth] = node_new(kind, at);
+    reader->names[reader->depth] =
+        text_copy((const char *)(mapping ? event->data.mapping_start.anchor
+                                         : event->data.sequence_start.anchor));
+    reader->merges[reader->depth] = false;
     reader->keys[reader->depth++] = NULL;
     return true;
 }
@@ -233,40 +264,32 @@ static void refuse_duplicates(struct reader *reader, const struct node *mapping)
 static bool on_end(struct reader *reader)
 {
     struct node *node = reader->stack[--reader->depth];
+    owned(free) char *anchor = TAKE(reader->names[reader->depth]);
 
     if (node->kind == NODE_MAPPING)
         refuse_duplicates(reader, node);
-    if (wants_key(reader)) {
-        take_key(reader, node);
-        return true;
-    }
-    return place_value(reader, node);
+    if (reader->merges[reader->depth])
+        anchors_merge(node, reader->errors);
+    return place_node(reader, node, anchor);
 }
 
 static bool on_alias(struct reader *reader, const yaml_event_t *event)
 {
-    struct node *node = node_new(NODE_REFUSED, mark_from(event->start_mark));
+    struct node *node = anchors_expand(&reader->anchors, (const char *)event->data.alias.anchor,
+                                       mark_from(event->start_mark), reader->depth, reader->errors);
 
-    bind_errors_add(reader->errors, node->at.line, node->at.column, NULL,
-                    "aliases (*%s) are not read here: write the value out",
-                    event->data.alias.anchor);
-    if (wants_key(reader)) {
-        node->text = text_copy("");
-        reader->keys[reader->depth - 1] = node;
-        return true;
-    }
-    return place_value(reader, node);
+    return node && place_node(reader, node, NULL);
 }
 
 static bool on_document(struct reader *reader, const yaml_event_t *event)
 {
     if (event->data.document_start.tag_directives.start !=
         event->data.document_start.tag_directives.end)
-        add_error(reader, mark_from(event->start_mark), "tags (%TAG) are not read here");
+        add_error(reader, mark_from(event->start_mark), "YAML tags (%TAG) are not supported");
     if (!reader->root)
         return true;
     add_error(reader, mark_from(event->start_mark),
-              "a second document: one file holds one, so nothing may follow it");
+              "the file contains a second YAML document; use one file for each");
     return false;
 }
 
@@ -313,13 +336,16 @@ static bool read_text(struct reader *reader, const char *text, size_t length)
     if (!yaml_parser_initialize(&reader->parser))
         abort(); /* no memory */
     reader->text = text;
+    reader->length = length;
     yaml_parser_set_encoding(&reader->parser, YAML_UTF8_ENCODING);
     yaml_parser_set_input_string(&reader->parser, (const unsigned char *)text, length);
     bool good = read_events(reader);
     yaml_parser_delete(&reader->parser);
+    node_free(reader->anchors.saved);
 
     while (reader->depth) {
         reader->depth--;
+        free(reader->names[reader->depth]);
         node_free(reader->keys[reader->depth]);
         node_free(reader->stack[reader->depth]);
     }
@@ -360,6 +386,25 @@ static char *join_surrogates(const char *text, size_t length)
     return buffer_text(&joined);
 }
 
+void tree_report_invisible(const char *text, size_t length, struct bind_errors *errors)
+{
+    uint32_t point = 0;
+
+    for (size_t at = 0, size; at < length && (size = utf8_next(text + at, length - at, &point));
+         at += size) {
+        bool is_space = point == 0xa0 || point == 0x202f || point == 0x3000 ||
+                        (point >= 0x2000 && point <= 0x200b) || (point == 0xfeff && at > 0);
+        if (!is_space)
+            continue;
+        struct mark mark = mark_of_offset(text, at);
+        bind_errors_add(
+            errors, mark.line, mark.column, NULL,
+            "possible cause: U+%04X, a non-breaking or invisible space; use ordinary spaces",
+            (unsigned)point);
+        return;
+    }
+}
+
 int tree_parse(const char *text, size_t length, size_t limit, struct node **ret,
                struct bind_errors *errors)
 {
@@ -367,7 +412,7 @@ int tree_parse(const char *text, size_t length, size_t limit, struct node **ret,
     struct reader reader = { .errors = errors };
 
     if (length > limit) {
-        bind_errors_add(errors, 0, 0, NULL, "%zu bytes: more than the %zu that are read", length,
+        bind_errors_add(errors, 0, 0, NULL, "the file has %zu bytes; the limit is %zu", length,
                         limit);
         return -EINVAL;
     }
@@ -383,7 +428,7 @@ int tree_parse(const char *text, size_t length, size_t limit, struct node **ret,
     if (!good)
         return -EINVAL;
     if (!root) {
-        bind_errors_add(errors, 1, 1, NULL, "empty: there is nothing but blanks and comments");
+        bind_errors_add(errors, 1, 1, NULL, "the file is empty or contains only comments");
         return -EINVAL;
     }
     *ret = TAKE(root);

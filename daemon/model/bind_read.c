@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "model/bind_field.h"
 #include "model/bind_scalar.h"
+#include "model/bind_spelling.h"
 #include "model/bind_text.h"
 #include "model/bind_tree.h"
 #include "model/limits.h"
@@ -44,7 +45,7 @@ static const char *kind_name(const struct node *node)
     case NODE_SCALAR: return "a single value";
     case NODE_SEQUENCE: return "a list";
     case NODE_MAPPING: return "a mapping";
-    case NODE_REFUSED: return "nothing that can be read";
+    case NODE_REFUSED: return "an invalid value";
     }
     return NULL;
 }
@@ -54,13 +55,13 @@ static int check_scalar(const struct reading *reading, const struct node *node,
                         const struct path *path, size_t limit)
 {
     if (node->length > limit)
-        return refuse(reading, path, node->at, "%zu bytes: more than the %zu that a text may have",
+        return refuse(reading, path, node->at, "the string has %zu bytes; the limit is %zu",
                       node->length, limit);
     if (strlen(node->text) != node->length)
-        return refuse(reading, path, node->at, "holds a NUL character, which no text may");
+        return refuse(reading, path, node->at, "must not contain a NUL character");
     if (!node->quoted && node->length == 0)
         return refuse(reading, path, node->at,
-                      "has no value (null leaves it unset, \"\" is empty)");
+                      "has no value; write null to leave it unset, or \"\" for an empty string");
     return 0;
 }
 
@@ -84,7 +85,7 @@ static int read_value(const struct reading *reading, const ProtobufCFieldDescrip
     }
     if (node->kind != NODE_SCALAR) {
         owned(free) char *wants = scalar_wanted(field);
-        return refuse(reading, path, node->at, "%s where %s is wanted", kind_name(node), wants);
+        return refuse(reading, path, node->at, "found %s, expected %s", kind_name(node), wants);
     }
     int r = check_scalar(reading, node, path, limit);
     if (r < 0)
@@ -98,7 +99,7 @@ static int read_pairs(const struct reading *reading, const struct node *node,
                       const struct path *path, size_t limit, ProtobufCMessage ***ret, size_t *count)
 {
     if (node->kind != NODE_MAPPING)
-        return refuse(reading, path, node->at, "%s where a mapping of texts is wanted",
+        return refuse(reading, path, node->at, "found %s, expected a mapping of strings",
                       kind_name(node));
     *ret = memory_new((node->count + 1) * sizeof(**ret));
     for (size_t i = 0; i < node->count; i++) {
@@ -108,11 +109,11 @@ static int read_pairs(const struct reading *reading, const struct node *node,
         if (item->kind == NODE_REFUSED || node_is_null(item)) /* which leaves it out */
             continue;
         if (item->kind != NODE_SCALAR) {
-            refuse(reading, &item_path, item->at, "%s where a text is wanted", kind_name(item));
+            refuse(reading, &item_path, item->at, "found %s, expected a string", kind_name(item));
             continue;
         }
         if (strlen(item->key) > LIMIT_KEY_BYTES) {
-            refuse(reading, &item_path, item->key_at, "a key of more than %d bytes",
+            refuse(reading, &item_path, item->key_at, "the key is longer than %d bytes",
                    LIMIT_KEY_BYTES);
             continue;
         }
@@ -133,7 +134,7 @@ static int read_list(const struct reading *reading, const ProtobufCFieldDescript
     size_t size = field_size(field);
 
     if (node->kind != NODE_SEQUENCE)
-        return refuse(reading, path, node->at, "%s where a list is wanted (write [...])",
+        return refuse(reading, path, node->at, "found %s, expected a list such as [a, b]",
                       kind_name(node));
     *ret = memory_new((node->count + 1) * size);
     for (size_t i = 0; i < node->count; i++) {
@@ -141,7 +142,8 @@ static int read_list(const struct reading *reading, const ProtobufCFieldDescript
         void *slot = *ret + *count * size;
 
         if (node_is_null(node->items[i]))
-            refuse(reading, &item_path, node->items[i]->at, "null in a list: leave it out");
+            refuse(reading, &item_path, node->items[i]->at,
+                   "a list must not contain null; remove the element");
         else if (read_value(reading, field, node->items[i], &item_path, limit, slot) == 0 ||
                  (field->type == PROTOBUF_C_TYPE_MESSAGE && *(void **)slot))
             ++*count;
@@ -165,7 +167,8 @@ static int read_field(const struct reading *reading, const ProtobufCFieldDescrip
 
     if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
         if (*(uint32_t *)quantifier)
-            return refuse(reading, path, node->key_at, "only one of its group may be given");
+            return refuse(reading, path, node->key_at,
+                          "conflicts with an earlier key; set only one of them");
         int r = read_value(reading, field, node, path, limit, slot);
         if (r == 0 || (field->type == PROTOBUF_C_TYPE_MESSAGE && *(void **)slot))
             *(uint32_t *)quantifier = field->id;
@@ -207,13 +210,17 @@ static void refuse_unknown(const struct reading *reading, const ProtobufCMessage
 
     for (unsigned i = 0; i < type->n_fields; i++)
         names[i] = type->fields[i].name;
-    const char *nearest = bind_nearest(node->key, names);
-    for (unsigned depth = 0; !elsewhere && depth < 4; depth++)
+    const char *ours = spelling_our_key(type, node->key);
+    const char *nearest = ours ? ours : bind_nearest(node->key, names);
+    for (unsigned depth = 0; !ours && !elsewhere && depth < 4; depth++)
         elsewhere = find_key(reading->root, node->key, depth);
     if (strcmp(node->key, "true") == 0 &&
         protobuf_c_message_descriptor_get_field_by_name(type, "on"))
         refuse(reading, path, node->key_at,
                "unknown key" HINT "write \"on\" in quotes: YAML 1.1 tools turn it into true");
+    else if (elsewhere && !strchr(elsewhere, '.'))
+        refuse(reading, path, node->key_at, "unknown key here" HINT "%s is a top-level key",
+               elsewhere);
     else if (elsewhere)
         refuse(reading, path, node->key_at, "unknown key here" HINT "did you mean %s?", elsewhere);
     else if (nearest)
@@ -244,11 +251,13 @@ static void refuse_missing(const struct reading *reading, const ProtobufCFieldDe
     const struct path missing = { .parent = path, .name = field->name };
     owned(free) char *wants = path ? NULL : head_wanted(reading->root, field->name);
 
+    if (!wants && strcmp(field->name, "window") == 0)
+        wants = text_copy("whole days, such as 30d");
     if (!wants)
         wants = scalar_wanted(field);
 
-    refuse(reading, &missing, parent->key_at.line ? parent->key_at : parent->at,
-           "missing, and it must be there (%s)", wants);
+    refuse(reading, &missing, parent->key_at.line ? parent->key_at : parent->at, "is required (%s)",
+           wants);
 }
 
 static int read_message(const struct reading *reading, const struct node *node,
@@ -259,9 +268,8 @@ static int read_message(const struct reading *reading, const struct node *node,
     int result = 0;
 
     if (node->kind != NODE_MAPPING)
-        return refuse(reading, path, node->at,
-                      "%s where a mapping of keys is wanted, like {%s: ...}", kind_name(node),
-                      type->fields[0].name);
+        return refuse(reading, path, node->at, "found %s, expected a mapping such as {%s: ...}",
+                      kind_name(node), type->fields[0].name);
     for (size_t i = 0; i < node->count; i++) {
         const struct node *item = node->items[i];
         const struct path item_path = { .parent = path, .name = item->key };
@@ -303,20 +311,21 @@ static void replace_by_kind(const struct reading *reading, const struct node *ro
     const struct path path = { .name = "kind" };
     const struct node *said = kind_said(root);
 
-    if (!said || strcmp(said->text, wanted) == 0 ||
+    if (!said || !said->length || strcmp(said->text, wanted) == 0 ||
         !protobuf_c_message_descriptor_get_field_by_name(reading->root, "apiVersion"))
         return;
     bind_errors_done(reading->errors);
-    refuse(reading, &path, said->at, "a %.80s file, where a %s file is wanted", said->text, wanted);
+    refuse(reading, &path, said->at, "found a %.80s file, expected a %s file", said->text, wanted);
 }
 
 /* A message of a whole tree, or errors. */
-static int read_root(const ProtobufCMessageDescriptor *type, const struct node *root,
+static int read_root(const ProtobufCMessageDescriptor *type, struct node *root,
                      ProtobufCMessage **ret, struct bind_errors *errors)
 {
     const struct reading reading = { .root = type, .errors = errors };
     ProtobufCMessage *message = message_new(type);
 
+    spelling_normalise(type, root, errors);
     read_message(&reading, root, NULL, message);
     if (errors->count) {
         replace_by_kind(&reading, root);
@@ -334,13 +343,18 @@ int bind_yaml_with(const ProtobufCMessageDescriptor *type, const char *text, siz
     owned(node_free) struct node *root = NULL;
     int r = tree_parse(text, length, limit, &root, errors);
 
-    if (r < 0)
+    if (r == 0) {
+        if (sets && *sets) /* so that they override any spelling of a key */
+            spelling_normalise(type, root, errors);
+        for (; sets && *sets && root->kind == NODE_MAPPING; sets++)
+            tree_set(root, *sets, errors);
+        r = read_root(type, root, ret, errors);
+    }
+    if (r < 0) {
+        if (length <= limit)
+            tree_report_invisible(text, length, errors);
         return r;
-    for (; sets && *sets && root->kind == NODE_MAPPING; sets++)
-        tree_set(root, *sets, errors);
-    r = read_root(type, root, ret, errors);
-    if (r < 0)
-        return r;
+    }
     if (ret_places) {
         *ret_places = NEW(struct bind_places);
         (*ret_places)->root = TAKE(root);

@@ -7,7 +7,9 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
+#include "base/decimal.h"
 #include "base/hint.h"
+#include "base/keyword.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "model/bind.h"
@@ -35,11 +37,11 @@ char *scalar_wanted(const ProtobufCFieldDescriptor *field)
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_FIXED32:
     case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64: return text_copy("a whole number");
+    case PROTOBUF_C_TYPE_FIXED64: return text_copy("an integer");
     case PROTOBUF_C_TYPE_FLOAT:
     case PROTOBUF_C_TYPE_DOUBLE: return text_copy("a number");
     case PROTOBUF_C_TYPE_BOOL: return text_copy("true or false");
-    case PROTOBUF_C_TYPE_STRING: return text_copy("a text");
+    case PROTOBUF_C_TYPE_STRING: return text_copy("a string");
     case PROTOBUF_C_TYPE_BYTES: return text_copy("bytes in hex");
     case PROTOBUF_C_TYPE_ENUM: break;
     case PROTOBUF_C_TYPE_MESSAGE: {
@@ -54,11 +56,26 @@ char *scalar_wanted(const ProtobufCFieldDescriptor *field)
 static int read_unsigned(const char *text, uint64_t max, uint64_t *ret, struct diag *diag)
 {
     int r = number_parse_whole(text, max, ret);
+    uint64_t count;
+
+    /* These fields are sizes, such as a sequence length, where 4k often means 4096. */
+    if (r == -EINVAL && count_parse(text, &count, NULL) == 0) {
+        const char *dot = strchr(text, '.');
+        if (strpbrk(text, "kK"))
+            return diag_fail(diag, r, "%.80s is ambiguous: write %ju or %ju", text,
+                             (uintmax_t)count, (uintmax_t)(count + count / 125 * 3));
+        if (dot && strcmp(dot, ".000") == 0)
+            return diag_fail(diag, r, "%.80s is ambiguous: write %ju or %ju000", text,
+                             (uintmax_t)count, (uintmax_t)count);
+        r = count > max ? -ERANGE : 0;
+        if (r == 0)
+            *ret = count;
+    }
 
     if (r == -ERANGE)
         return diag_fail(diag, r, "%.80s is too large (at most %ju)", text, (uintmax_t)max);
     if (r < 0)
-        return diag_fail(diag, r, "\"%.80s\" is not a whole number", text);
+        return diag_fail(diag, r, "\"%.80s\" is not a valid integer", text);
     return 0;
 }
 
@@ -91,20 +108,30 @@ static int read_double(const char *text, double *ret, struct diag *diag)
 
 static int read_bool(const char *text, protobuf_c_boolean *ret, struct diag *diag)
 {
-    static const char *const words[] = { "false", "true", "False", "True", "FALSE", "TRUE" };
+    static const char *const words[] = { "false", "true" };
 
     for (size_t i = 0; i < ELEMENTS(words); i++)
-        if (strcmp(text, words[i]) == 0) {
-            *ret = i % 2;
+        if (keyword_means(text, words[i])) {
+            *ret = i == 1;
             return 0;
         }
     return diag_fail(diag, -EINVAL, "\"%.80s\" is neither true nor false", text);
 }
 
+const ProtobufCEnumValue *scalar_find_enum(const ProtobufCEnumDescriptor *type, const char *text)
+{
+    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value_by_name(type, text);
+
+    for (unsigned i = 0; !value && i < type->n_values; i++)
+        if (keyword_means(text, type->values[i].name))
+            value = &type->values[i];
+    return value;
+}
+
 static int read_enum(const char *text, const ProtobufCEnumDescriptor *type, int *ret,
                      struct diag *diag)
 {
-    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value_by_name(type, text);
+    const ProtobufCEnumValue *value = scalar_find_enum(type, text);
 
     if (value) {
         *ret = value->value;
@@ -133,7 +160,9 @@ static int read_bytes(const char *text, ProtobufCBinaryData *ret, struct diag *d
     size_t length = strlen(text);
 
     if (length % 2 || text[strspn(text, "0123456789abcdef")])
-        return diag_fail(diag, -EINVAL, "\"%.80s\" is not bytes in hex (two of 0-9a-f each)", text);
+        return diag_fail(diag, -EINVAL,
+                         "\"%.80s\" is not hexadecimal; use two digits (0-9, a-f) for each byte",
+                         text);
     ret->len = length / 2;
     ret->data = memory_new(ret->len ? ret->len : 1);
     for (size_t i = 0; i < ret->len; i++)

@@ -14,4 +14,7 @@ int scalar_read(const char *text, const ProtobufCFieldDescriptor *field, void *s
  * frees. */
 char *scalar_wanted(const ProtobufCFieldDescriptor *field);
 
+/* The value that `text` names, in any spelling that keyword_means() accepts; or NULL. */
+const ProtobufCEnumValue *scalar_find_enum(const ProtobufCEnumDescriptor *type, const char *text);
+
 #endif

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/decimal.h"
 #include "base/duration.h"
+#include "base/keyword.h"
 #include "base/memory.h"
 #include "base/size.h"
 #include "base/timestamp.h"
@@ -15,6 +16,7 @@
 #include "model/label.h"
 #include "model/limits.h"
 #include "model/priority.h"
+#include "model/relative_time.h"
 #include "value.pb-c.h"
 
 static int parse_duration(const char *text, ProtobufCMessage *ret, struct diag *diag)
@@ -35,7 +37,7 @@ static int parse_limit(const char *text, ProtobufCMessage *ret, struct diag *dia
 {
     int64_t *us = &((Wafer__Limit *)ret)->us;
 
-    if (strcmp(text, "unlimited") != 0)
+    if (!keyword_means(text, "unlimited"))
         return duration_parse(text, us, diag);
     *us = 0;
     return 0;
@@ -80,6 +82,22 @@ static bool format_time(const ProtobufCMessage *message, struct buffer *ret)
     return true;
 }
 
+/* What follows "now". As in Slurm, an offset without a unit is in seconds. */
+static int parse_relative_time(const char *text, Wafer__ZonedTime *time, struct diag *diag)
+{
+    time->zone = text_copy(RELATIVE_ZONE);
+    text += strspn(text, " ");
+    if (!*text)
+        return 0;
+    if (*text != '+')
+        return diag_fail(diag, -EINVAL,
+                         "a relative time has the form now+DURATION, such as now+1hour");
+    text += 1 + strspn(text + 1, " ");
+    owned(free) char *offset =
+        text_format("%s%s", text, text[strspn(text, "0123456789")] ? "" : "s");
+    return duration_parse(offset, &time->us, diag);
+}
+
 /* "2026-02-01T08:00 Europe/Berlin": a zone's name begins with a letter. */
 static int parse_zoned_time(const char *text, ProtobufCMessage *ret, struct diag *diag)
 {
@@ -88,12 +106,14 @@ static int parse_zoned_time(const char *text, ProtobufCMessage *ret, struct diag
     int64_t local_s;
     struct diag other;
 
+    if (strncasecmp(text, "now", 3) == 0)
+        return parse_relative_time(text + 3, time, diag);
     if (timestamp_parse_local(text, &local_s, &other) == 0)
         return diag_fail(diag, -EINVAL,
-                         "\"%s\" has no offset from UTC, and no zone (end it in Z, +01:00, "
-                         "or a name like Europe/Berlin)",
+                         "\"%s\" has no time zone; append Z, an offset such as +01:00, or a name "
+                         "such as Europe/Berlin",
                          text);
-    if (!space || !isalpha((unsigned char)space[1]))
+    if (!space || !isalpha((unsigned char)space[1]) || keyword_in(space + 1, "Z " RELATIVE_ZONE))
         return timestamp_parse(text, &time->us, diag);
     owned(free) char *local = text_copy_length(text, (size_t)(space - text));
     int r = timestamp_parse_local(local, &local_s, diag);
@@ -109,6 +129,11 @@ static bool format_zoned_time(const ProtobufCMessage *message, struct buffer *re
     const Wafer__ZonedTime *time = (const Wafer__ZonedTime *)message;
     char text[TIMESTAMP_TEXT_SIZE];
 
+    if (time_is_relative(time)) {
+        duration_format(time->us, text);
+        buffer_format(ret, "now%s%s", time->us ? "+" : "", time->us ? text : "");
+        return true;
+    }
     timestamp_format(time->us, text);
     if (time->zone) /* without the Z */
         buffer_format(ret, "%.*s %s", (int)strlen(text) - 1, text, time->zone);
@@ -200,10 +225,17 @@ static int parse_cadence(const char *text, ProtobufCMessage *ret, struct diag *d
     Wafer__Cadence *cadence = (Wafer__Cadence *)ret;
     int64_t us;
 
-    if (strcmp(text, "auto") == 0) {
+    if (keyword_equal(text, "auto")) {
         cadence->has_auto_ = true;
         cadence->auto_ = true;
         return 0;
+    }
+    const char *unit = strcasestr(text, "step");
+    if (unit && unit > text && keyword_in(unit, "step steps")) {
+        owned(free) char *count = text_copy_length(text, (size_t)(unit - text) - (unit[-1] == ' '));
+        cadence->steps = NEW(Wafer__Count);
+        wafer__count__init(cadence->steps);
+        return count_parse(count, &cadence->steps->value, diag);
     }
     int r = duration_parse(text, &us, diag);
     if (r < 0)

@@ -36,7 +36,7 @@ void node_add(struct node *parent, struct node *child)
     parent->items[parent->count++] = child;
 }
 
-static struct node *node_find(const struct node *mapping, const char *key)
+struct node *node_find(const struct node *mapping, const char *key)
 {
     for (size_t i = 0; i < mapping->count; i++)
         if (strcmp(mapping->items[i]->key, key) == 0)
@@ -120,8 +120,7 @@ int tree_set(struct node *root, const char *assignment, struct bind_errors *erro
     if (!length || assignment[0] == '.' || equals[-1] == '.' ||
         memmem(assignment, length, "..", 2)) {
         bind_errors_add(errors, 0, 0, NULL,
-                        "\"%.80s\" sets nothing: write a key, = and its value, like "
-                        "systems.count=2",
+                        "\"%.80s\" is not an assignment; write KEY=VALUE, such as systems.count=2",
                         assignment);
         return -EINVAL;
     }

@@ -36,6 +36,7 @@ struct node *node_free(struct node *node); /* always NULL */
 OWNED_DEFINE(node_free, struct node *);
 
 void node_add(struct node *parent, struct node *child); /* takes it */
+struct node *node_find(const struct node *mapping, const char *key);
 bool node_is_null(const struct node *node);
 
 /* Read `text`; -EINVAL with errors when there is nothing to go on with. Even with 0 there may be
@@ -46,6 +47,9 @@ int tree_parse(const char *text, size_t length, size_t limit, struct node **ret,
 /* What the reader of libyaml would refuse, said in words that help: bytes that are not UTF-8, and
  * control characters. -EINVAL with an error */
 int tree_check_bytes(const char *text, size_t length, struct bind_errors *errors);
+
+/* For a rejected file: point out the first character that only looks like a space. */
+void tree_report_invisible(const char *text, size_t length, struct bind_errors *errors);
 
 /* Put the value of "a.b.c=value", itself YAML, in its place in the tree. */
 int tree_set(struct node *root, const char *assignment, struct bind_errors *errors);

@@ -59,15 +59,15 @@ static bool is_on(const Wafer__Calendar *calendar, int64_t day, int64_t first)
 static int check(const Wafer__Calendar *calendar, struct diag *diag)
 {
     if (calendar->duration->us <= 0 || calendar->duration->us > YEAR_DAYS * DAY_US)
-        return diag_fail(diag, -EINVAL, "duration: at least a moment, at most a year");
+        return diag_fail(diag, -EINVAL, "duration: must be greater than 0 and at most one year");
     if (calendar->every == WAFER__CALENDAR__EVERY__daily && calendar->duration->us > DAY_US)
-        return diag_fail(diag, -EINVAL, "duration: a daily one lasts a day at most");
+        return diag_fail(diag, -EINVAL, "duration: a daily window must not exceed one day");
     if (calendar->every == WAFER__CALENDAR__EVERY__weekly && calendar->duration->us > 7 * DAY_US)
-        return diag_fail(diag, -EINVAL, "duration: a weekly one lasts a week at most");
+        return diag_fail(diag, -EINVAL, "duration: a weekly window must not exceed one week");
     if (calendar->n_on && calendar->every != WAFER__CALENDAR__EVERY__weekly)
-        return diag_fail(diag, -EINVAL, "on: days of the week are for what is weekly");
+        return diag_fail(diag, -EINVAL, "on: applies only to a weekly reservation");
     if (calendar->until && calendar->every == WAFER__CALENDAR__EVERY__once)
-        return diag_fail(diag, -EINVAL, "until: is for what is daily or weekly");
+        return diag_fail(diag, -EINVAL, "until: applies only to a daily or weekly reservation");
     return 0;
 }
 

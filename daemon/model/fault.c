@@ -19,31 +19,31 @@ static const struct {
     const char *value; /* what it says; NULL: it takes none */
     int64_t usual, min, max;
 } kinds[FAULT_KINDS] = {
-    [WAFER__FAULT_KIND__CRASH] = { "crash", "how many systems go together", ONE, ONE,
+    [WAFER__FAULT_KIND__CRASH] = { "crash", "the number of systems that crash", ONE, ONE,
                                    LIMIT_SYSTEMS *ONE },
     [WAFER__FAULT_KIND__HANG] = { .name = "hang", .usual = ONE },
-    [WAFER__FAULT_KIND__SLOW] = { "slow", "how many times as long a step takes", 13 * ONE / 10, ONE,
+    [WAFER__FAULT_KIND__SLOW] = { "slow", "the slowdown factor of a step", 13 * ONE / 10, ONE,
                                   1000 * ONE },
     [WAFER__FAULT_KIND__FLAP] = { .name = "flap", .usual = ONE },
-    [WAFER__FAULT_KIND__STARVE] = { "starve", "how many input workers are lost", ONE, ONE,
+    [WAFER__FAULT_KIND__STARVE] = { "starve", "the number of input workers lost", ONE, ONE,
                                     LIMIT_SYSTEMS *ONE },
-    [WAFER__FAULT_KIND__STORE_SLOW] = { "store-slow", "how many times as long a checkpoint takes",
+    [WAFER__FAULT_KIND__STORE_SLOW] = { "store-slow", "the slowdown factor of a checkpoint",
                                         10 * ONE, ONE, 1000 * ONE },
     [WAFER__FAULT_KIND__STORE_FULL] = { .name = "store-full", .usual = ONE },
     [WAFER__FAULT_KIND__STORE_CORRUPT] = { .name = "store-corrupt", .usual = ONE },
     [WAFER__FAULT_KIND__DUPLICATE_SHARD] = { .name = "duplicate-shard", .usual = ONE },
     [WAFER__FAULT_KIND__MISSING_SHARD] = { .name = "missing-shard", .usual = ONE },
-    [WAFER__FAULT_KIND__BUG] = { "bug", "the step at which the program ends", ONE, ONE,
+    [WAFER__FAULT_KIND__BUG] = { "bug", "the step at which the program fails", ONE, ONE,
                                  INT64_MAX / ONE *ONE },
     [WAFER__FAULT_KIND__REFUSE] = { .name = "refuse", .usual = ONE },
     [WAFER__FAULT_KIND__UNKILLABLE] = { .name = "unkillable", .usual = ONE },
     [WAFER__FAULT_KIND__RESTART] = { .name = "restart", .usual = ONE },
     [WAFER__FAULT_KIND__PARTITION] = { .name = "partition", .usual = ONE },
     [WAFER__FAULT_KIND__NAN] = { .name = "nan", .usual = ONE },
-    [WAFER__FAULT_KIND__SPIKE] = { "spike", "after how many steps it has healed", NEVER, ONE,
-                                   NEVER },
-    [WAFER__FAULT_KIND__OUTLIER] = { "outlier", "how many times as large its gradients are",
-                                     3 * ONE / 2, ONE / 1000, 1000 * ONE },
+    [WAFER__FAULT_KIND__SPIKE] = { "spike", "the number of steps until the loss recovers", NEVER,
+                                   ONE, NEVER },
+    [WAFER__FAULT_KIND__OUTLIER] = { "outlier", "the factor by which gradients grow", 3 * ONE / 2,
+                                     ONE / 1000, 1000 * ONE },
 };
 
 const char *fault_kind_name(Wafer__FaultKind kind)
@@ -78,7 +78,7 @@ int fault_value(Wafer__FaultKind kind, const Wafer__Decimal *value, int64_t *ret
 {
     if (!fault_kind_name(kind)) {
         owned(free) char *names = fault_kind_names(", ");
-        return diag_fail(diag, -EINVAL, "there is no such fault; there are %s", names);
+        return diag_fail(diag, -EINVAL, "unknown fault; use one of %s", names);
     }
     *ret_micro = value ? value->micro : kinds[kind].usual;
     if (value && !kinds[kind].value)
@@ -95,7 +95,7 @@ static int kind_parse(const char *text, size_t length, Wafer__FaultKind *ret, st
             return 0;
         }
     owned(free) char *names = fault_kind_names(", ");
-    return diag_fail(diag, -EINVAL, "'%.40s' is no fault; there are %s", text, names);
+    return diag_fail(diag, -EINVAL, "unknown fault '%.40s'; use one of %s", text, names);
 }
 
 int fault_parse(const char *text, Wafer__FaultKind *ret_kind, int64_t *ret_micro, struct diag *diag)
@@ -126,6 +126,6 @@ int fault_factor_parse(const char *text, int64_t *ret_micro, struct diag *diag)
     int r = decimal_parse(text, ret_micro, diag);
 
     if (r == 0 && (*ret_micro < 0 || *ret_micro > FACTOR_MAX * ONE))
-        r = diag_fail(diag, -EINVAL, "'%.40s' is not from 0 to %d", text, FACTOR_MAX);
+        r = diag_fail(diag, -EINVAL, "'%.40s' must be between 0 and %d", text, FACTOR_MAX);
     return r < 0 ? diag_prefix(diag, -EINVAL, "--faults") : 0;
 }

@@ -1,4 +1,5 @@
 #include "model/job.h"
+#include "base/keyword.h"
 
 #include <errno.h>
 #include <string.h>
@@ -74,7 +75,7 @@ const char *record_kind_name(Wafer__RecordKind kind)
 int job_state_parse(const char *name, Wafer__Job__State *ret)
 {
     for (unsigned state = 0; state < JOB_STATES; state++)
-        if (strcasecmp(name, job_state_name((Wafer__Job__State)state)) == 0) {
+        if (keyword_means(name, job_state_name((Wafer__Job__State)state))) {
             *ret = (Wafer__Job__State)state;
             return 0;
         }

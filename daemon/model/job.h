@@ -42,6 +42,8 @@ int job_spec_read(const char *text, size_t length, const char *const *sets, Wafe
 /* "A-B" or "A-B%N". -EINVAL; at most LIMIT_ARRAY_ELEMENTS. parallel 0: no limit */
 int job_array_parse(const char *text, uint32_t *ret_first, uint32_t *ret_last,
                     uint32_t *ret_parallel);
+/* The number of tasks of a valid array. `ret`, unless NULL, receives their indices in order. */
+uint32_t job_array_indices(const char *text, uint32_t *ret);
 
 /* "7", "7_3", "7.2", "7_3.2", or a job name. -EINVAL. The target's name borrows `text`. */
 int job_target_parse(const char *text, Wafer__Target *ret);
@@ -74,6 +76,7 @@ struct job_terms {
     uint64_t retry_never; /* bit 1 << cause; beside what the site never tries again */
     int64_t backoff_first_us, backoff_max_us;
     uint32_t array_first, array_last, array_parallel; /* last < first: no array */
+    uint32_t array_size;                              /* tasks; the indices may have gaps */
     const char *name, *queue /* NULL: default */;     /* borrowed, as the next three */
     const char *reservation;                          /* NULL: none */
     const char *resume_from, *init_from;              /* NULL: none, or auto */

@@ -18,7 +18,7 @@ static void check_positive(const struct bind_report *report, const char *field, 
                            uint64_t value)
 {
     if (is_set && value == 0)
-        bind_refuse(report, field, "0: at least 1");
+        bind_refuse(report, field, "must be at least 1");
 }
 
 static void check_count(const struct bind_report *report, const char *field,
@@ -33,14 +33,14 @@ static void check_name(const struct bind_report *report, const char *field, cons
         return;
     size_t length = strlen(name), good = strspn(name, NAME_CHARACTERS);
     if (length == 0)
-        bind_refuse(report, field, "is empty (1 to 63 of A-Z a-z 0-9 . _ -)");
+        bind_refuse(report, field, "is empty; use 1 to 63 characters from A-Z a-z 0-9 . _ -");
     else if (good == length && length > LIMIT_NAME_BYTES)
-        bind_refuse(report, field, "%zu characters: at most 63 of A-Z a-z 0-9 . _ -", length);
+        bind_refuse(report, field, "has %zu characters; the limit is 63", length);
     else
-        bind_refuse(
-            report, field,
-            "\"%.80s\" is not a name (1 to 63 of A-Z a-z 0-9 . _ -, one a letter or digit)%s", name,
-            strcmp(field, "name") == 0 ? "; free text goes to title" : "");
+        bind_refuse(report, field,
+                    "\"%.80s\" is not a valid name; use 1 to 63 characters from A-Z a-z 0-9 . _ -, "
+                    "including a letter or digit%s",
+                    name, strcmp(field, "name") == 0 ? "; use title for free text" : "");
 }
 
 /* ---- what this version does not act on ---- */
@@ -57,12 +57,13 @@ static void check_supported(const struct bind_report *report, const Wafer__JobSp
 
     for (size_t i = 0; i < ELEMENTS(later); i++)
         if (later[i].is_set)
-            bind_refuse(report, later[i].field, "not supported in this version (leave it out)");
+            bind_refuse(report, later[i].field, "not supported in this version; remove this key");
     /* What production demands of a run - verified inputs, an accepted pilot - nothing checks yet.
      */
     if (spec->has_run_class && spec->run_class == WAFER__JOB_SPEC__RUN_CLASS__production)
-        bind_refuse(report, "run_class",
-                    "production is not supported in this version (experiment, benchmark or pilot)");
+        bind_refuse(
+            report, "run_class",
+            "production is not supported in this version; use experiment, benchmark or pilot");
 }
 
 /* ---- its parts ---- */
@@ -70,10 +71,10 @@ static void check_supported(const struct bind_report *report, const Wafer__JobSp
 static void check_head(const struct bind_report *report, const Wafer__JobSpec *spec)
 {
     if (strcmp(spec->apiversion, "wafer/v1"))
-        bind_refuse(report, "apiVersion", "\"%.80s\" is not read by this version (wafer/v1)",
+        bind_refuse(report, "apiVersion", "\"%.80s\" is not supported; use wafer/v1",
                     spec->apiversion);
     if (strcmp(spec->kind, "Job"))
-        bind_refuse(report, "kind", "\"%.80s\" is not Job", spec->kind);
+        bind_refuse(report, "kind", "found \"%.80s\", expected Job", spec->kind);
     check_name(report, "name", spec->name);
     check_name(report, "project", spec->project);
     check_name(report, "queue", spec->queue);
@@ -85,12 +86,13 @@ static void check_head(const struct bind_report *report, const Wafer__JobSpec *s
 
         if (length == 0 || length > LIMIT_NAME_BYTES || strspn(key, NAME_CHARACTERS "/") < length)
             bind_refuse(report, "labels",
-                        "\"%.80s\" is not the name of a label (1 to 63 of A-Z a-z 0-9 . _ - /)",
+                        "\"%.80s\" is not a valid label name; use 1 to 63 characters from A-Z a-z "
+                        "0-9 . _ - /",
                         key);
         bytes += length + strlen(spec->labels[i]->value);
     }
     if (bytes > LIMIT_LABELS_BYTES)
-        bind_refuse(report, "labels", "%zu bytes of names and texts: at most %d", bytes,
+        bind_refuse(report, "labels", "names and values total %zu bytes; the limit is %d", bytes,
                     LIMIT_LABELS_BYTES);
 }
 
@@ -98,15 +100,16 @@ static void check_head(const struct bind_report *report, const Wafer__JobSpec *s
 static void check_names(const struct bind_report *report, const Wafer__SystemsSpec *systems)
 {
     if (systems->n_names && systems->n_names < systems->count)
-        bind_refuse(report, "systems.names", "%zu named, and systems.count is %" PRIu32,
-                    systems->n_names, systems->count);
+        bind_refuse(report, "systems.names",
+                    "lists %zu, but systems.count is %u; list at least that many", systems->n_names,
+                    systems->count);
     if (systems->n_names > LIMIT_SYSTEMS)
-        bind_refuse(report, "systems.names", "%zu named: at most %d", systems->n_names,
+        bind_refuse(report, "systems.names", "lists %zu systems; the limit is %d", systems->n_names,
                     LIMIT_SYSTEMS);
     for (size_t i = 0; i < systems->n_names && i < LIMIT_SYSTEMS; i++)
         for (size_t j = 0; j < i; j++)
             if (strcmp(systems->names[i], systems->names[j]) == 0) {
-                bind_refuse(report, "systems.names", "'%s' is named twice", systems->names[i]);
+                bind_refuse(report, "systems.names", "'%s' is listed twice", systems->names[i]);
                 return;
             }
 }
@@ -118,17 +121,21 @@ static void check_systems(const struct bind_report *report, const Wafer__JobSpec
 
     if (systems) {
         if (systems->count < 1 || systems->count > LIMIT_SYSTEMS)
-            bind_refuse(report, "systems.count", "%" PRIu32 " systems: from 1 to %d",
-                        systems->count, LIMIT_SYSTEMS);
+            bind_refuse(report, "systems.count", "%u is out of range; use 1 to %d", systems->count,
+                        LIMIT_SYSTEMS);
         if (systems->has_min && (systems->min < 1 || systems->min > systems->count))
-            bind_refuse(report, "systems.min", "%" PRIu32 ": from 1 to the count, %" PRIu32,
-                        systems->min, systems->count);
+            bind_refuse(
+                report, "systems.min",
+                "%u must be between 1 and systems.count (%u); use --systems MIN..MAX to set both",
+                systems->min, systems->count);
         if (systems->memory && systems->memory->bytes > LIMIT_MEMORY_BYTES)
-            bind_refuse(report, "systems.memory", "is more than 2048 TiB");
+            bind_refuse(report, "systems.memory", "exceeds the limit of 2048 TiB");
         check_names(report, systems);
     }
     if (spec->array && job_array_parse(spec->array, &first, &last, &parallel) < 0)
-        bind_refuse(report, "array", "\"%.80s\" is not an array (0-31 or 0-31%%4; at most %d)",
+        bind_refuse(report, "array",
+                    "\"%.80s\" is not a valid array; use ascending indices such as 0-31, 1,3,5 or "
+                    "0-31:2%%4, with at most %d tasks",
                     spec->array, LIMIT_ARRAY_ELEMENTS);
 }
 
@@ -150,23 +157,25 @@ static void check_dependency(const struct bind_report *report, const Wafer__Depe
         }
     if (count != 1)
         bind_refuse(report, field,
-                    count ? "names more than one kind: one in each entry"
-                          : "wants afterok, afterany, afternotok or afterstart");
+                    count ? "has several dependency types; use one entry for each"
+                          : "requires afterok, afterany, afternotok or afterstart");
     else if (job_target_parse(named, &target) < 0 || !target.has_job || target.has_attempt)
-        bind_refuse(report, field, "\"%.80s\" is no job (7), array (7) or element of one (7_3)",
+        bind_refuse(report, field,
+                    "\"%.80s\" is not the ID of a job (7), an array (7) or an array task (7_3)",
                     named);
 }
 
 static void check_times(const struct bind_report *report, const Wafer__JobSpec *spec)
 {
     if (spec->n_after > LIMIT_DEPENDENCIES)
-        bind_refuse(report, "after", "%zu jobs: at most %d", spec->n_after, LIMIT_DEPENDENCIES);
+        bind_refuse(report, "after", "lists %zu jobs; the limit is %d", spec->n_after,
+                    LIMIT_DEPENDENCIES);
     for (size_t i = 0; i < spec->n_after; i++)
         check_dependency(report, spec->after[i], i);
     /* Of what clocks show somewhere the controller says it, who knows when that is. */
     if (spec->begin && spec->deadline && !spec->begin->zone && !spec->deadline->zone &&
         spec->begin->us >= spec->deadline->us)
-        bind_refuse(report, "begin", "is not before the deadline");
+        bind_refuse(report, "begin", "must be earlier than the deadline");
 }
 
 /* Whether the pool is there and takes the class of the job, the controller knows. */
@@ -198,12 +207,12 @@ static void check_model(const struct bind_report *report, const Wafer__ModelSpec
     check_positive(report, "workload.model.seq", model->has_seq, model->seq);
     check_count(report, "workload.model.params", model->params);
     if (!model->params && !(model->has_layers && model->has_hidden))
-        bind_refuse(report, "workload.model", "wants layers and hidden, or params");
+        bind_refuse(report, "workload.model", "requires layers and hidden, or params");
     else if (job_parameters(model) > PARAMETERS_MAX)
-        bind_refuse(report, "workload.model", "more than 1e15 parameters");
+        bind_refuse(report, "workload.model", "exceeds the limit of 1e15 parameters");
     if (model->has_heads && model->has_hidden && model->heads && model->hidden % model->heads)
         bind_refuse(report, "workload.model.heads",
-                    "%" PRIu32 " heads do not divide the hidden size, %" PRIu32, model->heads,
+                    "the number of heads (%u) must divide the hidden size (%u)", model->heads,
                     model->hidden);
 }
 
@@ -216,13 +225,13 @@ static void check_length(const struct bind_report *report, const Wafer__JobSpec 
     check_count(report, "workload.tokens", workload->tokens);
     if (!workload->steps == !workload->tokens) {
         bind_refuse(report, "workload",
-                    workload->steps ? "has both steps and tokens: one of them"
-                                    : "wants steps or tokens");
+                    workload->steps ? "set only one of steps and tokens"
+                                    : "requires steps or tokens");
         return;
     }
     job_terms(spec, &terms);
     if ((unsigned __int128)terms.batch * terms.seq * terms.max_steps > INT64_MAX)
-        bind_refuse(report, "workload", "more than 9e18 tokens");
+        bind_refuse(report, "workload", "exceeds the limit of 9e18 tokens");
 }
 
 /* Nobody gets so far, and sums of them do not overflow. */
@@ -230,18 +239,18 @@ static void check_reach(const struct bind_report *report, const char *key, uint6
                         uint64_t count)
 {
     if (first > INT64_MAX || count > INT64_MAX - first)
-        bind_refuse(report, key, "batches beyond 9e18");
+        bind_refuse(report, key, "batch numbers must not exceed 9e18");
 }
 
 /* Each attempt looks at all of them. */
 static void check_batches(const struct bind_report *report, const Wafer__InputSpec *input)
 {
     if (input->n_skip > LIMIT_BATCH_WINDOWS)
-        bind_refuse(report, "workload.input.skip", "%zu windows: at most %d", input->n_skip,
-                    LIMIT_BATCH_WINDOWS);
+        bind_refuse(report, "workload.input.skip", "lists %zu windows; the limit is %d",
+                    input->n_skip, LIMIT_BATCH_WINDOWS);
     if (input->n_bad > LIMIT_BATCH_WINDOWS)
-        bind_refuse(report, "workload.input.bad", "%zu batches: at most %d", input->n_bad,
-                    LIMIT_BATCH_WINDOWS);
+        bind_refuse(report, "workload.input.bad", "lists %zu batches; the limit is %d",
+                    input->n_bad, LIMIT_BATCH_WINDOWS);
     for (size_t i = 0; i < input->n_skip; i++) {
         check_positive(report, "workload.input.skip.count", true, input->skip[i]->count);
         check_reach(report, "workload.input.skip", input->skip[i]->first, input->skip[i]->count);
@@ -251,7 +260,7 @@ static void check_batches(const struct bind_report *report, const Wafer__InputSp
         check_reach(report, "workload.input.bad", bad->batch, 1);
         check_positive(report, "workload.input.bad.steps", bad->has_steps, bad->steps);
         if (bad->has_steps && bad->effect != WAFER__BAD_BATCH__EFFECT__spike)
-            bind_refuse(report, "workload.input.bad.steps", "only a spike heals");
+            bind_refuse(report, "workload.input.bad.steps", "applies only with 'effect: spike'");
     }
 }
 
@@ -262,7 +271,7 @@ static void check_workload(const struct bind_report *report, const Wafer__JobSpe
 
     if (!workload) {
         if (!spec->program)
-            bind_refuse(report, "workload", "missing, and it must be there (what to train)");
+            bind_refuse(report, "workload", "is required unless the job has a program");
         return;
     }
     check_model(report, workload->model);
@@ -271,21 +280,20 @@ static void check_workload(const struct bind_report *report, const Wafer__JobSpe
     for (size_t i = 0; i < workload->n_operators; i++)
         check_name(report, "workload.operators", workload->operators[i]);
     if (workload->batch == 0)
-        bind_refuse(report, "workload.batch", "0: at least 1 sequence a step");
+        bind_refuse(report, "workload.batch", "must be at least 1 sequence per step");
     else if (workload->batch < count)
         bind_refuse(report, "workload.batch",
-                    "%" PRIu32 " sequences a step do not reach %" PRIu32
-                    " systems: at least one each",
+                    "the batch size (%u) must be at least the number of systems (%u)",
                     workload->batch, count);
     if (!workload->input)
         return;
     check_batches(report, workload->input);
     if (workload->input->has_workers &&
         (workload->input->workers < 1 || workload->input->workers > LIMIT_INPUT_WORKERS))
-        bind_refuse(report, "workload.input.workers", "%" PRIu32 " workers: from 1 to %d",
+        bind_refuse(report, "workload.input.workers", "%u is out of range; use 1 to %d",
                     workload->input->workers, LIMIT_INPUT_WORKERS);
     if (workload->input->sequences_per_s && workload->input->sequences_per_s->micro <= 0)
-        bind_refuse(report, "workload.input.sequences_per_s", "more than 0");
+        bind_refuse(report, "workload.input.sequences_per_s", "must be greater than 0");
 }
 
 static void check_data(const struct bind_report *report, const Wafer__JobSpec *spec)
@@ -297,14 +305,14 @@ static void check_data(const struct bind_report *report, const Wafer__JobSpec *s
     for (size_t i = 0; data && i < data->n_inputs; i++) {
         const Wafer__DataInput *from = data->inputs[i];
         if (!*from->id)
-            bind_refuse(report, "data.inputs", "an input with an empty id");
+            bind_refuse(report, "data.inputs", "the id of an input must not be empty");
         check_positive(report, "data.inputs.shards", from->has_shards, from->shards);
         /* A shard is read by one worker, in order: more workers than shards would idle. */
         if (from->has_shards && from->shards && from->shards < workers)
-            bind_refuse(report, "data.inputs.shards",
-                        "%" PRIu32 " shards of %.80s do not feed %" PRIu32
-                        " input workers: at least one each",
-                        from->shards, from->id, workers);
+            bind_refuse(
+                report, "data.inputs.shards",
+                "%u shards of %.80s are too few for %u input workers; each worker needs a shard",
+                from->shards, from->id, workers);
     }
 }
 
@@ -320,14 +328,14 @@ static void check_quality(const struct bind_report *report, const Wafer__JobSpec
     if (!quality)
         return;
     if (!quality->metric)
-        bind_refuse(report, "quality", "wants a metric (eval_loss)");
+        bind_refuse(report, "quality", "requires a metric (eval_loss)");
     else if (strcmp(quality->metric, "eval_loss"))
-        bind_refuse(report, "quality.metric", "\"%.80s\" is not measured (eval_loss)",
+        bind_refuse(report, "quality.metric", "unknown metric \"%.80s\"; use eval_loss",
                     quality->metric);
     if (quality->every)
         check_count(report, "quality.every.steps", quality->every->steps);
     if (quality->has_direction && !quality->target)
-        bind_refuse(report, "quality.direction", "wants a target beside it");
+        bind_refuse(report, "quality.direction", "requires quality.target");
     if (quality->target && !is_evaluated(spec))
         bind_refuse(report, "quality.target", "eval_loss is measured only with quality.every");
 }
@@ -341,13 +349,14 @@ static void check_stop_when(const struct bind_report *report, const Wafer__JobSp
     bool is_evaluation = strcmp(when->metric, "eval_loss") == 0;
 
     if (!is_evaluation && strcmp(when->metric, "loss"))
-        bind_refuse(report, metric, "\"%.80s\" is not measured (loss, eval_loss)", when->metric);
+        bind_refuse(report, metric, "unknown metric \"%.80s\"; use loss or eval_loss",
+                    when->metric);
     else if (is_evaluation && !is_evaluated(spec))
         bind_refuse(report, metric, "eval_loss is measured only with quality.every");
     if (!when->below == !when->stalled_for)
         bind_refuse(report, field,
-                    when->below ? "has both below and stalled_for: one of them"
-                                : "wants below or stalled_for");
+                    when->below ? "set only one of below and stalled_for"
+                                : "requires below or stalled_for");
     if (when->stalled_for)
         check_count(report, steps, when->stalled_for->steps);
 }
@@ -358,7 +367,7 @@ static void check_stop(const struct bind_report *report, const Wafer__JobSpec *s
         return;
     check_count(report, "stop.max_steps", spec->stop->max_steps);
     if (spec->stop->max_cost && spec->stop->max_cost->micro == 0)
-        bind_refuse(report, "stop.max_cost", "more than 0");
+        bind_refuse(report, "stop.max_cost", "must be greater than 0");
     for (size_t i = 0; i < spec->stop->n_when; i++)
         check_stop_when(report, spec, i);
 }
@@ -369,7 +378,7 @@ static void check_cadence(const struct bind_report *report, const Wafer__Cadence
         return;
     bool is_auto = every->has_auto_ && every->auto_;
     if (is_auto == (every->steps || every->time))
-        bind_refuse(report, "checkpoint.every", "auto, a duration, or {steps, time}");
+        bind_refuse(report, "checkpoint.every", "must be auto, a duration, or {steps, time}");
     check_count(report, "checkpoint.every.steps", every->steps);
 }
 
@@ -388,7 +397,8 @@ static void check_checkpoint(const struct bind_report *report, const Wafer__JobS
     check_positive(report, "checkpoint.keep.best.n", true, keep->best->n);
     if (strcmp(keep->best->metric, "eval_loss"))
         bind_refuse(report, "checkpoint.keep.best.metric",
-                    "\"%.80s\" is not kept with a checkpoint (eval_loss)", keep->best->metric);
+                    "\"%.80s\" is not recorded with checkpoints; use eval_loss",
+                    keep->best->metric);
     else if (!is_evaluated(spec))
         bind_refuse(report, "checkpoint.keep.best.metric",
                     "eval_loss is measured only with quality.every");
@@ -407,8 +417,9 @@ static void check_resume(const struct bind_report *report, const Wafer__ResumeSp
     if (resume->init_from && checkpoint_target_parse(resume->init_from, &job, &step, &epoch) < 0)
         bind_refuse(report, "resume.init_from", "\"%.80s\" is not JOB@STEP", resume->init_from);
     if (resume->init_from && !is_auto)
-        bind_refuse(report, "resume",
-                    "has both from and init_from: resume a run, or begin one from its weights");
+        bind_refuse(
+            report, "resume",
+            "set only one of from (resume a run) and init_from (start a new run from its weights)");
 }
 
 static void check_retry(const struct bind_report *report, const Wafer__RetrySpec *retry)
@@ -419,10 +430,10 @@ static void check_retry(const struct bind_report *report, const Wafer__RetrySpec
         return;
     for (size_t i = 0; i < retry->n_never; i++)
         if (retry->never[i] == WAFER__CAUSE__NO_CAUSE)
-            bind_refuse(report, "retry.never", "NO_CAUSE is no cause");
+            bind_refuse(report, "retry.never", "NO_CAUSE is not a failure cause");
     job_terms(&(Wafer__JobSpec){ .retry = (Wafer__RetrySpec *)retry }, &terms);
     if (terms.backoff_first_us > terms.backoff_max_us)
-        bind_refuse(report, "retry.backoff", "first is longer than max");
+        bind_refuse(report, "retry.backoff", "first must not exceed max");
 }
 
 /* Whether the name is a webhook of the site, and the site allows the URL, the controller says. */
@@ -436,20 +447,22 @@ static void check_notify_rule(const struct bind_report *report, const Wafer__Job
     struct diag diag;
 
     if (rule->n_on == 0)
-        bind_refuse(report, on, "missing, and it must be there (FAILED, TIMEOUT ...)");
+        bind_refuse(report, on, "is required; list events such as FAILED or TIMEOUT");
     if (strcmp(rule->to, "project") == 0 && !spec->project)
         bind_refuse(report, to, "the job has no project");
     else if (!job_name_is_valid(rule->to) && !strstr(rule->to, "://"))
         bind_refuse(report, to,
-                    "\"%.80s\" is neither project, nor the name of a webhook, nor a URL", rule->to);
+                    "\"%.80s\" is not a valid recipient; use project, a webhook name or a URL",
+                    rule->to);
     else if (!job_name_is_valid(rule->to) && url_parse(rule->to, &url, &diag) < 0)
-        bind_refuse(report, to, "the URL cannot be used: %s", diag.text);
+        bind_refuse(report, to, "invalid URL: %s", diag.text);
 }
 
 static void check_notify(const struct bind_report *report, const Wafer__JobSpec *spec)
 {
     if (spec->n_notify > LIMIT_NOTIFY)
-        bind_refuse(report, "notify", "%zu rules: at most %d", spec->n_notify, LIMIT_NOTIFY);
+        bind_refuse(report, "notify", "lists %zu rules; the limit is %d", spec->n_notify,
+                    LIMIT_NOTIFY);
     for (size_t i = 0; i < spec->n_notify; i++)
         check_notify_rule(report, spec, i);
 }

@@ -80,19 +80,57 @@ int checkpoint_target_parse(const char *text, uint64_t *ret_job, uint64_t *ret_s
     return 0;
 }
 
+struct array {
+    uint64_t first, last, count, parallel;
+};
+
+/* Slurm's syntax, in ascending order: 1,3,8-15:2%4. `indices` may be NULL. */
+static int scan_array(const char *p, struct array *array, uint32_t *indices)
+{
+    for (;; p += 1 + strspn(p + 1, " ")) {
+        uint64_t first = 0, step = 1;
+        p = scan(p, array->count ? array->last + 1 : 0, UINT32_MAX - 1, &first);
+        uint64_t last = first;
+        if (p && *p == '-') {
+            p = scan(p + 1, first, UINT32_MAX - 1, &last);
+            if (p && *p == ':')
+                p = scan(p + 1, 1, UINT32_MAX, &step);
+        }
+        if (!p)
+            return -EINVAL;
+        uint64_t count = (last - first) / step + 1;
+        if (array->count + count > LIMIT_ARRAY_ELEMENTS)
+            return -EINVAL;
+        for (uint64_t i = 0; indices && i < count; i++)
+            *indices++ = (uint32_t)(first + i * step);
+        if (!array->count)
+            array->first = first;
+        array->last = first + (count - 1) * step;
+        array->count += count;
+        if (*p != ',')
+            break;
+    }
+    if (*p == '%')
+        p = scan(p + 1, 1, UINT32_MAX, &array->parallel);
+    return p && !*p ? 0 : -EINVAL;
+}
+
 int job_array_parse(const char *text, uint32_t *ret_first, uint32_t *ret_last,
                     uint32_t *ret_parallel)
 {
-    uint64_t first, last, parallel = 0;
-    const char *p = scan(text, 0, UINT32_MAX - 1, &first);
+    struct array array = { .count = 0 };
 
-    p = p && *p == '-' ? scan(p + 1, 0, UINT32_MAX - 1, &last) : NULL;
-    if (p && *p == '%')
-        p = scan(p + 1, 1, UINT32_MAX, &parallel);
-    if (!p || *p || last < first || last - first >= LIMIT_ARRAY_ELEMENTS)
+    if (scan_array(text, &array, NULL) < 0)
         return -EINVAL;
-    *ret_first = (uint32_t)first;
-    *ret_last = (uint32_t)last;
-    *ret_parallel = (uint32_t)parallel;
+    *ret_first = (uint32_t)array.first;
+    *ret_last = (uint32_t)array.last;
+    *ret_parallel = (uint32_t)array.parallel;
     return 0;
+}
+
+uint32_t job_array_indices(const char *text, uint32_t *ret)
+{
+    struct array array = { .count = 0 };
+
+    return scan_array(text, &array, ret) < 0 ? 0 : (uint32_t)array.count;
 }

@@ -121,6 +121,7 @@ void job_terms(const Wafer__JobSpec *spec, struct job_terms *ret)
     checkpoint_terms(spec->checkpoint, ret);
     retry_terms(spec->retry, ret);
     resume_terms(spec->resume, ret);
-    if (spec->array)
-        job_array_parse(spec->array, &ret->array_first, &ret->array_last, &ret->array_parallel);
+    if (spec->array && job_array_parse(spec->array, &ret->array_first, &ret->array_last,
+                                       &ret->array_parallel) == 0)
+        ret->array_size = job_array_indices(spec->array, NULL);
 }

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "model/bind_scalar.h"
 
 static int refuse(const char *what, const char *word, const ProtobufCEnumDescriptor *type,
                   struct diag *diag)
@@ -22,16 +23,14 @@ int label_parse(const char *text, Wafer__Label *ret, struct diag *diag)
     owned(free) char *words = text_copy(text);
     char *rest = words;
     const char *word = strsep(&rest, "+");
-    const ProtobufCEnumValue *value =
-        protobuf_c_enum_descriptor_get_value_by_name(&wafer__label__level__descriptor, word);
+    const ProtobufCEnumValue *value = scalar_find_enum(&wafer__label__level__descriptor, word);
     unsigned seen = 0;
 
     if (!value)
         return refuse("level", word, &wafer__label__level__descriptor, diag);
     int level = value->value;
     while ((word = strsep(&rest, "+"))) {
-        value =
-            protobuf_c_enum_descriptor_get_value_by_name(&wafer__label__category__descriptor, word);
+        value = scalar_find_enum(&wafer__label__category__descriptor, word);
         if (!value)
             return refuse("category", word, &wafer__label__category__descriptor, diag);
         if (seen & (1u << value->value))

@@ -2,6 +2,7 @@
 noinst_LIBRARIES += libmodel.a
 libmodel_a_SOURCES = \
   daemon/model/bind.h \
+  daemon/model/bind_anchors.c daemon/model/bind_anchors.h \
   daemon/model/bind_check.c \
   daemon/model/bind_differ.c \
   daemon/model/bind_error.c \
@@ -15,6 +16,7 @@ libmodel_a_SOURCES = \
   daemon/model/bind_read.c \
   daemon/model/bind_scalar.c daemon/model/bind_scalar.h \
   daemon/model/bind_schema.c \
+  daemon/model/bind_spelling.c daemon/model/bind_spelling.h \
   daemon/model/bind_text.c daemon/model/bind_text.h \
   daemon/model/bind_tree.c daemon/model/bind_tree.h \
   daemon/model/bind_yaml.c \
@@ -34,6 +36,7 @@ libmodel_a_SOURCES = \
   daemon/model/message_pack.c \
   daemon/model/program.c daemon/model/program.h \
   daemon/model/priority.c daemon/model/priority.h \
+  daemon/model/relative_time.h \
   daemon/model/request.c daemon/model/request.h \
   daemon/model/shape.c daemon/model/shape.h \
   daemon/model/url.c daemon/model/url.h \

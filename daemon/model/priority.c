@@ -6,7 +6,7 @@
 
 int priority_parse(const char *text, uint32_t *ret, struct diag *diag)
 {
-    if (text[0] != 'p' || text[1] < '0' || text[1] > '3' || text[2])
+    if ((text[0] != 'p' && text[0] != 'P') || text[1] < '0' || text[1] > '3' || text[2])
         return diag_fail(diag, -EINVAL, "\"%s\" is not a priority (p1, p2, p3; p0 for operators)",
                          text);
     *ret = (uint32_t)(text[1] - '0') * 100 + 99;

@@ -34,7 +34,7 @@ static int parse_ipv6(char host[static URL_HOST_SIZE], struct diag *diag)
 
     host[length - 1] = '\0';
     if (inet_pton(AF_INET6, host + 1, &address) != 1)
-        return diag_fail(diag, -EINVAL, "what is in brackets is no IPv6 address");
+        return diag_fail(diag, -EINVAL, "the brackets do not contain a valid IPv6 address");
     inet_ntop(AF_INET6, &address, shortest, sizeof(shortest));
     memcpy(host + 1, shortest, strlen(shortest) + 1);
     strcat(host, "]"); /* there is room: no form of an address is that long */
@@ -52,7 +52,8 @@ static int check_name(const char *host, struct diag *diag)
         size_t length = strcspn(label, ".");
         if (length < 1 || length > 63 || strspn(label, LETTERS DIGITS "-_") < length ||
             *label == '-' || label[length - 1] == '-')
-            return diag_fail(diag, -EINVAL, "the host is no name, IPv4 address or [IPv6 address]");
+            return diag_fail(diag, -EINVAL,
+                             "the host must be a name, an IPv4 address or an [IPv6 address]");
         if (!label[length])
             break;
     }
@@ -60,14 +61,14 @@ static int check_name(const char *host, struct diag *diag)
         return 0;
     if (inet_pton(AF_INET, host, &address) != 1 ||
         !inet_ntop(AF_INET, &address, form, sizeof(form)) || strcmp(form, host) != 0)
-        return diag_fail(diag, -EINVAL, "the host is no IPv4 address of four decimal numbers");
+        return diag_fail(diag, -EINVAL, "an IPv4 address must consist of four decimal numbers");
     return 0;
 }
 
 static int parse_host(const char *text, size_t length, struct url *ret, struct diag *diag)
 {
     if (length < 1 || length >= sizeof(ret->host))
-        return diag_fail(diag, -EINVAL, "it has no host, or one of more than 255 characters");
+        return diag_fail(diag, -EINVAL, "the host is missing or longer than 255 characters");
     memcpy(ret->host, text, length);
     ret->host[length] = '\0';
     lower(ret->host);
@@ -92,7 +93,7 @@ static int parse_port(const char *text, size_t length, struct url *ret, struct d
 static int parse_authority(const char *text, size_t length, struct url *ret, struct diag *diag)
 {
     if (memchr(text, '@', length))
-        return diag_fail(diag, -EINVAL, "it has a user name: leave out what is before the '@'");
+        return diag_fail(diag, -EINVAL, "a user name is not allowed; remove the part before '@'");
 
     const char *bracket = memchr(text, ']', length);
     size_t from = bracket ? (size_t)(bracket - text) : 0;
@@ -130,10 +131,11 @@ static int check_path(const char *path, struct diag *diag)
     while (path < end) {
         size_t length = strcspn(++path, "/?");
         if (is_dots(path, length))
-            return diag_fail(diag, -EINVAL, "its path has a segment of dots");
+            return diag_fail(diag, -EINVAL, "the path must not contain a segment of dots");
         for (size_t i = 0; i + 2 < length; i++)
             if (strncasecmp(path + i, "%2f", 3) == 0 || strncasecmp(path + i, "%5c", 3) == 0)
-                return diag_fail(diag, -EINVAL, "its path has a slash that is written as %%2f");
+                return diag_fail(diag, -EINVAL,
+                                 "the path must not contain an encoded slash (%%2f)");
         path += length;
     }
     return 0;
@@ -146,13 +148,13 @@ int url_parse(const char *text, struct url *ret, struct diag *diag)
     struct url url = { .is_https = strncasecmp(text, "https://", 8) == 0 };
 
     if (strlen(text) > LIMIT_URL_BYTES)
-        return diag_fail(diag, -EINVAL, "it is longer than %d bytes", LIMIT_URL_BYTES);
+        return diag_fail(diag, -EINVAL, "the URL is longer than %d bytes", LIMIT_URL_BYTES);
     for (const char *c = text; *c; c++)
         if (*c <= ' ' || *c > '~' || strchr("\\\"<>^`{|}#", *c))
             return diag_fail(diag, -EINVAL,
-                             "it has a character that no address has, or a '#' (write %%XX)");
+                             "the URL contains '#' or an invalid character; encode it as %%XX");
     if (!url.is_https && strncasecmp(text, "http://", 7) != 0)
-        return diag_fail(diag, -EINVAL, "it begins with neither https:// nor http://");
+        return diag_fail(diag, -EINVAL, "the URL must begin with https:// or http://");
 
     const char *authority = text + (url.is_https ? 8 : 7);
     size_t length = strcspn(authority, "/?");

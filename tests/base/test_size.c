@@ -32,15 +32,17 @@ static const struct {
     { "4096", -EINVAL, UNTOUCHED },
     { "1.5", -EINVAL, UNTOUCHED },
     { "12Q", -EINVAL, UNTOUCHED },
-    { "12k", -EINVAL, UNTOUCHED },
-    { "12kB", -EINVAL, UNTOUCHED },
-    { "12 G", -EINVAL, UNTOUCHED },
+    { "12k", 0, MIB },
+    { "80Gi", 0, 81920 * MIB },
+    { "80 GB", 0, 76294 * MIB },
+    { "12kB", 0, MIB },
+    { "12 G", 0, 12288 * MIB },
     { "12GiBs", -EINVAL, UNTOUCHED },
-    { "12B", -EINVAL, UNTOUCHED },
+    { "12B", 0, MIB },
     { "G", -EINVAL, UNTOUCHED },
     { "", -EINVAL, UNTOUCHED },
     { "1e3G", -EINVAL, UNTOUCHED },
-    { "012G", -EINVAL, UNTOUCHED },
+    { "012G", 0, 12288 * MIB },
     { "+1G", -EINVAL, UNTOUCHED },
     { "0", -ERANGE, UNTOUCHED },
     { "0G", -ERANGE, UNTOUCHED },
@@ -64,10 +66,11 @@ END_TEST
 static const struct {
     const char *text, *says;
 } remedies[] = {
-    { "4096", "4096: a bare number is not a size (4096M? 4096G?)" },
-    { "12Q", "\"12Q\": Q is not a unit (K M G T: powers of 1024; KB MB GB TB: of 1000)" },
-    { "much", "\"much\" is not a size (like 512M, 1.5T, 200GB)" },
-    { "-1G", "-1G: a size is more than 0" },
+    { "4096", "4096 needs a unit, such as 4096M or 4096G" },
+    { "12Q", "\"12Q\": unknown unit Q; use K, M, G, T (powers of 1024) or KB, MB, GB, TB (powers "
+             "of 1000)" },
+    { "much", "\"much\" is not a size; use a form such as 512M, 1.5T or 200GB" },
+    { "-1G", "-1G: a size must be greater than 0" },
 };
 
 START_TEST(a_refused_size_comes_with_its_remedy)

@@ -37,7 +37,7 @@ static const struct {
     { "2026-02-01T08:00.5Z", -EINVAL, UNTOUCHED },
     { "2026-03-29T02:30 Europe/Berlin", -EINVAL, UNTOUCHED },
     { "2026-03-29T02:30:00 Europe/Berlin", -EINVAL, UNTOUCHED },
-    { "2026-02-01 08:00:00Z", -EINVAL, UNTOUCHED },
+    { "2026-02-01 08:00:00Z", 0, 1769932800000000 },
     { "2026-02-30T08:00:00Z", -EINVAL, UNTOUCHED },
     { "2023-02-29T08:00:00Z", -EINVAL, UNTOUCHED },
     { "2100-02-29T08:00:00Z", -EINVAL, UNTOUCHED },
@@ -48,9 +48,9 @@ static const struct {
     { "2026-02-01T08:60:00Z", -EINVAL, UNTOUCHED },
     { "2026-02-01T08:00:60Z", -EINVAL, UNTOUCHED },
     { "2026-02-01T08:00:00+24:00", -EINVAL, UNTOUCHED },
-    { "2026-02-01T08:00:00+0100", -EINVAL, UNTOUCHED },
+    { "2026-02-01T08:00:00+0100", 0, 1769929200000000 },
     { "2026-02-01T08:00:00.Z", -EINVAL, UNTOUCHED },
-    { "2026-02-01T08:00:00.1234567Z", -EINVAL, UNTOUCHED },
+    { "2026-02-01T08:00:00.1234567Z", 0, 1769932800123456 },
     { "2026-02-01T08:00:00Zulu", -EINVAL, UNTOUCHED },
     { "26-02-01T08:00:00Z", -EINVAL, UNTOUCHED },
     { "tomorrow", -EINVAL, UNTOUCHED },
@@ -73,7 +73,7 @@ static const struct {
 } remedies[] = {
     { "2026-03-29T02:30 Europe/Berlin", "write the offset" },
     { "2026-02-01T08:00:00", "no offset" },
-    { "2026-02-30T08:00:00Z", "no date" },
+    { "2026-02-30T08:00:00Z", "not a valid date" },
     { "tomorrow", "like 2026-02-01T08:00:00+01:00" },
 };
 

@@ -101,7 +101,7 @@ exits 78 && err_has ".wafer.yaml:3:1: tiemout: " && err_has "timeout"
 ok "so is an unknown key, with the nearest"
 file .wafer.yaml 'timeout: 90'
 alone ls
-exits 78 && err_has "a bare number is not a duration"
+exits 78 && err_has "needs a unit"
 ok "and a value of the wrong type"
 printf 'apiVersion: wafer/v2\nkind: Job\n' >.wafer.yaml
 alone ls

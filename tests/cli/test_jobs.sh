@@ -95,7 +95,7 @@ ok "a file that is not UTF-8 is refused, with the byte and its offset (B28)"
     printf 'program: {command: [train], env: {BIG: "%0200000d"}}\n' 0
 } >"$folder/environment.yaml"
 alone submit "$folder/environment.yaml"
-exits 65 && err_has "program.env.BIG: 200000 bytes: more than the 131072"
+exits 65 && err_has "program.env.BIG: the string has 200000 bytes; the limit is 131072"
 ok "a variable that no exec would take is refused by its name (B38)"
 
 cat >"$folder/again" <<'END'

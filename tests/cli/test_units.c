@@ -2,6 +2,11 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/decimal.h"
+#include "base/duration.h"
+#include "base/random.h"
+#include "base/size.h"
+#include "base/timestamp.h"
 #include "cli/text/units.h"
 #include "tap.h"
 
@@ -74,6 +79,36 @@ START_TEST(times_carry_their_offset)
 }
 END_TEST
 
+START_TEST(every_printed_value_is_valid_input)
+{
+    struct random random;
+
+    random_init(&random, 1);
+    for (int i = 0; i < 5000; i++) {
+        int64_t value = 1 + (int64_t)random_below(&random, UINT64_C(1) << i % 63), back;
+        int64_t seconds = 1 + value % 3000000000, us = seconds * SECOND_US;
+        char money[MONEY_TEXT_SIZE], currency[CURRENCY_TEXT_SIZE];
+        uint64_t count;
+
+        ck_assert(duration_parse(units_seconds(seconds).text, &back, NULL) == 0 && back == us);
+        ck_assert(timestamp_parse(units_time(us, i % 2).text, &back, NULL) == 0 && back == us);
+        ck_assert(count_parse(units_grouped((uint64_t)value).text, &count, NULL) == 0 &&
+                  count == (uint64_t)value);
+        ck_assert(decimal_parse(units_decimal(seconds, 6).text, &back, NULL) == 0 &&
+                  back == seconds);
+        money_format(value, "EUR", money);
+        ck_assert(money_parse(money, &back, currency, NULL) == 0 && back == value);
+        /* These are rounded when printed. */
+        ck_assert(duration_parse(units_ago(seconds).text, &back, NULL) == 0 && back <= us &&
+                  back > us / 2);
+        ck_assert(count_parse(units_count((uint64_t)value).text, &count, NULL) == 0 &&
+                  (uint64_t)value - count <= count / 10);
+        ck_assert(size_parse_exact(units_bytes(value).text, &back, NULL) == 0 &&
+                  llabs(back - value) <= value / 19);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("units");
@@ -85,6 +120,7 @@ int main(void)
                         sizeof(durations) / sizeof(durations[0]));
     tcase_add_test(tcase, sizes_and_decimals);
     tcase_add_test(tcase, times_carry_their_offset);
+    tcase_add_test(tcase, every_printed_value_is_valid_input);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -49,9 +49,9 @@ exits 64 && err_has '"logs are text"' && err_has "leave out '-o json'" && WAFER_
 ok "logs are not JSON, but who always wants JSON may read them"
 refused 64 "wafer: logs: --attempt: '0' is no attempt: 1, 2, ... or all" logs 7 --attempt 0
 alone system fault s0 melt
-exits 64 && err_has "'melt' is no fault; there are crash, hang, slow"
+exits 64 && err_has "unknown fault 'melt'; use one of crash, hang, slow"
 ok "a fault that there is not is refused with those that there are"
-refused 64 "wafer: system fault: slow=VALUE: how many times as long a step takes, from 1 to 1000" \
+refused 64 "wafer: system fault: slow=VALUE: the slowdown factor of a step, from 1 to 1000" \
     system fault s0 slow=0.5
 refused 64 "wafer: submit: --systems: '2..' is no number like 4 or 2..4" submit - --systems 2..
 refused 64 "wafer: resume: --systems: a job needs at least one" resume 7 --systems 0
@@ -65,8 +65,8 @@ alone wait 7 --timeout 90
 exits 64 && err_has "--timeout" && err_has "90m"
 ok "a duration without a unit is refused with one that would do"
 
-alone wait 7 --timeout 100ms
-exits 64 && err_has "its units are d, h, m and s"
+alone wait 7 --timeout 100steps
+exits 64 && err_has "is not a duration"
 ok "a unit that is not there is not taken for one that is"
 
 WAFER_OUTPUT=xml alone ls

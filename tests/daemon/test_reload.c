@@ -256,14 +256,14 @@ START_TEST(bad_rules_are_refused_with_the_field)
     static const struct {
         const char *rules, *says;
     } bad[] = {
-        { "depth: 0\n", "depth: it must be at least 1" },
-        { "preempt: {by: p3, of: p1}\n", "preempt: by must be more urgent than of" },
-        { "weights: {age: 1000001}\n", "weights: at most 1000000 each" },
+        { "depth: 0\n", "depth: must be at least 1" },
+        { "preempt: {by: p3, of: p1}\n", "preempt: preempt.by must be a higher" },
+        { "weights: {age: 1000001}\n", "weights: each weight must be at most 1000000" },
         { "shares: [{shares: 0}]\n", "shares[0]: shares must be at least 1" },
-        { "shares: [{uid: 1, user: root, shares: 1}]\n", "shares[0]: has both uid and user" },
+        { "shares: [{uid: 1, user: root, shares: 1}]\n", "shares[0]: set only one of uid and user" },
         { "shares: [{user: nobody-of-that-name, shares: 1}]\n", "user \"nobody-of-that-name\"" },
         { "shares: [{project: a, shares: 1}, {project: a, shares: 2}]\n",
-          "shares[1]: is there twice" },
+          "shares[1]: duplicates an earlier entry" },
     };
 
     for (size_t i = 0; i < ELEMENTS(bad); i++) {
@@ -341,12 +341,13 @@ START_TEST(bad_recovery_is_refused_with_the_field)
         const char *rules, *says;
     } bad[] = {
         { "failures: {data: {backoff: {first: 2m, max: 1m}}}\n", "failures.data.backoff: first" },
-        { "launch: {backoff: {first: 2m}}\n", "launch.backoff: first is longer than max" },
-        { "checkpoints: {min: 5h}\n", "checkpoints: min is longer than max" },
-        { "quarantine: {after: [{failures: 17, within: 1h}]}\n", "after[0].failures: it must be" },
-        { "quarantine: {max: 1m}\n", "quarantine: first is longer than max" },
+        { "launch: {backoff: {first: 2m}}\n", "launch.backoff: first must not exceed max" },
+        { "checkpoints: {min: 5h}\n", "checkpoints: min must not exceed max" },
+        { "quarantine: {after: [{failures: 17, within: 1h}]}\n", "after[0].failures: must be" },
+        { "quarantine: {max: 1m}\n", "quarantine: first must not exceed max" },
         { "failures: {divergence: {backoff: {first: 1m}}}\n",
-          "failures.divergence.backoff: nothing waits after a divergence" },
+          "failures.divergence.backoff: backoff does not apply after a divergence; remove this "
+          "key" },
     };
 
     for (size_t i = 0; i < ELEMENTS(bad); i++) {

@@ -88,35 +88,34 @@ static const struct {
 } mistakes[] = {
     { "pools: []\n", ":8:" },
     { "pools: [{name: wafer, platform: cs3}, {name: wafer, platform: cs3}]\n",
-      "pool \"wafer\" is there twice" },
-    { "pools: [{name: ../x, platform: cs3}]\n", "\"../x\" is not a name" },
-    { "pools: [{name: a b, platform: cs3}]\n", "\"a b\" is not a name" },
-    { "pools: [{name: wafer, platform: ../cs3}]\n", "\"../cs3\" is not a name" },
-    { "pools: [{name: wafer, platform: cs9}]\n", "/cs9.yaml: it cannot be read: No such file" },
-    { "pools: [{name: wafer, platform: odd}]\n", "/odd.yaml:3:7: name: \"even\" is not the name" },
+      "pool \"wafer\" is defined twice" },
+    { "pools: [{name: ../x, platform: cs3}]\n", "\"../x\" is not a valid name" },
+    { "pools: [{name: a b, platform: cs3}]\n", "\"a b\" is not a valid name" },
+    { "pools: [{name: wafer, platform: ../cs3}]\n", "\"../cs3\" is not a valid name" },
+    { "pools: [{name: wafer, platform: cs9}]\n", "/cs9.yaml does not exist" },
+    { "pools: [{name: wafer, platform: odd}]\n", "/odd.yaml:3:7: name: \"even\" must match" },
     { "pools: [{name: wafer, platform: cs3}, {name: gpu, platform: usd}]\n",
-      "price_per_hour: it is in USD, but the pool before is paid for in EUR" },
-    { "pools: [{name: wafer, platform: cs3}]\nspeed: 0\n", ":9:8: speed: 0 is not from 1" },
-    { "pools: [{name: wafer, platform: cs3}]\nspeed: 100001\n", "speed: 100001 is not from 1" },
+      "price_per_hour: the currency is USD, but other pools use EUR" },
+    { "pools: [{name: wafer, platform: cs3}]\nspeed: 0\n", ":9:8: speed: 0 is out of range" },
+    { "pools: [{name: wafer, platform: cs3}]\nspeed: 100001\n", "speed: 100001 is out of range" },
     { "pools: [{name: wafer, platform: cs3}]\nlease: 10ms\n", ":9:8: lease: " },
-    { "pools: [{name: wafer, platform: cs3}]\nlease: 11m\n", "from 1s to 10m" },
+    { "pools: [{name: wafer, platform: cs3}]\nlease: 11m\n", "between 1s and 10m" },
     { "pools: [{name: wafer, platform: cs3}]\nsnapshot_every: 1\n", "at least 1000 records" },
     { "pools: [{name: wafer, platform: cs3}]\npoools: 1\n", "pools" },
     { POOLS "webhooks: [{name: 'a b', url: 'https://h'}]\n", ":9:" },
     { POOLS "webhooks: [{name: project, url: 'https://h'}]\n", "webhooks[0].name: \"project\"" },
     { POOLS "webhooks: [{name: a, url: 'https://h'}, {name: a, url: 'https://g'}]\n",
-      "webhook \"a\" is there twice" },
-    { POOLS "webhooks: [{name: a, url: 'https://u:p@h'}]\n",
-      "webhooks[0].url: it has a user name" },
+      "webhook \"a\" is defined twice" },
+    { POOLS "webhooks: [{name: a, url: 'https://u:p@h'}]\n", "webhooks[0].url: a user name" },
     { POOLS "webhooks: [{name: a, url: 'https://h', on: [ENDED]}]\n", "webhooks[0].on" },
     { POOLS "webhooks: [{name: a, url: 'https://h', secret: ../x}]\n",
-      "webhooks[0].secret: it is neither" },
+      "webhooks[0].secret: must be a credential" },
     { POOLS "webhooks: [{name: a, url: 'https://h', secret: /nowhere/at/all}]\n",
       "/nowhere/at/all cannot be read: No such file" },
     { POOLS "webhooks: [{name: a, url: 'https://h', secret: /dev/null}]\n",
       "/dev/null is not a regular file" },
-    { POOLS "notify_allow: ['https://h', 'ftp://h']\n", "notify_allow[1]: it begins with neither" },
-    { POOLS "notify_allow: ['https://h/?x']\n", "notify_allow[0]: it has a query" },
+    { POOLS "notify_allow: ['https://h', 'ftp://h']\n", "notify_allow[1]: the URL must begin" },
+    { POOLS "notify_allow: ['https://h/?x']\n", "notify_allow[0]: must not contain a query" },
 };
 
 START_TEST(a_mistake_in_the_site_file_is_named_with_its_place)
@@ -138,10 +137,10 @@ static const struct {
 } secrets[] = {
     { "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0600, NULL },
     { "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0400, NULL },
-    { "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0640, "its mode must be 0600" },
-    { "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0604, "its mode must be 0600" },
-    { "", 0600, "begins with whsec_" },
-    { "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0600, "begins with whsec_" },
+    { "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0640, "set its mode to 0600" },
+    { "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0604, "set its mode to 0600" },
+    { "", 0600, "whsec_" },
+    { "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n", 0600, "whsec_" },
 };
 
 static void check_secret(const char *secret, const char *said)
@@ -200,7 +199,7 @@ START_TEST(all_mistakes_are_told_in_one_run)
     ck_assert_ptr_nonnull(strstr(said, "site.yaml:2:7: kind: "));
     ck_assert_ptr_nonnull(strstr(said, "site.yaml:3:12: state_dir: \"s\" is not an absolute path"));
     ck_assert_ptr_nonnull(strstr(said, "site.yaml:6:15: agent_socket: "));
-    ck_assert_ptr_nonnull(strstr(said, "pools: there must be at least one"));
+    ck_assert_ptr_nonnull(strstr(said, "pools: requires at least one"));
     free(said);
 }
 END_TEST

@@ -98,13 +98,13 @@ sed "s,^state_dir: .*,state_dir: $dir/not/there," "$dir/nowhere.yaml" >"$dir/now
 ends 0 '^waferd [0-9]' 'the version is told' --version
 ends 0 '--check-config' 'help is given' --help
 ends 64 'did you mean --config' 'an unknown option is a usage error with the nearest' --confg
-ends 78 'cannot be read: No such file' 'a site file that is missing is named' --config "$dir/none.yaml"
+ends 78 'cannot read the file: No such file' 'a site file that is missing is named' --config "$dir/none.yaml"
 ends 0 '' 'a good site file is found good' --config "$dir/good.yaml" --check-config
 [ ! -e "$dir/good" ]
 ok $? 'checking it creates nothing'
 ends 78 'slow.yaml:9:8: speed: ' 'a mistake is named with its place' --check-config --config "$dir/slow.yaml"
 ends 78 'slow.yaml:9:8: speed: ' 'and is no less one when starting' --config "$dir/slow.yaml"
-ends 78 'cs9.yaml: it cannot be read' 'a platform file that is missing is named' --config "$dir/unknown.yaml"
+ends 78 'cs9.yaml does not exist' 'a platform file that is missing is named' --config "$dir/unknown.yaml"
 ends 78 'at most 107 fit' 'a socket path that is too long says how long it may be' --config "$dir/long.yaml"
 mkdir "$dir/$(printf '%0120d' 0)"
 ends 73 'at most 107 fit' 'and one below --dev is a directory that cannot be used' --dev "$dir/$(printf '%0120d' 0)"
@@ -126,7 +126,7 @@ shares: [{user: left-last-year, shares: 2}, {user: left-before, shares: 2}]
 quotas: [{user: left-last-year, systems: 1}, {user: left-before, systems: 1}]
 EOF
 site left "policies_dir: $dir/policies" >"$dir/left.yaml"
-ends 78 'roles.yaml:5:.* user "left-last-year": there is none' \
+ends 78 'roles.yaml:5:.* user "left-last-year": not found' \
     'a user who is gone is a mistake in the rules' --check-config --config "$dir/left.yaml"
 start left
 ok $? 'and does not prevent a start'

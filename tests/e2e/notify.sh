@@ -188,7 +188,7 @@ fi
 chmod 644 "$folder/secret"
 run_waferd() { "$top_builddir/waferd" --config "$site" "$@" >"$folder/out" 2>"$folder/err"; }
 run_waferd --check-config
-[ $? -eq 78 ] && err_has 'webhooks[0].secret' && err_has 'its mode must be 0600'
+[ $? -eq 78 ] && err_has 'webhooks[0].secret' && err_has 'set its mode to 0600'
 ok 'a secret that others may read is refused'
 sed -i "s,secret: $folder/secret,secret: ops-hook," "$site"
 run_waferd

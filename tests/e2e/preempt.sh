@@ -18,7 +18,7 @@ rules() { # rules SERIAL LINE
 
 rules 1 'preempt: {by: p3, of: p1}'
 "$top_builddir/waferd" --config "$folder/site.yaml" --check-config >"$folder/out" 2>&1
-[ $? -eq 78 ] && out_has 'by must be more urgent than of'
+[ $? -eq 78 ] && out_has 'must be a higher priority'
 ok 'rules the wrong way round are refused'
 rules 1 ''
 site_begin

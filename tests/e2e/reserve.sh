@@ -18,7 +18,7 @@ speed=600
 begin dev
 job "$folder/long.yaml" 100000000
 job "$folder/short.yaml" 100
-run 65 resv new m --start 2020-02-30T08:00 --zone Europe/Berlin --for 1h && err_has 'no date and time of the calendar' &&
+run 65 resv new m --start 2020-02-30T08:00 --zone Europe/Berlin --for 1h && err_has 'not a valid date' &&
     run 65 resv new m --start 2020-01-01T08:00 --zone Europe/Berlin --for 1h && err_has 'is in the past' &&
     run 65 resv new m --start 2030-01-01T08:00 --zone Europe/Atlantis --for 1h && err_has 'is not known here' &&
     run 65 resv new m --start 2030-01-01T08:00 --zone ../../etc/passwd --for 1h && err_has 'is no name' &&

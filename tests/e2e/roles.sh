@@ -180,7 +180,7 @@ kill -HUP "$daemon" && within 5 grep -q 'serial: 1 is not above 1' "$folder/wafe
 ok 'other rules under the same serial: the old ones go on'
 rules 2 "{role: engineer, uids: [4999]}" >"$folder/policies/roles.yaml"
 chmod 666 "$folder/policies/roles.yaml"
-kill -HUP "$daemon" && within 5 grep -q 'others may write it' "$folder/waferd.log" && as 4999 77 system ls
+kill -HUP "$daemon" && within 5 grep -q 'writable by other users' "$folder/waferd.log" && as 4999 77 system ls
 ok 'rules that anybody can write: the old ones go on'
 chmod 644 "$folder/policies/roles.yaml"
 kill -HUP "$daemon" && within 5 as 4999 0 system ls

@@ -41,7 +41,7 @@ run 0 submit -q --begin '2035-01-15T08:00 Europe/Berlin' "$folder/short.yaml" &&
     run 0 show --spec "$early" && out_has '2035-01-15T07:00:00Z' && run 0 cancel --now "$early"
 ok 'a job begins at a time that clocks show in a zone'
 run 65 submit --deadline '2035-03-25T02:30 Europe/Berlin' "$folder/short.yaml" &&
-    err_has 'deadline: clocks in Europe/Berlin show 2035-03-25T02:30:00 never' && err_has '2035-03-25T01:30:00Z or 2035-03-25T00:30:00Z' &&
+    err_has 'deadline: in Europe/Berlin, 2035-03-25T02:30:00 does not exist' && err_has '2035-03-25T01:30:00Z or 2035-03-25T00:30:00Z' &&
     run 65 plan --begin '2035-10-28T02:30 Europe/Berlin' "$folder/short.yaml" && err_has twice &&
     run 65 submit --begin '2035-10-28T02:30 Europe/Berlinn' "$folder/short.yaml" && err_has 'zone Europe/Berlinn is not known here'
 ok 'one that they never show, or twice, is refused with both readings'

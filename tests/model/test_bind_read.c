@@ -37,104 +37,91 @@ static const struct {
     /* keys */
     { HEAD "limt: 90m\n", "4:1: limt: unknown key: did you mean limit?\n" },
     { HEAD "layers: 3\n", "4:1: layers: unknown key here: did you mean workload.model.layers?\n" },
-    { HEAD "walltime: 3\n", "4:1: walltime: unknown key\n" },
+    { HEAD "walltime: 3\n", "4:1: walltime: unknown key: did you mean limit?\n" },
     { HEAD "systems: {count: 1, most: 2}\n", "4:21: systems.most: unknown key\n" },
     { HEAD "limit: 1m\nlimit: 2m\n", "5:1: duplicate key \"limit\" (first at 4:1)\n" },
     { HEAD "labels: {a: b, c: d, a: e}\n", "4:22: duplicate key \"a\" (first at 4:10)\n" },
-    { HEAD "? [a]\n: b\n", "4:3: a key is a plain word, not a list or mapping\n" },
-    { HEAD "? {a: b}\n: b\n", "4:3: a key is a plain word, not a list or mapping\n" },
-    { HEAD "<<: {limit: 1m}\n", "4:1: merge keys (<<) are not read here: write the keys out\n" },
-    { HEAD "\"a\\0b\": 1\n", "4:1: a key holds a NUL character\n" },
+    { HEAD "? [a]\n: b\n", "4:3: a key must be a string, not a list or mapping\n" },
+    { HEAD "? {a: b}\n: b\n", "4:3: a key must be a string, not a list or mapping\n" },
+    { HEAD "\"a\\0b\": 1\n", "4:1: a key must not contain a NUL character\n" },
     { "apiVersion: wafer/v1\nkind: Pool\nhosts: []\nname: {a: b}\n",
-      "2:7: kind: a Pool file, where a Job file is wanted\n" },
-    { "kind: Job\nname: n\n", "1:1: apiVersion: missing, and it must be there (wafer/v1)\n" },
-    { "apiVersion: null\nkind: Job\nname: n\n",
-      "1:1: apiVersion: missing, and it must be there (wafer/v1)\n" },
-    { HEAD "workload:\n  steps: 5\n",
-      "4:1: workload.model: missing, and it must be there (a mapping)\n"
-      "4:1: workload.batch: missing, and it must be there (a whole number)\n" },
+      "2:7: kind: found a Pool file, expected a Job file\n" },
+    { "kind: Job\nname: n\n", "1:1: apiVersion: is required (wafer/v1)\n" },
+    { "apiVersion: null\nkind: Job\nname: n\n", "1:1: apiVersion: is required (wafer/v1)\n" },
+    { HEAD "workload:\n  steps: 5\n", "4:1: workload.model: is required (a mapping)\n4:1: "
+                                      "workload.batch: is required (an integer)\n" },
 
     /* types */
-    { HEAD "limit: 90\n", "4:8: limit: 90: a bare number is not a duration (90m? 90s?)\n" },
-    { HEAD "limit: [90m]\n", "4:8: limit: a list where a duration like 90m is wanted\n" },
-    { HEAD "limit: {m: 90}\n", "4:8: limit: a mapping where a duration like 90m is wanted\n" },
-    { HEAD "systems: 4\n",
-      "4:10: systems: a single value where a mapping of keys is wanted, like {count: ...}\n" },
+    { HEAD "limit: 90\n", "4:8: limit: 90 needs a unit: 90m for minutes or 90s for seconds\n" },
+    { HEAD "limit: [90m]\n", "4:8: limit: found a list, expected a duration like 90m\n" },
+    { HEAD "limit: {m: 90}\n", "4:8: limit: found a mapping, expected a duration like 90m\n" },
     { HEAD "systems: [4]\n",
-      "4:10: systems: a list where a mapping of keys is wanted, like {count: ...}\n" },
-    { HEAD "systems: {count: four}\n", "4:18: systems.count: \"four\" is not a whole number\n" },
-    { HEAD "systems: {count: 0x4}\n", "4:18: systems.count: \"0x4\" is not a whole number\n" },
-    { HEAD "systems: {count: 04}\n", "4:18: systems.count: \"04\" is not a whole number\n" },
-    { HEAD "systems: {count: 4.0}\n", "4:18: systems.count: \"4.0\" is not a whole number\n" },
-    { HEAD "systems: {count: 1e1}\n", "4:18: systems.count: \"1e1\" is not a whole number\n" },
-    { HEAD "systems: {count: -1}\n", "4:18: systems.count: \"-1\" is not a whole number\n" },
+      "4:10: systems: found a list, expected a mapping such as {count: ...}\n" },
+    { HEAD "systems: {count: four}\n", "4:18: systems.count: \"four\" is not a valid integer\n" },
+    { HEAD "systems: {count: 0x4}\n", "4:18: systems.count: \"0x4\" is not a valid integer\n" },
+    { HEAD "systems: {count: 04}\n", "4:18: systems.count: \"04\" is not a valid integer\n" },
+    { HEAD "systems: {count: -1}\n", "4:18: systems.count: \"-1\" is not a valid integer\n" },
     { HEAD "systems: {count: 4294967296}\n",
       "4:18: systems.count: 4294967296 is too large (at most 4294967295)\n" },
-    { HEAD "labels: [a]\n", "4:9: labels: a list where a mapping of texts is wanted\n" },
-    { HEAD "labels: {a: [b], c: null}\n", "4:13: labels.a: a list where a text is wanted\n" },
-    { HEAD "title: {a: b}\n", "4:8: title: a mapping where a text is wanted\n" },
-    { HEAD "title:\n", "4:7: title: has no value (null leaves it unset, \"\" is empty)\n" },
+    { HEAD "labels: [a]\n", "4:9: labels: found a list, expected a mapping of strings\n" },
+    { HEAD "labels: {a: [b], c: null}\n", "4:13: labels.a: found a list, expected a string\n" },
+    { HEAD "title: {a: b}\n", "4:8: title: found a mapping, expected a string\n" },
+    { HEAD "title:\n",
+      "4:7: title: has no value; write null to leave it unset, or \"\" for an empty string\n" },
     { HEAD "after: {afterok: 3}\n",
-      "4:8: after: a mapping where a list is wanted (write [...])\n" },
-    { HEAD "after: [{afterok: 3}, null]\n", "4:23: after[1]: null in a list: leave it out\n" },
-    { HEAD "after: [{afterok: [x]}]\n", "4:19: after[0].afterok: a list where a text is wanted\n" },
-    { HEAD "checkpoint: {on_stop: yes}\n",
-      "4:23: checkpoint.on_stop: \"yes\" is neither true nor false\n" },
-    { HEAD "run_class: Pilot\n", "4:12: run_class: \"Pilot\" is unknown: did you mean pilot?\n" },
+      "4:8: after: found a mapping, expected a list such as [a, b]\n" },
+    { HEAD "after: [{afterok: 3}, null]\n",
+      "4:23: after[1]: a list must not contain null; remove the element\n" },
+    { HEAD "after: [{afterok: [x]}]\n",
+      "4:19: after[0].afterok: found a list, expected a string\n" },
     { HEAD "run_class: test\n",
       "4:12: run_class: \"test\" is not one of experiment, benchmark, pilot, production\n" },
     { HEAD "retry: {never: [COMPLIE]}\n",
       "4:17: retry.never[0]: \"COMPLIE\" is unknown: did you mean COMPILE?\n" },
     { HEAD "priority: 2\n",
       "4:11: priority: \"2\" is not a priority (p1, p2, p3; p0 for operators)\n" },
-    { HEAD "begin: 2026-03-29T02:30\n", "4:8: begin: \"2026-03-29T02:30\" has no offset from UTC, "
-                                        "and no zone (end it in Z, +01:00, or "
-                                        "a name like Europe/Berlin)\n" },
+    { HEAD "begin: 2026-03-29T02:30\n",
+      "4:8: begin: \"2026-03-29T02:30\" has no time zone; append Z, an offset such as +01:00, or a "
+      "name such as Europe/Berlin\n" },
     { HEAD "begin: 2026-03-29T02:30Z Europe/Berlin\n",
-      "4:8: begin: \"2026-03-29T02:30Z\" is no time of a clock on the wall (like "
-      "2026-02-01T08:00)\n" },
+      "4:8: begin: \"2026-03-29T02:30Z\" is not a local time; use a form like 2026-02-01T08:00\n" },
     { HEAD "stop: {max_cost: 900}\n",
-      "4:18: stop.max_cost: \"900\" is not an amount of money (like 900.00 EUR)\n" },
-    { HEAD "stop: {max_steps: 1.5}\n", "4:19: stop.max_steps: 1.5: not a whole number\n" },
+      "4:18: stop.max_cost: \"900\" is not an amount of money; use a form such as 900.00 EUR\n" },
+    { HEAD "stop: {max_steps: 1.5}\n", "4:19: stop.max_steps: 1.5: not an integer\n" },
     { HEAD "quality: {target: low}\n",
-      "4:19: quality.target: \"low\" is not a number (like 2.30)\n" },
+      "4:19: quality.target: \"low\" is not a number; use a form such as 2.30\n" },
     { HEAD "checkpoint: {every: 1000}\n",
-      "4:21: checkpoint.every: 1000: a bare number is not a duration (1000m? 1000s?)\n" },
+      "4:21: checkpoint.every: 1000 needs a unit: 1000m for minutes or 1000s for seconds\n" },
     { HEAD "checkpoint: {every: {minutes: 5}}\n", "4:22: checkpoint.every.minutes: unknown key\n" },
     { HEAD "checkpoint: {every: [auto]}\n",
-      "4:21: checkpoint.every: a list where auto, a duration, or {steps, time} is wanted\n" },
-    { HEAD "title: \"a\\0b\"\n", "4:8: title: holds a NUL character, which no text may\n" },
+      "4:21: checkpoint.every: found a list, expected auto, a duration, or {steps, time}\n" },
+    { HEAD "title: \"a\\0b\"\n", "4:8: title: must not contain a NUL character\n" },
 
     /* what YAML can do and a job file may not */
-    { HEAD "limit: &a 90m\n", "4:8: anchors (&a) are not read here: write the value out\n" },
-    { HEAD "systems: &a {count: 1}\n",
-      "4:10: anchors (&a) are not read here: write the value out\n" },
-    { HEAD "limit: *a\n", "4:8: aliases (*a) are not read here: write the value out\n" },
-    { HEAD "limit: !!str 90m\n", "4:8: tags (!!str) are not read here: leave it out\n" },
-    { HEAD "limit: !mine 90m\n", "4:8: tags (!mine) are not read here: leave it out\n" },
-    { HEAD "systems: !!map {count: 1}\n", "4:10: tags (!!map) are not read here: leave it out\n" },
-    { "%TAG ! tag:example.com,2000:\n---\n" HEAD, "1:1: tags (%TAG) are not read here\n" },
+    { HEAD "limit: *a\n", "4:8: alias *a is undefined; define &a before it, or quote the value\n" },
+    { HEAD "limit: !!str 90m\n", "4:8: YAML tags (!!str) are not supported; remove the tag\n" },
+    { HEAD "limit: !mine 90m\n", "4:8: YAML tags (!mine) are not supported; remove the tag\n" },
+    { HEAD "systems: !!map {count: 1}\n",
+      "4:10: YAML tags (!!map) are not supported; remove the tag\n" },
+    { "%TAG ! tag:example.com,2000:\n---\n" HEAD, "1:1: YAML tags (%TAG) are not supported\n" },
     { HEAD "---\nkind: Job\n",
-      "4:1: a second document: one file holds one, so nothing may follow it\n" },
-    { HEAD "--- {}\n", "4:1: a second document: one file holds one, so nothing may follow it\n" },
+      "4:1: the file contains a second YAML document; use one file for each\n" },
+    { HEAD "--- {}\n", "4:1: the file contains a second YAML document; use one file for each\n" },
 
     /* not a mapping, or nothing at all */
-    { "", "1:1: empty: there is nothing but blanks and comments\n" },
-    { "# only a comment\n\n", "1:1: empty: there is nothing but blanks and comments\n" },
-    { "\xef\xbb\xbf", "1:1: empty: there is nothing but blanks and comments\n" },
-    { "- a\n- b\n", "1:1: a list where a mapping of keys is wanted, like {apiVersion: ...}\n" },
-    { "just words\n",
-      "1:1: a single value where a mapping of keys is wanted, like {apiVersion: ...}\n" },
+    { "", "1:1: the file is empty or contains only comments\n" },
+    { "# only a comment\n\n", "1:1: the file is empty or contains only comments\n" },
+    { "\xef\xbb\xbf", "1:1: the file is empty or contains only comments\n" },
+    { "- a\n- b\n", "1:1: found a list, expected a mapping such as {apiVersion: ...}\n" },
+    { "just words\n", "1:1: found a single value, expected a mapping such as {apiVersion: ...}\n" },
 
     /* syntax */
     { HEAD "systems: {count: 4\n",
       "5:1: did not find expected ',' or '}', while parsing a flow mapping at 4:10\n" },
-    { HEAD "title: \"open\n", "5:1: found unexpected end of stream, while scanning a quoted scalar "
-                              "at 4:8\n" },
+    { HEAD "title: \"open\n",
+      "5:1: found unexpected end of stream, while scanning a quoted scalar at 4:8\n" },
     { HEAD "title: a: b\n", "4:9: mapping values are not allowed in this context\n" },
-    { HEAD "\tlimit: 1m\n",
-      "4:1: found a tab character that violates indentation, while scanning a plain scalar at "
-      "3:7\n" },
+    { HEAD "\tlimit: 1m\n", "4:1: YAML does not allow a tab here; use spaces\n" },
 
     /* bytes */
     { HEAD "title: f\xfcr\n", "4:9: not UTF-8: byte 0xfc at offset 47 (save the file as UTF-8)\n" },
@@ -150,12 +137,9 @@ static const struct {
 
     /* the nine lives of one file: all in one run, in the order of their places */
     { "apiVersion: wafer/v1\nlimit: 90\nlabels: *x\nfoo: 1\nlimit: 1m\n",
-      "1:1: kind: missing, and it must be there (Job)\n"
-      "1:1: name: missing, and it must be there (a text)\n"
-      "2:8: limit: 90: a bare number is not a duration (90m? 90s?)\n"
-      "3:9: aliases (*x) are not read here: write the value out\n"
-      "4:1: foo: unknown key\n"
-      "5:1: duplicate key \"limit\" (first at 2:1)\n" },
+      "1:1: kind: is required (Job)\n1:1: name: is required (a string)\n2:8: limit: 90 needs a "
+      "unit: 90m for minutes or 90s for seconds\n3:9: alias *x is undefined; define &x before it, "
+      "or quote the value\n4:1: foo: unknown key\n5:1: duplicate key \"limit\" (first at 2:1)\n" },
     /* what is quoted in a complaint cannot write to a terminal */
     { HEAD "\"\\e[2J\": 1\n", "4:1: \\x1b[2J: unknown key\n" },
 };
@@ -197,18 +181,18 @@ static const struct {
 } sizes[] = {
     { HEAD "title: ", "x", LIMIT_STRING_BYTES, "\n", "" },
     { HEAD "title: ", "x", LIMIT_STRING_BYTES + 1, "\n",
-      "4:8: title: 4097 bytes: more than the 4096 that a text may have\n" },
+      "4:8: title: the string has 4097 bytes; the limit is 4096\n" },
     { HEAD "program: {env: {BIG: \"", "x", LIMIT_ENV_VALUE_BYTES, "\"}}\n", "" },
     { HEAD "program: {env: {BIG: \"", "x", 200000, "\"}}\n",
-      "4:22: program.env.BIG: 200000 bytes: more than the 131072 that a text may have\n" },
+      "4:22: program.env.BIG: the string has 200000 bytes; the limit is 131072\n" },
     { HEAD "labels: {big: \"", "x", LIMIT_STRING_BYTES + 1, "\"}\n",
-      "4:15: labels.big: 4097 bytes: more than the 4096 that a text may have\n" },
+      "4:15: labels.big: the string has 4097 bytes; the limit is 4096\n" },
     { HEAD "program:\n  script: |\n    ", "x", 500000, "\n", "" },
     { HEAD "labels: {", "k", LIMIT_KEY_BYTES, ": v}\n", "" },
     { HEAD "labels: {", "k", LIMIT_KEY_BYTES + 1, ": v}\n",
       "4:10: "
       "labels.kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk: "
-      "a key of more than 128 bytes\n" },
+      "the key is longer than 128 bytes\n" },
     { HEAD "workload: {batch: 1, model: {}, operators: [", "a, ", LIMIT_LIST_LENGTH, "]}\n", "" },
     { HEAD "workload: {batch: 1, model: {}, operators: [", "a, ", LIMIT_LIST_LENGTH + 1, "]}\n",
       "4:30045: more than 10000 elements in one list or mapping\n" },
@@ -218,7 +202,7 @@ static const struct {
     { HEAD "x: ", "{a: ", 200000, "", "4:64: nested deeper than 16 levels\n" },
     { HEAD "#", "x", LIMIT - sizeof(HEAD), "", "" },
     { HEAD "#", "x", LIMIT - sizeof(HEAD) + 1, "",
-      "1048577 bytes: more than the 1048576 that are read\n" },
+      "the file has 1048577 bytes; the limit is 1048576\n" },
 };
 
 START_TEST(whatever_can_grow_has_its_limit)
@@ -263,7 +247,7 @@ START_TEST(aliases_that_would_grow_without_end_cost_nothing)
                       c - 1, c - 1, c - 1, c - 1, c - 1, c - 1, c - 1);
     owned(free) char *said =
         complaints(&wafer__job_spec__descriptor, (char *)buffer_data(&buffer), buffer.length);
-    ck_assert_msg(strstr(said, "anchors (&a) are not read here"), "%s", said);
+    ck_assert_msg(strstr(said, "aliases exceed the limit"), "%s", said);
 }
 END_TEST
 
@@ -392,33 +376,34 @@ static const struct {
       0,
       0 },
     { { "limit=90" },
-      "limit: 90: a bare number is not a duration (90m? 90s?) (given on the command line)\n",
+      "limit: 90 needs a unit: 90m for minutes or 90s for seconds (given on the command line)\n",
       NULL,
       0,
       0 },
-    { { "name=null" }, "1:1: name: missing, and it must be there (a text)\n", NULL, 0, 0 },
+    { { "name=null" }, "1:1: name: is required (a string)\n", NULL, 0, 0 },
     { { "name=" },
-      "name: has no value (null leaves it unset, \"\" is empty) (given on the command line)\n",
+      "name: has no value; write null to leave it unset, or \"\" for an empty string (given on the "
+      "command line)\n",
       NULL,
       0,
       0 },
     { { "name" },
-      "\"name\" sets nothing: write a key, = and its value, like systems.count=2\n",
+      "\"name\" is not an assignment; write KEY=VALUE, such as systems.count=2\n",
       NULL,
       0,
       0 },
     { { "=x" },
-      "\"=x\" sets nothing: write a key, = and its value, like systems.count=2\n",
+      "\"=x\" is not an assignment; write KEY=VALUE, such as systems.count=2\n",
       NULL,
       0,
       0 },
     { { "systems..count=1" },
-      "\"systems..count=1\" sets nothing: write a key, = and its value, like systems.count=2\n",
+      "\"systems..count=1\" is not an assignment; write KEY=VALUE, such as systems.count=2\n",
       NULL,
       0,
       0 },
     { { "systems.=1" },
-      "\"systems.=1\" sets nothing: write a key, = and its value, like systems.count=2\n",
+      "\"systems.=1\" is not an assignment; write KEY=VALUE, such as systems.count=2\n",
       NULL,
       0,
       0 },
@@ -433,8 +418,8 @@ static const struct {
       0,
       0 },
     { { "limit=90", "name=a\tb", "queue=[x]" },
-      "limit: 90: a bare number is not a duration (90m? 90s?) (given on the command line)\n"
-      "queue: a list where a text is wanted (given on the command line)\n",
+      "limit: 90 needs a unit: 90m for minutes or 90s for seconds (given on the command "
+      "line)\nqueue: found a list, expected a string (given on the command line)\n",
       NULL,
       0,
       0 },
@@ -495,7 +480,7 @@ START_TEST(a_value_set_in_a_message_keeps_the_message_or_leaves_it_alone)
     ck_assert_str_eq(spec->title, "\x1b[2J");
     owned(free) char *said = errors_text(&errors);
     ck_assert_str_eq(said,
-                     "systems.min: \"x\" is not a whole number (given on the command line)\n");
+                     "systems.min: \"x\" is not a valid integer (given on the command line)\n");
     wafer__job_spec__free_unpacked(spec, NULL);
 }
 END_TEST

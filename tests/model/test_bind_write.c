@@ -328,14 +328,15 @@ static const struct {
     const char *says;
 } spoilt[] = {
     { bad_utf8, "title: not UTF-8: byte 0xfc at offset 1\n" },
-    { long_text, "title: 4097 bytes: more than the 4096 that a text may have\n" },
-    { unknown_enum, "run_class: 9 is a word that this version does not know\n" },
-    { negative_time, "limit: -106751991d4h54.775808s: a duration is more than 0\n" },
+    { long_text, "title: the string has 4097 bytes; the limit is 4096\n" },
+    { unknown_enum, "run_class: enum value 9 is unknown to this version\n" },
+    { negative_time, "limit: -106751991d4h54.775808s: a duration must be greater than 0\n" },
     { odd_priority, "priority: \"3\" is not a priority (p1, p2, p3; p0 for operators)\n" },
-    { odd_currency, "stop.max_cost: \"0.00 EURO\" is not an amount of money (like 900.00 EUR)\n" },
+    { odd_currency,
+      "stop.max_cost: \"0.00 EURO\" is not an amount of money; use a form such as 900.00 EUR\n" },
     { same_key_twice, "labels: duplicate key \"k\"\n" },
-    { long_list, "retry.never: 10001 elements: more than 10000\n" },
-    { unknown_key, "holds key number 77, which this version does not know\n" },
+    { long_list, "retry.never: the list has 10001 elements; the limit is 10000\n" },
+    { unknown_key, "field number 77 is unknown to this version\n" },
 };
 
 START_TEST(a_packed_message_is_held_to_the_rules_of_a_file)

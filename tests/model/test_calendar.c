@@ -181,7 +181,7 @@ START_TEST(what_makes_no_sense_is_refused)
 
     two_hours.us = 25 * HOUR_US;
     ck_assert_int_eq(calendar_expand(&calendar, zone, 0, &windows, &diag), -EINVAL);
-    ck_assert_ptr_nonnull(strstr(diag.text, "a day at most"));
+    ck_assert_ptr_nonnull(strstr(diag.text, "exceed one day"));
     two_hours.us = HOUR_US;
     calendar.on = &day;
     calendar.n_on = 1;
@@ -199,12 +199,12 @@ static const struct {
     const char *start, *says; /* NULL: it is taken */
 } changed[] = {
     { "2026-03-29T01:59:59", NULL },
-    { "2026-03-29T02:00", "never, as they are changed: write 2026-03-29T01:00:00Z or "
+    { "2026-03-29T02:00", "exist because of a clock change; write 2026-03-29T01:00:00Z or "
                           "2026-03-29T00:00:00Z" },
-    { "2026-03-29T02:59:59", "never" },
+    { "2026-03-29T02:59:59", "does not exist" },
     { "2026-03-29T03:00", NULL },
     { "2026-10-25T01:59:59", NULL },
-    { "2026-10-25T02:00", "twice, as they are changed: write 2026-10-25T00:00:00Z or "
+    { "2026-10-25T02:00", "twice because of a clock change; write 2026-10-25T00:00:00Z or "
                           "2026-10-25T01:00:00Z" },
     { "2026-10-25T02:59:59", "twice" },
     { "2026-10-25T03:00", NULL },

@@ -151,7 +151,7 @@ is_told() {
 inside sh -c 'umask 077; echo whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw >/etc/ops-hook'
 { cat "$folder/site" && hook first; } | put_site
 ! inside systemctl reload waferd >"$folder/out" 2>&1 &&
-    text="reload: .*credential 'ops-hook', and this process has none" && within 5 journal_has -u waferd
+    text="reload: .*credential 'ops-hook', but this process has no" && within 5 journal_has -u waferd
 ok 'a credential that the unit does not load yet: the reload is refused'
 printf '[Service]\nLoadCredential=ops-hook:/etc/ops-hook\n' >"$root/etc/systemd/system/waferd.service.d/ops-hook.conf"
 inside systemctl daemon-reload && inside systemctl restart waferd >"$folder/out" 2>&1 && is_told first

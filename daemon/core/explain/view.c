@@ -356,8 +356,10 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
 
     view_spec(view, job->spec->message);
     view_conditions(job, view);
-    if (state->has_array_id)
-        SET(view, array_size, job->spec->terms.array_last - job->spec->terms.array_first + 1);
+    if (state->has_array_id) {
+        SET(view, array_size, job->spec->terms.array_size);
+        SET(view, array_first, job->spec->terms.array_first);
+    }
     SET(view, attempt, state->attempt);
     SET(view, class_, job->spec->terms.level);
     SET(view, priority, job->spec->terms.priority);

@@ -16,6 +16,7 @@
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
+#include "model/bind.h"
 
 /* The inputs of a check. */
 enum {
@@ -283,6 +284,27 @@ static bool check_extension(struct request *request, const struct candidate *job
     return true;
 }
 
+/* Only warns: project names are free, but a misspelled one escapes its quota. */
+static bool check_project(struct request *request, const struct candidate *job)
+{
+    const char *project = job->party.project, *similar = NULL;
+
+    for (size_t i = 0; project && i < request->core->quota_rule_count; i++) {
+        const struct quota_rule *rule = &request->core->quota_rules[i];
+        if (rule->kind != QUOTA_PROJECT || !rule->name)
+            continue;
+        if (strcmp(rule->name, project) == 0)
+            return true;
+        if (!similar)
+            similar = bind_nearest(project, (const char *const[]){ rule->name, NULL });
+    }
+    if (similar)
+        request_warn(request,
+                     text_format("project '%s' has no quota of its own; did you mean '%s'?",
+                                 project, similar));
+    return true;
+}
+
 /* Only warns: the job may finish before its time limit. */
 static bool check_budget(struct request *request, const struct candidate *job)
 {
@@ -309,6 +331,7 @@ static const struct {
     { check_deadline, USES_TIMES | USES_LIMIT },
     { check_extension, USES_TIMES | USES_LIMIT },
     { check_budget, USES_FIXED },
+    { check_project, USES_FIXED },
 };
 
 /* The fewest systems that the job can run on when it asks for `count`. */

@@ -127,7 +127,7 @@ void submission_make(struct request *request, const struct submission *submissio
         SET(&state, array_id, state.id);
         SET(&state, array_index, terms->array_first);
         SET(&record, array_first, terms->array_first);
-        SET(&record, array_count, terms->array_last - terms->array_first + 1);
+        SET(&record, array_count, terms->array_size);
     }
     if (request->key) {
         record.key = TAKE(request->key);
@@ -403,7 +403,7 @@ static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
         .spec = spec,
         .terms = terms,
         .queue = spec->queue,
-        .job_count = is_array ? (uint64_t)terms->array_last - terms->array_first + 1 : 1,
+        .job_count = is_array ? terms->array_size : 1,
     };
 
     return admit(request, &admission) && find_origin(request, spec, submission) &&

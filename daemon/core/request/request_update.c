@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
+#include "model/relative_time.h"
 
 #define ASSIGNMENTS_MAX 32
 #define TOLD_BYTES      200 /* of an assignment, in the event */
@@ -167,6 +168,13 @@ static bool change_make(struct request *request, const struct job *job, struct c
         if (bind_set(&change.spec->base, asked->set[i], &errors) < 0)
             good =
                 refuse_field(request, job, errors.items[0].field, text_copy(errors.items[0].text));
+    time_resolve(change.spec->begin, request->core->now_us);
+    time_resolve(change.spec->deadline, request->core->now_us);
+    bool begins_in_zone = change.spec->begin && change.spec->begin->zone;
+    if (good && (begins_in_zone || (change.spec->deadline && change.spec->deadline->zone)))
+        good = refuse_field(
+            request, job, begins_in_zone ? "begin" : "deadline",
+            text_copy("an update cannot use a time zone name; write the offset, such as +01:00"));
     /* What decides where it may run, and who may make such a job, does not change. */
     if (good && job_spec_check(change.spec, NULL, &errors) < 0)
         good = refuse_field(request, job, errors.items[0].field, text_copy(errors.items[0].text));

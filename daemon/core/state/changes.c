@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/job/attempts.h"
@@ -253,6 +254,7 @@ int job_submit(struct core *core, const Wafer__Record *record, struct diag *diag
     uint32_t count = record->has_array_count ? record->array_count : 1;
     Wafer__JobState state = *record->job_state;
     bool begins_lineage = state.lineage == state.id; /* then each element begins its own */
+    owned(free) uint32_t *indices = NULL;
 
     if (!record->has_spec)
         return diag_fail(diag, -EINVAL, "job %llu has no spec", (unsigned long long)state.id);
@@ -270,6 +272,12 @@ int job_submit(struct core *core, const Wafer__Record *record, struct diag *diag
             return diag_fail(diag, -EINVAL, "the spec of job %llu cannot be read",
                              (unsigned long long)state.id);
         }
+        if (i == 1 && spec->terms.array_size == count) {
+            indices = memory_new(count * sizeof(*indices));
+            job_array_indices(spec->message->array, indices);
+        }
+        if (indices)
+            state.array_index = indices[i];
         job_add(core, &state, spec);
         state.id++;
         state.array_index++;
