@@ -62,6 +62,7 @@ PKG_CHECK_MODULES([YAML],[yaml-0.1 >= 0.2.5])
 PKG_CHECK_MODULES([JANSSON],[jansson >= 2.13])
 PKG_CHECK_MODULES([CURL],[libcurl >= 7.87])
 PKG_CHECK_MODULES([ZLIB],[zlib >= 1.2.11])
+AC_CHECK_LIB([csv],[csv_parse],[AC_SUBST([CSV_LIBS],[-lcsv])],[AC_MSG_ERROR([libcsv not found: install libcsv-dev])])
 # The journal holds thousands of small messages for a moment, which glibc's allocator then merges again
 # while everybody waits. Sanitizers bring an allocator of their own.
 PKG_CHECK_MODULES([ALLOCATOR],[jemalloc >= 5])

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "replay/drive.h"
@@ -50,9 +51,9 @@ static void add_omissions(Wafer__Replay *answer, const struct trace *trace)
     answer->omissions = memory_new(TRACE_CAUSES * sizeof(*answer->omissions));
     for (int cause = 0; cause < TRACE_CAUSES; cause++) {
         const struct trace_omission *omission = &trace->omissions[cause];
+        owned(free) char *text = trace_cause_text(trace, (enum trace_cause)cause);
         if (omission->count)
-            answer->omissions[answer->n_omissions++] =
-                omission_new(trace_cause_text((enum trace_cause)cause), omission);
+            answer->omissions[answer->n_omissions++] = omission_new(text, omission);
     }
 }
 
@@ -128,7 +129,10 @@ void answer_add(Wafer__Replay *answer, const struct trace *trace,
     if (measured->users) {
         run->has_fairness_ppm = run->has_worst_slowdown_milli = true;
         run->fairness_ppm = (uint32_t)rounded(measured->fairness, 1e6);
-        run->worst_user = text_format("%u", measured->worst_user);
+        const char *name =
+            measured->worst_user && trace->users ? trace->users[measured->worst_user - 1] : NULL;
+        run->worst_user =
+            name ? utf8_repair(name, strlen(name)) : text_format("%u", measured->worst_user);
         run->worst_slowdown_milli = rounded(measured->worst_slowdown, 1e3);
     }
     if (options->failures) {

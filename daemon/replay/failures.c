@@ -75,8 +75,8 @@ static int check_systems(uint32_t systems, struct diag *diag)
 {
     return systems <= FAILURES_SYSTEMS_MAX
                ? 0
-               : diag_fail(diag, -E2BIG, "failures of %u systems: of at most %u", systems,
-                           FAILURES_SYSTEMS_MAX);
+               : diag_fail(diag, -E2BIG, "cannot simulate failures of %u systems; the limit is %u",
+                           systems, FAILURES_SYSTEMS_MAX);
 }
 
 /* ---- rates ---- */
@@ -104,7 +104,8 @@ static int parse_terms(char *rest, struct failure_rate *ret, struct diag *diag)
         else if (strncmp(term, "repair=", 7) == 0)
             r = parse_span("repair", term + 7, &ret->repair_s, diag);
         else
-            r = diag_fail(diag, -EINVAL, "\"%s\" is neither mtbf=30d nor repair=4h", term);
+            r = diag_fail(diag, -EINVAL,
+                          "unknown term \"%s\"; use mtbf=DURATION or repair=DURATION", term);
     }
     return r;
 }
@@ -119,7 +120,8 @@ int failure_rate_parse(const char *text, struct failure_rate *ret, struct diag *
         double a_year = (double)number.digits * pow(10, number.exponent);
         if (!(a_year >= 0.001 && a_year <= 1e6))
             return diag_fail(diag, -EINVAL,
-                             "\"%s\" failures a year are not between 0.001 and 1000000", text);
+                             "\"%s\" is out of range; use 0.001 to 1000000 failures per year",
+                             text);
         rate.mtbf_s = (int64_t)((double)YEAR_S / a_year);
     } else if (strncmp(text, "mtbf=", 5) == 0) {
         owned(free) char *copy = text_copy(text);
@@ -127,7 +129,9 @@ int failure_rate_parse(const char *text, struct failure_rate *ret, struct diag *
         if (r < 0)
             return r;
     } else {
-        return diag_fail(diag, -ENOENT, "\"%s\" is no rate like mtbf=30d,repair=4h", text);
+        return diag_fail(diag, -ENOENT,
+                         "\"%s\" is not a failure rate; use a form such as mtbf=30d,repair=4h",
+                         text);
     }
     *ret = rate;
     return 0;
@@ -157,7 +161,8 @@ int failures_draw(const struct failure_rate *rate, uint64_t seed, uint32_t syste
             if (at_s >= end_s)
                 break;
             if (drawn.count == FAILURES_MAX)
-                return diag_fail(diag, -E2BIG, "more than %d failures: a longer mtbf is needed",
+                return diag_fail(diag, -E2BIG,
+                                 "the rate gives more than %d failures; increase mtbf",
                                  FAILURES_MAX);
             add(&drawn, (struct failure){ at_s, rate->repair_s, system });
         }
@@ -296,10 +301,10 @@ static int read_lines(struct lines *lines, const char *name, struct record *reco
     if (r < 0)
         return r;
     if (r == 0 || line.is_cut || !find_columns(line.text, &record->layout))
-        return diag_fail(diag, -EBADMSG,
-                         "%s: its first line names no columns System, nodenumz, Prob Started and "
-                         "Prob Fixed",
-                         name);
+        return diag_fail(
+            diag, -EBADMSG,
+            "%s: the header must have the columns System, nodenumz, Prob Started and Prob Fixed",
+            name);
     while ((r = lines_next(lines, &line, diag)) > 0)
         if (line.length && (r = read_failure(record, &line, diag)) < 0)
             return diag_prefix(diag, r, "%s", name);

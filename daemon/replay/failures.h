@@ -30,7 +30,7 @@
 #define FAILURES_MAX         4000000
 #define FAILURES_SYSTEMS_MAX (UINT32_C(1) << 24)
 
-#define FAILURES_MALFORMED "is not a failure in the format of the record"
+#define FAILURES_MALFORMED "is not a valid failure record"
 
 struct failure {
     int64_t time_s, down_s; /* down_s > 0 */

@@ -60,7 +60,7 @@ static int read_more(struct lines *lines, struct diag *diag)
     if (n < 0 || error == Z_BUF_ERROR || error == Z_DATA_ERROR)
         return diag_fail(diag, -EBADMSG, "%s: after line %llu: %s", lines->name,
                          (unsigned long long)lines->number,
-                         error == Z_BUF_ERROR ? "the gzip file is cut short" : text);
+                         error == Z_BUF_ERROR ? "the gzip file is truncated" : text);
     lines->length += (size_t)n;
     return n;
 }
@@ -102,6 +102,19 @@ int lines_next(struct lines *lines, struct line *ret, struct diag *diag)
     if (length && text[length - 1] == '\r')
         length--;
     text[length] = '\0';
+    if (lines->number == 1) {
+        if (strncmp(text, "\xff\xfe", 2) == 0 || strncmp(text, "\xfe\xff", 2) == 0)
+            return diag_fail(diag, -EBADMSG, "%s: the file is UTF-16; save it as UTF-8",
+                             lines->name);
+        if (strchr(text, '\r') && text[strcspn(text, "\r") + 1])
+            return diag_fail(diag, -EBADMSG,
+                             "%s: lines end in CR; save the file with LF or CRLF line endings",
+                             lines->name);
+        if (strncmp(text, "\xef\xbb\xbf", 3) == 0) {
+            text += 3;
+            length -= 3;
+        }
+    }
     ret->text = text;
     ret->length = length;
     return 1;

@@ -15,10 +15,10 @@ libreplay_a_SOURCES = \
   daemon/replay/series.c daemon/replay/series.h \
   daemon/replay/svg.c daemon/replay/svg.h \
   daemon/replay/trace.c daemon/replay/trace.h daemon/replay/trace_inside.h \
-  daemon/replay/trace_philly.c \
+  daemon/replay/trace_table.c \
   daemon/replay/trace_swf.c \
   daemon/replay/usage.c daemon/replay/usage.h
-REPLAY_LIBS = libreplay.a $(CORE_LIBS) $(ZLIB_LIBS)
+REPLAY_LIBS = libreplay.a $(CORE_LIBS) $(ZLIB_LIBS) $(CSV_LIBS)
 
 helper_PROGRAMS += wafer-replay
 wafer_replay_SOURCES = daemon/replay/main.c daemon/replay/pool.c daemon/replay/pool.h

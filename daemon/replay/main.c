@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
@@ -50,8 +51,7 @@ static void on_progress(void *userdata, size_t ended, size_t count)
         return;
     progress->shown_s = now_s;
     double rate = (double)ended / spent_s;
-    fprintf(stderr,
-            "%swafer: replay: run %zu of %zu: %zu of %zu jobs, %.0f a second, %.0f s left%s",
+    fprintf(stderr, "%swafer: replay: run %zu of %zu: %zu of %zu jobs, %.0f jobs/s, %.0f s left%s",
             progress->is_terminal ? "\r\033[K" : "", progress->run, progress->run_count, ended,
             count, rate, (double)(count - ended) / rate, progress->is_terminal ? "" : "\n");
 }
@@ -75,8 +75,8 @@ static int fail(int exit, const char *text)
 static int refuse(const char *path, const struct trace_omission *bad, const char *what)
 {
     owned(free) char *text =
-        text_format("%s:%llu: %s (lines like that: %llu)", path, (unsigned long long)bad->line,
-                    what, (unsigned long long)bad->count);
+        text_format("%s:%llu: the line %s (invalid lines: %llu)", path,
+                    (unsigned long long)bad->line, what, (unsigned long long)bad->count);
 
     return fail(EX_DATAERR, text);
 }
@@ -86,6 +86,51 @@ static int cannot_write(const char *path)
     owned(free) char *text = text_format("%s: %s", path, strerror(errno));
 
     return fail(EX_CANTCREAT, text);
+}
+
+static int refuse_empty(const struct trace *trace)
+{
+    for (enum trace_cause cause = 0; cause < TRACE_CAUSES; cause++) {
+        if (!trace->omissions[cause].count)
+            continue;
+        owned(free) char *why = trace_cause_text(trace, cause);
+        owned(free) char *text = text_format("the trace contains no usable jobs: line %llu %s",
+                                             (unsigned long long)trace->omissions[cause].line, why);
+        return fail(EX_DATAERR, text);
+    }
+    return fail(EX_DATAERR, "the trace contains no jobs");
+}
+
+static bool is_same_file(const char *output, const char *input)
+{
+    struct stat a, b;
+
+    if (!output || !input)
+        return false;
+    if (stat(output, &a) < 0)
+        return strcmp(output, input) == 0 && strcmp(input, "-") != 0;
+    int r = strcmp(input, "-") == 0 ? fstat(STDIN_FILENO, &b) : stat(input, &b);
+    return r == 0 && S_ISREG(a.st_mode) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+static int check_outputs(const struct options *options)
+{
+    owned(free) char *policy =
+        options->policies ? text_format("%s/scheduling.yaml", options->policies) : NULL;
+    const char *const inputs[] = { options->trace, options->pool, options->failures, policy };
+
+    for (size_t i = 0; i < ELEMENTS(inputs); i++) {
+        bool is_report = is_same_file(options->report, inputs[i]);
+        if (!is_report && !is_same_file(options->schedule, inputs[i]))
+            continue;
+        owned(free) char *text =
+            text_format("--%s would overwrite the input %s; choose another file",
+                        is_report ? "report" : "schedule", inputs[i]);
+        return fail(EX_USAGE, text);
+    }
+    if (is_same_file(options->schedule, options->report))
+        return fail(EX_USAGE, "--schedule and --report must name different files");
+    return 0;
 }
 
 static int read_trace(const struct options *options, struct trace *ret)
@@ -103,7 +148,8 @@ static int read_trace(const struct options *options, struct trace *ret)
         return fail(r == -EBADMSG || r == -ERANGE ? EX_DATAERR : EX_IOERR, diag.text);
     const struct trace_omission *bad = &ret->omissions[TRACE_MALFORMED];
     if (options->strict && bad->count) {
-        int exit = refuse(options->trace, bad, trace_cause_text(TRACE_MALFORMED));
+        owned(free) char *cause = trace_cause_text(ret, TRACE_MALFORMED);
+        int exit = refuse(options->trace, bad, cause);
         trace_done(ret);
         return exit;
     }
@@ -232,10 +278,10 @@ static int read_policies(const char *dir, struct policies *ret)
         findings_done(&findings);
         if (r < 0) {
             fwrite(buffer_data(&lines), 1, lines.length, stdout);
-            return fail(EX_DATAERR, "--policies: they cannot be used");
+            return fail(EX_DATAERR, "--policies: the policy file is invalid");
         }
         if (!ret->file) {
-            owned(free) char *text = text_format("--policies: there is no %s", path);
+            owned(free) char *text = text_format("--policies: %s does not exist", path);
             return fail(EX_NOINPUT, text);
         }
         ret->schedule = scheduling_file_rules(ret->file);
@@ -286,7 +332,7 @@ static int read_pool(struct options *options, struct pool_groups *ret)
     findings_done(&findings);
     if (r < 0) {
         fprintf(stderr, "%.*s", (int)lines.length, (const char *)buffer_data(&lines));
-        return fail(EX_DATAERR, "--systems: the pool cannot be used");
+        return fail(EX_DATAERR, "--systems: the pool file is invalid");
     }
     options->systems[0] = ret->systems;
     options->systems_count = 1;
@@ -341,7 +387,9 @@ int main(int argc, char **argv)
 
     if (options_parse(argc, argv, &options, &diag) < 0)
         return fail(EX_USAGE, diag.text);
-    int exit = read_policies(options.policies, &policies);
+    int exit = check_outputs(&options);
+    if (!exit)
+        exit = read_policies(options.policies, &policies);
     if (!exit)
         exit = read_pool(&options, &pool);
     if (!exit)
@@ -356,11 +404,10 @@ int main(int argc, char **argv)
         options.systems[0] = trace.machine;
         options.systems_count = 1;
     }
-    if (!options.systems[0] || (!trace.count && trace.omissions[TRACE_MALFORMED].count))
-        exit = trace.count
-                   ? fail(EX_USAGE, "the trace does not say how large its machine was: give "
-                                    "--systems N")
-                   : fail(EX_DATAERR, "there is no job in the trace");
+    if (!trace.count)
+        exit = refuse_empty(&trace);
+    else if (!options.systems[0])
+        exit = fail(EX_USAGE, "the trace does not specify the cluster size; use --systems N");
     if (!exit && options.failures && !options.has_rate)
         exit = read_record(&options, &record);
     if (!exit)

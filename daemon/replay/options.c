@@ -7,6 +7,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/keyword.h"
 #include "base/memory.h"
 #include "base/number.h"
 
@@ -47,12 +48,12 @@ static int choose(const char *option, const char *text, const char *const *names
     owned(buffer_done) struct buffer known = BUFFER_EMPTY;
 
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(text, names[i]) == 0)
+        if (keyword_means(text, names[i]))
             return (int)i;
         buffer_format(&known, "%s%s", i ? ", " : "", names[i]);
     }
     owned(free) char *words = buffer_text(&known);
-    return diag_fail(diag, -EINVAL, "--%s: \"%s\" is none of %s", option, text, words);
+    return diag_fail(diag, -EINVAL, "--%s: \"%s\" is not one of %s", option, text, words);
 }
 
 static int parse_systems(struct options *ret, const char *text, struct diag *diag)
@@ -67,9 +68,9 @@ static int parse_systems(struct options *ret, const char *text, struct diag *dia
     for (char *value; (value = strsep(&rest, ","));) {
         uint64_t systems;
         if (number_parse_whole(value, UINT32_MAX, &systems) < 0 || !systems)
-            return diag_fail(diag, -EINVAL, "--systems: \"%s\" is no number of systems", value);
+            return diag_fail(diag, -EINVAL, "--systems: \"%s\" is not a positive integer", value);
         if (ret->systems_count == OPTIONS_LIST_MAX)
-            return diag_fail(diag, -EINVAL, "--systems: more than %d", OPTIONS_LIST_MAX);
+            return diag_fail(diag, -EINVAL, "--systems: more than %d values", OPTIONS_LIST_MAX);
         ret->systems[ret->systems_count++] = (uint32_t)systems;
     }
     return 0;
@@ -88,7 +89,7 @@ static int parse_choices(const char *option, const char *text, const char *const
         if (choice < 0)
             return choice;
         if (count++ == OPTIONS_LIST_MAX)
-            return diag_fail(diag, -EINVAL, "--%s: more than %d", option, OPTIONS_LIST_MAX);
+            return diag_fail(diag, -EINVAL, "--%s: more than %d values", option, OPTIONS_LIST_MAX);
         add(ret, choice);
     }
     return 0;
@@ -118,14 +119,14 @@ static int parse_failures(struct options *ret, const char *text, struct diag *di
 static int parse_seed(struct options *ret, const char *text, struct diag *diag)
 {
     if (number_parse_whole(text, UINT64_MAX, &ret->seed) < 0)
-        return diag_fail(diag, -EINVAL, "--seed: \"%s\" is no whole number", text);
+        return diag_fail(diag, -EINVAL, "--seed: \"%s\" is not an integer", text);
     return 0;
 }
 
 static int parse_checkpoints(struct options *ret, const char *text, struct diag *diag)
 {
     int64_t us = 0;
-    int r = strcmp(text, "none") == 0 ? 0 : duration_parse(text, &us, diag);
+    int r = keyword_equal(text, "none") ? 0 : duration_parse(text, &us, diag);
 
     if (r < 0)
         return diag_prefix(diag, -EINVAL, "--checkpoints");
@@ -194,7 +195,7 @@ static int parse_option(int option, struct options *ret, struct diag *diag)
     case SEED: return parse_seed(ret, optarg, diag);
     case POLICIES: ret->policies = optarg; return 0;
     case CHECKPOINTS: return parse_checkpoints(ret, optarg, diag);
-    default: return diag_fail(diag, -EINVAL, "unknown option, or one without its value");
+    default: return diag_fail(diag, -EINVAL, "unknown option or missing value");
     }
 }
 
@@ -208,13 +209,13 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
             return r;
     }
     if (optind + 1 != argc)
-        return diag_fail(diag, -EINVAL, "one trace is needed, or - for standard input");
+        return diag_fail(diag, -EINVAL, "specify one trace file, or - for standard input");
     ret->trace = argv[optind];
     size_t runs = (ret->systems_count ? ret->systems_count : 1) *
                   (ret->backfill_count ? ret->backfill_count : 1) *
                   (ret->order_count ? ret->order_count : 1);
     if ((ret->schedule || ret->report) && runs > 1)
-        return diag_fail(diag, -EINVAL, "--%s: of one run, not of %zu",
+        return diag_fail(diag, -EINVAL, "--%s requires a single run, but the options select %zu",
                          ret->schedule ? "schedule" : "report", runs);
     return 0;
 }

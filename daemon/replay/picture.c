@@ -223,9 +223,9 @@ static void steps_of_queue(const struct picture_job *job, struct step *steps)
 /* -- the three panels -- */
 
 static const struct legend block_legend[] = {
-    { "soon", "started at once" },
-    { "late", "waited, at most as long as it ran" },
-    { "later", "waited longer than it ran" },
+    { "soon", "started immediately" },
+    { "late", "waited up to its run time" },
+    { "later", "waited longer than its run time" },
 };
 
 static const char *class_of(const struct picture_job *job)
@@ -301,7 +301,7 @@ static void draw_use(struct canvas *canvas)
     char all[AXIS_TEXT_SIZE], name[64];
 
     axis_count_format(systems, all);
-    snprintf(name, sizeof(name), "systems in use, of %s", all);
+    snprintf(name, sizeof(name), "systems in use, out of %s", all);
     if (has_blocks(canvas)) {
         open_panel(canvas, blocks_height(systems), name, block_legend, ELEMENTS(block_legend));
         draw_count_marks(canvas, systems);
@@ -327,7 +327,7 @@ static void draw_queue(struct canvas *canvas)
     struct level level = { .series = series, .most = (double)most };
     bool few = has_blocks(canvas); /* then no two are in one column */
 
-    open_panel(canvas, 130, "jobs waiting", legend, few ? 0 : ELEMENTS(legend));
+    open_panel(canvas, 130, "pending jobs", legend, few ? 0 : ELEMENTS(legend));
     draw_count_marks(canvas, most);
     if (!few)
         draw_area(canvas, "queue-most", most_share, &level);
@@ -412,9 +412,8 @@ static void draw_wait(struct canvas *canvas)
             most_s = canvas->jobs[i]->start_s - canvas->jobs[i]->submit_s;
     unsigned marks = axis_wait_marks(most_s);
 
-    open_panel(canvas, 28.0 * marks > 84 ? 28.0 * marks : 84,
-               "wait of the jobs, by time of submission", few ? block_legend : legend,
-               few ? ELEMENTS(block_legend) : ELEMENTS(legend));
+    open_panel(canvas, 28.0 * marks > 84 ? 28.0 * marks : 84, "wait time by submission time",
+               few ? block_legend : legend, few ? ELEMENTS(block_legend) : ELEMENTS(legend));
     for (unsigned mark = 0; mark <= marks; mark++) {
         char text[AXIS_TEXT_SIZE];
 
@@ -446,9 +445,8 @@ static void describe(const struct picture *picture, struct buffer *svg)
 {
     buffer_append_text(svg, "<title>replay of ");
     svg_text(svg, picture->trace, 200);
-    buffer_append_text(svg,
-                       "</title>\n<desc>Over time: systems in use, jobs waiting, and the wait of "
-                       "the jobs by their submission. ");
+    buffer_append_text(svg, "</title>\n<desc>Systems in use, pending jobs and wait times over the "
+                            "course of the trace. ");
     svg_text(svg, picture->options, 1000);
     for (size_t i = 0; i < picture->measure_count; i++) {
         buffer_append_text(svg, "; ");

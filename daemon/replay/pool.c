@@ -14,11 +14,11 @@ static void check_host(struct findings *findings, const Wafer__PoolHost *host, s
     owned(free) char *field = text_format("hosts[%zu]", i);
 
     if (!host->systems || host->systems > LIMIT_SYSTEMS)
-        findings_add(findings, field, "systems: from 1 to %d", LIMIT_SYSTEMS);
+        findings_add(findings, field, "systems must be between 1 and %d", LIMIT_SYSTEMS);
     if (host->has_count && !host->count)
-        findings_add(findings, field, "count: at least 1");
+        findings_add(findings, field, "count must be at least 1");
     if (host->groups && !host->groups->systems)
-        findings_add(findings, field, "groups.systems: at least 1");
+        findings_add(findings, field, "groups.systems must be at least 1");
 }
 
 static void add_host(struct pool_groups *groups, const Wafer__PoolHost *host, size_t number)
@@ -52,14 +52,14 @@ int pool_read(struct findings *findings, struct pool_groups *ret)
     Wafer__PoolFile *file = (Wafer__PoolFile *)message;
     findings_check_kind(findings, file->apiversion, file->kind, "Pool");
     if (!file->n_hosts)
-        findings_add(findings, "hosts", "there must be at least one: {systems: 16}");
+        findings_add(findings, "hosts", "requires at least one entry, such as {systems: 16}");
     for (size_t i = 0; i < file->n_hosts; i++) {
         check_host(findings, file->hosts[i], i);
         systems += (uint64_t)file->hosts[i]->systems *
                    (file->hosts[i]->has_count ? file->hosts[i]->count : 1);
     }
     if (systems > POOL_SYSTEMS_MAX)
-        findings_add(findings, "hosts", "more than %d systems in all", POOL_SYSTEMS_MAX);
+        findings_add(findings, "hosts", "more than %d systems in total", POOL_SYSTEMS_MAX);
     for (size_t i = 0; i < file->n_hosts && !findings->errors.count; i++)
         for (uint32_t at = 0; at < (file->hosts[i]->has_count ? file->hosts[i]->count : 1); at++)
             add_host(ret, file->hosts[i], number++);

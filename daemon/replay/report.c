@@ -64,9 +64,9 @@ void report_draw(const char *name, const struct trace *trace, const struct repla
     const struct picture_measure measures[] = {
         { "jobs", count },
         { "average wait", wait },
-        { "90 of 100 wait at most", wait_90 },
+        { "90th percentile wait", wait_90 },
         { "bounded slowdown", slowdown },
-        { "used", used },
+        { "utilisation", used },
         { "makespan", makespan },
     };
     const struct picture picture = { .trace = file ? file + 1 : name,

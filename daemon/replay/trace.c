@@ -2,29 +2,36 @@
 
 #include <errno.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/sort.h"
+#include "base/utf8.h"
 #include "replay/trace_inside.h"
 
-#define QUEUES_MAX 10000
+#define QUEUES_MAX      10000
+#define TITLE_LINES_MAX 20
 /* In microseconds all of it must fit into 63 bits, with room. */
 #define TRACE_LENGTH_MAX_S 4000000000000
 
 static const char *const causes[] = {
-    [TRACE_MALFORMED] = "is not a job in the format of the log",
-    [TRACE_NO_SYSTEMS] = "needs no system",
-    [TRACE_NO_RUN] = "ran for no time",
-    [TRACE_NO_REQUEST] = "asked for no time",
-    [TRACE_NO_SUBMIT] = "was submitted before the log began",
+    [TRACE_MALFORMED] = "is not a valid job record",
+    [TRACE_NO_SYSTEMS] = "requests no systems",
+    [TRACE_NO_RUN] = "has no run time",
+    [TRACE_NO_REQUEST] = "has no time limit",
+    [TRACE_NO_SUBMIT] = "was submitted before the trace began",
+    [TRACE_PARTIAL] = "is a partial execution of another job",
 };
 
-const char *trace_cause_text(enum trace_cause cause)
+char *trace_cause_text(const struct trace *trace, enum trace_cause cause)
 {
-    return causes[cause];
+    const char *reason = trace->omissions[cause].reason;
+    owned(free) char *shown = utf8_escape(reason, strlen(reason));
+
+    return *reason ? text_format("%s (%s)", causes[cause], shown) : text_copy(causes[cause]);
 }
 
 void omission_add(struct trace_omission *omission, const struct line *line)
@@ -40,6 +47,18 @@ void omission_add(struct trace_omission *omission, const struct line *line)
 void trace_omit(struct trace *trace, const struct line *line, enum trace_cause cause)
 {
     omission_add(&trace->omissions[cause], line);
+}
+
+void trace_malformed(struct trace *trace, const struct line *line, const char *format, ...)
+{
+    struct trace_omission *omission = &trace->omissions[TRACE_MALFORMED];
+    va_list arguments;
+
+    va_start(arguments, format);
+    if (!omission->count)
+        vsnprintf(omission->reason, sizeof(omission->reason), format, arguments);
+    va_end(arguments);
+    omission_add(omission, line);
 }
 
 uint32_t trace_queue(struct trace *trace, const char *name)
@@ -72,7 +91,7 @@ void trace_add(struct trace *trace, const struct line *line, const struct trace_
     if (entry->width > UINT32_MAX || entry->run_s > TRACE_SPAN_MAX_S ||
         entry->request_s > TRACE_SPAN_MAX_S || entry->submit_s > TRACE_LENGTH_MAX_S ||
         entry->id < 0) {
-        trace_omit(trace, line, TRACE_MALFORMED);
+        trace_malformed(trace, line, "a value is out of range");
         return;
     }
     if (entry->systems <= 0) {
@@ -132,7 +151,8 @@ static int finish(struct trace *trace, const char *name, struct diag *diag)
     }
     trace->count = kept;
     if (total_s > TRACE_LENGTH_MAX_S)
-        return diag_fail(diag, -ERANGE, "%s: its jobs run for %lld s, more than %lld s", name,
+        return diag_fail(diag, -ERANGE,
+                         "%s: the total run time of %lld s exceeds the limit of %lld s", name,
                          (long long)total_s, (long long)TRACE_LENGTH_MAX_S);
     trace->jobs = memory_resize(trace->jobs, kept + 1, sizeof(*trace->jobs));
     sort_stable(trace->jobs, kept, sizeof(*trace->jobs), by_submission);
@@ -148,43 +168,62 @@ static void shift_to_zero(struct trace *trace)
         trace->jobs[i].submit_s -= first_s;
 }
 
-typedef void (*read_line_fn)(struct trace *trace, const struct line *line);
-
-/* By the first line of the file; NULL: it is of no known format. */
-static read_line_fn reader_for(const char *first)
+static int refuse_format(const char *name, const char *missing, struct diag *diag)
 {
-    first += strspn(first, " \t");
-    if (trace_is_philly(first))
-        return trace_read_philly;
-    return !*first || strchr(";-0123456789", *first) ? trace_read_swf : NULL;
+    if (missing)
+        return diag_fail(diag, -EBADMSG, "%s: the header has no column for the %s", name, missing);
+    return diag_fail(diag, -EBADMSG,
+                     "%s: unknown trace format; use Standard Workload Format, or CSV or 'sacct "
+                     "--parsable2' output with its header row",
+                     name);
+}
+
+/* Lines are read as SWF unless a table's header comes first. A title may precede the header. */
+static int read_lines(struct lines *lines, const char *name, struct trace *trace,
+                      bool *ret_is_table, struct diag *diag)
+{
+    const struct trace_omission *bad = &trace->omissions[TRACE_MALFORMED];
+    const char *missing = NULL;
+    bool is_swf = false;
+    struct line line;
+    int r;
+
+    while ((r = lines_next(lines, &line, diag)) > 0) {
+        const char *text = line.text + strspn(line.text, " \t");
+        bool is_early = !trace->count && bad->count < TITLE_LINES_MAX;
+        bool is_comment = *text == ';' && !strchr(text + 1, ';');
+        struct trace_table *table =
+            is_early && !is_comment ? trace_table_new(&line, &missing) : NULL;
+        if (table) {
+            trace->omissions[TRACE_MALFORMED] = (struct trace_omission){ .count = 0 };
+            *ret_is_table = true;
+            r = trace_table_read(table, trace, lines, name, diag);
+            trace_table_free(table);
+            return r;
+        }
+        is_swf =
+            is_swf || is_comment || (*text && strchr("-0123456789", *text) && !strpbrk(text, "|:"));
+        if (!is_swf && bad->count >= TITLE_LINES_MAX)
+            break;
+        trace_read_swf(trace, &line);
+    }
+    return r >= 0 && !trace->count && bad->count && (missing || !is_swf)
+               ? refuse_format(name, missing, diag)
+               : r;
 }
 
 int trace_read(int fd, const char *name, struct trace *ret, struct diag *diag)
 {
     owned(lines_close) struct lines *lines = NULL;
-    read_line_fn read_line = NULL;
-    struct line line;
+    bool is_table = false;
     int r = lines_open(fd, name, &lines, diag);
 
     *ret = (struct trace){ .jobs = NULL };
-    if (r < 0)
-        return r;
-    while ((r = lines_next(lines, &line, diag)) > 0) {
-        bool is_first = !read_line;
-        if (is_first)
-            read_line = memchr(line.text, 0, line.length) ? NULL : reader_for(line.text);
-        if (is_first && read_line == trace_read_philly)
-            continue; /* names of columns */
-        if (!read_line) {
-            r = diag_fail(diag, -EBADMSG, "%s: neither Standard Workload Format nor the Philly CSV",
-                          name);
-            break;
-        }
-        read_line(ret, &line);
-    }
+    if (r == 0)
+        r = read_lines(lines, name, ret, &is_table, diag);
     if (r == 0)
         r = finish(ret, name, diag);
-    if (r == 0 && read_line == trace_read_philly)
+    if (r == 0 && is_table)
         shift_to_zero(ret);
     if (r < 0)
         trace_done(ret);
@@ -196,6 +235,9 @@ void trace_done(struct trace *trace)
     for (size_t i = 0; i < trace->queue_count; i++)
         free(trace->queues[i]);
     free(trace->queues);
+    for (size_t i = 0; i < trace->user_count; i++)
+        free(trace->users[i]);
+    free(trace->users);
     free(trace->jobs);
     *trace = (struct trace){ .jobs = NULL };
 }

@@ -3,9 +3,7 @@
  * Formats, plain or gzip, told apart by what is in them
  *   SWF    the Standard Workload Format of the Parallel Workloads Archive: 18 columns, `;` begins a
  *          comment; systems are column 8 (requested), else 5
- *   Philly the CSV of Microsoft's GPU clusters (Jeon et al., ATC 2019) as reduced by its re-users:
- *          timestamp,duration,num_gpus,gpu_time,cluster; a GPU counts as a system, the duration is
- *          also what was asked for, the cluster is the queue
+ *   table  CSV or sacct output with a header; columns are found by name (trace_table.c)
  *
  * Reading rules, those of the published simulations of these logs
  *   - a job that needs no system, ran for no time, asked for no time or came before 0 is left
@@ -27,7 +25,7 @@
 #include "base/diag.h"
 
 struct trace_job {
-    uint64_t id; /* as in the log; of a CSV, its line */
+    uint64_t id; /* as in the log; without a numeric ID, its line */
     int64_t submit_s, run_s, request_s;
     uint32_t systems;
     uint32_t width;      /* >= systems: what the machine must have; the log may say more */
@@ -42,13 +40,15 @@ enum trace_cause {
     TRACE_NO_RUN,
     TRACE_NO_REQUEST,
     TRACE_NO_SUBMIT,
+    TRACE_PARTIAL, /* SWF: one execution of a job that also has a summary line */
     TRACE_CAUSES,
 };
 
 struct trace_omission {
     uint64_t count;
-    uint64_t line; /* the first */
-    char text[64]; /* its beginning */
+    uint64_t line;    /* the first */
+    char text[64];    /* its beginning */
+    char reason[112]; /* what is invalid in it; may be empty */
 };
 
 struct trace {
@@ -59,6 +59,8 @@ struct trace {
     struct trace_omission omissions[TRACE_CAUSES];
     char **queues; /* names, where the log has names; of number 1 and on */
     size_t queue_count, queue_capacity;
+    char **users; /* likewise */
+    size_t user_count, user_capacity;
 };
 
 /* Read all of the file; `name` is for messages.
@@ -67,6 +69,7 @@ struct trace {
 int trace_read(int fd, const char *name, struct trace *ret, struct diag *diag);
 void trace_done(struct trace *trace);
 
-const char *trace_cause_text(enum trace_cause cause); /* "ran for no time" */
+/* Why the first line with this cause was skipped. The caller frees. */
+char *trace_cause_text(const struct trace *trace, enum trace_cause cause);
 
 #endif

@@ -19,7 +19,15 @@ void trace_omit(struct trace *trace, const struct line *line, enum trace_cause c
 uint32_t trace_queue(struct trace *trace, const char *name); /* its number */
 
 void trace_read_swf(struct trace *trace, const struct line *line);
-bool trace_is_philly(const char *header);
-void trace_read_philly(struct trace *trace, const struct line *line);
+/* Skip an invalid line, and record the reason if it is the first. */
+void trace_malformed(struct trace *trace, const struct line *line, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* NULL unless the line is a complete header. For an incomplete one, `ret_missing` is set. */
+struct trace_table *trace_table_new(const struct line *line, const char **ret_missing);
+/* Read all rows after the header. */
+int trace_table_read(struct trace_table *table, struct trace *trace, struct lines *lines,
+                     const char *name, struct diag *diag);
+void trace_table_free(struct trace_table *table);
 
 #endif

@@ -1,6 +1,7 @@
 /* One line of a Standard Workload Format file:
  * https://www.cs.huji.ac.il/labs/parallel/workload/swf.html */
 #include <string.h>
+#include <strings.h>
 
 #include "replay/trace_inside.h"
 
@@ -15,6 +16,7 @@ enum {
     REQUESTED = 7,
     TIME = 8,
     MEMORY = 9,
+    STATUS = 10,
     USER = 11,
     QUEUE = 14
 };
@@ -44,15 +46,16 @@ static const char *number(const char *text, int64_t *ret)
     return text;
 }
 
-/* "; MaxProcs: 100" */
+/* "; MaxProcs: 100". MaxNodes applies only if MaxProcs is absent. */
 static void comment(struct trace *trace, const char *text)
 {
-    static const char key[] = "MaxProcs:";
+    const size_t length = strlen("MaxProcs:");
     int64_t value;
 
     text = skip_blanks(text + 1);
-    if (strncmp(text, key, sizeof(key) - 1) == 0 &&
-        number(skip_blanks(text + sizeof(key) - 1), &value) && value > 0 && value <= UINT32_MAX)
+    bool applies = strncasecmp(text, "MaxProcs:", length) == 0 ||
+                   (!trace->machine && strncasecmp(text, "MaxNodes:", length) == 0);
+    if (applies && number(skip_blanks(text + length), &value) && value > 0 && value <= UINT32_MAX)
         trace->machine = (uint32_t)value;
 }
 
@@ -66,7 +69,7 @@ void trace_read_swf(struct trace *trace, const struct line *line)
         comment(trace, text);
         return;
     }
-    if (!line->length)
+    if (text == line->text + line->length && !line->is_cut)
         return;
     for (; count < COLUMNS && *text; count++) {
         text = number(text, &columns[count]);
@@ -74,8 +77,16 @@ void trace_read_swf(struct trace *trace, const struct line *line)
             break;
         text = skip_blanks(text);
     }
-    if (count < USED || line->is_cut || text != line->text + line->length) {
-        trace_omit(trace, line, TRACE_MALFORMED);
+    if (line->is_cut) {
+        trace_malformed(trace, line, "more than %d bytes", LINE_MAX_BYTES);
+        return;
+    }
+    if (count < USED || (count < COLUMNS && text != line->text + line->length)) {
+        trace_malformed(trace, line, "field %d is missing or not a number", count + 1);
+        return;
+    }
+    if (columns[STATUS] >= 2 && columns[STATUS] <= 4) {
+        trace_omit(trace, line, TRACE_PARTIAL);
         return;
     }
     int64_t allocated = columns[ALLOCATED], requested = columns[REQUESTED];

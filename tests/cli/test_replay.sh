@@ -29,7 +29,7 @@ exits 0 && grep -q '^ *4  easy-sjbf ' out
 ok "rules have the names that flags take"
 
 alone replay --systems 4 --schedule x.csv --backfill none,easy three.swf
-exits 64 && err_has '--schedule: of one run, not of 2'
+exits 64 && err_has '--schedule requires a single run, but the options select 2'
 ok "a file is of one run"
 
 head -c 70000000 /dev/zero | tr '\0' 1 | gzip -1 >line.gz && head -c 9000 /dev/zero >zeros
@@ -45,7 +45,7 @@ ok "an endless line and a binary file are rejected"
 ok "a trace that does not fit into memory is reported as such"
 
 alone replay three.swf
-exits 64 && err_has 'give --systems N'
+exits 64 && err_has 'use --systems N'
 ok "a trace that names no machine needs --systems"
 
 alone replay --systems 2 three.swf
@@ -59,7 +59,7 @@ exits 0 && out_has 'left out 1: need more than a pool of 4 has' && grep -Eq '^ +
 ok "of a pool that a file describes, no job spans two hosts"
 pool '[{systems: 0}, {systems: 4, groups: {systems: 2, memory: 1}}]'
 alone replay --systems pool.yaml three.swf
-exits 65 && err_has 'pool.yaml:3:' && err_has 'the pool cannot be used'
+exits 65 && err_has 'pool.yaml:3:' && err_has 'the pool file is invalid'
 ok "a pool that makes no sense is refused, with the line"
 alone replay --systems nowhere.yaml three.swf
 exits 66 && err_has 'neither a number nor a file'
@@ -71,8 +71,8 @@ ok "systems fail in a pool that a file describes, too"
 
 { cat three.swf; echo '4 x'; echo garbage; swf 5 30 0 1 10; } >bad.swf
 alone replay --systems 4 bad.swf
-exits 0 && out_has 'left out 2: is not a job in the format of the log; first line 4: 4 x' &&
-    out_has 'left out 1: ran for no time; first line 6'
+exits 0 && out_has 'left out 2: is not a valid job record (field 2 is missing or not a number); first line 4: 4 x' &&
+    out_has 'left out 1: has no run time; first line 6'
 ok "lines that are no jobs are counted by cause, with the first"
 
 alone replay --strict --systems 4 bad.swf
@@ -95,7 +95,7 @@ exits 0 && grep -q '^2,10,1000,' first.csv
 ok "a flag says more than the policies"
 
 alone replay --systems 4 --policies nowhere users.swf
-exits 66 && err_has 'there is no nowhere/scheduling.yaml' && echo 'order: quickest' >>policies/scheduling.yaml &&
+exits 66 && err_has 'nowhere/scheduling.yaml does not exist' && echo 'order: quickest' >>policies/scheduling.yaml &&
     alone replay --systems 4 --policies policies users.swf
 exits 65 && err_has 'policies/scheduling.yaml:'
 ok "policies that are not there, or wrong, are refused"
@@ -110,12 +110,12 @@ ok "a folder is no trace"
 
 echo 'hello, world' >text
 alone replay --systems 4 text
-exits 65 && err_has 'neither Standard Workload Format nor the Philly CSV'
+exits 65 && err_has 'unknown trace format'
 ok "a file of another kind is refused"
 
 gzip -c "$small" >small.swf.gz && head -c 1500 small.swf.gz >cut.swf.gz
 alone replay cut.swf.gz
-exits 65 && err_has 'cut short'
+exits 65 && err_has 'truncated'
 ok "a gzip file that is cut short is refused"
 
 alone replay -o json small.swf.gz && cp out zipped
@@ -130,8 +130,8 @@ ok "standard input"
 
 : >empty
 alone replay --systems 4 empty
-exits 0 && out_has 'empty: 0 jobs'
-ok "an empty trace is no error"
+exits 65 && err_has 'no jobs'
+ok "an empty trace is an error"
 
 { echo timestamp,duration,num_gpus,gpu_time,cluster
   echo 2017-10-09 07:01:55,66.0,1,66.0,b
@@ -143,27 +143,27 @@ exits 0 && printf '%s\n' job_id,submit,start,end,procs 3,0,0,10,4 2,5,10,76,1 | 
 ok "the Philly CSV, by time and not by line"
 
 alone replay --systems 4 philly.csv
-exits 0 && out_has 'left out 2: is not a job' && grep -Eq '^b +1 ' out
+exits 0 && out_has 'left out 2: is not a valid job' && grep -Eq '^b +1 ' out
 ok "its bad lines, and a table of its queues"
 
 alone replay --systems 0 three.swf
-exits 64 && err_has '--systems: "0" is no number of systems'
+exits 64 && err_has '--systems: "0" is not a positive integer'
 ok "no systems are refused"
 
 alone replay --backfill esay three.swf
-exits 64 && err_has '"esay" is none of none, easy, easy-sjbf, conservative'
+exits 64 && err_has '"esay" is not one of none, easy, easy-sjbf, conservative'
 ok "a word that is not known is refused with those that are"
 
 { swf 1 0 100 2 200; swf 2 99999999999999 50 1 60; swf 3 0 99999999999 1 99999999999
   swf 4 20 30 99999999999 40; swf 5 20 30 1 99999999999999999999; } >huge.swf
 alone replay --systems 4 huge.swf
-exits 0 && out_has 'left out 4: is not a job'
+exits 0 && out_has 'left out 4: is not a valid job'
 ok "numbers that no machine had are no jobs"
 
 { swf 1 0 100 2 200; head -c 300000 /dev/zero | tr '\0' 7; echo; head -c 50 /dev/zero; echo
   swf 2 5 100 2 200; } >long.swf
 alone replay --systems 4 --schedule starts.csv long.swf
-exits 0 && out_has 'left out 2: is not a job' && [ "$(wc -l <starts.csv)" -eq 3 ]
+exits 0 && out_has 'left out 2: is not a valid job' && [ "$(wc -l <starts.csv)" -eq 3 ]
 ok "a line without end and one of zeros are lines that are no jobs"
 
 alone replay --systems 4 --schedule /nowhere/x.csv three.swf
@@ -193,16 +193,16 @@ ok "the document of failures"
 { swf 1 0 100 4 200; } >wide.swf
 alone replay --systems 4 --failures failures.csv --schedule starts.csv wide.swf
 exits 0 && out_has 'failures of systems: 1, restarts of jobs: 1' &&
-    out_has 'left out 1: is not a failure in the format of the record; first line 3' &&
+    out_has 'left out 1: is not a valid failure record; first line 3' &&
     printf '%s\n' job_id,submit,start,end,procs 1,0,0,160,4 | diff - starts.csv >difference
 ok "a record of failures begins when the trace does"
 
 alone replay --strict --systems 4 --failures failures.csv wide.swf
-exits 65 && err_has 'failures.csv:3: is not a failure'
+exits 65 && err_has 'failures.csv:3: the line is not a valid failure'
 ok "--strict refuses a record with a line that is none"
 
 alone replay --systems 4 --failures three.swf wide.swf
-exits 65 && err_has 'names no columns System'
+exits 65 && err_has 'must have the columns System'
 ok "a file of another kind is no record"
 
 alone replay --systems 4 --failures mtbf=ever wide.swf

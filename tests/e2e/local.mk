@@ -4,7 +4,7 @@ dist_check_SCRIPTS += tests/e2e/cases.sh tests/e2e/checkpoints.sh tests/e2e/sick
   tests/e2e/faults.sh tests/e2e/cancel.sh tests/e2e/verbs.sh tests/e2e/quotas.sh tests/e2e/roles.sh \
   tests/e2e/reserve.sh tests/e2e/order.sh tests/e2e/schedule.sh tests/e2e/main.sh tests/e2e/groups.sh \
   tests/e2e/preempt.sh tests/e2e/notify.sh tests/e2e/manual.sh tests/e2e/cli.sh
-dist_check_SCRIPTS += tests/e2e/journal_loss.sh tests/e2e/long_lists.sh tests/e2e/spellings.sh
+dist_check_SCRIPTS += tests/e2e/journal_loss.sh tests/e2e/long_lists.sh tests/e2e/spellings.sh tests/e2e/input.sh
 dist_check_SCRIPTS += tests/e2e/dead_webhooks.sh tests/e2e/operator.sh tests/e2e/storage.sh
 dist_check_SCRIPTS += tests/e2e/accounting.sh
 check_PROGRAMS += tests/e2e/pipelined

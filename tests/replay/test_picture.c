@@ -134,7 +134,7 @@ START_TEST(a_few_jobs_are_blocks_with_their_numbers)
     ck_assert_ptr_nonnull(
         strstr(svg, "job 12: systems 4, submitted at 0 s, waited 3600 s, ran 3600 s"));
     ck_assert_ptr_null(strstr(svg, "job 13"));
-    ck_assert_ptr_nonnull(strstr(svg, "systems in use, of 6"));
+    ck_assert_ptr_nonnull(strstr(svg, "systems in use, out of 6"));
     ck_assert_ptr_nonnull(strstr(svg, ">t.swf</text>"));
     ck_assert_ptr_nonnull(strstr(svg, ">backfill easy, order fcfs</text>"));
     ck_assert_ptr_nonnull(strstr(svg, ">1 h 54 min</text>"));

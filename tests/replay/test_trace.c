@@ -48,7 +48,7 @@ static const struct {
     { JOB("8", "5", "1000000001", "1", "1", "20"), TRACE_MALFORMED, { 0 } },
     { JOB("8", "4000000000001", "10", "1", "1", "20"), TRACE_MALFORMED, { 0 } },
     { JOB("8", "99999999999999999999999", "10", "1", "1", "20"), TRACE_MALFORMED, { 0 } },
-    { "8 5 -1 9 1 -1 -1 1 20 -1 1 8 -1 -1 0 -1 -1 -1 19\n", TRACE_MALFORMED, { 0 } },
+    { "8 5 -1 9 1 -1 -1 1 20 -1 2 8 -1 -1 0 -1 -1 -1 19\n", TRACE_PARTIAL, { 0 } },
     { "garbage\n", TRACE_MALFORMED, { 0 } },
 };
 
@@ -162,7 +162,7 @@ START_TEST(the_philly_csv_counts_from_its_first_job)
                                  "2017-10-09 07:01:55,10.0,1,1.0,b\n"
                                  "2017-10-09 07:01:55,0.5,1,1.0,b\n"
                                  "2017-02-30 07:01:55,5.0,1,1.0,b\n"
-                                 "2017-10-09T07:01:55,5.0,1,1.0,b\n"
+                                 "10/09/2017 07:01:55,5.0,1,1.0,b\n"
                                  "2017-10-09 07:01:55,nan,1,1.0,b\n"
                                  "2017-10-09 07:01:55,1e99,1,1.0,b\n"
                                  "2017-10-09 07:01:55,5.0,-1,1.0,b\n"
@@ -205,7 +205,7 @@ START_TEST(compressed_or_not_is_the_same_and_a_part_is_damaged)
 
     for (size_t cut = 20; cut < 3000; cut += 997) {
         ck_assert_int_eq(trace_read(file_of(bytes, cut), "log", &trace, &diag), -EBADMSG);
-        ck_assert_ptr_nonnull(strstr(diag.text, "cut short"));
+        ck_assert_ptr_nonnull(strstr(diag.text, "truncated"));
     }
     bytes[1500] ^= 0x55;
     ck_assert_int_eq(trace_read(file_of(bytes, 3000), "log", &trace, &diag), -EBADMSG);
@@ -249,7 +249,7 @@ START_TEST(what_is_no_trace_is_refused)
     struct diag diag;
 
     ck_assert_int_eq(trace_read(file_of_text("hello, world\n"), "log", &trace, &diag), -EBADMSG);
-    ck_assert_str_eq(diag.text, "log: neither Standard Workload Format nor the Philly CSV");
+    ck_assert_ptr_nonnull(strstr(diag.text, "unknown trace format"));
     ck_assert_int_eq(trace_read(file_of_text(""), "log", &trace, &diag), 0);
     ck_assert_uint_eq(trace.count, 0);
     trace_done(&trace);

@@ -1,0 +1,333 @@
+/* A trace with named columns: CSV, or the output of sacct --parsable or --parsable2. */
+#include <csv.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/decimal.h"
+#include "base/digest.h"
+#include "base/duration.h"
+#include "base/keyword.h"
+#include "base/map.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "base/timestamp.h"
+#include "replay/trace_inside.h"
+
+enum { FIELDS_MAX = 512, ROW_LINES_MAX = 100 };
+
+enum column { SUBMIT, RUN, START, END, SYSTEMS, LIMIT, LIMIT_MINUTES, ID, USER, QUEUE, COLUMNS };
+
+/* The names of each column. If a header has several, the first group wins. */
+static const char *const names[COLUMNS][2] = {
+    [SUBMIT] = { "submit submit_time submitted submitted_at submitted_time submission_time",
+                 "timestamp" },
+    [RUN] = { "elapsed elapsed_raw", "duration run_time" },
+    [START] = { "start", "start_time started_at" },
+    [END] = { "end", "end_time ended_at" },
+    [SYSTEMS] = { "systems num_gpus nnodes alloc_nodes", "nodes num_nodes gpus gpu_num procs" },
+    [LIMIT] = { "time_limit", "limit requested_time" },
+    [LIMIT_MINUTES] = { "time_limit_raw", "" },
+    [ID] = { "job_id_raw", "job_id" },
+    [USER] = { "user user_name", "uid user_id" },
+    [QUEUE] = { "partition queue", "cluster" },
+};
+
+struct trace_table {
+    struct csv_parser parser;
+    char *fields[FIELDS_MAX]; /* of the current row */
+    size_t count, header_count;
+    bool is_complete;
+    unsigned row_lines;  /* a quoted field may span lines */
+    int places[COLUMNS]; /* -1: absent */
+    char *titles[COLUMNS];
+    struct map users; /* hash of the name -> its number */
+};
+
+static void on_field(void *text, size_t length, void *userdata)
+{
+    struct trace_table *table = userdata;
+
+    if (table->count < FIELDS_MAX)
+        table->fields[table->count++] = text_copy_length(length ? text : "", length);
+}
+
+static void on_row(int terminator, void *userdata)
+{
+    (void)terminator;
+    ((struct trace_table *)userdata)->is_complete = true;
+}
+
+static void feed(struct trace_table *table, const struct line *line)
+{
+    csv_parse(&table->parser, line->text, line->length, on_field, on_row, table);
+    csv_parse(&table->parser, "\n", 1, on_field, on_row, table);
+    table->row_lines++;
+}
+
+static void clear_row(struct trace_table *table)
+{
+    while (table->count)
+        free(table->fields[--table->count]);
+    table->is_complete = false;
+    table->row_lines = 0;
+}
+
+void trace_table_free(struct trace_table *table)
+{
+    size_t cursor = 0;
+
+    if (!table)
+        return;
+    clear_row(table);
+    for (int i = 0; i < COLUMNS; i++)
+        free(table->titles[i]);
+    for (void *number; (number = map_next(&table->users, &cursor));)
+        free(number);
+    map_done(&table->users);
+    csv_free(&table->parser);
+    free(table);
+}
+
+/* ---- the header ---- */
+
+static int find_column(const struct trace_table *table, enum column column)
+{
+    for (size_t group = 0; group < ELEMENTS(names[0]); group++)
+        for (size_t i = 0; i < table->count; i++)
+            if (keyword_in(table->fields[i], names[column][group]))
+                return (int)i;
+    return -1;
+}
+
+static int is_blank(unsigned char c)
+{
+    return c == ' ';
+}
+
+/* NULL unless the line names at least two columns. */
+static struct trace_table *read_header(const struct line *line, char separator)
+{
+    struct trace_table *table = NEW(struct trace_table);
+    int found = 0;
+
+    csv_init(&table->parser, CSV_REPALL_NL);
+    csv_set_delim(&table->parser, (unsigned char)separator);
+    csv_set_space_func(&table->parser, is_blank);
+    feed(table, line);
+    for (enum column i = 0; i < COLUMNS; i++) {
+        table->places[i] = find_column(table, i);
+        if (table->places[i] >= 0) {
+            table->titles[i] = text_copy(table->fields[table->places[i]]);
+            found++;
+        }
+    }
+    if (found < 2) {
+        trace_table_free(table);
+        return NULL;
+    }
+    /* sacct does not quote, and a job name may contain a quotation mark. */
+    if (separator == '|' && table->titles[ID] && !strchr(line->text, '"'))
+        csv_set_quote(&table->parser, 0);
+    table->header_count = table->count;
+    clear_row(table);
+    return table;
+}
+
+struct trace_table *trace_table_new(const struct line *line, const char **ret_missing)
+{
+    struct trace_table *table = NULL;
+
+    for (const char *separator = ",|;\t"; !table && *separator; separator++)
+        if (strchr(line->text, *separator))
+            table = read_header(line, *separator);
+    if (!table)
+        return NULL;
+    if (!table->titles[SUBMIT])
+        *ret_missing = "submit time (Submit or timestamp)";
+    else if (!table->titles[RUN] && !(table->titles[START] && table->titles[END]))
+        *ret_missing = "run time (Elapsed, duration, or Start and End)";
+    else if (!table->titles[SYSTEMS])
+        *ret_missing = "job size (NNodes, systems or num_gpus)";
+    else
+        return table;
+    trace_table_free(table);
+    return NULL;
+}
+
+/* ---- values: each parser returns -1 for an invalid one ---- */
+
+/* Rounded down. A decimal comma is accepted unless it could separate thousands. */
+static int64_t parse_number(const char *text)
+{
+    owned(free) char *copy = text_copy(text);
+    char *comma = strchr(copy, ',');
+    struct number number;
+    int64_t value;
+
+    if (comma && strspn(comma + 1, "0123456789") != 3)
+        *comma = '.';
+    const char *rest = number_scan(copy + (*copy == '+'),
+                                   NUMBER_EXPONENT | NUMBER_GROUPED | NUMBER_PADDED, &number);
+    if (!rest || *rest)
+        return -1;
+    for (number.cut = false; number.exponent < 0; number.exponent++)
+        number.digits /= 10;
+    return number_times(&number, 1, NUMBER_EXACT, &value) < 0 || value > INT64_MAX / 1024 ? -1
+                                                                                          : value;
+}
+
+/* sacct abbreviates 2048 nodes as 2K. */
+static int64_t parse_systems(const char *text)
+{
+    size_t length = strcspn(text, "K");
+    int64_t micro;
+
+    if (strcmp(text + length, "K") != 0)
+        return parse_number(text);
+    owned(free) char *digits = text_copy_length(text, length);
+    return decimal_parse(digits, &micro, NULL) < 0 || micro < 0 || micro > INT64_MAX / 1024
+               ? -1
+               : micro * 1024 / 1000000;
+}
+
+static int64_t parse_seconds(const char *text)
+{
+    int64_t seconds = parse_number(text), us;
+
+    if (seconds >= 0)
+        return seconds;
+    if (*text == '0' && !text[strspn(text, "0:")])
+        return 0;
+    return duration_parse(text, &us, NULL) < 0 ? -1 : us / SECOND_US;
+}
+
+/* A time without a zone is read as UTC, because only differences matter. */
+static int64_t parse_time(const char *text)
+{
+    owned(free) char *utc = text_format("%sZ", text);
+    int64_t us;
+
+    if (timestamp_parse(utc, &us, NULL) == 0 || timestamp_parse(text, &us, NULL) == 0)
+        return us < 0 ? -1 : us / SECOND_US;
+    /* A fraction suggests a spreadsheet's day number, and twelve digits suggest milliseconds. */
+    int64_t seconds = parse_number(text);
+    const char *point = strpbrk(text, ".,");
+    bool is_day = point && point[1 + strspn(point + 1, "0")] && seconds > 30000 &&
+                  seconds < 60000 && strlen(point) > 4;
+    return is_day || seconds >= 100000000000 ? -1 : seconds;
+}
+
+/* ---- rows ---- */
+
+static const char *field(const struct trace_table *table, enum column column)
+{
+    return table->places[column] < 0 ? "" : table->fields[table->places[column]];
+}
+
+static int64_t user_number(struct trace_table *table, struct trace *trace, const char *name)
+{
+    uint64_t key = hash64(name, strlen(name));
+    int64_t *number = map_get(&table->users, key);
+
+    if (!number) {
+        ARRAY_RESERVE(trace->users, trace->user_count, trace->user_capacity);
+        trace->users[trace->user_count++] = text_copy(name);
+        number = NEW(int64_t);
+        *number = (int64_t)trace->user_count;
+        map_put(&table->users, key, number);
+    }
+    return *number;
+}
+
+/* Returns the column with an invalid value, or COLUMNS. */
+static enum column read_times(const struct trace_table *table, struct trace_entry *entry)
+{
+    entry->submit_s = parse_time(field(table, SUBMIT));
+    if (entry->submit_s < 0)
+        return SUBMIT;
+    if (table->titles[RUN]) {
+        entry->run_s = parse_seconds(field(table, RUN));
+        if (entry->run_s < 0)
+            return RUN;
+    } else if (!keyword_in(field(table, START), "None Unknown") &&
+               !keyword_in(field(table, END), "None Unknown")) {
+        int64_t start_s = parse_time(field(table, START)), end_s = parse_time(field(table, END));
+        if (start_s < 0 || end_s < start_s)
+            return start_s < 0 ? START : END;
+        entry->run_s = end_s - start_s;
+    }
+    enum column limit = table->titles[LIMIT] ? LIMIT : LIMIT_MINUTES;
+    const char *text = field(table, limit);
+    if (!*text || keyword_in(text, "UNLIMITED Partition_Limit INVALID"))
+        entry->request_s = entry->run_s;
+    else
+        entry->request_s = limit == LIMIT ? parse_seconds(text) : parse_number(text) * 60;
+    return entry->request_s < 0 ? limit : COLUMNS;
+}
+
+static void read_row(struct trace_table *table, struct trace *trace, const struct line *line)
+{
+    size_t filled = table->count;
+
+    while (filled && !*table->fields[filled - 1])
+        filled--;
+    if (!filled || table->fields[0][0] == '#')
+        return;
+    bool is_short = false;
+    for (int i = 0; i < COLUMNS; i++)
+        is_short |= table->places[i] >= (int)table->count;
+    if (is_short || filled > table->header_count) {
+        trace_malformed(trace, line, "%zu fields, but the header has %zu", table->count,
+                        table->header_count);
+        return;
+    }
+    const char *id = field(table, ID);
+    bool is_step = strspn(id, "0123456789") && id[strspn(id, "0123456789_+")] == '.' &&
+                   keyword_in(table->titles[SYSTEMS], "NNodes AllocNodes");
+    if (is_step || strcmp(field(table, SUBMIT), table->titles[SUBMIT]) == 0)
+        return; /* a Slurm job step, or a repeated header */
+
+    struct trace_entry entry = { .id = strchr(id, '_') ? -1 : parse_number(id) };
+    entry.systems = entry.width = parse_systems(field(table, SYSTEMS));
+    enum column bad = entry.systems < 0 ? SYSTEMS : read_times(table, &entry);
+    if (bad != COLUMNS) {
+        trace_malformed(trace, line, "invalid %.20s \"%.30s\"%s", table->titles[bad],
+                        field(table, bad), bad == SUBMIT ? "; use YYYY-MM-DD HH:MM:SS" : "");
+        return;
+    }
+    if (entry.id < 0)
+        entry.id = (int64_t)line->number;
+    if (*field(table, USER))
+        entry.user = user_number(table, trace, field(table, USER));
+    if (*field(table, QUEUE))
+        entry.queue = trace_queue(trace, field(table, QUEUE));
+    trace_add(trace, line, &entry);
+}
+
+int trace_table_read(struct trace_table *table, struct trace *trace, struct lines *lines,
+                     const char *name, struct diag *diag)
+{
+    struct line line;
+    uint64_t first = 0;
+    int r = 0;
+
+    while (table->row_lines < ROW_LINES_MAX && (r = lines_next(lines, &line, diag)) > 0) {
+        if (line.is_cut || strlen(line.text) != line.length) {
+            trace_malformed(trace, &line, "more than %d bytes, or a NUL character", LINE_MAX_BYTES);
+            continue;
+        }
+        if (!table->row_lines)
+            first = line.number;
+        feed(table, &line);
+        if (table->is_complete) {
+            read_row(table, trace, &line);
+            clear_row(table);
+        }
+    }
+    if (r >= 0 && table->row_lines)
+        return diag_fail(diag, -EBADMSG, "%s:%llu: a quoted field is not closed", name,
+                         (unsigned long long)first);
+    return r;
+}
