@@ -16,8 +16,8 @@ static const char *const sql[STATEMENTS] = {
     [ADD_BUCKET] = "INSERT INTO job_bucket VALUES (NULL, ?1, ?2, ?3, ?4, ?5, 0)",
     [COUNT] = "UPDATE job_bucket SET count = count + ?2 WHERE number = ?1",
     [ADD_JOB] = "INSERT INTO job_index VALUES (?1, ?2, ?3, ?4)",
-    [ADD_LABELS] = "INSERT INTO label_set VALUES (?1, ?3, 1, ?2, ?2) ON CONFLICT DO UPDATE"
-                   " SET count = count + 1, first = min(first, ?2), last = max(last, ?2)",
+    [ADD_LABELS] = ("INSERT INTO label_set VALUES (?1, ?3, 1, ?2, ?2) ON CONFLICT DO UPDATE"
+                    " SET count = count + 1, first = min(first, ?2), last = max(last, ?2)"),
 };
 
 struct job_index {

@@ -34,6 +34,10 @@ is 2 .state CANCELLED && is 3_1 .state HELD && is 5 .reason.code Dependency &&
 ok 'job states, a drained system, a stopped queue and a quota are kept'
 run 0 ckpt verify 1@6000
 ok 'a released checkpoint verifies'
+stored=$(for id in 1 2 6; do wafer -o json ckpt ls "$id"; done | jq -s '[.[].items[] | select(.state == "VERIFIED").bytes] | add')
+same "$(wafer -o json quota show user:0 | jq '.items[0].storage_bytes')" "$stored" &&
+    same "$(wafer ls --all-users --state CANCELLED -o name)" 2
+ok 'released checkpoints count as storage, and filters find released jobs'
 
 start_systems
 ends_as_known 6 && has_event 6 'from step [1-9]'
