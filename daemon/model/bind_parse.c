@@ -111,6 +111,8 @@ static void report_syntax(struct reader *reader)
     uint32_t point = character_at(reader, parser->problem_mark.index);
     if (point == '\t')
         add_error(reader, at, "YAML does not allow a tab here; use spaces");
+    else if (point == '`' && at.column == 1)
+        add_error(reader, at, "found a Markdown code fence; remove this line");
     else if (point == '@' || point == '`' || point == '%')
         bind_errors_add(reader->errors, at.line, at.column, NULL,
                         "a value that starts with %c must be quoted", (int)point);

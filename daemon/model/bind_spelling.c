@@ -141,7 +141,8 @@ static void normalise_scalar(const ProtobufCFieldDescriptor *field, struct node 
     bool is_list = field->label == PROTOBUF_C_LABEL_REPEATED;
 
     if (!node->length) {
-        if (!node->quoted && (is_list || is_section(field)))
+        /* Not a list of values: an empty `projects:` would widen a role binding to all projects. */
+        if (!node->quoted && is_section(field))
             set_text(node, "null");
     } else if (is_list && keyword_in(field->name, "command resume_args")) {
         split_words(node, errors);

@@ -16,6 +16,7 @@ struct lines {
     char *name;
     size_t at, length; /* of what was read and not given yet */
     uint64_t number;
+    bool ends_in_cr; /* lines end in CR alone */
     char bytes[CHUNK_BYTES + 1];
 };
 
@@ -61,6 +62,12 @@ static int read_more(struct lines *lines, struct diag *diag)
         return diag_fail(diag, -EBADMSG, "%s: after line %llu: %s", lines->name,
                          (unsigned long long)lines->number,
                          error == Z_BUF_ERROR ? "the gzip file is truncated" : text);
+    char *fresh = lines->bytes + lines->length;
+    if (!lines->number && !lines->length)
+        lines->ends_in_cr = !memchr(fresh, '\n', (size_t)n) && memchr(fresh, '\r', (size_t)n);
+    for (int i = 0; lines->ends_in_cr && i < n; i++)
+        if (fresh[i] == '\r')
+            fresh[i] = '\n';
     lines->length += (size_t)n;
     return n;
 }
@@ -105,10 +112,6 @@ int lines_next(struct lines *lines, struct line *ret, struct diag *diag)
     if (lines->number == 1) {
         if (strncmp(text, "\xff\xfe", 2) == 0 || strncmp(text, "\xfe\xff", 2) == 0)
             return diag_fail(diag, -EBADMSG, "%s: the file is UTF-16; save it as UTF-8",
-                             lines->name);
-        if (strchr(text, '\r') && text[strcspn(text, "\r") + 1])
-            return diag_fail(diag, -EBADMSG,
-                             "%s: lines end in CR; save the file with LF or CRLF line endings",
                              lines->name);
         if (strncmp(text, "\xef\xbb\xbf", 3) == 0) {
             text += 3;

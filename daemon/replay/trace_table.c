@@ -39,6 +39,7 @@ struct trace_table {
     char *fields[FIELDS_MAX]; /* of the current row */
     size_t count, header_count;
     bool is_complete;
+    bool is_sacct;       /* unquoted, so a separator in a job name shifts the fields */
     unsigned row_lines;  /* a quoted field may span lines */
     int places[COLUMNS]; /* -1: absent */
     char *titles[COLUMNS];
@@ -128,7 +129,8 @@ static struct trace_table *read_header(const struct line *line, char separator)
         return NULL;
     }
     /* sacct does not quote, and a job name may contain a quotation mark. */
-    if (separator == '|' && table->titles[ID] && !strchr(line->text, '"'))
+    table->is_sacct = separator == '|' && table->titles[ID] && !strchr(line->text, '"');
+    if (table->is_sacct)
         csv_set_quote(&table->parser, 0);
     table->header_count = table->count;
     clear_row(table);
@@ -166,8 +168,12 @@ static int64_t parse_number(const char *text)
     struct number number;
     int64_t value;
 
-    if (comma && strspn(comma + 1, "0123456789") != 3)
+    if (comma && strspn(comma + 1, "0123456789") != 3) {
+        for (char *p = copy; p < comma; p++)
+            if (*p == '.') /* 6.600,5 */
+                *p = ',';
         *comma = '.';
+    }
     const char *rest = number_scan(copy + (*copy == '+'),
                                    NUMBER_EXPONENT | NUMBER_GROUPED | NUMBER_PADDED, &number);
     if (!rest || *rest)
@@ -275,16 +281,18 @@ static void read_row(struct trace_table *table, struct trace *trace, const struc
         filled--;
     if (!filled || table->fields[0][0] == '#')
         return;
-    bool is_short = false;
+    bool is_misaligned = table->is_sacct && table->count != table->header_count;
     for (int i = 0; i < COLUMNS; i++)
-        is_short |= table->places[i] >= (int)table->count;
-    if (is_short || filled > table->header_count) {
+        is_misaligned |= table->places[i] >= (int)table->count;
+    if (is_misaligned || filled > table->header_count) {
         trace_malformed(trace, line, "%zu fields, but the header has %zu", table->count,
                         table->header_count);
         return;
     }
     const char *id = field(table, ID);
-    bool is_step = strspn(id, "0123456789") && id[strspn(id, "0123456789_+")] == '.' &&
+    /* A step has no partition, unlike a job whose ID a spreadsheet wrote as 7.0. */
+    bool is_step = (!*field(table, QUEUE) || parse_number(id) < 0) && strspn(id, "0123456789") &&
+                   id[strspn(id, "0123456789_+")] == '.' &&
                    keyword_in(table->titles[SYSTEMS], "NNodes AllocNodes");
     if (is_step || strcmp(field(table, SUBMIT), table->titles[SUBMIT]) == 0)
         return; /* a Slurm job step, or a repeated header */

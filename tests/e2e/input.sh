@@ -100,6 +100,13 @@ same "$(replayed 'JobID|JobName|Submit|Elapsed|Timelimit|NNodes|
 ok 'sacct output is read without its job steps'
 same "$(replayed '\0357\0273\0277Jobs\r\n;;;\r\n"Num GPUs";note;Duration;Timestamp\r\n\r\n2;"a;\nb";66,5;2017-10-09T07:01:55Z\r\n')" '1 132'
 ok 'CSV columns are found by name'
+same "$(replayed 'JobID;Partition;Submit;Elapsed;NNodes\r7.0;a;5;6.600,5;2\r7.0;;5;9;1\r')" '1 13200'
+ok 'a table saved by a spreadsheet is read'
+printf 'JobID|JobName|Submit|Elapsed|NNodes|NCPUS\nname|5|9|1|2\n' >"$trace" &&
+    run 65 replay --systems 4 "$trace" && err_has '5 fields'
+ok 'a sacct row with shifted fields is rejected'
+echo 'data: {categories: }' | cat "$job" - >"$folder/bad.yaml" && run 65 plan "$folder/bad.yaml" && err_has 'a list'
+ok 'a list of values is not left empty by accident'
 same "$(replayed '; MaxNodes: 4
 1 0 0 100 4 -1 -1 4 200 -1 1 1 1 -1 1 -1 -1 -1 extra
 1 0 0 60 4 -1 -1 4 200 -1 2 1 1 -1 1 -1 -1 -1')" '1 400' && run 0 replay "$trace"
