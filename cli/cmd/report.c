@@ -109,7 +109,7 @@ static const char *end_text(const Wafer__Attempt *attempt)
 /* Escape what Markdown would read as markup. An underscore inside a word is not markup. */
 static char *markdown_text(const char *text)
 {
-    struct buffer escaped = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer escaped = BUFFER_EMPTY;
 
     for (const char *p = text; *p; p++) {
         bool is_inside = p > text && isalnum((unsigned char)p[-1]) && isalnum((unsigned char)p[1]);

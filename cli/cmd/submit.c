@@ -235,7 +235,7 @@ static void warn_of_spellings(const struct command *command, const char *path,
 {
     owned(node_free) struct node *root = NULL;
     struct bind_errors errors = { .count = 0 };
-    struct buffer warnings = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer warnings = BUFFER_EMPTY;
 
     if (tree_parse((const char *)buffer_data(text), text->length, LIMIT_JOB_FILE_BYTES, &root,
                    &errors) == 0)

@@ -148,7 +148,7 @@ static void warn_of_unread(const char *dir, const char *site_path, struct buffer
 static void read_policies(struct settings *settings, const char *dir, struct buffer *errors,
                           struct absent *absent)
 {
-    struct buffer warnings = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer warnings = BUFFER_EMPTY;
 
     warn_of_unread(dir, settings->path, &warnings);
     for (const struct policy_file *file = policy_files; file->name; file++) {

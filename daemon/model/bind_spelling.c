@@ -107,7 +107,7 @@ static void split_words(struct node *node, struct bind_errors *errors)
     if (assigns || (newline && newline[1]))
         text = NULL;
     while (text && *(text += strspn(text, " \t\n"))) {
-        struct buffer word = BUFFER_EMPTY;
+        owned(buffer_done) struct buffer word = BUFFER_EMPTY;
         struct node *item = node_new(NODE_SCALAR, node->at);
         text = scan_word(text, &word);
         item->length = word.length;
