@@ -56,6 +56,7 @@ include daemon/sim/local.mk
 include daemon/local.mk
 include daemon/archive/local.mk
 include daemon/exec/local.mk
+include daemon/remote/local.mk
 include daemon/replay/local.mk
 include cli/local.mk
 include policies/local.mk

@@ -28,6 +28,7 @@ libdaemon_a_SOURCES = \
   daemon/services/calendars.c daemon/services/calendars.h \
   daemon/services/checkpoint_task.c daemon/services/checkpoint_task.h \
   daemon/services/logs.c daemon/services/logs.h \
+  daemon/services/remote_hosts.c daemon/services/remote_hosts.h \
   daemon/services/ring.c daemon/services/ring.h \
   daemon/services/snapshot_policy.c daemon/services/snapshot_policy.h \
   daemon/services/storage.c daemon/services/storage.h \
@@ -42,7 +43,7 @@ libpolicyfiles_a_SOURCES = \
   daemon/config/roles.c daemon/config/roles.h \
   daemon/config/scheduling_file.c daemon/config/scheduling_file.h
 
-DAEMON_LIBS = libdaemon.a libpolicyfiles.a liblog.a libstore.a libvault.a libnet.a libnotify.a $(CORE_LIBS) $(CURL_LIBS) \
+DAEMON_LIBS = libdaemon.a $(REMOTE_LIBS) libpolicyfiles.a liblog.a libstore.a libvault.a libnet.a libnotify.a $(CORE_LIBS) $(CURL_LIBS) \
   $(SYSTEMD_LIBS) $(SQLITE_LIBS) -lpthread
 
 sbin_PROGRAMS += waferd

@@ -13,8 +13,15 @@ systemd/wafersim@.service: systemd/wafersim@.service.in
 systemd/wafer-run@.service: systemd/wafer-run@.service.in
 systemd/waferd.yaml: systemd/waferd.yaml.in
 
+# The same agent for a controller on another host. It has the network, and it may have to wait for its enrolment.
+systemd/wafersim-remote@.service: systemd/wafersim@.service
+	$(AM_V_GEN)sed -e 's|--socket [^ ]* --vault [^ ]*|--key-file /var/lib/waferd/spool/%i.key|' -e 's| --site [^ ]*||' \
+	  -e 's|^Type=notify|Type=exec|' -e 's|=AF_UNIX|& AF_INET AF_INET6 AF_NETLINK|' -e '/^PrivateNetwork=/d' \
+	  -e '/^IPAddressDeny=/d' -e '/^DefaultInstance=/d' -e '/^#/d' <systemd/wafersim@.service >$@
+CLEANFILES += systemd/wafersim-remote@.service
+
 if SYSTEMD_UNITS
-systemdsystemunit_DATA = systemd/waferd.service systemd/wafersim@.service \
+systemdsystemunit_DATA = systemd/wafersim-remote@.service systemd/waferd.service systemd/wafersim@.service \
   systemd/waferd.socket systemd/wafersim.slice systemd/wafer-run.socket systemd/wafer-run@.service
 dist_sysusers_DATA = systemd/sysusers.d/waferd.conf
 dist_tmpfiles_DATA = systemd/tmpfiles.d/waferd.conf

@@ -22,11 +22,12 @@ log     base
 replay  config core scheduler policy model base
 archive model base
 exec    archive engine net model base
-sim     exec archive engine net vault log model base
+remote  archive vault net model base
+sim     remote exec archive engine net vault log model base
 async   model base
 config  core scheduler policy net notify model base
 runtime config core store vault model base
-services runtime config async core store vault net notify log model base
+services remote runtime config async core store vault net notify log model base
 api     services runtime async core policy store vault net log model base
 doctor  runtime config store vault net model base
 controller api services runtime config async core store vault net log model base
@@ -41,11 +42,12 @@ cli         cli/cmd cli/client cli/view cli/options cli/text net model base
 # Who may include which library's headers.
 homes='
 sqlite3.h     store
-sodium.h      base vault notify
+openssl/      remote
+sodium.h      remote base vault notify
 yaml.h        model
 jansson.h     model
-systemd/      net notify log sim async runtime services api controller
-pthread.h     store sim exec async
+systemd/      remote net notify log sim async runtime services api controller
+pthread.h     remote store sim exec async
 curl/         notify
 zlib.h        replay
 microhttpd.h

@@ -4,7 +4,9 @@
  * a number (8 bytes, both little endian) and the path:
  *
  *     F, X  a regular or an executable file; the number is its size, and its contents follow
+ *     f, x  the same, but it does not replace an earlier file of that path
  *     D     a directory
+ *     P     the end of one host's part
  *     E     the end; the path, which may be empty, is what to resume from, and the number its step
  *
  * Unlike tar, the format cannot express a link, a device or an owner, so extraction cannot leave
@@ -23,6 +25,9 @@
 #include "base/diag.h"
 
 #define ARCHIVE_HEADER_BYTES 11
+#define ARCHIVE_SHARD_BYTES                                                                        \
+    (UINT64_C(1) << 32) /* the vault cuts a stream into pieces of this size */
+#define ARCHIVE_SHARDS       1000
 #define ARCHIVE_PATH_BYTES   2048
 
 /* Files to be written. They are held open, so the program may delete or rename them meanwhile. */
@@ -35,6 +40,10 @@ struct archive {
     size_t count, capacity;
     char *resume_path; /* owned; NULL: none */
     uint64_t resume_step;
+    /* For a job on several hosts. More records follow a part. A file that was not modified after
+     * the restore gives way to another host's version. */
+    bool is_part;
+    int64_t restored_ns;
     /* If set, archive_add() leaves out each path for which it returns true. */
     bool (*skip)(void *userdata, const char *path, const struct stat *status);
     void *userdata;
@@ -50,6 +59,12 @@ int archive_add(struct archive *archive, int root, const char *path, struct diag
 uint64_t archive_bytes(const struct archive *archive);
 /* Blocks. -ESTALE: a file changed after archive_add() */
 int archive_write(const struct archive *archive, int fd, struct diag *diag);
+
+static inline int64_t file_modified_ns(const struct stat *status)
+{
+    return (int64_t)((uint64_t)status->st_mtim.tv_sec * 1000000000 +
+                     (uint64_t)status->st_mtim.tv_nsec);
+}
 
 /* Relative, and without empty, "." or ".." components. */
 bool archive_path_is_valid(const char *path);

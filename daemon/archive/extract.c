@@ -45,7 +45,7 @@ static int write_contents(struct extraction *extraction, const uint8_t *bytes, s
 
     extraction->left_bytes -= length;
     if (r == 0 && extraction->left_bytes == 0 &&
-        ((extraction->sync && fsync(extraction->file) < 0) ||
+        ((extraction->sync && fsync(extraction->file) < 0 && errno != EINVAL) ||
          close(fd_take(&extraction->file)) < 0))
         r = -errno;
     return r < 0 ? cannot_write(extraction, r, diag) : 0;
@@ -70,8 +70,12 @@ static int create(struct extraction *extraction, uint8_t type, uint64_t bytes, s
         r = -errno;
     if (r < 0 || type == 'D')
         return r < 0 ? cannot_write(extraction, r, diag) : 0;
-    extraction->file = openat(extraction->root, extraction->path,
-                              O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, type == 'X' ? 0777 : 0666);
+    extraction->file =
+        openat(extraction->root, extraction->path,
+               O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC | (type >= 'a' ? O_EXCL : O_TRUNC),
+               strchr("Xx", type) ? 0777 : 0666);
+    if (extraction->file < 0 && errno == EEXIST)
+        extraction->file = open("/dev/null", O_WRONLY | O_CLOEXEC);
     if (extraction->file < 0)
         return cannot_write(extraction, -errno, diag);
     extraction->left_bytes = bytes;
@@ -89,7 +93,9 @@ static int begin_record(struct extraction *extraction, struct diag *diag)
     free(extraction->path);
     extraction->path = text_copy_length((char *)buffer_data(header) + ARCHIVE_HEADER_BYTES, length);
     buffer_clear(header);
-    if (!type || !strchr("FXDE", type))
+    if (type == 'P')
+        return 0;
+    if (!type || !strchr("FXfxDE", type))
         return diag_fail(diag, -EBADMSG, "the checkpoint has a record of unknown type %u", type);
     if ((length > 0 || type != 'E') &&
         (strlen(extraction->path) != length || !archive_path_is_valid(extraction->path)))

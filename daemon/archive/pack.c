@@ -121,9 +121,11 @@ static int changed(const struct archive_entry *entry, struct diag *diag)
     return diag_fail(diag, -ESTALE, "%s changed while it was being copied", entry->path);
 }
 
-static int write_entry(const struct archive_entry *entry, int fd, uint8_t *block, struct diag *diag)
+static int write_entry(const struct archive *archive, const struct archive_entry *entry, int fd,
+                       uint8_t *block, struct diag *diag)
 {
-    int type = entry->fd < 0 ? 'D' : entry->status.st_mode & S_IXUSR ? 'X' : 'F';
+    const char *types = file_modified_ns(&entry->status) < archive->restored_ns ? "fx" : "FX";
+    int type = entry->fd < 0 ? 'D' : types[(entry->status.st_mode & S_IXUSR) != 0];
     uint64_t bytes = content_bytes(entry);
     int r = write_header(fd, type, entry->path, bytes, diag);
 
@@ -152,13 +154,14 @@ int archive_write(const struct archive *archive, int fd, struct diag *diag)
     owned(free) uint8_t *block = memory_resize(NULL, 1, BLOCK_BYTES);
 
     for (size_t i = 0; i < archive->count; i++) {
-        int r = write_entry(&archive->entries[i], fd, block, diag);
+        int r = write_entry(archive, &archive->entries[i], fd, block, diag);
         if (r < 0)
             return r;
     }
     for (size_t i = 0; i < archive->count; i++)
         if (has_changed(&archive->entries[i]))
             return changed(&archive->entries[i], diag);
-    return write_header(fd, 'E', archive->resume_path ? archive->resume_path : "",
-                        archive->resume_step, diag);
+    return write_header(fd, archive->is_part ? 'P' : 'E',
+                        archive->resume_path ? archive->resume_path : "", archive->resume_step,
+                        diag);
 }

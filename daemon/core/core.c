@@ -106,6 +106,7 @@ struct core *core_free(struct core *core)
     cursor = 0;
     for (struct system *system; (system = map_next(&core->systems, &cursor));) {
         system_state_done(&system->state);
+        wafer__attempt_end__free_unpacked(system->member_end, NULL);
         free(system);
     }
     list_foreach_safe (&core->verifications, link) {
@@ -117,6 +118,8 @@ struct core *core_free(struct core *core)
     for (size_t i = 0; i < core->host_count; i++) {
         free(core->hosts[i]->state.name);
         free(core->hosts[i]->state.boot_id);
+        free(core->hosts[i]->state.address);
+        free(core->hosts[i]->state.fabric);
         groups_free(core->hosts[i]);
         free(core->hosts[i]->supply);
         free(core->hosts[i]);
@@ -355,6 +358,7 @@ void core_step(struct core *core, const struct input *input, struct records *rec
     case INPUT_REQUEST: request_handle(core, input); break;
     case INPUT_BATCH: batches_continue(core); break;
     case INPUT_AGENT: host_message(core, input->agent.link, input->agent.message); break;
+    case INPUT_HOST_REJECTED: host_rejected(core, input->rejection); break;
     case INPUT_LINK_CLOSED: host_link_closed(core, input->link); break;
     case INPUT_TIMER: on_timer(core); break;
     case INPUT_MANIFEST:

@@ -76,23 +76,24 @@ struct core *core_free(struct core *core); /* always NULL */
 /* ---- inputs ---- */
 
 enum input_type {
-    INPUT_REQUEST,      /* a client asks */
-    INPUT_AGENT,        /* an agent says */
-    INPUT_LINK_CLOSED,  /* the connection to an agent ended; no failure by itself */
-    INPUT_TIMER,        /* core_next() has come */
-    INPUT_MANIFEST,     /* verdict of EFFECT_COMMIT_MANIFEST */
-    INPUT_VERIFIED,     /* verdict of EFFECT_VERIFY */
-    INPUT_DELETED,      /* verdict of EFFECT_DELETE */
-    INPUT_NOTIFIED,     /* verdict of EFFECT_NOTIFY */
-    INPUT_JOURNAL_FULL, /* no room: only cancel and release are served ... */
-    INPUT_JOURNAL_ROOM, /* ... until there is again */
-    INPUT_CLOCK,        /* the shell set the cluster clock */
-    INPUT_UNREADABLE,   /* at start-up: a record of this job could not be read */
-    INPUT_SETTINGS,     /* at start-up: what the site's files say */
-    INPUT_BATCH,        /* continue a large request, while core_has_batches() */
-    INPUT_TRACE,        /* a replay: what happened in the first pool */
-    INPUT_CALENDAR,     /* answer to EFFECT_CALENDAR */
-    INPUT_RELOADED,     /* the shell read the site's files again; what holds now was set before */
+    INPUT_REQUEST,       /* a client asks */
+    INPUT_AGENT,         /* an agent says */
+    INPUT_HOST_REJECTED, /* a remote agent was not let in */
+    INPUT_LINK_CLOSED,   /* the connection to an agent ended; no failure by itself */
+    INPUT_TIMER,         /* core_next() has come */
+    INPUT_MANIFEST,      /* verdict of EFFECT_COMMIT_MANIFEST */
+    INPUT_VERIFIED,      /* verdict of EFFECT_VERIFY */
+    INPUT_DELETED,       /* verdict of EFFECT_DELETE */
+    INPUT_NOTIFIED,      /* verdict of EFFECT_NOTIFY */
+    INPUT_JOURNAL_FULL,  /* no room: only cancel and release are served ... */
+    INPUT_JOURNAL_ROOM,  /* ... until there is again */
+    INPUT_CLOCK,         /* the shell set the cluster clock */
+    INPUT_UNREADABLE,    /* at start-up: a record of this job could not be read */
+    INPUT_SETTINGS,      /* at start-up: what the site's files say */
+    INPUT_BATCH,         /* continue a large request, while core_has_batches() */
+    INPUT_TRACE,         /* a replay: what happened in the first pool */
+    INPUT_CALENDAR,      /* answer to EFFECT_CALENDAR */
+    INPUT_RELOADED,      /* the shell read the site's files again; what holds now was set before */
 };
 
 /* What has become of a job that a new one is to wait for. */
@@ -187,6 +188,7 @@ struct input {
             bool pass;                       /* and see who starts */
         } trace;
         uint64_t link; /* INPUT_LINK_CLOSED */
+        const char *rejection; /* INPUT_HOST_REJECTED */
         const Wafer__ClockState *clock;
         struct {
             uint64_t job, sequence;
@@ -342,6 +344,17 @@ void core_next(const struct core *core, int64_t *ret_time_us, int64_t *ret_mono_
 
 /* Real time: whoever is silent for so long has ended all jobs, by the longest lease of any host. */
 int64_t core_lease_us(const struct core *core);
+
+/* Whether the job's current attempt has a system on this host. */
+struct grant {
+    uint64_t term, epoch;
+    uint32_t attempt;
+};
+bool core_grant(const struct core *core, const char *host, uint64_t id, struct grant *ret);
+/* Whether an attempt on the host `name` resumes from this checkpoint of job `id`. */
+bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, uint64_t step,
+                        uint64_t epoch);
+const char *core_system_host(const struct core *core, const char *name); /* NULL: no such system */
 
 uint64_t core_sequence(const struct core *core); /* of the last record */
 uint64_t core_term(const struct core *core);

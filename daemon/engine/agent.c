@@ -425,6 +425,14 @@ static void launch(struct agent *agent, struct job *job, const Wafer__StartJob *
         program_launch(agent, job, start, effects);
         return;
     }
+    if (start->gang) {
+        wafer__job_spec__free_unpacked(spec, NULL);
+        agent_release_units(agent, job);
+        refuse(agent, job, WAFER__CAUSE__CONFIG,
+               "a modelled workload cannot span the hosts of a fabric; set systems.names", NULL,
+               effects);
+        return;
+    }
     int r = run_new(&agent->run_config, start, spec, job->units[0]->platform, unit_names(job),
                     &job->run, &diag);
     if (r < 0) {

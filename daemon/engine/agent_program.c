@@ -103,6 +103,8 @@ static void on_progress(struct agent *agent, struct job *job, const Wafer__RunSt
         effects_send(effects)->started = started;
         program->has_started = true;
     }
+    if (status->gang)
+        effects_send(effects)->gang = MESSAGE_COPY(status->gang);
     if (!status->progress)
         return;
     if (running->suspended != (status->suspended != NULL)) {

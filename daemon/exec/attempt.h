@@ -16,6 +16,7 @@ struct attempt {
     /* Absolute paths, the same for every attempt of the job. The second is inside the first. */
     const char *scratch_dir, *checkpoint_dir;
     uint32_t ranks_per_system, world_size;
+    uint32_t first_rank, local_ranks; /* of this host */
 };
 
 #define LEASE_EXPIRED "the program lease expired without contact to the controller"

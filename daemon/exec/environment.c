@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <ifaddrs.h>
 #include <inttypes.h>
+#include <netdb.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -110,31 +112,36 @@ int secrets_read(const struct attempt *attempt, struct strings *ret, struct diag
     return r;
 }
 
-/* All systems of a job are on one host, which frameworks call a node. */
+/* A host is what frameworks call a node, and `rank` counts within it. */
 static void set_ranks(const struct attempt *attempt, unsigned port, uint32_t rank,
                       struct strings *job)
 {
     const Wafer__StartJob *start = attempt->launch->start;
+    const Wafer__Gang *gang = start->gang;
+    const char *master = gang && gang->leader_address ? gang->leader_address : "127.0.0.1";
+    uint32_t node = gang ? gang->member : 0, nodes = gang ? gang->member_count : 1;
 
-    set(job, "MASTER_ADDR=127.0.0.1");
+    set(job, "WAFER_HOSTS=%" PRIu32, nodes);
+    set(job, "WAFER_LOCAL_RANKS=%" PRIu32, attempt->local_ranks);
+    set(job, "MASTER_ADDR=%s", master);
     set(job, "MASTER_PORT=%u", port);
-    set(job, "NODE_RANK=0");
+    set(job, "NODE_RANK=%" PRIu32, node);
     set(job, "WAFER_WORLD_SIZE=%" PRIu32, attempt->world_size);
     if (attempt->spec->program->launch == WAFER__PROGRAM__LAUNCH__per_host) {
-        set(job, "PET_NNODES=1");
-        set(job, "PET_NODE_RANK=0");
-        set(job, "PET_NPROC_PER_NODE=%" PRIu32, attempt->world_size);
-        set(job, "PET_MASTER_ADDR=127.0.0.1");
+        set(job, "PET_NNODES=%" PRIu32, nodes);
+        set(job, "PET_NODE_RANK=%" PRIu32, node);
+        set(job, "PET_NPROC_PER_NODE=%" PRIu32, attempt->local_ranks);
+        set(job, "PET_MASTER_ADDR=%s", master);
         set(job, "PET_MASTER_PORT=%u", port);
         set(job, "TORCH_ELASTIC_SHUTDOWN_TIMEOUT=%" PRId64,
             supervisor_grace_us(attempt) / SECOND_US + 1);
         return;
     }
-    set(job, "RANK=%" PRIu32, rank);
+    set(job, "RANK=%" PRIu32, attempt->first_rank + rank);
     set(job, "LOCAL_RANK=%" PRIu32, rank);
-    set(job, "GROUP_RANK=0");
+    set(job, "GROUP_RANK=%" PRIu32, node);
     set(job, "WORLD_SIZE=%" PRIu32, attempt->world_size);
-    set(job, "LOCAL_WORLD_SIZE=%" PRIu32, attempt->world_size);
+    set(job, "LOCAL_WORLD_SIZE=%" PRIu32, attempt->local_ranks);
     set(job, "TORCHELASTIC_RUN_ID=wafer-%" PRIu64 "-%" PRIu64, start->job, start->fence->epoch);
 }
 
@@ -208,6 +215,26 @@ static void set_systems(const struct attempt *attempt, uint32_t rank, struct str
         set(variables, "%s", own.items[i]);
 }
 
+/* Otherwise gloo advertises whatever the host name resolves to, which is often a loopback address.
+ */
+static void set_interface(const Wafer__Gang *gang, struct strings *variables)
+{
+    struct ifaddrs *all;
+    char address[NI_MAXHOST];
+
+    if (!gang)
+        set(variables, "GLOO_SOCKET_IFNAME=lo");
+    if (!gang || !gang->address || getifaddrs(&all) < 0)
+        return;
+    for (const struct ifaddrs *each = all; each; each = each->ifa_next)
+        if (each->ifa_addr &&
+            getnameinfo(each->ifa_addr, sizeof(struct sockaddr_in6), address, sizeof(address), NULL,
+                        0, NI_NUMERICHOST) == 0 &&
+            strcmp(address, gang->address) == 0)
+            set(variables, "GLOO_SOCKET_IFNAME=%s", each->ifa_name);
+    freeifaddrs(all);
+}
+
 static void set_defaults(const struct attempt *attempt, struct strings *variables)
 {
     owned(free) char *directory = getcwd(NULL, 0);
@@ -222,7 +249,7 @@ static void set_defaults(const struct attempt *attempt, struct strings *variable
     /* On the checkpoints' file system, so that Lightning's move from there is atomic. */
     set(variables, "TMPDIR=%s", attempt->scratch_dir);
     set(variables, "PYTHONUNBUFFERED=1");
-    set(variables, "GLOO_SOCKET_IFNAME=lo");
+    set_interface(attempt->launch->start->gang, variables);
     if (attempt->world_size > 1) /* as torchrun does */
         set(variables, "OMP_NUM_THREADS=1");
 }

@@ -22,14 +22,20 @@ enum {
     ZIP_END_BYTES = 1024
 };
 
-void format_init(struct format *format, const Wafer__CheckpointFormat *rules, const char *marker,
-                 uint32_t world_size)
+void format_init(struct format *format, const struct attempt *attempt)
 {
     static const Wafer__CheckpointFormat none = WAFER__CHECKPOINT_FORMAT__INIT;
+    const Wafer__CheckpointFormat *rules =
+        attempt->launch->format ? attempt->launch->format : &none;
 
-    rules = rules ? rules : &none;
-    *format = (struct format){ rules, memory_new((rules->n_checkpoints + 1) * sizeof(regex_t)),
-                               marker, world_size };
+    *format =
+        (struct format){ .rules = rules,
+                         .names = memory_new((rules->n_checkpoints + 1) * sizeof(regex_t)),
+                         .marker =
+                             attempt->spec->checkpoint ? attempt->spec->checkpoint->marker : NULL,
+                         .world_size = attempt->world_size,
+                         .first_rank = attempt->first_rank,
+                         .local_ranks = attempt->local_ranks };
     for (size_t i = 0; i < rules->n_checkpoints; i++) {
         int r = regcomp(&format->names[i], rules->checkpoints[i], REG_EXTENDED);
         assert(r == 0);
@@ -57,14 +63,10 @@ static bool name_matches(const struct format *format, const char *name, int64_t 
     return false;
 }
 
-static uint64_t modified_ns(const struct stat *status)
-{
-    return (uint64_t)status->st_mtim.tv_sec * 1000000000 + (uint64_t)status->st_mtim.tv_nsec;
-}
-
 static uint64_t signature_of(const struct stat *status)
 {
-    return random_mix(random_mix(status->st_ino) + modified_ns(status)) + (uint64_t)status->st_size;
+    return random_mix(random_mix(status->st_ino) + (uint64_t)file_modified_ns(status)) +
+           (uint64_t)status->st_size;
 }
 
 uint64_t archive_signature(const struct archive *archive)
@@ -97,7 +99,7 @@ static void list_directory(const struct format *format, int root, const char *pr
             ARRAY_RESERVE(listing->items, listing->count, listing->capacity);
             listing->items[listing->count++] =
                 (struct listed){ text_format("%s%s", prefix, entry->d_name), number,
-                                 (int64_t)modified_ns(&status), signature_of(&status) };
+                                 file_modified_ns(&status), signature_of(&status) };
         } else if (S_ISDIR(status.st_mode) && depth < DEPTH_MAX) {
             owned(free) char *inner = text_format("%s%s/", prefix, entry->d_name);
             list_directory(format, root, inner, depth + 1, listing);
@@ -204,15 +206,16 @@ static int check_directory(const struct format *format, int root, const char *pa
     int r = 0;
 
     if (format->marker) /* the job knows its program better than the format does */
-        return require(root, path, format->marker, true, diag);
-    for (size_t i = 0; r == 0 && i < rules->n_required; i++)
+        return format->first_rank ? 0 : require(root, path, format->marker, true, diag);
+    for (size_t i = 0; r == 0 && !format->first_rank && i < rules->n_required; i++)
         r = require(root, path, rules->required[i], false, diag);
     if (r == 0 && format->world_size == 1 && rules->single_rank)
         return require(root, path, rules->single_rank, false, diag);
-    for (uint32_t rank = 0; r == 0 && rules->per_rank && rank < format->world_size; rank++) {
+    for (uint32_t rank = 0; r == 0 && rules->per_rank && rank < format->local_ranks; rank++) {
         int before = (int)strcspn(rules->per_rank, "*");
-        owned(free) char *name = text_format("%.*s%" PRIu32 "%s", before, rules->per_rank, rank,
-                                             rules->per_rank + before + 1);
+        owned(free) char *name =
+            text_format("%.*s%" PRIu32 "%s", before, rules->per_rank, format->first_rank + rank,
+                        rules->per_rank + before + 1);
         r = require(root, path, name, false, diag);
     }
     return r;
@@ -250,7 +253,7 @@ int format_collect(const struct format *format, int root, const char *path, stru
     if (format->rules->n_required > 0 ||
         (fstatat(root, path, &status, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(status.st_mode)))
         r = check_directory(format, root, path, diag);
-    if (r == 0 && format->rules->index)
+    if (r == 0 && !format->first_rank && format->rules->index)
         r = add_index(format->rules->index, root, path, archive, diag);
     if (r == 0)
         r = archive_add(archive, root, path, diag);
@@ -264,7 +267,7 @@ int format_collect(const struct format *format, int root, const char *path, stru
         else if (is_truncated_zip(entry))
             r = diag_fail(diag, -EAGAIN, "%s is truncated", entry->path);
     }
-    if (r == 0 && bytes == 0)
+    if (r == 0 && !format->first_rank && bytes == 0)
         r = diag_fail(diag, -EAGAIN, "%s is empty", path);
     return r == -ENOENT ? -EAGAIN : r;
 }

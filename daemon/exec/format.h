@@ -6,7 +6,7 @@
 #include <regex.h>
 
 #include "archive/archive.h"
-#include "run.pb-c.h"
+#include "exec/attempt.h"
 
 #define UNNUMBERED INT64_C(-1)
 
@@ -14,7 +14,7 @@ struct format {
     const Wafer__CheckpointFormat *rules; /* never NULL; empty for a job without a format */
     regex_t *names;
     const char *marker; /* checkpoint.marker, or NULL */
-    uint32_t world_size;
+    uint32_t world_size, first_rank, local_ranks; /* markers are on the host of rank 0 */
 };
 
 struct listing { /* the highest number first; within a number, the newest first */
@@ -26,8 +26,7 @@ struct listing { /* the highest number first; within a number, the newest first 
     size_t count, capacity;
 };
 
-void format_init(struct format *format, const Wafer__CheckpointFormat *rules, const char *marker,
-                 uint32_t world_size);
+void format_init(struct format *format, const struct attempt *attempt);
 
 void format_list(const struct format *format, int root, struct listing *ret);
 void listing_donep(struct listing *listing);

@@ -15,6 +15,7 @@ libexec_a_SOURCES = \
   daemon/exec/spool.c daemon/exec/spool.h \
   daemon/exec/supervisor.c daemon/exec/supervisor.h \
   daemon/exec/supervisor_checkpoints.c \
+  daemon/exec/supervisor_gang.c \
   daemon/exec/supervisor_state.h \
   daemon/exec/supervisor_status.c \
   daemon/exec/transfer.c daemon/exec/transfer.h

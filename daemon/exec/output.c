@@ -31,6 +31,14 @@ static void add_time(const struct output *output, struct buffer *log)
     buffer_format(log, "%s.%03dZ ", text, (int)(now_us / 1000 % 1000));
 }
 
+/* In a log of several hosts, the rank says whose line it is. */
+static void add_control_tag(const struct output *output, struct buffer *log)
+{
+    buffer_append_text(log, "ctl ");
+    if (output->attempt->local_ranks != output->attempt->world_size)
+        buffer_format(log, "[%" PRIu32 "] ", output->attempt->first_rank);
+}
+
 /* Where the next line goes, with its time already there. */
 static struct buffer *begin_line(struct output *output)
 {
@@ -41,8 +49,9 @@ static struct buffer *begin_line(struct output *output)
     if (!output->is_capped && output->bytes + log->length >= limit_bytes) {
         output->is_capped = true;
         add_time(output, log);
+        add_control_tag(output, log);
         buffer_format(log,
-                      "ctl the log reached its limit of %" PRIu64 " MiB (program.max_log); only "
+                      "the log reached its limit of %" PRIu64 " MiB (program.max_log); only "
                       "the end of the remaining output is kept\n",
                       limit_bytes >> 20);
     }
@@ -65,7 +74,9 @@ void output_note(struct output *output, const char *format, ...)
     owned(free) char *text = text_vformat(format, arguments);
     va_end(arguments);
     owned(free) char *line = utf8_escape(text, strlen(text));
-    buffer_format(begin_line(output), "ctl %s\n", line);
+    struct buffer *log = begin_line(output);
+    add_control_tag(output, log);
+    buffer_format(log, "%s\n", line);
 }
 
 static void log_text(struct output *output, const struct stream *stream, const struct buffer *text,
@@ -212,7 +223,8 @@ static void release_tail(struct output *output)
 {
     if (output->dropped_bytes > 0) {
         add_time(output, &output->unwritten);
-        buffer_format(&output->unwritten, "ctl %" PRIu64 " bytes of the log were dropped here\n",
+        add_control_tag(output, &output->unwritten);
+        buffer_format(&output->unwritten, "%" PRIu64 " bytes of the log were dropped here\n",
                       output->dropped_bytes);
     }
     buffer_append(&output->unwritten, buffer_data(&output->tail), output->tail.length);

@@ -112,8 +112,8 @@ static int spawn(struct ranks *ranks, const char *path, char **arguments, char *
     close(result[1]);
     fcntl(out[0], F_SETFL, O_NONBLOCK);
     fcntl(err[0], F_SETFL, O_NONBLOCK);
-    rank->streams[0] = (struct stream){ .fd = out[0], .rank = ranks->count };
-    rank->streams[1] = (struct stream){ .fd = err[0], .rank = ranks->count, .is_error = true };
+    rank->streams[0] = (struct stream){ .fd = out[0], .rank = rank->number };
+    rank->streams[1] = (struct stream){ .fd = err[0], .rank = rank->number, .is_error = true };
     ranks->count++;
     ranks->alive++;
     ssize_t length = read(result[0], &error, sizeof(error));
@@ -125,7 +125,7 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
                 struct output *output, struct diag *diag)
 {
     const Wafer__Program *program = attempt->spec->program;
-    uint32_t count = program->launch == WAFER__PROGRAM__LAUNCH__per_host ? 1 : attempt->world_size;
+    uint32_t count = program->launch == WAFER__PROGRAM__LAUNCH__per_host ? 1 : attempt->local_ranks;
     owned(free) char *script = text_format("%s/script", attempt->scratch_dir);
     int r = program->script ? write_script(script, program->script, diag) : 0;
 
@@ -147,6 +147,7 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
                         "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",
                         attempt->launch->start->attempt, count, count == 1 ? "" : "es", path,
                         attempt->launch->pool);
+        ranks->items[rank].number = attempt->first_rank + rank;
         r = spawn(ranks, path, arguments.items, variables.items, diag);
     }
     return r;
@@ -187,7 +188,7 @@ void ranks_signal(const struct ranks *ranks, int signal)
 
 char *ranks_describe_failure(const struct ranks *ranks)
 {
-    int rank = (int)(ranks->first_failure - ranks->items), status = ranks->first_failure->status;
+    int rank = (int)ranks->first_failure->number, status = ranks->first_failure->status;
 
     if (WIFEXITED(status))
         return text_format("rank %d exited with code %d", rank, WEXITSTATUS(status));

@@ -7,6 +7,7 @@
 #include "exec/output.h"
 
 struct rank {
+    uint32_t number;          /* in the whole job */
     pid_t pid;                /* 0: it has exited */
     int status;               /* as waitpid() gave it */
     int64_t stopped_us;       /* since when a signal has stopped it; 0: it is running */

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/duration.h"
 #include "base/memory.h"
@@ -21,13 +22,10 @@ void save_done(struct save *save)
 void saves_init(struct saves *saves, const struct attempt *attempt, const struct progress *progress,
                 struct output *output)
 {
-    const Wafer__CheckpointSpec *spec = attempt->spec->checkpoint;
-
     *saves = (struct saves){
         .attempt = attempt, .progress = progress, .output = output, .chosen.number = UNNUMBERED
     };
-    format_init(&saves->format, attempt->launch->format, spec ? spec->marker : NULL,
-                attempt->world_size);
+    format_init(&saves->format, attempt);
 }
 
 /* Opened each time: a program may delete the directory and create it again. */
@@ -61,6 +59,12 @@ void saves_restored(struct saves *saves, const char *path, uint64_t step)
     saves->stored_path = *path ? text_copy(path) : NULL;
     saves->stored_step = step;
     strings_add(&saves->announced, text_copy(path));
+    if (saves->attempt->launch->start->gang) {
+        struct timespec now;
+        clock_gettime(CLOCK_REALTIME, &now);
+        saves->restored_ns = now.tv_sec * 1000000000 + now.tv_nsec;
+        usleep(20000); /* file times lag by up to one tick of the kernel */
+    }
 }
 
 void saves_stored(struct saves *saves, const struct save *save)
@@ -218,10 +222,11 @@ bool saves_final(struct saves *saves, struct save *save)
     save_done(save);
 
     uint64_t signature = archive_signature(archive);
-    if (r == 0 && (signature == 0 || signature == saves->stored_signature))
+    if (r == 0 && !saves->attempt->launch->start->gang &&
+        (signature == 0 || signature == saves->stored_signature))
         return false;
     *save = (struct save){ TAKE(archive), next_step(saves, saves->progress->step),
-                           r < 0 ? text_copy(diag.text) : NULL };
+                           r < 0 ? text_copy(diag.text) : NULL, true };
     return true;
 }
 
@@ -261,6 +266,46 @@ int saves_announce(struct saves *saves, const char *path, uint64_t step, struct 
     archive->resume_path = text_copy(name);
     archive->resume_step = step;
     strings_add(&saves->announced, text_copy(name));
-    *ret = (struct save){ TAKE(archive), next_step(saves, step), NULL };
+    *ret = (struct save){ TAKE(archive), next_step(saves, step), NULL, false };
     return 0;
+}
+
+/* The leader has the restored files too. */
+static bool is_not_in_part(void *userdata, const char *path, const struct stat *status)
+{
+    const struct final *final = userdata;
+
+    return (S_ISREG(status->st_mode) && file_modified_ns(status) < final->saves->restored_ns) ||
+           (final->listing && is_left_out(userdata, path, status));
+}
+
+int saves_part(struct saves *saves, const Wafer__GangNote__Wanted *wanted, struct save *ret,
+               struct diag *diag)
+{
+    owned(archive_free) struct archive *archive = NEW(struct archive);
+    owned(listing_done) struct listing listing = { NULL, 0, 0 };
+    owned(fd_close) int root = open_root(saves);
+    struct final final = { saves, wanted->final ? &listing : NULL, wanted->path };
+    const char *path = wanted->path ? wanted->path : "";
+    bool is_expected = saves->format.rules->per_rank && !saves->format.marker && !wanted->announced;
+    int r = 0;
+
+    *archive = (struct archive){ .is_part = true, .skip = is_not_in_part, .userdata = &final };
+    saves->is_announcing = wanted->announced;
+    saves->chosen.number = wanted->number;
+    if (!wanted->announced)
+        format_list(&saves->format, root, &listing);
+    if (wanted->final)
+        r = archive_add(archive, root, "", diag);
+    else if (is_expected || faccessat(root, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+        r = format_collect(&saves->format, root, path, archive, diag);
+    for (size_t i = 0; r == 0 && !wanted->final && i < listing.count; i++)
+        if (listing.items[i].number == wanted->number && strcmp(listing.items[i].path, path) != 0)
+            r = format_collect(&saves->format, root, listing.items[i].path, archive, diag);
+    archive->skip = NULL;
+    if (r == 0 && wanted->announced)
+        strings_add(&saves->announced, text_copy(path));
+    if (r == 0 && archive_signature(archive) != 0)
+        *ret = (struct save){ .archive = TAKE(archive), .step = wanted->step };
+    return r;
 }

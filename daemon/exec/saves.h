@@ -11,6 +11,7 @@ struct save {
     struct archive *archive; /* NULL: there is no save */
     uint64_t step;           /* for the controller */
     char *rejected;          /* why it cannot be stored, or NULL */
+    bool is_final;
 };
 void save_done(struct save *save);
 
@@ -37,6 +38,7 @@ struct saves {
         int64_t since_us;
     } chosen, watched;
     int64_t warned_number;
+    int64_t restored_ns; /* see struct archive */
 
     char *stored_path; /* of the newest checkpoint in the vault */
     uint64_t stored_step, stored_signature;
@@ -56,5 +58,10 @@ bool saves_final(struct saves *saves, struct save *save);
 /* -EAGAIN: incomplete; -EEXIST: already stored; any other error rejects it */
 int saves_announce(struct saves *saves, const char *path, uint64_t step, struct save *ret,
                    struct diag *diag);
+
+/* This host's files of the checkpoint that the leader wants; `ret` stays empty if there are none.
+ * -EAGAIN: incomplete */
+int saves_part(struct saves *saves, const Wafer__GangNote__Wanted *wanted, struct save *ret,
+               struct diag *diag);
 
 #endif

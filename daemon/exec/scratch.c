@@ -32,6 +32,17 @@ static char *link_path(const struct attempt *attempt)
     return path;
 }
 
+static bool is_own_link(const struct attempt *attempt, const char *path)
+{
+    char target[PATH_MAX] = "";
+    int error = errno;
+    bool is_own = readlink(path, target, sizeof(target) - 1) > 0 &&
+                  strcmp(target, attempt->checkpoint_dir) == 0;
+
+    errno = error;
+    return is_own;
+}
+
 /* Remove the link if it is this job's, or was left dangling by a killed supervisor. */
 static void remove_link(const struct attempt *attempt, const char *path)
 {
@@ -57,10 +68,13 @@ int scratch_enter(const struct attempt *attempt, struct diag *diag)
                          strerror(errno));
     if (!link)
         return 0;
-    remove_link(attempt, link);
+    if (!is_own_link(attempt, link))
+        remove_link(attempt, link);
     rmdir(link); /* only an empty directory is replaced */
     files_make_parents(AT_FDCWD, link);
-    if (symlink(attempt->checkpoint_dir, link) < 0)
+    /* In a shared working directory, another host of the job may create the same link. */
+    if (symlink(attempt->checkpoint_dir, link) < 0 &&
+        !(errno == EEXIST && is_own_link(attempt, link)))
         return diag_fail(diag, -errno, "cannot create checkpoint.dir %s in %s: %s%s", link,
                          directory, strerror(errno),
                          errno == EEXIST ? "; it must be empty and not used by another job" : "");

@@ -126,7 +126,7 @@ static void on_rank_failure(struct supervisor *self)
     self->exit.has_code = WIFEXITED(rank->status);
     self->exit.code = WEXITSTATUS(rank->status);
     self->exit.has_rank = self->exit.has_out_of_memory = true;
-    self->exit.rank = (uint32_t)(rank - self->ranks.items);
+    self->exit.rank = rank->number;
     /* Without a cgroup the count is the whole host's, so the rank must also look killed. */
     bool may_be_killed =
         self->attempt->cgroup || self->signal == SIGKILL || self->exit.code == 128 + SIGKILL;
@@ -146,7 +146,7 @@ static void on_ranks_exited(struct supervisor *self)
     self->exit.has_code = !has_failed;
     kill_processes(self, has_failed ? WRITERS_KILLED : WRITERS_EXITED);
     uint64_t step = self->progress.has_step ? self->progress.step : self->saves.stored_step;
-    if (steps && step < steps->value) {
+    if (steps && self->attempt->first_rank == 0 && step < steps->value) {
         owned(free) char *detail = text_format("the program exited with code 0 at step %" PRIu64
                                                " of %" PRIu64 " (program.steps)",
                                                step, steps->value);
@@ -195,7 +195,7 @@ static void apply_stop_conditions(struct supervisor *self)
         cause = WAFER__CAUSE__FINISHED;
     if (cause == WAFER__CAUSE__NO_CAUSE || self->stage != STAGE_RUN)
         return;
-    decide(self, cause, NULL);
+    decide(self, cause, cause == WAFER__CAUSE__FINISHED ? "stop.max_steps was reached" : NULL);
     self->kill_us = boottime_us() + supervisor_grace_us(self->attempt);
     send_stop_signal(self);
 }
@@ -205,7 +205,7 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
     struct supervisor *self = userdata;
     bool had_restarted = progress_has_restarted(&self->progress);
 
-    if (!progress_read(&self->progress, rank, line, boottime_us()))
+    if (self->attempt->first_rank > 0 || !progress_read(&self->progress, rank, line, boottime_us()))
         return;
     self->has_news = true;
     if (!had_restarted && progress_has_restarted(&self->progress))
@@ -230,10 +230,15 @@ void supervisor_start_ranks(struct supervisor *self)
 {
     struct diag diag;
 
+    self->stage = STAGE_RENDEZVOUS;
+    if (self->attempt->first_rank > 0 && !self->facts.port)
+        return;
+    self->is_urgent |= self->attempt->launch->start->gang != NULL;
     self->oom_kills = processes_oom_kills(self->attempt->cgroup);
     self->stage = STAGE_RUN;
     self->started_us = self->blocked_us = boottime_us();
-    int r = ranks_reserve_port(self->attempt->launch, &self->facts.port, &diag);
+    int r =
+        self->facts.port ? 0 : ranks_reserve_port(self->attempt->launch, &self->facts.port, &diag);
     if (r == 0)
         r = ranks_start(&self->ranks, self->attempt, &self->facts, &self->output, &diag);
     if (r < 0) /* a shortage on the host may pass; a wrong command will not */
@@ -293,6 +298,8 @@ static void read_order(struct supervisor *self)
     }
     if (order->stop)
         on_stop(self, order->stop);
+    if (order->gang && self->attempt->launch->start->gang)
+        gang_on_note(self, order->gang);
     checkpoints_on_order(self, order, &stream);
     wafer__run_order__free_unpacked(order, NULL);
 }
@@ -367,7 +374,12 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     if (!program || signal_fd < 0)
         return EX_SOFTWARE;
     attempt->ranks_per_system = program->ranks_per_system ? program->ranks_per_system : 1;
-    attempt->world_size = attempt->ranks_per_system * (uint32_t)start->n_systems;
+    attempt->world_size = attempt->local_ranks =
+        attempt->ranks_per_system * (uint32_t)start->n_systems;
+    if (start->gang) {
+        attempt->world_size = attempt->ranks_per_system * start->gang->system_count;
+        attempt->first_rank = attempt->ranks_per_system * start->gang->first_system;
+    }
     self.output = (struct output){
         .attempt = attempt, .secrets = &self.facts.secrets, .on_line = on_line, .userdata = &self
     };

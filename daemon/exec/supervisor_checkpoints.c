@@ -15,7 +15,7 @@
 #define SCAN_DUTY 20 /* a scan of many files takes at most this fraction of the time */
 #define RETRY_US  (2 * SECOND_US)
 
-static void request_transfer(struct supervisor *self)
+void checkpoints_request_transfer(struct supervisor *self)
 {
     self->transfer_number++;
     self->retry_us = 0;
@@ -61,14 +61,16 @@ static void use_restored(struct supervisor *self, const char *name, uint64_t ste
     supervisor_start_ranks(self);
 }
 
-/* After -EPIPE the agent either aborts the attempt with the reason, or its successor connects. */
+/* After -EPIPE the restore is repeated, unless the agent aborts the attempt with the reason. */
 void checkpoints_on_restored(struct supervisor *self)
 {
     int r = transfer_end(&self->transfer);
 
     if (r == 0) {
         use_restored(self, self->extraction.path, self->extraction.resume_step);
-    } else if (r != -EPIPE) {
+    } else if (r == -EPIPE) {
+        self->retry_us = boottime_us() + RETRY_US;
+    } else {
         output_note(&self->output, "%s", self->transfer.diag.text);
         owned(free) char *detail = text_format("cannot restore the checkpoint: %s", strerror(-r));
         supervisor_abort(self,
@@ -111,6 +113,8 @@ void checkpoints_on_announce(struct supervisor *self)
                             NULL, 0);
     if (r < 0 || !self->announcement->path || self->announcement->step > INT64_MAX)
         answer(self, "the request is invalid");
+    else if (self->attempt->first_rank > 0)
+        answer(self, "announce it from rank 0; the files of all hosts are then stored");
     self->announce_deadline_us = boottime_us() + supervisor_grace_us(self->attempt);
 }
 
@@ -138,8 +142,8 @@ static void set_suspended(struct supervisor *self, const char *why)
     self->is_urgent = true;
 }
 
-/* `vault_error` comes from the agent. Only such an error can pass, so only it is retried. */
-static void end_upload(struct supervisor *self, const char *vault_error)
+/* Only the agent's error can pass, so only that is retried. */
+static void end_upload(struct supervisor *self, const Wafer__RunOrder *order)
 {
     const Wafer__CheckpointSpec *spec = self->attempt->spec->checkpoint;
     Wafer__CheckpointSpec__OnError on_error =
@@ -147,8 +151,12 @@ static void end_upload(struct supervisor *self, const char *vault_error)
     bool is_result = self->has_last_save && self->cause == WAFER__CAUSE__FINISHED;
     int r = transfer_end(&self->transfer);
     const char *own = r < 0 && r != -EPIPE ? self->transfer.diag.text : self->save.rejected;
-    const char *error = own ? own : vault_error, *name = self->save.archive->resume_path;
+    const char *error = own ? own : order->error, *name = self->save.archive->resume_path;
 
+    if (order->retry && !own) {
+        self->retry_us = boottime_us() + RETRY_US;
+        return;
+    }
     if (error && !self->suspended)
         output_note(&self->output, "cannot store the checkpoint of step %" PRIu64 ": %s",
                     self->save.step, error);
@@ -157,7 +165,9 @@ static void end_upload(struct supervisor *self, const char *vault_error)
         set_suspended(self, error);
         return;
     }
-    if (!error) {
+    if (self->attempt->first_rank > 0) {
+        gang_end_part(self, order, error);
+    } else if (!error) {
         output_note(&self->output, "stored %s as checkpoint %" PRIu64 "@%" PRIu64,
                     is_result || !name ? "the final files" : name,
                     self->attempt->launch->start->job, self->save.step);
@@ -174,8 +184,11 @@ static void end_upload(struct supervisor *self, const char *vault_error)
 
 void checkpoints_on_order(struct supervisor *self, const Wafer__RunOrder *order, int *stream)
 {
-    if (order->end_transfer == self->transfer_number && self->save.archive)
-        end_upload(self, order->error);
+    if (self->gang.is_collecting) /* no transfer was asked for yet */
+        return;
+    if (order->has_end_transfer && order->end_transfer == self->transfer_number &&
+        self->save.archive)
+        end_upload(self, order);
     if (order->begin_transfer != self->transfer_number || *stream < 0 || self->transfer.is_running)
         return;
     if (self->stage == STAGE_RESTORE)
@@ -190,7 +203,7 @@ void checkpoints_on_new_agent(struct supervisor *self)
         checkpoints_on_restored(self);
     transfer_end(&self->transfer);
     if (self->save.archive || self->attempt->launch->start->resume)
-        request_transfer(self);
+        checkpoints_request_transfer(self);
 }
 
 static bool find_last_save(struct supervisor *self)
@@ -231,8 +244,10 @@ void checkpoints_tick(struct supervisor *self)
     if (self->announcement || self->suspended)
         self->blocked_us = boottime_us();
     if (self->retry_us && boottime_us() >= self->retry_us)
-        request_transfer(self);
-    if (self->save.archive)
+        checkpoints_request_transfer(self);
+    if (self->attempt->launch->start->gang)
+        gang_tick(self);
+    if (self->save.archive || self->attempt->first_rank > 0)
         return;
     if (self->stage == STAGE_DRAIN)
         found = find_last_save(self);
@@ -241,5 +256,9 @@ void checkpoints_tick(struct supervisor *self)
     if (!found)
         return;
     self->save_begun_us = launch_time_us(self->attempt->launch);
-    request_transfer(self);
+    self->save.archive->restored_ns = self->saves.restored_ns;
+    if (self->attempt->launch->start->gang)
+        gang_begin_save(self);
+    else
+        checkpoints_request_transfer(self);
 }

@@ -6,9 +6,11 @@
 #include "exec/saves.h"
 #include "exec/supervisor.h"
 #include "exec/transfer.h"
+#include "model/limits.h"
 
 enum stage {
     STAGE_RESTORE,
+    STAGE_RENDEZVOUS, /* waiting for the leader's port */
     STAGE_RUN,
     STAGE_DRAIN, /* the processes are gone; their last checkpoint is being stored */
     STAGE_DONE,
@@ -53,6 +55,17 @@ struct supervisor {
     Wafer__Announcement *announcement;
     int64_t announce_deadline_us;
     bool save_is_announced;
+
+    struct {
+        bool is_broken;     /* another member has ended */
+        bool is_collecting; /* `save` waits for the other members */
+        int64_t deadline_us, sent_us;
+        Wafer__GangNote__Part **parts; /* the leader's, by member */
+        uint32_t first_shards[LIMIT_RANKS];
+        Wafer__ShardState *shards[ARCHIVE_SHARDS];
+        Wafer__GangNote__Wanted *wanted; /* another member's */
+        Wafer__GangNote__Part *own;
+    } gang;
 };
 
 /* supervisor.c */
@@ -69,6 +82,15 @@ void checkpoints_on_new_agent(struct supervisor *self);
 void checkpoints_on_restored(struct supervisor *self);
 void checkpoints_on_announce(struct supervisor *self);
 void checkpoints_tick(struct supervisor *self);
+void checkpoints_request_transfer(struct supervisor *self);
+
+/* supervisor_gang.c, only for a job on several hosts */
+void gang_begin_save(struct supervisor *self);
+void gang_complete_offer(struct supervisor *self, Wafer__RunStatus__Offer *offer);
+void gang_end_part(struct supervisor *self, const Wafer__RunOrder *order, const char *error);
+void gang_tick(struct supervisor *self);
+void gang_on_note(struct supervisor *self, const Wafer__GangNote *note);
+void gang_describe(struct supervisor *self, Wafer__GangNote *note, Wafer__GangNote__Wanted *wanted);
 
 /* supervisor_status.c */
 void status_send(struct supervisor *self);

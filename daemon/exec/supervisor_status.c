@@ -33,7 +33,7 @@ static int64_t stalled_us(const struct supervisor *self, int64_t now_us)
         if (since_us && now_us - latest(since_us, self->blocked_us) > STOPPED_US)
             return now_us - since_us;
     }
-    if (timeout)
+    if (timeout && self->attempt->first_rank == 0)
         return idle_us > timeout->us ? idle_us : 0;
     if (!progress->longest_gap_us || progress->step == progress->total)
         return 0;
@@ -62,9 +62,9 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
     progress->fence = launch->start->fence;
     progress->time_us = launch_time_us(launch);
     progress->times = times;
-    progress->phase = self->stage == STAGE_RESTORE ? WAFER__JOB__PHASE__LOAD
-                      : self->stage == STAGE_RUN   ? WAFER__JOB__PHASE__EXECUTE
-                                                   : WAFER__JOB__PHASE__CHECKPOINT;
+    progress->phase = self->stage < STAGE_RUN    ? WAFER__JOB__PHASE__LOAD
+                      : self->stage == STAGE_RUN ? WAFER__JOB__PHASE__EXECUTE
+                                                 : WAFER__JOB__PHASE__CHECKPOINT;
 }
 
 void status_send(struct supervisor *self)
@@ -72,6 +72,10 @@ void status_send(struct supervisor *self)
     Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
     Wafer__RunStatus__Offer offer = WAFER__RUN_STATUS__OFFER__INIT;
     Wafer__ResumeState resume = WAFER__RESUME_STATE__INIT;
+    Wafer__GangNote note = WAFER__GANG_NOTE__INIT;
+    Wafer__GangNote__Wanted wanted = WAFER__GANG_NOTE__WANTED__INIT;
+    bool in_gang = self->attempt->launch->start->gang != NULL;
+    bool has_offer = self->save.archive && !self->gang.is_collecting;
     int64_t now_us = boottime_us();
     Wafer__Progress progress;
     Wafer__PhaseTimes times;
@@ -84,9 +88,16 @@ void status_send(struct supervisor *self)
     status.stalled_us = stalled_us(self, now_us) / 1000 * 1000;
     status.has_stalled_us = status.stalled_us > 0;
     status.suspended = self->suspended;
-    status.has_transfer = self->stage == STAGE_RESTORE || self->save.archive;
+    status.has_transfer = self->stage == STAGE_RESTORE || has_offer;
     status.transfer = self->transfer_number;
-    if (self->save.archive) {
+    if (in_gang && (self->is_urgent || now_us - self->gang.sent_us >= REPEAT_US)) {
+        gang_describe(self, &note, &wanted);
+        status.gang = &note;
+        self->gang.sent_us = now_us;
+    }
+    if (has_offer) {
+        if (in_gang)
+            gang_complete_offer(self, &offer);
         metrics_save(&self->progress.metrics, &resume);
         resume.has_archive = resume.archive = true;
         offer.resume = &resume;

@@ -7,7 +7,7 @@
 #include <protobuf-c/protobuf-c.h>
 #include <stddef.h>
 
-#define CHANNEL_MESSAGE_BYTES (16 << 10)
+#define CHANNEL_MESSAGE_BYTES (64 << 10)
 #define CHANNEL_FDS           8
 
 /* Both return a descriptor or a negative errno. A leading '@' selects the abstract namespace.

@@ -30,6 +30,7 @@ enum link_state {
 struct link {
     sd_event_source *io, *wake, *timer;
     int fd;
+    struct link_stream stream; /* zeroed: the plain socket */
     enum link_state state;
     const struct link_ops *ops;
     void *userdata;
@@ -63,6 +64,8 @@ static void let_go(struct link *link)
     link->io = sd_event_source_disable_unref(link->io);
     link->wake = sd_event_source_disable_unref(link->wake);
     link->timer = sd_event_source_disable_unref(link->timer);
+    if (link->stream.userdata)
+        link->stream.free(TAKE(link->stream.userdata));
     fd_closep(&link->fd);
     link->fd = -1;
     link->state = LINK_CLOSED;
@@ -139,7 +142,10 @@ static void offer(struct link *link)
         return;
 
     ssize_t n =
-        send(link->fd, buffer_data(&link->out), link->out.length, MSG_NOSIGNAL | MSG_DONTWAIT);
+        link->stream.userdata
+            ? link->stream.write(link->stream.userdata, buffer_data(&link->out), link->out.length)
+            : send(link->fd, buffer_data(&link->out), link->out.length,
+                   MSG_NOSIGNAL | MSG_DONTWAIT);
     if (n < 0 && errno != EAGAIN && errno != EINTR) {
         link->out_dead = true;
         buffer_done(&link->out);
@@ -307,10 +313,12 @@ static void on_end(struct link *link)
 
 static void receive(struct link *link)
 {
-    uint8_t chunk[CHUNK_BYTES];
+    uint8_t chunk[2 * CHUNK_BYTES]; /* a whole TLS record */
 
     /* Without room for control messages: descriptors that came along are closed by the kernel. */
-    ssize_t n = recv(link->fd, chunk, sizeof(chunk), MSG_DONTWAIT);
+    ssize_t n = link->stream.userdata
+                    ? link->stream.read(link->stream.userdata, chunk, sizeof(chunk))
+                    : recv(link->fd, chunk, CHUNK_BYTES, MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     if (n <= 0) { /* a peer that left without reading all of ours gives an error: an end as well */
@@ -424,8 +432,17 @@ static int add_sources(struct link *link, sd_event *event)
 int link_new(sd_event *event, int fd, const char *program, const struct link_limits *limits,
              const struct link_ops *ops, void *userdata, struct link **ret)
 {
+    return link_new_stream(event, fd, &(struct link_stream){ .userdata = NULL }, program, limits,
+                           ops, userdata, ret);
+}
+
+int link_new_stream(sd_event *event, int fd, const struct link_stream *stream, const char *program,
+                    const struct link_limits *limits, const struct link_ops *ops, void *userdata,
+                    struct link **ret)
+{
     owned(link_free) struct link *link = NEW(struct link);
 
+    link->stream = *stream;
     link->fd = fd;
     link->ops = ops;
     link->userdata = userdata;

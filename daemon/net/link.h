@@ -57,6 +57,18 @@ struct link_limits {
  * Hello. */
 int link_new(sd_event *event, int fd, const char *program, const struct link_limits *limits,
              const struct link_ops *ops, void *userdata, struct link **ret);
+
+/* A layer over the socket, such as TLS. `read` and `write` behave as the system calls do. */
+struct link_stream {
+    ssize_t (*read)(void *userdata, void *bytes, size_t length);
+    ssize_t (*write)(void *userdata, const void *bytes, size_t length);
+    void (*free)(void *userdata);
+    void *userdata;
+};
+/* As link_new(), and takes the layer too. */
+int link_new_stream(sd_event *event, int fd, const struct link_stream *stream, const char *program,
+                    const struct link_limits *limits, const struct link_ops *ops, void *userdata,
+                    struct link **ret);
 struct link *link_free(struct link *link); /* always NULL; no callback */
 OWNED_DEFINE(link_free, struct link *);
 

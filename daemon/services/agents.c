@@ -16,6 +16,7 @@
 #include "net/unpack.h"
 #include "runtime/daemon.h"
 #include "services/logs.h"
+#include "services/remote_hosts.h"
 
 /* A start for each of its systems, with a job file each: less would cut it off again and again. Of
  * one that does not read nothing comes any more, and then nothing starts there either. */
@@ -28,6 +29,8 @@ struct agent_link {
     struct link *link;
     uint64_t number;
     uid_t uid;
+    bool is_local;
+    struct remote_host *remote; /* NULL: local, or being refused */
     char *host;      /* once it has registered */
     bool heard_from; /* since the last beat */
     bool has_sent_us;
@@ -37,6 +40,7 @@ struct agent_link {
 struct agents {
     struct daemon *daemon;
     struct listener *listener;
+    struct remote_hosts *remote; /* NULL: the site has no remote agents */
     struct list links;
     uint64_t next_number;
     size_t registered;
@@ -51,7 +55,9 @@ static void agent_close(struct agent_link *agent)
 
     list_remove(&agent->list_link);
     agent->link = link_free(agent->link);
-    listener_gone(agents->listener, agent->uid);
+    if (agent->is_local)
+        listener_gone(agents->listener, agent->uid);
+    remote_host_free(agent->remote);
     if (was_registered) {
         agents->registered--;
         log_notice("host %s: its link is gone", agent->host);
@@ -86,16 +92,16 @@ static void on_report(struct agent_link *agent, const Wafer__Report *report)
         on_registration(agent, report);
 }
 
-/* Most often it is a client that was given the wrong socket: it understands a Response. */
-static void refuse(struct agent_link *agent)
+/* With a Response, which agents and clients both understand. */
+static void refuse(struct agent_link *agent, const char *message, const char *hint)
 {
     Wafer__Error error = WAFER__ERROR__INIT;
     Wafer__Response response = WAFER__RESPONSE__INIT;
 
     error.code = (char *)"E_SOCKET";
     error.exit = EX_CONFIG;
-    error.message = (char *)"this socket is for the hosts of systems";
-    error.hint = (char *)"clients have one of their own, waferd.sock beside it by default";
+    error.message = (char *)message;
+    error.hint = (char *)hint;
     response.body_case = WAFER__RESPONSE__BODY_ERROR;
     response.error = &error;
     link_send(agent->link, &response.base);
@@ -114,10 +120,18 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
         if (agent->host)
             agent_close(agent);
         else
-            refuse(agent);
+            refuse(agent, "this socket is for the hosts of systems",
+                   "clients have one of their own, waferd.sock beside it by default");
         return;
     }
     message_forget_unknown(&message->base);
+    int r = agent->is_local ? 0 : remote_host_receive(agent->remote, message, &diag);
+    if (r < 0) {
+        if (r == -EPERM)
+            refuse(agent, diag.text, NULL);
+        wafer__to_controller__free_unpacked(message, NULL);
+        return;
+    }
     agent->heard_from = true;
     if (message->report)
         on_report(agent, message->report);
@@ -141,12 +155,29 @@ static void on_closed(struct link *link, void *userdata, int error, const char *
     agent_close(agent);
 }
 
+static const struct link_ops ops = { .on_frame = on_frame, .on_closed = on_closed };
+static const struct link_limits limits = { .receive_bytes = LIMIT_AGENT_BYTES,
+                                           .send_bytes = AGENT_OUTPUT_BYTES };
+
+static void on_remote(void *userdata, struct tls *tls, struct remote_host *host,
+                      const char *refusal)
+{
+    struct agents *agents = userdata;
+    struct agent_link *agent = NEW(struct agent_link);
+
+    *agent =
+        (struct agent_link){ .agents = agents, .number = agents->next_number++, .remote = host };
+    list_push_tail(&agents->links, &agent->list_link);
+    if (tls_link_new(agents->daemon->event, tls, DAEMON_PROGRAM, &limits, &ops, agent,
+                     &agent->link) < 0)
+        agent_close(agent);
+    else if (!host)
+        refuse(agent, refusal, NULL);
+}
+
 static int on_accept(struct listener *listener, void *userdata, int fd, uid_t uid, gid_t gid,
                      pid_t pid)
 {
-    static const struct link_ops ops = { .on_frame = on_frame, .on_closed = on_closed };
-    static const struct link_limits limits = { .receive_bytes = LIMIT_AGENT_BYTES,
-                                               .send_bytes = AGENT_OUTPUT_BYTES };
     struct agents *agents = userdata;
 
     if (uid != 0 && uid != geteuid()) {
@@ -164,6 +195,7 @@ static int on_accept(struct listener *listener, void *userdata, int fd, uid_t ui
     agent->agents = agents;
     agent->number = agents->next_number++;
     agent->uid = uid;
+    agent->is_local = true;
     list_push_tail(&agents->links, &agent->list_link);
     return 0;
 }
@@ -176,9 +208,11 @@ static int on_beat(sd_event_source *source, uint64_t usec, void *userdata)
 
     beat.time_us = daemon_time_us(agents->daemon);
     message.beat = &beat;
-    list_foreach (&agents->links, link) {
+    list_foreach_safe (&agents->links, link) {
         struct agent_link *agent = CONTAINER_OF(link, struct agent_link, list_link);
-        if (agent->host && agent->heard_from) {
+        if (agent->remote && remote_host_is_outdated(agent->remote)) {
+            agent_close(agent);
+        } else if (agent->host && agent->heard_from) {
             agent->heard_from = false;
             beat.has_echo_us = agent->has_sent_us;
             beat.echo_us = agent->sent_us;
@@ -209,6 +243,8 @@ int agents_new(struct daemon *daemon, struct agents **ret, struct diag *diag)
         if (r < 0)
             diag_fail(diag, r, "cannot set a timer: %s", strerror(-r));
     }
+    if (r >= 0 && daemon->settings->site && daemon->settings->site->remote)
+        r = remote_hosts_new(daemon, on_remote, agents, &agents->remote, diag);
     if (r < 0) {
         agents_free(agents);
         return r;
@@ -221,6 +257,7 @@ void agents_stop(struct agents *agents)
 {
     list_foreach_safe (&agents->links, link)
         agent_close(CONTAINER_OF(link, struct agent_link, list_link));
+    agents->remote = remote_hosts_free(agents->remote);
     agents->listener = listener_free(agents->listener);
     agents->beat = sd_event_source_disable_unref(agents->beat);
 }
@@ -244,13 +281,28 @@ static struct agent_link *find(const struct agents *agents, uint64_t number)
     return NULL;
 }
 
+/* A remote agent does not share our boot clock. It anchors cluster time when the message arrives.
+ */
+static int send_remote(struct agent_link *agent, const Wafer__ToAgent *message)
+{
+    remote_host_sent(agent->remote, message);
+    if (!message->welcome && !message->clock)
+        return link_send(agent->link, &message->base);
+    Wafer__ToAgent *copy = MESSAGE_COPY(message);
+    (copy->welcome ? copy->welcome->clock : copy->clock)->cluster_us =
+        daemon_time_us(agent->agents->daemon);
+    int r = link_send(agent->link, &copy->base);
+    wafer__to_agent__free_unpacked(copy, NULL);
+    return r;
+}
+
 void agents_send(struct agents *agents, uint64_t link, const Wafer__ToAgent *message)
 {
     struct agent_link *agent = find(agents, link);
 
     if (!agent)
         return; /* it is told again when it registers */
-    int r = link_send(agent->link, &message->base);
+    int r = agent->remote ? send_remote(agent, message) : link_send(agent->link, &message->base);
     if (r == -ENOBUFS || r == -EMSGSIZE) {
         log_error("host %s: closed: it does not read what it is told",
                   agent->host ? agent->host : "(not registered)");

@@ -19,6 +19,7 @@
 #include "net/connect.h"
 #include "net/link.h"
 #include "net/unpack.h"
+#include "remote/vault_client.h"
 #include "sim/logs.h"
 #include "sim/notices.h"
 #include "sim/pace.h"
@@ -48,6 +49,8 @@ struct host {
     char boot_id[SD_ID128_UUID_STRING_MAX];
     struct vault *vault;
     struct workers *shard_workers, *log_workers;
+    struct vault_client *vault_client; /* of a remote agent, as the next */
+    struct workers *dial_workers;
     struct logs *logs;
     struct agent *agent;
     struct programs *programs;
@@ -113,7 +116,12 @@ static void arm_time(struct host *host)
 
 static void take_anchor(struct host *host, const Wafer__ClockAnchor *anchor)
 {
-    pace_set(&host->pace, anchor, boottime_us());
+    Wafer__ClockAnchor own = *anchor;
+
+    if (host->config
+            ->remote) /* then it is the cluster time of sending, and we lag by the latency */
+        own.boottime_us = boottime_us();
+    pace_set(&host->pace, &own, boottime_us());
     agent_set_progress(host->agent, PROGRESS_US * (anchor->speed > 0 ? anchor->speed : 1));
 }
 
@@ -143,6 +151,8 @@ static void link_drop(struct host *host, const char *why)
 
     if (host->welcomed)
         log_warning("link to the controller lost: %s", why);
+    if (host->vault_client)
+        vault_client_interrupt(host->vault_client, false);
     host->link = link_free(host->link);
     host->registered = host->welcomed = false;
     timer_off(host->on_heartbeat);
@@ -379,6 +389,10 @@ static void on_message(struct host *host, const Wafer__ToAgent *message)
         return;
     if (message->clock)
         take_anchor(host, message->clock);
+    if (message->beat && host->config->remote) { /* the two clocks drift apart */
+        host->pace.clock.boottime_us = boottime_us();
+        host->pace.clock.cluster_us = message->beat->time_us;
+    }
     if (message->beat)
         renew_lease(host, message->beat->has_echo_us ? &message->beat->echo_us : NULL);
     programs_on_message(host->programs, message);
@@ -488,11 +502,53 @@ static int on_lease(sd_event_source *source, uint64_t usec, void *userdata)
     return 0;
 }
 
+static const struct link_ops ops = { on_ready, on_frame, on_closed };
+static const struct link_limits limits = { .receive_bytes = LIMIT_AGENT_BYTES,
+                                           .send_bytes = LIMIT_OUTPUT_BYTES };
+
+static void link_opened(struct host *host, int error, const char *why)
+{
+    if (error < 0) {
+        connect_failed(host, error, why);
+        link_schedule(host);
+    } else {
+        timer_in(host->on_welcome, WELCOME_US);
+    }
+}
+
+/* Resolving a name and the TLS handshake may block, so they run on a thread. */
+struct dial {
+    struct task task;
+    struct host *host;
+    struct tls *tls;
+    int error;
+    struct diag diag;
+};
+
+static void dial_run(struct task *task)
+{
+    struct dial *dial = CONTAINER_OF(task, struct dial, task);
+
+    dial->error = tls_connect(dial->host->config->remote, TLS_AGENT, &dial->tls, &dial->diag);
+}
+
+static void dial_done(struct task *task)
+{
+    owned(free) struct dial *dial = CONTAINER_OF(task, struct dial, task);
+    struct host *host = dial->host;
+
+    if (host->ending || host->link) {
+        tls_free(dial->tls);
+        return;
+    }
+    if (dial->error == 0)
+        dial->error = tls_link_new(host->event, dial->tls, host->config->program, &limits, &ops,
+                                   host, &host->link);
+    link_opened(host, dial->error, dial->diag.text);
+}
+
 static int link_open(struct host *host, struct diag *diag)
 {
-    static const struct link_ops ops = { on_ready, on_frame, on_closed };
-    const struct link_limits limits = { .receive_bytes = LIMIT_AGENT_BYTES,
-                                        .send_bytes = LIMIT_OUTPUT_BYTES };
     int fd;
 
     int r = connect_unix(host->config->socket, 0, &fd, diag);
@@ -514,12 +570,12 @@ static int on_connect(sd_event_source *source, uint64_t usec, void *userdata)
         link_drop(host, "it was cut off");
         return 0;
     }
-    int r = link_open(host, &diag);
-    if (r < 0) {
-        connect_failed(host, r, diag.text);
-        link_schedule(host);
+    if (host->config->remote) {
+        struct dial *dial = NEW(struct dial);
+        *dial = (struct dial){ .task = { .run = dial_run, .done = dial_done }, .host = host };
+        workers_post(host->dial_workers, &dial->task);
     } else {
-        timer_in(host->on_welcome, WELCOME_US);
+        link_opened(host, link_open(host, &diag), diag.text);
     }
     return 0;
 }
@@ -577,6 +633,8 @@ static int add_workers(struct host *host)
 
     if (r == 0)
         r = workers_new(host->event, 1, &host->log_workers);
+    if (r == 0 && host->config->remote)
+        r = workers_new(host->event, 1, &host->dial_workers);
     if (r == 0)
         r = logs_new(host->event, host->log_workers, host->vault, &host->logs);
     return r;
@@ -592,7 +650,11 @@ int host_new(sd_event *event, const struct host_config *config, struct host **re
     host->config = config;
     host->event = sd_event_ref(event);
     host->backoff_us = BACKOFF_FIRST_US;
-    int r = vault_open(config->vault, &host->vault, diag);
+    if (config->remote) {
+        host->vault_client = vault_client_new(config->remote);
+        host->vault = vault_client_open(host->vault_client);
+    }
+    int r = host->vault ? 0 : vault_open(config->vault, &host->vault, diag);
     if (r < 0)
         return r;
     r = sd_id128_randomize(&boot_id);
@@ -629,11 +691,15 @@ struct host *host_free(struct host *host)
     host->ending = true;
     host->link = link_free(host->link);
     host->cut = link_free(host->cut);
+    if (host->vault_client)
+        vault_client_interrupt(host->vault_client, true);
+    workers_free(host->dial_workers);
     programs_free(host->programs);
     workers_free(host->shard_workers);
     workers_free(host->log_workers);
     logs_free(host->logs);
     vault_close(host->vault);
+    vault_client_free(host->vault_client);
     agent_effects_clear(&host->effects);
     agent_free(host->agent);
     notices_free(host->notices);

@@ -11,12 +11,14 @@
 #include "base/cleanup.h"
 #include "base/diag.h"
 #include "engine/agent.h"
+#include "remote/tls.h"
 #include "sim/programs.h"
 
 struct host;
 
 struct host_config { /* borrowed for the host's life */
     const char *socket, *vault;
+    const struct tls_target *remote; /* replaces both; NULL: the controller is on this host */
     const char *program;       /* "wafersim 0.1.0" */
     struct agent_config agent; /* boot id and times are filled in */
     int64_t linger_us;         /* end so long after the controller was seen last; 0: never */

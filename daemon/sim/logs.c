@@ -244,7 +244,9 @@ static void done(struct task *base)
     for (size_t i = 0; i < task->count; i++) {
         struct piece *piece = &task->pieces[i];
         piece->stream->writing = false;
-        if (task->texts[i].error < 0)
+        if (task->texts[i].error == -EPERM && piece->stream->ended) /* no longer ours to write */
+            stream_free(piece->stream);
+        else if (task->texts[i].error < 0)
             stream_failed(piece->stream, piece, task->texts[i].offset, task->diag.text);
         else
             stream_written(piece->stream);

@@ -79,11 +79,13 @@ static int loop_new(sd_event **ret)
     return r;
 }
 
-static int host_run(const struct options *options, const struct agent_pool *pools)
+static int host_run(const struct options *options, const struct agent_pool *pools,
+                    const struct tls_target *remote)
 {
     const struct host_config config = {
         .socket = options->socket,
         .vault = options->vault,
+        .remote = remote,
         .program = PROGRAM,
         .programs = &options->programs,
         .linger_us = options->linger_us,
@@ -118,6 +120,25 @@ static int host_run(const struct options *options, const struct agent_pool *pool
     return EXIT_SUCCESS;
 }
 
+static int host_run_remote(const struct options *options, const struct agent_pool *pools)
+{
+    struct tls_target target = { .address = options->controller, .key = options->controller_key };
+    uint8_t seed[TLS_SEED_BYTES];
+    char key[TLS_KEY_SIZE];
+    struct diag diag;
+
+    if (tls_seed_read(options->key_file, true, seed, &diag) < 0) {
+        log_error("%s", diag.text);
+        return EX_CONFIG;
+    }
+    tls_public_key(seed, key);
+    log_notice("host %s has the public key %s", options->host, key);
+    target.identity = tls_identity_new(seed, options->host);
+    int code = host_run(options, pools, &target);
+    tls_identity_free(target.identity);
+    return code;
+}
+
 static int run(const struct options *options)
 {
     struct agent_pool *pools;
@@ -125,7 +146,8 @@ static int run(const struct options *options)
     int code = EX_CONFIG;
 
     if (pools_read(options, &pools, &site) == 0)
-        code = host_run(options, pools);
+        code =
+            options->controller ? host_run_remote(options, pools) : host_run(options, pools, NULL);
     pools_free(pools, options->pool_count);
     wafer__site__free_unpacked(site, NULL);
     return code;

@@ -16,6 +16,7 @@
 #include "model/fault.h"
 #include "model/limits.h"
 #include "model/program.h"
+#include "remote/tls.h"
 
 enum { FILLER_DEFAULT_BYTES = 64 << 10, NUMBER_DIGITS = 4 /* of LIMIT_SYSTEMS */ };
 
@@ -44,6 +45,10 @@ const char options_usage[] =
     "  --run-socket PATH  start programs through this socket of systemd, as their owners\n"
     "  --env VARIABLE     TARGET:NAME=VALUE: set a variable for programs on a system or pool\n"
     "  --ports RANGE      FIRST-LAST: ports for MASTER_PORT (default 20000-29399)\n"
+    "  --controller ADDR  HOST:PORT of a controller on another host; replaces --socket and "
+    "--vault\n"
+    "  --controller-key K that controller's public key, as wafer-enroll prints it\n"
+    "  --key-file FILE    this host's private key; created if it is missing\n"
     "  --help, --version\n";
 
 /* --- values --- */
@@ -295,6 +300,9 @@ enum {
     OPTION_RUN_SOCKET,
     OPTION_ENV,
     OPTION_PORTS,
+    OPTION_CONTROLLER,
+    OPTION_CONTROLLER_KEY,
+    OPTION_KEY_FILE,
     OPTION_HELP,
     OPTION_VERSION
 };
@@ -323,6 +331,9 @@ static int option_take(struct options *options, int option, const char *value, s
     case OPTION_RUN_SOCKET: options->programs.run_socket = value; return 0;
     case OPTION_ENV: return variable_add(options, value, diag);
     case OPTION_PORTS: return ports_parse(value, &options->programs, diag);
+    case OPTION_CONTROLLER: options->controller = value; return 0;
+    case OPTION_CONTROLLER_KEY: options->controller_key = value; return 0;
+    case OPTION_KEY_FILE: options->key_file = value; return 0;
     case OPTION_HELP: options->what = OPTIONS_HELP; return 0;
     case OPTION_VERSION: options->what = OPTIONS_VERSION; return 0;
     default: return -EINVAL;
@@ -334,6 +345,16 @@ static int check_complete(struct options *options, struct diag *diag)
     struct sockaddr_un address;
     char name[256] = "";
 
+    if (options->controller) {
+        if (options->socket || options->vault)
+            return diag_fail(diag, -EINVAL, "--controller replaces --socket and --vault");
+        if (!options->key_file || !options->controller_key ||
+            !tls_key_is_valid(options->controller_key))
+            return diag_fail(
+                diag, -EINVAL,
+                "--controller needs --key-file, and --controller-key with 64 hexadecimal digits");
+        options->socket = options->vault = "-";
+    }
     if (!options->socket || !options->vault || !options->platforms || options->pool_count == 0)
         return diag_fail(diag, -EINVAL, "%s is missing",
                          !options->socket      ? "--socket PATH"
@@ -369,6 +390,9 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "run-socket", required_argument, NULL, OPTION_RUN_SOCKET },
         { "env", required_argument, NULL, OPTION_ENV },
         { "ports", required_argument, NULL, OPTION_PORTS },
+        { "controller", required_argument, NULL, OPTION_CONTROLLER },
+        { "controller-key", required_argument, NULL, OPTION_CONTROLLER_KEY },
+        { "key-file", required_argument, NULL, OPTION_KEY_FILE },
         { "help", no_argument, NULL, OPTION_HELP },
         { "version", no_argument, NULL, OPTION_VERSION },
         { NULL, 0, NULL, 0 },

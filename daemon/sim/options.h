@@ -19,6 +19,7 @@ struct options {
     enum { OPTIONS_RUN, OPTIONS_HELP, OPTIONS_VERSION } what;
     const char *socket, *vault, *platforms; /* borrowed from argv */
     const char *site;                       /* likewise; NULL: no pool has faults of its own */
+    const char *controller, *controller_key, *key_file; /* of a remote agent; else NULL */
     char *host;
     struct pool_option *pools;
     size_t pool_count, pool_capacity;

@@ -75,14 +75,17 @@ static Wafer__RunLaunch__System *describe_system(const struct programs_config *c
     return system;
 }
 
-static int read_format(const struct programs_config *config, Wafer__RunLaunch *launch,
-                       struct diag *diag)
+static int read_spec(const struct programs_config *config, Wafer__RunLaunch *launch,
+                     struct diag *diag)
 {
     Wafer__JobSpec *spec =
         wafer__job_spec__unpack(NULL, launch->start->spec.len, launch->start->spec.data);
     owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
     int r = 0;
 
+    launch->has_ranks_per_system = true;
+    launch->ranks_per_system =
+        spec->program->ranks_per_system ? spec->program->ranks_per_system : 1;
     if (spec->checkpoint && spec->checkpoint->has_format) {
         const ProtobufCEnumValue *format = protobuf_c_enum_descriptor_get_value(
             &wafer__checkpoint_spec__format__descriptor, (int)spec->checkpoint->format);
@@ -109,7 +112,7 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
     launch->systems = memory_new(launch->n_systems * sizeof(Wafer__RunLaunch__System *));
     for (size_t i = 0; i < launch->n_systems; i++)
         launch->systems[i] = describe_system(config, launch->pool, launch->start->systems[i]);
-    return read_format(config, launch, diag);
+    return read_spec(config, launch, diag);
 }
 
 /* Through /proc, because the spool's own path may be too long for a socket address. */

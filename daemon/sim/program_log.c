@@ -22,14 +22,25 @@ struct log_task {
 static void run(struct task *base)
 {
     struct log_task *task = CONTAINER_OF(base, struct log_task, task);
-    ssize_t length = pread(task->attempt->log, task->bytes, CHUNK_BYTES, (off_t)task->text.offset);
-    const uint8_t *newline = length > 0 ? memrchr(task->bytes, '\n', (size_t)length) : NULL;
+    struct hosted *attempt = task->attempt;
+    struct vault *vault = attempt->programs->vault;
+    struct vault_log_text *text = &task->text;
+    bool is_shared = attempt->launch->start->gang != NULL;
 
-    if (!newline)
+    if (attempt->log_is_adopted && !is_shared) {
+        int r = vault_log_length(vault, text->job, text->attempt, &text->offset, &task->diag);
+        text->error = r == -ENOENT ? 0 : r;
+    }
+    ssize_t length = pread(attempt->log, task->bytes, CHUNK_BYTES, (off_t)text->offset);
+    const uint8_t *newline = length > 0 ? memrchr(task->bytes, '\n', (size_t)length) : NULL;
+    if (!newline || text->error < 0)
         return;
     task->has_more = length == CHUNK_BYTES;
-    task->text.length = (size_t)(newline + 1 - task->bytes);
-    vault_log_write(task->attempt->programs->log_writer, &task->text, 1, &task->diag);
+    text->length = (size_t)(newline + 1 - task->bytes);
+    if (is_shared)
+        text->error = vault_log_merge(vault, text, &attempt->log_share, &task->diag);
+    else
+        vault_log_write(attempt->programs->log_writer, text, 1, &task->diag);
 }
 
 static void on_failed(struct hosted *attempt, const struct log_task *task)
@@ -39,8 +50,9 @@ static void on_failed(struct hosted *attempt, const struct log_task *task)
     if (!attempt->log_retry_us)
         log_write_some(LOG_WARNING, &about, "cannot store its log: %s", task->diag.text);
     attempt->log_retry_us = boottime_us() + SECOND_US;
-    /* These two mean that the log was deleted, or that a later attempt took its number. */
-    attempt->log_is_dirty = task->text.error != -ERANGE && task->text.error != -EEXIST;
+    /* These mean that the log was deleted, or is no longer this attempt's to write. */
+    attempt->log_is_dirty =
+        task->text.error != -ERANGE && task->text.error != -EEXIST && task->text.error != -EPERM;
 }
 
 static void on_written(struct hosted *attempt, const struct log_task *task)
@@ -48,14 +60,20 @@ static void on_written(struct hosted *attempt, const struct log_task *task)
     Wafer__LogLines lines = WAFER__LOG_LINES__INIT;
 
     attempt->log_retry_us = 0;
-    attempt->log_offset += task->text.length;
+    attempt->log_is_adopted = false;
+    attempt->log_offset = task->text.offset + task->text.length;
     attempt->log_is_dirty |= task->has_more;
     lines.job = task->text.job;
     lines.fence = attempt->launch->start->fence;
     lines.attempt = task->text.attempt;
     lines.offset = task->text.offset;
     lines.text = (ProtobufCBinaryData){ task->text.length, task->bytes };
-    if (lines.text.len > 0 && !attempt->programs->is_closing)
+    if (attempt->launch->start->gang) { /* followers are only woken, and read the vault */
+        attempt->log_is_dirty |= attempt->log_offset != attempt->log_share.own_bytes;
+        attempt->log_offset = attempt->log_share.own_bytes;
+        lines.offset = lines.text.len = 0;
+    }
+    if (task->text.length > 0 && !attempt->programs->is_closing)
         attempt->programs->ops->on_log(attempt->programs->userdata, &lines);
 }
 
@@ -64,6 +82,7 @@ static void done(struct task *base)
     struct log_task *task = CONTAINER_OF(base, struct log_task, task);
     struct hosted *attempt = task->attempt;
 
+    attempt->log_is_unreachable = task->text.error == -ENOTCONN;
     if (task->text.error < 0)
         on_failed(attempt, task);
     else
@@ -91,6 +110,13 @@ void hosted_ship_log(struct hosted *attempt)
                                           .offset = attempt->log_offset,
                                           .bytes = task->bytes,
                                           .first = start->fence->epoch == start->attempt };
+    if (start->gang && !attempt->log_share.rank_count) {
+        wafer__log_share__init(&attempt->log_share);
+        attempt->log_share.first_rank =
+            start->gang->first_system * attempt->launch->ranks_per_system;
+        attempt->log_share.rank_count =
+            (uint32_t)start->n_systems * attempt->launch->ranks_per_system;
+    }
     attempt->log_is_dirty = false;
     attempt->log_is_busy = true;
     workers_post(attempt->programs->log_workers, &task->task);

@@ -7,14 +7,21 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "archive/archive.h"
+#include "archive/files.h"
 #include "base/memory.h"
 #include "engine/effects.h"
 #include "sim/programs_state.h"
+
+_Static_assert(ARCHIVE_SHARD_BYTES == VAULT_SHARD_BYTES_MAX && ARCHIVE_SHARDS == VAULT_SHARDS_MAX,
+               "supervisors number the shards of their parts");
 
 struct transfer_task {
     struct task task;
     struct hosted *attempt;
     uint64_t number, bytes;
+    uint32_t first_shard;
+    bool is_part;                    /* of a checkpoint that the leader's host reports */
     Wafer__CheckpointReport *report; /* NULL: a restore */
     int error;
     struct diag diag;
@@ -22,24 +29,58 @@ struct transfer_task {
 
 /* ---- on a thread ---- */
 
+static int from_supervisor(void *userdata, void *bytes, size_t length)
+{
+    for (size_t got = 0; got < length;) {
+        ssize_t n = read(((struct hosted *)userdata)->stream, (char *)bytes + got, length - got);
+        if (n <= 0)
+            return -EPIPE;
+        got += (size_t)n;
+    }
+    return 0;
+}
+
+static int to_supervisor(void *userdata, void *bytes, size_t length)
+{
+    return files_write_all(((struct hosted *)userdata)->stream, bytes, length) < 0 ? -EPIPE : 0;
+}
+
+static void add_shard(Wafer__CheckpointReport *report, Wafer__ShardState *shard)
+{
+    report->shards = memory_resize(report->shards, report->n_shards + 1, sizeof(void *));
+    report->shards[report->n_shards++] = shard;
+}
+
 static void upload(struct task *base)
 {
     struct transfer_task *task = CONTAINER_OF(base, struct transfer_task, task);
     Wafer__CheckpointReport *report = task->report;
     const struct vault_place place = { report->job, report->step, report->fence->term,
                                        report->fence->epoch };
+    const struct vault_io io = { from_supervisor, task->attempt };
+    struct vault *vault = task->attempt->programs->vault;
+    owned(free) Wafer__ShardState **shards = NULL;
+    size_t count = 0;
 
-    task->error = vault_stream_write(task->attempt->programs->vault, &place, task->attempt->stream,
-                                     task->bytes, &report->shards, &report->n_shards, &task->diag);
+    task->error = vault_stream_write(vault, &place, task->first_shard, &io, task->bytes, &shards,
+                                     &count, &task->diag);
+    for (size_t i = 0; i < count; i++)
+        add_shard(report, shards[i]);
+    if (task->error == -ENOSPC &&
+        !task->attempt->launch->start->gang) /* the retry needs the space */
+        vault_delete_uncommitted(vault, &place, NULL);
 }
 
 static void restore(struct task *base)
 {
     struct transfer_task *task = CONTAINER_OF(base, struct transfer_task, task);
-    const struct hosted *attempt = task->attempt;
+    const Wafer__CheckpointState *from = task->attempt->launch->start->resume;
+    const struct vault_place place = { from->job, from->step, from->fence->term,
+                                       from->fence->epoch };
+    const struct vault_io io = { to_supervisor, task->attempt };
 
-    task->error = vault_stream_read(attempt->programs->vault, attempt->launch->start->resume,
-                                    attempt->stream, &task->diag);
+    task->error = vault_stream_read(task->attempt->programs->vault, &place, 0, &io, from->shards,
+                                    from->n_shards, &task->diag);
 }
 
 /* ---- on the loop ---- */
@@ -49,13 +90,18 @@ static void report_checkpoint(const struct hosted *attempt, const Wafer__Checkpo
     attempt->programs->ops->on_checkpoint(attempt->programs->userdata, report);
 }
 
-static void end_upload(struct hosted *attempt, uint64_t number, char *error)
+static void end_upload(struct hosted *attempt, struct transfer_task *task)
 {
     Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
 
     order.has_end_transfer = true;
-    order.end_transfer = number;
-    order.error = error;
+    order.end_transfer = task->number;
+    order.error = task->error < 0 ? task->diag.text : NULL;
+    order.has_retry = order.retry = task->error == -ENOTCONN;
+    if (task->is_part) {
+        order.shards = task->report->shards;
+        order.n_shards = task->report->n_shards;
+    }
     hosted_send(attempt, &order, NULL);
 }
 
@@ -74,6 +120,10 @@ static void on_uploaded(struct hosted *attempt, struct transfer_task *task)
 {
     Wafer__CheckpointReport *report = task->report;
 
+    if (task->is_part || task->error == -ENOTCONN) {
+        end_upload(attempt, task);
+        return;
+    }
     if (task->error < 0) {
         report->kind = WAFER__CHECKPOINT_REPORT__KIND__FAILED;
         report->detail = text_copy(task->diag.text);
@@ -82,7 +132,7 @@ static void on_uploaded(struct hosted *attempt, struct transfer_task *task)
         remember(attempt, report);
     }
     report_checkpoint(attempt, report);
-    end_upload(attempt, task->number, report->detail);
+    end_upload(attempt, task);
 }
 
 static void on_restore_failed(struct hosted *attempt, const struct transfer_task *task)
@@ -107,7 +157,7 @@ static void finish(struct hosted *attempt, struct transfer_task *task)
     if (!attempt->programs->is_closing) { /* else the next agent process repeats the transfer */
         if (task->report)
             on_uploaded(attempt, task);
-        else if (task->error < 0 && task->error != -EPIPE)
+        else if (task->error < 0 && task->error != -EPIPE && task->error != -ENOTCONN)
             on_restore_failed(attempt, task);
     }
     wafer__checkpoint_report__free_unpacked(task->report, NULL);
@@ -151,7 +201,7 @@ void transfer_serve(struct hosted *attempt, const Wafer__RunStatus *status)
         (!offer && !attempt->launch->start->resume))
         return;
     if (offer && offer->step <= attempt->saved_step) {
-        end_upload(attempt, status->transfer, NULL);
+        end_upload(attempt, &(struct transfer_task){ .number = status->transfer });
         return;
     }
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
@@ -164,7 +214,12 @@ void transfer_serve(struct hosted *attempt, const Wafer__RunStatus *status)
     if (offer) {
         task->bytes = offer->bytes;
         task->report = report_new(attempt->launch->start, offer);
-        report_checkpoint(attempt, task->report);
+        task->is_part = offer->has_first_shard;
+        task->first_shard = task->is_part ? offer->first_shard : (uint32_t)offer->n_earlier;
+        if (!task->is_part)
+            report_checkpoint(attempt, task->report);
+        for (size_t i = 0; i < offer->n_earlier; i++)
+            add_shard(task->report, MESSAGE_COPY(offer->earlier[i]));
     }
     if (offer && offer->rejected) {
         task->error = diag_fail(&task->diag, -EINVAL, "%s", offer->rejected);

@@ -141,7 +141,8 @@ void hosted_advance(struct hosted *attempt)
         enforce_kill(attempt);
     hosted_ship_log(attempt);
     /* The end waits for the log, so that readers get all of it, unless the vault is failing. */
-    if (!attempt->last || attempt->stream >= 0 || attempt->log_is_busy)
+    if (!attempt->last || attempt->stream >= 0 || attempt->log_is_busy ||
+        attempt->log_is_unreachable)
         return;
     if (!attempt->is_reported) {
         attempt->is_reported = true;
@@ -261,7 +262,11 @@ void programs_on_message(struct programs *programs, const Wafer__ToAgent *messag
                              : ended ? find(programs, ended->job, ended->fence)
                                      : NULL;
 
-    if (attempt && saved) {
+    if (message->gang && (attempt = find(programs, message->gang->job, message->gang->fence))) {
+        Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
+        order.gang = message->gang;
+        hosted_send(attempt, &order, NULL);
+    } else if (attempt && saved) {
         attempt->saved_is_acknowledged |= saved->step == attempt->saved_step;
     } else if (attempt && attempt->is_reported) {
         attempt->is_acknowledged = true;
@@ -285,7 +290,6 @@ static void adopt(struct programs *programs, const char *name)
     owned(fd_close) int fd = openat(directory, "launch", O_RDONLY | O_CLOEXEC);
     Wafer__RunLaunch *launch = spool_read_last(fd, &wafer__run_launch__descriptor);
     Wafer__RunOrder thaw = WAFER__RUN_ORDER__INIT;
-    struct diag diag;
 
     if (!launch) {
         files_remove_tree(programs->directory, name);
@@ -295,8 +299,7 @@ static void adopt(struct programs *programs, const char *name)
     attempt->directory = fd_take(&directory);
     attempt->log = openat(attempt->directory, "log", O_RDONLY | O_CLOEXEC);
     attempt->log_is_dirty = true;
-    vault_log_length(programs->vault, launch->start->job, launch->start->attempt,
-                     &attempt->log_offset, &diag);
+    attempt->log_is_adopted = true;
     if (programs->ops->on_found(programs->userdata, launch)) {
         map_put(&programs->newest, launch->start->job, attempt);
         transfer_recall(attempt);

@@ -181,6 +181,10 @@ int shard_open(struct vault *vault, const struct vault_place *place, uint32_t in
 
     shard_format(name, index);
     int r = place_open(vault, place, flags & O_CREAT, &opened, NULL);
+    if (r == 0 && flags & O_CREAT)
+        r = faccessat(opened.place, MANIFEST_NAME, F_OK, AT_SYMLINK_NOFOLLOW) == 0
+                ? -EEXIST
+                : file_remove(opened.place, name);
     return r < 0 ? r : file_open(opened.place, name, flags, ret_fd, &bytes);
 }
 
@@ -192,6 +196,8 @@ int vault_shard_write(struct vault *vault, const struct vault_place *place, uint
     char name[NAME_SIZE];
 
     assert(index < VAULT_SHARDS_MAX);
+    if (vault->call)
+        return remote_shard_write(vault, place, index, bytes, length, ret_digest, diag);
     shard_format(name, index);
     if (length > (uint64_t)VAULT_SHARD_BYTES_MAX)
         return fail(diag, -EFBIG, place, name, "%zu bytes; at most %" PRId64 " can be", length,
@@ -216,6 +222,8 @@ int vault_shard_read(struct vault *vault, const struct vault_place *place, uint3
     size_t length;
 
     assert(index < VAULT_SHARDS_MAX);
+    if (vault->call)
+        return remote_shard_read(vault, place, index, bytes, digest, ret, diag);
     shard_format(name, index);
     int r = place_open(vault, place, false, &opened, diag);
     if (r < 0)
@@ -524,7 +532,8 @@ int vault_delete(struct vault *vault, const struct vault_place *place, struct di
 int vault_delete_uncommitted(struct vault *vault, const struct vault_place *place,
                              struct diag *diag)
 {
-    return place_delete(vault, place, false, diag);
+    return vault->call ? remote_delete_uncommitted(vault, place, diag)
+                       : place_delete(vault, place, false, diag);
 }
 
 /* --- the walk --- */

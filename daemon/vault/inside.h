@@ -6,13 +6,36 @@
 
 struct vault {
     int root, checkpoints, logs; /* directories */
+    vault_call_fn call;          /* NULL unless the vault is remote */
+    void *userdata;
 };
 
 /* The cause of a failure in words that say what would help. */
 const char *vault_reason(int error);
 
-/* Open a shard's file with the flags of file_open(); O_CREAT also creates its directory. */
+/* Open a shard's file with the flags of file_open(); O_CREAT makes a new file, and its
+ * directory too. -EEXIST: the checkpoint is committed */
 int shard_open(struct vault *vault, const struct vault_place *place, uint32_t index, int flags,
                int *ret_fd);
+
+/* remote.c: the functions of vault.h for a remote vault. With a `share`, a log is merged. */
+int remote_stream_write(struct vault *vault, const struct vault_place *place, uint32_t first_shard,
+                        const struct vault_io *io, uint64_t bytes, Wafer__ShardState ***ret_shards,
+                        size_t *ret_count, struct diag *diag);
+int remote_stream_read(struct vault *vault, const struct vault_place *place, uint32_t first_shard,
+                       const struct vault_io *io, Wafer__ShardState **shards, size_t count,
+                       struct diag *diag);
+int remote_delete_uncommitted(struct vault *vault, const struct vault_place *place,
+                              struct diag *diag);
+int remote_shard_write(struct vault *vault, const struct vault_place *place, uint32_t index,
+                       const void *bytes, size_t length, struct digest *ret_digest,
+                       struct diag *diag);
+int remote_shard_read(struct vault *vault, const struct vault_place *place, uint32_t index,
+                      int64_t bytes, const struct digest *digest, struct buffer *ret,
+                      struct diag *diag);
+int remote_log_write(struct vault *vault, const struct vault_log_text *text, Wafer__LogShare *share,
+                     struct diag *diag);
+int remote_log_length(struct vault *vault, uint64_t job, uint32_t attempt, uint64_t *ret,
+                      struct diag *diag);
 
 #endif

@@ -8,6 +8,8 @@ libvault_a_SOURCES = \
   daemon/vault/floor.c \
   daemon/vault/inside.h \
   daemon/vault/log.c \
+  daemon/vault/log_merge.c \
+  daemon/vault/remote.c \
   daemon/vault/space.c daemon/vault/space.h \
   daemon/vault/stream.c \
   daemon/vault/vault.c daemon/vault/vault.h

@@ -206,6 +206,8 @@ int vault_log_length(struct vault *vault, uint64_t job, uint32_t attempt, uint64
 {
     owned(segments_done) struct segments segments = SEGMENTS_OF(job, attempt);
 
+    if (vault->call)
+        return remote_log_length(vault, job, attempt, ret, diag);
     int r = segments_open(vault, &segments, false, diag);
     if (r == 0)
         *ret = segments.length;
@@ -323,6 +325,10 @@ int vault_log_append(struct vault *vault, uint64_t job, uint32_t attempt, uint64
     owned(segments_done) struct segments segments = SEGMENTS_OF(job, attempt);
     const uint8_t *rest = bytes;
 
+    if (vault->call) {
+        const struct vault_log_text text = { job, 0, attempt, offset, bytes, length, true, 0 };
+        return remote_log_write(vault, &text, NULL, diag);
+    }
     int r = segments_open(vault, &segments, true, diag);
     if (r < 0)
         return r;
@@ -435,6 +441,11 @@ static int write_some(struct vault_log_writer *writer, struct vault_log_text *te
     size_t brief = 0;
     int r = 0;
 
+    if (vault->call) {
+        r = remote_log_write(vault, texts, NULL, diag);
+        *ret_count = r == -ENOTCONN ? count : 1;
+        return r;
+    }
     while (brief < count && brief < BRIEF_AT_ONCE && brief_shares_file(texts, &texts[brief])) {
         r = replace(vault, &texts[brief]);
         if (r < 0 || !is_brief(vault, &texts[brief]))

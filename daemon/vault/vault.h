@@ -28,7 +28,7 @@
 #include "base/cleanup.h"
 #include "base/diag.h"
 #include "base/digest.h"
-#include "record.pb-c.h"
+#include "vault.pb-c.h"
 
 #define VAULT_SHARDS_MAX         1000
 #define VAULT_SHARD_BYTES_MAX    ((int64_t)1 << 32)
@@ -43,6 +43,19 @@ struct vault;
 int vault_open(const char *dir, struct vault **ret, struct diag *diag);
 struct vault *vault_close(struct vault *vault); /* always NULL */
 OWNED_DEFINE(vault_close, struct vault *);
+
+/* The other end of a stream. `move` fills or takes exactly `length` bytes, or fails. */
+struct vault_io {
+    int (*move)(void *userdata, void *bytes, size_t length);
+    void *userdata;
+};
+
+/* The vault of a controller on another host. It offers only what an agent needs: shards, streams,
+ * vault_delete_uncommitted(), and writing and measuring logs. `call` returns the last reply.
+ * -ENOTCONN from any of these: the controller is out of reach; try again */
+typedef int (*vault_call_fn)(void *userdata, const Wafer__VaultRequest *request,
+                             const struct vault_io *io, Wafer__VaultReply **ret);
+struct vault *vault_open_remote(vault_call_fn call, void *userdata);
 
 struct vault_place { /* where one checkpoint is */
     uint64_t job, step, term, epoch;
@@ -66,15 +79,16 @@ int vault_shard_read(struct vault *vault, const struct vault_place *place, uint3
 int vault_shard_part(struct vault *vault, const struct vault_place *place, uint32_t index,
                      uint64_t offset, size_t bytes_max, struct buffer *ret, struct diag *diag);
 
-/* Store `bytes` from a blocking socket as the synced shards of `place`. The caller frees the
- * shards. A failure leaves nothing behind. -EPIPE: the stream ended early; -ENOSPC; -EFBIG */
-int vault_stream_write(struct vault *vault, const struct vault_place *place, int socket,
-                       uint64_t bytes, Wafer__ShardState ***ret_shards, size_t *ret_count,
-                       struct diag *diag);
+/* Store `bytes` as synced shards of `place`, which replace those of an interrupted upload. The
+ * caller frees the shards. -EEXIST: already committed; -ENOSPC; -EFBIG; an error of `io` */
+int vault_stream_write(struct vault *vault, const struct vault_place *place, uint32_t first_shard,
+                       const struct vault_io *io, uint64_t bytes, Wafer__ShardState ***ret_shards,
+                       size_t *ret_count, struct diag *diag);
 
-/* Send all shards in order. A shard's last bytes are sent only if its digest is right, so a
- * complete stream is a correct one. -EPIPE: the reader has gone; -ENOENT; -EBADMSG */
-int vault_stream_read(struct vault *vault, const Wafer__CheckpointState *checkpoint, int socket,
+/* Send these shards in order. A shard's last bytes are sent only if its digest is right, so a
+ * complete stream is a correct one. -ENOENT; -EBADMSG; an error of `io` */
+int vault_stream_read(struct vault *vault, const struct vault_place *place, uint32_t first_shard,
+                      const struct vault_io *io, Wafer__ShardState **shards, size_t count,
                       struct diag *diag);
 
 /* Write the manifest and sync file and directories. The same manifest again gives the same result;
@@ -153,6 +167,11 @@ struct vault_log_text {
  * what an earlier epoch left, and brief text is not compared with what is there. Returns the first
  * error. */
 int vault_log_write(struct vault_log_writer *writer, struct vault_log_text *texts, size_t count,
+                    struct diag *diag);
+/* Append one host's lines to a log that it shares with others; callers take turns. `text->offset`
+ * counts only this host's bytes. Afterwards `share->own_bytes` is where its next text must begin;
+ * text at another offset is not appended. */
+int vault_log_merge(struct vault *vault, const struct vault_log_text *text, Wafer__LogShare *share,
                     struct diag *diag);
 /* -ENOENT: no such attempt, here and below */
 int vault_log_length(struct vault *vault, uint64_t job, uint32_t attempt, uint64_t *ret,

@@ -259,6 +259,7 @@ figure unix_round_trips_per_s "$(best round_trips_per_s)" trips/s null "300 B ea
 
 say 'real programs'
 "$jobs/programs.sh" >>"$dir/figures" || die 'failed: programs.sh'
+"$jobs/hosts.sh" >>"$dir/figures" || die 'failed: hosts.sh'
 
 jq -s . "$dir/figures" >"$json"
 jq -r '.[] | [.name, .value, .unit, .limit // "-", .note] | @tsv' "$json" | awk -F '\t' '

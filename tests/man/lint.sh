@@ -120,7 +120,7 @@ result "wafer.yaml(5) has every key of the settings" \
 result "waferd.platforms(5) has every key of a platform" \
     "$(keys platform.proto | counted 25 | lacks waferd.platforms.5 '^\.\(It \)\?Cm \(.* \)\?@\( \|$\)')"
 result "waferd.yaml(5) has every key of the site file" \
-    "$(keys site.proto 'PoolFile|PoolHost|PoolGroups' | counted 12 | lacks waferd.yaml.5 '^\.\(It \)\?Cm @\( \|$\)')"
+    "$(keys site.proto 'EnrolledHost|PoolFile|PoolHost|PoolGroups' | counted 12 | lacks waferd.yaml.5 '^\.\(It \)\?Cm @\( \|$\)')"
 # What is below a key that is refused has no meaning yet.
 result "wafer-job(5) has every key of the job file" \
     "$(keys job.proto 'Dependency|DivergenceSpec|FallbackSpec|RetentionSpec|CostSpec|NotifySpec' |

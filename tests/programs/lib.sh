@@ -43,3 +43,36 @@ site_with() {
 
 # preempt: a job of higher priority takes the whole pool for a moment.
 preempt() { run 0 run --timeout "$patience" --priority p1 --systems 4 true; }
+
+needs() { # needs WHAT COMMAND...: skip all tests unless the command succeeds
+    what=$1
+    shift
+    "$@" 2>/dev/null && return
+    [ "${WAFERD_REQUIRE_PEERS-}" != 1 ] || { echo "Bail out! missing: $what" && exit 99; }
+    echo "1..0 # SKIP missing: $what"
+    exit 0
+}
+
+# ---- agents on other hosts ----
+
+enroll() { "$top_builddir/wafer-enroll" --config "$folder/site.yaml" "$@"; }
+key_of() { sed -n 's/.*has the public key //p' "$folder/$1.log" | tail -n 1 | grep .; }
+
+remote_site() { # ADDRESS LINES
+    listen=$1:$((18000 + $$ % 2000))
+    { site_places && echo "pools: [{name: wafer, platform: cs3}, {name: gpu, platform: h100x8}]
+remote: {listen: '$listen', hosts_dir: $folder/hosts}
+$2"; } >"$folder/site.yaml" && site_begin && controller_key=$(enroll)
+}
+
+# remote_agent NAME POOL [WRAPPER...]: one system, NAME1; its process is in $folder/NAME.pid.
+remote_agent() {
+    name=$1 pool=$2
+    shift 2
+    "$@" "$top_builddir/wafersim" --host "$name" --controller "$listen" --controller-key "$controller_key" \
+        --key-file "$folder/$name.key" --spool "$folder/$name.spool" --platforms "$top_srcdir/policies/platforms" \
+        --pool "$pool=cs3:1:$name" >>"$folder/$name.log" 2>&1 </dev/null &
+    simulators="$simulators $!"
+    echo $! >"$folder/$name.pid"
+    within 20 key_of "$name" >/dev/null
+}

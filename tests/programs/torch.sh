@@ -3,11 +3,7 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
 
-if [ -z "${WAFERD_TORCH_PYTHON-}" ]; then
-    [ "${WAFERD_REQUIRE_PEERS-}" != 1 ] || { echo 'Bail out! WAFERD_TORCH_PYTHON is not set' && exit 99; }
-    echo '1..0 # SKIP PyTorch is needed: set WAFERD_TORCH_PYTHON, or run ./check --all'
-    exit 0
-fi
+needs 'PyTorch (WAFERD_TORCH_PYTHON)' test -n "${WAFERD_TORCH_PYTHON-}"
 system_path=$PATH PATH=$(dirname "$WAFERD_TORCH_PYTHON"):$PATH patience=$((300 * slowness))s
 export HF_HUB_OFFLINE=1 ACCELERATE_TORCH_DEVICE=cpu
 cp "$top_srcdir"/examples/programs/*.py "$top_srcdir"/examples/programs/*.yaml "$top_srcdir"/tests/programs/*.py .

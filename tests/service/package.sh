@@ -94,6 +94,15 @@ ok 'so that the job runs on'
 inside grep -q 'an operator was here' /etc/waferd/waferd.yaml
 ok 'the site file is as the operator left it'
 
+echo 'remote: {listen: "127.0.0.1:17411", hosts_dir: /etc/waferd/hosts}' >>"$root/etc/waferd/waferd.yaml"
+host_key() { inside journalctl -u wafersim-remote@far | sed -n 's/.*has the public key //p' | grep .; }
+inside systemctl restart waferd &&
+    echo "WAFERSIM_OPTIONS='--controller 127.0.0.1:17411 --controller-key $(inside wafer-enroll) --pool gpu=h100x8:1:far'" \
+        >"$root/etc/waferd/wafersim/far.conf" && inside systemctl enable --now wafersim-remote@far >"$folder/out" 2>&1 &&
+    within 30 host_key && inside wafer-enroll far "$(host_key)" gpu && within 30 wafer system show far1 &&
+    same "$(as user1 wafer run -q --timeout 2m --queue gpu --set 'systems={count: 1, names: [far1]}' id -un)" user1
+ok 'a remote agent is enrolled and runs a program'
+
 dpkg -r waferd && ! is_active waferd && ! is_active waferd.socket && ! is_active wafersim@local
 ok 'without the package, nothing runs'
 [ -e "$root/var/lib/waferd/state.db" ] && [ -e "$root/etc/waferd/waferd.yaml" ]

@@ -129,7 +129,7 @@ void health_doubt(struct core *core, struct system *system, const char *why)
     Wafer__SystemState next = system->state;
     owned(free) char *text = text_format("%s is to be checked: %s", next.name, why);
 
-    if (!system->host->checks || next.has_unchecked_us)
+    if (!system->agent->checks || next.has_unchecked_us)
         return;
     SET(&next, unchecked_us, core->now_us);
     record(core, &next, WAFER__RECORD__SYSTEM_EVENT__SUSPECT, text);
@@ -143,7 +143,7 @@ void health_distrust(struct core *core, struct system *system, const char *why)
 
     if (next.quarantined)
         return;
-    if (system->host->checks)
+    if (system->agent->checks)
         SET(&next, unchecked_us, core->now_us);
     quarantine(core, &next, text_copy(why), &change);
     record(core, &next, 0, text);
@@ -250,7 +250,7 @@ void health_due(struct core *core, struct system *system)
     UNSET(&next, quarantined);
     next.quarantine_reason = NULL;
     record(core, &next, 0, text);
-    health_ask(core, system->host);
+    health_ask(core, system->agent);
 }
 
 /* ---- what failed under a job ---- */
@@ -337,8 +337,8 @@ void health_ask(struct core *core, struct host *host)
 {
     if (!host->unchecked)
         return;
-    list_foreach (&host->systems, link) {
-        struct system *system = CONTAINER_OF(link, struct system, host_link);
+    list_foreach (&host->hosted, link) {
+        struct system *system = CONTAINER_OF(link, struct system, agent_link);
         Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
         Wafer__CheckSystem check = WAFER__CHECK_SYSTEM__INIT;
         if (!system->state.has_unchecked_us || system->state.quarantined || system->job ||
@@ -356,7 +356,7 @@ void health_checked(struct core *core, struct host *host, const Wafer__SystemChe
     struct system *system = core_system_named(core, message->system);
 
     /* The answer to an earlier question says nothing about what has failed since. */
-    if (!system || system->host != host || !system->state.has_unchecked_us ||
+    if (!system || system->agent != host || !system->state.has_unchecked_us ||
         system->state.unchecked_us != message->failed_us || system->state.quarantined)
         return;
     Wafer__SystemState next = system->state;

@@ -11,6 +11,7 @@
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
+#include "core/job/gang.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
@@ -32,7 +33,7 @@ static struct job *job_running_here(const struct core *core, const struct host *
                                     const Wafer__Fence *fence)
 {
     struct job *job = core_job(core, id);
-    return job && job_has_systems(job) && job_host(core, job) == host &&
+    return job && job_has_systems(job) && gang_system(core, job, host) &&
                    fence_is_current(core, job, fence)
                ? job
                : NULL;
@@ -78,18 +79,36 @@ int64_t host_contact_us(const struct core *core, const struct host *host)
     return core->now_us - (core->mono_us - host->contact_mono_us) * core_speed(core);
 }
 
+static void member_ended(struct core *core, struct job *job, const struct host *host,
+                         const Wafer__AttemptEnd *end);
+
+/* The part of its job that ran on its host is known to be dead. */
 static void end_job_of(struct core *core, struct system *system, Wafer__Cause cause,
                        const char *detail)
 {
     struct job *job = system->job;
     if (!job)
         return;
+    if (gang_has_several(core, job)) {
+        Wafer__AttemptEnd end = WAFER__ATTEMPT_END__INIT;
+        Wafer__Fence fence = WAFER__FENCE__INIT;
+        fence.term = core->term;
+        fence.epoch = job->state.epoch;
+        end.job = job->state.id;
+        end.fence = &fence;
+        end.time_us = core->now_us;
+        end.cause = cause;
+        end.detail = (char *)detail;
+        end.system = system->state.name;
+        member_ended(core, job, system->agent, &end);
+        return;
+    }
     struct ending ending = { .cause = cause,
                              .step = job_progress(job)->step,
                              .detail = detail,
                              .system = system->state.name,
-                             .failed_us = host_contact_us(core, system->host),
-                             .unseen = system->host->unheard };
+                             .failed_us = host_contact_us(core, system->agent),
+                             .unseen = system->agent->unheard };
     attempt_ended(core, job, &ending);
 }
 
@@ -166,7 +185,21 @@ static bool leaves_pool(struct core *core, struct system *system, const Wafer__H
  * may be back under another name, or have given the system away. */
 static bool may_have(const struct host *host, const struct system *system)
 {
-    return system->host == host || (!system->job && (system->host->lost || system->is_gone));
+    return system->agent == host || (!system->job && (system->agent->lost || system->is_gone));
+}
+
+static bool is_same_text(const char *a, const char *b)
+{
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+/* A system with a job changes its fabric at a later registration. */
+static bool leaves_fabric(struct core *core, struct system *system, const struct host *host)
+{
+    if (system->job || is_same_text(system->state.fabric, host->state.fabric))
+        return false;
+    system_set(core, system, WAFER__SYSTEM__STATE__LOST, "its host is in another fabric now");
+    return true;
 }
 
 static void system_hosted(struct core *core, struct host *host, const Wafer__HostedSystem *hosted)
@@ -182,6 +215,7 @@ static void system_hosted(struct core *core, struct host *host, const Wafer__Hos
         next.pool = hosted->pool;
         next.platform = hosted->platform;
         next.host = host->state.name;
+        next.fabric = host->state.fabric;
         record_hosted(core, &next, hosted);
         return;
     }
@@ -194,12 +228,14 @@ static void system_hosted(struct core *core, struct host *host, const Wafer__Hos
     system->is_gone = false;
     if (hosted->state == WAFER__SYSTEM__STATE__DOWN)
         system_fail(core, system, hosted->since_us, hosted->reason);
-    bool moves = leaves_pool(core, system, hosted) || system->host != host;
+    bool moves = leaves_pool(core, system, hosted) || leaves_fabric(core, system, host) ||
+                 system->agent != host;
     Wafer__SystemState next = system->state;
     if (moves) {
         next.pool = hosted->pool;
         next.platform = hosted->platform;
         next.host = host->state.name;
+        next.fabric = host->state.fabric;
     }
     if (moves || next.state != hosted->state || next.group != hosted->group ||
         next.slow_permille != hosted->slow_permille)
@@ -231,8 +267,8 @@ static int64_t host_lease_us(const struct core *core, const Wafer__HostState *ho
 
 static bool runs_programs(const struct host *host)
 {
-    list_foreach (&host->systems, link) {
-        const struct job *job = CONTAINER_OF(link, struct system, host_link)->job;
+    list_foreach (&host->hosted, link) {
+        const struct job *job = CONTAINER_OF(link, struct system, agent_link)->job;
         if (job && job->spec->message->program)
             return true;
     }
@@ -253,10 +289,33 @@ static void record_host(struct core *core, Wafer__HostState *next)
     core_record(core, &record);
 }
 
-static void host_boot(struct core *core, struct host **host, const Wafer__Report *report)
+/* A fabric is kept as a host without an agent, because hosts are the scheduler's domains. */
+static void add_fabric(struct core *core, char *name)
 {
     Wafer__HostState next = WAFER__HOST_STATE__INIT;
 
+    next.name = name;
+    next.boot_id = (char *)"";
+    SET(&next, is_fabric, true);
+    if (!core_host(core, name))
+        record_host(core, &next);
+    core_host(core, name)->unheard = false;
+}
+
+/* Record the host if it is new, or has another agent process, address or fabric. */
+static void host_boot(struct core *core, struct host **host, const Wafer__Report *report)
+{
+    owned(free) char *fabric = report->fabric ? text_format("fabric:%s", report->fabric) : NULL;
+    Wafer__HostState next = WAFER__HOST_STATE__INIT;
+
+    if (fabric)
+        add_fabric(core, fabric);
+    if (*host && strcmp((*host)->state.boot_id, report->boot_id) == 0 &&
+        is_same_text((*host)->state.fabric, fabric) &&
+        is_same_text((*host)->state.address, report->address))
+        return;
+    next.fabric = fabric;
+    next.address = report->address;
     next.name = report->host;
     next.boot_id = report->boot_id;
     next.groups = report->groups;
@@ -333,7 +392,7 @@ void host_clock_changed(struct core *core)
 
 bool host_answers(const struct host *host)
 {
-    return host->link && !host->silent;
+    return host->state.is_fabric || (host->link && !host->silent);
 }
 
 char *host_silence_text(const struct core *core, const struct host *host)
@@ -353,7 +412,8 @@ char *host_absence_text(const struct core *core, const struct host *host)
     return silence ? silence : text_copy("its host is not connected");
 }
 
-/* What a host has is free for jobs only while it can be told to start them. */
+/* A host's systems are free for jobs only while it can be told to start them. A fabric always
+ * answers, so there the host's systems are marked lost until it registers again. */
 static void host_set(struct core *core, struct host *host, uint64_t link, bool silent)
 {
     bool answered = host_answers(host);
@@ -362,6 +422,13 @@ static void host_set(struct core *core, struct host *host, uint64_t link, bool s
     host->silent = silent;
     if (answered != host_answers(host))
         schedule_connected(core, host, !answered);
+    if (host_answers(host))
+        return;
+    list_foreach (&host->hosted, each) {
+        struct system *system = CONTAINER_OF(each, struct system, agent_link);
+        if (system->host != host)
+            system_set(core, system, WAFER__SYSTEM__STATE__LOST, "its host does not answer");
+    }
 }
 
 static void host_set_link(struct core *core, struct host *host, uint64_t link)
@@ -389,8 +456,10 @@ static void recall_others(struct core *core, const struct host *host)
 /* That are not lost: after a restart nobody waits for a host that was given up before. */
 static bool has_systems(const struct host *host)
 {
-    list_foreach (&host->systems, link)
-        if (CONTAINER_OF(link, struct system, host_link)->state.state != WAFER__SYSTEM__STATE__LOST)
+    list_foreach (&host->hosted, link)
+        if (CONTAINER_OF(link, struct system, agent_link)->state.state !=
+                WAFER__SYSTEM__STATE__LOST ||
+            CONTAINER_OF(link, struct system, agent_link)->job)
             return true;
     return false;
 }
@@ -414,9 +483,9 @@ static void tell_silence(struct core *core, const struct host *host, Wafer__Reco
     if (!has_systems(host))
         return;
     record_silence(core, kind, NULL, text);
-    list_foreach (&host->systems, link) {
-        const struct system *system = CONTAINER_OF(link, struct system, host_link);
-        if (system->job && system->job->state.systems[0] == system->state.number)
+    list_foreach (&host->hosted, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, agent_link);
+        if (system->job && gang_system(core, system->job, host) == system)
             record_silence(core, kind, system->job, text);
     }
 }
@@ -436,8 +505,7 @@ static struct host *host_register(struct core *core, uint64_t link, const Wafer_
 {
     struct host *host = core_host(core, report->host);
 
-    if (!host || strcmp(host->state.boot_id, report->boot_id) != 0)
-        host_boot(core, &host, report);
+    host_boot(core, &host, report);
     if (host->link && host->link != link) {
         map_remove(&core->links, host->link);
         effect_add(core, EFFECT_DROP_LINK)->link = host->link;
@@ -463,8 +531,8 @@ static void systems_gone(struct core *core, struct host *host, const Wafer__Repo
             system->listed = core->report_count;
     }
     bool any = false;
-    list_foreach (&host->systems, link) {
-        struct system *system = CONTAINER_OF(link, struct system, host_link);
+    list_foreach (&host->hosted, link) {
+        struct system *system = CONTAINER_OF(link, struct system, agent_link);
         if (system->listed == core->report_count)
             continue;
         system_set(core, system, WAFER__SYSTEM__STATE__DOWN, "its host no longer has it");
@@ -521,6 +589,13 @@ static void runs_there(struct core *core, struct host *host, const Wafer__Runnin
         kill_there(core, host, running->job, running->fence);
         return;
     }
+    gang_release(core, job, host);
+    if (host != gang_leader(core, job)) {
+        if (job->state.state == WAFER__JOB__STATE__STOPPING)
+            attempt_send_stop(core, job, host);
+        stalled_there(core, job, running, told_us);
+        return;
+    }
     attempt_suspended(core, job, running->has_suspended && running->suspended, NULL);
     struct progress *progress = job_progress_change(job);
     if (progress->step < running->step)
@@ -530,7 +605,7 @@ static void runs_there(struct core *core, struct host *host, const Wafer__Runnin
     attempt_times(core, job, running->times);
     attempt_seen(core, job);
     if (job->state.state == WAFER__JOB__STATE__STOPPING)
-        attempt_send_stop(core, job); /* in case that it did not arrive */
+        attempt_send_stop(core, job, host); /* in case that it did not arrive */
     stalled_there(core, job, running, told_us);
 }
 
@@ -550,19 +625,20 @@ static void missing_there(struct core *core, struct host *host, const Wafer__Rep
         mark_listed(core, report->running[i]->job, report->running[i]->fence);
     for (size_t i = 0; i < report->n_ended; i++)
         mark_listed(core, report->ended[i]->job, report->ended[i]->fence);
-    list_foreach (&host->systems, link) {
-        struct system *system = CONTAINER_OF(link, struct system, host_link);
+    list_foreach (&host->hosted, link) {
+        struct system *system = CONTAINER_OF(link, struct system, agent_link);
         struct job *job = system->job;
         /* Once for each job: at its first system. */
-        if (!job || job->state.systems[0] != system->state.number ||
+        if (!job || gang_system(core, job, host) != system ||
             job_progress(job)->listed == core->report_count)
             continue;
         if (rebooted)
             end_job_of(core, system, WAFER__CAUSE__HOST_RESTARTED, "its host came back without it");
-        else if (job->state.state == WAFER__JOB__STATE__STARTING)
-            attempt_send_start(core, job);
         else if (job->state.state == WAFER__JOB__STATE__STOPPING)
-            attempt_send_stop(core, job);
+            attempt_send_stop(core, job, host);
+        else if (job->state.state == WAFER__JOB__STATE__STARTING ||
+                 (gang_has_several(core, job) && !system->member_end))
+            attempt_send_start(core, job, host);
     }
 }
 
@@ -591,34 +667,54 @@ static const Wafer__Trouble *trouble_of(const Wafer__AttemptEnd *end)
     return trouble && trouble->step > 0 && trouble->batch < trouble->next_batch ? trouble : NULL;
 }
 
+static void end_attempt(struct core *core, struct job *job, const Wafer__AttemptEnd *end)
+{
+    struct ending ending = { .cause = end->cause,
+                             .step = end->step,
+                             .digest = end->has_digest ? &end->digest : NULL,
+                             .metric_micro = end->has_metric_micro ? &end->metric_micro : NULL,
+                             .detail = end->detail,
+                             .system = end->system,
+                             .signal = end->signal,
+                             .exit = end->exit,
+                             .trouble = trouble_of(end),
+                             .times = end->times,
+                             .ended_us = end->time_us };
+    if (job->spec->message->program && end->has_digest) { /* it simulated the workload */
+        ending.cause = WAFER__CAUSE__CONFIG;
+        ending.detail = "the agent is too old to run programs; restart wafersim";
+    }
+    if (end->started)
+        attempt_started(core, job, end->started_us); /* its own word for that was lost */
+    /* The failed system must not be granted again before its own report says what it is. */
+    struct system *failed = end->system ? core_system_named(core, end->system) : NULL;
+    if (failed && failed->job != job && gang_leader(core, job)->state.address)
+        ending.system = NULL; /* a remote host may blame only the systems of its job */
+    if (end->cause == WAFER__CAUSE__SYSTEM_FAILED && failed && failed->job == job)
+        system_fail(core, failed, end->time_us, end->detail);
+    attempt_ended(core, job, &ending);
+}
+
+static void member_ended(struct core *core, struct job *job, const struct host *host,
+                         const Wafer__AttemptEnd *end)
+{
+    Wafer__AttemptEnd *deciding = gang_member_ended(core, job, host, end);
+
+    if (deciding)
+        end_attempt(core, job, deciding);
+    wafer__attempt_end__free_unpacked(deciding, NULL);
+}
+
 static void attempt_reported_end(struct core *core, struct host *host, const Wafer__AttemptEnd *end)
 {
     struct job *job = job_running_here(core, host, end->job, end->fence);
 
-    if (job) {
-        struct ending ending = { .cause = end->cause,
-                                 .step = end->step,
-                                 .digest = end->has_digest ? &end->digest : NULL,
-                                 .metric_micro = end->has_metric_micro ? &end->metric_micro : NULL,
-                                 .detail = end->detail,
-                                 .system = end->system,
-                                 .signal = end->signal,
-                                 .exit = end->exit,
-                                 .trouble = trouble_of(end),
-                                 .times = end->times,
-                                 .ended_us = end->time_us };
-        if (job->spec->message->program && end->has_digest) { /* it simulated the workload */
-            ending.cause = WAFER__CAUSE__CONFIG;
-            ending.detail = "the agent is too old to run programs; restart wafersim";
-        }
-        if (end->started)
-            attempt_started(core, job, end->started_us); /* its own word for that was lost */
-        /* The failed system must not be granted again before its own report says what it is. */
-        struct system *failed = end->system ? core_system_named(core, end->system) : NULL;
-        if (end->cause == WAFER__CAUSE__SYSTEM_FAILED && failed && failed->job == job)
-            system_fail(core, failed, end->time_us, end->detail);
-        attempt_ended(core, job, &ending);
+    if (job && gang_has_several(core, job)) {
+        member_ended(core, job, host, end);
+        return;
     }
+    if (job)
+        end_attempt(core, job, end);
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     Wafer__JobFence ack = WAFER__JOB_FENCE__INIT;
     ack.job = end->job;
@@ -687,7 +783,7 @@ static void on_progress(struct core *core, struct host *host, const Wafer__Progr
 {
     struct job *job = job_running_here(core, host, report->job, report->fence);
 
-    if (!job)
+    if (!job || host != gang_leader(core, job))
         return;
     attempt_started(core, job, 0);
     struct progress *progress = job_progress_change(job);
@@ -746,6 +842,9 @@ void host_message(struct core *core, uint64_t link, const Wafer__ToController *m
         checkpoint_reported(core, host, message->checkpoint);
     if (message->ended)
         attempt_reported_end(core, host, message->ended);
+    if (message->gang &&
+        (job = job_running_here(core, host, message->gang->job, message->gang->fence)))
+        gang_relay(core, job, host, message->gang);
     if (message->checked)
         health_checked(core, host, message->checked);
     if (message->suspension) {
@@ -754,6 +853,16 @@ void host_message(struct core *core, uint64_t link, const Wafer__ToController *m
             attempt_suspended(core, job, message->suspension->suspended,
                               message->suspension->detail);
     }
+}
+
+void host_rejected(struct core *core, const char *text)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    record.kind = WAFER__RECORD_KIND__REFUSED;
+    record.text = (char *)text;
+    if (!core->journal_full)
+        core_record(core, &record);
 }
 
 /* ---- leases ---- */
@@ -794,7 +903,7 @@ static int64_t patience_end(const struct core *core, const struct host *host)
     int64_t silence_us = host->silent ? INT64_MAX : silence_end(core, host);
     int64_t lease_us = lease_end(core, host);
 
-    if (host->lost)
+    if (host->lost || host->state.is_fabric)
         return INT64_MAX;
     return silence_us < lease_us ? silence_us : lease_us;
 }
@@ -815,6 +924,8 @@ static void host_silent(struct core *core, struct host *host)
     host_set(core, host, host->link, true);
     owned(free) char *text = host_silence_text(core, host);
     tell_silence(core, host, WAFER__RECORD_KIND__HOST_SILENT, text);
+    if (host->state.address) /* a registration lists its systems again */
+        host_drop(core, host);
 }
 
 /* Silent beyond lease and margin: the agent has stopped all its jobs by itself, so they are dead.
@@ -824,8 +935,8 @@ static void host_lose(struct core *core, struct host *host)
     host->lost = true;
     host_drop(core, host);
     host_set(core, host, 0, false);
-    list_foreach (&host->systems, link) {
-        struct system *system = CONTAINER_OF(link, struct system, host_link);
+    list_foreach (&host->hosted, link) {
+        struct system *system = CONTAINER_OF(link, struct system, agent_link);
         end_job_of(core, system, WAFER__CAUSE__SYSTEM_LOST, "contact was lost beyond the lease");
         system_set(core, system, WAFER__SYSTEM__STATE__LOST, "contact was lost beyond the lease");
     }
@@ -836,6 +947,8 @@ void host_check_leases(struct core *core)
 {
     for (size_t i = 0; i < core->host_count; i++) {
         struct host *host = core->hosts[i];
+        if (host->state.is_fabric)
+            continue;
         if (!host->lost && !host->silent && core->mono_us >= silence_end(core, host))
             host_silent(core, host);
         if (!host->lost && core->mono_us >= lease_end(core, host))

@@ -10,6 +10,7 @@
 #include "core/state/state.h"
 
 void host_message(struct core *core, uint64_t link, const Wafer__ToController *message);
+void host_rejected(struct core *core, const char *text);
 void host_link_closed(struct core *core, uint64_t link);
 /* When something happened, as an agent tells: perhaps long after, and by a clock of its own. So not
  * before `least_us`, nor later than now; 0: it does not say, and now is as good as any. */

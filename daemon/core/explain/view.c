@@ -10,6 +10,7 @@
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/fallback.h"
+#include "core/job/gang.h"
 #include "core/job/origins.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -332,7 +333,7 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
     if (state->has_cause)
         SET(view, cause, state->cause);
     if (job_has_systems(job))
-        view->detail = host_silence_text(core, job_host(core, job));
+        view->detail = host_silence_text(core, gang_leader(core, job));
     if (!view->detail)
         view->detail = text_copy(state->detail);
     view->systems = systems_new(core, job, brief);
@@ -436,11 +437,11 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     if (state->has_drained_us)
         view->drained_at = view_time(state->drained_us);
     view->group = view_group(system->group);
-    char *silence = host_silence_text(core, system->host);
+    char *silence = host_silence_text(core, system->agent);
     if (silence && state->state == WAFER__SYSTEM__STATE__UP) {
         free(view->reason);
         view->reason = silence;
-        view->silent_since = view_time(host_contact_us(core, system->host));
+        view->silent_since = view_time(host_contact_us(core, system->agent));
     } else {
         free(silence);
     }
@@ -455,8 +456,8 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     SET(view, spare, system->is_spare);
     if (system->job)
         SET(view, job, system->job->state.id);
-    if (system->host->link && system->host->speed > 0)
-        SET(view, speed, system->host->speed);
+    if (system->agent->link && system->agent->speed > 0)
+        SET(view, speed, system->agent->speed);
     return view;
 }
 

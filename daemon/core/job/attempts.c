@@ -11,6 +11,7 @@
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
 #include "core/job/fallback.h"
+#include "core/job/gang.h"
 #include "core/job/origins.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -80,8 +81,9 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
         assert(system_is_healthy(systems[i]));
         numbers[i] = systems[i]->state.number;
     }
-    if (job->spec->message->program)
-        host_expect_program(core, systems[0]->host);
+    gang_order(core, numbers, count);
+    for (size_t i = 0; job->spec->message->program && i < count; i++)
+        host_expect_program(core, systems[i]->agent);
     next.state = WAFER__JOB__STATE__STARTING;
     next.epoch++;
     next.systems = numbers;
@@ -132,12 +134,27 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
         .job = job, .step = step, .listed = progress->listed, .slow_left = progress->slow_left
     };
     list_init(&progress->interrupted_link);
-    attempt_send_start(core, job);
+    attempt_send_start(core, job, NULL);
 }
 
-void attempt_send_start(struct core *core, struct job *job)
+uint32_t attempt_number(const struct job *job)
 {
-    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    return job->state.attempt + !job->state.has_started_us;
+}
+
+Wafer__CheckpointState *attempt_resumes_from(const struct core *core, const struct job *job)
+{
+    if (!job->state.has_resume_checkpoint)
+        return NULL;
+    /* Its origin may be in memory too, with the job that it is of. */
+    struct checkpoint *own = core_checkpoint(core, job->state.resume_checkpoint);
+    return own && own->job == job
+               ? &own->state
+               : (Wafer__CheckpointState *)origin_numbered(job, job->state.resume_checkpoint);
+}
+
+void attempt_send_start(struct core *core, struct job *job, const struct host *only)
+{
     Wafer__StartJob start = WAFER__START_JOB__INIT;
     Wafer__Fence fence = { .base = PROTOBUF_C_MESSAGE_INIT(&wafer__fence__descriptor),
                            .term = core->term,
@@ -146,7 +163,7 @@ void attempt_send_start(struct core *core, struct job *job)
 
     start.job = job->state.id;
     start.fence = &fence;
-    start.attempt = job->state.attempt + 1;
+    start.attempt = attempt_number(job);
     start.spec = (ProtobufCBinaryData){ job->spec->length, job->spec->packed };
     for (size_t i = 0; i < job->state.n_systems; i++)
         names[i] = core_system(core, job->state.systems[i])->state.name;
@@ -160,18 +177,10 @@ void attempt_send_start(struct core *core, struct job *job)
     start.cadence = &cadence;
     owned(free) Wafer__BatchWindow **skip = divergence_windows(&job->state, &start.n_skip);
     start.skip = skip;
-    if (job->state.has_resume_checkpoint) {
-        /* Its origin may be in memory too, with the job that it is of. */
-        struct checkpoint *own = core_checkpoint(core, job->state.resume_checkpoint);
-        bool is_own = own && own->job == job;
-        start.resume =
-            is_own ? &own->state
-                   : (Wafer__CheckpointState *)origin_numbered(job, job->state.resume_checkpoint);
-        if (!is_own && job->state.weights_only)
-            SET(&start, weights_only, true);
-    }
-    message.start = &start;
-    effect_agent(core, job_host(core, job), &message);
+    start.resume = attempt_resumes_from(core, job);
+    if (start.resume && start.resume->job != job->state.id && job->state.weights_only)
+        SET(&start, weights_only, true);
+    gang_send_start(core, job, &start, only);
 }
 
 void attempt_started(struct core *core, struct job *job, int64_t told_us)
@@ -253,7 +262,7 @@ bool attempt_stops_to_wait(const struct core *core, const struct job *job)
            final_state(core, job, job->state.cause) < 0;
 }
 
-void attempt_send_stop(struct core *core, struct job *job)
+void attempt_send_stop(struct core *core, struct job *job, const struct host *only)
 {
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     Wafer__StopJob stop = WAFER__STOP_JOB__INIT;
@@ -270,7 +279,7 @@ void attempt_send_stop(struct core *core, struct job *job)
         SET(&stop, power_off, true);
     stop.cause = job->state.cause;
     message.stop = &stop;
-    effect_agent(core, job_host(core, job), &message);
+    gang_send(core, job, &message, only);
 }
 
 void attempt_stop(struct core *core, struct job *job, Wafer__Cause cause, bool now,
@@ -299,7 +308,7 @@ void attempt_stop(struct core *core, struct job *job, Wafer__Cause cause, bool n
     if (!job->state.stop || deadline_us < stop.deadline_us)
         stop.deadline_us = deadline_us;
     record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next, text, uid);
-    attempt_send_stop(core, core_job(core, id));
+    attempt_send_stop(core, core_job(core, id), NULL);
 }
 
 /* It was killed, and is still there: without power nothing goes on. Its systems are down then,
@@ -314,7 +323,7 @@ static void power_off(struct core *core, struct job *job)
     next.stop = &stop;
     record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next,
                "it does not stop: its systems are switched off", NULL);
-    attempt_send_stop(core, core_job(core, id));
+    attempt_send_stop(core, core_job(core, id), NULL);
 }
 
 void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char *text)
@@ -332,7 +341,7 @@ void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char
     SET(&next, preempted_for, by);
     stop.deadline_us = later_us(core->now_us, job_grace_us(job));
     record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next, text, NULL);
-    attempt_send_stop(core, core_job(core, id));
+    attempt_send_stop(core, core_job(core, id), NULL);
 }
 
 /* ---- end ---- */
@@ -498,6 +507,10 @@ static Wafer__Cause deciding_cause(const struct core *core, const struct job *jo
                                    Wafer__Cause reported, int64_t ended_us)
 {
     if (job->state.state != WAFER__JOB__STATE__STOPPING || was_over(core, job, ended_us))
+        return reported;
+    /* One host's failure stopped the others, and one of those may know the real cause. */
+    if (gang_has_several(core, job) && cause_is_failure(reported) &&
+        cause_is_failure(job->state.cause) && job->state.cause != WAFER__CAUSE__SYSTEM_HUNG)
         return reported;
     bool done = reported == WAFER__CAUSE__FINISHED || reported == WAFER__CAUSE__STOP_METRIC ||
                 reported == WAFER__CAUSE__STOP_STALLED;
@@ -781,6 +794,9 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     int final;
 
     assert(job_has_systems(job));
+    for (size_t i = 0; gang_has_several(core, job) && i < job->state.n_systems; i++)
+        wafer__attempt_end__free_unpacked(
+            TAKE(core_system(core, job->state.systems[i])->member_end), NULL);
     divergence_passed(core, job,
                       ending->trouble ? ending->trouble->step
                                       : ending->step + (ending->cause == WAFER__CAUSE__FINISHED));

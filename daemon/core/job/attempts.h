@@ -21,10 +21,14 @@ struct ending {
 };
 
 void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count);
-void attempt_send_start(struct core *core, struct job *job);
+/* Of the current grant: its attempt's number, and the checkpoint that it resumes from or NULL. */
+uint32_t attempt_number(const struct job *job);
+Wafer__CheckpointState *attempt_resumes_from(const struct core *core, const struct job *job);
+/* Here and for a stop: to the host `only`, or to all of the job's hosts if that is NULL. */
+void attempt_send_start(struct core *core, struct job *job, const struct host *only);
 /* It is being stopped, and is to wait again then. */
 bool attempt_stops_to_wait(const struct core *core, const struct job *job);
-void attempt_send_stop(struct core *core, struct job *job);
+void attempt_send_stop(struct core *core, struct job *job, const struct host *only);
 /* `told_us`: when, as its agent says; 0: now. */
 void attempt_started(struct core *core, struct job *job, int64_t told_us);
 void attempt_suspended(struct core *core, struct job *job, bool suspended, const char *detail);

@@ -12,6 +12,7 @@
 #include "core/cluster/hosts.h"
 #include "core/job/attempts.h"
 #include "core/job/deliveries.h"
+#include "core/job/gang.h"
 #include "core/job/origins.h"
 #include "core/job/retention.h"
 #include "core/state/state.h"
@@ -463,6 +464,9 @@ static void answer(struct core *core, struct host *host, const struct job *job, 
 {
     acknowledge(core, host, report->job, report->fence, report->step,
                 checkpoint && checkpoint->state.has_manifest_digest);
+    if (host->state.address && !live && job && job_has_systems(job) &&
+        report->fence->epoch == job->state.epoch)
+        return; /* a remote host must not delete what another is writing */
     if (!checkpoint && (!job || report->fence->epoch <= job->state.epoch))
         drop_unknown(core, job, report, live);
 }
@@ -471,7 +475,7 @@ void checkpoint_reported(struct core *core, struct host *host,
                          const Wafer__CheckpointReport *report)
 {
     struct job *job = core_job(core, report->job);
-    bool live = job && job_has_systems(job) && job_host(core, job) == host &&
+    bool live = job && job_has_systems(job) && gang_leader(core, job) == host &&
                 report->fence->term == core->term && report->fence->epoch == job->state.epoch;
     struct checkpoint *checkpoint = job ? find(job, report->step, report->fence->epoch) : NULL;
     /* It begins, or the word that it did was lost. */
@@ -531,7 +535,7 @@ static void committed(struct core *core, struct checkpoint *checkpoint, const ui
     SET(&state, version, state.version + 1);
     record_checkpoint(core, &next, has_progressed ? &state : NULL, text, NULL);
     checkpoint->failures = 0; /* to read it is another matter */
-    acknowledge(core, job_host(core, job), next.job, checkpoint->state.fence, next.step, true);
+    acknowledge(core, gang_leader(core, job), next.job, checkpoint->state.fence, next.step, true);
     effect_checkpoint(core, EFFECT_VERIFY, checkpoint);
 }
 
@@ -624,7 +628,7 @@ static void on_manifest(struct core *core, struct checkpoint *checkpoint, const 
         try_later(core, checkpoint);
         return;
     }
-    acknowledge(core, job_host(core, job), job->state.id, checkpoint->state.fence,
+    acknowledge(core, gang_leader(core, job), job->state.id, checkpoint->state.fence,
                 checkpoint->state.step, false);
     deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
     /* An ended job would leave memory with this, and nothing would know of the shards any more. */

@@ -68,7 +68,7 @@ bool reserved_covers(const struct reserved *reserved, const struct system *syste
     return (!state->n_systems && !state->n_hosts && !state->n_groups) ||
            is_of_groups(state, system->group) ||
            is_among(state->systems, state->n_systems, system->state.name) ||
-           is_among(state->hosts, state->n_hosts, system->host->state.name);
+           is_among(state->hosts, state->n_hosts, system->state.host);
 }
 
 static bool is_of_whole_pool(const Wafer__ReservationState *state)

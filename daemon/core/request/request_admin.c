@@ -116,7 +116,7 @@ void on_system_fault(struct request *request)
         refuse(request, 0, "E_FAULT", EX_USAGE, "kind", text_copy(diag.text));
         return;
     }
-    if (!system->host->link) {
+    if (!system->agent->link) {
         refuse(request, 0, "E_STATE", EX_TEMPFAIL, NULL,
                text_format("the host of %s is not connected", asked->name));
         return;
@@ -129,7 +129,7 @@ void on_system_fault(struct request *request)
     fault.for_ = asked->for_;
     fault.value = asked->value;
     message.fault = &fault;
-    effect_agent(request->core, system->host, &message);
+    effect_agent(request->core, system->agent, &message);
     answer_system(request, &system, 1);
 }
 
@@ -162,7 +162,7 @@ void on_system_drain(struct request *request)
                     asked->reason ? ": " : "", asked->reason ? asked->reason : "");
     record.text = text;
     core_record(request->core, &record);
-    health_ask(request->core, system->host);
+    health_ask(request->core, system->agent);
     answer_system(request, &system, 1);
 }
 
@@ -176,8 +176,8 @@ static bool is_listed(const char *name, char *const *names, size_t count)
 
 static bool has_a_system(const struct host *host)
 {
-    list_foreach (&host->systems, link)
-        if (!CONTAINER_OF(link, struct system, host_link)->state.removed)
+    list_foreach (&host->hosted, link)
+        if (!CONTAINER_OF(link, struct system, agent_link)->state.removed)
             return true;
     return false;
 }
@@ -202,7 +202,7 @@ static bool names_exist(struct request *request, const Wafer__SystemRemoveReques
 /* False: refused. A system that its agent still reports would return at once. */
 static bool is_removable(struct request *request, const struct system *system)
 {
-    if (system->host->link && !system->is_gone)
+    if (system->agent->link && !system->is_gone)
         refuse(request, 0, "E_STATE", EXIT_STATE, NULL,
                text_format("host %s still reports system %s" HINT
                            "drain the system, then stop its agent or restart the agent without it",

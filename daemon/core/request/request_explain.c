@@ -63,10 +63,10 @@ static void add_system(struct explaining *explaining, const struct system *syste
         use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DOWN;
         use->reason = text_copy("it has failed, and waits for its health check");
         use->since = view_time(state->unchecked_us);
-    } else if (state->state != WAFER__SYSTEM__STATE__UP || !host_answers(system->host)) {
+    } else if (state->state != WAFER__SYSTEM__STATE__UP || !host_answers(system->agent)) {
         use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DOWN;
         use->reason = state->state == WAFER__SYSTEM__STATE__UP
-                          ? host_absence_text(explaining->core, system->host)
+                          ? host_absence_text(explaining->core, system->agent)
                           : text_copy(state->reason);
         if (state->state != WAFER__SYSTEM__STATE__UP)
             use->since = view_time(state->since_us);

@@ -79,8 +79,8 @@ static void add_state(struct fitting *fitting)
         add(fitting, text_format("it is drained%s%s", *drain_reason ? ": " : "", drain_reason));
     if (state->state != WAFER__SYSTEM__STATE__UP)
         add(fitting, text_format("it is down%s%s", *reason ? ": " : "", reason));
-    else if (!host_answers(fitting->system->host))
-        add(fitting, host_absence_text(fitting->core, fitting->system->host));
+    else if (!host_answers(fitting->system->agent))
+        add(fitting, host_absence_text(fitting->core, fitting->system->agent));
 }
 
 /* All systems of a job are of one host. */
@@ -193,7 +193,7 @@ Wafer__Explanation__SystemFit *system_fit_new(const struct request *request, con
 
     wafer__explanation__system_fit__init(ret);
     ret->system = text_copy(system->state.name);
-    ret->host = text_copy(system->host->state.name);
+    ret->host = text_copy(system->state.host);
     ret->pool = system->pool ? text_copy(system->pool->name) : NULL;
     if (!job || job_state_is_terminal(job->state.state))
         add(&fitting, text_copy("the job has ended"));

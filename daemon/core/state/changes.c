@@ -383,27 +383,43 @@ void checkpoint_change(struct core *core, const Wafer__CheckpointState *next)
 
 /* ---- the rest ---- */
 
-/* By number, as grants take them: a snapshot has them in no order. */
-static void host_add(struct host *host, struct system *system, uint32_t number)
+static struct host *domain_of(const struct core *core, const Wafer__SystemState *state)
 {
-    struct list *place = host->systems.previous;
+    struct host *fabric = state->fabric ? core_host(core, state->fabric) : NULL;
 
-    while (place != &host->systems &&
-           CONTAINER_OF(place, struct system, host_link)->state.number > number)
-        place = place->previous;
-    list_insert_after(place, &system->host_link);
+    return fabric ? fabric : core_host(core, state->host);
 }
 
-/* Another host has it now, and the checks that it waits for. */
-static void host_hand_over(struct system *system, struct host *host)
+/* Add it to its host and its domain by number, as grants take them; a snapshot has no order. */
+static void host_add(const struct core *core, struct system *system, const Wafer__SystemState *next)
 {
-    if (system->host == host)
+    struct host *host = system->host = domain_of(core, next);
+    struct host *agent = system->agent = core_host(core, next->host);
+
+    assert(agent);
+    struct list *place = host->systems.previous;
+    while (place != &host->systems &&
+           CONTAINER_OF(place, struct system, host_link)->state.number > next->number)
+        place = place->previous;
+    list_insert_after(place, &system->host_link);
+    place = agent->hosted.previous;
+    while (place != &agent->hosted &&
+           CONTAINER_OF(place, struct system, agent_link)->state.number > next->number)
+        place = place->previous;
+    list_insert_after(place, &system->agent_link);
+}
+
+/* Move it, and its pending health check, if its host or its fabric has changed. */
+static void host_hand_over(const struct core *core, struct system *system,
+                           const Wafer__SystemState *next)
+{
+    if (system->agent == core_host(core, next->host) && system->host == domain_of(core, next))
         return;
-    system->host->unchecked -= system->state.has_unchecked_us;
-    host->unchecked += system->state.has_unchecked_us;
+    system->agent->unchecked -= system->state.has_unchecked_us;
     list_remove(&system->host_link);
-    system->host = host;
-    host_add(host, system, system->state.number);
+    list_remove(&system->agent_link);
+    host_add(core, system, next);
+    system->agent->unchecked += system->state.has_unchecked_us;
     if (system->pool)
         system->pool->review_wanted = true;
 }
@@ -429,15 +445,13 @@ void system_change(struct core *core, const Wafer__SystemState *next)
     if (!system) {
         system = NEW(struct system);
         system->timer.order = TIMER_SYSTEM;
-        system->host = core_host(core, next->host);
-        assert(system->host);
-        host_add(system->host, system, next->number);
+        host_add(core, system, next);
         map_put(&core->systems, next->number, system);
         if (core->next_system <= next->number)
             core->next_system = next->number + 1;
     } else {
         schedule_count(core, system, -1);
-        host_hand_over(system, core_host(core, next->host));
+        host_hand_over(core, system, next);
         before = system->state;
     }
     system_join(system, core_pool(core, next->pool));
@@ -448,8 +462,8 @@ void system_change(struct core *core, const Wafer__SystemState *next)
         system->state.name = before.name;
         before.name = copy;
     }
-    system->host->unchecked += next->has_unchecked_us;
-    system->host->unchecked -= before.has_unchecked_us;
+    system->agent->unchecked += next->has_unchecked_us;
+    system->agent->unchecked -= before.has_unchecked_us;
     system_state_done(&before);
     core_name_system(core, system);
     group_follow(system);
@@ -473,6 +487,7 @@ void host_change(struct core *core, const Wafer__HostState *next)
         wafer__host_state__init(&host->state);
         host->state.name = text_copy(next->name);
         list_init(&host->systems);
+        list_init(&host->hosted);
         host->supply = memory_new(core->pool_count * sizeof(*host->supply));
         ARRAY_RESERVE(core->hosts, core->host_count, core->host_capacity);
         host->index = core->host_count;
@@ -485,6 +500,10 @@ void host_change(struct core *core, const Wafer__HostState *next)
     free(before);
     SET(&host->state, lease_us, next->lease_us);
     host->state.has_programs = host->state.programs = next->programs;
+    host->state.has_is_fabric = host->state.is_fabric = next->is_fabric;
+    owned(free) char *address = host->state.address, *fabric = host->state.fabric;
+    host->state.address = text_copy(next->address);
+    host->state.fabric = text_copy(next->fabric);
     groups_change(core, host, next);
     hash_replace(core, &host->hash, &host->state.base);
 }

@@ -131,6 +131,7 @@ void system_state_copy(Wafer__SystemState *to, const Wafer__SystemState *from)
     to->pool = text_copy(from->pool);
     to->platform = text_copy(from->platform);
     to->host = text_copy(from->host);
+    to->fabric = text_copy(from->fabric);
     to->reason = text_copy(from->reason);
     to->drain_reason = text_copy(from->drain_reason);
     to->quarantine_reason = text_copy(from->quarantine_reason);
@@ -143,6 +144,7 @@ void system_state_done(Wafer__SystemState *state)
     free(state->pool);
     free(state->platform);
     free(state->host);
+    free(state->fabric);
     free(state->reason);
     free(state->drain_reason);
     free(state->quarantine_reason);

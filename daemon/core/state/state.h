@@ -231,12 +231,14 @@ struct system {
     Wafer__SystemState state;
     struct hash hash;
     struct pool *pool; /* NULL: of a pool that the site no longer has */
-    struct host *host;
+    struct host *host; /* its scheduling domain: its fabric, or else `agent` */
+    struct host *agent; /* the host that runs it */
     struct group *group;
     struct job *job; /* follows job->state.systems */
-    struct list host_link, group_link;
+    struct list host_link, agent_link, group_link;
     struct timer timer; /* the end of its quarantine, or of the wait for it */
     /* live */
+    Wafer__AttemptEnd *member_end; /* of its host, while the job runs on other hosts: gang.h */
     uint64_t listed;     /* the last registration that listed it */
     bool is_gone;        /* that of its host did not: another may have it */
     size_t lane;         /* of the lanes that were filled last */
@@ -262,7 +264,8 @@ struct host {
     size_t index; /* in core->hosts: its domain in every pool */
     Wafer__HostState state;
     struct hash hash;
-    struct list systems;   /* by number */
+    struct list systems;   /* of its scheduling domain, by number */
+    struct list hosted;    /* that its agent runs, by number: the same, except in a fabric */
     struct group *groups;  /* as state.groups numbers them; the first is of those in none */
     size_t unchecked;      /* of them */
     struct supply *supply; /* of each pool; follows the systems */

@@ -1,0 +1,229 @@
+#include "core/job/gang.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "core/job/attempts.h"
+#include "core/job/origins.h"
+
+static struct system *system_at(const struct core *core, const struct job *job, size_t index)
+{
+    return core_system(core, job->state.systems[index]);
+}
+
+/* The index of the next member's first system. */
+static size_t member_after(const struct core *core, const struct job *job, size_t index)
+{
+    const struct system *first = system_at(core, job, index);
+
+    if (first->agent == first->host) /* not in a fabric */
+        return job->state.n_systems;
+    while (index < job->state.n_systems && system_at(core, job, index)->agent == first->agent)
+        index++;
+    return index;
+}
+
+struct host *gang_leader(const struct core *core, const struct job *job)
+{
+    return job->state.n_systems ? system_at(core, job, 0)->agent : NULL;
+}
+
+bool gang_has_several(const struct core *core, const struct job *job)
+{
+    return job->state.n_systems > 1 &&
+           system_at(core, job, job->state.n_systems - 1)->agent != gang_leader(core, job);
+}
+
+struct system *gang_system(const struct core *core, const struct job *job, const struct host *host)
+{
+    for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i))
+        if (system_at(core, job, i)->agent == host)
+            return system_at(core, job, i);
+    return NULL;
+}
+
+static int compare_hosts(const void *left, const void *right, void *core)
+{
+    const struct system *a = core_system(core, *(const uint32_t *)left),
+                        *b = core_system(core, *(const uint32_t *)right);
+    int order = strverscmp(a->state.host, b->state.host);
+
+    return order ? order
+                 : (a->state.number > b->state.number) - (a->state.number < b->state.number);
+}
+
+void gang_order(const struct core *core, uint32_t *numbers, size_t count)
+{
+    if (count > 1 && core_system(core, numbers[0])->state.fabric)
+        qsort_r(numbers, count, sizeof(*numbers), compare_hosts, (void *)core);
+}
+
+/* ---- messages ---- */
+
+void gang_send(struct core *core, const struct job *job, Wafer__ToAgent *message,
+               const struct host *only)
+{
+    for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i))
+        if (!only || system_at(core, job, i)->agent == only)
+            effect_agent(core, system_at(core, job, i)->agent, message);
+}
+
+void gang_send_start(struct core *core, const struct job *job, const Wafer__StartJob *start,
+                     const struct host *only)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__Gang gang = WAFER__GANG__INIT;
+    Wafer__StartJob own = *start;
+
+    for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i))
+        gang.member_count++;
+    gang.system_count = (uint32_t)job->state.n_systems;
+    gang.leader_address = gang_leader(core, job)->state.address;
+    own.gang = gang.member_count > 1 ? &gang : NULL;
+    message.start = &own;
+    for (size_t i = 0; i < job->state.n_systems; i += own.n_systems, gang.member++) {
+        struct host *host = system_at(core, job, i)->agent;
+        own.systems = start->systems + i;
+        own.n_systems = member_after(core, job, i) - i;
+        gang.first_system = (uint32_t)i;
+        gang.address = host->state.address;
+        if (!only || host == only)
+            effect_agent(core, host, &message);
+    }
+}
+
+void gang_relay(struct core *core, const struct job *job, const struct host *from,
+                Wafer__GangNote *note)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    bool is_leader = from == gang_leader(core, job);
+
+    message.gang = note;
+    for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i))
+        if (is_leader == (i > 0))
+            effect_agent(core, system_at(core, job, i)->agent, &message);
+}
+
+/* Tell `only`, or all, that a member has ended. */
+static void send_ended(struct core *core, const struct job *job, const Wafer__AttemptEnd *end,
+                       const struct host *only)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__GangNote note = WAFER__GANG_NOTE__INIT;
+
+    note.job = end->job;
+    note.fence = end->fence;
+    SET(&note, broken, true);
+    message.gang = &note;
+    gang_send(core, job, &message, only);
+}
+
+void gang_release(struct core *core, const struct job *job, const struct host *only)
+{
+    for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i))
+        if (system_at(core, job, i)->member_end) {
+            send_ended(core, job, system_at(core, job, i)->member_end, only);
+            return;
+        }
+}
+
+/* ---- ends ---- */
+
+/* Which end explains the others best: a rank exits with an error when its peer disappears. */
+static int weight(const Wafer__AttemptEnd *end)
+{
+    switch (end->cause) {
+    case WAFER__CAUSE__STOP_METRIC:
+    case WAFER__CAUSE__STOP_STALLED:
+    case WAFER__CAUSE__NAN_LOSS: return 6; /* the leader stopped its own ranks ... */
+    case WAFER__CAUSE__FINISHED: return end->detail ? 6 : 0; /* ... as at stop.max_steps */
+    case WAFER__CAUSE__PROGRAM: return end->signal ? 3 : end->detail ? 2 : 1;
+    default: return end->detail || end->system ? 4 : 1; /* without either, it obeyed our stop */
+    }
+}
+
+static bool outweighs(const Wafer__AttemptEnd *end, const Wafer__AttemptEnd *other)
+{
+    return weight(end) != weight(other) ? weight(end) > weight(other)
+                                        : weight(end) > 1 && end->time_us < other->time_us;
+}
+
+static Wafer__AttemptEnd *conclude(struct core *core, const struct job *job)
+{
+    const Wafer__AttemptEnd *leader = system_at(core, job, 0)->member_end, *deciding = leader;
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__JobFence ack = WAFER__JOB_FENCE__INIT;
+    int64_t last_us = 0;
+
+    if (!leader)
+        return NULL;
+    for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i)) {
+        const Wafer__AttemptEnd *end = system_at(core, job, i)->member_end;
+        if (!end)
+            return NULL;
+        deciding = outweighs(end, deciding) ? end : deciding;
+        last_us = end->time_us > last_us ? end->time_us : last_us;
+    }
+    Wafer__AttemptEnd *result = MESSAGE_COPY(deciding);
+    result->step = leader->step;
+    result->time_us = last_us;
+    ack.job = result->job;
+    ack.fence = result->fence;
+    message.ended_ack = &ack;
+    gang_send(core, job, &message, NULL);
+    return result;
+}
+
+Wafer__AttemptEnd *gang_member_ended(struct core *core, struct job *job, const struct host *host,
+                                     const Wafer__AttemptEnd *end)
+{
+    struct system *system = gang_system(core, job, host);
+
+    if (system->member_end)
+        return NULL;
+    system->member_end = MESSAGE_COPY(end);
+    Wafer__AttemptEnd *result = conclude(core, job);
+    if (result)
+        return result;
+    if (weight(end) > 0 && job->state.state != WAFER__JOB__STATE__STOPPING)
+        attempt_stop(core, job, end->cause, true, 0, end->detail, NULL);
+    send_ended(core, job, end, NULL);
+    return NULL;
+}
+
+/* ---- what the shell may let a remote host do ---- */
+
+bool core_grant(const struct core *core, const char *host, uint64_t id, struct grant *ret)
+{
+    const struct job *job = id <= INT64_MAX ? core_job(core, id) : NULL;
+
+    for (size_t i = 0; job && i < job->state.n_systems; i = member_after(core, job, i))
+        if (strcmp(system_at(core, job, i)->state.host, host) == 0) {
+            *ret = (struct grant){ core->term, job->state.epoch, attempt_number(job) };
+            return true;
+        }
+    return false;
+}
+
+bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, uint64_t step,
+                        uint64_t epoch)
+{
+    const struct host *host = core_host(core, name);
+
+    if (!host)
+        return false;
+    list_foreach (&host->hosted, link) {
+        const struct job *job = CONTAINER_OF(link, struct system, agent_link)->job;
+        const Wafer__CheckpointState *from = job ? attempt_resumes_from(core, job) : NULL;
+        if (from && from->job == id && from->step == step && from->fence->epoch == epoch)
+            return true;
+    }
+    return false;
+}
+
+const char *core_system_host(const struct core *core, const char *name)
+{
+    const struct system *system = core_system_named(core, name);
+
+    return system ? system->state.host : NULL;
+}

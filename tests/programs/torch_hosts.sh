@@ -1,0 +1,40 @@
+#!/bin/sh
+# PyTorch on two hosts: namespaces with their own network and uptime, and no access to the vault.
+# shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
+if [ -z "${WAFERD_IN_NAMESPACE-}" ] && unshare -nmT true 2>/dev/null; then WAFERD_IN_NAMESPACE=1 exec unshare -n sh "$0"; fi
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+
+needs 'PyTorch (WAFERD_TORCH_PYTHON)' test -n "${WAFERD_TORCH_PYTHON-}"
+needs 'the right to create namespaces' test -n "${WAFERD_IN_NAMESPACE-}"
+patience=$((300 * slowness))s
+cp "$top_srcdir/examples/programs/train_ddp.py" .
+ip link set lo up && ip link add hub type bridge && ip address add 10.77.0.1/24 dev hub && ip link set hub up &&
+    remote_site 10.77.0.1 'program_lease: 15s'
+for n in 2 3; do
+    remote_agent "h$n-" wafer unshare -nmT --boottime $((n * 86400)) sh -c \
+        "mount -t tmpfs none $folder/vault && ip link add eth type veth peer name port$n netns $$ && ip link set lo up &&
+         ip address add 10.77.0.$n/24 dev eth && ip link set eth up && exec \"\$@\"" sh &&
+        ip link set "port$n" master hub up && enroll --fabric net "h$n-" "$(key_of "h$n-")" wafer
+done
+within 30 are_up 2
+ok 'two hosts register'
+
+# While the file `slow` exists, each step takes long enough for a fault to strike.
+cat >paced.py <<'END'
+import os, runpy, time
+from torch.optim.optimizer import register_optimizer_step_post_hook
+register_optimizer_step_post_hook(lambda *_: os.path.exists("slow") and time.sleep(0.2))
+runpy.run_path("train_ddp.py", run_name="__main__")
+END
+train() {
+    start --systems 2 --checkpoint-format dcp --resume-args '--resume ${WAFER_RESUME_FROM}' \
+        "$WAFERD_TORCH_PYTHON" paced.py --dcp --steps 300 --save_steps 20 --output_dir '${WAFER_CKPT_DIR}'
+}
+id=$(train) && ends 0 "$id" && exported "$id" expected && [ -s expected/step-300/__1_0.distcp ] &&
+    logged_at=$(date +%s -d "$(wafer logs -n 1 "$id" | cut -d' ' -f1)") && [ $((($(date +%s) - logged_at) / 3600)) = 0 ]
+ok 'DDP runs on both, with one checkpoint and the time of the cluster'
+touch slow && id=$(train) && within 300 has_verified "$id" 20 && ip link set port3 down && within 120 is "$id" .state PENDING &&
+    rm slow && ip link set port3 up && ends 0 "$id" && has_event "$id" 'from step' && exported "$id" got &&
+    cmp expected/model.pt got/model.pt
+ok 'after a partition it ends with the weights of an undisturbed run'
+finish
