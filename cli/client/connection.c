@@ -40,8 +40,8 @@ struct connection {
     uint64_t last_id;
     unsigned unanswered; /* changes that were sent, and have no reply yet */
     const char *key;     /* of the last one; borrowed from its request */
-    int error; /* why it ended */
-    int told;  /* the exit code, if that was told already */
+    int error;           /* why it ended */
+    int told;            /* the exit code, if that was told already */
     struct diag why;
     Wafer__Response **early; /* those that arrived during a lookup, oldest first */
     size_t early_count, early_capacity;
@@ -77,11 +77,12 @@ static int tell_no_access(const struct command *command, const char *path)
 
     if (group)
         return message_fail(command, EXIT_DENIED,
-                            "may not connect to '%s'" HINT
+                            "no permission to connect to '%s'" HINT
                             "ask to be added to group '%s', then log in again",
                             path, group);
-    return message_fail(command, EXIT_DENIED,
-                        "may not connect to '%s'" HINT "ask for access to that socket", path);
+    return message_fail(
+        command, EXIT_DENIED,
+        "no permission to connect to '%s'" HINT "ask an operator for access to the socket", path);
 }
 
 int connection_refused(const struct command *command, int error, const struct diag *diag)
@@ -100,7 +101,8 @@ int connection_refused(const struct command *command, int error, const struct di
     case -EPERM: return tell_no_access(command, path);
     case -EPROTONOSUPPORT:
         return message_fail(command, EXIT_PROTOCOL,
-                            "%s" HINT "use the client that came with the controller", diag->text);
+                            "%s" HINT "use a client of the same version as the controller",
+                            diag->text);
     case -EPROTO:
     case -EMSGSIZE:
         return message_fail(
@@ -171,7 +173,7 @@ int connection_open(const struct command *command, struct connection **ret)
     if (r < 0)
         return connection_refused(command, r, &diag);
     if (r == 0 && command_has(command, FLAG_VERBOSE))
-        message_note(command, "'%s' answers at '%s'", client_peer_program((*ret)->client),
+        message_note(command, "connected to '%s' at '%s'", client_peer_program((*ret)->client),
                      address_of(command));
     return r;
 }
@@ -248,10 +250,10 @@ static int receive_response(struct connection *connection, Wafer__Response **ret
     case NEXT_GONE: return connection->error;
     case NEXT_INTERRUPTED: r = diag_fail(&diag, -EINTR, "interrupted"); break;
     case NEXT_DEADLINE:
-        r = diag_fail(&diag, -ETIMEDOUT,
-                      "no answer within %d ms: the controller is busy or stopped; --timeout waits "
-                      "longer",
-                      limit_ms);
+        r = diag_fail(
+            &diag, -ETIMEDOUT,
+            "no response within %d ms: the controller is busy or stopped; increase --timeout",
+            limit_ms);
         break;
     }
     return went_wrong(connection, r, &diag);
@@ -289,7 +291,8 @@ int connection_tell_end(const struct connection *connection)
     switch (connection->error) {
     case -EPIPE:
         return message_fail(connection->command, EXIT_UNREACHABLE,
-                            "the controller at '%s' went away" HINT "see 'systemctl status waferd'",
+                            "lost the connection to the controller at '%s'" HINT
+                            "see 'systemctl status waferd'",
                             address_of(connection->command));
     case -EPROTONOSUPPORT:
         return connection_refused(connection->command, connection->error, &connection->why);
@@ -351,9 +354,8 @@ static int call(struct connection *connection, Wafer__Request *request, bit_set 
         return message_refused(connection->command, response->error);
     if (!(bodies & BODY_BIT(response->body_case)))
         return message_fail(connection->command, EXIT_PROTOCOL,
-                            "'%s' gave an answer to another question" HINT
-                            "use the client that came "
-                            "with it",
+                            "'%s' sent an unexpected response" HINT
+                            "use a client of the same version",
                             client_peer_program(connection->client));
     *ret = TAKE(response);
     return 0;
@@ -591,7 +593,7 @@ enum next connection_reopen(struct connection **connection, int64_t deadline_us)
         if (r > 0 || r == -EPROTONOSUPPORT)
             return NEXT_GONE;
         if (tried_us > quiet_us) {
-            message_note(command, "the controller went away: trying to connect again");
+            message_note(command, "lost the connection to the controller: reconnecting");
             quiet_us = tried_us * 4; /* less and less often: it may be away for the night */
         }
         int64_t pause_end_us = connection_now_us() + REOPEN_PAUSE_MS * 1000;

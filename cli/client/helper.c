@@ -65,7 +65,7 @@ static int run(const struct command *command, const char *path, const char *cons
         words[i + 1] = (char *)arguments[i];
     }
     if (pipe2(pipe_fds, O_CLOEXEC) < 0)
-        return message_fail(command, EXIT_INTERNAL, "no pipe: %s", strerror(errno));
+        return message_fail(command, EXIT_INTERNAL, "cannot create a pipe: %s", strerror(errno));
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, pipe_fds[1], STDOUT_FILENO);
     int error = posix_spawn(&pid, path, &actions, NULL, words, environ);
@@ -78,13 +78,14 @@ static int run(const struct command *command, const char *path, const char *cons
     }
     close(pipe_fds[0]);
     if (error)
-        return message_fail(command, EXIT_INTERNAL, "cannot run %s: %s: it comes with waferd", path,
+        return message_fail(command, EXIT_INTERNAL,
+                            "cannot run %s: %s; install waferd, which provides it", path,
                             strerror(error));
     if (WIFEXITED(status) && WEXITSTATUS(status))
         tell_lines(command, WEXITSTATUS(status), ret);
     if (WIFEXITED(status))
         return WEXITSTATUS(status);
-    return message_fail(command, EXIT_INTERNAL, "%s was ended by signal %d", path,
+    return message_fail(command, EXIT_INTERNAL, "%s was killed by signal %d", path,
                         WTERMSIG(status));
 }
 
@@ -100,5 +101,6 @@ int helper_run(const struct command *command, const char *name, const char *cons
     *ret = protobuf_c_message_unpack(type, NULL, said.length, buffer_data(&said));
     return *ret ? 0
                 : message_fail(command, EXIT_INTERNAL,
-                               "what %s said cannot be read: it is of another version", name);
+                               "cannot parse the output of %s; install the same version as wafer",
+                               name);
 }

@@ -22,7 +22,7 @@ struct list_watcher {
     Wafer__Time now;     /* when the list began: for --since */
     Wafer__JobList list; /* what is shown; the items are ours */
     size_t capacity;
-    bool is_screen; /* drawn again, not told line by line */
+    bool is_screen;   /* drawn again, not told line by line */
     uint64_t omitted; /* matching jobs that the first response had no room for */
     bool is_dirty;
     bool began_again; /* the next list is all there is */
@@ -144,7 +144,7 @@ static void take_response(struct list_watcher *watcher, Wafer__Response *respons
         for (size_t i = 0; i < response->removed->n_ids; i++)
             remove_job(watcher, response->removed->ids[i]);
     if (response->has_missed && response->missed && !watcher->is_screen)
-        message_note(watcher->command, "%llu changes were missed: this reader was too slow",
+        message_note(watcher->command, "%llu changes were missed: the output was read too slowly",
                      (unsigned long long)response->missed);
 }
 

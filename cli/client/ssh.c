@@ -75,7 +75,7 @@ int ssh_start(const struct command *command, unsigned wait_s, int *ret_fd, pid_t
     int fds[2];
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) < 0)
-        return message_fail(command, EXIT_OS, "cannot make a pair of sockets: %s", strerror(errno));
+        return message_fail(command, EXIT_OS, "cannot create a socket pair: %s", strerror(errno));
     owned(fd_close) int ours = fds[0];
     owned(fd_close) int theirs = fds[1];
     /* To ssh its standard streams are as any others: it does not expect reads that do not wait. */
@@ -114,17 +114,17 @@ int ssh_tell_end(const struct command *command, bool retries, pid_t pid)
                             command->ssh_host, command->ssh_host);
     case NOT_FOUND:
         return message_fail(command, EXIT_UNREACHABLE,
-                            "'%s' has no 'wafer' where ssh looks for programs" HINT
-                            "install it there",
+                            "'wafer' was not found in the PATH on '%s'" HINT
+                            "install it on that host",
                             command->ssh_host);
     case 0:
-        return message_fail(command, EXIT_UNREACHABLE, "the controller of '%s' went away",
-                            command->ssh_host);
+        return message_fail(command, EXIT_UNREACHABLE,
+                            "lost the connection to the controller on '%s'", command->ssh_host);
     default:
         /* The proxy has told the rest. */
         return message_fail(
             command, status >= EXIT_USAGE && status <= EXIT_CONFIG ? status : EXIT_UNREACHABLE,
-            "the proxy on '%s' ended", command->ssh_host);
+            "the proxy on '%s' exited", command->ssh_host);
     }
 }
 

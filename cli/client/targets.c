@@ -16,12 +16,13 @@ static int parse(const struct command *command, const char *text, Wafer__Target 
 {
     wafer__target__init(ret);
     if (job_target_parse(text, ret) < 0)
-        return message_fail(command, EXIT_USAGE,
-                            "'%s' is no job" HINT "an id like 7, 7_3 or 7.2, or a name", text);
+        return message_fail(
+            command, EXIT_USAGE,
+            "invalid job ID '%s'" HINT "use an ID such as 7, 7_3 or 7.2, or a job name", text);
     /* To cancel 7.2 would cancel 7, whichever attempt runs. */
     if (ret->has_attempt && !verb_takes(command->verb, FLAG_ATTEMPT))
         return message_fail(command, EXIT_USAGE,
-                            "'%s' is one attempt: only 'wafer logs' takes it, here it is the job",
+                            "'%s' is an attempt, which only 'wafer logs' accepts; specify the job",
                             text);
     return 0;
 }
@@ -44,7 +45,8 @@ static int read_input(const struct command *command, struct words *words)
         size_t length = strcspn(word, " \t\r\n");
 
         if (words->count >= TARGETS_MAX)
-            return message_fail(command, EXIT_USAGE, "more than %d targets" HINT "do it in parts",
+            return message_fail(command, EXIT_USAGE,
+                                "more than %d arguments" HINT "split them over several commands",
                                 TARGETS_MAX);
         if (length)
             add_word(words, word, length);
@@ -65,7 +67,7 @@ int words_read(const struct command *command, const char *what, struct words *re
             add_word(ret, text, strlen(text));
     }
     if (!exit && ret->count == 0)
-        exit = message_fail(command, EXIT_NOTHING_MATCHED, "standard input names no %s", what);
+        exit = message_fail(command, EXIT_NOTHING_MATCHED, "standard input contains no %s", what);
     if (exit)
         words_done(ret);
     return exit;
@@ -90,7 +92,8 @@ int target_read(const struct command *command, const char *text, Wafer__Target *
     int exit = words_read(command, "job", &words);
     if (!exit && words.count > 1)
         exit = message_fail(command, EXIT_USAGE,
-                            "standard input names %zu jobs: this verb takes one", words.count);
+                            "standard input contains %zu jobs, but this command accepts only one",
+                            words.count);
     return exit ? exit : parse(command, words.items[0], ret);
 }
 
@@ -102,8 +105,8 @@ int checkpoint_target_read(const struct command *command, const char *text,
     wafer__checkpoint_target__init(ret);
     if (checkpoint_target_parse(text, &ret->job, &ret->step, &epoch) < 0)
         return message_fail(command, EXIT_USAGE,
-                            "'%s' is no checkpoint" HINT "the job's id and a step, like 7@3000; "
-                            "'wafer ckpt ls' lists them",
+                            "invalid checkpoint '%s'" HINT
+                            "use JOB@STEP, such as 7@3000; 'wafer ckpt ls' lists checkpoints",
                             text);
     ret->has_step = true;
     ret->has_epoch = epoch > 0;
@@ -182,7 +185,7 @@ int targets_confirm(const struct command *command, size_t count)
         return 0;
     if (!targets_may_ask(command))
         return message_fail(command, EXIT_USAGE,
-                            "%zu jobs at once" HINT "--yes says that you mean it", count);
+                            "this affects %zu jobs" HINT "add --yes to confirm", count);
     owned(free) char *what = text_format("%zu jobs", count);
     if (targets_ask(command, what))
         return 0;

@@ -53,7 +53,7 @@ static int open_streams(struct watching *watching)
 {
     /* One without a stream could be the first to end. */
     if (watching->watch->any && watching->count > WATCH_STREAMS)
-        return message_fail(watching->watch->command, EXIT_USAGE, "--any takes at most %d jobs",
+        return message_fail(watching->watch->command, EXIT_USAGE, "--any accepts at most %d jobs",
                             WATCH_STREAMS);
     while (watching->next < watching->count && watching->open_count < WATCH_STREAMS) {
         struct watched *job = watching->jobs[watching->next++];
@@ -162,7 +162,7 @@ static int take_response(struct watching *watching, Wafer__Response *response)
     if (outcome < 0)
         end_job(watching, job,
                 message_fail(command, EXIT_INTERNAL,
-                             "the controller stopped telling before the job had ended"));
+                             "the controller stopped sending updates before the job ended"));
     return 0;
 }
 
@@ -179,7 +179,7 @@ static int reopen(struct watching *watching, enum next *ret)
 
 static const char *still_running(const struct watching *watching)
 {
-    return watching->count == 1 ? "the job goes on" : "the jobs go on";
+    return watching->count == 1 ? "the job continues" : "the jobs continue";
 }
 
 static int watch_to_the_end(struct watching *watching)
@@ -200,11 +200,11 @@ static int watch_to_the_end(struct watching *watching)
         if (exit)
             return exit;
         if (next == NEXT_DEADLINE)
-            return message_fail(watch->command, EXIT_WAIT_TIMEOUT, "not ended within --timeout: %s",
+            return message_fail(watch->command, EXIT_WAIT_TIMEOUT, "--timeout expired: %s",
                                 still_running(watching));
         if (next == NEXT_INTERRUPTED)
             return message_fail(watch->command, EXIT_INTERRUPTED,
-                                "interrupted: %s, 'wafer wait' waits again",
+                                "interrupted: %s; use 'wafer wait' to wait again",
                                 still_running(watching));
     }
     return 0;

@@ -38,7 +38,7 @@ static void print_change(const struct command *command, const Wafer__Job *job, b
     /* CANCELLED is a state and a cause: said once. */
     bool is_told = strncmp(why, state, length) == 0 && (!why[length] || why[length] == ':');
 
-    output_line(command, "%s%s: %s%s%s", subject, of_array ? ", the first" : "",
+    output_line(command, "%s%s: %s%s%s", subject, of_array ? ", first task" : "",
                 is_told ? "" : state, *why && !is_told ? ": " : "", why);
 }
 
@@ -49,9 +49,10 @@ static void print_intention(const struct command *command, const Wafer__Job *job
     owned(free) char *subject = job_subject_text(job, of_array);
 
     output_line(command, "%s would be cancelled: %s is %s%s", subject,
-                of_array ? "the first" : "it", job->has_state ? job_state_name(job->state) : "-",
+                of_array ? "the first task" : "it",
+                job->has_state ? job_state_name(job->state) : "-",
                 !runs                            ? ""
-                : command_has(command, FLAG_NOW) ? ", and would not save"
+                : command_has(command, FLAG_NOW) ? ", and would not save a checkpoint"
                                                  : ", and may save a checkpoint first");
 }
 
@@ -173,7 +174,7 @@ static int change_others(struct changes *changes, struct connection *connection,
             return exit;
         take_answer(changes, i, response, false);
     }
-    return is_meant ? 0 : message_fail(changes->command, EXIT_INTERRUPTED, "%s: left alone", what);
+    return is_meant ? 0 : message_fail(changes->command, EXIT_INTERRUPTED, "%s: not changed", what);
 }
 
 /* `send_others`: for those that were refused because they are somebody else's; or NULL. */
@@ -306,7 +307,7 @@ int run_update(const struct command *command)
     int exit = command_number(command, FLAG_IF_VERSION, UINT64_MAX, &version);
 
     if (!exit && command->set_count == 0)
-        exit = message_fail(command, EXIT_USAGE, "nothing to change" HINT "--set KEY=VALUE");
+        exit = message_fail(command, EXIT_USAGE, "nothing to change" HINT "use --set KEY=VALUE");
     return exit ? exit : change_jobs(command, send_update, NULL);
 }
 

@@ -486,7 +486,6 @@ int run_completion(const struct command *command)
             return 0;
         }
     }
-    return message_fail(command, EXIT_USAGE,
-                        "there is no completion for '%s'" HINT "bash, zsh or fish",
+    return message_fail(command, EXIT_USAGE, "unsupported shell '%s'" HINT "use bash, zsh or fish",
                         command->targets[0]);
 }

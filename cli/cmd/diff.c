@@ -209,7 +209,7 @@ static int read_only(const struct command *command, int *ret)
     if (name && *ret < 0)
         return message_fail(
             command, EXIT_USAGE,
-            "--only: there is no section '%s'" HINT "spec, data, env, metrics or cost", name);
+            "--only: unknown section '%s'" HINT "use spec, data, env, metrics or cost", name);
     return 0;
 }
 

@@ -75,7 +75,8 @@ int run_doctor(const struct command *command)
     ProtobufCMessage *answer;
 
     if (command->target_count && command_has(command, FLAG_CONFIG))
-        return message_fail(command, EXIT_USAGE, "a directory and --config: one of them");
+        return message_fail(command, EXIT_USAGE,
+                            "specify either a directory or --config, not both");
     if (command_has(command, FLAG_BACKUP) && command_has(command, FLAG_ACCEPT_LOSS))
         return message_fail(command, EXIT_USAGE, "--backup and --accept-loss exclude each other");
     const char *arguments[8];

@@ -123,12 +123,12 @@ static int follow(struct reader *reader, struct connection **connection)
         }
         if (next == NEXT_DEADLINE)
             return message_fail(reader->command, EXIT_WAIT_TIMEOUT,
-                                "not ended within --timeout: the job goes on");
+                                "--timeout expired: the job continues");
         if (response->body_case == WAFER__RESPONSE__BODY_ERROR)
             return message_refused(reader->command, response->error);
         if (response->has_missed && response->missed)
             message_note(reader->command,
-                         "%" PRIu64 " events were missed: this reader was too slow",
+                         "%" PRIu64 " events were missed: the output was read too slowly",
                          response->missed);
         if (response->body_case == WAFER__RESPONSE__BODY_EVENTS) {
             leave_older(reader, response->events);
@@ -145,10 +145,9 @@ static int follow(struct reader *reader, struct connection **connection)
 static int read_order(const struct command *command, struct list_order *ret)
 {
     if (command_has(command, FLAG_FOLLOW) && command_has(command, FLAG_SORT))
-        return message_fail(command, EXIT_USAGE,
-                            "--sort: events that are followed are told as they come");
+        return message_fail(command, EXIT_USAGE, "--sort cannot be combined with --follow");
     if (command_has(command, FLAG_FOLLOW) && command_has(command, FLAG_BEFORE))
-        return message_fail(command, EXIT_USAGE, "--before: what is followed is still to come");
+        return message_fail(command, EXIT_USAGE, "--before cannot be combined with --follow");
     return list_order_read(command, &wafer__event__descriptor, ret);
 }
 

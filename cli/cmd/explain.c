@@ -97,7 +97,7 @@ static void print_attempts(const struct command *command, const Wafer__Explanati
         if (attempt->steps_lost)
             buffer_format(&value, ", %" PRIu64 " lost", attempt->steps_lost);
         buffer_format(&value, ", %s",
-                      !attempt->ended_at   ? "goes on"
+                      !attempt->ended_at   ? "in progress"
                       : attempt->has_cause ? cause_name(attempt->cause)
                                            : "n/a");
         if (attempt->detail && *attempt->detail)
@@ -111,7 +111,7 @@ static void print_page(const struct command *command, const Wafer__Explanation *
     print_heading(command, explanation);
     explanation_print_systems(command, explanation);
     explanation_print_checks(command, explanation, true, "also");
-    explanation_print_checks(command, explanation, false, "not because");
+    explanation_print_checks(command, explanation, false, "ruled out");
     print_start(command, explanation);
     print_attempts(command, explanation);
     job_page_stderr(command, explanation->job);
@@ -131,9 +131,11 @@ static void print_fit(const struct command *command, const Wafer__Explanation *e
     page_format(command, "system", "%s of pool %s, on host %s", fit->system,
                 fit->pool ? fit->pool : "-", fit->host);
     for (size_t i = 0; i < fit->n_obstacles; i++)
-        page_field(command, i ? "" : "not there", fit->obstacles[i]);
+        page_field(command, i ? "" : "obstacles", fit->obstacles[i]);
     if (!fit->n_obstacles)
-        page_field(command, "fits", job->reason ? "it could start there" : "it runs there");
+        page_field(command, "fits",
+                   job->reason ? "the job could start on this system"
+                               : "the job is running on this system");
 }
 
 static void print_plain(const Wafer__Explanation *explanation)
@@ -197,7 +199,7 @@ int run_explain(const struct command *command)
     if (!exit && command_has(command, FLAG_START) + command_has(command, FLAG_FIX) +
                          command_has(command, FLAG_ON_SYSTEM) >
                      1)
-        exit = message_fail(command, EXIT_USAGE, "--start, --fix or --system: one of them");
+        exit = message_fail(command, EXIT_USAGE, "specify only one of --start, --fix and --system");
     body.target = &target;
     body.system = (char *)command->values[FLAG_ON_SYSTEM];
     request.body_case = WAFER__REQUEST__BODY_EXPLAIN;

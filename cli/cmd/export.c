@@ -106,9 +106,8 @@ static int copy_shard(struct export *export, uint32_t shard, const char *path, i
         memcmp(state->digest.data, digest.bytes, DIGEST_BYTES) == 0)
         return 0;
     return message_fail(export->command, EXIT_IO,
-                        "shard %" PRIu32 " is not what was stored" HINT
-                        "'wafer ckpt verify %s' has the controller read it back",
-                        shard, export->command->targets[0]);
+                        "shard %" PRIu32 " is damaged" HINT "run 'wafer ckpt verify %s'", shard,
+                        export->command->targets[0]);
 }
 
 static int write_manifest(const struct export *export, const char *path, int fd)

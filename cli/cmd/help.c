@@ -13,47 +13,48 @@
 static const struct {
     const char *name, *text;
 } topics[] = {
-    { "targets", "7         a job            7_3   element 3 of an array\n"
-                 "7.2       its attempt 2    name  the newest job or array of that name\n"
+    { "targets", "7         job 7\n"
+                 "7_3       task 3 of array 7\n"
+                 "7.2       attempt 2 of job 7\n"
+                 "NAME      the newest job or array with that name\n"
                  "7@3000    the checkpoint of job 7 at step 3000\n"
-                 "-         reads targets from standard input, one a line\n" },
+                 "-         read arguments from standard input, one per line\n" },
     { "formats",
-      "table   for people; widths follow the terminal, and may change between versions\n"
-      "wide    the same with all columns, and none cut\n"
-      "json    one document, or one a line of what goes on; stable within its schema version\n"
-      "ndjson  a document a line for each item\n"
-      "yaml    the document in YAML, without the keys that have nothing\n"
-      "name    names alone, one a line, as - takes them\n"
-      "plain   a record a line, fields between tabs; \\t \\n \\r \\\\ and \\xNN stand for control\n"
-      "        characters. Its fields are listed in wafer(1)\n"
-      "cols=   a table of keys of the JSON document: cols=id,state,progress.step,labels.pilot\n" },
-    { "exit",
-      "  0  done; the job succeeded        66  an input file is missing\n"
-      "  1  the job failed                 69  the controller cannot be reached\n"
-      "  2  what was named is not there,   70  internal error\n"
-      "     or in no state for that        71  the operating system refused\n"
-      "  3  the job was cancelled          73  a file cannot be written\n"
-      "  4  the job hit its time limit     74  input or output failed\n"
-      "  5  the job was lost               75  a limit was reached or all is busy: retry later\n"
-      "  6  the wait timed out             76  other protocol version\n"
-      " 64  usage                          77  denied\n"
-      " 65  a job file is wrong            78  configuration is wrong\n"
-      "                                   130  Ctrl-C; the job goes on\n"
-      "                                   141  nobody reads the output any more\n"
-      "An empty list exits with 0.\n" },
-    { "environment", "WAFER_SERVER      as --server\n"
-                     "WAFER_SOCKET      as --socket; else /run/waferd/waferd.sock\n"
-                     "WAFER_OUTPUT      as -o\n"
-                     "WAFER_QUEUE       of job files that name none\n"
-                     "WAFER_PROJECT     likewise\n"
-                     "WAFER_LS_COLUMNS  the table of 'wafer ls', as -o cols= takes it\n"
-                     "WAFER_SORT        as --sort\n"
-                     "WAFER_TZ          as --tz\n"
-                     "WAFER_EXIT_ERROR  exit with this code in place of those from 64 to 78\n"
-                     "PAGER             what long output to a terminal goes through; default less\n"
-                     "NO_COLOR          no colour, when not empty\n"
+      "table   human-readable; fits the terminal, and may change between versions\n"
+      "wide    a table with all columns and no truncation\n"
+      "json    one document, or one per line when streaming; stable within its schema version\n"
+      "ndjson  one JSON document per item, one per line\n"
+      "yaml    the JSON document as YAML, with empty keys omitted\n"
+      "name    only names, one per line, as input for the argument -\n"
+      "plain   one tab-separated record per line, with the escapes \\t \\n \\r \\\\ and \\xNN;\n"
+      "        wafer(1) lists the fields\n"
+      "cols=   a table of the given JSON keys: cols=id,state,progress.step,labels.pilot\n" },
+    { "exit", "  0  success; the job succeeded     66  an input file is missing\n"
+              "  1  the job failed                 69  the controller cannot be reached\n"
+              "  2  the object does not exist      70  internal error\n"
+              "     or is in the wrong state       71  operating system error\n"
+              "  3  the job was cancelled          73  a file cannot be written\n"
+              "  4  the job hit its time limit     74  input or output failed\n"
+              "  5  the job was lost               75  busy, or a limit was reached: retry later\n"
+              "  6  the wait timed out             76  protocol version mismatch\n"
+              " 64  usage error                    77  permission denied\n"
+              " 65  invalid job file               78  invalid configuration\n"
+              "                                   130  interrupted by Ctrl-C\n"
+              "                                   141  the output pipe was closed\n"
+              "An empty list exits with 0.\n" },
+    { "environment", "WAFER_SERVER      default for --server\n"
+                     "WAFER_SOCKET      default for --socket; if unset, /run/waferd/waferd.sock\n"
+                     "WAFER_OUTPUT      default for -o\n"
+                     "WAFER_QUEUE       queue for job files that specify none\n"
+                     "WAFER_PROJECT     project for job files that specify none\n"
+                     "WAFER_LS_COLUMNS  columns of 'wafer ls', in the format of -o cols=\n"
+                     "WAFER_SORT        default for --sort\n"
+                     "WAFER_TZ          default for --tz\n"
+                     "WAFER_EXIT_ERROR  exit code to use instead of 64 to 78\n"
+                     "PAGER             pager for long output on a terminal (default less)\n"
+                     "NO_COLOR          disables colour if not empty\n"
                      "COLUMNS           width of tables\n"
-                     "Flags win over the environment, and that over the files .wafer.yaml,\n"
+                     "Flags override the environment, which overrides the files .wafer.yaml,\n"
                      "$XDG_CONFIG_HOME/waferd/config.yaml and /etc/waferd/client.yaml.\n" },
 };
 
@@ -126,22 +127,25 @@ static void print_verb(const struct command *command, const struct verb *verb)
         printf("\nflags\n");
         print_flags(command, verb);
     }
-    printf("\nflags of every verb\n");
+    printf("\nglobal flags\n");
     print_flags(command, NULL);
 }
 
 static void print_group(const struct command *command, const struct group *group)
 {
-    printf("wafer %s VERB\n%s\n\n", group->name, group->summary);
+    printf("wafer %s COMMAND\n%s\n\n", group->name, group->summary);
     for (size_t i = 0; i < verbs_count; i++)
         if (verbs[i].group && strcmp(verbs[i].group, group->name) == 0)
             print_verb_line(command, &verbs[i]);
-    printf("\n'wafer %s VERB -h' has the flags.\n", group->name);
+    printf("\n'wafer %s COMMAND -h' lists the flags of a command.\n", group->name);
 }
 
 static void print_everything(const struct command *command)
 {
-    printf("wafer VERB [TARGET...] [flags]\ntraining jobs on wafer-scale systems\n\njobs\n");
+    printf("wafer COMMAND [ARGUMENT...] [flags]\n"
+           "run training jobs on wafer-scale systems\n"
+           "\n"
+           "commands\n");
     for (size_t i = 0; i < verbs_count; i++)
         if (!verbs[i].group)
             print_verb_line(command, &verbs[i]);
@@ -151,9 +155,9 @@ static void print_everything(const struct command *command)
             if (verbs[j].group && strcmp(verbs[j].group, groups[i].name) == 0)
                 print_verb_line(command, &verbs[j]);
     }
-    printf("\nflags of every verb\n");
+    printf("\nglobal flags\n");
     print_flags(command, NULL);
-    printf("\n'wafer VERB -h' has the flags of a verb.\nTopics of 'wafer help':");
+    printf("\n'wafer COMMAND -h' lists the flags of a command.\nTopics for 'wafer help':");
     for (size_t i = 0; i < ELEMENTS(topics); i++)
         printf(" %s", topics[i].name);
     printf("\n");

@@ -36,12 +36,12 @@ static int read_states(const struct command *command, Wafer__ListRequest *body)
             for (Wafer__Job__State i = 0; i < JOB_STATES; i++)
                 names[i] = job_state_name(i);
             const char *nearest = bind_nearest(word, names);
-            return message_fail(command, EXIT_USAGE, "--state: '%s' is no state" HINT "%s%s", word,
-                                nearest ? "did you mean " : "PENDING, RUNNING, FAILED ...",
+            return message_fail(command, EXIT_USAGE, "--state: unknown state '%s'" HINT "%s%s",
+                                word, nearest ? "did you mean " : "PENDING, RUNNING, FAILED ...",
                                 nearest ? nearest : "");
         }
         if (body->n_states == JOB_STATES)
-            return message_fail(command, EXIT_USAGE, "--state: name each state once");
+            return message_fail(command, EXIT_USAGE, "--state: specify each state only once");
         body->states[body->n_states++] = state;
         if (job_state_is_terminal(state))
             body->has_ended = body->ended = true;
@@ -57,7 +57,7 @@ static int read_filter(const struct command *command, Wafer__ListRequest *body,
     if (!exit)
         exit = job_filter_read(command, filter, body);
     if (!exit && command_has(command, FLAG_MINE) && command_has(command, FLAG_ALL_USERS))
-        exit = message_fail(command, EXIT_USAGE, "--mine and --all-users exclude each other");
+        exit = message_fail(command, EXIT_USAGE, "--mine cannot be combined with --all-users");
     body->has_all_users = body->all_users = command_has(command, FLAG_ALL_USERS);
     if (command_has(command, FLAG_ALL))
         body->has_ended = body->ended = true;
@@ -89,7 +89,7 @@ static int print_rows(const struct command *command, const Wafer__JobRows *rows,
 {
     owned(job_list_free) struct job_list *list = job_list_new(command);
     ProtobufCBinaryData rest = rows->jobs, packed;
-    struct diag diag = { .text = "a length that is none" };
+    struct diag diag = { .text = "invalid length" };
     size_t count = 0;
     int r;
 

@@ -29,7 +29,7 @@ static int read_attempt(const struct command *command, Wafer__Target *target)
     }
     if (number_parse_whole(text, UINT32_MAX, &attempt) < 0 || attempt == 0)
         return message_fail(command, EXIT_USAGE,
-                            "--attempt: '%s' is no attempt" HINT "1, 2, ... or all", text);
+                            "--attempt: invalid attempt '%s'" HINT "use 1, 2, ... or all", text);
     target->has_attempt = true;
     target->attempt = (uint32_t)attempt;
     return 0;
@@ -130,7 +130,8 @@ static int read_since(const struct command *command, struct connection *connecti
 static void print_chunk(struct log_reader *reader, const Wafer__LogChunk *chunk)
 {
     if (chunk->has_missed_bytes && chunk->missed_bytes)
-        message_note(reader->command, "%" PRIu64 " bytes were missed: this reader was too slow",
+        message_note(reader->command,
+                     "%" PRIu64 " bytes were missed: the output was read too slowly",
                      chunk->missed_bytes);
     if (!chunk->has_text || !chunk->text.len)
         return;
@@ -153,8 +154,8 @@ static int ask(const struct log_reader *reader, struct connection *connection)
 static int tell_deadline(const struct log_reader *reader)
 {
     return message_fail(reader->command, EXIT_WAIT_TIMEOUT,
-                        reader->body->follow ? "not ended within --timeout: the job goes on"
-                                             : "nothing new within --timeout");
+                        reader->body->follow ? "--timeout expired: the job continues"
+                                             : "no new output within --timeout");
 }
 
 /* A controller that starts again while it is followed is waited for; what came before is not
@@ -224,8 +225,8 @@ static int read_stream(const struct command *command, const char **ret)
     for (size_t i = 0; text && i < ELEMENTS(streams); i++)
         if (strcmp(text, streams[i]) == 0)
             return 0;
-    return text ? message_fail(command, EXIT_USAGE, "--stream: '%s' is none" HINT "out, err or ctl",
-                               text)
+    return text ? message_fail(command, EXIT_USAGE,
+                               "--stream: unknown stream '%s'" HINT "use out, err or ctl", text)
                 : 0;
 }
 
@@ -240,7 +241,8 @@ int run_logs(const struct command *command)
 
     if (command_has(command, FLAG_OUTPUT) && !command_is_for_people(command) &&
         command->format != FORMAT_PLAIN)
-        return message_fail(command, EXIT_USAGE, "logs are text" HINT "leave out '-o %s'",
+        return message_fail(command, EXIT_USAGE,
+                            "logs are available only as text" HINT "omit '-o %s'",
                             command->values[FLAG_OUTPUT]);
     exit = target_read(command, command->targets[0], &target);
     if (!exit)

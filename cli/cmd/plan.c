@@ -43,12 +43,12 @@ static void print_job(const struct command *command, const Wafer__Plan *plan)
     page_format(
         command, "job", "%" PRIu32 " system%s%s, queue %s, priority %s, limit %s, class %s%s",
         systems, systems == 1 ? "" : "s",
-        terms.systems_min < systems ? " (a restart may do with fewer)" : "",
+        terms.systems_min < systems ? " (may restart with fewer)" : "",
         job->queue ? job->queue : "-", priority,
         job->has_limit_s ? units_seconds(job->limit_s).text : "none", level_name(terms.level),
-        job->has_resumed_from ? ", goes on from a checkpoint" : "");
+        job->has_resumed_from ? ", resumes from a checkpoint" : "");
     if (terms.array_first <= terms.array_last)
-        page_format(command, "array", "%" PRIu32 " elements; this is about the first",
+        page_format(command, "array", "%" PRIu32 " tasks; this plan describes the first",
                     terms.array_size);
     print_memory(command, plan->spec);
 }
@@ -59,7 +59,7 @@ static void print_fit(const struct command *command, const Wafer__Plan *plan)
     owned(free) char *why = job_why_text(job), *start = job_start_text(job, command->utc);
 
     if (plan->resumption && plan->resumption->stops_attempt) {
-        page_field(command, "fit", "would wait: its attempt is stopped first");
+        page_field(command, "fit", "would wait: the running attempt must stop first");
         return;
     }
     if (plan->starts_now) {
@@ -69,7 +69,7 @@ static void print_fit(const struct command *command, const Wafer__Plan *plan)
     page_format(command, "fit", "would wait: %s", why);
     page_field(command, "start", start);
     for (size_t i = 0; i < plan->n_stops; i++)
-        page_format(command, i ? "" : "would stop", "job %" PRIu64 ", which is less urgent",
+        page_format(command, i ? "" : "preempts", "job %" PRIu64 ", which has a lower priority",
                     plan->stops[i]);
     explanation_print_systems(command, plan->explanation);
     explanation_print_checks(command, plan->explanation, true, "also");
@@ -88,25 +88,26 @@ static void print_resumption(const struct command *command,
         page_format(command, "from", "checkpoint %" PRIu64 "@%" PRIu64 "%s", resumption->from_job,
                     resumption->from_step,
                     resumption->has_weights_only && resumption->weights_only
-                        ? ", its weights alone: the steps begin at 0"
-                    : resumption->stops_attempt ? ", or one that the stop saves"
+                        ? ", weights only: training starts at step 0"
+                    : resumption->stops_attempt ? ", or a checkpoint saved when the attempt stops"
                                                 : "");
     else
-        page_format(command, "from", "the beginning: there is no good checkpoint%s",
-                    resumption->stops_attempt ? ", or one that the stop saves" : "");
+        page_format(command, "from", "step 0: there is no good checkpoint%s",
+                    resumption->stops_attempt ? ", or a checkpoint saved when the attempt stops"
+                                              : "");
     if (resumption->has_lost_s)
-        page_format(command, "lost", "%s%" PRIu64 " steps are made again, which took %s", most,
+        page_format(command, "lost", "%s%" PRIu64 " steps to repeat, which took %s", most,
                     resumption->steps_lost, units_seconds(resumption->lost_s).text);
     else
-        page_format(command, "lost", "%s%" PRIu64 " steps are made again", most,
-                    resumption->steps_lost);
+        page_format(command, "lost", "%s%" PRIu64 " steps to repeat", most, resumption->steps_lost);
     if (resumption->has_restart_s)
-        page_format(command, "restart", "%s until the first step, as the last time there",
+        page_format(command, "restart",
+                    "%s until the first step, based on the last start in that pool",
                     units_seconds(resumption->restart_s).text);
     for (size_t i = 0; i < resumption->n_pool_classes; i++)
         buffer_format(&classes, "%s%s", i ? ", " : "", level_name(resumption->pool_classes[i]));
     owned(free) char *text = buffer_text(&classes);
-    page_field(command, "pool takes", text);
+    page_field(command, "pool allows", text);
 }
 
 static const char *kind_name(const Wafer__Quota *quota)
@@ -153,7 +154,7 @@ static void print_space(const struct command *command, const Wafer__Plan__Space 
                     units_bytes(space->bytes).text);
     else
         page_format(command, "space",
-                    "at most %" PRIu64 " checkpoints; their size is known once one was written",
+                    "at most %" PRIu64 " checkpoints; size unknown until one is written",
                     space->checkpoints);
 }
 
@@ -166,10 +167,11 @@ static void print_page(const struct command *command, const Wafer__Plan *plan)
     for (size_t i = 0; i < plan->n_quotas; i++)
         print_quota(command, plan, plan->quotas[i], i == 0);
     if (plan->cost_at_most)
-        page_format(command, "cost", "at most %s %s (%s of one system)", plan->cost_at_most->amount,
-                    plan->cost_at_most->currency, units_seconds(plan->cost_at_most->system_s).text);
+        page_format(command, "cost", "at most %s %s (%s of system time)",
+                    plan->cost_at_most->amount, plan->cost_at_most->currency,
+                    units_seconds(plan->cost_at_most->system_s).text);
     else
-        page_field(command, "cost", "has no bound: the job has no limit");
+        page_field(command, "cost", "unbounded: the job has no time limit");
     if (plan->space)
         print_space(command, plan->space);
 }

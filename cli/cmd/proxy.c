@@ -99,11 +99,11 @@ int run_proxy(const struct command *command)
 
     if (!command->socket_path)
         return message_fail(command, EXIT_USAGE,
-                            "%s: a proxy leads to the controller of its own machine",
+                            "%s: a proxy can connect only to a local controller",
                             command->address->origin);
     if (isatty(STDIN_FILENO))
         return message_fail(command, EXIT_USAGE,
-                            "a proxy speaks to a program" HINT "--server ssh://HOST runs it");
+                            "the proxy is not for interactive use" HINT "use --server ssh://HOST");
     int r = reach(command, &fd, &diag);
     if (r < 0)
         return connection_refused(command, r, &diag);

@@ -109,18 +109,19 @@ static void print_page(const struct command *command, const Wafer__Queue *queue)
                 " down",
                 queue->systems, queue->busy, queue->free, queue->drained, queue->down);
     if (queue->spare)
-        page_format(command, "spares", "%" PRIu32 " more, kept back for jobs that were interrupted",
+        page_format(command, "spares", "%" PRIu32 " more, reserved for interrupted jobs",
                     queue->spare);
     if (queue->has_systems_max)
-        page_format(command, "at once", "%" PRIu32 " systems", queue->systems_max);
+        page_format(command, "max in use", "%" PRIu32 " systems", queue->systems_max);
     if (queue->has_pending_max)
-        page_format(command, "waiting", "at most %" PRIu32 " jobs", queue->pending_max);
+        page_format(command, "pending", "at most %" PRIu32 " jobs", queue->pending_max);
     if (queue->has_array_max)
-        page_format(command, "arrays", "of at most %" PRIu32 " elements", queue->array_max);
+        page_format(command, "arrays", "at most %" PRIu32 " tasks", queue->array_max);
     if (queue->has_limit_max_s)
         page_format(command, "limit", "at most %s", units_seconds(queue->limit_max_s).text);
     if (queue->has_limit_default_s)
-        page_format(command, "default", "limit of %s", units_seconds(queue->limit_default_s).text);
+        page_format(command, "default", "time limit of %s",
+                    units_seconds(queue->limit_default_s).text);
 }
 
 static void print_change(const struct command *command, const Wafer__Queue *queue)

@@ -159,7 +159,7 @@ static void print_table(const struct command *command, const Wafer__QuotaList *l
     table_print(table, !command_has(command, FLAG_NO_HEADER));
     for (size_t i = 0; i < list->n_items; i++)
         if (list->items[i]->by_hand)
-            output_line(command, "%s %s: by hand, until scheduling.yaml has another serial",
+            output_line(command, "%s %s: overridden until the serial in scheduling.yaml changes",
                         kind_name(list->items[i]), list->items[i]->name);
 }
 
@@ -213,7 +213,7 @@ static int read_party(const struct command *command, const char *party, Wafer__Q
         ret->queue = (char *)name + 1;
     } else {
         return message_fail(command, EXIT_USAGE,
-                            "'%s': whose? user:NAME, project:NAME or queue:NAME", party);
+                            "invalid quota '%s'; use user:NAME, project:NAME or queue:NAME", party);
     }
     return 0;
 }
@@ -250,7 +250,7 @@ static int check_keys(const struct command *command)
         size_t length = strcspn(command->sets[i], "=");
         for (size_t j = 0; j < ELEMENTS(parties); j++)
             if (strlen(parties[j]) == length && strncmp(command->sets[i], parties[j], length) == 0)
-                return message_fail(command, EXIT_USAGE, "--set %s: that is no limit",
+                return message_fail(command, EXIT_USAGE, "--set %s: not a quota limit",
                                     command->sets[i]);
     }
     return 0;
@@ -265,7 +265,8 @@ static int set_limits(const struct command *command, Wafer__QuotaRule *party)
 
     if (!command->set_count == !command_has(command, FLAG_RESET))
         return message_fail(command, EXIT_USAGE,
-                            "either --set KEY=VALUE or --reset" HINT "see 'wafer quota set -h'");
+                            "specify either --set KEY=VALUE or --reset" HINT
+                            "see 'wafer quota set -h'");
     int exit = check_keys(command);
     if (exit)
         return exit;

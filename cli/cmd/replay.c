@@ -150,7 +150,7 @@ static struct unit_text hours_text(uint64_t seconds)
     return units_grouped(seconds / 3600);
 }
 
-enum { WAIT, MEDIAN, WAIT_90, LONGEST, SLOWDOWN, USED, MAKESPAN, FAIRNESS, LOST };
+enum { WAIT, MEDIAN, WAIT_90, LONGEST, SLOWDOWN, UTIL, MAKESPAN, FAIRNESS, LOST };
 
 static const struct measure measures[] = {
     [WAIT] = { "WAIT", mean_wait, ms_text, false },
@@ -158,7 +158,7 @@ static const struct measure measures[] = {
     [WAIT_90] = { "90TH", wait_90, seconds_text, false },
     [LONGEST] = { "LONGEST", longest_wait, seconds_text, false },
     [SLOWDOWN] = { "SLOWDOWN", slowdown, milli_text, false },
-    [USED] = { "USED", utilisation, percent_text, true },
+    [UTIL] = { "UTIL", utilisation, percent_text, true },
     [MAKESPAN] = { "MAKESPAN", makespan, seconds_text, false },
     [FAIRNESS] = { "FAIRNESS", fairness, ratio_text, true },
     [LOST] = { "LOST", lost, hours_text, false },
@@ -193,7 +193,7 @@ static const struct column columns[] = {
     { "SYSTEMS", 0, 0, true }, { "BACKFILL", 0, 0, false }, { "ORDER", 0, 0, false },
     { "JOBS", 0, 3, true },    { "WAIT", 0, 0, true },      { "MEDIAN", 0, 4, true },
     { "90TH", 0, 2, true },    { "LONGEST", 0, 5, true },   { "SLOWDOWN", 0, 0, true },
-    { "USED", 0, 0, true },    { "MAKESPAN", 0, 6, true },  { "FAIRNESS", 0, 1, true },
+    { "UTIL", 0, 0, true },    { "MAKESPAN", 0, 6, true },  { "FAIRNESS", 0, 1, true },
     { "LOST", 0, 0, true },
 };
 
@@ -249,7 +249,7 @@ static void print_queues(const struct command *command, const Wafer__ReplayRun *
 
 static void print_omission(const struct command *command, const Wafer__ReplayOmission *omission)
 {
-    output_line(command, "  left out %s: %s; first line %" PRIu64 ": %s",
+    output_line(command, "  skipped %s: %s; first at line %" PRIu64 ": %s",
                 units_grouped(omission->jobs).text, omission->cause, omission->line,
                 omission->text);
 }
@@ -275,7 +275,7 @@ static void print_failures(const struct command *command, const Wafer__Replay *r
     if (replay->failure_omission)
         print_omission(command, replay->failure_omission);
     for (size_t i = 0; i < replay->n_items; i++)
-        output_line(command, "  %s, %s%s%s: failures of systems: %s, restarts of jobs: %s",
+        output_line(command, "  %s, %s%s%s: system failures: %s, job restarts: %s",
                     units_grouped(replay->items[i]->systems).text,
                     backfill_of(replay->items[i]).text, has_orders(replay) ? ", " : "",
                     has_orders(replay) ? order_of(replay->items[i]).text : "",
@@ -295,7 +295,7 @@ static void print_people(const struct command *command, const Wafer__Replay *rep
         for (size_t i = 0; i < replay->n_items; i++) /* by size: once for all rules of one */
             if (replay->items[i]->too_wide &&
                 (i == 0 || replay->items[i]->systems != replay->items[i - 1]->systems))
-                output_line(command, "  left out %s: need more than a pool of %" PRIu32 " has",
+                output_line(command, "  skipped %s: too large for a pool of %" PRIu32,
                             units_grouped(replay->items[i]->too_wide).text,
                             replay->items[i]->systems);
         if (replay->failures)

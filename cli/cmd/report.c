@@ -44,9 +44,9 @@ static const struct cause {
     CAUSE("execute", execute_s),
     CAUSE("checkpoint", checkpoint_s),
     CAUSE("clean-up", cleanup_s),
-    CAUSE("with systems, not known", unknown_s),
+    CAUSE("allocated, phase unknown", unknown_s),
     CAUSE("all", total_s),
-    CAUSE("lost: of execute, done again", lost_s),
+    CAUSE("lost (repeated part of execute)", lost_s),
 #undef CAUSE
 };
 
@@ -99,7 +99,7 @@ static char *cost_text(const Wafer__Job__Cost *cost)
 
 static const char *end_text(const Wafer__Attempt *attempt)
 {
-    return !attempt->ended_at   ? "goes on"
+    return !attempt->ended_at   ? "in progress"
            : attempt->has_cause ? cause_name(attempt->cause)
                                 : UNKNOWN;
 }
@@ -185,7 +185,7 @@ static void print_markdown(const struct command *command, const Wafer__JobReport
                 report->n_attempts == 1 ? "" : "s", cost);
     if (report->attempts_unknown)
         output_line(command,
-                    "- %" PRIu32 " earlier attempts were not kept: their part is not known",
+                    "- %" PRIu32 " earlier attempts were not kept: their breakdown is unknown",
                     report->attempts_unknown);
     output_line(command, "%s", "");
     print_times(command, report);
@@ -410,7 +410,7 @@ static int read_format(const struct command *command, enum report_format *ret)
         *ret = REPORT_CSV;
     else
         return message_fail(command, EXIT_USAGE,
-                            "--format: unknown format '%s'" HINT "md, json or csv", name);
+                            "--format: unknown format '%s'" HINT "use md, json or csv", name);
     return 0;
 }
 

@@ -190,7 +190,7 @@ static void print_page(const struct command *command, const Wafer__Reservation *
         buffer_format(&running, "%s%" PRIu64, i ? ", " : "", item->running[i]);
     owned(free) char *jobs = buffer_text(&running);
     if (item->n_running)
-        page_format(command, "runs there", "into its next window: %s", jobs);
+        page_format(command, "conflicts", "running jobs that overlap the next window: %s", jobs);
 }
 
 int run_resv_show(const struct command *command)
@@ -214,7 +214,8 @@ static void print_new(const struct command *command, const Wafer__Reservation *i
     output_line(command, "reservation %s: %s, %s (%" PRIu32 " system%s)", item->name, places,
                 when ? when : "-", item->count, item->count == 1 ? "" : "s");
     for (size_t i = 0; i < item->n_running; i++)
-        output_line(command, "job %" PRIu64 " runs there and goes on to its end", item->running[i]);
+        output_line(command, "job %" PRIu64 " overlaps the reservation and continues until it ends",
+                    item->running[i]);
 }
 
 /* The words of a flag between commas; the array and its first word are the caller's. */
@@ -248,9 +249,8 @@ static int find_uid(const struct command *command, struct connection *connection
     bool found;
     int exit = connection_find_user(connection, name, &found, ret);
 
-    return exit || found
-               ? exit
-               : message_fail(command, EXIT_USAGE, "--users: there is no user '%s'", name);
+    return exit || found ? exit
+                         : message_fail(command, EXIT_USAGE, "--users: unknown user '%s'", name);
 }
 
 static int find_value(const struct command *command, enum flag_id flag,
@@ -263,8 +263,8 @@ static int find_value(const struct command *command, enum flag_id flag,
         buffer_format(&names, "%s%s", i ? ", " : "", type->values[i].name);
     owned(free) char *known = buffer_text(&names);
     if (!value)
-        return message_fail(command, EXIT_USAGE, "--%s: '%s' is none of %s", flags[flag].name, word,
-                            known);
+        return message_fail(command, EXIT_USAGE, "--%s: '%s' is not one of %s", flags[flag].name,
+                            word, known);
     *ret = value->value;
     return 0;
 }
@@ -278,7 +278,7 @@ static int read_calendar(const struct command *command, Wafer__Calendar *calenda
     calendar->start = (char *)command->values[FLAG_WINDOW_START];
     calendar->zone = (char *)command->values[FLAG_ZONE];
     if (!calendar->start || !command_has(command, FLAG_WINDOW))
-        return message_fail(command, EXIT_USAGE, "when: --start TIME and --for DUR say it");
+        return message_fail(command, EXIT_USAGE, "--start TIME and --for DUR are required");
     exit = command_duration(command, FLAG_WINDOW, &calendar->duration->us);
     if (!exit && command_has(command, FLAG_EVERY))
         exit = find_value(command, FLAG_EVERY, &wafer__calendar__every__descriptor,

@@ -22,10 +22,10 @@ static void print_sentence(const struct command *command, const Wafer__Job *job,
     owned(free) char *subject = job_subject_text(job, of_array);
     owned(free) char *why = job_why_text(job);
 
-    buffer_format(&line, "%s%s: %s%s%s", subject, of_array ? ", the first" : "",
+    buffer_format(&line, "%s%s: %s%s%s", subject, of_array ? ", first task" : "",
                   job->has_state ? job_state_name(job->state) : "-", *why ? ": " : "", why);
     if (job->has_resumed_from)
-        buffer_format(&line, ", goes on from job %" PRIu64, job->resumed_from);
+        buffer_format(&line, ", resumes from job %" PRIu64, job->resumed_from);
     if (job->checkpoint && job->checkpoint->has_last_good_step)
         buffer_format(&line, ", checkpoint at step %" PRIu64, job->checkpoint->last_good_step);
     owned(free) char *text = buffer_text(&line);
@@ -60,7 +60,7 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     if (!exit)
         exit = command_number(command, FLAG_RESUME_SYSTEMS, LIMIT_SYSTEMS, &systems);
     if (!exit && command_has(command, FLAG_RESUME_SYSTEMS) && !systems)
-        exit = message_fail(command, EXIT_USAGE, "--systems: a job needs at least one");
+        exit = message_fail(command, EXIT_USAGE, "--systems: must be at least 1");
     if (exit)
         return exit;
 
@@ -92,7 +92,7 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     if (plans)
         return plan_print(command, response->plan);
     if (response_jobs(response, &jobs) == 0)
-        return message_fail(command, EXIT_INTERNAL, "the controller named no job");
+        return message_fail(command, EXIT_INTERNAL, "the controller returned no job");
     print_resumed(command, jobs[0], target_is_array(&target, jobs[0]));
     return 0;
 }

@@ -97,7 +97,7 @@ int run_schema(const struct command *command)
     if (!command->target_count)
         return 0;
     const char *nearest = bind_nearest(command->targets[0], names);
-    return message_fail(
-        command, EXIT_USAGE, "there is no schema '%s'" HINT "%s%s", command->targets[0],
-        nearest ? "did you mean " : "'wafer schema' lists them", nearest ? nearest : "");
+    return message_fail(command, EXIT_USAGE, "unknown schema '%s'" HINT "%s%s", command->targets[0],
+                        nearest ? "did you mean " : "'wafer schema' lists them",
+                        nearest ? nearest : "");
 }

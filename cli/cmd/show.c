@@ -24,7 +24,7 @@ static int print_spec(const struct shown *shown, const Wafer__JobSpec *spec)
 {
     if (!spec)
         return message_fail(shown->command, EXIT_DENIED,
-                            "what this job is made of is content: it is not shown to you");
+                            "you do not have permission to read this job file");
     if (shown->command->format == FORMAT_NDJSON ||
         (shown->command->format == FORMAT_JSON && shown->count > 1)) {
         output_json_line(&spec->base);

@@ -40,7 +40,8 @@ static int read_all(const struct command *command, int fd, const char *name, str
         if (n > 0)
             buffer_grow(ret, (size_t)n);
         if (ret->length > LIMIT_JOB_FILE_BYTES)
-            return message_fail(command, EXIT_DATA, "'%s' is no job file: more than %d bytes", name,
+            return message_fail(command, EXIT_DATA,
+                                "'%s' is too large for a job file: more than %d bytes", name,
                                 LIMIT_JOB_FILE_BYTES);
     } while (n > 0 || (n < 0 && errno == EINTR));
     if (n < 0)
@@ -78,7 +79,7 @@ static int read_job_file(const struct command *command, const char *path, struct
     if (!exit)
         exit = read_all(command, fd, path, ret);
     if (!exit && is_pipe && !ret->length)
-        exit = message_fail(command, EXIT_NO_INPUT, "'%s' is a pipe that nobody wrote to", path);
+        exit = message_fail(command, EXIT_NO_INPUT, "'%s' is an empty pipe", path);
     return exit;
 }
 
@@ -134,8 +135,9 @@ static int set_systems(const struct command *command, char **ret_count, char **r
         dots = strchr(text + 1, '-'); /* as in sbatch --nodes=2-4 */
     const char *count = dots ? dots + (*dots == '.' ? 2 : 1) : text;
     if (dots == text || (dots && !*count))
-        return message_fail(command, EXIT_USAGE, "--systems: '%s' is no number like 4 or 2..4",
-                            text);
+        return message_fail(
+            command, EXIT_USAGE,
+            "--systems: invalid value '%s'; use a number or range, such as 4 or 2..4", text);
     *ret_count = text_format("systems.count=%s", count);
     if (dots)
         *ret_min = text_format("systems.min=%.*s", (int)(dots - text), text);
@@ -147,8 +149,10 @@ static int add_after(const struct command *command, const char *text, struct buf
     for (const char *p = text; *p;) {
         size_t length = strcspn(p, ","), kind = strcspn(p, ":,");
         if (kind == 0 || kind + 1 >= length)
-            return message_fail(command, EXIT_USAGE,
-                                "--after: '%.*s' is not KIND:ID, as in afterok:7", (int)length, p);
+            return message_fail(
+                command, EXIT_USAGE,
+                "--after: invalid dependency '%.*s'; use KIND:ID, such as afterok:7", (int)length,
+                p);
         bool is_start = strncmp(p, "after:", 6) == 0; /* Slurm's name for afterstart */
         for (const char *id = p + kind; *id == ':'; id += 1 + strcspn(id + 1, ":,"))
             buffer_format(list, "{%.*s%s: %.*s},", (int)kind, p, is_start ? "start" : "",
@@ -380,14 +384,14 @@ static int submit_spec(const struct command *command, Wafer__JobSpec *spec)
     if (exit)
         return exit;
     if (response_jobs(response, &jobs) == 0)
-        return message_fail(command, EXIT_INTERNAL, "the controller named no job");
+        return message_fail(command, EXIT_INTERNAL, "the controller returned no job");
 
     size_t count = count_jobs(spec);
     if (response->warning)
         message_note(command, "warning: %s", response->warning);
     const Wafer__Job__WaitReason *reason = jobs[0]->reason;
     if (reason && reason->code == WAFER__JOB__REASON__NeverFits)
-        message_note(command, "warning: it cannot start as it is: %s", reason->detail);
+        message_note(command, "warning: the job cannot start as submitted: %s", reason->detail);
     if (!is_attached(command))
         print_submitted(command, jobs[0], count);
     else if (!command_has(command, FLAG_QUIET))

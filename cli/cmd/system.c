@@ -177,9 +177,9 @@ static void print_page(const struct command *command, const Wafer__System *syste
         page_field(command, "", system->quarantine_reason);
     }
     if (system->unchecked)
-        page_field(command, "health", "it has failed, and waits for its check");
+        page_field(command, "health", "failed; waiting for a health check");
     if (system->has_speed)
-        page_format(command, "speed", "%.1f cluster seconds a second", system->speed);
+        page_format(command, "speed", "%.1f cluster seconds per second", system->speed);
 }
 
 /* The host acts on an order after this answer, so the state is the one before it. */
@@ -189,7 +189,7 @@ static void print_order(const struct command *command, const Wafer__System *syst
     bool has_reason = system->reason && *system->reason;
 
     if (!command_has(command, FLAG_QUIET))
-        output_line(command, "system %s: %s ordered, was %s%s%s", system->name, order,
+        output_line(command, "system %s: %s requested, was %s%s%s", system->name, order,
                     state_name(system), has_reason ? ": " : "", has_reason ? system->reason : "");
 }
 
@@ -207,7 +207,7 @@ static void print_heal(const struct command *command, const Wafer__System *syste
 static void print_drain(const struct command *command, const Wafer__System *system)
 {
     owned(free) char *job =
-        system->has_job ? text_format("; job %" PRIu64 " runs there to its end", system->job)
+        system->has_job ? text_format("; job %" PRIu64 " continues until it ends", system->job)
                         : NULL;
 
     if (!command_has(command, FLAG_QUIET))

@@ -217,7 +217,7 @@ static void show_selected(struct top *top)
         user_fill(response->show->job);
         job_page_print(top->command, response->show);
     }
-    printf("\nany key goes back\n");
+    printf("\npress any key to return\n");
     output_flush();
     wait_for_key();
     screen_clear(&top->command->out);
@@ -316,7 +316,8 @@ int run_top(const struct command *command)
 
     if (command_has(command, FLAG_OUTPUT) && !command_is_for_people(command))
         return message_fail(command, EXIT_USAGE,
-                            "top is a screen" HINT "'wafer ls' and 'wafer system ls' take '-o %s'",
+                            "top has no other output formats" HINT
+                            "use 'wafer ls' or 'wafer system ls' with '-o %s'",
                             command->values[FLAG_OUTPUT]);
     top.queue = text_copy(command->values[FLAG_IN_QUEUE]);
     top.view.queue = top.queue;

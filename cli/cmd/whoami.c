@@ -54,23 +54,25 @@ static void print_page(const struct command *command, const Wafer__Whoami *who)
     page_field(command, "groups", names);
     page_field(command, "roles", roles);
     if (who->role)
-        page_field(command, "acts as", who->role);
+        page_field(command, "active role", who->role);
     if (who->has_clearance)
         page_field(command, "clearance", clearance_name(who));
     if (limits)
         page_format(command, "limits",
-                    "%" PRIu32 " connections, job files of %" PRIu64 " bytes, arrays of %" PRIu32
-                    ", %" PRIu32 " systems a job",
+                    "%" PRIu32 " connections, job files of %" PRIu64 " bytes, %" PRIu32
+                    " tasks per array, %" PRIu32 " systems per job",
                     limits->connections, limits->job_file_bytes, limits->array_elements,
                     limits->systems);
     if (limits && limits->has_systems_at_once)
-        page_format(command, "at once", "%" PRIu32 " systems", limits->systems_at_once);
+        page_format(command, "max in use", "%" PRIu32 " systems", limits->systems_at_once);
     if (limits && limits->has_pending)
-        page_format(command, "waiting", "at most %" PRIu32 " jobs", limits->pending);
+        page_format(command, "pending", "at most %" PRIu32 " jobs", limits->pending);
     if (limits && limits->has_limit_max_s)
-        page_format(command, "limit", "at most %s a job", units_seconds(limits->limit_max_s).text);
+        page_format(command, "limit", "at most %s per job",
+                    units_seconds(limits->limit_max_s).text);
     if (limits && limits->has_limit_default_s)
-        page_format(command, "default", "limit of %s", units_seconds(limits->limit_default_s).text);
+        page_format(command, "default", "time limit of %s",
+                    units_seconds(limits->limit_default_s).text);
 }
 
 int run_whoami(const struct command *command)

@@ -118,7 +118,8 @@ static int unknown_flag(const struct command *command, const char *word, size_t 
                             name, nearest);
     if (!command->verb && is_flag_of_any_verb(name))
         return message_fail(command, EXIT_USAGE,
-                            "flag '--%s' belongs to a verb" HINT "write it after it", name);
+                            "flag '--%s' belongs to a command" HINT "put it after the command",
+                            name);
     char room[64];
     const char *verb = command_name(command, room, sizeof(room));
     return message_fail(command, EXIT_USAGE, "unknown flag '--%s'" HINT "'wafer %s%s-h' lists them",
@@ -147,8 +148,8 @@ static int take_flag(struct command *command, struct words *words, enum flag_id 
     const struct flag *flag = &flags[id];
 
     if (!flag->argument && value)
-        return message_fail(command, EXIT_USAGE,
-                            "flag '--%s' takes no value" HINT "leave out '=%s'", flag->name, value);
+        return message_fail(command, EXIT_USAGE, "flag '--%s' takes no value" HINT "omit '=%s'",
+                            flag->name, value);
     if (flag->argument && !value && !flag->argument_optional) {
         if (words->next == words->argc)
             return message_fail(command, EXIT_USAGE, "flag '--%s' needs a value" HINT "--%s %s",
@@ -197,8 +198,7 @@ static int take_letters(struct command *command, struct words *words, const char
         if (id == FLAGS)
             return message_fail(command, EXIT_USAGE,
                                 "unknown flag '-%c'" HINT
-                                "long flags have two dashes, 'wafer help' "
-                                "lists them",
+                                "long flags start with two dashes; see 'wafer help'",
                                 *letters);
         if (!flags[id].argument) {
             store_flag(command, id, "");
@@ -223,7 +223,7 @@ static int take_word(struct command *command, const char *word)
     if (!group && (command->group = group_find(word)))
         return 0;
     owned(free) char *suggestion = verb_suggest(command->group, word);
-    return message_fail(command, EXIT_USAGE, "unknown verb '%s'" HINT "%s", word, suggestion);
+    return message_fail(command, EXIT_USAGE, "unknown command '%s'" HINT "%s", word, suggestion);
 }
 
 static int check_targets(const struct command *command)
@@ -233,13 +233,13 @@ static int check_targets(const struct command *command)
     if (!verb || command_has(command, FLAG_HELP) || command_has(command, FLAG_VERSION))
         return 0;
     if (command->target_count < verb->targets_min)
-        return message_fail(command, EXIT_USAGE, "%s is missing" HINT "'wafer %s%s%s %s'",
-                            verb->targets_max == 1 ? "the target" : "a target",
+        return message_fail(command, EXIT_USAGE, "%s is missing" HINT "usage: 'wafer %s%s%s %s'",
+                            verb->targets_max == 1 ? "the argument" : "an argument",
                             verb->group ? verb->group : "", verb->group ? " " : "", verb->name,
                             verb->targets);
     if (command->target_count > verb->targets_max)
         return message_fail(command, EXIT_USAGE,
-                            "'%s' is one word too many" HINT "'wafer %s%s%s%s%s'",
+                            "unexpected argument '%s'" HINT "usage: 'wafer %s%s%s%s%s'",
                             command->targets[verb->targets_max], verb->group ? verb->group : "",
                             verb->group ? " " : "", verb->name, verb->targets ? " " : "",
                             verb->targets ? verb->targets : "");

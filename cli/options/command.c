@@ -63,7 +63,7 @@ static int read_zone(struct command *command)
     if (command->utc || strcasecmp(zone->value, "local") == 0)
         return 0;
     return message_fail(command, setting_exit(zone),
-                        "%s: unknown time zone '%s'" HINT "UTC or local", zone->origin,
+                        "%s: unknown time zone '%s'" HINT "use UTC or local", zone->origin,
                         zone->value);
 }
 
@@ -84,7 +84,7 @@ static int read_color(struct command *command)
         }
     }
     return message_fail(command, setting_exit(color),
-                        "%s: unknown choice '%s'" HINT "auto, always or never", color->origin,
+                        "%s: invalid value '%s'" HINT "use auto, always or never", color->origin,
                         color->value);
 }
 
@@ -119,8 +119,8 @@ static int read_server(struct command *command, const struct setting *server)
     if (command->socket_path)
         return 0;
     return message_fail(command, setting_exit(server),
-                        "%s: '%s' is no server" HINT
-                        "unix:/path/of/the.sock or ssh://[USER@]HOST[:PORT]",
+                        "%s: invalid server address '%s'" HINT
+                        "use unix:PATH or ssh://[USER@]HOST[:PORT]",
                         server->origin, server->value);
 }
 
@@ -133,12 +133,13 @@ int command_check_address(const struct command *command)
     if (!server->value || server->level != socket->level ||
         (path && strcmp(path, socket->value) == 0))
         return 0;
-    const char *unset = server->level == LEVEL_FLAG          ? "leave out"
+    const char *unset = server->level == LEVEL_FLAG          ? "omit"
                         : server->level == LEVEL_ENVIRONMENT ? "unset"
-                                                             : "take out";
+                                                             : "remove";
 
     return message_fail(command, setting_exit(server),
-                        "%s and %s name two controllers, '%s' and '%s'" HINT "%s one of them",
+                        "%s and %s specify different controllers, '%s' and '%s'" HINT
+                        "%s one of them",
                         server->origin, socket->origin, server->value, socket->value, unset);
 }
 
@@ -178,8 +179,9 @@ static int read_exit_error(struct command *command)
     uint64_t number;
 
     if (code->value && (number_parse_whole(code->value, 255, &number) < 0 || number == 0))
-        return message_fail(command, setting_exit(code), "%s: '%s' is no exit code from 1 to 255",
-                            code->origin, code->value);
+        return message_fail(command, setting_exit(code),
+                            "%s: '%s' is not an exit code from 1 to 255", code->origin,
+                            code->value);
     return 0;
 }
 
@@ -271,7 +273,7 @@ int command_number(const struct command *command, enum flag_id flag, uint64_t ma
 
     if (text && number_parse_whole(text, maximum, ret) < 0 &&
         (count_parse(text, ret, NULL) < 0 || *ret > maximum))
-        return message_fail(command, EXIT_USAGE, "--%s: '%s' is not a whole number up to %" PRIu64,
+        return message_fail(command, EXIT_USAGE, "--%s: '%s' is not an integer from 0 to %" PRIu64,
                             flags[flag].name, text, maximum);
     return 0;
 }

@@ -132,7 +132,7 @@ int message_bind(const struct command *command, const char *file, const struct b
         print_line(command, text);
     }
     if (errors->cut)
-        message_note(command, "there are more errors: these are the first %zu", errors->count);
+        message_note(command, "too many errors: only the first %zu are shown", errors->count);
     return EXIT_DATA;
 }
 

@@ -42,9 +42,8 @@ int moment_read(const struct command *command, struct moment *ret)
     if (ret->is_ago)
         return 0;
     return message_fail(command, EXIT_USAGE,
-                        "--since: '%s' is no time" HINT
-                        "2026-01-15, 2026-01-15T08:00:00Z, or 2h for two "
-                        "hours ago",
+                        "--since: invalid time '%s'" HINT
+                        "use 2026-01-15, 2026-01-15T08:00:00Z, or 2h for two hours ago",
                         text);
 }
 

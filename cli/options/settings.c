@@ -89,7 +89,7 @@ static int read_whole(const struct command *command, const char *path, int fd, s
         if (n > 0)
             buffer_grow(ret, (size_t)n);
         if (ret->length > LIMIT_POLICY_FILE_BYTES)
-            return message_fail(command, EXIT_CONFIG, "'%s' has more than %d bytes", path,
+            return message_fail(command, EXIT_CONFIG, "'%s' is larger than %d bytes", path,
                                 LIMIT_POLICY_FILE_BYTES);
     } while (n > 0 || (n < 0 && errno == EINTR));
     return n < 0 ? cannot_read(command, path, errno) : 0;
@@ -105,7 +105,8 @@ static bool is_trusted(const struct command *command, const char *path, int fd)
         (status.st_uid == geteuid() || status.st_uid == 0) && !(status.st_mode & S_IWOTH) &&
         (!(status.st_mode & S_IWGRP) || user_is_alone_in(status.st_gid)))
         return true;
-    message_note(command, "'%s' is left out: others than you and root can write it", path);
+    message_note(command, "'%s' is ignored because users other than you and root can write to it",
+                 path);
     return false;
 }
 
@@ -146,13 +147,13 @@ static void check_kind(const Wafer__Client *client, const struct bind_places *pl
 
     if (strcmp(client->apiversion, "wafer/v1") != 0) {
         bind_place(places, "apiVersion", &line, &column);
-        bind_errors_add(errors, line, column, "apiVersion", "\"%.80s\" is unknown: wafer/v1",
-                        client->apiversion);
+        bind_errors_add(errors, line, column, "apiVersion",
+                        "unknown version \"%.80s\"; use wafer/v1", client->apiversion);
     }
     if (strcmp(client->kind, "Client") != 0) {
         bind_place(places, "kind", &line, &column);
-        bind_errors_add(errors, line, column, "kind", "\"%.80s\" is no client's file: Client",
-                        client->kind);
+        bind_errors_add(errors, line, column, "kind",
+                        "wrong kind \"%.80s\" for a client file; use Client", client->kind);
     }
 }
 

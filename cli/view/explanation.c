@@ -65,7 +65,8 @@ static void tell_use(const struct command *command, const Wafer__Explanation *ex
     if (use->has_job)
         buffer_format(value, " %s job %" PRIu64, is_kept ? "for" : "by", use->job);
     if (use->until)
-        buffer_format(value, " until %s at most", units_time(use->until->us, command->utc).text);
+        buffer_format(value, " until %s at the latest",
+                      units_time(use->until->us, command->utc).text);
     if (use->reason && *use->reason)
         buffer_format(value, ": %s", use->reason);
     if (use->since)

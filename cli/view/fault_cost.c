@@ -16,7 +16,7 @@ struct part {
 static void parts_of(const Wafer__FaultCost *faults, struct part ret[static PARTS])
 {
     const struct part parts[PARTS] = {
-        { "steps that count", faults->has_useful_s, faults->useful_s },
+        { "productive", faults->has_useful_s, faults->useful_s },
         { "detect", faults->has_detect_s, faults->detect_s },
         { "restart", faults->has_restart_s, faults->restart_s },
         { "replay", faults->has_replay_s, faults->replay_s },
@@ -46,7 +46,7 @@ void fault_cost_page(const struct command *command, const Wafer__FaultCost *faul
                           units_seconds(parts[i].seconds).text);
     owned(free) char *costs = buffer_text(&text);
     if (*costs)
-        page_field(command, "faults cost", costs);
+        page_field(command, "fault cost", costs);
 }
 
 void fault_cost_markdown(const struct command *command, const Wafer__FaultCost *faults)
@@ -56,13 +56,13 @@ void fault_cost_markdown(const struct command *command, const Wafer__FaultCost *
     if (!faults)
         return;
     output_line(command, "%s", "");
-    output_line(command, "| with systems, or waiting for them after a failure | %s |",
+    output_line(command, "| total (allocated, or waiting for systems after a failure) | %s |",
                 units_seconds(faults->allocated_s).text);
     output_line(command, "%s", "|:-----|--:|");
     parts_of(faults, parts);
     for (int i = 0; i < PARTS; i++)
         output_line(command, "| %s | %s |", parts[i].title,
                     parts[i].is_known ? units_seconds(parts[i].seconds).text : "n/a");
-    output_line(command, "| ETTR: the first of all | %s |",
+    output_line(command, "| effective training time ratio (ETTR: productive / total) | %s |",
                 faults->ettr ? units_decimal(faults->ettr->micro, 3).text : "n/a");
 }

@@ -16,7 +16,7 @@ static int read_labels(const struct command *command, struct job_filter *ret)
     ret->label_count = command->label_count;
     for (size_t i = 0; i < ret->label_count; i++)
         if (!strchr(ret->labels[i], '=') || ret->labels[i][0] == '=')
-            return message_fail(command, EXIT_USAGE, "--label: '%s' is no KEY=VALUE",
+            return message_fail(command, EXIT_USAGE, "--label: invalid label '%s'; use KEY=VALUE",
                                 ret->labels[i]);
     return 0;
 }
@@ -119,8 +119,8 @@ static void warn(const struct command *command, Wafer__JobList *list)
 {
     if (!list->has_total || list->total <= list->n_items)
         return;
-    char *text = text_format("only %zu of %" PRIu64 " jobs were looked at: --state or --queue "
-                             "leaves fewer",
+    char *text = text_format("only %zu of %" PRIu64
+                             " jobs were searched; narrow the search with --state or --queue",
                              list->n_items, list->total);
     message_note(command, "%s", text);
     list->warnings = memory_resize(list->warnings, list->n_warnings + 1, sizeof(*list->warnings));

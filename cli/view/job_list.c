@@ -197,7 +197,7 @@ static void print_summary(const struct job_list *list, uint64_t total,
         buffer_format(&line, "%s--limit shows more", separator);
     else if (!total && !command_has(list->command, FLAG_ALL) &&
              !command_has(list->command, FLAG_STATE))
-        buffer_format(&line, "%s--all shows those that ended", separator);
+        buffer_format(&line, "%s--all includes ended jobs", separator);
     owned(free) char *text = buffer_text(&line);
     printf("%s%s%s\n", screen_begin(out, STYLE_FAINT), text, screen_end(out, STYLE_FAINT));
 }

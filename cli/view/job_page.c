@@ -78,7 +78,7 @@ static void print_reason(const struct command *command, const Wafer__Job *job)
             page_field(command, "detail", job->detail);
         return;
     }
-    page_field(command, reason ? "waits for" : "cause", why);
+    page_field(command, reason ? "reason" : "cause", why);
     if (!reason)
         return;
     if (reason->since)
@@ -170,7 +170,7 @@ static void print_progress(const struct command *command, const Wafer__Job *job)
 void job_page_unsaved(const struct command *command, const char *name, const Wafer__Job *job)
 {
     if (job_ended_unsaved(job))
-        page_format(command, name, "none that is good of its last step, %s",
+        page_format(command, name, "no good checkpoint of the last step, %s",
                     units_grouped(job->progress->step).text);
 }
 
@@ -206,15 +206,15 @@ static void print_saves(const struct command *command, const Wafer__Job *job)
     if (saves->has_every_s)
         add_part(&value, "every %s%s", units_seconds(saves->every_s).text,
                  saves->auto_ ? " (auto)" : "");
-    add_part(&value, "steps wait %s s", units_decimal(saves->stall_s->micro, 1).text);
+    add_part(&value, "training stalls %s s", units_decimal(saves->stall_s->micro, 1).text);
     if (saves->lag_s->micro > 0)
         add_part(&value, "written %s s later", units_decimal(saves->lag_s->micro, 1).text);
     print_parts(command, "saves", &value);
     if (!saves->has_between_failures_s || !saves->has_restart_s || !saves->useful)
         return;
-    add_part(&value, "a failure each %s", units_seconds(saves->between_failures_s).text);
+    add_part(&value, "one failure every %s", units_seconds(saves->between_failures_s).text);
     add_part(&value, "a restart takes %s", units_seconds(saves->restart_s).text);
-    add_part(&value, "%s%% of the time is of use",
+    add_part(&value, "%s%% of the time is productive",
              units_decimal(saves->useful->micro * 100, 1).text);
     print_parts(command, "", &value);
 }
@@ -228,7 +228,7 @@ static void print_attempts(const struct command *command, const Wafer__Job *job)
     if (job->has_steps_lost && job->steps_lost)
         add_part(&value, "%s steps lost", units_grouped(job->steps_lost).text);
     if (job->has_resumed_from)
-        add_part(&value, "goes on from job %" PRIu64, job->resumed_from);
+        add_part(&value, "resumed from job %" PRIu64, job->resumed_from);
     print_parts(command, "attempt", &value);
 }
 
@@ -249,7 +249,7 @@ static void print_lineage(const struct command *command, const Wafer__Job *job)
                                          : "0",
                  after ? units_grouped(after->from_step).text : "");
         if (before && before->has_first_batch)
-            add_part(&value, "without batches %s to %s", units_grouped(before->first_batch).text,
+            add_part(&value, "skipped batches %s to %s", units_grouped(before->first_batch).text,
                      units_grouped(before->last_batch).text);
         if (after && after->has_uid)
             add_part(&value, "by %s", user_name(after->uid));
@@ -345,7 +345,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     job_page_stderr(command, job);
     print_labels(command, job);
     if (show->n_events)
-        page_heading(command, STYLE_NONE, "newest events");
+        page_heading(command, STYLE_NONE, "latest events");
     for (size_t i = 0; i < show->n_events; i++)
         event_line_print(command, show->events[i], "  ", false);
 }

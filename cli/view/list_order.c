@@ -18,9 +18,9 @@ int list_order_read(const struct command *command, const ProtobufCMessageDescrip
         return 0;
     ret->descends = sort->value[0] == '-';
     if (item_key_parse(type, sort->value + ret->descends, &ret->key, &nearest) < 0)
-        return message_fail(command, setting_exit(sort), "%s: there is no key '%s'" HINT "%s%s",
+        return message_fail(command, setting_exit(sort), "%s: unknown key '%s'" HINT "%s%s",
                             sort->origin, sort->value + ret->descends,
-                            nearest ? "did you mean " : "the keys are those of -o json",
+                            nearest ? "did you mean " : "use a key from -o json",
                             nearest ? nearest : "");
     ret->is_given = true;
     return 0;

@@ -130,9 +130,9 @@ static int refuse_key(const struct command *command, const char *key, const char
     const struct setting *columns = command_setting(command, SETTING_LS_COLUMNS);
     const struct setting *origin = command->columns == columns->value ? columns : output;
 
-    return message_fail(
-        command, setting_exit(origin), "%s: there is no column '%s'" HINT "%s%s", origin->origin,
-        key, nearest ? "did you mean " : "the keys are those of -o json", nearest ? nearest : "");
+    return message_fail(command, setting_exit(origin), "%s: unknown column '%s'" HINT "%s%s",
+                        origin->origin, key, nearest ? "did you mean " : "use a key from -o json",
+                        nearest ? nearest : "");
 }
 
 static int choose(const struct command *command, const struct noun *noun, struct choice *ret)

@@ -70,7 +70,7 @@ int output_check_document(const struct command *command)
     if (!is_for_lists || !command_has(command, FLAG_OUTPUT))
         return 0;
     return message_fail(command, EXIT_USAGE,
-                        "-o %s is for lists" HINT "table, json, ndjson, yaml or plain here",
+                        "-o %s applies only to lists" HINT "use table, json, ndjson, yaml or plain",
                         command->values[FLAG_OUTPUT]);
 }
 

@@ -129,7 +129,7 @@ static size_t count_systems(const Wafer__SystemList *systems, const char *pool,
 static void print_pool(const struct screen *screen, const char *pool, size_t widest,
                        const Wafer__SystemList *systems)
 {
-    static const char *const names[USES] = { "busy", "free", "drained", "in quarantine", "down" };
+    static const char *const names[USES] = { "busy", "free", "drained", "quarantined", "down" };
     owned(buffer_done) struct buffer line = BUFFER_EMPTY;
     size_t counts[USES] = { 0 };
     size_t total = count_systems(systems, pool, counts);
@@ -342,7 +342,7 @@ static void print_summary(const struct screen *screen, const struct top_view *vi
     if (count < total)
         buffer_format(&line, " of %" PRIu64, total);
     buffer_format(&line, "%sby %s%s", separator, sort_names[view->sort],
-                  view->descends ? ", downwards" : "");
+                  view->descends ? ", descending" : "");
     if (view->selects)
         buffer_format(&line, "%sq quit%ss sort%sr reverse%s%s queue%senter show", separator,
                       separator, separator, separator, screen->is_utf8 ? "←→" : "h l", separator);

@@ -232,7 +232,7 @@ static void on_unreadable(struct core *core, uint64_t id, uint64_t sequence)
 {
     struct job *job = core_job(core, id);
     owned(free) char *text =
-        text_format("record %llu of its journal cannot be read", (unsigned long long)sequence);
+        text_format("journal record %llu of this job cannot be read", (unsigned long long)sequence);
     Wafer__Record record = WAFER__RECORD__INIT;
 
     /* A start finds the same record unreadable as the one before: what it cost was paid then. */
@@ -400,7 +400,7 @@ static void restore_job(struct core *core, uint64_t id, const struct core_restor
     if (job_has_systems(job)) {
         struct ending ending = { .cause = WAFER__CAUSE__REQUEUED,
                                  .step = job->state.committed_step,
-                                 .detail = "the state was put back from a copy",
+                                 .detail = "the state was restored from a backup",
                                  .unseen = true };
         attempt_ended(core, job, &ending);
         job = core_job(core, id);
@@ -429,8 +429,8 @@ static void restore_job(struct core *core, uint64_t id, const struct core_restor
         record.kind = WAFER__RECORD_KIND__JOB_HELD;
         next.state = WAFER__JOB__STATE__HELD;
         UNSET(&next, cause);
-        next.detail = record.text =
-            (char *)"the vault has no checkpoint of it: released, it may begin at step 0";
+        next.detail = record.text = (char *)"the vault has no checkpoint of this job; if released, "
+                                            "it may restart from step 0";
     }
     record.job_state = &next;
     SET(&record, job, id);

@@ -97,5 +97,5 @@ for shell in bash zsh fish; do
 done
 
 alone completion csh
-exits 64 && err_has "there is no completion for 'csh': bash, zsh or fish"
+exits 64 && err_has "unsupported shell 'csh': use bash, zsh or fish"
 ok "other shells have none"

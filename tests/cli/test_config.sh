@@ -65,15 +65,15 @@ ok "a server that is named nearer wins over a socket"
 
 rm .wafer.yaml
 WAFER_SERVER=ssh://head WAFER_SOCKET=/here alone cancel 7
-exits 78 && echo "wafer: cancel: WAFER_SERVER and WAFER_SOCKET name two controllers, 'ssh://head' and '/here': unset one of them" | err_is &&
+exits 78 && echo "wafer: cancel: WAFER_SERVER and WAFER_SOCKET specify different controllers, 'ssh://head' and '/here': unset one of them" | err_is &&
     WAFER_SERVER=ssh://head WAFER_SOCKET=/here alone config show && exits 0
 ok "two controllers at once are refused: a job of that number may live at both"
 alone ls --server unix:/there --socket /here
-exits 64 && err_has "--server and --socket name two controllers, 'unix:/there' and '/here': leave out one of them"
+exits 64 && err_has "--server and --socket specify different controllers, 'unix:/there' and '/here': omit one of them"
 ok "as flags too"
 file .wafer.yaml 'server: unix:/there' 'socket: /here'
 alone ls
-exits 78 && err_has ".wafer.yaml:3:9: server and .wafer.yaml:4:9: socket name two" && err_has "take out one of them"
+exits 78 && err_has ".wafer.yaml:3:9: server and .wafer.yaml:4:9: socket specify different" && err_has "remove one of them"
 ok "and in a file"
 WAFER_SERVER=unix:/here WAFER_SOCKET=/here alone ls
 exits 69 && err_has "no controller at '/here'" && alone ls --socket /flag && err_has "no controller at '/flag'"
@@ -93,7 +93,7 @@ ok "but not of those that do"
 
 file .wafer.yaml 'tz: Mars'
 alone ls
-exits 78 && echo "wafer: ls: .wafer.yaml:3:5: tz: unknown time zone 'Mars': UTC or local" | err_is
+exits 78 && echo "wafer: ls: .wafer.yaml:3:5: tz: unknown time zone 'Mars': use UTC or local" | err_is
 ok "a wrong value is told with its place"
 file .wafer.yaml 'tiemout: 5s'
 alone ls
@@ -105,7 +105,7 @@ exits 78 && err_has "needs a unit"
 ok "and a value of the wrong type"
 printf 'apiVersion: wafer/v2\nkind: Job\n' >.wafer.yaml
 alone ls
-exits 78 && err_has ".wafer.yaml:1:13: apiVersion: " && err_has "is no client's file: Client"
+exits 78 && err_has ".wafer.yaml:1:13: apiVersion: " && err_has "for a client file; use Client"
 ok "a file of another kind or version is refused"
 alone help ls
 exits 0 && out_has "wafer ls"
@@ -114,12 +114,12 @@ ok "help comes up all the same"
 file .wafer.yaml 'socket: /trap'
 chmod o+w .wafer.yaml
 alone ls
-exits 69 && err_has "'.wafer.yaml' is left out: others than you and root can write it" && ! err_has "at '/trap'"
+exits 69 && err_has "'.wafer.yaml' is ignored because users other than you and root can write to it" && ! err_has "at '/trap'"
 ok "a file that others can write is left out, and that is told"
 chmod g+w,o-w .wafer.yaml
 chgrp daemon .wafer.yaml 2>/dev/null || chmod o+w .wafer.yaml # only root may give it away
 alone ls
-exits 69 && err_has "'.wafer.yaml' is left out" && ! err_has "at '/trap'"
+exits 69 && err_has "'.wafer.yaml' is ignored" && ! err_has "at '/trap'"
 ok "so is one that a group can write"
 rm .wafer.yaml
 

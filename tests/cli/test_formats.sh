@@ -52,10 +52,10 @@ exits 0 && head -n 2 "$folder/out" >"$folder/first" && printf 'NAME  ID\nc      
 ok "WAFER_LS_COLUMNS chooses the table, and -o wins over it"
 
 alone ls -o cols=id,nmae
-exits 64 && echo "wafer: ls: -o: there is no column 'nmae': did you mean name" | err_is
+exits 64 && echo "wafer: ls: -o: unknown column 'nmae': did you mean name" | err_is
 ok "a column that is not there is refused with the nearest"
 WAFER_LS_COLUMNS=id.x alone ls
-exits 78 && err_has "WAFER_LS_COLUMNS: there is no column 'id.x'"
+exits 78 && err_has "WAFER_LS_COLUMNS: unknown column 'id.x'"
 ok "in the environment that is a configuration error"
 alone ls -o cols=
 exits 64
@@ -103,7 +103,7 @@ ok "WAFER_SORT is the order where no flag gives one"
 
 sed 's/total: 4/total: 20000/' "$folder/legacy" >"$folder/many"
 run many ls -o json --label pilot=q1
-exits 0 && [ "$(jq '.warnings | length' "$folder/out")" -eq 1 ] && err_has "only 4 of 20000 jobs were looked at"
+exits 0 && [ "$(jq '.warnings | length' "$folder/out")" -eq 1 ] && err_has "only 4 of 20000 jobs were searched"
 ok "what could not be looked at is told"
 wrong=0
 for format in name plain ndjson cols=id; do
@@ -199,7 +199,7 @@ wrong=0
 for verb in "logs 7" "logs -f 7"; do
     # shellcheck disable=SC2086
     alone $verb -o yaml
-    exits 64 && err_has "logs are text" || wrong=1
+    exits 64 && err_has "logs are available only as text" || wrong=1
 done
 [ "$wrong" -eq 0 ]
 ok "logs have no formats"
@@ -211,7 +211,7 @@ have_no_names() {
     for verb; do
         # shellcheck disable=SC2086 # a verb and its targets
         alone $verb -o name
-        exits 64 && err_has "-o name is for lists" || return 1
+        exits 64 && err_has "-o name applies only to lists" || return 1
     done
 }
 have_no_names 'explain 7' "plan $folder/file" 'diff 7 8' 'report 7' 'show --attempts 7' whoami version doctor "replay $folder/file"
@@ -240,7 +240,7 @@ exits 0 && [ "$(ids)" = "7@900.1 " ]
 ok "a verb that takes one job takes one line"
 printf '7\n8\n' | "$wafer" logs - >"$folder/out" 2>"$folder/err"
 status=$?
-exits 64 && err_has "standard input names 2 jobs: this verb takes one"
+exits 64 && err_has "standard input contains 2 jobs, but this command accepts only one"
 ok "and says so when there are more"
 
 # ---- exit codes of the tool ----

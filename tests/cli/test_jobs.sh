@@ -72,7 +72,7 @@ ok "a file over the limit is refused before it is read whole"
 # ---- what was misread elsewhere ----
 
 alone cancel 7.2
-exits 64 && err_has "'7.2' is one attempt" && alone show 7_3.1 && exits 64
+exits 64 && err_has "'7.2' is an attempt" && alone show 7_3.1 && exits 64
 ok "who names an attempt does not mean the whole job"
 
 refuses_limits() {
@@ -195,7 +195,7 @@ job: {id: 7, name: gpt, state: PENDING}
 --- interrupt
 END
 run interrupt submit --follow "$folder/job.yaml"
-exits 130 && err_has "interrupted: the job goes on"
+exits 130 && err_has "interrupted: the job continues"
 ok "Ctrl-C leaves the job running, and says so"
 
 run interrupt submit --wait --timeout 1s "$folder/job.yaml"
@@ -263,7 +263,7 @@ wrong=0
 for jobs in "wide 10" "nothing $(seq -s ' ' 17)"; do
     # shellcheck disable=SC2086 # a script and its jobs
     run ${jobs%% *} wait --any ${jobs#* }
-    exits 64 && echo "wafer: wait: --any takes at most 16 jobs" | err_is || wrong=1
+    exits 64 && echo "wafer: wait: --any accepts at most 16 jobs" | err_is || wrong=1
 done
 [ "$wrong" -eq 0 ]
 ok "wait --any takes as many as can be watched at once, also of an array"
@@ -274,7 +274,7 @@ more: true
 job: {id: 7, state: RUNNING}
 END
 run slow wait 7 --timeout 0.2s
-exits 6 && err_has "not ended within --timeout: the job goes on"
+exits 6 && err_has "--timeout expired: the job continues"
 ok "wait --timeout exits 6"
 
 printf '7\tgpt\troot\n\n8\n' >"$folder/ids"
@@ -288,7 +288,7 @@ cat >"$folder/early" <<'END'
 job: {id: 7, state: RUNNING}
 END
 run early wait 7
-exits 70 && err_has "stopped telling before the job had ended"
+exits 70 && err_has "stopped sending updates before the job ended"
 ok "a watch that ends early is not taken for a success"
 
 cat >"$folder/lingers" <<'END'
@@ -318,7 +318,7 @@ job: {id: 10, array_id: 10, array_index: 0, array_size: 4, name: sweep, state: C
 job: {id: 10, array_id: 10, array_index: 0, array_size: 4, name: sweep, state: CANCELLED}
 END
 run array-cancel cancel --yes 10 10_0
-exits 0 && printf 'array 10 sweep (4 jobs), the first: CANCELLED\njob 10_0 sweep: CANCELLED\n' | out_is
+exits 0 && printf 'array 10 sweep (4 jobs), first task: CANCELLED\njob 10_0 sweep: CANCELLED\n' | out_is
 ok "who cancels an array hears that it was all of it"
 
 cat >"$folder/cancel" <<'END'
@@ -378,7 +378,7 @@ cat >"$folder/resume" <<'END'
 job: {id: 9, name: gpt, state: PENDING, resumed_from: 7, checkpoint: {last_good_step: 300}}
 END
 run resume resume 7 --from 300 --systems 2 --pool gpu
-exits 0 && echo "job 9 gpt: PENDING, goes on from job 7, checkpoint at step 300" | out_is &&
+exits 0 && echo "job 9 gpt: PENDING, resumes from job 7, checkpoint at step 300" | out_is &&
     asked 'from: "300"' && asked "systems: 2" && asked "pool: gpu" && asked "key: "
 ok "resume of an ended job names the new one"
 
@@ -387,7 +387,7 @@ cat >"$folder/resume" <<'END'
 job: {id: 10, array_id: 10, array_index: 0, array_size: 3, name: sweep, state: PENDING}
 END
 run resume fallback 10 --pool gpu
-exits 0 && echo "array 10 sweep (3 jobs), the first: PENDING" | out_is
+exits 0 && echo "array 10 sweep (3 jobs), first task: PENDING" | out_is
 ok "fallback of an array"
 
 cat >"$folder/export" <<'END'
@@ -421,7 +421,7 @@ log: {attempt: 2, text: $(hex "step 2
 END
 run logs logs 7 --tail 5 --attempt all
 exits 0 && printf 'step 1\nstep 2\n' | out_is && asked "tail: 5" &&
-    echo "wafer: logs: 70 bytes were missed: this reader was too slow" | err_is
+    echo "wafer: logs: 70 bytes were missed: the output was read too slowly" | err_is
 ok "logs prints the bytes, and tells what was missed on stderr"
 
 printf -- '--- show\nshow: {job: {id: 7, name: gpt, state: RUNNING}}\n' >"$folder/settle"
@@ -436,7 +436,7 @@ wrong=0
 for verb in logs events; do
     { cat "$folder/settle" && printf -- '--- %s\nmore: true\n--- close\n--- %s\nmore: true\n' $verb $verb; } >"$folder/lasting"
     run lasting $verb -f --timeout 2s 7
-    exits 6 && err_has "not ended within --timeout: the job goes on" || wrong=1
+    exits 6 && err_has "--timeout expired: the job continues" || wrong=1
 done
 [ "$wrong" -eq 0 ]
 ok "--timeout bounds what is followed of a job"
@@ -455,7 +455,7 @@ ok "logs -f ends with whoever reads it, and not with the job"
 
 printf -- '--- watch\nmore: true\njob: {id: 7, state: RUNNING}\n--- close\n--- hello 9 0\n' >"$folder/upgraded"
 run upgraded wait 7
-exits 76 && err_has "use the client that came with the controller"
+exits 76 && err_has "use a client of the same version as the controller"
 ok "a controller that comes back with another protocol is no controller that went away"
 
 cat "$folder/settle" - >"$folder/logs-again" <<END

@@ -144,7 +144,7 @@ ok "and in the environment: 78"
 
 printf -- '--- hello 2 0\n' >"$folder/major"
 run major ls
-exits 76 && err_has "use the client that came with the controller"
+exits 76 && err_has "use a client of the same version as the controller"
 ok "another protocol version: 76"
 run major version
 exits 76 && grep -q "^wafer  [0-9]" "$folder/out"
@@ -173,17 +173,17 @@ ok "an internal error names the event that tells of it"
 
 printf -- '--- list\n--- close\n' >"$folder/gone"
 run gone ls -q
-exits 69 && err_has "went away"
+exits 69 && err_has "lost the connection"
 ok "a controller that goes away before it answers: 69"
 
 printf -- '--- list\n' >"$folder/silent"
 run silent ls -q --timeout 0.1s
-exits 69 && err_has "no answer within 100 ms"
+exits 69 && err_has "no response within 100 ms"
 ok "one that does not answer: 69 after --timeout"
 
 printf -- '--- show\nversion: {schema: x, client: y}\n' >"$folder/other"
 run other show 7 -v
-exits 76 && err_has "'waferd 0.1.0' answers at '/"
+exits 76 && err_has "'waferd 0.1.0' at '/"
 ok "an answer to another question: 76; -v tells who answers"
 
 documents_match

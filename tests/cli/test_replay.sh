@@ -49,13 +49,13 @@ exits 64 && err_has 'use --systems N'
 ok "a trace that names no machine needs --systems"
 
 alone replay --systems 2 three.swf
-exits 0 && out_has 'left out 1: need more than a pool of 2 has'
+exits 0 && out_has 'skipped 1: too large for a pool of 2'
 ok "a job that is too wide is left out, and counted"
 
 pool() { printf 'apiVersion: wafer/v1\nkind: Pool\nhosts: %s\n' "$1" >pool.yaml; }
 pool '[{systems: 2, count: 2}]'
 alone replay --systems pool.yaml three.swf
-exits 0 && out_has 'left out 1: need more than a pool of 4 has' && grep -Eq '^ +4 +easy +fcfs +2 +00:00:00 ' out
+exits 0 && out_has 'skipped 1: too large for a pool of 4' && grep -Eq '^ +4 +easy +fcfs +2 +00:00:00 ' out
 ok "of a pool that a file describes, no job spans two hosts"
 pool '[{systems: 0}, {systems: 4, groups: {systems: 2, memory: 1}}]'
 alone replay --systems pool.yaml three.swf
@@ -66,13 +66,13 @@ exits 66 && err_has 'neither a number nor a file'
 ok "a pool that is not there is refused"
 pool '[{systems: 2, count: 2}]'
 alone replay --systems pool.yaml --failures mtbf=20m,repair=1m three.swf
-exits 0 && out_has '  4, easy: failures of systems: '
+exits 0 && out_has '  4, easy: system failures: '
 ok "systems fail in a pool that a file describes, too"
 
 { cat three.swf; echo '4 x'; echo garbage; swf 5 30 0 1 10; } >bad.swf
 alone replay --systems 4 bad.swf
-exits 0 && out_has 'left out 2: is not a valid job record (field 2 is missing or not a number); first line 4: 4 x' &&
-    out_has 'left out 1: has no run time; first line 6'
+exits 0 && out_has 'skipped 2: is not a valid job record (field 2 is missing or not a number); first at line 4: 4 x' &&
+    out_has 'skipped 1: has no run time; first at line 6'
 ok "lines that are no jobs are counted by cause, with the first"
 
 alone replay --strict --systems 4 bad.swf
@@ -143,7 +143,7 @@ exits 0 && printf '%s\n' job_id,submit,start,end,procs 3,0,0,10,4 2,5,10,76,1 | 
 ok "the Philly CSV, by time and not by line"
 
 alone replay --systems 4 philly.csv
-exits 0 && out_has 'left out 2: is not a valid job' && grep -Eq '^b +1 ' out
+exits 0 && out_has 'skipped 2: is not a valid job' && grep -Eq '^b +1 ' out
 ok "its bad lines, and a table of its queues"
 
 alone replay --systems 0 three.swf
@@ -157,13 +157,13 @@ ok "a word that is not known is refused with those that are"
 { swf 1 0 100 2 200; swf 2 99999999999999 50 1 60; swf 3 0 99999999999 1 99999999999
   swf 4 20 30 99999999999 40; swf 5 20 30 1 99999999999999999999; } >huge.swf
 alone replay --systems 4 huge.swf
-exits 0 && out_has 'left out 4: is not a valid job'
+exits 0 && out_has 'skipped 4: is not a valid job'
 ok "numbers that no machine had are no jobs"
 
 { swf 1 0 100 2 200; head -c 300000 /dev/zero | tr '\0' 7; echo; head -c 50 /dev/zero; echo
   swf 2 5 100 2 200; } >long.swf
 alone replay --systems 4 --schedule starts.csv long.swf
-exits 0 && out_has 'left out 2: is not a valid job' && [ "$(wc -l <starts.csv)" -eq 3 ]
+exits 0 && out_has 'skipped 2: is not a valid job' && [ "$(wc -l <starts.csv)" -eq 3 ]
 ok "a line without end and one of zeros are lines that are no jobs"
 
 alone replay --systems 4 --schedule /nowhere/x.csv three.swf
@@ -172,7 +172,7 @@ ok "a schedule that cannot be written"
 
 alone replay --systems 4 --failures mtbf=10s,repair=5s --checkpoints 20s --schedule one.csv three.swf && cp out first
 exits 0 && out_has 'failures mtbf=10s,repair=5s, seed 1, checkpoints every 00:00:20' &&
-    grep -Eq '^  4, easy: failures of systems: [0-9]+, restarts of jobs: [1-9]' out && grep -q LOST out
+    grep -Eq '^  4, easy: system failures: [0-9]+, job restarts: [1-9]' out && grep -q LOST out
 ok "systems that fail restart jobs"
 
 alone replay --systems 4 --failures mtbf=10s,repair=5s --checkpoints 20s --schedule two.csv three.swf
@@ -192,8 +192,8 @@ ok "the document of failures"
   echo '2,1,6/21/2005 11:54,,'; } >failures.csv
 { swf 1 0 100 4 200; } >wide.swf
 alone replay --systems 4 --failures failures.csv --schedule starts.csv wide.swf
-exits 0 && out_has 'failures of systems: 1, restarts of jobs: 1' &&
-    out_has 'left out 1: is not a valid failure record; first line 3' &&
+exits 0 && out_has 'system failures: 1, job restarts: 1' &&
+    out_has 'skipped 1: is not a valid failure record; first at line 3' &&
     printf '%s\n' job_id,submit,start,end,procs 1,0,0,160,4 | diff - starts.csv >difference
 ok "a record of failures begins when the trace does"
 

@@ -16,7 +16,7 @@ done <"$folder/names"
 ok "each name has a schema"
 
 alone schema wafer.jobs/v1
-exits 64 && echo "wafer: schema: there is no schema 'wafer.jobs/v1': did you mean wafer.job/v1" | err_is
+exits 64 && echo "wafer: schema: unknown schema 'wafer.jobs/v1': did you mean wafer.job/v1" | err_is
 ok "a name that is none is refused with the nearest"
 
 alone schema job-file

@@ -48,7 +48,7 @@ ok "ls in a locale that is not UTF-8 is ASCII; --no-header leaves the first line
 
 printf -- '--- list\njobs: {schema: x, total: 0}\n--- system_list\nsystems: {schema: x}\n' >"$folder/none"
 run none ls
-exits 0 && out_has "0 of 0 shown" && out_has "--all shows those that ended" && run none ls --all && ! out_has "--all shows"
+exits 0 && out_has "0 of 0 shown" && out_has "--all includes ended jobs" && run none ls --all && ! out_has "--all shows"
 ok "who finds none of his jobs any more is told where they are"
 
 printf -- '--- list\njobs: {schema: x, total: 1, items: [{id: 7, state: SUSPENDED, detail: the store is full}]}\n--- system_list\nsystems: {schema: x}\n' >"$folder/kept"
@@ -125,18 +125,18 @@ job 4711  gpt-7b-pretrain  RUNNING EXECUTE
               loss 2.4123, 1234.5 samples/s
   checkpoint  4711@40000.3, step 40,000, verified, 27.0 GiB
               2026-01-15 17:45:00+00:00
-  saves       every 00:04:50 (auto), steps wait 1.0 s, written 19.6 s later
-              a failure each 12:00:00, a restart takes 00:01:30, 99.1% of the time is of use
+  saves       every 00:04:50 (auto), training stalls 1.0 s, written 19.6 s later
+              one failure every 12:00:00, a restart takes 00:01:30, 99.1% of the time is productive
   attempt     2, 1,204 steps lost
   lineage     0 --> 9,000, by root
               100 --> 3,051, DIVERGED at step 3,001
-              2,700 --> 4,100, without batches 2,901 to 3,050, NAN_LOSS at step 4,100
+              2,700 --> 4,100, skipped batches 2,901 to 3,050, NAN_LOSS at step 4,100
   submitted   2026-01-15 08:00:00+00:00
   started     2026-01-15 08:01:00+00:00
   run time    09:51:07, of at most 1-00:00:00, 11:06:40 over all attempts
   cost        about 354.67 EUR
   labels      pilot=q1
-newest events
+latest events
   2026-01-15 08:00:00+00:00  JOB_SUBMITTED         by root
   2026-01-15 08:30:00+00:00  ATTEMPT_ENDED         ws1  SYSTEM_LOST  no contact for 15 s
 END
@@ -159,7 +159,7 @@ show:
 END
 run pending show 10_2
 exits 0 && asked "index: 2" && out_has "job 10_2  sweep  PENDING" &&
-    out_has "  waits for   Resources: needs 2, free 1" &&
+    out_has "  reason      Resources: needs 2, free 1" &&
     out_has "  blocked by  job 4700, system ws1" &&
     out_has "  starts      by 2026-01-15 17:40:00+00:00 (time limits of running jobs)"
 ok "a pending job shows its reason, its blockers and its planned start"
@@ -170,8 +170,8 @@ printf -- '--- explain\nexplanation: {job: %s}\n' "$unsaved" >"$folder/explained
 printf -- '--- list\njobs: {schema: x, total: 1, items: [%s]}\n--- system_list\nsystems: {schema: x}\n' "$unsaved" >"$folder/ended"
 run unsaved show 7
 exits 0 && out_has "  checkpoint  step 900, verified" &&
-    out_has "              none that is good of its last step, 3,000" && run explained explain 7 &&
-    out_has "  checkpoint  none that is good of its last step, 3,000" && run ended ls --all &&
+    out_has "              no good checkpoint of the last step, 3,000" && run explained explain 7 &&
+    out_has "  checkpoint  no good checkpoint of the last step, 3,000" && run ended ls --all &&
     out_has "step 900"
 ok "an ended job whose last step no good checkpoint has says so"
 
@@ -268,11 +268,11 @@ cat >"$folder/fault" <<'END'
 systems: {schema: x, items: [{name: s1, state: UP}]}
 END
 run fault system fault s1 crash --for 10m
-exits 0 && asked "name: s1" && asked "for: 10m" && out_has "system s1: crash ordered, was UP" &&
-    run fault system heal s1 && asked "heal: true" && out_has "system s1: heal ordered, was UP"
+exits 0 && asked "name: s1" && asked "for: 10m" && out_has "system s1: crash requested, was UP" &&
+    run fault system heal s1 && asked "heal: true" && out_has "system s1: heal requested, was UP"
 ok "system fault and heal"
 run fault system fault s1 slow=1.3
-exits 0 && asked "kind: SLOW" && asked "value: 1.3" && out_has "system s1: slow=1.3 ordered, was UP"
+exits 0 && asked "kind: SLOW" && asked "value: 1.3" && out_has "system s1: slow=1.3 requested, was UP"
 ok "a fault with a value"
 
 # B30: stored bytes that command a terminal

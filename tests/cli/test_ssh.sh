@@ -31,7 +31,7 @@ run list ls -q --server 'ssh://[fe80::1]:22'
 exits 0 && echo "-T $options -p 22 -- fe80::1 wafer proxy" | cmp -s - "$folder/words"
 ok "an address with colons stands in brackets"
 WAFER_SERVER=ssh://head run list ls -v --server ssh://other -o name
-exits 0 && err_has "'waferd 0.1.0' answers at 'other'" && grep -q other "$folder/words"
+exits 0 && err_has "connected to 'waferd 0.1.0' at 'other'" && grep -q other "$folder/words"
 ok "-v tells which one answers"
 
 # A big answer, and a stream that ends.
@@ -56,17 +56,17 @@ SSH_EXIT=255 alone ls --server ssh://head
 exits 69 && err_has "ssh: Connection refused" && err_has "wafer: ls: cannot reach 'head' through ssh: try 'ssh head wafer version'"
 ok "what ssh says is seen, and then what to try"
 SSH_EXIT=127 alone ls --server ssh://head
-exits 69 && err_has "'head' has no 'wafer' where ssh looks for programs"
+exits 69 && err_has "'wafer' was not found in the PATH on 'head'"
 ok "a host without wafer"
 WAFER_SOCKET=$folder/nobody alone ls --server ssh://head
-exits 69 && err_has "wafer: proxy: no controller at '$folder/nobody'" && err_has "the proxy on 'head' ended"
+exits 69 && err_has "wafer: proxy: no controller at '$folder/nobody'" && err_has "the proxy on 'head' exited"
 ok "a host without a controller: what the proxy says is seen"
 PATH=$folder/empty alone ls --server ssh://head
 exits 69 && err_has "cannot run ssh"
 ok "no ssh at all"
 printf -- '--- list\n--- close\n' >"$folder/gone"
 run gone ls -q --server ssh://head
-exits 69 && err_has "went away"
+exits 69 && err_has "lost the connection"
 ok "a controller that goes away there"
 printf -- '--- hello 2 0\n' >"$folder/major"
 run major ls --server ssh://head
@@ -74,7 +74,7 @@ exits 76
 ok "another version there"
 
 alone proxy --server ssh://head
-exits 64 && err_has "a proxy leads to the controller of its own machine"
+exits 64 && err_has "a proxy can connect only to a local controller"
 ok "a proxy leads no further"
 WAFER_EXIT_ERROR=200 WAFER_SOCKET=$folder/nobody alone proxy
 exits 69 && err_has "wafer: proxy: no controller at '$folder/nobody'"

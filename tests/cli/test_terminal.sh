@@ -105,7 +105,7 @@ cat >"$folder/others" <<'END'
 --- cancel
 job: {id: 7, name: a, state: CANCELLED}
 --- cancel
-error: {code: E_OTHERS, exit: 64, message: "job 8 is somebody else's: --yes says that you mean it"}
+error: {code: E_OTHERS, exit: 64, message: "job 8 belongs to another user: add --yes to confirm"}
 --- cancel
 job: {id: 8, name: b, state: CANCELLED}
 END
@@ -116,14 +116,14 @@ exits 0 && out_has "wafer: cancel 1 job of other users? [y/N]" && out_has "job 8
 ok "somebody else's job is asked about on a terminal"
 head -n 4 "$folder/others" >"$folder/two"
 on_terminal two "cancel 7 8" 'y\nn\n'
-exits 130 && out_has "1 job of other users: left alone" && out_has "job 7 a: CANCELLED" && ! out_has "job 8 b"
+exits 130 && out_has "1 job of other users: not changed" && out_has "job 7 a: CANCELLED" && ! out_has "job 8 b"
 ok "and left alone without a yes"
 
 # Long values go on below themselves; commands stay whole, to be copied.
 cat >"$folder/explain" <<'END'
 --- explain
 explanation:
-  job: {id: 7, name: gpt, state: PENDING, pool: wafer, systems: {requested: 4}, reason: {code: Resources, detail: "needs 4 systems of one host, 1 free"}}
+  job: {id: 7, name: gpt, state: PENDING, pool: wafer, systems: {requested: 4}, reason: {code: Resources, detail: "needs 4 systems on one host, 1 free"}}
   systems: [{system: s1, use: BUSY, job: 3, until: "2026-01-15T17:40:00Z"}, {system: s2, use: FREE}, {system: s3, use: BUSY, job: 3, until: "2026-01-15T17:40:00Z"}, {system: s4, use: BUSY, job: 3, until: "2026-01-15T17:40:00Z"}]
   advice: [{text: "run on fewer", command: "wafer update 7 --set systems.count=1"}]
 END
@@ -131,11 +131,11 @@ COLUMNS=60 on_terminal explain "explain 7 --color never"
 tr -d '\r' <"$folder/out" >"$folder/lines" && mv "$folder/lines" "$folder/out"
 exits 0 && out_is <<'END'
 7 gpt PENDING
-  reason      Resources: needs 4 systems of one host, 1 free
+  reason      Resources: needs 4 systems on one host, 1 free
   systems     needs 4; pool wafer has 4
               1 free (s2)
               3 busy (s1, s3, s4 by job 3 until 2026-01-15
-              17:40:00+00:00 at most)
+              17:40:00+00:00 at the latest)
   start       n/a
   you can     run on fewer:
               wafer update 7 --set systems.count=1
@@ -189,7 +189,7 @@ exits 0 && ! LC_ALL=C grep -q '[^ -~]' "$folder/out" && out_has "[##d!]" && out_
 ok "top of one queue, in ASCII where the locale is"
 
 alone top -o json
-exits 64 && err_has "top is a screen"
+exits 64 && err_has "top has no other output formats"
 ok "top has no other formats"
 
 on_terminal top top q
@@ -205,7 +205,7 @@ ok "why it ended is told where it can be read"
 { for keys in 'jj' '\033[A' 'l' 's' 'r' 'q'; do sleep 0.1; printf '%b' "$keys"; done; } |
     script -qec "$fake $folder/top $wafer top" /dev/null >"$folder/out" 2>&1
 status=$?
-exits 0 && out_has ">  9      alpha" && out_has "by state" && out_has "1 shown of 4" && out_has "by name" && out_has "by name, downwards"
+exits 0 && out_has ">  9      alpha" && out_has "by state" && out_has "1 shown of 4" && out_has "by name" && out_has "by name, descending"
 ok "keys and arrows select, turn queues, and sort"
 
 NO_COLOR=1 on_terminal top top q
@@ -213,7 +213,7 @@ exits 0 && ! grep -q "${esc}\[[0-9;]*m" "$folder/out"
 ok "NO_COLOR holds for top too"
 
 on_terminal nothing proxy
-exits 64 && out_has "a proxy speaks to a program"
+exits 64 && out_has "the proxy is not for interactive use"
 ok "a proxy speaks to no person"
 
 # ---- a pager ----

@@ -11,54 +11,54 @@ refused() { # STATUS "what it says" ARGUMENT...
     ok "wafer $*"
 }
 
-refused 64 "wafer: unknown verb 'submti': did you mean 'wafer submit'?" submti
-refused 64 "wafer: unknown verb 'chkpt': did you mean 'wafer ckpt'?" chkpt
-refused 64 "wafer: ckpt: unknown verb 'pni': did you mean 'wafer ckpt pin'?" ckpt pni
-refused 64 "wafer: unknown verb 'kill': did you mean 'wafer cancel'?" kill 7
-refused 64 "wafer: system: unknown verb 'list': did you mean 'wafer system ls'?" system list
-refused 64 "wafer: resv: unknown verb 'delete': did you mean 'wafer resv rm'?" resv delete upgrade
-refused 64 "wafer: unknown verb 'zzzzzz': 'wafer help' lists them" zzzzzz
+refused 64 "wafer: unknown command 'submti': did you mean 'wafer submit'?" submti
+refused 64 "wafer: unknown command 'chkpt': did you mean 'wafer ckpt'?" chkpt
+refused 64 "wafer: ckpt: unknown command 'pni': did you mean 'wafer ckpt pin'?" ckpt pni
+refused 64 "wafer: unknown command 'kill': did you mean 'wafer cancel'?" kill 7
+refused 64 "wafer: system: unknown command 'list': did you mean 'wafer system ls'?" system list
+refused 64 "wafer: resv: unknown command 'delete': did you mean 'wafer resv rm'?" resv delete upgrade
+refused 64 "wafer: unknown command 'zzzzzz': 'wafer help' lists them" zzzzzz
 refused 64 "wafer: ls: unknown flag '--al': did you mean '--all'?" ls --al
 refused 64 "wafer: ls: unknown flag '--allusers': did you mean '--all-users'?" ls --allusers
 refused 64 "wafer: ls: unknown flag '--zzzzzz': 'wafer ls -h' lists them" ls --zzzzzz
-refused 64 "wafer: flag '--follow' belongs to a verb: write it after it" --follow logs 7
-refused 64 "wafer: ls: unknown flag '-x': long flags have two dashes, 'wafer help' lists them" ls -x
+refused 64 "wafer: flag '--follow' belongs to a command: put it after the command" --follow logs 7
+refused 64 "wafer: ls: unknown flag '-x': long flags start with two dashes; see 'wafer help'" ls -x
 refused 64 "wafer: ls: flag '--limit' needs a value: --limit N" ls --limit
-refused 64 "wafer: ls: flag '--all' takes no value: leave out '=yes'" ls --all=yes
-refused 64 "wafer: ls: --limit: '-3' is not a whole number up to 4294967295" ls --limit -3
-refused 64 "wafer: ls: --limit: '99999999999999999999' is not a whole number up to 4294967295" \
+refused 64 "wafer: ls: flag '--all' takes no value: omit '=yes'" ls --all=yes
+refused 64 "wafer: ls: --limit: '-3' is not an integer from 0 to 4294967295" ls --limit -3
+refused 64 "wafer: ls: --limit: '99999999999999999999' is not an integer from 0 to 4294967295" \
     ls --limit=99999999999999999999
 refused 64 "wafer: ls: -o: unknown format 'xml': table, wide, json, ndjson, yaml, name, plain or cols=KEY,..." ls -o xml
-refused 64 "wafer: ls: --state: 'RUNING' is no state: did you mean RUNNING" ls --state pending,RUNING
-refused 64 "wafer: ls: --mine and --all-users exclude each other" ls --mine --all-users
-refused 64 "wafer: ls: '7' is one word too many: 'wafer ls'" ls 7
-refused 64 "wafer: show: a target is missing: 'wafer show ID...'" show
-refused 64 "wafer: show: '17_' is no job: an id like 7, 7_3 or 7.2, or a name" show 17_
-refused 64 "wafer: show: 'a\tb' is no job: an id like 7, 7_3 or 7.2, or a name" show "$(printf 'a\tb')"
+refused 64 "wafer: ls: --state: unknown state 'RUNING': did you mean RUNNING" ls --state pending,RUNING
+refused 64 "wafer: ls: --mine cannot be combined with --all-users" ls --mine --all-users
+refused 64 "wafer: ls: unexpected argument '7': usage: 'wafer ls'" ls 7
+refused 64 "wafer: show: an argument is missing: usage: 'wafer show ID...'" show
+refused 64 "wafer: show: invalid job ID '17_': use an ID such as 7, 7_3 or 7.2, or a job name" show 17_
+refused 64 "wafer: show: invalid job ID 'a\tb': use an ID such as 7, 7_3 or 7.2, or a job name" show "$(printf 'a\tb')"
 for server in http://head ssh:// ssh://-oProxyCommand=x ssh://a@-x 'ssh://a;b' 'ssh://a b'; do
-    refused 64 "wafer: ls: --server: '$server' is no server: unix:/path/of/the.sock or ssh://[USER@]HOST[:PORT]" \
+    refused 64 "wafer: ls: --server: invalid server address '$server': use unix:PATH or ssh://[USER@]HOST[:PORT]" \
         ls --server "$server"
 done
-refused 64 "wafer: ls: --color: unknown choice 'maybe': auto, always or never" ls --color maybe
-refused 64 "wafer: ls: --tz: unknown time zone 'Mars': UTC or local" ls --tz Mars
-refused 64 "wafer: cancel: 2 jobs at once: --yes says that you mean it" cancel 7 8
-refused 2 "wafer: cancel: standard input names no job" cancel -
+refused 64 "wafer: ls: --color: invalid value 'maybe': use auto, always or never" ls --color maybe
+refused 64 "wafer: ls: --tz: unknown time zone 'Mars': use UTC or local" ls --tz Mars
+refused 64 "wafer: cancel: this affects 2 jobs: add --yes to confirm" cancel 7 8
+refused 2 "wafer: cancel: standard input contains no job" cancel -
 alone logs 7 -o json
-exits 64 && err_has '"logs are text"' && err_has "leave out '-o json'" && WAFER_OUTPUT=json alone logs 7 && exits 69 &&
+exits 64 && err_has '"logs are available only as text"' && err_has "omit '-o json'" && WAFER_OUTPUT=json alone logs 7 && exits 69 &&
     WAFER_OUTPUT=json alone top && exits 69
 ok "logs are not JSON, but who always wants JSON may read them"
-refused 64 "wafer: logs: --attempt: '0' is no attempt: 1, 2, ... or all" logs 7 --attempt 0
+refused 64 "wafer: logs: --attempt: invalid attempt '0': use 1, 2, ... or all" logs 7 --attempt 0
 alone system fault s0 melt
 exits 64 && err_has "unknown fault 'melt'; use one of crash, hang, slow"
 ok "a fault that there is not is refused with those that there are"
 refused 64 "wafer: system fault: slow=VALUE: the slowdown factor of a step, from 1 to 1000" \
     system fault s0 slow=0.5
-refused 64 "wafer: submit: --systems: '2..' is no number like 4 or 2..4" submit - --systems 2..
-refused 64 "wafer: resume: --systems: a job needs at least one" resume 7 --systems 0
+refused 64 "wafer: submit: --systems: invalid value '2..'; use a number or range, such as 4 or 2..4" submit - --systems 2..
+refused 64 "wafer: resume: --systems: must be at least 1" resume 7 --systems 0
 refused 66 "wafer: submit: cannot open 'no.yaml': No such file or directory" submit no.yaml
 refused 66 "wafer: submit: cannot read '/': Is a directory" submit /
 mkfifo "$folder/pipe"
-refused 66 "wafer: submit: '$folder/pipe' is a pipe that nobody wrote to" submit "$folder/pipe"
+refused 66 "wafer: submit: '$folder/pipe' is an empty pipe" submit "$folder/pipe"
 refused 64 "wafer: help: no help on 'submti': did you mean 'wafer submit'?" help submti
 
 alone wait 7 --timeout 90
@@ -76,11 +76,11 @@ ok "a wrong format in the environment is a configuration error"
 alone ls --all=yes -o json
 exits 64 &&
     [ "$(jq -r '[.schema, .code, .exit, .message, .hint] | map(tostring) | join("|")' "$folder/err")" = \
-        "wafer.error/v1|E_USAGE|64|flag '--all' takes no value|leave out '=yes'" ]
+        "wafer.error/v1|E_USAGE|64|flag '--all' takes no value|omit '=yes'" ]
 ok "with -o json a usage error is an ErrorItem, and what to do about it has a field of its own"
 
 WAFER_EXIT_ERROR=200 alone submti
-exits 200 && err_has "unknown verb" && WAFER_EXIT_ERROR=200 alone help submti && exits 200
+exits 200 && err_has "unknown command" && WAFER_EXIT_ERROR=200 alone help submti && exits 200
 ok "who mistypes gets the exit code that he has chosen for errors"
 
 alone; exits 0 && out_has "submit FILE|-"; ok "no verb: help"
@@ -88,11 +88,11 @@ alone ckpt; exits 0 && out_has "ckpt prune ID"; ok "a bare group: its help"
 alone ls -h; exits 0 && out_has "--all-users"; ok "VERB -h: its flags"
 alone show --help; exits 0 && out_has "wafer show ID"; ok "--help needs no target"
 alone help ckpt pin; exits 0 && out_has "wafer ckpt pin CKPT..."; ok "help GROUP VERB"
-alone help exit; exits 0 && out_has "76  other protocol version"; ok "help TOPIC"
+alone help exit; exits 0 && out_has "76  protocol version mismatch"; ok "help TOPIC"
 alone --version; exits 0 && grep -q "^wafer [0-9]" "$folder/out"; ok "--version"
 
 alone events -f --sort kind
-exits 64 && err_has "told as they come"
+exits 64 && err_has "cannot be combined with --follow"
 ok "events that are followed have one order"
 
 documents_match

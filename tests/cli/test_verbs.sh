@@ -16,18 +16,18 @@ ok "update sends its assignments, and shows the job as it now is"
 
 cat >"$folder/raced" <<'END'
 --- update
-error: {code: E_VERSION, exit: 75, message: "job 7 has version 5, not 3: look at it again"}
+error: {code: E_VERSION, exit: 75, message: "job 7 has version 5, not 3: review the job and try again"}
 END
 run raced update 7 --set limit=2h --if-version 3
-exits 75 && echo "wafer: update: job 7 has version 5, not 3: look at it again" | err_is
+exits 75 && echo "wafer: update: job 7 has version 5, not 3: review the job and try again" | err_is
 ok "update of what somebody else has changed exits with 75"
 
 alone update 7
-exits 64 && err_has "nothing to change: --set KEY=VALUE"
+exits 64 && err_has "nothing to change: use --set KEY=VALUE"
 ok "update without --set is wrong usage"
 
 alone update 7 --set limit=2h --if-version three
-exits 64 && err_has "--if-version: 'three' is not a whole number"
+exits 64 && err_has "--if-version: 'three' is not an integer"
 ok "a version is a number"
 
 # ---- queues, and systems that are drained ----
@@ -87,7 +87,7 @@ cat >"$folder/drain" <<'END'
 systems: {schema: wafer.system.list/v1, total: 1, items: [{name: s1, state: UP, drained: true, drain_reason: "NaN suspect", job: 7}]}
 END
 run drain system drain s1 --reason "NaN suspect"
-exits 0 && echo "system s1: drained: NaN suspect; job 7 runs there to its end" | out_is &&
+exits 0 && echo "system s1: drained: NaN suspect; job 7 continues until it ends" | out_is &&
     asked "drained: true" && asked "NaN suspect"
 ok "system drain says what goes on there"
 
@@ -121,7 +121,7 @@ reservation night
   windows     2026-01-16 01:00:00Z to 2026-01-16 03:00:00Z
               2026-01-17 01:00:00Z to 2026-01-17 03:00:00Z
   reason      checks
-  runs there  into its next window: 7, 9
+  conflicts   running jobs that overlap the next window: 7, 9
 END
 ok "resv show has all windows that are known, and who runs into the next"
 
@@ -133,15 +133,15 @@ run reserve resv new m --start 2026-01-19T13:00 --zone UTC --for 90m --every wee
     --systems s1 --hosts h1,h2 --users root --reason why --force
 exits 0 && out_is <<'END' && asked 'every: weekly' && asked 'zone: UTC' && asked 'force: true' && asked h2 && asked 2026-03-01
 reservation m: s1, weekly Mon Thu from 2026-01-19T13:00 UTC for 1h30m (1 system)
-job 7 runs there and goes on to its end
+job 7 overlaps the reservation and continues until it ends
 END
 ok "resv new sends when, where and for whom, and tells who still runs there"
 
 alone resv new m --for 1h
 exits 64 && err_has "--start TIME and --for DUR" && alone resv new m --start 2026-01-19T13:00 --for 1h --on mon,someday
-exits 64 && err_has "--on: 'someday' is none of mon, tue, wed" && : >"$folder/empty" &&
+exits 64 && err_has "--on: 'someday' is not one of mon, tue, wed" && : >"$folder/empty" &&
     run empty resv new m --start x --for 1h --users nobody-of-that-name
-exits 64 && err_has "there is no user 'nobody-of-that-name'"
+exits 64 && err_has "unknown user 'nobody-of-that-name'"
 ok "what a reservation is to be is checked before it is sent"
 
 cat >"$folder/unreserve" <<'END'
@@ -167,7 +167,7 @@ END
 run report report 7
 exits 0 && out_has "# job 7 gpt: SUCCEEDED" && out_has "- step 3000 of 3000, 200 steps lost" &&
     out_has "| execute | 00:25:00 |" && out_has "| all | 01:00:00 |" &&
-    out_has "| lost: of execute, done again | n/a |" && out_has "| 1 | s1 s2 | 0 to 1200 | 200 |" &&
+    out_has "| lost (repeated part of execute) | n/a |" && out_has "| 1 | s1 s2 | 0 to 1200 | 200 |" &&
     grep -q "^| 1 .*00:00:05 | n/a | n/a | n/a | n/a | n/a | 00:28:55 | 00:30:00 | n/a | n/a | SYSTEM_LOST |$" "$folder/out"
 ok "report says n/a for what is not known"
 
@@ -231,7 +231,7 @@ ok "whoami shows what the controller says"
 cat >"$folder/explain" <<'END'
 --- explain
 explanation:
-  job: {id: 7, name: gpt, state: PENDING, pool: wafer, systems: {requested: 2, min: 1}, reason: {code: Resources, since: "2026-01-15T09:00:00Z", detail: "needs 2 systems of one host, 1 free", blockers: [{kind: job, id: 3}], est_start: "2026-01-15T17:40:00Z", est_basis: "time limits; may be earlier"}}
+  job: {id: 7, name: gpt, state: PENDING, pool: wafer, systems: {requested: 2, min: 1}, reason: {code: Resources, since: "2026-01-15T09:00:00Z", detail: "needs 2 systems on one host, 1 free", blockers: [{kind: job, id: 3}], est_start: "2026-01-15T17:40:00Z", est_basis: "based on time limits; may be earlier"}}
   position: 1
   queued: 6
   systems:
@@ -243,24 +243,24 @@ explanation:
     - {reason: Priority, holds: false, text: "priority (position 1 of 6)"}
     - {reason: RetryBackoff, holds: true, text: "retries (1 failure in a row)"}
   advice:
-    - {text: "run on 1 (its min, 1, allows it)", command: "wafer update 7 --set systems.count=1"}
+    - {text: "reduce the system count to 1 (its minimum is 1)", command: "wafer update 7 --set systems.count=1"}
     - {text: "ask an operator about s3"}
 END
 run explain explain 7
 exits 0 && out_is <<'END'
 7 gpt PENDING
-  reason      Resources: needs 2 systems of one host, 1 free
+  reason      Resources: needs 2 systems on one host, 1 free
   since       2026-01-15 09:00:00+00:00
   blocked by  job 3
   systems     needs 2; pool wafer has 4
               1 free (s2)
-              2 busy (s1 by job 3 until 2026-01-15 17:40:00+00:00 at most; s4)
+              2 busy (s1 by job 3 until 2026-01-15 17:40:00+00:00 at the latest; s4)
               1 drained (s3: NaN suspect, since 2026-01-15 08:12:00+00:00)
   also        retries (1 failure in a row)
-  not because priority (position 1 of 6)
+  ruled out   priority (position 1 of 6)
   position    1 of 6
-  start       by 2026-01-15 17:40:00+00:00 (time limits; may be earlier)
-  you can     run on 1 (its min, 1, allows it): wafer update 7 --set systems.count=1
+  start       by 2026-01-15 17:40:00+00:00 (based on time limits; may be earlier)
+  you can     reduce the system count to 1 (its minimum is 1): wafer update 7 --set systems.count=1
               ask an operator about s3
 END
 ok "explain shows the reason, the systems, what is not the cause, and what can be done"
@@ -270,7 +270,7 @@ exits 0 && echo "wafer update 7 --set systems.count=1" | out_is && err_has "ask 
 ok "explain --fix has commands alone on stdout"
 
 run explain explain 7 --start --tz UTC
-exits 0 && echo "by 2026-01-15 17:40:00Z (time limits; may be earlier)" | out_is
+exits 0 && echo "by 2026-01-15 17:40:00Z (based on time limits; may be earlier)" | out_is
 ok "explain --start is one line"
 
 cat >"$folder/ended" <<'END'
@@ -306,7 +306,7 @@ plan  gpt
   job         1 system, queue wafer, priority p2, limit none, class internal
   memory      1649267441664 bytes (1.5 TiB)
   fit         would start now
-  cost        has no bound: the job has no limit
+  cost        unbounded: the job has no time limit
   space       at most 14 checkpoints of 27.0 GiB: 378.0 GiB
 END
 ok "plan tells of memory in bytes, and what checkpoints will take"
@@ -325,13 +325,13 @@ exits 2 && out_is <<'END'
 plan  gpt
   job         1 system, queue gpu, priority p2, limit none, class internal
   resumes     job 7
-  from        checkpoint 7@300, or one that the stop saves
-  lost        at most 120 steps are made again, which took 00:06:12
-  restart     00:01:35 until the first step, as the last time there
-  pool takes  public
-  fit         would wait: its attempt is stopped first
-  cost        has no bound: the job has no limit
-  space       at most 4 checkpoints; their size is known once one was written
+  from        checkpoint 7@300, or a checkpoint saved when the attempt stops
+  lost        at most 120 steps to repeat, which took 00:06:12
+  restart     00:01:35 until the first step, based on the last start in that pool
+  pool allows public
+  fit         would wait: the running attempt must stop first
+  cost        unbounded: the job has no time limit
+  space       at most 4 checkpoints; size unknown until one is written
 END
 ok "fallback --plan tells how long what is lost took"
 

@@ -221,21 +221,21 @@ static const struct {
     { submitted, "the spec of job 4 cannot be read" },
     { no_spec, "job 4 has no spec" },
     { no_queue, "the spec of job 4 cannot be read" },
-    { no_elements, "an array of 0 elements" },
-    { too_many_elements, "an array of 100001 elements" },
-    { submitted_twice, "job 3 is there already" },
+    { no_elements, "invalid array size 0" },
+    { too_many_elements, "invalid array size 100001" },
+    { submitted_twice, "job 3 already exists" },
     { another_spec, "the new spec of job 3 cannot be read" },
-    { an_unknown_job, "job 4 is not there" },
-    { a_move_off_the_chart, "job 3 may not go from PENDING to SUSPENDED" },
-    { an_older_epoch, "job 2: epoch or attempt would fall" },
+    { an_unknown_job, "job 4 does not exist" },
+    { a_move_off_the_chart, "job 3 cannot change from PENDING to SUSPENDED" },
+    { an_older_epoch, "job 2: epoch or attempt would decrease" },
     { running_on_nothing, "job 2: RUNNING with 0 systems" },
     { a_system_of_another, "job 3: system 1 is not free" },
     { an_unknown_system, "job 3: system 99 is not free" },
-    { a_checkpoint_of_another, "checkpoint 1 is of another job" },
-    { a_checkpoint_that_is_gone, "checkpoint 0 is gone" },
+    { a_checkpoint_of_another, "checkpoint 1 belongs to another job" },
+    { a_checkpoint_that_is_gone, "checkpoint 0 no longer exists" },
     { a_notification_of_another_record, "is queued by record" },
-    { an_unknown_host, "system s1 is of an unknown host" },
-    { a_window_that_ends_before_it_begins, "windows of reservation m are no rising times" },
+    { an_unknown_host, "system s1 belongs to an unknown host" },
+    { a_window_that_ends_before_it_begins, "the windows of reservation m are not in ascending order" },
 };
 
 START_TEST(a_record_that_cannot_be_is_refused_and_changes_nothing)
@@ -306,7 +306,7 @@ START_TEST(there_is_room_for_so_many_reservations)
         snprintf(name, sizeof(name), "m%d", i);
         r = core_apply(scenario->shadow, &draft.record, &diag);
     }
-    ck_assert_str_eq(diag.text, "reservation m64 is one too many"); /* m is there as well */
+    ck_assert_str_eq(diag.text, "reservation m64 exceeds the maximum number of reservations"); /* m is there as well */
 }
 END_TEST
 
@@ -420,15 +420,15 @@ START_TEST(a_copy_that_cannot_be_is_refused)
     copy_is_refused(as_it_is, NULL);
     copy_is_refused(of_a_later_version, "snapshot format 2; this version reads 1");
     copy_is_refused(without_a_hash, "the snapshot has no state hash");
-    copy_is_refused(with_a_job_that_names_no_spec, "job 2 names no spec");
+    copy_is_refused(with_a_job_that_names_no_spec, "job 2 has no spec");
     copy_is_refused(without_the_specs, "the spec of job 2 is missing");
-    copy_is_refused(with_each_job_twice, "job 2 is there twice");
-    copy_is_refused(with_each_checkpoint_twice, "checkpoint 1 has no job, or is there twice");
-    copy_is_refused(with_each_notification_twice, "is there twice");
+    copy_is_refused(with_each_job_twice, "job 2 appears twice");
+    copy_is_refused(with_each_checkpoint_twice, "checkpoint 1 has no job, or appears twice");
+    copy_is_refused(with_each_notification_twice, "appears twice");
     copy_is_refused(without_the_systems, "job 2 holds an unknown system");
-    copy_is_refused(without_the_hosts, "system s1 is of an unknown host");
-    copy_is_refused(with_a_window_without_length, "windows of reservation m are no rising times");
-    copy_is_refused(without_the_notification, "does not have the state hash that it names");
+    copy_is_refused(without_the_hosts, "system s1 belongs to an unknown host");
+    copy_is_refused(with_a_window_without_length, "the windows of reservation m are not in ascending order");
+    copy_is_refused(without_the_notification, "does not match its state hash");
 }
 END_TEST
 

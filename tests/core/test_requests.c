@@ -227,7 +227,7 @@ START_TEST(a_refusal_keeps_only_the_beginning_of_a_long_text)
     ck_assert_uint_le(strlen(told), LIMIT_STRING_BYTES);
     ck_assert_uint_eq(records.count, 1);
     const char *kept = records.items[0]->text;
-    ck_assert_int_eq(strncmp(kept, "queue: there is no queue '", 26), 0);
+    ck_assert_int_eq(strncmp(kept, "queue: unknown queue '", 22), 0);
     ck_assert_uint_le(strlen(kept), 256);
     ck_assert_uint_eq(utf8_valid_length(kept, strlen(kept)), strlen(kept));
     ck_assert_str_eq(kept + strlen(kept) - 6, "\xe2\x82\xac...");
@@ -643,7 +643,7 @@ START_TEST(every_oversized_reason_and_key_is_rejected)
                 text_format("%*s", LIMIT_STRING_BYTES + 1, "");
             const Wafer__Response *answer = ask(OPERATOR, &message);
             ck_assert_msg(answer->body_case == WAFER__RESPONSE__BODY_ERROR &&
-                              strstr(answer->error->message, "a reason or key of"),
+                              strstr(answer->error->message, "the reason or key has"),
                           "%s.%s is not limited", body->descriptor->short_name, name);
             tried++;
         }

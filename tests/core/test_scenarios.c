@@ -277,9 +277,9 @@ static void check_limit(unsigned limit, const char *before, const char *after, c
 START_TEST(a_site_has_so_many_reservations_and_quotas_by_hand)
 {
     check_limit(LIMIT_RESERVATIONS, "reserve name=m", "from=2h for=1h force=1",
-                "the most that a site may have");
+                "reservations is reached");
     check_limit(LIMIT_QUOTAS_BY_HAND, "ask quota_set rule.uid=", "rule.systems=1",
-                "quotas are set by hand already");
+                "quota overrides is reached");
 }
 END_TEST
 

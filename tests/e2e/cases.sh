@@ -71,7 +71,7 @@ took=$(stopped_for "$id") && echo "# its stop took $took s" && [ "$took" -ge 600
 ok 'and killed after these, not before, and not long after'
 run 0 system heal s1 && id=$(submit "$folder/unsaved.yaml") && within 20 has_reached "$id" 10 &&
     run 0 system fault "$(on "$id")" store-slow=14 && run 0 cancel --grace 10m "$id" && run 3 wait --timeout "$patience" "$id" &&
-    took=$(stopped_for "$id") && echo "# its stop took $took s" && [ "$took" -ge 100 ] && ! has_event "$id" 'the grace is over'
+    took=$(stopped_for "$id") && echo "# its stop took $took s" && [ "$took" -ge 100 ] && ! has_event "$id" 'the grace period expired'
 ok 'one that needs two minutes of them to save is not killed'
 saved() { is "$id" .checkpoint.verified true && same "$(field "$id" .checkpoint.last_good_step)" "$(field "$id" .result.final_step)"; }
 within 20 saved

@@ -61,7 +61,7 @@ while [ "$free" -lt 2 ]; do
 done
 soft=$(prlimit --pid "$daemon" --nofile --output SOFT --noheadings)
 prlimit --pid "$daemon" --nofile="$limit:"
-run 75 ckpt verify 1@2700 && err_has 'neither good nor bad'
+run 75 ckpt verify 1@2700 && err_has 'its state is unchanged'
 ok 'one that cannot be read for now is not called damaged'
 prlimit --pid "$daemon" --nofile="$soft:"
 run 0 ckpt verify 1@2700 && same "$(state_of 1@2700)" VERIFIED
@@ -69,7 +69,7 @@ ok 'and is found good when it can be read again'
 
 # What a resume would do, before it does it.
 run 0 resume --plan 1 --from 2100 && out_has 'resumes     job 1, as a new job' && out_has 'from        checkpoint 1@2100' &&
-    out_has 'lost        900 steps are made again' && out_has 'pool takes' && out_has 'would start now'
+    out_has 'lost        900 steps to repeat' && out_has 'pool allows' && out_has 'would start now'
 ok 'resume --plan says from where, and what is lost'
 run 2 resume --plan 1 --from 2100 --systems 100 && run 65 resume --plan 1 --from 2101 &&
     run 0 -o json resume --plan 1 --from 2400 --pool gpu &&
@@ -126,7 +126,7 @@ ok 'a job is cancelled half-way'
 set -- $(steps_of "$half" | awk '{ print $NF, $(NF - 1), $(NF - 2) }')
 newest=$1 before=$2 oldest=$3
 flip "$half" "$newest"
-run 74 ckpt export "$half@$newest" "$folder/none" && err_has 'shard 1 is not what was stored' && [ ! -e "$folder/none" ]
+run 74 ckpt export "$half@$newest" "$folder/none" && err_has 'shard 1 is damaged' && [ ! -e "$folder/none" ]
 ok 'what is damaged is not exported'
 run 1 ckpt verify "$half@$newest" && same "$(state_of "$half@$newest")" CORRUPT
 ok 'one flipped bit makes verify end with 1, and the checkpoint CORRUPT'
@@ -141,12 +141,12 @@ within 10 has_event "$rest" "from step $oldest\$" && within 10 has_verified "$re
 ok 'and the run goes on from the one before it'
 flip "$half" "$oldest"
 named=$(wafer resume -q "$half" --from "$oldest") && run 1 wait "$named" && is "$named" .cause CHECKPOINT_UNREADABLE &&
-    field "$named" .detail | grep -q 'nothing else'
+    field "$named" .detail | grep -q 'no other checkpoint'
 ok 'who names one that is damaged gets no other instead'
 
 # A live job falls back by itself, also when nobody had noticed the damage.
 live=$(submit --name live "$folder/plain.yaml" --set workload.steps=3000000) # none of this races with its end
-within 20 runs_with "$live" 1 && run 2 resume --plan "$live" && out_has 'its attempt is stopped first' &&
+within 20 runs_with "$live" 1 && run 2 resume --plan "$live" && out_has 'the running attempt must stop first' &&
     is "$live" .attempt 1
 ok 'a job that runs would be stopped for a resume, and is not for a plan'
 catch runs_with "$live" 2 && within 5 is_settled "$live"

@@ -37,6 +37,6 @@ site_begin && cancel_550 1 && within 60 got 200 550 && within 60 got 410 550 && 
 ok 'the healthy webhook receives all 1,100 notifications'
 within 60 got 410 1100 && has_event 1 'NOTIFY_DROPPED.*h410: given up after 1 try'
 ok 'status 410 is not retried'
-within 60 got 429 1000 && has_event 1 'h429: HTTP status 429; next try in 1200' && has_event 1100 'h429: not sent'
+within 60 got 429 1000 && has_event 1 'h429: HTTP status 429; retrying in 1200' && has_event 1100 'h429: not sent'
 ok 'Retry-After is honoured, and only that backlog fills up'
 finish

@@ -16,7 +16,7 @@ told=$(submit --set 'workload.input={skip: [{first: 1901, count: 150}]}' "$folde
     same "$(digest "$spiked")" "$(digest "$told")"
 ok 'with the digest of a run that was told to leave out the same batches'
 run 0 show "$spiked" && out_has 'lineage     0 --> 2,051, DIVERGED at step 2,001' &&
-    out_has 'without batches 1,901 to 2,050' && [ "$(field "$spiked" '.rollbacks[0].to_step')" -le 1901 ]
+    out_has 'skipped batches 1,901 to 2,050' && [ "$(field "$spiked" '.rollbacks[0].to_step')" -le 1901 ]
 ok 'show draws its lineage'
 
 healed=$(submit --set 'workload.input={bad: [{batch: 2000, effect: spike, steps: 30}]}' "$folder/plain.yaml") &&
@@ -26,7 +26,7 @@ ok 'a spike that heals by itself is left alone'
 
 # B22, https://github.com/Lightning-AI/pytorch-lightning/issues/1008: a second one at the same step is the end.
 nan=$(submit --set 'workload.input={bad: [{batch: 2000, effect: nan}]}' "$folder/plain.yaml") && run 1 wait "$nan" &&
-    is "$nan" .cause NAN_LOSS && is "$nan" .attempt 2 && run 0 show "$nan" && out_has 'it is the data or the code' &&
+    is "$nan" .cause NAN_LOSS && is "$nan" .attempt 2 && run 0 show "$nan" && out_has 'check the data and the code' &&
     run 0 ckpt ls "$nan" && ! out_has 2001
 ok 'no loss twice at one step: the data, and the job has failed; nothing of it was saved'
 
@@ -45,7 +45,7 @@ struck() { # struck KIND JOB: at one of its systems
 }
 job "$folder/long.yaml" 40000
 sick=$(submit "$folder/long.yaml") && catch is_under_way "$sick" 700 && struck nan "$sick" && go_on && run 0 wait --timeout "$patience" "$sick" &&
-    is "$sick" '.rollbacks[0].cause' NAN_LOSS && has_event "$sick" 'JOB_CLEARED.*no loss at step' && whole=$(submit "$folder/long.yaml") &&
+    is "$sick" '.rollbacks[0].cause' NAN_LOSS && has_event "$sick" 'JOB_CLEARED.*NaN loss at step' && whole=$(submit "$folder/long.yaml") &&
     run 0 wait "$whole" && same "$(digest "$sick")" "$(digest "$whole")"
 ok 'no loss once: it was the system'
 odd=$(submit --set systems.count=3 "$folder/long.yaml") && catch is_under_way "$odd" 700 && struck outlier "$odd" && go_on &&

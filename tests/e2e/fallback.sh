@@ -15,11 +15,11 @@ plans_an_earlier() {
     earlier=$(wafer -o json ckpt ls "$undisturbed" | jq '[.items[] | select(.state == "VERIFIED") | .step] | sort | .[-2]')
     wafer resume --plan --from "$earlier" "$undisturbed" >"$folder/out"
 }
-within 10 plans_an_earlier && out_has 'steps are made again, which took 0' && out_has 'until the first step'
+within 10 plans_an_earlier && out_has 'steps to repeat, which took 0' && out_has 'until the first step'
 ok 'resume --plan of a job that has ended says how long its steps took'
 
 moved=$(submit --set 'fallback={pool: gpu}' "$folder/plain.yaml") && catch is_under_way "$moved" 700 &&
-    run 2 fallback --plan "$moved" && out_has 'steps are made again, which took 0' && out_has 'its attempt is stopped first' &&
+    run 2 fallback --plan "$moved" && out_has 'steps to repeat, which took 0' && out_has 'the running attempt must stop first' &&
     out_has 'queue gpu' && is "$moved" .pool wafer
 ok 'fallback --plan says what is lost, and moves nothing'
 run 0 fallback "$moved" --reason 'wafer is needed' && go_on && catch runs_in "$moved" gpu && kill_daemon && begin fallback &&

@@ -22,16 +22,16 @@ second=$(submit --set systems.memory=20T "$folder/long.yaml") && within 20 runs 
     same "$(wafer -o json system show s1 | jq .item.group.memory_used_bytes)" 21990232555520 &&
     same "$(field "$second" '.systems.allocated[0]')" s5
 ok 'who finds no MemoryX in one group goes to another'
-run 2 plan --set systems.memory=5T "$folder/long.yaml" && out_has 'now there is at most 4T' &&
+run 2 plan --set systems.memory=5T "$folder/long.yaml" && out_has 'currently available: 4T' &&
     run 0 plan --set systems.memory=1T "$folder/long.yaml"
 ok 'a plan tells whether there is enough'
 waits=$(submit --set systems.memory=5T "$folder/long.yaml") && run 0 explain "$waits" &&
-    out_has 'needs 5T of MemoryX; now there is at most 4T' && is "$waits" .reason.code Resources &&
-    run 0 explain --system s6 "$waits" && out_has '5242880 MiB of MemoryX, and group h1.2 has 4194304 MiB left'
+    out_has 'needs 5T of MemoryX; currently available: 4T' && is "$waits" .reason.code Resources &&
+    run 0 explain --system s6 "$waits" && out_has '5242880 MiB of MemoryX per system, and group h1.2 has 4194304 MiB left'
 ok 'or waits, and is told what is short'
 run 0 update "$waits" --set systems.memory=4T && within 20 runs "$waits"
 ok 'with less it starts'
 never=$(submit --systems 5 --set systems.one_group=true "$folder/long.yaml") && is "$never" .reason.code NeverFits &&
-    run 0 explain "$never" && out_has 'needs 5 systems of one group' && out_has 'systems.one_group=false'
+    run 0 explain "$never" && out_has 'needs 5 systems in one group' && out_has 'systems.one_group=false'
 ok 'a gang that no group has room for is told so, and what to do'
 finish

@@ -4,7 +4,7 @@
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/e2e/lib.sh"
 published=$top_srcdir/examples/cerebras-gpt-111m.yaml
 
-speed=1000 # its time limit of four hours is far, also where a machine stands still for a moment
+speed=1000 # time limit reached of four hours is far, also where a machine stands still for a moment
 begin main
 ok 'the controller is ready, with its six systems'
 

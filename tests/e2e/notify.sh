@@ -100,7 +100,7 @@ ok 'and an event that there is not, with the nearest'
 
 # A receiver that answers with an error, and a controller that is killed before the next try.
 job "$folder/b.yaml" && printf 'project: nlp\nnotify: [{on: [CANCELLED], to: project}]\n' >>"$folder/b.yaml"
-id=$(submit --hold "$folder/b.yaml") && run 0 cancel "$id" && within 5 say_event "$id" 'NOTIFY_FAILED.*HTTP status 500; next try'
+id=$(submit --hold "$folder/b.yaml") && run 0 cancel "$id" && within 5 say_event "$id" 'NOTIFY_FAILED.*HTTP status 500; retrying'
 ok 'what a webhook refuses is an event that people can see'
 kill_daemon
 begin_site && within 5 has_got /fail/1/nlp 2 && within 5 say_event "$id" NOTIFY_DELIVERED
@@ -141,7 +141,7 @@ ok 'a reload takes other webhooks'
 id=$(submit --hold "$folder/a.yaml") && run 0 cancel "$id" && within 5 has_got /ok/moved 1 && within 5 has_got /ok/late 1 &&
     header "$(got /ok/moved)" webhook-signature | grep -q '^v1,.\{44\}$'
 ok 'one has another address, and one is new'
-run 65 submit --set 'notify=[{on: [FAILED], to: all}]' "$folder/a.yaml" && err_has "there is no webhook 'all'"
+run 65 submit --set 'notify=[{on: [FAILED], to: all}]' "$folder/a.yaml" && err_has "unknown webhook 'all'"
 ok 'and one is gone'
 sed -i "s,secret: $folder/secret,secret: ops-hook," "$site"
 kill -HUP "$daemon" && within 5 grep -q "credential 'ops-hook'" "$folder/$logs.log" &&

@@ -47,7 +47,7 @@ array=$(submit --name sweep --array 1-3 --hold "$folder/short.yaml") && run 0 ca
     within 20 shows_first # once no checkpoint of another is open
 ok 'an array is meant as a whole by its id and by its name, also once its first element has ended'
 run 77 submit --after "afterany:$again,afterok:9999" "$folder/short.yaml" && err_has 'after[1]: no job 9999 that' &&
-    run 65 submit --after "afterok:${array}_9" "$folder/short.yaml" && err_has "job $array has no element 9" &&
+    run 65 submit --after "afterok:${array}_9" "$folder/short.yaml" && err_has "job $array has no array task 9" &&
     run 64 submit --after 7 "$folder/short.yaml" && run 65 submit --after soon:7 "$folder/short.yaml" &&
     err_has 'after[0]'
 ok 'jobs that are not there and kinds that do not exist are refused'
@@ -64,10 +64,10 @@ ok 'or at once, when it is told so'
 stopped=$(submit --deadline "$(later 18000)" --set limit=null "$folder/long.yaml") && run 4 wait "$stopped" &&
     is "$stopped" .cause DEADLINE && [ "$(field "$stopped" .checkpoint.last_good_step)" -gt 0 ]
 ok 'a deadline stops a job, with a checkpoint'
-run 65 submit --deadline "$(later 18000)" --limit 6h "$folder/short.yaml" && err_has 'does not fit before it'
+run 65 submit --deadline "$(later 18000)" --limit 6h "$folder/short.yaml" && err_has 'less than the time limit'
 ok 'a limit that does not fit is refused'
 run 0 queue stop wafer && missed=$(submit --deadline "$(later 18000)" --limit 30m "$folder/short.yaml") &&
-    run 4 wait "$missed" && run 0 queue start wafer && run 0 show "$missed" && out_has 'no longer be over'
+    run 4 wait "$missed" && run 0 queue start wafer && run 0 show "$missed" && out_has 'no longer finish'
 ok 'who can no longer make it is over'
 
 # ---- what would become of a job ----

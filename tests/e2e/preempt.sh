@@ -42,7 +42,7 @@ ok 'by a reload they do'
 kill -9 "$daemon" && wait "$daemon" 2>/dev/null
 site_begin
 ok 'the controller is killed while the other is being stopped'
-run 0 wait "$urgent" && run 0 events "$low" && out_has "for job $urgent, which is more urgent" &&
+run 0 wait "$urgent" && run 0 events "$low" && out_has "for job $urgent, which has a higher priority" &&
     same "$(field "$middle" .attempt)" 1
 ok 'the urgent job runs to its end; who was less urgent than it, and not enough so, is left alone'
 within 20 runs "$low" && run 0 show "$low" --attempts && out_has PREEMPTED &&

@@ -42,15 +42,15 @@ job "$folder/job.yaml" 3000000 && sed -i /^limit:/d "$folder/job.yaml"
 first=$(submit --set project=nlp "$folder/job.yaml") && within 20 runs "$first" && same "$(field "$first" .limit_s)" 32400
 ok 'a job without a limit has that of its project'
 second=$(submit --set project=nlp "$folder/job.yaml") && reason_is "$second" QuotaProject &&
-    run 0 explain "$second" && out_has '1 of 1 systems of project nlp are used; it needs 1' &&
+    run 0 explain "$second" && out_has '1 of 1 systems allowed for project nlp are in use; the job needs 1' &&
     out_like "blocked by *job $first" && out_has 'wafer quota show project:nlp' && field "$second" .reason.est_start | grep -q T
 ok 'the next of the project waits, and is told why'
 third=$(submit --systems 2 "$folder/job.yaml") && within 20 runs "$third"
 ok 'and blocks nobody'
 fourth=$(submit "$folder/job.yaml") && reason_is "$fourth" QuotaUser && run 0 explain "$fourth" &&
-    out_has '3 of 3 systems of its user are used'
+    out_has '3 of 3 systems allowed for its user are in use'
 ok 'a user has so many systems, and no more'
-run 75 submit "$folder/job.yaml" && err_has '2 jobs that wait, and may have 2'
+run 75 submit "$folder/job.yaml" && err_has '2 pending jobs; the maximum is 2'
 ok 'more than may wait is refused for now'
 run 65 submit --set project=nlp --limit 11h "$folder/job.yaml" && err_has 'project nlp may have at most 10h' &&
     run 65 submit --array 0-9 "$folder/job.yaml" && run 65 update "$second" --set limit=20h
@@ -64,8 +64,8 @@ takes_its_names() {
     while read -r party; do same "$(wafer quota show "$party" -o name)" "$party" || return; done <"$folder/names"
 }
 run 0 quota show wafer && out_like 'queue *wafer' && run 0 quota show queue:wafer && out_like 'queue *wafer' &&
-    run 2 quota show project:wafer && err_has "'wafer' is no project with jobs or limits" &&
-    run 2 quota show nlpp && err_has "'nlpp' is no user or queue here" && run 2 quota show queue:gpu &&
+    run 2 quota show project:wafer && err_has "'wafer' is not a project that has jobs or its own limits" &&
+    run 2 quota show nlpp && err_has "'nlpp' is not a user, a queue or" && run 2 quota show queue:gpu &&
     run 2 quota show user:nobody-of-this-name && run 64 quota show users:root && takes_its_names
 ok 'who is named as it names them is shown, and a name that nobody has is told'
 run 0 whoami && out_has '3 systems' && run 0 queue show wafer && out_has 'at most 4 elements'
@@ -94,19 +94,19 @@ budget() { # budget SERIAL HARD
     kill -HUP "$daemon"
 }
 budget 4 1000.00 && within 20 all_free
-first=$(submit --set project=vision --systems 4 "$folder/job.yaml") && within 20 tells 'warning from 10.00'
+first=$(submit --set project=vision --systems 4 "$folder/job.yaml") && within 20 tells 'warning threshold of 10.00'
 ok 'a soft budget is told of'
 second=$((first + 1))
-run 0 submit --set project=vision "$folder/job.yaml" && err_has 'of 1000.00 EUR are spent in 400 days' &&
+run 0 submit --set project=vision "$folder/job.yaml" && err_has 'of 1000.00 EUR spent in 400 days' &&
     reason_is "$second" Resources
 ok 'also to whom hands in a job, which may start nevertheless'
 budget 5 20.00 && within 20 is "$second" .reason.code BudgetSpent && within 20 is "$first" .reason.code BudgetSpent &&
-    within 20 tells 'of 20.00 EUR are spent'
+    within 20 tells 'of 20.00 EUR spent'
 ok 'a hard budget blocks pending jobs and stops running ones'
 kill -9 "$daemon" && wait "$daemon" 2>/dev/null
 site_begin
 run 0 cancel --yes --now "$first" && within 20 all_free && run 0 explain "$second" && out_has 'BudgetSpent' &&
-    same "$(wafer events | grep -c 'QUOTA_CHANGED.*of 20.00 EUR are spent')" 1
+    same "$(wafer events | grep -c 'QUOTA_CHANGED.*of 20.00 EUR spent')" 1
 ok 'over a restart as well, and that is told once'
 run 2 plan --set project=vision --limit 2h "$folder/job.yaml" && out_like 'would wait: BudgetSpent' &&
     out_like 'quota  *user .*: .* -> .* of 100000 system-hours in 30d' && out_like 'project vision: .* of 20.00 EUR in 400d' &&
@@ -141,12 +141,12 @@ ok 'and four new ones fit'
 
 most() { wafer -o json quota show "$me" | jq -c '.items[0] | [.systems_max, .by_hand]'; }
 most_is() { [ "$(most)" = "$1" ]; }
-run 0 quota set "user:$me" --set systems=3 --set pending=7 --reason 'a course' && out_has 'by hand' && most_is '[3,true]' &&
-    same "$(used)" 4 && run 0 events && out_has "user $me: by hand, systems 3, pending 7: a course"
+run 0 quota set "user:$me" --set systems=3 --set pending=7 --reason 'a course' && out_has 'overridden' && most_is '[3,true]' &&
+    same "$(used)" 4 && run 0 events && out_has "user $me: overridden manually, systems 3, pending 7: a course"
 ok 'a quota that an operator changes holds at once, takes nothing away, and is on record'
 rules 7 'every: user, systems: 4' && kill_daemon && site_begin && most_is '[3,true]'
 ok 'also after a kill, with the same file'
-rules 9 'every: user, systems: 4' && kill -HUP "$daemon" && within 10 most_is '[4,false]' && wafer events | grep -q 'no more by hand'
+rules 9 'every: user, systems: 4' && kill -HUP "$daemon" && within 10 most_is '[4,false]' && wafer events | grep -q 'override cleared'
 ok 'until the file has another serial'
 run 0 queue set wafer --set max_limit=2h && run 65 submit --limit 3h "$folder/job.yaml" && err_has 'queue wafer may have at most 2h' &&
     run 0 queue set wafer --reset && run 0 submit -q --limit 3h "$folder/job.yaml"

@@ -35,12 +35,12 @@ ok 'a job that would run into it waits'
 kill_daemon
 # First it waits for the host, which comes back by itself.
 begin dev && within 20 is "$waits" .reason.code ReservationConflict &&
-    run 0 explain "$waits" && out_has 'reservation night begins at' && out_has 'a limit of at most'
+    run 0 explain "$waits" && out_has 'reservation night begins at' && out_has 'a time limit of at most'
 ok 'also when the controller was killed, and is told why'
 advice=$(wafer explain "$waits" --fix | grep 'limit=') && set -- $advice && shift && run 0 "$@" && within 10 runs "$waits"
 ok 'the limit that it is told lets it start'
 run 2 resv new now --start "$(later 1800)" --for 1h --pool wafer && err_has 'use --force' &&
-    run 0 resv new now --start "$(later 1800)" --for 1h --pool wafer --force && out_has "job $waits runs there"
+    run 0 resv new now --start "$(later 1800)" --for 1h --pool wafer --force && out_has "job $waits overlaps the reservation"
 ok 'a reservation where a job runs takes force'
 run 0 resv rm now && run 0 cancel --yes "$waits" && run 3 wait "$waits"
 ok 'it can be removed'

@@ -88,7 +88,7 @@ for verb in show logs events 'ckpt ls' 'ckpt prune' explain report cancel hold r
         as $carl 77 $verb 999999 && sed "s/999999/$job/g" "$folder/err" | cmp -s - "$folder/theirs"
     ok "$verb: denied and unknown are one answer, 77"
 done
-as $carl 77 diff "$job" "$job" && err_has "no job $job that you may act on"
+as $carl 77 diff "$job" "$job" && err_has "job $job does not exist, or you lack permission"
 ok 'diff: the same'
 same "$(refusals)" $((before + count + 1))
 ok 'and each left a record'
@@ -124,11 +124,11 @@ as $auditor 77 show --spec "$job" && err_has 'content' && [ ! -s "$folder/out" ]
 ok 'what the job is made of is content'
 as $operator 77 logs "$job" && as $operator 0 requeue "$shared"
 ok 'an operator acts on all, without content'
-as $operator 64 cancel "$shared" && err_has "job $shared is somebody else's: --yes" && [ "$(field "$shared" .state)" != CANCELLED ]
+as $operator 64 cancel "$shared" && err_has "job $shared belongs to another user: --yes" && [ "$(field "$shared" .state)" != CANCELLED ]
 ok 'and is asked whether he means the job of somebody else'
 as $operator 77 submit "$folder/job.yaml"
 ok 'and submits nothing'
-as $anna 65 submit --set priority=p0 "$folder/job.yaml" && err_has 'p0 is for operators'
+as $anna 65 submit --set priority=p0 "$folder/job.yaml" && err_has 'p0 is reserved for operators'
 ok 'p0 is a right of its own'
 
 # One of several roles.
@@ -153,7 +153,7 @@ ok 'and so do those of what was refused'
 # Classes.
 as $anna 77 submit --set data.class=confidential "$folder/job.yaml" && err_has 'data.class' && err_has 'clearance'
 ok 'data above the clearance: 77, and why'
-run 65 submit --set data.class=restricted "$folder/job.yaml" && err_has 'may not go to pool wafer'
+run 65 submit --set data.class=restricted "$folder/job.yaml" && err_has 'is not allowed in pool wafer'
 ok 'data that a pool does not take: 65, with what it takes'
 run 65 submit --set data.class=confidential --set queue=gpu "$folder/job.yaml" && err_has 'pool gpu'
 ok 'a pool without a word takes public and internal'
@@ -214,7 +214,7 @@ gone=$(wafer submit -q --hold --queue gpu "$folder/job.yaml")
 sed -i 's/, {name: gpu, [^}]*}//' "$folder/site.yaml"
 kill -9 "$daemon"
 wait "$daemon" 2>/dev/null
-site_begin && run 2 resume "$gone" --plan && err_has 'no longer has its pool' && run 0 ls --queue gpu && out_has HeldUser && run 0 resume "$gone" --pool wafer
+site_begin && run 2 resume "$gone" --plan && err_has 'pool no longer exists' && run 0 ls --queue gpu && out_has HeldUser && run 0 resume "$gone" --pool wafer
 ok 'a job whose pool the site has given up waits for another'
 wafer -o json events | jq -e '[.items[] | select(.kind == "SETTINGS_CHANGED")][-1].text | test("^started with site .*roles.yaml serial 2 ")' >/dev/null
 ok 'a start with other files left its record'

@@ -52,7 +52,7 @@ ok 'a host that was restarted is back'
 
 job "$folder/long.yaml" 600000
 says() { wafer -o json system show "$1" | jq -r .item.reason | grep -q "$2"; }
-strike long slow=3 && within 10 says "$system" 'a step takes 3 times as long there'
+strike long slow=3 && within 10 says "$system" 'steps take 3 times as long as expected'
 ok 'a slow system is said to be slow'
 within 10 has_event "$id" 'SYSTEM_SLOW' && within 20 runs "$id" &&
     [ "$(field "$id" '.systems.allocated[0]')" != "$system" ]
@@ -65,7 +65,7 @@ says "$system" 'switched off'
 ok 'by switching off its system, which says so'
 run 0 system heal "$system" && within 10 all_free && within 10 says "$system" null
 ok 'until it is healed'
-wafer events --limit 10000 | grep -q "$system: the fault unkillable is injected"
+wafer events --limit 10000 | grep -q "$system: injected fault unkillable"
 ok 'what was done is on record'
 stop_all
 
@@ -75,7 +75,7 @@ is_down() { wafer -o json system ls | jq -e '[.items[] | select(.state == "DOWN"
 within 40 is_down
 ok 'with --faults systems fail by themselves'
 run 0 wait --timeout "$patience" "$stormy" &&
-    { has_event "$stormy" 'without batches' || same "$(digest "$stormy")" "$undisturbed_short"; }
+    { has_event "$stormy" 'skipped batches' || same "$(digest "$stormy")" "$undisturbed_short"; }
 ok 'and a job ends with the undisturbed result, unless it had to leave out batches, which is on record'
 stop_all
 

@@ -31,7 +31,7 @@ within 20 fails
 ok 'systems of a pool with faults of its own fail by themselves'
 job "$folder/long.yaml" 100000000
 wide=$(submit --systems 3 "$folder/long.yaml") && within 20 has_reached "$wide" 700 && same "$(on "$wide")" 's1 s2 s3' &&
-    late=$(submit "$folder/long.yaml") && is "$late" .state PENDING && run 0 explain "$late" && out_has 'a spare, for jobs that were interrupted'
+    late=$(submit "$folder/long.yaml") && is "$late" .state PENDING && run 0 explain "$late" && out_has 'a spare, reserved for interrupted jobs'
 ok 'a job has the other three; who comes later waits, though the spare is idle'
 again() { is "$wide" .attempt 2 && runs "$wide"; }
 run 0 system fault s2 crash && within 20 again && same "$(on "$wide")" 's1 s3 s4' && same "$(field "$late" .state)" PENDING

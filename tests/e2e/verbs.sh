@@ -61,10 +61,10 @@ kill_daemon && begin verbs && run 0 queue ls && out_has upgrade && drained_and_u
 ok 'both survive a kill of the controller'
 run 0 queue start wafer && run 0 system undrain s1 && run 0 wait "$waits"
 ok 'and end when somebody says so'
-run 2 queue stop nowhere && run 2 system drain nowhere && run 2 ls --queue nowhere && err_has "no queue 'nowhere'" &&
-    run 2 top --queue nowhere && err_has "no queue 'nowhere'" && run 0 top --queue wafer
+run 2 queue stop nowhere && run 2 system drain nowhere && run 2 ls --queue nowhere && err_has "unknown queue 'nowhere'" &&
+    run 2 top --queue nowhere && err_has "unknown queue 'nowhere'" && run 0 top --queue wafer
 ok 'what is not there is said'
-run 0 submit --name vast --systems 99 "$folder/short.yaml" && err_has 'cannot start as it is: needs 99' && run 0 cancel vast
+run 0 submit --name vast --systems 99 "$folder/short.yaml" && err_has 'cannot start as submitted: needs 99' && run 0 cancel vast
 ok 'who asks for more than there is hears so at once'
 
 # ---- report ----
@@ -99,11 +99,11 @@ within 10 is "$waits" .reason.code Resources
 run 0 explain "$waits" && out_has 'Resources: needs 2 systems' && out_has '1 drained (s1: NaN suspect' &&
     out_has 'wafer system undrain s1' && out_has 'position    1 of 1'
 ok 'explain says why a job waits, and what would help'
-run 0 explain "$waits" --system s1 && out_has 'not there   it is drained: NaN suspect' &&
-    out_has 'the job needs 2 systems of one host, and dev has 0 free' &&
-    run 0 explain "$waits" --system s2 && out_has "job $(head -n 1 "$folder/running") has it until" &&
-    run 0 explain "$waits" --system g1 && out_has 'the job is for pool wafer' &&
-    run 0 explain "$(head -n 1 "$folder/running")" --system s2 && out_has 'it runs there' &&
+run 0 explain "$waits" --system s1 && out_has 'obstacles   it is drained: NaN suspect' &&
+    out_has 'the job needs 2 systems on one host, and dev has 0 free' &&
+    run 0 explain "$waits" --system s2 && out_has "job $(head -n 1 "$folder/running") is using it until" &&
+    run 0 explain "$waits" --system g1 && out_has 'the job is in pool wafer' &&
+    run 0 explain "$(head -n 1 "$folder/running")" --system s2 && out_has 'the job is running on this system' &&
     run 0 explain "$held" --system s2 && out_has 'the job has ended' &&
     run 0 explain "$(submit --hold "$folder/long.yaml")" --system s2 && out_has 'the job is held'
 ok 'explain --system says all that keeps a job from one'

@@ -39,7 +39,7 @@ wafer() { "$top_builddir/wafer" "$@"; }
 # "submit", "ckpt ls": the verbs that help lists, one a line
 verbs() {
     wafer help | awk '
-        /^flags of every verb/ { exit }
+        /^global flags/ { exit }
         /^[a-z]+: / { group = $1; sub(":", "", group) }
         /^  [a-z]/ { print $1 == group ? $1 " " $2 : $1 }'
 }
@@ -51,7 +51,7 @@ options() {
 
 # Those that are of this verb alone.
 own_options() { # VERB [VERB]
-    wafer "$@" -h | sed '/^flags of every verb/,$d' | options
+    wafer "$@" -h | sed '/^global flags/,$d' | options
 }
 
 # The page that `man wafer-VERB` shows, of the verb or of its group: links are made by the build.
@@ -108,7 +108,7 @@ result "which has every flag of it" "$(flags_lack)"
 result "wafer(1) names every verb" \
     "$(verbs | sed 's/ .*//' | sort -u | counted 20 | lacks wafer.1 '^\.Cm \(.* \)\?@ ')"
 result "wafer(1) has every flag of all verbs" \
-    "$(wafer ls -h | sed '1,/^flags of every verb/d' | options | counted 12 | lacks wafer.1 '-@\( \|$\)')"
+    "$(wafer ls -h | sed '1,/^global flags/d' | options | counted 12 | lacks wafer.1 '-@\( \|$\)')"
 result "wafer(1) has every exit code" \
     "$(wafer help exit | grep -o -E '\b[0-9]+  ' | tr -d ' ' | counted 17 | lacks wafer.1 '^\.It @$')"
 result "waferd(8) has every option" \

@@ -85,7 +85,7 @@ ok 'to the group wafer'
 as alice "$wafer" system ls >"$folder/out" 2>&1 && is_active waferd.service
 ok 'the first connection starts waferd and is answered'
 as bob "$wafer" system ls >"$folder/out" 2>&1
-same "$?" 77 && grep -q 'may not connect' "$folder/out"
+same "$?" 77 && grep -q 'no permission to connect' "$folder/out"
 ok 'who is not of the group cannot connect'
 same "$(inside stat -c '%U %a' /var/lib/waferd /var/lib/waferd/vault /run/waferd | tr '\n' ' ')" \
     'waferd 700 waferd 700 waferd 755 '

@@ -395,7 +395,7 @@ static const struct call {
     { { "--socket", "s", "--vault", "v", "--platforms", "p" }, 64, "--pool" },
     { { "--frobnicate" }, 64, "'--frobnicate' is no option" },
     { { "--socket" }, 64, "--socket needs a value" },
-    { { "word" }, 64, "'word' is one word too many" },
+    { { "word" }, 64, "unexpected argument 'word'" },
     { { "--pool", "a" }, 64, "NAME=PLATFORM:COUNT[:PREFIX]" },
     { { "--pool", "a=test" }, 64, "NAME=PLATFORM:COUNT[:PREFIX]" },
     { { "--pool", "a=../x:1" }, 64, "platform '../x'" },

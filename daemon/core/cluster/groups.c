@@ -290,9 +290,9 @@ void groups_short(const struct core *core, const struct pool *pool,
 char *group_shortage_text(const struct lane_demand *demand, enum groups_when when,
                           const struct group_shortage *shortage)
 {
-    static const char *const there[] = { [GROUPS_ALL] = "there is at most",
-                                         [GROUPS_HEALTHY] = "with what works there is at most",
-                                         [GROUPS_FREE] = "now there is at most" };
+    static const char *const there[] = { [GROUPS_ALL] = "the maximum is",
+                                         [GROUPS_HEALTHY] = "healthy systems provide at most",
+                                         [GROUPS_FREE] = "currently available:" };
     const char *where = demand->one_group ? " in one group" : "";
     char needed[SIZE_TEXT_SIZE], most[SIZE_TEXT_SIZE] = "0";
 
@@ -307,7 +307,7 @@ char *group_shortage_text(const struct lane_demand *demand, enum groups_when whe
                            (long long)demand->shared[LANE_WORKERS], where, there[when],
                            (long long)shortage->most);
     case SHORT_OF_GROUP:
-        return text_format("needs %u systems of one group; %s %lld", demand->systems, there[when],
+        return text_format("needs %u systems in one group; %s %lld", demand->systems, there[when],
                            (long long)shortage->most);
     case SHORT_TOGETHER: break;
     }

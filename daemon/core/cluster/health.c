@@ -19,7 +19,7 @@ bool system_is_healthy(const struct system *system)
 const char *health_text(const struct system *system)
 {
     return system->state.drained                             ? "drained"
-           : system->state.quarantined                       ? "in quarantine"
+           : system->state.quarantined                       ? "quarantined"
            : system->state.state != WAFER__SYSTEM__STATE__UP ? "down"
                                                              : "waiting for its health check";
 }
@@ -119,7 +119,7 @@ void health_blame(struct core *core, struct system *system, int64_t failed_us, c
     health_fail(core, &next, failed_us, why, &change);
     owned(free) char *text =
         text_format("%s failed%s%s%s", next.name, why ? ": " : "", why ? why : "",
-                    change.reason ? "; it is in quarantine" : "");
+                    change.reason ? "; it is quarantined" : "");
     record(core, &next, WAFER__RECORD__SYSTEM_EVENT__FAILED, text);
     health_change_done(&change);
 }
@@ -127,7 +127,7 @@ void health_blame(struct core *core, struct system *system, int64_t failed_us, c
 void health_doubt(struct core *core, struct system *system, const char *why)
 {
     Wafer__SystemState next = system->state;
-    owned(free) char *text = text_format("%s is to be checked: %s", next.name, why);
+    owned(free) char *text = text_format("%s needs a health check: %s", next.name, why);
 
     if (!system->agent->checks || next.has_unchecked_us)
         return;
@@ -138,7 +138,7 @@ void health_doubt(struct core *core, struct system *system, const char *why)
 void health_distrust(struct core *core, struct system *system, const char *why)
 {
     Wafer__SystemState next = system->state;
-    owned(free) char *text = text_format("%s is in quarantine: %s", next.name, why);
+    owned(free) char *text = text_format("%s is quarantined: %s", next.name, why);
     struct health_change change;
 
     if (next.quarantined)
@@ -369,9 +369,9 @@ void health_checked(struct core *core, struct host *host, const Wafer__SystemChe
         UNSET(&next, unchecked_us);
     else
         quarantine(core, &next, text_format("it failed its health check: %s", detail), &change);
-    owned(free) char *text = message->healthy ? text_format("%s passed its health check", next.name)
-                                              : text_format("%s is in quarantine: %s", next.name,
-                                                            next.quarantine_reason);
+    owned(free) char *text =
+        message->healthy ? text_format("%s passed its health check", next.name)
+                         : text_format("%s is quarantined: %s", next.name, next.quarantine_reason);
     record(core, &next, 0, text);
     health_change_done(&change);
 }

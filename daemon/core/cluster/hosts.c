@@ -62,7 +62,7 @@ static void record_system(struct core *core, Wafer__SystemState *next, int64_t s
         "%s is %s%s%s%s", next->name,
         protobuf_c_enum_descriptor_get_value(&wafer__system__state__descriptor, next->state)->name,
         next->reason ? ": " : "", next->reason ? next->reason : "",
-        next->state == WAFER__SYSTEM__STATE__DOWN && next->quarantined ? "; it is in quarantine"
+        next->state == WAFER__SYSTEM__STATE__DOWN && next->quarantined ? "; it is quarantined"
                                                                        : "");
 
     if (next->state != WAFER__SYSTEM__STATE__LOST)
@@ -138,8 +138,7 @@ static void record_hosted(struct core *core, Wafer__SystemState *next,
     char factor[DECIMAL_TEXT_SIZE];
 
     decimal_format(hosted->slow_permille * INT64_C(1000), factor);
-    owned(free) char *slow =
-        text_format("a step takes %s times as long there as it should", factor);
+    owned(free) char *slow = text_format("steps take %s times as long as expected", factor);
     next->state = hosted->state;
     next->reason = hosted->slow_permille ? slow : hosted->reason;
     next->has_group = hosted->has_group;
@@ -175,7 +174,7 @@ static bool leaves_pool(struct core *core, struct system *system, const Wafer__H
     if (system->job || (strcmp(system->state.pool, hosted->pool) == 0 &&
                         strcmp(system->state.platform, hosted->platform) == 0))
         return false;
-    owned(free) char *why = text_format("its host has it in pool %s now", hosted->pool);
+    owned(free) char *why = text_format("its host moved it to pool %s", hosted->pool);
     system_set(core, system, WAFER__SYSTEM__STATE__DOWN, why);
     return true;
 }
@@ -402,7 +401,7 @@ char *host_silence_text(const struct core *core, const struct host *host)
     if (!host->silent)
         return NULL;
     timestamp_format(host_contact_us(core, host) / SECOND_US * SECOND_US, since);
-    return text_format("no word from host %s since %s", host->state.name, since);
+    return text_format("no heartbeat from host %s since %s", host->state.name, since);
 }
 
 char *host_absence_text(const struct core *core, const struct host *host)
@@ -495,7 +494,7 @@ static void host_heard(struct core *core, struct host *host)
 {
     if (!host->silent)
         return;
-    owned(free) char *text = text_format("host %s is heard of again", host->state.name);
+    owned(free) char *text = text_format("host %s is responding again", host->state.name);
     host_set(core, host, host->link, false);
     tell_silence(core, host, WAFER__RECORD_KIND__HOST_HEARD, text);
     core->pass_wanted = true;
@@ -535,7 +534,7 @@ static void systems_gone(struct core *core, struct host *host, const Wafer__Repo
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
         if (system->listed == core->report_count)
             continue;
-        system_set(core, system, WAFER__SYSTEM__STATE__DOWN, "its host no longer has it");
+        system_set(core, system, WAFER__SYSTEM__STATE__DOWN, "its host no longer reports it");
         any |= !system->is_gone;
         system->is_gone = true;
     }
@@ -571,11 +570,12 @@ static void stalled_there(struct core *core, struct job *job, const Wafer__Runni
     job_progress_change(job)->stalled_us =
         host_told_us(core, told_us, job->state.started_us) - running->stalled_us;
     duration_format(running->stalled_us, span);
-    owned(free) char *text = text_format("no step has ended for %s%s%s", span,
-                                         !running->stalled_by       ? ""
-                                         : job->state.n_systems > 1 ? "; the others wait for "
-                                                                    : " on ",
-                                         running->stalled_by ? running->stalled_by : "");
+    owned(free) char *text =
+        text_format("no step has completed for %s%s%s", span,
+                    !running->stalled_by       ? ""
+                    : job->state.n_systems > 1 ? "; the other systems are waiting for "
+                                               : " on ",
+                    running->stalled_by ? running->stalled_by : "");
     int64_t grace_us = checkpoint_patience_us(job);
     attempt_stop(core, job, WAFER__CAUSE__SYSTEM_HUNG, grace_us <= 0, grace_us, text, NULL);
 }
@@ -633,7 +633,8 @@ static void missing_there(struct core *core, struct host *host, const Wafer__Rep
             job_progress(job)->listed == core->report_count)
             continue;
         if (rebooted)
-            end_job_of(core, system, WAFER__CAUSE__HOST_RESTARTED, "its host came back without it");
+            end_job_of(core, system, WAFER__CAUSE__HOST_RESTARTED,
+                       "the host reconnected without this attempt");
         else if (job->state.state == WAFER__JOB__STATE__STOPPING)
             attempt_send_stop(core, job, host);
         else if (job->state.state == WAFER__JOB__STATE__STARTING ||
@@ -937,8 +938,10 @@ static void host_lose(struct core *core, struct host *host)
     host_set(core, host, 0, false);
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        end_job_of(core, system, WAFER__CAUSE__SYSTEM_LOST, "contact was lost beyond the lease");
-        system_set(core, system, WAFER__SYSTEM__STATE__LOST, "contact was lost beyond the lease");
+        end_job_of(core, system, WAFER__CAUSE__SYSTEM_LOST,
+                   "contact was lost and the lease expired");
+        system_set(core, system, WAFER__SYSTEM__STATE__LOST,
+                   "contact was lost and the lease expired");
     }
     recall_others(core, host);
 }

@@ -498,14 +498,14 @@ static const char *why_unknown(const struct core *core, const struct job *job,
                                Wafer__Job__Reason reason)
 {
     if (is_too_late(job, planned_us(core, job)))
-        return "not before its deadline";
+        return "the job cannot start in time for its deadline";
     if (reason_row(reason)->no_estimate)
         return reason_row(reason)->no_estimate;
     if (!job->entry.chunk && quotas_obstacle(job))
-        return "nobody knows what those before it leave of its quota";
+        return "depends on how much quota earlier jobs use";
     return schedule_supply_known(core, job).healthy < job->entry.systems
-               ? "once enough systems work"
-               : "a job in its way has no limit";
+               ? "when enough systems are healthy"
+               : "a blocking job has no time limit";
 }
 
 /* Only the first has a place that nobody who passes him may take. */
@@ -523,9 +523,10 @@ const char *forecast_basis(const struct core *core, const struct job *job,
     if (start_us == INT64_MAX)
         return why_unknown(core, job, reason);
     if (job->entry.chunk && job->entry.planned_us < INT64_MAX)
-        return "its reservation; may be earlier";
+        return "based on its reservation; may be earlier";
     if (reason_row(reason)->estimate_basis)
         return reason_row(reason)->estimate_basis;
-    return may_be_delayed(job, job_pool(core, job)) ? "time limits; others may pass it"
-                                                    : "time limits; may be earlier";
+    return may_be_delayed(job, job_pool(core, job))
+               ? "based on time limits; other jobs may delay it"
+               : "based on time limits; may be earlier";
 }

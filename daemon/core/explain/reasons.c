@@ -140,7 +140,7 @@ static char *retry_detail(const struct pending *pending, uint64_t *ret_blocker)
     const char *detail = pending->job->state.detail;
     int64_t wait_us = job_not_before_us(pending->core, pending->job) - pending->core->now_us;
 
-    return text_format("%s; next try in %lld s", detail ? detail : "it failed before",
+    return text_format("%s; retrying in %lld s", detail ? detail : "the previous attempt failed",
                        (long long)((wait_us + SECOND_US - 1) / SECOND_US));
 }
 
@@ -194,7 +194,8 @@ static char *array_detail(const struct pending *pending, uint64_t *ret_blocker)
         if (*ret_blocker || ++asked == ELEMENTS_ASKED)
             break;
     }
-    return text_format("its array runs %u at a time", pending->job->spec->terms.array_parallel);
+    return text_format("its array is limited to %u running at a time",
+                       pending->job->spec->terms.array_parallel);
 }
 
 static char *array_line(const struct pending *pending, const Wafer__Explanation *explanation)
@@ -203,7 +204,7 @@ static char *array_line(const struct pending *pending, const Wafer__Explanation 
 
     if (!job->array || !job->spec->terms.array_parallel)
         return NULL;
-    return text_format("array limit (%u of %u run)", job->array->running,
+    return text_format("array limit (%u of %u running)", job->array->running,
                        job->spec->terms.array_parallel);
 }
 
@@ -240,7 +241,7 @@ static char *quota_line(const struct pending *pending, enum quota_kind kind)
     if (!text.length)
         return NULL;
     owned(free) char *used = buffer_text(&text);
-    return text_format("quota of its %s (%s used)", quota_owners[kind], used);
+    return text_format("%s quota (%s used)", quota_owners[kind], used);
 }
 
 static bool exceeds_user_quota(const struct pending *pending)
@@ -281,7 +282,7 @@ static char *budget_line(const struct pending *pending, const Wafer__Explanation
         if (!quota || quota->limits.budget_micro == INT64_MAX)
             continue;
         owned(free) char *budget = meter_budget_text(pending->core, quota);
-        return text_format("budget of its %s (%s)", quota_owners[i], budget);
+        return text_format("%s budget (%s)", quota_owners[i], budget);
     }
     return NULL;
 }
@@ -295,7 +296,7 @@ static bool is_class_denied(const struct pending *pending)
 
 static char *class_detail(const struct pending *pending, uint64_t *ret_blocker)
 {
-    return text_format("pool %s no longer takes data of class %s", pending->pool->name,
+    return text_format("pool %s no longer accepts data of class %s", pending->pool->name,
                        level_name(pending->job->spec->terms.level));
 }
 
@@ -330,8 +331,7 @@ static char *never_fits_detail(const struct pending *pending, uint64_t *ret_bloc
     if (named_any(pending->core, pending->job))
         return text_format("%s, and no host has more than %u of them", need, most);
     return text_format("%s; pool %s has at most %u%s", need, pending->pool->name, most,
-                       most < pending->supply.known ? " beside those that are kept back as spares"
-                                                    : "");
+                       most < pending->supply.known ? " excluding spares" : "");
 }
 
 /* A job that names no systems stays in the queue until more are healthy. */
@@ -364,10 +364,10 @@ static char *systems_line(const struct pending *pending, const Wafer__Explanatio
     if (primary == REASON(NeverFits) || primary == REASON(SystemUnavailable))
         return NULL;
     if (claim_is_complete(pending->core, pending->job))
-        return text_format("systems (needs %u, which are kept for it)", count);
+        return text_format("systems (needs %u, which are reserved for it)", count);
     owned(free) char *shortage = schedule_shortage_text(pending->core, pending->job, GROUPS_FREE);
     return shortage ? text_format("systems (%s)", shortage)
-                    : text_format("systems (needs %u of one host, %u free)", count,
+                    : text_format("systems (needs %u on one host, %u free)", count,
                                   pending->supply.free);
 }
 
@@ -421,10 +421,10 @@ static char *priority_line(const struct pending *pending, const Wafer__Explanati
 
 /* ---- the table ---- */
 
-static const char never[] = "not as it is";
-static const char until_released[] = "once somebody lets it go";
-static const char by_next_try[] = "its next try, and time limits";
-static const char by_quota[] = "limits of those with its quota; may be earlier";
+static const char never[] = "never, unless the job or the pool changes";
+static const char until_released[] = "when the job is released";
+static const char by_next_try[] = "based on its next retry and time limits";
+static const char by_quota[] = "based on time limits of jobs sharing its quota; may be earlier";
 
 /* Obstacles come first, in order of precedence. */
 static const struct reason reasons[] = {
@@ -439,15 +439,15 @@ static const struct reason reasons[] = {
       .detail = dependency_detail,
       .checklist = dependency_line,
       .checklist_order = 1,
-      .estimate_basis = "limits of those it waits for; may be earlier",
-      .no_estimate = "nobody knows how the others end, or when" },
+      .estimate_basis = "based on time limits of its dependencies; may be earlier",
+      .no_estimate = "depends on when and how its dependencies end" },
     { .code = REASON(BeginTime),
       .is_obstacle = is_before_begin,
       .wait_list = WAIT_DORMANT,
       .detail = begin_detail,
       .checklist = begin_line,
       .checklist_order = 2,
-      .estimate_basis = "its begin, and time limits" },
+      .estimate_basis = "based on its begin time and time limits" },
     { .code = REASON(ClassNotAllowed),
       .is_obstacle = is_class_denied,
       .is_shared = true,
@@ -475,14 +475,14 @@ static const struct reason reasons[] = {
     { .code = REASON(PreemptWait),
       .is_obstacle = has_claim,
       .detail = claim_detail,
-      .estimate_basis = "stops under way; may be earlier" },
+      .estimate_basis = "based on preemptions in progress; may be earlier" },
     { .code = REASON(ArrayLimit),
       .is_obstacle = is_at_array_limit,
       .wait_list = WAIT_ARRAY,
       .detail = array_detail,
       .checklist = array_line,
       .checklist_order = 8,
-      .estimate_basis = "limits of its array; may be earlier" },
+      .estimate_basis = "based on time limits in its array; may be earlier" },
     { .code = REASON(NeverFits),
       .is_obstacle = never_fits,
       .is_shared = true,
@@ -501,13 +501,13 @@ static const struct reason reasons[] = {
       .is_shared = true,
       .detail = named_systems_detail,
       .holds = lacks_healthy_systems,
-      .no_estimate = "once enough systems work" },
+      .no_estimate = "when enough systems are healthy" },
 
     { .code = REASON(QueueStopped),
       .holds = is_queue_stopped,
       .checklist = queue_line,
       .checklist_order = 4,
-      .no_estimate = "once its queue is started" },
+      .no_estimate = "when its queue is started" },
     { .code = REASON(Priority),
       .holds = has_job_ahead,
       .checklist = priority_line,

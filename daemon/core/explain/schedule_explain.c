@@ -41,7 +41,7 @@ static char *ahead_text(const struct core *core, const struct pool *pool, const 
         !schedule_has_place(core, pool, job, wanted, GROUPS_FREE))
         return text_copy("another job is ahead of it");
     return text_copy(job->entry.limit_us == INT64_MAX
-                         ? "it has no limit, so that it could delay the job ahead of it"
+                         ? "it has no time limit, so it could delay the job ahead of it"
                          : "it would delay the job ahead of it");
 }
 
@@ -69,8 +69,9 @@ static char *avoided_text(const struct core *core, const struct job *job)
     }
     owned(free) char *text = buffer_text(&names);
     timestamp_format_end(health_avoids_until_us(core, job), until);
-    return text_format("%s failed under it; it waits for others of pool %s, until %s at most", text,
-                       job_pool(core, job)->name, until);
+    return text_format("%s failed while running this job; waiting for other systems in pool %s "
+                       "until %s at the latest",
+                       text, job_pool(core, job)->name, until);
 }
 
 char *schedule_need_text(const struct core *core, const struct job *job, uint32_t wanted)
@@ -78,7 +79,7 @@ char *schedule_need_text(const struct core *core, const struct job *job, uint32_
     owned(free) char *names = named_text(core, job);
 
     return *names ? text_format("needs %u of %s", wanted, names)
-                  : text_format("needs %u system%s of one host", wanted, plural(wanted));
+                  : text_format("needs %u system%s on one host", wanted, plural(wanted));
 }
 
 /* All that it could have works, and others have it. */
@@ -120,7 +121,7 @@ static char *missing_text(const struct core *core, const struct job *job,
 
     if (shrinks_us == INT64_MAX || fewer == job_systems_wanted(job))
         return TAKE(text);
-    return text_format("%s; it goes on with %u in %lld s", text, fewer,
+    return text_format("%s; it resumes with %u in %lld s", text, fewer,
                        (long long)((shrinks_us - core->now_us + SECOND_US - 1) / SECOND_US));
 }
 
@@ -149,7 +150,7 @@ static void explain(const struct core *core, const struct job *job, const struct
             pool->stopped
                 ? text_format("queue %s is stopped%s%s", pool->name, why ? ": " : "",
                               why ? why : "")
-                : text_copy("the controller's disk is full, and nothing starts until it has room");
+                : text_copy("the controller's disk is full; no job starts until space is freed");
     } else if (obstacle) {
         ret->reason = obstacle->code;
         ret->detail = obstacle->detail(&pending, &ret->blocker_job);
@@ -168,7 +169,7 @@ static void explain(const struct core *core, const struct job *job, const struct
         ret->reason = WAFER__JOB__REASON__SystemUnavailable;
         ret->detail =
             missing_text(core, job, &supply,
-                         text_format("needs %u system%s of one host; pool %s has %u that work",
+                         text_format("needs %u system%s on one host; pool %s has %u healthy",
                                      wanted, plural(wanted), pool->name, supply.healthy));
     } else if (!schedule_has_place(core, pool, job, wanted, GROUPS_HEALTHY)) {
         ret->reason = WAFER__JOB__REASON__SystemUnavailable;

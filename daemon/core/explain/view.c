@@ -414,7 +414,7 @@ Wafer__Checkpoint *view_checkpoint(const Wafer__CheckpointState *state)
         digest_hex(&digest, view->manifest);
     }
     view->detail = text_copy(state->detail    ? state->detail
-                             : state->suspect ? "taken while the loss was off"
+                             : state->suspect ? "saved while the loss was abnormal"
                                               : NULL);
     return view;
 }

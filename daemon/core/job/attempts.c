@@ -70,7 +70,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
 
     if (checkpoint_named_is_lost(job)) {
         job_end(core, job, WAFER__JOB__STATE__FAILED, WAFER__CAUSE__CHECKPOINT_UNREADABLE,
-                "the checkpoint that was named to resume from is damaged", NULL);
+                "the checkpoint specified for resuming is damaged", NULL);
         return;
     }
     if (!resume)
@@ -322,7 +322,7 @@ static void power_off(struct core *core, struct job *job)
     SET(&stop, power_off, true);
     next.stop = &stop;
     record_job(core, WAFER__RECORD_KIND__JOB_STOPPING, &next,
-               "it does not stop: its systems are switched off", NULL);
+               "the attempt did not stop; powering off its systems", NULL);
     attempt_send_stop(core, core_job(core, id), NULL);
 }
 
@@ -829,11 +829,11 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         decided.detail = text = text_copy("stop.max_cost was reached before the first step");
     }
     if (ending->cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE &&
-        !checkpoint_unreadable(core, job, text ? text : "it could not be read back") &&
+        !checkpoint_unreadable(core, job, text ? text : "the checkpoint could not be read") &&
         cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE) {
         final = WAFER__JOB__STATE__FAILED;
-        char *reason = text_format("%s; there is nothing else that this job may start from",
-                                   text ? text : "it could not be read back");
+        char *reason = text_format("%s; the job has no other checkpoint to start from",
+                                   text ? text : "the checkpoint could not be read");
         free(text);
         decided.detail = text = reason;
     }
@@ -855,7 +855,7 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     if (cause == WAFER__CAUSE__DIVERGED)
         divergence_doubt_systems(core, job);
     else if (cause == WAFER__CAUSE__GRADIENT_OUTLIER && failed)
-        health_distrust(core, failed, "its gradients were not like those of the others");
+        health_distrust(core, failed, "its gradients differed from those of the other systems");
     /* To try again there would help nobody; whom another failure ends for good, that ends anywhere.
      */
     bool lacks_operator =
@@ -929,7 +929,7 @@ void job_timer_due(struct core *core, struct job *job)
     case WAFER__JOB__STATE__PENDING:
         if (job_too_late_us(job) <= core->now_us) {
             job_end(core, job, WAFER__JOB__STATE__TIMEOUT, WAFER__CAUSE__DEADLINE,
-                    "it can no longer be over by its deadline", NULL);
+                    "the job can no longer finish by its deadline", NULL);
             break;
         }
         if (fallback_due(core, job))
@@ -943,19 +943,19 @@ void job_timer_due(struct core *core, struct job *job)
     case WAFER__JOB__STATE__SUSPENDED:
         if (limit_due_us(job) <= core->now_us)
             attempt_stop(core, job, WAFER__CAUSE__TIME_LIMIT, false, job_grace_us(job),
-                         "its time limit", NULL);
+                         "time limit reached", NULL);
         else if (terms->deadline_us <= core->now_us)
             attempt_stop(core, job, WAFER__CAUSE__DEADLINE, false, job_grace_us(job),
-                         "its deadline", NULL);
+                         "deadline reached", NULL);
         else
             attempt_stop(core, job, WAFER__CAUSE__STOP_COST, false, job_grace_us(job),
-                         "its stop.max_cost", NULL);
+                         "stop.max_cost reached", NULL);
         break;
     case WAFER__JOB__STATE__STOPPING:
         if (job_stop(job)->now)
             power_off(core, job);
         else
-            attempt_stop(core, job, job->state.cause, true, 0, "the grace is over", NULL);
+            attempt_stop(core, job, job->state.cause, true, 0, "the grace period expired", NULL);
         break;
     default: break;
     }

@@ -238,7 +238,7 @@ static void mark_corrupt(struct core *core, struct checkpoint *checkpoint, const
 static void record_doubt(struct core *core, const State *state, const char *why)
 {
     State next = *state;
-    owned(free) char *detail = text_format("in doubt: %s", why);
+    owned(free) char *detail = text_format("suspect: %s", why);
     owned(free) char *text = text_format("step %llu is %s", (unsigned long long)next.step, detail);
 
     SET(&next, doubted, true);
@@ -275,14 +275,14 @@ void checkpoint_begun_lost(struct core *core, struct job *job)
     list_foreach_safe (&job->checkpoints, link)
         if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__WRITING))
             change_state(core, of_link(link), WAFER__CHECKPOINT__STATE__INCOMPLETE,
-                         "its attempt ended while it was written", NULL);
+                         "the attempt ended while the checkpoint was being written", NULL);
 }
 
 void checkpoint_drop_incomplete(struct core *core, struct job *job)
 {
     list_foreach_safe (&job->checkpoints, link)
         if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__INCOMPLETE))
-            checkpoint_delete(core, of_link(link), "it was never complete", NULL);
+            checkpoint_delete(core, of_link(link), "the checkpoint was never completed", NULL);
 }
 
 static struct checkpoint *find(struct job *job, uint64_t step, uint64_t epoch)
@@ -343,7 +343,7 @@ bool checkpoints_restore(struct core *core, struct job *job, State *const *found
     list_foreach_safe (&job->checkpoints, link)
         if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__VERIFIED) &&
             !is_listed(&of_link(link)->state, found, count))
-            record_doubt(core, &of_link(link)->state, "the vault does not list it");
+            record_doubt(core, &of_link(link)->state, "missing from the vault");
     return true;
 }
 
@@ -376,7 +376,7 @@ static void drop_unknown(struct core *core, const struct job *job,
     state.lineage = job->state.lineage;
     state.number = core->next_checkpoint;
     state.created_us = core->now_us;
-    checkpoint_delete_unheld(core, &state, "its attempt is over", NULL);
+    checkpoint_delete_unheld(core, &state, "its attempt has ended", NULL);
 }
 
 static void acknowledge(struct core *core, struct host *host, uint64_t id,
@@ -421,7 +421,7 @@ static struct checkpoint *begun(struct core *core, struct job *job,
     SET(&save, usual_us, checkpoint_usual_us(job));
     Wafer__JobState state = job->state;
     state.last_save = &save;
-    owned(free) char *text = text_format("step %llu begun", (unsigned long long)report->step);
+    owned(free) char *text = text_format("step %llu started", (unsigned long long)report->step);
     record_checkpoint(core, &next, &state, text, NULL);
     return core_checkpoint(core, next.number);
 }
@@ -453,7 +453,7 @@ static void written(struct core *core, struct checkpoint *checkpoint,
     }
     owned(free) char *text =
         text_format("step %llu written, %zu shards%s", (unsigned long long)next.step, next.n_shards,
-                    next.suspect ? "; the loss is off" : "");
+                    next.suspect ? "; the loss is abnormal" : "");
     record_checkpoint(core, &next, NULL, text, NULL);
     effect_checkpoint(core, EFFECT_COMMIT_MANIFEST, checkpoint);
 }
@@ -555,9 +555,9 @@ static void verified(struct core *core, struct checkpoint *checkpoint)
     for (size_t i = 0; i < count; i++) {
         struct checkpoint *held = core_checkpoint(core, dropped[i]->number);
         if (held)
-            checkpoint_delete(core, held, "no longer kept", NULL);
+            checkpoint_delete(core, held, "no longer retained", NULL);
         else
-            checkpoint_delete_unheld(core, dropped[i], "no longer kept", NULL);
+            checkpoint_delete_unheld(core, dropped[i], "no longer retained", NULL);
         wafer__checkpoint_state__free_unpacked(dropped[i], NULL);
     }
     free(dropped);

@@ -322,7 +322,7 @@ static void failed(struct core *core, struct delivery *delivery, const char *wha
     if (wait_us < input->notified.retry_after_us)
         wait_us = input->notified.retry_after_us;
     owned(free) char *text =
-        text_format("%s: %s; next try in %lld.%lld s", what, why, (long long)(wait_us / SECOND_US),
+        text_format("%s: %s; retrying in %lld.%lld s", what, why, (long long)(wait_us / SECOND_US),
                     (long long)(wait_us % SECOND_US / (SECOND_US / 10)));
     record_delivery(core, WAFER__RECORD_KIND__NOTIFY_FAILED, &next, text);
     timer_set(&core->retries, &delivery->timer, core->mono_us + wait_us);
@@ -367,12 +367,12 @@ char *delivery_refusal(const struct core *core, const Wafer__JobSpec *spec,
         if (url_is_allowed(&url, core->config.notify_allow, core->config.notify_allow_count))
             return NULL;
         owned(free) char *origin = url_origin(&url);
-        return text_format("the site does not allow that address of %s (its notify_allow lacks it)",
-                           origin);
+        return text_format(
+            "this URL on %s is not allowed; ask an operator to add it to notify_allow", origin);
     }
     if (find_webhook(core, target))
         return NULL;
     owned(free) char *names = names_of_webhooks(core);
-    return text_format("there is no webhook '%s' here%s (there are: %s)", target,
+    return text_format("unknown webhook '%s'%s (available: %s)", target,
                        target == rule->to ? "" : ", the job's project", names);
 }

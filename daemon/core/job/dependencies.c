@@ -215,7 +215,7 @@ static char *settled_text(const struct job *job, Wafer__DependencyState *const *
         if (states[i]->status != job->state.after[i]->status)
             buffer_format(&text, "%s%s %llu is %s", text.length ? ", " : "",
                           kind_name(states[i]->kind), (unsigned long long)states[i]->job,
-                          states[i]->status == MET ? "met" : "never met");
+                          states[i]->status == MET ? "met" : "unsatisfiable");
     return text.length ? buffer_text(&text) : NULL;
 }
 
@@ -365,7 +365,7 @@ static void isolate(struct core *core, struct job *job, const Wafer__DependencyS
 {
     Wafer__JobState next = job->state;
     Wafer__Record record = WAFER__RECORD__INIT;
-    owned(free) char *text = text_format("nobody knows what became of job %llu, which it waits for",
+    owned(free) char *text = text_format("the outcome of job %llu, a dependency, is unknown",
                                          (unsigned long long)lost->job);
 
     next.state = WAFER__JOB__STATE__HELD;
@@ -430,11 +430,11 @@ char *dependency_text(const Wafer__DependencyState *dependency)
                                        [AFTERANY] = "has not ended",
                                        [AFTERNOTOK] = "has not run and failed",
                                        [AFTERSTART] = "has not started" };
-    static const char *const whole[] = { [AFTEROK] = "has not wholly succeeded",
-                                         [AFTERANY] = "has not wholly ended",
+    static const char *const whole[] = { [AFTEROK] = "has not fully succeeded",
+                                         [AFTERANY] = "has not fully ended",
                                          [AFTERNOTOK] =
                                              "has not ended with a task that ran and failed",
-                                         [AFTERSTART] = "has not wholly started" };
+                                         [AFTERSTART] = "has not fully started" };
 
     return text_format("%s %llu %s", dependency->array ? "array" : "job",
                        (unsigned long long)dependency->job,

@@ -43,7 +43,7 @@ void divergence_passed(struct core *core, struct job *job, uint64_t step)
     Wafer__JobState next = job->state;
     State *state = next.divergence = MESSAGE_COPY(before);
     owned(free) char *why =
-        text_format("no loss at step %llu of job %llu, which has one now",
+        text_format("NaN loss at step %llu of job %llu did not recur on retry",
                     (unsigned long long)before->nan_step, (unsigned long long)next.id);
     struct system *system = core_system(core, before->nan_system);
     if (system && is_repaired(before, system))
@@ -91,9 +91,9 @@ static char *leave_out(Wafer__RollbackState *rollback, const Wafer__Trouble *tro
     skip->count = trouble->next_batch - skip->first;
     owned(free) char *to =
         rollback->limit_step
-            ? text_format("step %llu or before", (unsigned long long)rollback->limit_step)
+            ? text_format("step %llu or earlier", (unsigned long long)rollback->limit_step)
             : text_copy("the beginning");
-    return text_format("back to %s, without batches %llu to %llu", to,
+    return text_format("rolling back to %s, skipping batches %llu to %llu", to,
                        (unsigned long long)skip->first,
                        (unsigned long long)trouble->next_batch - 1);
 }
@@ -215,7 +215,7 @@ static bool triage(struct core *core, State *state, const Wafer__Trouble *troubl
     if (state->has_nan_step && trouble->step == state->nan_step)
         return !system || system->state.number != state->nan_system;
     if (state->has_nan_step) { /* a step that had one before, on the same batches */
-        owned(free) char *why = text_format("no loss at step %llu, which had one before",
+        owned(free) char *why = text_format("NaN loss at step %llu, which had a valid loss before",
                                             (unsigned long long)trouble->step);
         if (system)
             health_distrust(core, system, why);
@@ -273,7 +273,8 @@ struct divergence_verdict divergence_judge(struct core *core, struct job *job,
     bool is_triaged = cause == WAFER__CAUSE__NAN_LOSS && !job->spec->message->program;
     if (is_triaged && triage(core, state, trouble, system)) {
         verdict.state = WAFER__JOB__STATE__FAILED;
-        verdict.text = text_copy("the same again: it is the data or the code");
+        verdict.text =
+            text_copy("the failure recurred at the same step; check the data and the code");
         return verdict;
     }
     bool is_of_system =
@@ -301,9 +302,9 @@ struct divergence_verdict divergence_judge(struct core *core, struct job *job,
     const struct recovery_rule *rule = recovery_rule(&core->recovery, cause);
     bool is_held = rule->action == RECOVERY_HOLD;
     verdict.is_spent = can && !is_held && is_spent(job, state, rule);
-    const char *why = !can                                    ? "nothing is left from before that"
-                      : is_held || verdict.is_spent           ? "it may not go back again"
-                      : state->n_rollbacks >= LIMIT_ROLLBACKS ? "it went back too often"
+    const char *why = !can                                    ? "no earlier checkpoint is left"
+                      : is_held || verdict.is_spent           ? "no further rollback is allowed"
+                      : state->n_rollbacks >= LIMIT_ROLLBACKS ? "too many rollbacks"
                                                               : NULL;
     if (why) {
         char *both =

@@ -48,11 +48,11 @@ char *fallback_take(const struct job *job, const struct pool *pool, Wafer__JobSt
         next->state = WAFER__JOB__STATE__HELD;
         SET(next, held_by_admin, true);
         SET(next, cause, WAFER__CAUSE__RETRY_LIMIT); /* its owner may let it go */
-        return text_format("shall it go on in pool %s?%s%s", pool->name, spec->document ? " " : "",
-                           spec->document ? spec->document : "");
+        return text_format("confirm the move to fallback pool %s%s%s", pool->name,
+                           spec->document ? ": " : "", spec->document ? spec->document : "");
     }
     next->queue = pool->name;
-    return text_format("it goes on in pool %s", pool->name);
+    return text_format("the job resumes in pool %s", pool->name);
 }
 
 /* ---- no healthy system ---- */
@@ -80,8 +80,8 @@ static void record_shortage(struct core *core, struct job *job, bool is_short)
     record.kind = WAFER__RECORD_KIND__JOB_SHORT;
     SET(&record, job, next.id);
     record.job_state = &next;
-    record.text = (char *)(is_short ? "too few systems of its pool work"
-                                    : "enough systems of its pool work again");
+    record.text = (char *)(is_short ? "its pool has too few healthy systems"
+                                    : "its pool has enough healthy systems again");
     core_record(core, &record);
     effect_changed(core, job);
 }

@@ -129,12 +129,12 @@ char *retention_text(enum retention why, const struct job_terms *terms)
 {
     switch (why) {
     case RETAINED_UNSETTLED: return text_copy("kept: it is being written, verified or deleted");
-    case RETAINED_NEWEST: return text_copy("kept: the newest that was verified");
+    case RETAINED_NEWEST: return text_copy("kept: the newest verified checkpoint");
     case RETAINED_PINNED: return text_copy("kept: pinned");
     case RETAINED_ATTEMPT: return text_copy("kept: an attempt starts from it");
     case RETAINED_NEXT: return text_copy("kept: the next attempt starts from it");
     case RETAINED_ORIGIN: return text_copy("kept: another job may start from it");
-    case RETAINED_BEFORE: return text_copy("kept: to go back to when the training goes wrong");
+    case RETAINED_BEFORE: return text_copy("kept: for a rollback if training diverges");
     case RETAINED_LAST: return text_format("kept: one of the last %u", terms->keep_last);
     case RETAINED_EVERY:
         return text_format("kept: at a step divisible by %llu",

@@ -81,7 +81,7 @@ void straggler_leave(struct core *core, struct job *job)
     duration_format(gain_us / SECOND_US * SECOND_US, gain);
     duration_format(cost_us / SECOND_US * SECOND_US, cost);
     owned(free) char *text =
-        text_format("a step takes %s times as long on %s: a load of %s saves %s", factor,
+        text_format("steps take %s times as long on %s: a restart costs %s and saves %s", factor,
                     system->state.name, cost, gain);
     job_progress_change(job)->slow_left = system->state.number;
     attempt_stop(core, job, WAFER__CAUSE__SYSTEM_SLOW, true, 0, text, NULL);

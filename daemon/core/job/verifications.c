@@ -64,15 +64,15 @@ static void answer_verification(struct core *core, const struct verification *ve
     asked.request.message = &message;
     if (!is_kept(state))
         effect_reply_error(core, &asked, "E_STATE", EXIT_STATE, NULL,
-                           text_format("the checkpoint at step %llu was deleted meanwhile",
+                           text_format("the checkpoint at step %llu has been deleted",
                                        (unsigned long long)state->step),
                            NULL, 0);
     else if (error && !checkpoint_is_damage(error))
-        effect_reply_error(
-            core, &asked, "E_IO", error == -EIO || error == -EACCES ? EX_IOERR : EX_TEMPFAIL, NULL,
-            text_format("it cannot be read, and is neither good nor bad for that: %s",
-                        input->verdict.text),
-            NULL, 0);
+        effect_reply_error(core, &asked, "E_IO",
+                           error == -EIO || error == -EACCES ? EX_IOERR : EX_TEMPFAIL, NULL,
+                           text_format("cannot read the checkpoint, so its state is unchanged: %s",
+                                       input->verdict.text),
+                           NULL, 0);
     else
         effect_reply_checkpoints(core, &asked, &state, NULL, 1);
 }

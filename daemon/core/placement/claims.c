@@ -223,7 +223,7 @@ char *claim_text(const struct core *core, const struct job *job, uint64_t *ret_b
     }
     const char *host = claim->host->state.name;
     if (!host_answers(claim->host))
-        return text_format("%u systems of host %s are kept for it, which is not connected",
+        return text_format("%u systems are reserved for it on host %s, which is not connected",
                            claim->count, host);
     if (!stopping && (last = quota_blocker(core, job))) {
         *ret_blocker = last->state.id;
@@ -232,10 +232,10 @@ char *claim_text(const struct core *core, const struct job *job, uint64_t *ret_b
             host);
     }
     if (!stopping)
-        return text_format("%u systems of host %s are kept for it; what they share with others is "
-                           "not free yet",
-                           claim->count, host);
-    return text_format("%u systems of host %s are kept for it; %u job%s there %s being stopped",
-                       claim->count, host, stopping, stopping == 1 ? "" : "s",
-                       stopping == 1 ? "is" : "are");
+        return text_format(
+            "%u systems on host %s are reserved for it; their shared resources are not free yet",
+            claim->count, host);
+    return text_format(
+        "%u systems on host %s are reserved for it; %u job%s there %s being preempted",
+        claim->count, host, stopping, stopping == 1 ? "" : "s", stopping == 1 ? "is" : "are");
 }

@@ -120,10 +120,11 @@ char *named_missing_text(const struct core *core, const struct job *job)
     for (size_t i = 0; spec && i < spec->n_names; i++) {
         const struct system *system = named_system(core, job, spec->names[i]);
         if (!system)
-            return text_format("it names %s, which pool %s does not have", spec->names[i],
+            return text_format("the job requests %s, which is not in pool %s", spec->names[i],
                                job_pool(core, job)->name);
         if (!system_is_healthy(system))
-            return text_format("it names %s, which is %s", spec->names[i], health_text(system));
+            return text_format("the job requests %s, which is %s", spec->names[i],
+                               health_text(system));
     }
     return NULL;
 }

@@ -478,7 +478,7 @@ bool preemption_try(struct core *core, struct job *job)
         return false;
     owned(free) struct victim *victims = decision.victims.items;
     owned(free) char *text =
-        text_format("for job %llu, which is more urgent", (unsigned long long)job->state.id);
+        text_format("for job %llu, which has a higher priority", (unsigned long long)job->state.id);
     forecast_forget(core->forecast);
     quotas_borrow(job);
     for (size_t i = 0; i < decision.victims.count; i++)

@@ -213,11 +213,13 @@ int reserved_may_change(const struct core *core, const Wafer__ReservationState *
                         struct diag *diag)
 {
     if (place_for(core, next->name) == LIMIT_RESERVATIONS)
-        return diag_fail(diag, -EINVAL, "reservation %s is one too many", next->name);
+        return diag_fail(diag, -EINVAL, "reservation %s exceeds the maximum number of reservations",
+                         next->name);
     for (size_t i = 0; i < next->n_windows; i++)
         if (next->windows[i]->from_us >= next->windows[i]->until_us ||
             (i && next->windows[i - 1]->from_us >= next->windows[i]->from_us))
-            return diag_fail(diag, -EINVAL, "windows of reservation %s are no rising times",
+            return diag_fail(diag, -EINVAL,
+                             "the windows of reservation %s are not in ascending order",
                              next->name);
     return 0;
 }
@@ -299,7 +301,7 @@ void reserved_due(struct core *core, struct reserved *reserved)
         timer_set(&core->timers, &reserved->timer, core->now_us + RETRY_US);
         return;
     }
-    owned(free) char *text = text_format("reservation %s is over", reserved->state->name);
+    owned(free) char *text = text_format("reservation %s has ended", reserved->state->name);
     record.kind = WAFER__RECORD_KIND__RESERVATION_REMOVED;
     record.reservation = reserved->state;
     record.text = text;
@@ -315,7 +317,7 @@ void reserved_renewed(struct core *core, const struct input *input)
     if (!reserved || calendar->refusal)
         return; /* it is gone; or the shell has said why, and is asked again */
     Wafer__ReservationState next = *reserved->state;
-    owned(free) char *text = text_format("reservation %s: its next windows", next.name);
+    owned(free) char *text = text_format("reservation %s: next windows calculated", next.name);
     owned(free) Wafer__WindowState **windows =
         memory_new((calendar->count + 1) * sizeof(Wafer__WindowState *));
     for (size_t i = 0; i < calendar->count; i++)
@@ -348,14 +350,14 @@ char *reserved_refusal(const struct core *core, const char *name, const struct p
         return NULL;
     const struct reserved *reserved = reserved_named(core, name);
     if (!reserved)
-        return text_format("there is no reservation '%s'", name);
+        return text_format("unknown reservation '%s'", name);
     if (!may_use(reserved->state, uid))
         return text_format(reserved->state->n_uids
-                               ? "reservation %s is for others"
+                               ? "reservation %s is for other users"
                                : "reservation %s is for maintenance: no job may use it",
                            name);
     if (pool && strcmp(pool->name, reserved->state->pool) != 0)
-        return text_format("reservation %s is of pool %s, and the job of pool %s", name,
+        return text_format("reservation %s is in pool %s, but the job is in pool %s", name,
                            reserved->state->pool, pool->name);
     return NULL;
 }
@@ -407,7 +409,7 @@ char *reserved_broken_text(const struct core *core, const struct job *job, uint3
     }
     if (!broken)
         return NULL;
-    return text_format("reservation %s has too few systems that work: %s is %s",
+    return text_format("reservation %s has too few healthy systems: %s is %s",
                        reserved->state->name, broken->state.name, health_text(broken));
 }
 
@@ -574,13 +576,14 @@ static char *window_text(const struct job *job, const struct reserved_conflict *
 
     if (conflict->room_us) {
         duration_format(conflict->room_us / SECOND_US * SECOND_US, span);
-        return text_format("no window of reservation %s has room for more than %s%s", name, span,
-                           job->entry.limit_us == INT64_MAX ? ", and the job has no limit" : "");
+        return text_format("no window of reservation %s allows more than %s%s", name, span,
+                           job->entry.limit_us == INT64_MAX ? ", and the job has no time limit"
+                                                            : "");
     }
     if (conflict->edge_us < INT64_MAX)
         timestamp_format(conflict->edge_us, edge);
     if (!conflict->span_us && !name)
-        return text_copy("it is not known what is reserved from now on: see the controller's log");
+        return text_copy("future reservation windows are unknown; see the controller's log");
     if (!conflict->span_us && conflict->edge_us == INT64_MAX)
         return text_format("reservation %s has no window with enough systems", name);
     if (!conflict->span_us)
@@ -588,13 +591,14 @@ static char *window_text(const struct job *job, const struct reserved_conflict *
                            name, edge);
     duration_format(conflict->span_us / SECOND_US * SECOND_US, span);
     if (!name)
-        return text_format("it is not known what is reserved after %s; a limit of at most %s would "
-                           "fit",
-                           edge, span);
-    return text_format(within ? "reservation %s ends at %s%s; a limit of at most %s would fit"
-                              : "reservation %s begins at %s%s; a limit of at most %s would fit",
-                       name, edge,
-                       job->entry.limit_us == INT64_MAX ? ", and the job has no limit" : "", span);
+        return text_format(
+            "reservation windows after %s are unknown; a time limit of at most %s would fit", edge,
+            span);
+    return text_format(
+        within ? "reservation %s ends at %s%s; a time limit of at most %s would fit"
+               : "reservation %s begins at %s%s; a time limit of at most %s would fit",
+        name, edge, job->entry.limit_us == INT64_MAX ? ", and the job has no time limit" : "",
+        span);
 }
 
 char *reserved_conflict_text(const struct job *job, const struct reserved_conflict *conflict)

@@ -56,8 +56,7 @@ bool pool_is_here(struct request *request, uint64_t job, const struct pool *pool
 {
     if (!pool)
         refuse(request, job, "E_STATE", EXIT_STATE, NULL,
-               text_copy("this site no longer has its pool" HINT
-                         "--pool NAME says where it is to go on"));
+               text_copy("the job's pool no longer exists" HINT "choose another with --pool NAME"));
     return pool;
 }
 
@@ -68,8 +67,8 @@ static bool check_pool(struct request *request, const struct candidate *job)
     if (job->party.pool || known)
         return pool_is_here(request, known, job->party.pool);
     return accept_unless(request, job, "queue",
-                         text_format("there is no queue '%s' here (the first is '%s')",
-                                     job->asked->queue, request->core->pools[0].name));
+                         text_format("unknown queue '%s' (the default is '%s')", job->asked->queue,
+                                     request->core->pools[0].name));
 }
 
 static bool check_speed(struct request *request, const struct candidate *job)
@@ -98,8 +97,8 @@ static bool check_class(struct request *request, const struct candidate *job)
             buffer_format(&takes, "%s%s", takes.length ? ", " : "", level_name(other));
     owned(free) char *names = buffer_text(&takes);
     refuse(request, 0, "E_CLASS", EX_DATAERR, "data.class",
-           text_format("%s data may not go to pool %s (%s may)", level_name(level), pool->name,
-                       *names ? names : "none"));
+           text_format("%s data is not allowed in pool %s (allowed: %s)", level_name(level),
+                       pool->name, *names ? names : "none"));
     return false;
 }
 
@@ -123,7 +122,7 @@ static bool check_currency(struct request *request, const struct candidate *job)
         strcmp(job->spec->stop->max_cost->currency, pool->currency) == 0)
         return true;
     return accept_unless(request, job, "stop.max_cost",
-                         text_format("pool %s is paid for in %s, not in %s", pool->name,
+                         text_format("pool %s is billed in %s, not in %s", pool->name,
                                      pool->currency, job->spec->stop->max_cost->currency));
 }
 
@@ -136,12 +135,12 @@ static bool check_fallback_pool(struct request *request, const struct candidate 
     if (!job->spec->fallback)
         return true;
     if (!pool)
-        why = text_format("there is no pool '%s' here", job->spec->fallback->pool);
+        why = text_format("unknown pool '%s'", job->spec->fallback->pool);
     else if (strcmp(pool->name, job->terms->queue) == 0)
         why = text_format("%s is the job's own pool", pool->name);
     else if (!pool_takes(pool, job->terms->level))
-        why =
-            text_format("%s data may not go to pool %s", level_name(job->terms->level), pool->name);
+        why = text_format("%s data is not allowed in pool %s", level_name(job->terms->level),
+                          pool->name);
     return accept_unless(request, job, "fallback.pool", why);
 }
 
@@ -206,12 +205,10 @@ static bool check_spec_size(struct request *request, const struct candidate *job
 
     if (bytes + wafer__job_spec__get_packed_size(job->spec) <= LIMIT_SPEC_BYTES_PER_UID)
         return true;
-    refuse(
-        request, job->id, "E_LIMIT", EX_TEMPFAIL, NULL,
-        text_format("the job files of this user's jobs take %zu MiB already, of the %d that they "
-                    "may" HINT
-                    "wait for some jobs to end, or submit an array, which shares one job file",
-                    bytes >> 20, LIMIT_SPEC_BYTES_PER_UID >> 20));
+    refuse(request, job->id, "E_LIMIT", EX_TEMPFAIL, NULL,
+           text_format("this user's job files already use %zu MiB of the %d MiB allowed" HINT
+                       "wait for some jobs to end, or submit an array, which shares one job file",
+                       bytes >> 20, LIMIT_SPEC_BYTES_PER_UID >> 20));
     return false;
 }
 
@@ -244,8 +241,8 @@ bool deadline_is_ahead(struct request *request, uint64_t job, const struct job_t
     duration_format(left_us, limit);
     duration_format((terms->deadline_us - begin_us) / SECOND_US * SECOND_US, span);
     refuse(request, job, "E_FIELD", EX_DATAERR, "deadline",
-           text_format("is %s away%s: a limit of %s does not fit before it", span,
-                       begin_us > now_us ? " at its begin" : "", limit));
+           text_format("is only %s away%s, less than the time limit of %s", span,
+                       begin_us > now_us ? " from the begin time" : "", limit));
     return false;
 }
 

@@ -108,7 +108,8 @@ void refuse_unknown_in(struct request *request, const char *field, const char *t
 {
     /* Of 7@3000 the job is what there is not. */
     refuse(request, 0, "E_DENIED", EXIT_DENIED, field,
-           text_format("no job %.*s that you may act on", (int)strcspn(text, "@"), text));
+           text_format("job %.*s does not exist, or you lack permission", (int)strcspn(text, "@"),
+                       text));
 }
 
 static void refuse_unknown(struct request *request)
@@ -257,7 +258,7 @@ static void refuse_ended(struct request *request, const Wafer__Target *target,
 {
     const struct job *older = job_named(request->core, target, request->uid);
     owned(free) char *hint =
-        older ? text_format(HINT "the older job %s of that name is meant by its number alone",
+        older ? text_format(HINT "to select the older job %s with the same name, use its ID",
                             job_label(&older->state).text)
               : text_copy("");
 
@@ -427,9 +428,9 @@ static bool is_short_enough(struct request *request, const char *text)
 {
     if (!text || strlen(text) <= LIMIT_STRING_BYTES)
         return true;
-    refuse(
-        request, 0, "E_FIELD", EX_DATAERR, NULL,
-        text_format("a reason or key of %zu bytes: at most %d", strlen(text), LIMIT_STRING_BYTES));
+    refuse(request, 0, "E_FIELD", EX_DATAERR, NULL,
+           text_format("the reason or key has %zu bytes; the maximum is %d", strlen(text),
+                       LIMIT_STRING_BYTES));
     return false;
 }
 
@@ -490,12 +491,12 @@ void request_handle(struct core *core, const struct input *input)
     core->asking_role = input->request.subject.role;
     if (core->asking_role && !core->rights.count) {
         refuse(&request, 0, "E_DENIED", EXIT_DENIED, NULL,
-               text_format("you do not have the role '%s' (wafer whoami)", core->asking_role));
+               text_format("you do not have the role '%s'; see 'wafer whoami'", core->asking_role));
         return;
     }
     if (!verb.handle) {
         refuse(&request, 0, "E_REQUEST", EX_PROTOCOL, NULL,
-               text_copy("this controller does not know what was asked for"));
+               text_copy("this controller does not support the request"));
         return;
     }
     if (core->journal_full && verb.makes_journal_longer && !asked.is_dry_run) {
@@ -510,7 +511,7 @@ void request_handle(struct core *core, const struct input *input)
         return;
     if (verb.about == ABOUT_POOL && !rights_permit(request.rights, verb.action, NULL)) {
         refuse(&request, 0, "E_DENIED", EXIT_DENIED, NULL,
-               text_copy("that takes a role which you do not have (wafer whoami)"));
+               text_copy("your roles do not permit this action; see 'wafer whoami'"));
         return;
     }
     size_t first_effect = core->effects->count;

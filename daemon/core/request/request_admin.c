@@ -54,8 +54,7 @@ struct system *system_target(struct request *request, const char *name)
     struct system *system = core_system_named(request->core, name);
 
     if (!system)
-        refuse(request, 0, "E_SYSTEM", EXIT_STATE, NULL,
-               text_format("there is no system '%s'", name));
+        refuse(request, 0, "E_SYSTEM", EXIT_STATE, NULL, text_format("unknown system '%s'", name));
     return system;
 }
 
@@ -97,10 +96,10 @@ static char *describe_fault(const Wafer__SystemFaultRequest *asked, struct diag 
         return NULL;
     owned(free) char *name = fault_format(asked->kind, micro);
     if (!asked->for_)
-        return text_format("the fault %s is injected", name);
+        return text_format("injected fault %s", name);
     char span[DURATION_TEXT_SIZE];
     duration_format(asked->for_->us, span);
-    return text_format("the fault %s is injected for %s", name, span);
+    return text_format("injected fault %s for %s", name, span);
 }
 
 void on_system_fault(struct request *request)
@@ -157,7 +156,7 @@ void on_system_drain(struct request *request)
     owned(free) char *text =
         text_format("%s is %s%s%s", next.name,
                     asked->drained              ? "drained"
-                    : system->state.quarantined ? "no longer in quarantine"
+                    : system->state.quarantined ? "no longer quarantined"
                                                 : "no longer drained",
                     asked->reason ? ": " : "", asked->reason ? asked->reason : "");
     record.text = text;
@@ -192,7 +191,7 @@ static bool names_exist(struct request *request, const Wafer__SystemRemoveReques
         const struct host *host = core_host(request->core, asked->hosts[i]);
         if (!host || !has_a_system(host)) {
             refuse(request, 0, "E_SYSTEM", EXIT_STATE, NULL,
-                   text_format("there is no host '%s'", asked->hosts[i]));
+                   text_format("unknown host '%s'", asked->hosts[i]));
             return false;
         }
     }
@@ -343,8 +342,7 @@ struct pool *queue_target(struct request *request, const char *name)
     struct pool *pool = core_pool(request->core, name);
 
     if (!pool)
-        refuse(request, 0, "E_QUEUE", EXIT_STATE, NULL,
-               text_format("there is no queue '%s' here", name));
+        refuse(request, 0, "E_QUEUE", EXIT_STATE, NULL, text_format("unknown queue '%s'", name));
     return pool;
 }
 

@@ -59,10 +59,10 @@ static void advise_release(struct advising *advising)
     if (!deadline_is_possible(advising->core, &advising->job->spec->terms,
                               job_limit_left_us(advising->job)) &&
         can(advising, WAFER__ROLE__ACTION__update))
-        add(advising, text_copy("its deadline is too near: take it away first"),
+        add(advising, text_copy("remove the deadline first, because it is too close"),
             text_format("wafer update %s --set deadline=null", label_of(advising).text));
     if (can(advising, release.action) && may_release(&release, advising->job))
-        add(advising, text_copy("let it start"),
+        add(advising, text_copy("release the job"),
             text_format("wafer release %s", label_of(advising).text));
     else
         add(advising, text_copy("ask an operator to release it"), NULL);
@@ -77,11 +77,13 @@ static void advise_fewer(struct advising *advising, uint32_t available)
         return;
     if (available >= terms->systems_min)
         add(advising,
-            text_format("run on %u (its min, %u, allows it)", available, terms->systems_min),
+            text_format("reduce the system count to %u (its minimum is %u)", available,
+                        terms->systems_min),
             text_format("wafer update %s --set systems.count=%u", label_of(advising).text,
                         available));
     else
-        add(advising, text_format("run on %u, if the job can", available),
+        add(advising,
+            text_format("reduce the system count to %u, if the job supports it", available),
             text_format("wafer update %s --set systems.count=%u --set systems.min=%u",
                         label_of(advising).text, available, available));
 }
@@ -96,16 +98,16 @@ static void advise_shortage(struct advising *advising, enum groups_when when)
         !can(advising, WAFER__ROLE__ACTION__update))
         return;
     if (shortage.of == SHORT_OF_GROUP) {
-        add(advising, text_copy("let it use several groups"),
+        add(advising, text_copy("allow the job to span groups"),
             text_format("wafer update %s --set systems.one_group=false", label_of(advising).text));
     } else if (shortage.of == SHORT_OF_MEMORY && shortage.most > 0) {
         size_format(shortage.most << 20, most);
-        add(advising, text_format("ask for %s of MemoryX, if that is enough", most),
+        add(advising, text_format("request %s of MemoryX, if that is enough", most),
             text_format("wafer update %s --set systems.memory=%s", label_of(advising).text, most));
     } else if (shortage.of == SHORT_OF_WORKERS && shortage.most > 0) {
         /* They change what it trains on, and in which order. */
         add(advising,
-            text_format("hand in another job, with at most %lld input workers",
+            text_format("submit a new job with at most %lld input workers",
                         (long long)shortage.most),
             NULL);
     }
@@ -114,7 +116,7 @@ static void advise_shortage(struct advising *advising, enum groups_when when)
 static void advise_any(struct advising *advising)
 {
     if (named_any(advising->core, advising->job) && can(advising, WAFER__ROLE__ACTION__update))
-        add(advising, text_copy("let it run on any system"),
+        add(advising, text_copy("allow any system"),
             text_format("wafer update %s --set systems.names=null", label_of(advising).text));
 }
 
@@ -131,7 +133,7 @@ static void advise_drained(struct advising *advising)
             (own && !reserved_covers(own, system)))
             continue;
         if (can_operate(advising, WAFER__ROLE__ACTION__operate))
-            add(advising, text_format("let jobs start on %s again", use->system),
+            add(advising, text_format("return %s to service", use->system),
                 text_format("wafer system undrain %s", use->system));
         else
             add(advising,
@@ -157,10 +159,10 @@ static void advise_avoided(struct advising *advising)
         if (operates && system->state.state != WAFER__SYSTEM__STATE__UP)
             continue; /* it must come up first */
         if (operates)
-            add(advising, text_format("let it have %s again", system->state.name),
+            add(advising, text_format("allow the job to use %s again", system->state.name),
                 text_format("wafer system undrain %s", system->state.name));
         else
-            add(advising, text_format("ask an operator whether %s is in order", system->state.name),
+            add(advising, text_format("ask an operator whether %s is healthy", system->state.name),
                 NULL);
         return;
     }
@@ -171,14 +173,14 @@ static void advise_priority(struct advising *advising)
     uint32_t priority = advising->job->spec->terms.priority;
 
     if (priority > 199 && can(advising, WAFER__ROLE__ACTION__update))
-        add(advising, text_copy("put it ahead of others"),
+        add(advising, text_copy("raise its priority"),
             text_format("wafer update %s --set priority=p1", label_of(advising).text));
 }
 
 static void advise_requeue(struct advising *advising)
 {
     if (can(advising, WAFER__ROLE__ACTION__requeue))
-        add(advising, text_copy("try again at once"),
+        add(advising, text_copy("retry now"),
             text_format("wafer requeue %s", label_of(advising).text));
 }
 
@@ -188,14 +190,14 @@ static void advise_fallback(struct advising *advising)
     const struct pool *pool = fallback_open(advising->core, advising->job);
 
     if (pool && can(advising, WAFER__ROLE__ACTION__resume))
-        add(advising, text_format("let it go on in pool %s", pool->name),
+        add(advising, text_format("move it to fallback pool %s", pool->name),
             text_format("wafer fallback %s", label_of(advising).text));
 }
 
 static void advise_logs(struct advising *advising)
 {
     if (can(advising, WAFER__ROLE__ACTION__read))
-        add(advising, text_copy("see what its last attempt said"),
+        add(advising, text_copy("read the log of its last attempt"),
             text_format("wafer logs %s --tail 50", label_of(advising).text));
 }
 
@@ -225,7 +227,7 @@ static void advise_pool(struct advising *advising)
 
 static void advise_look(struct advising *advising, const struct quota *quota)
 {
-    add(advising, text_copy("see what is used, and how much there is"),
+    add(advising, text_copy("check the quota and its usage"),
         quota->kind == QUOTA_USER
             ? text_format("wafer quota show user:%u", (unsigned)quota->uid)
             : text_format("wafer quota show %s:%s",
@@ -277,10 +279,12 @@ static void advise_reserved(struct advising *advising)
         if (span_us <= 0)
             return;
         duration_format(later_us(span_us, job->state.run_us), limit);
-        add(advising, text_copy(conflict.room_us ? "fit into its windows" : "be over before that"),
+        add(advising,
+            text_copy(conflict.room_us ? "shorten the time limit to fit the reservation"
+                                       : "shorten the time limit to finish before the reservation"),
             text_format("wafer update %s --set limit=%s", label_of(advising).text, limit));
     } else if (reserved_is_missing(advising->core, job)) {
-        add(advising, text_copy("run outside of reservations"),
+        add(advising, text_copy("run without the reservation"),
             text_format("wafer update %s --set reservation=null", label_of(advising).text));
     }
 }
@@ -313,12 +317,12 @@ static void advise_waiting(struct advising *advising)
     case WAFER__JOB__REASON__RetryBackoff: advise_requeue(advising); break;
     case WAFER__JOB__REASON__BeginTime:
         if (can(advising, WAFER__ROLE__ACTION__update))
-            add(advising, text_copy("let it start as soon as it can"),
+            add(advising, text_copy("remove the begin time"),
                 text_format("wafer update %s --set begin=null", label_of(advising).text));
         break;
     case WAFER__JOB__REASON__Dependency:
         if (view->reason->n_blockers)
-            add(advising, text_copy("see how far the other has come"),
+            add(advising, text_copy("check the job that it depends on"),
                 text_format("wafer explain %llu",
                             (unsigned long long)view->reason->blockers[0]->id));
         break;
@@ -328,7 +332,7 @@ static void advise_waiting(struct advising *advising)
     case WAFER__JOB__REASON__QuotaProject: advise_quota(advising, QUOTA_PROJECT); break;
     case WAFER__JOB__REASON__QueueStopped:
         if (!pool->stopped) {
-            add(advising, text_copy("ask an operator to make room for the controller"), NULL);
+            add(advising, text_copy("ask an operator to free disk space on the controller"), NULL);
             break;
         }
         if (can_operate(advising, WAFER__ROLE__ACTION__queues))
@@ -387,15 +391,15 @@ static void advise_ended(struct advising *advising)
         return;
     if (view->cause == WAFER__CAUSE__CONFIG || view->cause == WAFER__CAUSE__COMPILE ||
         view->cause == WAFER__CAUSE__UNSUPPORTED_OPERATOR)
-        add(advising, text_copy("change the job file, and hand it in again"),
+        add(advising, text_copy("edit the job file and submit it again"),
             text_format("wafer show --spec %s", label_of(advising).text));
     else if (has_checkpoint)
         add(advising,
-            text_format("go on from its checkpoint at step %llu, as a new job",
+            text_format("resume from its checkpoint at step %llu, as a new job",
                         (unsigned long long)last->last_good_step),
             text_format("wafer resume %s", label_of(advising).text));
     else
-        add(advising, text_copy("begin anew, as a new job"),
+        add(advising, text_copy("restart from step 0, as a new job"),
             text_format("wafer resume %s", label_of(advising).text));
 }
 

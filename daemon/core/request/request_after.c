@@ -102,8 +102,8 @@ static void refuse_one(struct request *request, const Wafer__Dependency *spec, s
     if (text && job_target_parse(text, &target) == 0 && target.has_job && target.has_index &&
         knows(request, target.job, index))
         refuse(request, 0, "E_FIELD", EX_DATAERR, field,
-               text_format("%s: job %llu has no element %u", text, (unsigned long long)target.job,
-                           target.index));
+               text_format("%s: job %llu has no array task %u", text,
+                           (unsigned long long)target.job, target.index));
     else
         refuse_unknown_in(request, field, text ? text : "");
 }

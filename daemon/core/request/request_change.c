@@ -62,7 +62,7 @@ void on_cancel(struct request *request)
     }
     if (request->message->cancel->own && job->state.uid != request->uid) {
         answer_error(request, "E_OTHERS", EX_USAGE, NULL,
-                     text_format("job %s is somebody else's" HINT "--yes says that you mean it",
+                     text_format("job %s belongs to another user" HINT "add --yes to confirm",
                                  job_label(&job->state).text));
         return;
     }
@@ -136,8 +136,8 @@ void on_hold(struct request *request)
         return;
     if (!batch_apply(request, job, array, BATCH_FIRST_TO_LAST, hold_if_possible))
         refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
-               text_format("job %s is %s: only a waiting job can be held" HINT
-                           "to pause it requeue it, then hold it",
+               text_format("job %s is %s: only a pending job can be held" HINT
+                           "to pause it, requeue it and then hold it",
                            job_label(&job->state).text, job_state_name(job->state.state)));
 }
 
@@ -229,7 +229,7 @@ void on_release(struct request *request)
     }
     if (left.denied)
         refuse(request, left.denied->state.id, "E_DENIED", EXIT_DENIED, NULL,
-               text_format("job %s is held by an operator" HINT "ask one",
+               text_format("job %s is held by an operator" HINT "ask an operator to release it",
                            job_label(&left.denied->state).text));
     else if (left.late)
         deadline_is_ahead(request, left.late->state.id, &left.late->spec->terms,

@@ -140,7 +140,7 @@ static bool was_complete(struct request *request, const Wafer__CheckpointState *
     if (state->has_manifest_digest && state->manifest_digest.len == DIGEST_BYTES)
         return true;
     refuse(request, state->job, "E_STATE", EXIT_STATE, NULL,
-           text_format("the checkpoint at step %llu was never complete",
+           text_format("the checkpoint at step %llu was never completed",
                        (unsigned long long)state->step));
     return false;
 }
@@ -192,8 +192,8 @@ void on_checkpoint_verify(struct request *request)
     const Wafer__CheckpointState *state = chosen.states[0];
     if (verifications_of(request->core, request->uid) >= LIMIT_VERIFICATIONS_PER_UID) {
         refuse(request, state->job, "E_BUSY", EX_TEMPFAIL, NULL,
-               text_format("%d verifications of yours are not done yet" HINT
-                           "try again when one is",
+               text_format("you already have %d verifications in progress" HINT
+                           "try again when one has finished",
                            LIMIT_VERIFICATIONS_PER_UID));
         return;
     }
@@ -222,7 +222,7 @@ static bool terms_of(struct request *request, const struct chosen *chosen,
     *ret_spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
     if (!*ret_spec) {
         refuse(request, facts->state->id, "E_INTERNAL", EX_SOFTWARE, NULL,
-               text_copy("what the job was submitted with cannot be read: nothing was deleted"));
+               text_copy("the stored job file cannot be read: nothing was deleted"));
         return false;
     }
     job_terms(*ret_spec, ret);

@@ -48,7 +48,7 @@ static void add_system(struct explaining *explaining, const struct system *syste
             SET(use, job, system->claim->job->state.id);
     } else if (system->is_spare) {
         use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__KEPT;
-        use->reason = text_copy("a spare, for jobs that were interrupted");
+        use->reason = text_copy("a spare, reserved for interrupted jobs");
     } else if (state->drained) {
         use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DRAINED;
         use->reason = text_copy(state->drain_reason);
@@ -58,10 +58,10 @@ static void add_system(struct explaining *explaining, const struct system *syste
         char until[TIMESTAMP_TEXT_SIZE];
         timestamp_format_end(state->quarantined_until_us, until);
         use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DRAINED;
-        use->reason = text_format("in quarantine until %s: %s", until, state->quarantine_reason);
+        use->reason = text_format("quarantined until %s: %s", until, state->quarantine_reason);
     } else if (state->state == WAFER__SYSTEM__STATE__UP && state->has_unchecked_us) {
         use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DOWN;
-        use->reason = text_copy("it has failed, and waits for its health check");
+        use->reason = text_copy("it failed and is waiting for a health check");
         use->since = view_time(state->unchecked_us);
     } else if (state->state != WAFER__SYSTEM__STATE__UP || !host_answers(system->agent)) {
         use->use = WAFER__EXPLANATION__SYSTEM_USE__USE__DOWN;
@@ -88,9 +88,9 @@ static char *share_text(const struct account *account)
     owned(free) char *project = hundredths_text(account->of_project);
     owned(free) char *user = hundredths_text(account->of_user);
 
-    return text_format("2^-((%s + %s) / 2): how many times its share project %s has used, and this "
-                       "user his of it",
-                       project, user, *account->project ? account->project : "-");
+    return text_format(
+        "2^-((%s + %s) / 2): usage / share for project %s, and for the user within it", project,
+        user, *account->project ? account->project : "-");
 }
 
 static char *term_text(const struct core *core, const struct job *job, enum score_term term)
@@ -101,13 +101,13 @@ static char *term_text(const struct core *core, const struct job *job, enum scor
     case SCORE_SHARE: return share_text(job->account);
     case SCORE_AGE:
         duration_format(core->score.age_full_us, span);
-        return text_format("waited, of %s", span);
+        return text_format("time pending, as a fraction of %s", span);
     case SCORE_SIZE:
         return text_format("%u of %zu systems", job_systems_wanted(job),
                            job_pool(core, job)->systems);
     case SCORE_DEADLINE:
         duration_format(core->score.deadline_within_us, span);
-        return text_format("how near its last start is, within %s", span);
+        return text_format("closeness of its latest possible start, within %s", span);
     case SCORE_TERMS: break;
     }
     return NULL;

@@ -37,7 +37,7 @@ static char *job_text(const struct fitting *fitting, const struct job *job)
 {
     return may(fitting->request, WAFER__ROLE__ACTION__show, job)
                ? text_format("job %llu", (unsigned long long)job->state.id)
-               : text_copy("a job of somebody else");
+               : text_copy("another user's job");
 }
 
 static void add_holder(struct fitting *fitting)
@@ -54,12 +54,12 @@ static void add_holder(struct fitting *fitting)
     char until[TIMESTAMP_TEXT_SIZE];
 
     if (!system->job) {
-        add(fitting, text_format("it is kept for %s", whose));
+        add(fitting, text_format("it is reserved for %s", whose));
     } else if (until_us < INT64_MAX) {
         timestamp_format_end(until_us, until);
-        add(fitting, text_format("%s has it until %s at most", whose, until));
+        add(fitting, text_format("%s is using it until %s at the latest", whose, until));
     } else {
-        add(fitting, text_format("%s has it, without a time limit", whose));
+        add(fitting, text_format("%s is using it, with no time limit", whose));
     }
 }
 
@@ -70,11 +70,12 @@ static void add_state(struct fitting *fitting)
     const char *drain_reason = state->drain_reason ? state->drain_reason : "";
 
     if (state->quarantined)
-        add(fitting, text_format("it is in quarantine: %s", state->quarantine_reason));
+        add(fitting, text_format("it is quarantined: %s", state->quarantine_reason));
     else if (state->has_unchecked_us)
-        add(fitting, text_copy("it has failed, and waits for its health check"));
+        add(fitting, text_copy("it failed and is waiting for a health check"));
     if (health_avoids(fitting->core, fitting->job, fitting->system))
-        add(fitting, text_copy("it failed under the job, which waits for others"));
+        add(fitting,
+            text_copy("it failed while running the job, which is waiting for other systems"));
     if (state->drained)
         add(fitting, text_format("it is drained%s%s", *drain_reason ? ": " : "", drain_reason));
     if (state->state != WAFER__SYSTEM__STATE__UP)
@@ -92,13 +93,13 @@ static void add_host(struct fitting *fitting, const struct pool *pool)
     const char *s = wanted == 1 ? "" : "s";
 
     if (supply->known < wanted)
-        add(fitting, text_format("the job needs %u system%s of one host, and %s has %u", wanted, s,
+        add(fitting, text_format("the job needs %u system%s on one host, and %s has %u", wanted, s,
                                  host->state.name, supply->known));
     else if (supply->healthy < wanted)
-        add(fitting, text_format("the job needs %u system%s of one host, and %s has %u in order",
+        add(fitting, text_format("the job needs %u system%s on one host, and %s has %u healthy",
                                  wanted, s, host->state.name, supply->healthy));
     else if (supply->free < wanted)
-        add(fitting, text_format("the job needs %u system%s of one host, and %s has %u free",
+        add(fitting, text_format("the job needs %u system%s on one host, and %s has %u free",
                                  wanted, s, host->state.name, supply->free));
 }
 
@@ -116,14 +117,15 @@ static void add_group(struct fitting *fitting, const struct pool *pool)
     int64_t needed = lane_part(demand.shared[LANE_MEMORY], 1, demand.systems);
     int64_t left = shared[LANE_MEMORY] - used[LANE_MEMORY];
     if (shared[LANE_MEMORY] != LANE_UNCOUNTED && needed > left)
-        add(fitting, text_format("each of its systems needs %lld MiB of MemoryX, and group %s has "
-                                 "%lld MiB left",
-                                 (long long)needed, name, (long long)(left > 0 ? left : 0)));
+        add(fitting,
+            text_format(
+                "the job needs %lld MiB of MemoryX per system, and group %s has %lld MiB left",
+                (long long)needed, name, (long long)(left > 0 ? left : 0)));
     if (shared[LANE_WORKERS] != LANE_UNCOUNTED && demand.shared[LANE_WORKERS] &&
         shared[LANE_WORKERS] <= used[LANE_WORKERS])
         add(fitting, text_format("group %s has no input worker left", name));
     if (demand.one_group && free < demand.systems)
-        add(fitting, text_format("the job needs %u systems of one group, and %s has %u free",
+        add(fitting, text_format("the job needs %u systems in one group, and %s has %u free",
                                  demand.systems, name, free));
 }
 
@@ -132,15 +134,16 @@ static void add_names(struct fitting *fitting)
     owned(free) char *names = named_text(fitting->core, fitting->job);
 
     if (!named_allows(fitting->core, fitting->job, fitting->system))
-        add(fitting, text_format("the job runs on no others than %s", names));
+        add(fitting, text_format("the job is restricted to %s", names));
 }
 
 static void add_windows(struct fitting *fitting)
 {
     if (!reserved_is_open(fitting->system, fitting->job))
-        add(fitting, text_copy(fitting->job->entry.reservation
-                                   ? "it has no window now that the job may use to its limit"
-                                   : "the job would run into a window of a reservation there"));
+        add(fitting,
+            text_copy(fitting->job->entry.reservation
+                          ? "it has no open reservation window that covers the job's time limit"
+                          : "the job would overlap a reservation on this system"));
 }
 
 /* What keeps the job from starting anywhere. */
@@ -169,9 +172,10 @@ static void fit_waiting(struct fitting *fitting)
     const struct system *system = fitting->system;
 
     if (!pool || system->pool != pool) {
-        add(fitting, text_format("the job is for pool %s", pool ? pool->name : "-"));
+        add(fitting, text_format("the job is in pool %s", pool ? pool->name : "-"));
         if (system->pool && !pool_takes(system->pool, fitting->job->spec->terms.level))
-            add(fitting, text_format("pool %s does not take its class", system->pool->name));
+            add(fitting,
+                text_format("pool %s does not accept the job's data class", system->pool->name));
         return;
     }
     add_state(fitting);
@@ -200,6 +204,6 @@ Wafer__Explanation__SystemFit *system_fit_new(const struct request *request, con
     else if (!job_has_systems(job))
         fit_waiting(&fitting);
     else if (system->job != job)
-        add(&fitting, text_copy("the job runs elsewhere"));
+        add(&fitting, text_copy("the job is running on other systems"));
     return ret;
 }

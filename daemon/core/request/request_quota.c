@@ -41,7 +41,7 @@ static void refuse_terms(const struct trial *trial, const char *field, char *tex
     refuse(trial->request, trial->job, "E_QUOTA", EX_DATAERR, field,
            text_format("%s (scheduling.yaml, serial %llu%s)", text,
                        (unsigned long long)core->quota_serial,
-                       is_by_hand ? ", changed by hand" : ""));
+                       is_by_hand ? ", overridden manually" : ""));
     free(text);
 }
 
@@ -52,8 +52,8 @@ static bool systems_fit(const struct trial *trial, uint32_t systems)
         return true;
     owned(free) char *whose = quota_subject(trial->kind, trial->party);
     refuse_terms(trial, "systems.count",
-                 text_format("%u systems: %s may have at most %u at once", systems, whose,
-                             trial->limits.systems));
+                 text_format("%u systems requested, but %s may use at most %u at once", systems,
+                             whose, trial->limits.systems));
     return false;
 }
 
@@ -72,8 +72,9 @@ static bool limit_fits(const struct trial *trial, int64_t limit_us)
     if (limit_us < INT64_MAX)
         duration_format(limit_us, limit);
     duration_format(trial->limits.limit_max_us, most);
-    refuse_terms(trial, "limit",
-                 text_format("%s is too long: jobs of %s may have at most %s", limit, whose, most));
+    refuse_terms(
+        trial, "limit",
+        text_format("%s is too long: the maximum time limit for %s is %s", limit, whose, most));
     return false;
 }
 
@@ -93,7 +94,7 @@ static bool array_fits(const struct trial *trial, uint64_t elements)
         return true;
     owned(free) char *whose = quota_subject(trial->kind, trial->party);
     refuse_terms(trial, "array",
-                 text_format("%llu elements: arrays of %s may have at most %u",
+                 text_format("%llu array tasks requested, but the maximum for %s is %u",
                              (unsigned long long)elements, whose, most));
     return false;
 }
@@ -107,7 +108,7 @@ static bool queue_has_room(const struct trial *trial, uint64_t elements)
         return true;
     owned(free) char *whose = quota_subject(trial->kind, trial->party);
     refuse(trial->request, trial->job, "E_QUOTA", EX_TEMPFAIL, NULL,
-           text_format("%s has %llu jobs that wait, and may have %u" HINT
+           text_format("%s has %llu pending jobs; the maximum is %u" HINT
                        "try again when some have "
                        "started",
                        whose, (unsigned long long)trial->pending, most));
@@ -417,14 +418,14 @@ static void refuse_named(struct request *request, bool sees_all)
 
     if (!sees_all)
         refuse(request, 0, "E_DENIED", EXIT_DENIED, NULL,
-               text_copy("no such user, project or queue, or not one that you may see"));
+               text_copy("the user, project or queue does not exist, or you lack permission"));
     else if (!asked->project)
         refuse(request, 0, "E_QUOTA", EXIT_STATE, NULL,
-               text_format("there is no queue '%s' here", asked->queue));
+               text_format("unknown queue '%s'", asked->queue));
     else
         refuse(request, 0, "E_QUOTA", EXIT_STATE, NULL,
-               text_format("'%s' is no %sproject with jobs or limits of its own", asked->project,
-                           asked->queue ? "user or queue here, and no " : ""));
+               text_format("'%s' is not a %sproject that has jobs or its own limits",
+                           asked->project, asked->queue ? "user, a queue or a " : ""));
 }
 
 void on_quota_show(struct request *request)
@@ -460,22 +461,22 @@ static bool rule_is_right(struct request *request, const Wafer__QuotaRule *rule)
         field = errors.items[0].field;
         why = text_copy(errors.items[0].text);
     } else if (parties != 1 || rule->has_every || rule->user) {
-        why = text_copy("one user, project or queue" HINT "name exactly one");
+        why = text_copy("a quota applies to one user, project or queue" HINT "specify exactly one");
     } else if (rule->project && !job_name_is_valid(rule->project)) {
         field = "project";
-        why = text_copy("that is no name of a project");
+        why = text_copy("invalid project name");
     } else if (rule->queue && !core_pool(request->core, rule->queue)) {
         field = "queue";
-        why = text_format("there is no queue '%s'", rule->queue);
+        why = text_format("unknown queue '%s'", rule->queue);
     } else if (rule->queue && rule->storage) {
         field = "storage";
         why = text_copy("storage can be limited for users and projects, not for queues");
     } else if (rule->budget) {
         field = "budget";
-        why = text_copy("money is changed in scheduling.yaml alone");
+        why = text_copy("budgets can be changed only in scheduling.yaml");
     } else if (rule->system_hours && !quota_window_fits(rule->system_hours->window)) {
         field = "system_hours.window";
-        why = text_format("a window is of whole days, at most %d", ACCOUNT_DAYS);
+        why = text_format("the window must be a whole number of days, at most %d", ACCOUNT_DAYS);
     }
     if (why)
         refuse(request, 0, "E_FIELD", EX_DATAERR, field, text_copy(why));
@@ -532,7 +533,7 @@ static void record_rule(struct request *request, Wafer__QuotaState *next, bool l
     else
         buffer_format(&words, "%s %s",
                       next->kind == WAFER__QUOTA__KIND__QUEUE ? "queue" : "project", next->name);
-    buffer_append_text(&words, limits ? ": by hand" : ": as scheduling.yaml says");
+    buffer_append_text(&words, limits ? ": overridden manually" : ": reset to scheduling.yaml");
     add_limits(&words, asked->rule);
     if (asked->reason)
         buffer_format(&words, ": %s", asked->reason);
@@ -559,7 +560,8 @@ void on_quota_set(struct request *request)
     add_limits(&limits, rule);
     if (limits.length && !next.set && quotas_set_by_hand(core) >= LIMIT_QUOTAS_BY_HAND) {
         refuse(request, 0, "E_LIMIT", EX_TEMPFAIL, NULL,
-               text_format("%d quotas are set by hand already" HINT "put some into scheduling.yaml",
+               text_format("the maximum of %d quota overrides is reached" HINT
+                           "move some into scheduling.yaml",
                            LIMIT_QUOTAS_BY_HAND));
         return;
     }

@@ -141,7 +141,7 @@ static struct reserved *target(struct request *request, const char *name)
 
     if (!reserved)
         refuse(request, 0, "E_RESERVATION", EXIT_STATE, NULL,
-               text_format("there is no reservation '%s'", name));
+               text_format("unknown reservation '%s'", name));
     return reserved;
 }
 
@@ -179,34 +179,34 @@ static bool find_pool(struct request *request, Wafer__ReservationState *next)
     const struct pool *pool = asked->pool ? core_pool(core, asked->pool) : NULL;
 
     if (asked->pool && !pool)
-        return refuse_field(request, "pool", text_format("there is no pool '%s'", asked->pool));
+        return refuse_field(request, "pool", text_format("unknown pool '%s'", asked->pool));
     for (size_t i = 0; i < asked->n_systems; i++) {
         const struct system *system = core_system_named(core, asked->systems[i]);
         if (!system || !system->pool)
             return refuse_field(request, "systems",
-                                text_format("there is no system '%s'", asked->systems[i]));
+                                text_format("unknown system '%s'", asked->systems[i]));
         if (pool && system->pool != pool)
-            return refuse_field(request, "systems",
-                                text_format("%s is of pool %s, not of %s: a reservation is of one "
-                                            "pool",
-                                            asked->systems[i], system->pool->name, pool->name));
+            return refuse_field(
+                request, "systems",
+                text_format("%s is in pool %s, not %s: a reservation cannot span pools",
+                            asked->systems[i], system->pool->name, pool->name));
         pool = system->pool;
     }
     for (size_t i = 0; i < asked->n_hosts; i++)
         if (!core_host(core, asked->hosts[i]))
             return refuse_field(request, "hosts",
-                                text_format("there is no host '%s'", asked->hosts[i]));
+                                text_format("unknown host '%s'", asked->hosts[i]));
     for (size_t i = 0; i < asked->n_groups; i++) {
         const struct group *group = group_named(core, asked->groups[i]);
         if (!group)
-            return refuse_field(request, "groups",
-                                text_format("there is no group '%s' (a host and a number: h1.2)",
-                                            asked->groups[i]));
+            return refuse_field(
+                request, "groups",
+                text_format("unknown group '%s'; use HOST.NUMBER, such as h1.2", asked->groups[i]));
         if (pool && group_pool(core, group) != pool)
-            return refuse_field(request, "groups",
-                                text_format("group %s is not of pool %s: a reservation is of one "
-                                            "pool",
-                                            asked->groups[i], pool->name));
+            return refuse_field(
+                request, "groups",
+                text_format("group %s is not in pool %s: a reservation cannot span pools",
+                            asked->groups[i], pool->name));
         pool = group_pool(core, group);
     }
     next->pool = pool ? pool->name : core->pools[0].name;
@@ -223,21 +223,23 @@ static bool is_possible(struct request *request, const Wafer__ReservationNewRequ
     if (!job_name_is_valid(asked->name))
         return refuse_field(
             request, "name",
-            text_format("\"%s\" is no name (1 to 63 of A-Z a-z 0-9 . _ -)", asked->name));
+            text_format("invalid name \"%s\"; use 1 to 63 characters from A-Z a-z 0-9 . _ -",
+                        asked->name));
     if (reserved_named(core, asked->name)) {
         refuse(request, 0, "E_EXISTS", EXIT_STATE, "name",
-               text_format("there is a reservation %s already", asked->name));
+               text_format("reservation %s already exists", asked->name));
         return false;
     }
     if (count == LIMIT_RESERVATIONS) {
         refuse(request, 0, "E_LIMIT", EX_TEMPFAIL, NULL,
-               text_format("there are %d reservations, the most that a site may have",
+               text_format("the maximum of %d reservations is reached; delete one first",
                            LIMIT_RESERVATIONS));
         return false;
     }
     if (asked->n_systems > LIMIT_SYSTEMS || asked->n_hosts > LIMIT_SYSTEMS ||
         asked->n_groups > LIMIT_SYSTEMS || asked->n_uids > LIMIT_LIST_LENGTH)
-        return refuse_field(request, "systems", text_copy("there are too many"));
+        return refuse_field(request, "systems",
+                            text_copy("too many systems, hosts, groups or users"));
     return true;
 }
 
@@ -247,8 +249,9 @@ static bool has_windows(struct request *request, const Wafer__ReservationNewRequ
     const struct core *core = request->core;
 
     if (!calendar || calendar->refusal)
-        return refuse_field(request, "calendar",
-                            text_copy(calendar ? calendar->refusal : "it was not worked out"));
+        return refuse_field(
+            request, "calendar",
+            text_copy(calendar ? calendar->refusal : "the windows could not be calculated"));
     if (asked->calendar->every == WAFER__CALENDAR__EVERY__once &&
         (!calendar->count || calendar->windows[0].from_us < core->now_us))
         return refuse_field(request, "start",
@@ -256,7 +259,7 @@ static bool has_windows(struct request *request, const Wafer__ReservationNewRequ
                                         asked->calendar->zone ? " " : "",
                                         asked->calendar->zone ? asked->calendar->zone : ""));
     if (!calendar->count && calendar->known_until_us == INT64_MAX)
-        return refuse_field(request, "until", text_copy("no window begins before that"));
+        return refuse_field(request, "until", text_copy("no window begins before this time"));
     return true;
 }
 
@@ -276,8 +279,8 @@ static bool is_clear(struct request *request, const Wafer__ReservationState *nex
             ? text_format(", the first job %llu", (unsigned long long)ids[0])
             : text_copy("");
     refuse(request, 0, "E_BUSY", EXIT_STATE, NULL,
-           text_format("%zu job%s would still run there at %s%s" HINT "give it a limit, "
-                       "move it, or use --force (it then runs on)",
+           text_format("%zu job%s would still run there at %s%s" HINT
+                       "shorten the time limit, move the job, or use --force to let it continue",
                        count, count == 1 ? "" : "s", first, which));
     return false;
 }
@@ -371,7 +374,7 @@ void on_reservation_remove(struct request *request)
         return;
     Wafer__Response *response = response_of(request, &reserved, 1); /* as it was */
     owned(free) char *text =
-        text_format("reservation %s is removed%s%s", asked->name, asked->reason ? ": " : "",
+        text_format("reservation %s was removed%s%s", asked->name, asked->reason ? ": " : "",
                     asked->reason ? asked->reason : "");
     record.kind = WAFER__RECORD_KIND__RESERVATION_REMOVED;
     record.reservation = (Wafer__ReservationState *)reserved_state(reserved);

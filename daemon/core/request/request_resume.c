@@ -35,7 +35,7 @@ static int resume_step(struct request *request, uint64_t job, const char *from, 
         return 0;
     }
     refuse(request, job, "E_FIELD", EX_DATAERR, "from",
-           text_format("'%s' is neither auto, nor a step, nor a checkpoint of job %llu", from,
+           text_format("'%s' is not auto, a step or a checkpoint of job %llu", from,
                        (unsigned long long)job));
     return -1;
 }
@@ -63,7 +63,7 @@ static bool find_start(struct request *request, const Wafer__JobState *ended,
     if (held && checkpoint_is_awaited(held)) {
         refuse(request, ended->id, "E_STATE", EX_TEMPFAIL, NULL,
                text_format("the last checkpoint of job %s is being verified" HINT
-                           "try again when it has been, or name an older one with --from",
+                           "try again later, or select an older one with --from",
                            job_label(ended).text));
         return false;
     }
@@ -75,8 +75,8 @@ static bool find_start(struct request *request, const Wafer__JobState *ended,
         submission->weights_only = origins->weights_only;
     } else if (ended->origin) {
         refuse(request, ended->id, "E_CHECKPOINT", EX_DATAERR, "from",
-               text_format("job %s has no good checkpoint left, and what it started from is gone "
-                           "or damaged" HINT "submit it anew to begin at step 0",
+               text_format("job %s has no good checkpoint left, and the one it started from is "
+                           "missing or damaged" HINT "submit it again to restart from step 0",
                            job_label(ended).text));
         return false;
     }
@@ -155,7 +155,7 @@ static char *deadline_drop(const struct core *core, Wafer__JobSpec *spec, struct
     timestamp_format(terms->deadline_us, deadline);
     wafer__zoned_time__free_unpacked(TAKE(spec->deadline), NULL);
     job_terms(spec, terms);
-    return text_format("it can no longer be over by its deadline, %s, and goes on without one",
+    return text_format("the job can no longer finish by its deadline, %s, and resumes without one",
                        deadline);
 }
 
@@ -173,7 +173,7 @@ static char *priority_drop(const struct request *request, Wafer__JobSpec *spec,
         return NULL;
     priority_parse("p1", &spec->priority->value, NULL);
     job_terms(spec, terms);
-    return text_copy("p0 is for operators, and it goes on as p1");
+    return text_copy("p0 is reserved for operators, so the job resumes as p1");
 }
 
 static void resume_ended(struct request *request, const Wafer__JobState *ended,
@@ -202,7 +202,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     owned(free) uint8_t *bytes = NULL;
     if (!spec || !spec->queue) {
         refuse(request, ended->id, "E_INTERNAL", EX_SOFTWARE, NULL,
-               text_copy("what the job was submitted with cannot be read"));
+               text_copy("the stored job file cannot be read"));
         return;
     }
     if (!systems_are_possible(request, ended->id, spec))
@@ -288,13 +288,12 @@ static bool may_move(struct request *request, const struct job *job)
 
     if (!pool)
         refuse(request, job->state.id, "E_FIELD", EX_DATAERR, "pool",
-               text_copy("the job names no fallback pool" HINT "--pool NAME does"));
+               text_copy("the job has no fallback pool" HINT "specify one with --pool NAME"));
     else if (is_there(request, job))
         refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
-               text_format("job %s is in pool %s already", job_label(&job->state).text, pool));
+               text_format("job %s is already in pool %s", job_label(&job->state).text, pool));
     else if (!core_pool(request->core, pool))
-        refuse(request, 0, "E_FIELD", EX_DATAERR, "pool",
-               text_format("there is no pool '%s' here", pool));
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "pool", text_format("unknown pool '%s'", pool));
     else
         return true;
     return false;
@@ -310,13 +309,13 @@ static bool may_resume_live(struct request *request, const struct job *job,
 
     if (job->state.state == WAFER__JOB__STATE__HELD && !may_release(request, job)) {
         refuse(request, id, "E_DENIED", EXIT_DENIED, NULL,
-               text_format("job %s is held by an operator" HINT "ask one",
+               text_format("job %s is held by an operator" HINT "ask an operator to release it",
                            job_label(&job->state).text));
         return false;
     }
     if (job->state.state == WAFER__JOB__STATE__STOPPING) {
         refuse(request, id, "E_STATE", EX_TEMPFAIL, NULL,
-               text_format("job %s is being stopped" HINT "try again when it has",
+               text_format("job %s is being stopped" HINT "try again when it has stopped",
                            job_label(&job->state).text));
         return false;
     }
@@ -455,7 +454,8 @@ static bool is_one(struct request *request, const Wafer__JobState *ended)
         (target->has_job && target->job != ended->array_id))
         return true;
     refuse(request, ended->id, "E_ENDED", EXIT_STATE, NULL,
-           text_format("all of array %llu has ended" HINT "name the job that is to go on, as in %s",
+           text_format("all tasks of array %llu have ended" HINT
+                       "specify the task to resume, such as %s",
                        (unsigned long long)ended->array_id, job_label(ended).text));
     return false;
 }
@@ -484,7 +484,7 @@ void on_resume(struct request *request)
         return;
     if (asked->pool && !core_pool(request->core, asked->pool)) {
         refuse(request, 0, "E_FIELD", EX_DATAERR, "pool",
-               text_format("there is no pool '%s' here", asked->pool));
+               text_format("unknown pool '%s'", asked->pool));
         return;
     }
     size_t count;
@@ -496,9 +496,8 @@ void on_resume(struct request *request)
     const Wafer__JobState *ended = facts ? facts->state : &job->state;
     if (asked->move) {
         refuse(request, ended->id, "E_ENDED", EXIT_STATE, NULL,
-               text_copy("it has ended" HINT
-                         "'wafer resume --pool' goes on from its checkpoint, as a new "
-                         "job"));
+               text_copy("the job has ended" HINT
+                         "use 'wafer resume --pool' to resume it as a new job"));
         return;
     }
     if (!is_one(request, ended))

@@ -218,8 +218,9 @@ void on_list(struct request *request)
     free(listed.jobs);
     if (!fits) {
         wafer__response__free_unpacked(response, NULL);
-        answer_error(request, "E_TOO_LARGE", EX_TEMPFAIL, NULL,
-                     text_copy("the answer is too large" HINT "ask for less (--limit)"));
+        answer_error(
+            request, "E_TOO_LARGE", EX_TEMPFAIL, NULL,
+            text_copy("the response is too large" HINT "request fewer items with --limit"));
         return;
     }
 

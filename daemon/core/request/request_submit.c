@@ -157,7 +157,7 @@ bool priority_is_allowed(struct request *request, uint64_t job, const struct job
     if (terms->priority > PRIORITY_OPERATOR || may_be_urgent)
         return true;
     refuse(request, job, "E_FIELD", EX_DATAERR, "priority",
-           text_copy("p0 is for operators (p1, p2 or p3)"));
+           text_copy("p0 is reserved for operators; use p1, p2 or p3"));
     return false;
 }
 
@@ -177,9 +177,9 @@ bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec
         refuse(request, 0, "E_DENIED", EXIT_DENIED, by_class ? "data.class" : "project",
                by_class ? text_format("%s is above your clearance", level_name(terms->level))
                         : text_format("you may not submit %s%s",
-                                      spec->project ? "to project "
-                                                    : "without a project that "
-                                                      "lets you",
+                                      spec->project
+                                          ? "to project "
+                                          : "without a project; set one that your roles permit",
                                       spec->project ? spec->project : ""));
         return false;
     }
@@ -194,7 +194,7 @@ static bool class_covers(struct request *request, Wafer__Label__Level level,
     if (level >= origin)
         return true;
     refuse(request, 0, "E_CLASS", EX_DATAERR, "data.class",
-           text_format("the checkpoint is %s: the job must be so at least, and is %s",
+           text_format("the checkpoint has class %s; the job needs at least that class, but has %s",
                        level_name(origin), level_name(level)));
     return false;
 }
@@ -213,7 +213,7 @@ static bool categories_cover(struct request *request, const Wafer__JobSpec *spec
 {
     if (!origin) {
         refuse(request, 0, "E_INTERNAL", EX_SOFTWARE, NULL,
-               text_copy("what the job of the checkpoint was submitted with cannot be read"));
+               text_copy("the stored job file for the checkpoint cannot be read"));
         return false;
     }
     for (size_t i = 0; origin->data && i < origin->data->n_categories; i++) {
@@ -224,7 +224,7 @@ static bool categories_cover(struct request *request, const Wafer__JobSpec *spec
             protobuf_c_enum_descriptor_get_value(&wafer__label__category__descriptor, (int)category)
                 ->name;
         refuse(request, 0, "E_CLASS", EX_DATAERR, "data.categories",
-               text_format("the checkpoint has the category %s: the job must have it too", name));
+               text_format("the checkpoint has the category %s; add it to the job", name));
         return false;
     }
     return true;
@@ -304,7 +304,7 @@ static const Wafer__CheckpointState *named_checkpoint(struct request *request, c
 
     if (checkpoint_target_parse(text, &id, &step, &epoch) < 0) {
         refuse(request, 0, "E_FIELD", EX_DATAERR, field,
-               text_format("'%s' is no checkpoint (JOB@STEP, as in 7@2000)", text));
+               text_format("invalid checkpoint '%s'; use JOB@STEP, such as 7@2000", text));
         return NULL;
     }
     const struct job *job = core_job(request->core, id);

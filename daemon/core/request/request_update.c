@@ -25,7 +25,7 @@ static const struct {
 };
 
 #define FIELDS_TEXT                                                                                \
-    "limit, priority, labels, title and deadline may change; while it waits also systems, "        \
+    "you can change limit, priority, labels, title and deadline; if pending, also systems, "       \
     "begin and reservation"
 
 /* NULL: no such field may change. */
@@ -73,18 +73,18 @@ static bool key_may_change(struct request *request, const struct job *job, const
     const bool *while_it_runs = find_field(key);
 
     if (strlen(assignment) > LIMIT_STRING_BYTES)
-        return refuse_field(
-            request, job, "set",
-            text_format("%zu bytes: at most %d", strlen(assignment), LIMIT_STRING_BYTES));
+        return refuse_field(request, job, "set",
+                            text_format("has %zu bytes; the maximum is %d", strlen(assignment),
+                                        LIMIT_STRING_BYTES));
     if (!assignment[strlen(key)])
-        return refuse_field(request, job, key, text_copy("has no value (KEY=VALUE)"));
+        return refuse_field(request, job, key, text_copy("has no value; use KEY=VALUE"));
     if (!while_it_runs)
         return refuse_field(request, job, key,
-                            text_copy("cannot be changed any more: " FIELDS_TEXT));
+                            text_copy("cannot be changed after submission: " FIELDS_TEXT));
     if (!*while_it_runs && job_has_systems(job))
         return refuse_field(request, job, key,
-                            text_format("cannot be changed while job %llu is %s: only while it "
-                                        "waits ('wafer resume --systems' gives it others)",
+                            text_format("cannot be changed while job %llu is %s, only while it is "
+                                        "pending; to resize it, use 'wafer resume --systems'",
                                         (unsigned long long)job->state.id,
                                         job_state_name(job->state.state)));
     return true;
@@ -105,9 +105,8 @@ static bool limit_is_ahead(struct request *request, const struct job *job, int64
     if (!limit_us || limit_us > past_us)
         return true;
     return refuse_field(request, job, "limit",
-                        text_format("job %s has run for %lld s already" HINT
-                                    "give it more, or cancel "
-                                    "it",
+                        text_format("job %s has already run for %lld s" HINT
+                                    "set a longer time limit, or cancel the job",
                                     job_label(&job->state).text, (long long)(past_us / SECOND_US)));
 }
 
@@ -276,9 +275,8 @@ static bool is_as_seen(struct request *request, const struct job *job, bool is_a
         return true;
     if (is_array) {
         refuse(request, job->state.id, "E_FIELD", EX_DATAERR, "if_version",
-               text_format("each element of array %llu has a version of its own" HINT
-                           "name one, as in "
-                           "%llu_%u",
+               text_format("each task of array %llu has its own version" HINT
+                           "specify one task, such as %llu_%u",
                            (unsigned long long)job->array->id, (unsigned long long)job->array->id,
                            job->state.array_index));
         return false;
@@ -286,7 +284,7 @@ static bool is_as_seen(struct request *request, const struct job *job, bool is_a
     if (asked->if_version == job->state.version)
         return true;
     refuse(request, job->state.id, "E_VERSION", EX_TEMPFAIL, NULL,
-           text_format("job %s has version %llu, not %llu" HINT "look at it again",
+           text_format("job %s has version %llu, not %llu" HINT "review the job and try again",
                        job_label(&job->state).text, (unsigned long long)job->state.version,
                        (unsigned long long)asked->if_version));
     return false;
@@ -307,8 +305,8 @@ static bool update_array(struct request *request, struct array *array, struct ch
         bytes += change->packed.len;
         if (bytes > LIMIT_UPDATE_BYTES) {
             refuse(request, array->id, "E_TOO_LARGE", EX_DATAERR, NULL,
-                   text_format("the job files of its elements are more than %d MiB together, and "
-                               "cannot change at once" HINT "name one element, as in %llu_%u",
+                   text_format("the job files of the array's tasks exceed %d MiB in total, too "
+                               "much for one update" HINT "specify one task, such as %llu_%u",
                                LIMIT_UPDATE_BYTES >> 20, (unsigned long long)array->id,
                                element->state.array_index));
             return false;
@@ -334,8 +332,8 @@ void on_update(struct request *request)
         return;
     if (asked->n_set < 1 || asked->n_set > ASSIGNMENTS_MAX) {
         refuse_field(request, job, "set",
-                     text_format("%zu assignments: from 1 to %d; " FIELDS_TEXT, asked->n_set,
-                                 ASSIGNMENTS_MAX));
+                     text_format("%zu assignments given, expected 1 to %d; " FIELDS_TEXT,
+                                 asked->n_set, ASSIGNMENTS_MAX));
         return;
     }
     if (!is_as_seen(request, job, array != NULL))

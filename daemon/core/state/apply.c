@@ -65,7 +65,8 @@ static int apply(struct core *core, const Wafer__Record *record, struct diag *di
     bool new_host =
         record->host && record->system && strcmp(record->host->name, record->system->host) == 0;
     if (record->system && !new_host && !core_host(core, record->system->host))
-        return diag_fail(diag, -EINVAL, "system %s is of an unknown host", record->system->name);
+        return diag_fail(diag, -EINVAL, "system %s belongs to an unknown host",
+                         record->system->name);
     if (record->kind == WAFER__RECORD_KIND__JOB_SUBMITTED) {
         if (!record->job_state)
             return diag_fail(diag, -EINVAL, "a submission without a job");

@@ -183,13 +183,13 @@ int job_check(const struct core *core, const struct job *job, const Wafer__JobSt
               struct diag *diag)
 {
     if (!job)
-        return diag_fail(diag, -EINVAL, "job %llu is not there", (unsigned long long)next->id);
+        return diag_fail(diag, -EINVAL, "job %llu does not exist", (unsigned long long)next->id);
     if (!job->unsure && !job_may_become(job->state.state, next->state))
-        return diag_fail(diag, -EINVAL, "job %llu may not go from %s to %s",
+        return diag_fail(diag, -EINVAL, "job %llu cannot change from %s to %s",
                          (unsigned long long)next->id, job_state_name(job->state.state),
                          job_state_name(next->state));
     if (next->epoch < job->state.epoch || next->attempt < job->state.attempt)
-        return diag_fail(diag, -EINVAL, "job %llu: epoch or attempt would fall",
+        return diag_fail(diag, -EINVAL, "job %llu: epoch or attempt would decrease",
                          (unsigned long long)next->id);
     if (job_state_has_systems(next->state) != (next->n_systems > 0))
         return diag_fail(diag, -EINVAL, "job %llu: %s with %zu systems",
@@ -259,10 +259,10 @@ int job_submit(struct core *core, const Wafer__Record *record, struct diag *diag
     if (!record->has_spec)
         return diag_fail(diag, -EINVAL, "job %llu has no spec", (unsigned long long)state.id);
     if (count < 1 || count > LIMIT_ARRAY_ELEMENTS)
-        return diag_fail(diag, -EINVAL, "an array of %u elements", count);
+        return diag_fail(diag, -EINVAL, "invalid array size %u", count);
     for (uint32_t i = 0; i < count; i++)
         if (core_job(core, state.id + i))
-            return diag_fail(diag, -EINVAL, "job %llu is there already",
+            return diag_fail(diag, -EINVAL, "job %llu already exists",
                              (unsigned long long)(state.id + i));
 
     for (uint32_t i = 0; i < count; i++) {
@@ -337,11 +337,11 @@ int checkpoint_check(const struct core *core, const Wafer__CheckpointState *next
     const struct checkpoint *checkpoint = core_checkpoint(core, next->number);
 
     if (checkpoint && checkpoint->job != job)
-        return diag_fail(diag, -EINVAL, "checkpoint %llu is of another job",
+        return diag_fail(diag, -EINVAL, "checkpoint %llu belongs to another job",
                          (unsigned long long)next->number);
     /* Of an unsure job it may be the beginning that was lost. */
     if (job && !checkpoint && next->number < core->next_checkpoint && !job->unsure)
-        return diag_fail(diag, -EINVAL, "checkpoint %llu is gone",
+        return diag_fail(diag, -EINVAL, "checkpoint %llu no longer exists",
                          (unsigned long long)next->number);
     return 0;
 }

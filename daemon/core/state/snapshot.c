@@ -130,7 +130,7 @@ static int load_job(struct core *core, const Wafer__JobState *state, struct diag
     struct digest digest;
 
     if (state->spec_digest.len != DIGEST_BYTES)
-        return diag_fail(diag, -EBADMSG, "job %llu names no spec", (unsigned long long)state->id);
+        return diag_fail(diag, -EBADMSG, "job %llu has no spec", (unsigned long long)state->id);
     memcpy(digest.bytes, state->spec_digest.data, sizeof(digest.bytes));
     struct spec *spec = spec_get(core, &digest);
 
@@ -138,7 +138,7 @@ static int load_job(struct core *core, const Wafer__JobState *state, struct diag
         return diag_fail(diag, -EBADMSG, "the spec of job %llu is missing",
                          (unsigned long long)state->id);
     if (core_job(core, state->id))
-        return diag_fail(diag, -EBADMSG, "job %llu is there twice", (unsigned long long)state->id);
+        return diag_fail(diag, -EBADMSG, "job %llu appears twice", (unsigned long long)state->id);
     for (size_t i = 0; i < state->n_systems; i++)
         if (!core_system(core, state->systems[i]))
             return diag_fail(diag, -EBADMSG, "job %llu holds an unknown system",
@@ -168,7 +168,8 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
         host_change(core, item->host);
     if (item->system) {
         if (!core_host(core, item->system->host))
-            return diag_fail(diag, -EBADMSG, "system %s is of an unknown host", item->system->name);
+            return diag_fail(diag, -EBADMSG, "system %s belongs to an unknown host",
+                             item->system->name);
         system_change(core, item->system);
     }
     if (item->key)
@@ -181,7 +182,7 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
         struct job *job = core_job(core, item->checkpoint->job);
         if ((!job && !checkpoint_stays(item->checkpoint)) ||
             core_checkpoint(core, item->checkpoint->number))
-            return diag_fail(diag, -EBADMSG, "checkpoint %llu has no job, or is there twice",
+            return diag_fail(diag, -EBADMSG, "checkpoint %llu has no job, or appears twice",
                              (unsigned long long)item->checkpoint->number);
         checkpoint_add(core, job, item->checkpoint);
     }
@@ -189,7 +190,7 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
         account_load(core, item->usage);
     if (item->delivery) {
         if (map_get(&core->deliveries, item->delivery->number))
-            return diag_fail(diag, -EBADMSG, "notification %llu is there twice",
+            return diag_fail(diag, -EBADMSG, "notification %llu appears twice",
                              (unsigned long long)item->delivery->number);
         delivery_add(core, item->delivery);
     }
@@ -209,6 +210,6 @@ int core_load_end(struct core *core, struct diag *diag)
         }
     core_hash(core, hash);
     if (memcmp(hash, core->loaded_hash, sizeof(hash)) != 0)
-        return diag_fail(diag, -EBADMSG, "the snapshot does not have the state hash that it names");
+        return diag_fail(diag, -EBADMSG, "the snapshot does not match its state hash");
     return 0;
 }

@@ -326,10 +326,10 @@ char *meter_budget_text(const struct core *core, const struct quota *quota)
         buffer_append_text(&text, " of ");
         add_money(&text, limits->budget_micro);
     }
-    buffer_format(&text, " %s are spent in %u day%s", limits->currency, limits->budget_days,
+    buffer_format(&text, " %s spent in %u day%s", limits->currency, limits->budget_days,
                   plural(limits->budget_days));
     if (quota->meter.spent != METER_BUDGET && limits->warn_micro != INT64_MAX) {
-        buffer_append_text(&text, ", with a warning from ");
+        buffer_append_text(&text, ", with a warning threshold of ");
         add_money(&text, limits->warn_micro);
     }
     return buffer_text(&text);
@@ -345,7 +345,7 @@ char *meter_text(const struct core *core, const struct quota *quota)
     }
     if (quota->meter.spent == METER_BUDGET)
         return meter_budget_text(core, quota);
-    return text_format("%lld of %lld system-hours are used in %u day%s",
+    return text_format("%lld of %lld system-hours used in %u day%s",
                        (long long)(meter_reading(core, quota).system_us / HOUR_US),
                        (long long)(limits->system_us / HOUR_US), limits->system_days,
                        plural(limits->system_days));
@@ -386,7 +386,7 @@ static void forget_sets(struct core *core)
             continue;
         next.set = NULL;
         next.has_set_serial = false;
-        record_level(core, &next, "as the new scheduling.yaml says, and no more by hand");
+        record_level(core, &next, "override cleared by the new scheduling.yaml");
     }
 }
 
@@ -405,7 +405,7 @@ static void forget_levels(struct core *core)
         if (next.level == WAFER__QUOTA_STATE__LEVEL__WITHIN || is_metered(&limits[next.kind]))
             continue;
         next.level = WAFER__QUOTA_STATE__LEVEL__WITHIN;
-        record_level(core, &next, "no such quota any more");
+        record_level(core, &next, "the quota was removed");
     }
 }
 

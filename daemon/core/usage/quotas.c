@@ -594,12 +594,11 @@ char *quota_text(const struct core *core, const struct quota *quota, const struc
     if (ret_blocker)
         *ret_blocker = first_holder(core, quota);
     if (before)
-        return text_format(
-            "%u of %u systems of %s are used, and %u go%s to jobs before it; it needs "
-            "%u",
-            quota->used, quota->limits.systems, whose, before, before == 1 ? "es" : "",
-            job->entry.systems);
-    return text_format("%u of %u systems of %s are used; it needs %u", quota->used,
+        return text_format("%u of %u systems allowed for %s are in use, and %u go%s to earlier "
+                           "jobs; the job needs %u",
+                           quota->used, quota->limits.systems, whose, before,
+                           before == 1 ? "es" : "", job->entry.systems);
+    return text_format("%u of %u systems allowed for %s are in use; the job needs %u", quota->used,
                        quota->limits.systems, whose, job->entry.systems);
 }
 
