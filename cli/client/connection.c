@@ -106,7 +106,7 @@ int connection_refused(const struct command *command, int error, const struct di
     case -EPROTO:
     case -EMSGSIZE:
         return message_fail(
-            command, EXIT_PROTOCOL, "'%s' is no waferd: %s%s", path, diag->text,
+            command, EXIT_PROTOCOL, "'%s' is not a waferd controller: %s%s", path, diag->text,
             command->ssh_host ? HINT
                 "check that the shell startup files there, such as .bashrc, print nothing"
                               : "");
@@ -281,7 +281,8 @@ int connection_gone(const struct connection *connection)
 
     if (connection->unanswered && error != -EILSEQ && error != -EMSGSIZE)
         return tell_unknown(connection->command, exit,
-                            error == -EPIPE ? "the controller went away" : connection->why.text,
+                            error == -EPIPE ? "lost the connection to the controller"
+                                            : connection->why.text,
                             connection->key);
     return connection->told ? connection->told : connection_tell_end(connection);
 }

@@ -78,7 +78,7 @@ int run_doctor(const struct command *command)
         return message_fail(command, EXIT_USAGE,
                             "specify either a directory or --config, not both");
     if (command_has(command, FLAG_BACKUP) && command_has(command, FLAG_ACCEPT_LOSS))
-        return message_fail(command, EXIT_USAGE, "--backup and --accept-loss exclude each other");
+        return message_fail(command, EXIT_USAGE, "--backup cannot be combined with --accept-loss");
     const char *arguments[8];
     int exit = output_check_document(command);
     if (exit)

@@ -165,7 +165,7 @@ static void print_page(const struct command *command, const Wafer__System *syste
     if (system->has_job)
         page_format(command, "job", "%" PRIu64, system->job);
     else if (system->busy)
-        page_field(command, "job", "one that you may not see");
+        page_field(command, "job", "a job that you may not see");
     if (system->reason)
         page_field(command, "reason", system->reason);
     if (system->drained) {

@@ -39,7 +39,7 @@ static int read_shard(struct read_task *work)
     size_t count = work->manifest->checkpoint->n_shards;
 
     if (work->shard >= count)
-        return diag_fail(&work->diag, -ENOENT, "it has %zu shards", count);
+        return diag_fail(&work->diag, -ENOENT, "the checkpoint has only %zu shards", count);
     return vault_shard_part(work->daemon->vault, &work->place, work->shard, work->offset,
                             PART_BYTES, &work->part, &work->diag);
 }
@@ -92,7 +92,7 @@ void checkpoint_read(struct daemon *daemon, const struct effect *effect)
 
     if (!sessions_export(daemon->sessions, effect->client, checkpoint->number, !asked->has_shard)) {
         sessions_reply_error(daemon->sessions, effect->client, effect->request, "E_STATE", EX_USAGE,
-                             "its manifest comes first");
+                             "request the manifest before the shards");
         return;
     }
     struct read_task *work = NEW(struct read_task);

@@ -345,7 +345,7 @@ static int find_after(struct store *store, const Wafer__JobSpec *spec, struct fa
         if (held->after_count > AFTER_ENOUGH)
             return diag_fail(diag, -E2BIG,
                              "after: more than %d of these jobs have ended" HINT
-                             "leave out what is over",
+                             "omit the jobs that have ended",
                              AFTER_ENOUGH);
         if (after_range(store, &target, &first, &count) < 0)
             count = 0;

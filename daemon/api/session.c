@@ -151,12 +151,12 @@ void sessions_reply(struct sessions *sessions, uint64_t client, Wafer__Response 
         Wafer__Response refusal;
         Wafer__Error error;
         make_error(&refusal, &error, response->id, "E_TOO_LARGE", EX_TEMPFAIL,
-                   "the answer is too large", "ask for less (--limit)");
+                   "the response is too large", "request fewer items with --limit");
         r = link_send(session->connection, &refusal.base);
     }
     if (r == -ENOBUFS) {
         log_write_some(LOG_WARNING, NULL,
-                       "uid %u: a client is closed: it does not read its answers",
+                       "uid %u: client disconnected because it does not read its responses",
                        (unsigned)session->subject.uid);
         close_after_send(session);
     }
@@ -205,7 +205,7 @@ bool sessions_begin_stream(struct sessions *sessions, uint64_t client, uint64_t 
         STREAMS_A_CLIENT) {
         sessions_reply_error(sessions, client, request, "E_BUSY", EX_TEMPFAIL,
                              "16 streams are open on this connection" HINT
-                             "end one, or open another");
+                             "close one, or open another connection");
         return false;
     }
     answered(session);
@@ -384,12 +384,12 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
     }
     if (!may_ask(session)) {
         turn_away(session, message, "E_BUSY",
-                  "too many requests, or too many that were refused" HINT "try again in a second");
+                  "too many requests, or too many rejected requests" HINT "try again in a second");
     } else if (session->sessions->daemon->journal_locked) {
         turn_away(session, message, "E_BUSY", DAEMON_LOCKED_TEXT HINT "'wafer doctor' names it");
     } else if (daemon_is_stuck(session->sessions->daemon)) {
         turn_away(session, message, "E_FULL",
-                  "the controller's disk is full: nothing can be answered until there is room");
+                  "the controller's disk is full: requests fail until space is freed");
     } else {
         on_request(session, message);
     }
@@ -408,7 +408,7 @@ static void on_closed(struct link *link, void *userdata, int error, const char *
     struct session *session = userdata;
 
     if (error < 0)
-        log_write_some(LOG_INFO, NULL, "uid %u: a client is closed: %s",
+        log_write_some(LOG_INFO, NULL, "uid %u: client disconnected: %s",
                        (unsigned)session->subject.uid, why);
     session_free(session);
 }

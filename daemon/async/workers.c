@@ -121,7 +121,7 @@ int workers_new(sd_event *event, struct workers **ret, struct diag *diag)
     }
     workers->ended_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (workers->ended_fd < 0)
-        return diag_fail(diag, -errno, "cannot make an eventfd: %s", strerror(errno));
+        return diag_fail(diag, -errno, "cannot create an eventfd: %s", strerror(errno));
     int r = sd_event_add_io(event, &workers->source, workers->ended_fd, EPOLLIN, on_ended, workers);
     if (r < 0)
         return diag_fail(diag, r, "cannot watch the workers: %s", strerror(-r));

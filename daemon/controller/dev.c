@@ -73,10 +73,10 @@ int dev_prepare(const char *dir, struct diag *diag)
     if (!S_ISDIR(st.st_mode))
         return diag_fail(diag, -ENOTDIR, "%s is not a directory", dir);
     if (st.st_uid != geteuid() || st.st_mode & (S_IWGRP | S_IWOTH))
-        return diag_fail(diag, -EACCES,
-                         "%s must belong to uid %u and be writable by nobody else: choose a new "
-                         "directory",
-                         dir, (unsigned)geteuid());
+        return diag_fail(
+            diag, -EACCES,
+            "%s must be owned by uid %u and not writable by others: choose a new directory", dir,
+            (unsigned)geteuid());
     return 0;
 }
 
@@ -94,8 +94,8 @@ int dev_find_platforms(char **ret, struct diag *diag)
         if (access(places[i], R_OK | X_OK) == 0)
             found = TAKE(places[i]);
     if (!found)
-        diag_fail(diag, -ENOENT, "no platform files: there is neither %s nor %s nor %s", places[0],
-                  places[1], places[2]);
+        diag_fail(diag, -ENOENT, "no platform files found in %s, %s or %s", places[0], places[1],
+                  places[2]);
     for (size_t i = 0; i < ELEMENTS(places); i++)
         free(places[i]);
     *ret = found;
@@ -112,7 +112,7 @@ static int find_program(char **ret, struct diag *diag)
     else if (access(SBINDIR "/wafersim", X_OK) == 0)
         *ret = text_copy(SBINDIR "/wafersim");
     else
-        return diag_fail(diag, -ENOENT, "wafersim is missing: it is neither %s nor %s", beside,
+        return diag_fail(diag, -ENOENT, "wafersim was not found at %s or %s", beside,
                          SBINDIR "/wafersim");
     return 0;
 }
@@ -210,11 +210,11 @@ static void report_end(pid_t pid)
 
     /* One that an earlier run started is not our child: how it ended is not told. */
     if (waitpid(pid, &status, WNOHANG) != pid)
-        log_warning("wafersim (process %d) has ended", (int)pid);
+        log_warning("wafersim (process %d) has exited", (int)pid);
     else if (WIFSIGNALED(status))
-        log_warning("wafersim (process %d) was ended by signal %d", (int)pid, WTERMSIG(status));
+        log_warning("wafersim (process %d) was killed by signal %d", (int)pid, WTERMSIG(status));
     else
-        log_warning("wafersim (process %d) has ended with status %d", (int)pid,
+        log_warning("wafersim (process %d) has exited with status %d", (int)pid,
                     WEXITSTATUS(status));
 }
 
@@ -309,7 +309,7 @@ static int on_timer(sd_event_source *source, uint64_t usec, void *userdata)
     if (!dev->pid) {
         start(dev);
     } else if (agents_registered(dev->daemon->agents) == 0) {
-        log_warning("wafersim (process %d) of an earlier run does not connect: it is ended",
+        log_warning("wafersim (process %d) from an earlier run did not connect: terminating it",
                     (int)dev->pid);
         pidfd_send_signal(dev->pidfd, SIGKILL, NULL, 0);
     }
@@ -399,11 +399,12 @@ static int begin(struct dev *dev, struct diag *diag)
     pid_t pid = recorded_process(dev->pid_path);
     if (pid > 0 && watch_process(dev, pid) >= 0) {
         if (is_as_wanted(dev, pid)) {
-            log_notice("wafersim of an earlier run is alive (process %d)", (int)pid);
+            log_notice("wafersim from an earlier run is still running (process %d)", (int)pid);
             return 0;
         }
-        log_notice("wafersim of an earlier run (process %d) has other options: it is ended",
-                   (int)pid);
+        log_notice(
+            "wafersim from an earlier run (process %d) has different options: terminating it",
+            (int)pid);
         end_process(dev);
     }
     forget_process(dev);

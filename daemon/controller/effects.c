@@ -68,7 +68,7 @@ static void subscribe(struct daemon *daemon, const struct effect *effect)
         streams_watch_events(daemon->streams, &reader, effect->job,
                              history_tell_events(daemon, effect, true));
         break;
-    default: log_error("request %d is no stream", (int)request->body_case); break;
+    default: log_error("request %d is not a stream", (int)request->body_case); break;
     }
 }
 

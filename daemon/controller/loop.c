@@ -69,7 +69,7 @@ static void check_journal(struct daemon *daemon)
     if (state == STORE_FAILED) {
         /* What became of the last batch is not known, and nothing in memory may be trusted to say.
          * The next start reads it from the disk. Agents keep their jobs meanwhile. */
-        log_error("the journal cannot be written: %s; ending", diag.text);
+        log_error("the journal cannot be written: %s; exiting", diag.text);
         _exit(EX_IOERR);
     }
     set_locked(daemon, state == STORE_LOCKED);
@@ -77,11 +77,11 @@ static void check_journal(struct daemon *daemon)
         return;
     daemon->journal_full = state == STORE_FULL;
     if (daemon->journal_full)
-        log_error("the journal has no room: %s; only queries, cancel, release and ckpt prune are "
-                  "served until there is",
+        log_error("no disk space for the journal: %s; only queries, cancel, release and ckpt prune "
+                  "are served until space is freed",
                   diag.text);
     else
-        log_notice("the journal has room again");
+        log_notice("disk space for the journal is available again");
     sd_notifyf(0, "STATUS=%s", daemon->journal_full ? "the disk is full" : "serving");
     struct input input = { .type = daemon->journal_full ? INPUT_JOURNAL_FULL : INPUT_JOURNAL_ROOM };
     daemon_step(daemon, &input);
@@ -215,7 +215,7 @@ static int on_stop_due(sd_event_source *source, uint64_t usec, void *userdata)
 {
     struct daemon *daemon = userdata;
 
-    log_warning("not everything could be written in time: clients must ask again");
+    log_warning("some records were not written before shutdown: clients must retry");
     sd_event_exit(daemon->event, EX_OK);
     return 0;
 }
@@ -226,8 +226,8 @@ static int on_signal(sd_event_source *source, const struct signalfd_siginfo *inf
 
     if (daemon->stopping)
         return 0;
-    log_notice("signal %" PRIu32 ": ending", info->ssi_signo);
-    sd_notify(0, "STOPPING=1\nSTATUS=writing what was decided");
+    log_notice("signal %" PRIu32 ": shutting down", info->ssi_signo);
+    sd_notify(0, "STOPPING=1\nSTATUS=flushing the journal");
     daemon->stopping = true;
     set_timer(daemon->cluster_timer, INT64_MAX);
     set_timer(daemon->lease_timer, INT64_MAX);
@@ -303,7 +303,7 @@ static int make_loop(struct daemon *daemon, struct diag *diag)
         r = add_signals(daemon);
     if (r >= 0)
         r = sd_event_set_watchdog(daemon->event, true);
-    return r < 0 ? diag_fail(diag, r, "no event loop: %s", strerror(-r)) : 0;
+    return r < 0 ? diag_fail(diag, r, "cannot create the event loop: %s", strerror(-r)) : 0;
 }
 
 static bool client_sees_job(void *userdata, uint64_t client, const Wafer__Job *view)
@@ -365,7 +365,7 @@ static int make_parts(struct daemon *daemon, struct diag *diag)
     daemon->logs = logs_new(daemon->vault, daemon->workers, &logs_ops, daemon);
     daemon->snapshots = snapshot_policy_new(daemon);
     r = add_sources(daemon);
-    return r < 0 ? diag_fail(diag, r, "no event sources: %s", strerror(-r)) : 0;
+    return r < 0 ? diag_fail(diag, r, "cannot create event sources: %s", strerror(-r)) : 0;
 }
 
 static int start(struct daemon *daemon, const struct options *options, struct diag *diag)
@@ -462,7 +462,7 @@ int daemon_run(struct settings *settings, const struct options *options)
     }
     finish(&daemon);
     if (daemon.workers) {
-        log_notice("a checkpoint or log is still being read or written: left as it is");
+        log_notice("exiting while a checkpoint or log is still being read or written");
         _exit(status); /* nobody relies on it: it could as well have been a crash */
     }
     return status;

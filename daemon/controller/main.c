@@ -33,7 +33,7 @@ static void warn_of(struct absent *absent)
     char *rest = text;
 
     for (char *line; (line = strsep(&rest, "\n")) && *line;)
-        log_warning("%s: it stands for nobody", line);
+        log_warning("%s: the entry is ignored", line);
 }
 
 /* A start must not fail because somebody has left since the last one. */

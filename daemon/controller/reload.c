@@ -121,8 +121,8 @@ int settings_may_follow(const struct settings *running, const struct settings *f
             message_is_equal(before, after))
             continue;
         buffer_format(errors,
-                      "%s/%s: serial: %" PRIu64 " is not above %" PRIu64
-                      ", that of the rules in force, which say something else\n",
+                      "%s/%s: serial: the policy changed but %" PRIu64
+                      " is not above the current serial, %" PRIu64 "; increase it and reload\n",
                       fresh->site->policies_dir, file->name, policy_serial(after),
                       policy_serial(before));
         r = -EINVAL;
@@ -237,23 +237,23 @@ static void tell_refused(const struct settings *settings, struct buffer *errors)
     const char *end = memchr(buffer_data(errors), '\n', errors->length);
     int first = end ? (int)(end - (const char *)buffer_data(errors)) : (int)errors->length;
 
-    sd_notifyf(0, "READY=1\nSTATUS=serving with the old settings; the new ones are wrong: %.*s",
+    sd_notifyf(0, "READY=1\nSTATUS=serving with the old settings; the new ones are invalid: %.*s",
                first, buffer_data(errors));
     log_lines(LOG_ERR, errors, "");
-    log_error("reload: nothing of %s is applied: the old settings go on", settings->path);
+    log_error("reload: %s was not applied: the old settings remain in effect", settings->path);
 }
 
 static void tell_applied(const struct settings *settings, struct reload_report *report)
 {
     if (report->waiting_count > 0)
-        sd_notifyf(0, "READY=1\nSTATUS=serving; %u %s for a restart", report->waiting_count,
-                   report->waiting_count == 1 ? "setting waits" : "settings wait");
+        sd_notifyf(0, "READY=1\nSTATUS=serving; %u %s a restart", report->waiting_count,
+                   report->waiting_count == 1 ? "setting requires" : "settings require");
     else
         sd_notify(0, "READY=1\nSTATUS=serving");
     if (report->applied_count + report->waiting_count == 0)
         log_notice("reload: nothing has changed in %s", settings->path);
     log_lines(LOG_NOTICE, &report->applied, "");
-    log_lines(LOG_WARNING, &report->waiting, "; this waits for a restart");
+    log_lines(LOG_WARNING, &report->waiting, "; this requires a restart");
 }
 
 static void add_digest(struct buffer *text, const struct buffer *packed)
@@ -463,7 +463,7 @@ void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request)
     }
     struct reading *reading = NEW(struct reading);
 
-    sd_notify(0, "RELOADING=1\nSTATUS=reading the site file");
+    sd_notify(0, "RELOADING=1\nSTATUS=reading the configuration file");
     reading->task = (struct task){ .run = run, .finish = finish, .drop = drop, .kind = TASK_FILES };
     reading->daemon = daemon;
     reading->uid = uid;

@@ -42,7 +42,7 @@ void restore_keep_floor(struct daemon *daemon)
     }
     /* Work goes on: the floor matters only to a restore, and half a block is left. Without any the
      * next start could take the vault for another one. */
-    log_write_some(LOG_ERR, NULL, "%s: ids could be given twice after a restore from a copy",
+    log_write_some(LOG_ERR, NULL, "%s: job IDs could be reused after a restore from backup",
                    diag.text);
     daemon->floor_try_at = core_next_job(daemon->core) + (daemon->floor.next_job ? BLOCK / 100 : 1);
 }
@@ -55,7 +55,7 @@ static int find_floor(struct daemon *daemon, struct vault_floor *ret, struct dia
 
     if (r == 0)
         return 0;
-    log_warning("%s: going by the jobs that the vault has", diag->text);
+    log_warning("%s: using the job IDs found in the vault instead", diag->text);
     r = vault_last_job(daemon->vault, &last_job, diag);
     if (r < 0)
         return r;
@@ -109,12 +109,14 @@ int restore_prepare(struct daemon *daemon, bool *ret_is_copy, struct diag *diag)
     /* Since the copy was made hosts may have been given a longer one. */
     if (vault_floor_read(daemon->vault, &floor, diag) == 0 && floor.lease_us > wait_us)
         wait_us = floor.lease_us;
-    log_notice("waiting %" PRId64 " s, until nothing runs any more that this state does not know",
+    log_notice("waiting %" PRId64
+               " s for the leases of jobs missing from the restored state to expire",
                (wait_us + SECOND_US - 1) / SECOND_US);
     /* However long the service manager lets a start take otherwise. */
-    sd_notifyf(
-        0, "EXTEND_TIMEOUT_USEC=%" PRId64 "\nSTATUS=a copy of the state waits for leases to end",
-        wait_us + START_US);
+    sd_notifyf(0,
+               "EXTEND_TIMEOUT_USEC=%" PRId64 "\n"
+               "STATUS=restored from a backup; waiting for leases to expire",
+               wait_us + START_US);
     struct timespec wait = { .tv_sec = wait_us / SECOND_US, .tv_nsec = wait_us % SECOND_US * 1000 };
     while (nanosleep(&wait, &wait) < 0 && errno == EINTR)
         ;
@@ -191,7 +193,8 @@ int restore_begin(struct daemon *daemon, struct diag *diag)
     r = vault_floor_write(daemon->vault, &daemon->floor, diag);
     if (r < 0)
         return r;
-    log_notice("the state was put back from a copy: job ids go on from %" PRIu64 ", term %" PRIu64,
+    log_notice("the state was restored from a backup: job IDs continue from %" PRIu64
+               ", term %" PRIu64,
                restoration.next_job, restoration.term);
     core_restore(daemon->core, daemon_time_us(daemon), daemon_mono_us(), &restoration,
                  pipeline_records(&daemon->pipeline), pipeline_effects(&daemon->pipeline));

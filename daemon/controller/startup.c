@@ -152,7 +152,8 @@ static int load(struct loading *loading, struct diag *diag)
     int r = store_load(daemon->store, &ops, loading, diag);
 
     if (r >= 0)
-        log_info("%zu jobs, from %" PRIu64 " records after the snapshot, in %" PRId64 " ms",
+        log_info("loaded %zu jobs and replayed %" PRIu64 " records after the snapshot, in %" PRId64
+                 " ms",
                  core_live_jobs(daemon->core), loading->record_count,
                  (daemon_mono_us() - began_us) / 1000);
     return r;
@@ -211,8 +212,8 @@ static int set_clock(struct daemon *daemon, int64_t newest_us, bool is_copy, str
     if (behind_us > SECOND_US && settings->speed == 1) {
         char text[TIMESTAMP_TEXT_SIZE];
         timestamp_format(daemon->clock.cluster_us / SECOND_US * SECOND_US, text);
-        log_warning("the clock of this machine was set back: it is %" PRId64
-                    " s behind what the journal has seen; cluster time goes on from %s",
+        log_warning("the system clock was set back: it is %" PRId64
+                    " s behind the journal; cluster time continues from %s",
                     behind_us / SECOND_US, text);
     }
     daemon_clock_changed(daemon);
@@ -252,8 +253,8 @@ static int read_floor(struct daemon *daemon, struct diag *diag)
         (vault_last_job(daemon->vault, &last_job, diag) == 0 && last_job))
         return 0; /* it is written with the first records */
     return diag_fail(diag, r,
-                     "vault %s has nothing of the jobs of this state: is it mounted? If what they "
-                     "wrote is lost, 'touch %s/floor' lets them go on without",
+                     "vault %s has no data for the known jobs: check that it is mounted. If the "
+                     "data is lost, run 'touch %s/floor' to continue without it",
                      dir, dir);
 }
 

@@ -453,7 +453,7 @@ void core_restore(struct core *core, int64_t time_us, int64_t mono_us,
 
     step_begin(core, time_us, mono_us, records, effects);
     owned(free) char *text =
-        text_format("the state was put back from a copy; jobs from %llu on%s%s",
+        text_format("the state was restored from a backup; job IDs continue from %llu%s%s",
                     (unsigned long long)restoration->next_job, restoration->loss ? "; " : "",
                     restoration->loss ? restoration->loss : "");
     record.kind = WAFER__RECORD_KIND__STATE_RESTORED;

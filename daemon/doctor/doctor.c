@@ -88,7 +88,7 @@ static const char *user_of(uid_t uid)
 {
     const struct passwd *entry = getpwuid(uid);
 
-    return entry ? entry->pw_name : "a user without a name";
+    return entry ? entry->pw_name : "an unknown user";
 }
 
 /* A site has a service and a file; who runs `waferd --dev` has neither. */
@@ -105,22 +105,22 @@ static bool check_directory(struct doctor *doctor, const char *check, const char
     if (stat(dir, &st) < 0) {
         find(doctor, check, FAIL,
              errno == ENOENT
-                 ? by_place(doctor, "start the controller once, or correct the site file",
-                            "name the directory of a 'waferd --dev DIR'")
-                 : "look as the controller's user, or as root",
+                 ? by_place(doctor, "start the controller once, or correct the configuration file",
+                            "specify the directory given to 'waferd --dev DIR'")
+                 : "run as the controller's user, or as root",
              "%s: %s", dir, strerror(errno));
         return false;
     }
     if (!S_ISDIR(st.st_mode)) {
-        find(doctor, check, FAIL, "correct the site file", "%s is no directory", dir);
+        find(doctor, check, FAIL, "correct the configuration file", "%s is not a directory", dir);
         return false;
     }
     if (st.st_mode & (S_IRWXG | S_IRWXO))
-        find(doctor, check, WARN, "chmod 0700 it", "%s has mode %04o: others may look into it", dir,
-             (unsigned)(st.st_mode & 07777));
+        find(doctor, check, WARN, "run chmod 0700 on the directory",
+             "%s has mode %04o: other users can access it", dir, (unsigned)(st.st_mode & 07777));
     else
-        find(doctor, check, OK, NULL, "%s is %s's alone (mode %04o)", dir, user_of(st.st_uid),
-             (unsigned)(st.st_mode & 07777));
+        find(doctor, check, OK, NULL, "%s is accessible only to %s (mode %04o)", dir,
+             user_of(st.st_uid), (unsigned)(st.st_mode & 07777));
     return true;
 }
 
@@ -129,12 +129,13 @@ static void check_room(struct doctor *doctor, const char *check, const char *dir
     struct statvfs fs;
 
     if (statvfs(dir, &fs) < 0) {
-        find(doctor, check, WARN, NULL, "%s: free space is not known: %s", dir, strerror(errno));
+        find(doctor, check, WARN, NULL, "%s: cannot determine free space: %s", dir,
+             strerror(errno));
         return;
     }
     int64_t bytes = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
     Wafer__Finding__Verdict verdict = bytes < FREE_FAIL ? FAIL : bytes < FREE_WARN ? WARN : OK;
-    find(doctor, check, verdict, verdict == OK ? NULL : "make room there",
+    find(doctor, check, verdict, verdict == OK ? NULL : "free some disk space",
          "%s has %lld MiB free on its file system", dir, (long long)(bytes >> 20));
 }
 
@@ -184,8 +185,8 @@ static void look_again(void *userdata, const Wafer__CheckpointState *checkpoint)
         return;
     if (doctor->missing++ < MISSING_TOLD)
         find(doctor, "vault", FAIL,
-             "'wafer ckpt verify' marks it, and its job goes on from an older one", "%s",
-             diag.text);
+             "run 'wafer ckpt verify' to mark it, so that its job resumes from an older checkpoint",
+             "%s", diag.text);
 }
 
 /* An open would make what is not there. */
@@ -200,7 +201,7 @@ static void open_vault(struct doctor *doctor)
     for (size_t i = 0; i < ELEMENTS(parts); i++) {
         owned(free) char *part = text_format("%s/%s", doctor->place->vault_dir, parts[i]);
         if (access(part, R_OK | X_OK) < 0) {
-            find(doctor, "vault", FAIL, "look as the controller's user, or as root", "%s: %s", part,
+            find(doctor, "vault", FAIL, "run as the controller's user, or as root", "%s: %s", part,
                  strerror(errno));
             return;
         }
@@ -216,7 +217,7 @@ static void check_version(struct doctor *doctor, const struct store_check *state
              "the state has format %lld; this version reads up to %lld", (long long)state->version,
              (long long)state->version_known);
     else if (state->version < state->version_known)
-        find(doctor, "schema", WARN, "the next start of the controller brings it up to date",
+        find(doctor, "schema", WARN, "start the controller to migrate the state",
              "the state has format %lld; this version writes %lld", (long long)state->version,
              (long long)state->version_known);
     else
@@ -231,13 +232,13 @@ static void check_clock(struct doctor *doctor, const struct store_check *state)
     if (!state->records)
         return;
     if (speed > 1)
-        find(doctor, "clock", OK, NULL, "cluster time runs %" PRIu32 " times as fast as this clock",
-             speed);
+        find(doctor, "clock", OK, NULL,
+             "cluster time runs %" PRIu32 " times as fast as the system clock", speed);
     else if (ahead_s > CLOCK_SLACK_S)
-        find(doctor, "clock", WARN, "set the clock of this machine: see timedatectl",
-             "this clock is %lld s behind what the journal has seen", (long long)ahead_s);
+        find(doctor, "clock", WARN, "set the system clock: see timedatectl",
+             "the system clock is %lld s behind the journal", (long long)ahead_s);
     else
-        find(doctor, "clock", OK, NULL, "this clock is not behind what the journal has seen");
+        find(doctor, "clock", OK, NULL, "the system clock is not behind the journal");
 }
 
 /* The highest job with files in the vault. Read it before the journal, which may grow. */
@@ -289,23 +290,20 @@ static void check_state(struct doctor *doctor, struct store_check *state)
         return;
     if (state->damaged)
         find(doctor, "journal", FAIL,
-             "what is of one job sets that job aside; else put a copy of the state in its place, "
-             "as waferd(8) says",
+             "damage to one job's records affects only that job; otherwise restore a backup, see "
+             "waferd(8)",
              "%" PRIu64 " of %" PRIu64 " rows are damaged; the first: %s", state->damaged,
              state->rows, state->first_damage.text);
     else if (!state->loss.text[0])
         find(doctor, "journal", OK, NULL,
-             "the chain of %" PRIu64 " records in %" PRIu64 " rows is whole", state->records,
+             "the hash chain of %" PRIu64 " records in %" PRIu64 " rows is intact", state->records,
              state->rows);
     if (state->is_copy)
         find(doctor, "journal", OK, NULL,
-             "this is a copy that nobody has run yet: its next start gives ids above all that were "
-             "given");
+             "this is an unused backup: when started, it assigns job IDs above all earlier ones");
     if (doctor->vault && doctor->missing == 0)
         find(doctor, "vault", OK, NULL,
-             "all %" PRIu64 " checkpoints have the manifest that the "
-             "journal names",
-             state->checkpoints);
+             "the manifests of all %" PRIu64 " checkpoints match the journal", state->checkpoints);
     else if (doctor->missing > MISSING_TOLD)
         find(doctor, "vault", FAIL, NULL, "and %" PRIu64 " more", doctor->missing - MISSING_TOLD);
     check_clock(doctor, state);
@@ -319,9 +317,10 @@ static void check_floor(struct doctor *doctor)
     if (!doctor->vault)
         return;
     if (vault_floor_read(doctor->vault, &floor, &diag) == 0)
-        find(doctor, "floor", OK, NULL, "no id from %" PRIu64 " on was given", floor.next_job);
+        find(doctor, "floor", OK, NULL, "all job IDs are below the reserved limit of %" PRIu64,
+             floor.next_job);
     else
-        find(doctor, "floor", WARN, "start the controller once with room in the vault", "%s",
+        find(doctor, "floor", WARN, "free space in the vault and start the controller once", "%s",
              diag.text);
 }
 
@@ -344,23 +343,24 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
     if (client_connect(path, DAEMON_PROGRAM, NULL, ANSWER_MS, &client, &diag) == 0) {
         const char *program = client_peer_program(client);
         bool same = strcmp(program, DAEMON_PROGRAM) == 0;
-        find(doctor, "socket", OK, NULL, "%s answers at %s", program, path);
+        find(doctor, "socket", OK, NULL, "%s is responding at %s", program, path);
         find(doctor, "version", same ? OK : WARN,
              same ? NULL
                   : by_place(doctor, "restart it: systemctl restart waferd",
-                             "end it, and start it again: 'waferd --dev DIR'"),
-             "%s is installed, %s runs", DAEMON_PROGRAM, program);
+                             "restart it: stop it, then run 'waferd --dev DIR'"),
+             "%s is installed, but %s is running", DAEMON_PROGRAM, program);
         client_free(client);
     } else if (state->holder > 0) {
         find(doctor, "socket", FAIL,
-             by_place(doctor, "see what the controller says: journalctl -u waferd",
-                      "see what the controller says on its standard error"),
-             "process %d has the state, and does not answer: %s", (int)state->holder, diag.text);
+             by_place(doctor, "check the controller's log: journalctl -u waferd",
+                      "check the controller's standard error"),
+             "process %d holds the state lock but does not respond: %s", (int)state->holder,
+             diag.text);
     } else {
         find(doctor, "socket", WARN,
              by_place(doctor, "start the controller: systemctl start waferd",
                       "start the controller: 'waferd --dev DIR'"),
-             "no controller runs: %s", diag.text);
+             "the controller is not running: %s", diag.text);
     }
 }
 
@@ -368,17 +368,17 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
 static void check_limits(struct doctor *doctor, pid_t holder)
 {
     struct rlimit limit;
-    const char *whose = holder > 0 ? "the controller" : "a controller started from here";
+    const char *whose = holder > 0 ? "the controller" : "a controller started from this shell";
 
     if (prlimit(holder > 0 ? holder : 0, RLIMIT_NOFILE, NULL, &limit) < 0)
-        find(doctor, "limits", WARN, "look as root", "the limits of process %d are not known: %s",
+        find(doctor, "limits", WARN, "run as root", "cannot read the limits of process %d: %s",
              (int)holder, strerror(errno));
     else if (limit.rlim_cur < FILES_WANTED)
-        find(doctor, "limits", WARN, "LimitNOFILE=65536 in its unit, or ulimit -n",
-             "%s may have %llu files open: at most that many connections", whose,
+        find(doctor, "limits", WARN, "set LimitNOFILE=65536 in its unit, or raise ulimit -n",
+             "%s can open only %llu files, which limits its connections", whose,
              (unsigned long long)limit.rlim_cur);
     else
-        find(doctor, "limits", OK, NULL, "%s may have %llu files open", whose,
+        find(doctor, "limits", OK, NULL, "%s can open %llu files", whose,
              (unsigned long long)limit.rlim_cur);
 }
 
@@ -486,13 +486,14 @@ Wafer__Doctor *doctor_backup(const struct doctor_place *place, const char *to)
         return doctor.ret;
     }
     find(&doctor, "backup", OK, NULL,
-         "%s/state.db is the state after record %" PRIu64 "; its chain is whole", to,
+         "%s/state.db contains the state up to record %" PRIu64 "; its hash chain is intact", to,
          state.last_sequence);
     if (write_manifests(to, &count, &diag) < 0)
-        find(&doctor, "backup", FAIL, "make another copy", "%s", diag.text);
+        find(&doctor, "backup", FAIL, "make another backup", "%s", diag.text);
     else
         find(&doctor, "backup", OK, NULL,
-             "%s/manifests.tsv names the %" PRIu64 " manifests that it needs of the vault", to,
-             count);
+             "%s/manifests.tsv lists the %" PRIu64
+             " manifests that the backup needs from the vault",
+             to, count);
     return doctor.ret;
 }

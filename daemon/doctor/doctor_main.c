@@ -45,9 +45,9 @@ static int run_site(const char *path, const char *backup, bool accept_loss)
     struct absent absent = { .lines = BUFFER_EMPTY }; /* of no matter here */
 
     if (access(path, F_OK) < 0) {
-        printf(
-            "there is no site file %s: 'wafer doctor DIR' looks at what 'waferd --dev DIR' has\n",
-            path);
+        printf("configuration file %s does not exist: to check 'waferd --dev DIR', run 'wafer "
+               "doctor DIR'\n",
+               path);
         return EX_CONFIG;
     }
     int r = settings_read(path, &settings, &errors, &absent);

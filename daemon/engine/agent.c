@@ -326,7 +326,7 @@ void agent_on_lease_end(struct agent *agent, int64_t now_us, struct agent_effect
             continue;
         agent_switch_off(agent, job, effects); /* what does not stop must not go on either */
         agent_end_run(agent, job, WAFER__CAUSE__SYSTEM_LOST,
-                      "the lease has ended without a new word from the controller", NULL, effects);
+                      "the lease expired without contact with the controller", NULL, effects);
     }
 }
 
@@ -341,10 +341,10 @@ static int take_unit(struct agent *agent, struct job *job, const char *name, str
     if (unit->down)
         return diag_fail(diag, -EIO, "system %s is down", name);
     if (unit->job)
-        return diag_fail(diag, -EBUSY, "system %s is taken by job %llu", name,
+        return diag_fail(diag, -EBUSY, "system %s is in use by job %llu", name,
                          (unsigned long long)unit->job->id);
     if (job->unit_count > 0 && job->units[0]->platform != unit->platform)
-        return diag_fail(diag, -EXDEV, "systems %s and %s are of two platforms",
+        return diag_fail(diag, -EXDEV, "systems %s and %s have different platforms",
                          job->units[0]->name, name);
     unit->job = job;
     job->units[job->unit_count++] = unit;
@@ -356,7 +356,8 @@ static int take_units(struct agent *agent, struct job *job, const Wafer__StartJo
                       struct diag *diag)
 {
     if (start->n_systems == 0 || start->n_systems > LIMIT_SYSTEMS)
-        return diag_fail(diag, -EINVAL, "%zu systems; 1 to %u", start->n_systems, LIMIT_SYSTEMS);
+        return diag_fail(diag, -EINVAL, "%zu systems requested; expected 1 to %u", start->n_systems,
+                         LIMIT_SYSTEMS);
     job->units = memory_new(start->n_systems * sizeof(*job->units));
     for (size_t i = 0; i < start->n_systems; i++) {
         int r = take_unit(agent, job, start->systems[i], diag);
@@ -416,7 +417,7 @@ static void launch(struct agent *agent, struct job *job, const Wafer__StartJob *
         const char *name = broken->name;
         wafer__job_spec__free_unpacked(spec, NULL);
         agent_release_units(agent, job);
-        refuse(agent, job, WAFER__CAUSE__LAUNCH_REFUSED, "its spool is a read-only file system",
+        refuse(agent, job, WAFER__CAUSE__LAUNCH_REFUSED, "the spool is on a read-only file system",
                name, effects);
         return;
     }
@@ -489,7 +490,7 @@ static void stop_run(struct agent *agent, struct job *job, const Wafer__StopJob 
         off = agent_switch_off(agent, job, effects);
     if (off) {
         agent_end_run(agent, job, WAFER__CAUSE__SYSTEM_FAILED,
-                      "it did not stop, and was switched off", off, effects);
+                      "the attempt did not stop, so its systems were powered off", off, effects);
         return;
     }
     if (job->run->faults[WAFER__FAULT_KIND__UNKILLABLE])
@@ -503,7 +504,7 @@ static void on_stop(struct agent *agent, const Wafer__StopJob *stop, struct agen
     struct job *job;
 
     if (let_in(agent, stop->job, stop->fence, &job, effects)) {
-        refuse(agent, job, stop->cause, "stopped before it began", NULL, effects);
+        refuse(agent, job, stop->cause, "stopped before it started", NULL, effects);
     } else if (fence_compare(stop->fence, job->term, job->epoch) < 0) {
         return;
     } else if (job->program) {
@@ -553,7 +554,7 @@ static void on_check(struct agent *agent, const Wafer__CheckSystem *check,
 {
     const struct unit *unit = units_find(&agent->units, check->system);
     Wafer__SystemChecked *checked = MESSAGE_NEW(Wafer__SystemChecked, system_checked);
-    const char *wrong = unit ? unit_wrong(unit) : "it is not hosted here";
+    const char *wrong = unit ? unit_wrong(unit) : "the system is not on this host";
 
     checked->system = text_copy(check->system);
     checked->failed_us = check->failed_us;

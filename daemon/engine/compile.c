@@ -23,12 +23,14 @@ Wafer__Cause compile_check(const Wafer__JobSpec *spec, const struct workload *wo
     const char *precision = precision_name(workload_precision(workload, platform));
 
     if (workload->batch < systems) {
-        diag_fail(diag, 0, "workload.batch: %u sequences for %u systems; at least one for each",
+        diag_fail(diag, 0,
+                  "workload.batch: %u sequences for %u systems; use at least one per system",
                   workload->batch, systems);
         return WAFER__CAUSE__CONFIG;
     }
     if (!is_listed(platform->precisions, platform->n_precisions, precision)) {
-        diag_fail(diag, 0, "workload.precision: %s does not run on %s", precision, platform->name);
+        diag_fail(diag, 0, "workload.precision: %s is not supported on %s", precision,
+                  platform->name);
         return WAFER__CAUSE__CONFIG;
     }
     for (size_t i = 0; i < spec->workload->n_operators; i++)

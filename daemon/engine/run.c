@@ -224,7 +224,7 @@ static void on_compiled(struct run *run, int64_t now_us, struct agent_effects *e
 
 static void on_started(struct run *run, int64_t now_us, struct agent_effects *effects)
 {
-    trainer_log_line(&run->log, TRAINER_CTL, now_us, "Load: processes up in %.1f s",
+    trainer_log_line(&run->log, TRAINER_CTL, now_us, "Load: processes started in %.1f s",
                      seconds(now_us - run->phase_began_us));
     run_enter(run, RUN_PROGRAM, WAFER__JOB__PHASE__LOAD, now_us, run->phases.program_us, effects);
 }
@@ -315,13 +315,13 @@ static void begin_training(struct run *run, int64_t now_us, struct agent_effects
     run->facts.restart_us = run->spent_us[WAFER__JOB__PHASE__COMPILE] +
                             run->spent_us[WAFER__JOB__PHASE__LOAD] + now_us - run->phase_began_us;
     if (run->resume)
-        trainer_log_line(&run->log, TRAINER_CTL, now_us, "Load: %s of step %llu of job %llu",
-                         run->weights_only ? "weights" : "everything",
+        trainer_log_line(&run->log, TRAINER_CTL, now_us, "Load: %s from step %llu of job %llu",
+                         run->weights_only ? "weights" : "full state",
                          (unsigned long long)run->resume->step,
                          (unsigned long long)run->resume->job);
     if (step > max_steps || (step == max_steps && run->resume->job != run->job)) {
         run_end(run, now_us, WAFER__CAUSE__NOTHING_TO_DO,
-                "the checkpoint is at the last step already", NULL);
+                "the checkpoint is already at the last step", NULL);
         return;
     }
     trainer_log_line(&run->log, TRAINER_OUT, now_us, "Train: step %.4f s, bound by %s",
@@ -339,7 +339,7 @@ static void on_weights(struct run *run, int64_t now_us, struct agent_effects *ef
         run->due_us = INT64_MAX;
         return;
     }
-    trainer_log_line(&run->log, TRAINER_CTL, now_us, "Load: weights in after %.1f s",
+    trainer_log_line(&run->log, TRAINER_CTL, now_us, "Load: weights loaded in %.1f s",
                      seconds(now_us - run->phase_began_us));
     begin_training(run, now_us, effects);
 }
@@ -371,7 +371,7 @@ void run_kill(struct run *run, int64_t now_us, Wafer__Cause cause)
 {
     bool hung = cause == WAFER__CAUSE__SYSTEM_HUNG && run->stalled_us;
     owned(free) char *detail =
-        hung ? text_format("no step ended for %.0f s", seconds(run->stalled_us)) : NULL;
+        hung ? text_format("no step completed for %.0f s", seconds(run->stalled_us)) : NULL;
 
     run_end(run, now_us, cause, detail, hung ? run->slowest : NULL);
 }
@@ -400,7 +400,7 @@ void run_on_stop(struct run *run, int64_t now_us, const Wafer__StopJob *stop,
     run->ordered = true;
     run->order_save = stop->save;
     run->order_cause = stop->cause;
-    trainer_log_line(&run->log, TRAINER_CTL, now_us, "Stop: ordered%s",
+    trainer_log_line(&run->log, TRAINER_CTL, now_us, "Stop: requested%s",
                      stop->save ? ", with a checkpoint" : "");
     if (stop->cause == WAFER__CAUSE__SYSTEM_HUNG && run->stalled_us) {
         stop_hung(run, now_us, effects);

@@ -144,7 +144,7 @@ static void on_nan(struct run *run, int64_t now_us)
 {
     owned(free) char *system = rank_name(run, run->nan_rank);
     owned(free) char *why =
-        text_format("the loss of step %llu is not a number, by the gradients of %s",
+        text_format("the loss at step %llu is NaN, caused by the gradients of %s",
                     (unsigned long long)run->training.step, system);
 
     trainer_log_line(&run->log, TRAINER_ERR, now_us, "Watch: %s", why);
@@ -155,7 +155,7 @@ static void on_nan(struct run *run, int64_t now_us)
 static void on_outlier(struct run *run, int64_t now_us, uint32_t rank)
 {
     owned(free) char *system = rank_name(run, rank);
-    owned(free) char *why = text_format("at step %llu the gradients of %s are not like the others",
+    owned(free) char *why = text_format("at step %llu the gradients of %s differ from the others",
                                         (unsigned long long)run->training.step, system);
 
     trainer_log_line(&run->log, TRAINER_ERR, now_us, "Watch: %s", why);
@@ -210,15 +210,17 @@ static void watch_loss(struct run *run, int64_t now_us)
     if (off && !run->off_step) {
         run->off_step = step;
         run->off_batch = training_next_batch(&run->training) - 1;
-        trainer_log_line(&run->log, TRAINER_ERR, now_us, "Watch: the loss is off since step %llu",
+        trainer_log_line(&run->log, TRAINER_ERR, now_us,
+                         "Watch: the loss has been abnormal since step %llu",
                          (unsigned long long)step);
     } else if (!off && run->off_step) {
-        trainer_log_line(&run->log, TRAINER_ERR, now_us, "Watch: the loss is back after %llu steps",
+        trainer_log_line(&run->log, TRAINER_ERR, now_us,
+                         "Watch: the loss recovered after %llu steps",
                          (unsigned long long)(step - run->off_step));
         run->off_step = 0;
     } else if (run_is_suspect(run) && step - run->off_step >= DETECTOR_WAIT) {
-        owned(free) char *why =
-            text_format("the loss is off since step %llu", (unsigned long long)run->off_step);
+        owned(free) char *why = text_format("the loss has been abnormal since step %llu",
+                                            (unsigned long long)run->off_step);
         run->trouble_step = run->off_step;
         run->trouble_batch = run->off_batch;
         run_end(run, now_us, WAFER__CAUSE__DIVERGED, why, NULL);

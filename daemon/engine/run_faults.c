@@ -110,7 +110,7 @@ void run_lose_workers(struct run *run, int64_t now_us, uint32_t count, int64_t s
         return;
     }
     trainer_log_line(&run->log, TRAINER_ERR, now_us,
-                     "Input: %u of %u workers lost; new ones in %.0f s", count,
+                     "Input: %u of %u workers lost; replacing them in %.0f s", count,
                      run->training.workers, seconds(span_us));
     run->refill_us = later(now_us, span_us);
     take_pace(run, now_us);
@@ -122,7 +122,7 @@ void run_refill(struct run *run, int64_t now_us)
         return;
     run_catch_up(run, now_us);
     trainer_log_line(&run->log, TRAINER_CTL, now_us,
-                     "Input: all workers are there, and go on where they were");
+                     "Input: all workers are back and resume at their previous positions");
     run->refill_us = INT64_MAX;
     take_pace(run, now_us);
 }
@@ -221,7 +221,7 @@ bool run_check_data(struct run *run, int64_t now_us)
         return false;
     owned(free) char *detail =
         text_format("input worker %u %s a shard of %lld batches before step %llu", worker,
-                    batches < 0 ? "read again" : "left out", llabs(batches),
+                    batches < 0 ? "repeated" : "skipped", llabs(batches),
                     (unsigned long long)run->training.step);
     run_end(run, now_us, WAFER__CAUSE__DATA_SHARD, detail, NULL);
     return true;

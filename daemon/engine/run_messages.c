@@ -291,7 +291,7 @@ void run_log_cadence(struct run *run, int64_t now_us)
 {
     trainer_log_line(
         &run->log, TRAINER_CTL, now_us,
-        "Checkpoint: every %.0f s: steps stand still for %.1f s, a failure each %.1f h",
+        "Checkpoint: every %.0f s: training stalls for %.1f s, one failure every %.1f h",
         seconds(run->cadence.time_us), seconds(run->facts.stall_us),
         seconds(run->facts.between_failures_us) / 3600);
 }

@@ -50,7 +50,7 @@ static void refuse_write(struct run_write *write)
 {
     write->io_done = true;
     write->error = -ENOSPC;
-    write->why = text_copy("the store is full");
+    write->why = text_copy("checkpoint storage is full");
 }
 
 void run_begin_save(struct run *run, int64_t now_us, struct agent_effects *effects)

@@ -188,7 +188,7 @@ void run_on_steps(struct run *run, int64_t now_us, struct agent_effects *effects
     uint64_t step = run->training.step;
     run->step_began_us = now_us;
     if (step == (uint64_t)run->faults[WAFER__FAULT_KIND__BUG] / 1000000) {
-        run_end(run, now_us, WAFER__CAUSE__PROGRAM, "the program was ended by signal 11", NULL);
+        run_end(run, now_us, WAFER__CAUSE__PROGRAM, "the program was killed by signal 11", NULL);
         return;
     }
     if (run_check_data(run, now_us) || !run_look(run, now_us))

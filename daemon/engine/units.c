@@ -78,9 +78,9 @@ const char *unit_wrong(const struct unit *unit)
     if (unit->down)
         return "it is down";
     if (unit->faults[WAFER__FAULT_KIND__HANG].value_micro)
-        return "a trial step does not end";
+        return "a test step did not finish";
     if (unit->faults[WAFER__FAULT_KIND__OUTLIER].value_micro)
-        return "a trial step comes to another sum";
+        return "a test step gave a wrong result";
     return NULL;
 }
 
@@ -94,7 +94,7 @@ Wafer__HostedSystem *unit_hosted_system(const struct unit *unit)
     system->state = unit->down ? WAFER__SYSTEM__STATE__DOWN : WAFER__SYSTEM__STATE__UP;
     if (unit->down)
         system->reason =
-            text_copy(unit->off ? "switched off: what ran there did not stop" : "crashed");
+            text_copy(unit->off ? "powered off because its job did not stop" : "crashed");
     system->has_since_us = unit->since_us != 0;
     system->since_us = unit->since_us;
     system->has_slow_permille = !unit->down && unit->slow_permille;

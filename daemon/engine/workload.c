@@ -66,19 +66,20 @@ int workload_read(const Wafer__JobSpec *spec, struct workload *ret, struct diag 
     struct job_terms terms;
 
     if (!workload)
-        return diag_fail(diag, -EINVAL, "the job has no workload: only workloads run here");
+        return diag_fail(diag, -EINVAL,
+                         "the job has no workload, and this host runs only modelled workloads");
     if (workload->batch == 0)
-        return diag_fail(diag, -EINVAL, "workload.batch: 0 sequences a step; 1 or more");
+        return diag_fail(diag, -EINVAL, "workload.batch: must be at least 1");
     if (workload->model->has_seq && workload->model->seq == 0)
-        return diag_fail(diag, -EINVAL, "workload.model.seq: 0 tokens a sequence; 1 or more");
+        return diag_fail(diag, -EINVAL, "workload.model.seq: must be at least 1");
     read_input(workload->input, &result);
     if (result.workers > TRAINING_WORKERS_MAX)
-        return diag_fail(diag, -EINVAL, "workload.input.workers: %u; at most %u", result.workers,
-                         TRAINING_WORKERS_MAX);
+        return diag_fail(diag, -EINVAL, "workload.input.workers: %u exceeds the maximum of %u",
+                         result.workers, TRAINING_WORKERS_MAX);
 
     job_terms(spec, &terms);
     if (terms.max_steps == 0)
-        return diag_fail(diag, -EINVAL, "workload: 0 steps; 1 or more");
+        return diag_fail(diag, -EINVAL, "workload: must have at least 1 step");
     read_model(workload->model, &result);
     result.batch = workload->batch;
     result.precision =

@@ -112,7 +112,7 @@ static bool may_write(void)
         output.second = now.tv_sec;
         output.count = output.left_out = 0;
         if (left_out > 0)
-            log_info("%u more lines were left out", left_out);
+            log_info("%u more lines were suppressed", left_out);
     }
     if (output.count < LINES_PER_S) {
         output.count++;

@@ -37,8 +37,8 @@ static int check(int fd, const char *path, struct diag *diag)
         return 0;
     describe(fd, &address);
     return diag_fail(diag, -ENOTSOCK,
-                     "the service manager listens at %s, and the site file says %s: let "
-                     "ListenStream= of the socket unit and `socket` of the site file be the same",
+                     "the service manager listens at %s, but the configuration file specifies %s: "
+                     "set ListenStream= in the socket unit and `socket` to the same path",
                      address.sun_path, path);
 }
 
@@ -48,18 +48,19 @@ int activation_take(const char *name, const char *path, int *ret_fd, struct diag
     int count = sd_listen_fds_with_names(true, &names);
 
     if (count < 0)
-        return diag_fail(diag, -ENOTSOCK, "what the service manager hands over is not usable: %s",
+        return diag_fail(diag, -ENOTSOCK,
+                         "cannot use the sockets passed by the service manager: %s",
                          strerror(-count));
     if (count == 0)
         return 0;
     if (count > 1)
         return diag_fail(diag, -ENOTSOCK,
-                         "the service manager hands over %d sockets: only one is expected, with "
+                         "the service manager passed %d sockets: only one is expected, with "
                          "FileDescriptorName=%s",
                          count, name);
     if (strcmp(names[0], name) != 0)
         return diag_fail(diag, -ENOTSOCK,
-                         "the service manager hands over a socket named '%s': only one with "
+                         "the service manager passed a socket named '%s': only one with "
                          "FileDescriptorName=%s is expected",
                          names[0], name);
     int r = check(SD_LISTEN_FDS_START, path, diag);
@@ -67,7 +68,8 @@ int activation_take(const char *name, const char *path, int *ret_fd, struct diag
         return r;
     /* Its other end of the file is the manager's, which polls: this harms nobody. */
     if (fcntl(SD_LISTEN_FDS_START, F_SETFL, O_NONBLOCK) < 0)
-        return diag_fail(diag, -ENOTSOCK, "the socket handed over cannot be set up: %s",
+        return diag_fail(diag, -ENOTSOCK,
+                         "cannot set up the socket passed by the service manager: %s",
                          strerror(errno));
     *ret_fd = SD_LISTEN_FDS_START;
     return 1;

@@ -140,11 +140,12 @@ static int next_frame(struct client *client, int64_t deadline_ms, const uint8_t 
         if (r > 0)
             return 1;
         if (r < 0)
-            return diag_fail(diag, r, "'%s' sent a frame of a wrong size (at most %zu bytes)",
+            return diag_fail(diag, r, "'%s' sent a frame with an invalid size (at most %zu bytes)",
                              client->path, client->in.limit);
         if (client->ended)
             return frame_is_pending(&client->in)
-                       ? diag_fail(diag, -EPIPE, "the controller went away within a message")
+                       ? diag_fail(diag, -EPIPE,
+                                   "the controller disconnected in the middle of a message")
                        : diag_fail(diag, -EPIPE, "the controller closed the connection");
         r = wait_for(client, POLLIN | (client->out.length ? POLLOUT : 0), deadline_ms);
         if (r < 0)
@@ -177,8 +178,8 @@ static int greet(struct client *client, const char *role, int64_t deadline_ms, s
     int r = next_frame(client, deadline_ms, &bytes, &length, diag);
     if (r == 0)
         return diag_fail(diag, -ETIMEDOUT,
-                         "'%s' did not say Hello within %d ms: it is busy or stopped", client->path,
-                         client->timeout_ms);
+                         "'%s' did not send Hello within %d ms: it is busy or stopped",
+                         client->path, client->timeout_ms);
     if (r == -EMSGSIZE && text_length(client) > 1)
         return diag_fail(diag, r, "it sent the text \"%.*s\"", text_length(client), client->chunk);
     if (r < 0)
@@ -251,8 +252,9 @@ int client_send(struct client *client, const Wafer__Request *request, struct dia
         int64_t deadline_ms = deadline(client->timeout_ms);
         r = wait_for(client, POLLIN | POLLOUT, deadline_ms);
         if (r == 0)
-            return diag_fail(diag, -ETIMEDOUT, "'%s' took nothing for %d ms: it is busy or stopped",
-                             client->path, client->timeout_ms);
+            return diag_fail(diag, -ETIMEDOUT,
+                             "'%s' accepted no data for %d ms: it is busy or stopped", client->path,
+                             client->timeout_ms);
         if (r < 0)
             return diag_fail(diag, r, "cannot wait for '%s': %s", client->path, strerror(-r));
         take_in(client);
@@ -271,6 +273,5 @@ int client_receive(struct client *client, int timeout_ms, Wafer__Response **ret,
         return diag_fail(diag, -EAGAIN, "no response yet");
 
     *ret = (Wafer__Response *)net_unpack(&wafer__response__descriptor, bytes, length, diag);
-    return *ret ? 0
-                : diag_prefix(diag, -EPROTO, "'%s' sent bytes that are no response", client->path);
+    return *ret ? 0 : diag_prefix(diag, -EPROTO, "'%s' sent an invalid response", client->path);
 }

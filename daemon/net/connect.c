@@ -24,8 +24,9 @@ static int explain(int error, const char *path, int timeout_ms, struct diag *dia
 {
     switch (error) {
     case -ENOENT:
-        return diag_fail(diag, error, "nobody listens at '%s': there is no such socket", path);
-    case -ECONNREFUSED: return diag_fail(diag, error, "nobody listens at '%s'", path);
+        return diag_fail(diag, error, "nothing is listening at '%s': there is no such socket",
+                         path);
+    case -ECONNREFUSED: return diag_fail(diag, error, "nothing is listening at '%s'", path);
     case -EACCES: return diag_fail(diag, error, "no permission to connect to '%s'", path);
     case -EAGAIN:
         return diag_fail(diag, -ETIMEDOUT, "'%s' did not accept within %d ms: its queue is full",

@@ -46,14 +46,15 @@ int hello_read(const uint8_t *bytes, size_t length, const char *program, Wafer__
 
     if (!peer || peer->magic != NET_MAGIC)
         return diag_fail(diag, -EPROTO,
-                         "the first frame is no Hello: the peer does not speak this protocol");
+                         "the first frame is not a Hello: the peer does not speak this protocol");
     if (!is_printable(peer->program))
-        return diag_fail(diag, -EPROTO,
-                         "the program in the peer's Hello is not a printable text of 1 to %d bytes",
-                         HELLO_PROGRAM_MAX);
+        return diag_fail(
+            diag, -EPROTO,
+            "the program in the peer's Hello is not a printable string of 1 to %d bytes",
+            HELLO_PROGRAM_MAX);
     if (peer->role && !is_printable(peer->role))
         return diag_fail(diag, -EPROTO,
-                         "the role in the peer's Hello is not a printable text of 1 to %d bytes",
+                         "the role in the peer's Hello is not a printable string of 1 to %d bytes",
                          HELLO_PROGRAM_MAX);
     if (!is_understood(peer))
         return diag_fail(diag, -EPROTONOSUPPORT,

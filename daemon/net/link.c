@@ -15,7 +15,7 @@
 
 #define MS               UINT64_C(1000)
 #define TIMER_SLACK_US   (10 * MS)
-#define GONE             "the peer went away"
+#define GONE             "the peer disconnected"
 #define IDLE_QUEUE_BYTES (64 << 10) /* room that an empty queue may keep */
 /* In one read: a hundred small requests, so that others get their turn between them. */
 #define CHUNK_BYTES (8 << 10)
@@ -255,7 +255,7 @@ static void refuse_frame(struct link *link, int error)
     if (error == -EMSGSIZE)
         diag_fail(&why, error, "a frame is larger than the %zu bytes allowed here", link->in.limit);
     else
-        diag_fail(&why, error, "a frame of no bytes");
+        diag_fail(&why, error, "received an empty frame");
     close_after_send(link, error, why.text);
 }
 
@@ -304,7 +304,7 @@ static bool hand_on(struct link *link)
 static void on_end(struct link *link)
 {
     if (frame_is_pending(&link->in)) {
-        finish(link, -EPROTO, "the stream ends within a frame");
+        finish(link, -EPROTO, "the stream ended in the middle of a frame");
         return;
     }
     offer(link);
@@ -409,7 +409,7 @@ static int on_timer(sd_event_source *source, uint64_t usec, void *userdata)
         break;
     case LINK_CLOSING:
         finish(link, link->error,
-               link->error ? link->why.text : "the peer did not take what was left");
+               link->error ? link->why.text : "the peer did not read the remaining data");
         break;
     case LINK_CLOSED: break;
     }

@@ -103,11 +103,11 @@ static void refuse(const struct listener *listener, int fd, const char *code, ui
 static void refuse_limit(const struct listener *listener, int fd, uid_t uid, size_t limit)
 {
     owned(free) char *message =
-        limit ? text_format("uid %u has %zu connections to the controller, the most allowed" HINT
-                            "close one and try again",
-                            (unsigned)uid, limit)
-              : text_format("the controller has no place for more connections" HINT
-                            "try again later");
+        limit
+            ? text_format("uid %u has %zu connections to the controller, the most allowed" HINT
+                          "close one and try again",
+                          (unsigned)uid, limit)
+            : text_format("the controller has reached its connection limit" HINT "try again later");
 
     refuse(listener, fd, "E_BUSY", 75, message);
 }
@@ -123,7 +123,7 @@ static void admit(struct listener *listener, int fd)
     int r = peer_credentials(fd, &uid, &gid, &pid);
     if (r < 0) {
         refuse(listener, fd, "E_DENIED", 77,
-               "the kernel cannot tell who you are: uid 65534 is nobody");
+               "cannot identify the caller: uid 65534 (nobody) is not accepted");
         return;
     }
 
@@ -189,16 +189,16 @@ static int clear_path(const char *path, const struct sockaddr_un *address, struc
     if (lstat(path, &st) < 0)
         return errno == ENOENT
                    ? 0
-                   : diag_fail(diag, -errno, "cannot look at '%s': %s", path, strerror(errno));
+                   : diag_fail(diag, -errno, "cannot stat '%s': %s", path, strerror(errno));
     if (!S_ISSOCK(st.st_mode))
-        return diag_fail(diag, -EEXIST, "'%s' exists and is no socket: move it away", path);
+        return diag_fail(diag, -EEXIST, "'%s' exists and is not a socket: move or remove it", path);
 
     owned(fd_close) int probe = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (probe < 0)
         return diag_fail(diag, -errno, "cannot create a socket: %s", strerror(errno));
     if (connect(probe, (const struct sockaddr *)address, sizeof(*address)) == 0 ||
         errno != ECONNREFUSED)
-        return diag_fail(diag, -EADDRINUSE, "somebody listens on '%s' already", path);
+        return diag_fail(diag, -EADDRINUSE, "another process is already listening on '%s'", path);
     if (unlink(path) < 0 && errno != ENOENT)
         return diag_fail(diag, -errno, "cannot replace the stale socket '%s': %s", path,
                          strerror(errno));

@@ -128,7 +128,7 @@ static const char *fault_of_enum(const ProtobufCFieldDescriptor *field, unsigned
 {
     bool known = wire == WIRE_TEXT ? is_enum_list(field, text) : is_enum_value(field, number);
 
-    return known ? NULL : "a value that is not one of its enum";
+    return known ? NULL : "invalid enum value";
 }
 
 /* Note `field` as given, or say why it may not be. */
@@ -145,7 +145,7 @@ static const char *fault_of_repetition(const ProtobufCMessageDescriptor *descrip
         for (size_t i = 0; i < descriptor->n_fields; i++)
             if (seen_has(seen, i) && descriptor->fields[i].flags & PROTOBUF_C_FIELD_FLAG_ONEOF &&
                 descriptor->fields[i].quantifier_offset == field->quantifier_offset)
-                return "given beside another of the same choice";
+                return "conflicts with another field of the same oneof";
     seen->bits[index / 64] |= UINT64_C(1) << index % 64;
     return NULL;
 }
@@ -159,7 +159,8 @@ static const char *fault_of_field(const ProtobufCFieldDescriptor *field, unsigne
 {
     switch (field->type) {
     case PROTOBUF_C_TYPE_STRING:
-        return wire != WIRE_TEXT || is_text(text) ? NULL : "a text that is not UTF-8, or holds NUL";
+        return wire != WIRE_TEXT || is_text(text) ? NULL
+                                                  : "the string is not UTF-8, or contains NUL";
     case PROTOBUF_C_TYPE_ENUM: return fault_of_enum(field, wire, number, text);
     case PROTOBUF_C_TYPE_MESSAGE:
         return wire != WIRE_TEXT ? NULL
@@ -219,7 +220,7 @@ ProtobufCMessage *net_unpack(const ProtobufCMessageDescriptor *descriptor, const
         diag_fail(diag, 0, "%s: %zu bytes would unpack to more than %zu", descriptor->short_name,
                   length, limit_bytes);
     else if (!message)
-        diag_fail(diag, 0, "%s: a required field is missing, or a field has another type",
+        diag_fail(diag, 0, "%s: a required field is missing, or a field has the wrong type",
                   descriptor->short_name);
     return message;
 }

@@ -159,7 +159,7 @@ static int check_url(const char *text, struct diag *diag)
         curl_url_get(other, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) ||
         strcasecmp(scheme, url.is_https ? "https" : "http") != 0 ||
         strcasecmp(host, url.host) != 0 || strcmp(port, wanted_port) != 0)
-        r = diag_fail(diag, -EINVAL, "libcurl reads its URL as that of another host");
+        r = diag_fail(diag, -EINVAL, "libcurl parses the URL as a different host");
     curl_free(scheme);
     curl_free(host);
     curl_free(port);
@@ -242,12 +242,12 @@ static int explain(const struct try *try, CURLcode result, struct diag *diag)
         return 0;
     curl_easy_getinfo(try->easy, CURLINFO_RESPONSE_CODE, &status);
     if (result == CURLE_OPERATION_TIMEDOUT)
-        return diag_fail(diag, -ETIMEDOUT, "no answer within %ld.%ld s",
+        return diag_fail(diag, -ETIMEDOUT, "no response within %ld.%ld s",
                          try->notify->timeout_ms / 1000, try->notify->timeout_ms % 1000 / 100);
     if (result != CURLE_OK && result != CURLE_WRITE_ERROR)
         return diag_fail(diag, -EIO, "%s", *try->error ? try->error : curl_easy_strerror(result));
     if (status >= 200 && status <= 299)
-        return diag_fail(diag, -EIO, "the response was cut off in its head");
+        return diag_fail(diag, -EIO, "the response headers were truncated");
     return diag_fail(diag, status == 410 ? -EIDRM : -EPROTO, "HTTP status %ld%s", status,
                      status >= 300 && status <= 399 ? " (redirects are not followed)" : "");
 }
@@ -327,7 +327,7 @@ int notify_new(sd_event *event, const struct notify_config *config, const struct
     if (r >= 0)
         r = sd_event_source_set_enabled(notify->turn, SD_EVENT_OFF);
     if (r < 0)
-        return diag_fail(diag, r, "no event source for webhooks: %s", strerror(-r));
+        return diag_fail(diag, r, "cannot create an event source for webhooks: %s", strerror(-r));
     *ret = TAKE(notify);
     return 0;
 }

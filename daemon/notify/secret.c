@@ -44,7 +44,7 @@ int secret_parse(const char *text, struct secret **ret, struct diag *diag)
 
     text += strspn(text, white);
     if (strncmp(text, PREFIX, strlen(PREFIX)) != 0)
-        return diag_fail(diag, -EINVAL, "it does not begin with " PREFIX);
+        return diag_fail(diag, -EINVAL, "the secret does not begin with " PREFIX);
     for (const char *next; text; text = next) {
         if (secret->count == SECRET_KEYS_MAX)
             return diag_fail(diag, -EINVAL, "it has more than %d keys", SECRET_KEYS_MAX);
@@ -56,8 +56,8 @@ int secret_parse(const char *text, struct secret **ret, struct diag *diag)
                               NULL, sodium_base64_VARIANT_ORIGINAL) != 0 ||
             key->length < BYTES_LEAST)
             return diag_fail(diag, -EINVAL,
-                             "what follows " PREFIX " is not base64 of %d to %d bytes", BYTES_LEAST,
-                             BYTES_MOST);
+                             "the text after " PREFIX " is not base64 of %d to %d bytes",
+                             BYTES_LEAST, BYTES_MOST);
     }
     *ret = TAKE(secret);
     return 0;

@@ -113,7 +113,7 @@ int transfers_new(sd_event *event, transfers_done_fn done, void *userdata, struc
     if (r >= 0)
         r = sd_event_source_set_enabled(transfers->timer, SD_EVENT_OFF);
     if (r < 0)
-        return diag_fail(diag, r, "no timer for transfers: %s", strerror(-r));
+        return diag_fail(diag, r, "cannot create a timer for transfers: %s", strerror(-r));
     curl_multi_setopt(transfers->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
     curl_multi_setopt(transfers->multi, CURLMOPT_SOCKETDATA, transfers);
     curl_multi_setopt(transfers->multi, CURLMOPT_TIMERFUNCTION, on_timer);

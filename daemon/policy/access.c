@@ -76,7 +76,7 @@ static void check_scope(const struct bind_report *report, size_t i, const char *
 
     for (size_t n = 0; n < count; n++)
         if (is_of_pool(actions[n]))
-            bind_refuse(report, field, "%s is about no job: it goes below `all`",
+            bind_refuse(report, field, "%s is a cluster-wide permission; list it under `all`",
                         action_name(actions[n]));
 }
 
@@ -98,9 +98,9 @@ static void check_resume(const struct bind_report *report, const Wafer__Role *ro
 
     if (has(role->project, role->n_project, WAFER__ROLE__ACTION__resume) && !reads_all &&
         !has(role->project, role->n_project, WAFER__ROLE__ACTION__read))
-        bind_refuse(report, project, "resume needs read beside it");
+        bind_refuse(report, project, "resume also requires read");
     if (has(role->all, role->n_all, WAFER__ROLE__ACTION__resume) && !reads_all)
-        bind_refuse(report, all, "resume needs read beside it");
+        bind_refuse(report, all, "resume also requires read");
 }
 
 static void check_role(const struct bind_report *report, const Wafer__Roles *file, size_t i)
@@ -109,11 +109,12 @@ static void check_role(const struct bind_report *report, const Wafer__Roles *fil
     owned(free) char *name = text_format("roles[%zu].name", i);
 
     if (!job_name_is_valid(role->name))
-        bind_refuse(report, name, "\"%.80s\" is not a name (1 to 63 of A-Z a-z 0-9 . _ -)",
+        bind_refuse(report, name,
+                    "invalid name \"%.80s\"; use 1 to 63 characters from A-Z a-z 0-9 . _ -",
                     role->name);
     for (size_t other = 0; other < i; other++)
         if (strcmp(file->roles[other]->name, role->name) == 0)
-            bind_refuse(report, name, "role \"%s\" is there twice", role->name);
+            bind_refuse(report, name, "role \"%s\" is defined twice", role->name);
     check_scope(report, i, "own", role->own, role->n_own);
     check_scope(report, i, "project", role->project, role->n_project);
     check_resume(report, role, i);
@@ -138,27 +139,28 @@ static void check_binding(const struct bind_report *report, const Wafer__Roles *
     const Wafer__Role *role = find_role(file, binding->role);
 
     if (!role)
-        bind_refuse(report, role_field, "there is no role \"%.80s\"", binding->role);
+        bind_refuse(report, role_field, "unknown role \"%.80s\"", binding->role);
     else if (role->n_project && !binding->n_projects)
         bind_refuse(report, projects_field,
-                    "role %s acts on jobs of a project: name at least one (projects: [nlp])",
+                    "role %s applies to projects: specify at least one (projects: [nlp])",
                     role->name);
     if (!everyone && !principals)
-        bind_refuse(report, field, "names nobody (uids, users, gids, groups, or everyone: true)");
+        bind_refuse(report, field,
+                    "matches no user; set uids, users, gids, groups, or everyone: true");
     if (everyone && principals)
-        bind_refuse(report, field, "everyone: true, and others beside it: one of them");
+        bind_refuse(report, field, "everyone: true cannot be combined with users or groups");
     if (principals > PRINCIPALS_MAX)
-        bind_refuse(report, field, "%zu people and groups: at most %d", principals, PRINCIPALS_MAX);
+        bind_refuse(report, field, "%zu users and groups exceed the maximum of %d", principals,
+                    PRINCIPALS_MAX);
     for (size_t n = 0; n < binding->n_uids; n++)
         if (binding->uids[n] == 65534 || binding->uids[n] == UINT32_MAX)
-            bind_refuse(report, field, "uid %u is nobody: no caller is known by it",
-                        binding->uids[n]);
+            bind_refuse(report, field, "uid %u (nobody) cannot identify a user", binding->uids[n]);
     for (size_t n = 0; n < binding->n_projects; n++)
         if (!job_name_is_valid(binding->projects[n]))
-            bind_refuse(report, projects_field, "\"%.80s\" is not a name", binding->projects[n]);
+            bind_refuse(report, projects_field, "invalid name \"%.80s\"", binding->projects[n]);
     if (binding->not_before && binding->not_after &&
         binding->not_before->us >= binding->not_after->us)
-        bind_refuse(report, field, "not_after is not after not_before");
+        bind_refuse(report, field, "not_after must be later than not_before");
 }
 
 int access_check(const Wafer__Roles *file, const struct bind_places *places,
@@ -168,16 +170,16 @@ int access_check(const Wafer__Roles *file, const struct bind_places *places,
     size_t before = errors->count;
 
     if (strcmp(file->apiversion, "wafer/v1") != 0)
-        bind_refuse(&report, "apiVersion", "\"%.80s\" is not known (only wafer/v1 is)",
+        bind_refuse(&report, "apiVersion", "unknown version \"%.80s\"; use wafer/v1",
                     file->apiversion);
     if (strcmp(file->kind, "Roles") != 0)
-        bind_refuse(&report, "kind", "\"%.80s\" is not what this file is for (Roles)", file->kind);
+        bind_refuse(&report, "kind", "wrong kind \"%.80s\" for this file; use Roles", file->kind);
     if (file->serial == 0)
-        bind_refuse(&report, "serial", "0: at least 1, and more with each change");
+        bind_refuse(&report, "serial", "must be at least 1; increase it with each change");
     if (file->n_roles > ROLES_MAX)
-        bind_refuse(&report, "roles", "more than %d", ROLES_MAX);
+        bind_refuse(&report, "roles", "more than %d entries", ROLES_MAX);
     else if (file->n_bindings > ACCESS_BINDINGS_MAX)
-        bind_refuse(&report, "bindings", "more than %d", ACCESS_BINDINGS_MAX);
+        bind_refuse(&report, "bindings", "more than %d entries", ACCESS_BINDINGS_MAX);
     else {
         for (size_t i = 0; i < file->n_roles; i++)
             check_role(&report, file, i);

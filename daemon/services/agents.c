@@ -31,8 +31,8 @@ struct agent_link {
     uid_t uid;
     bool is_local;
     struct remote_host *remote; /* NULL: local, or being refused */
-    char *host;      /* once it has registered */
-    bool heard_from; /* since the last beat */
+    char *host;                 /* once it has registered */
+    bool heard_from;            /* since the last beat */
     bool has_sent_us;
     int64_t sent_us; /* of its newest report, by its own clock */
 };
@@ -60,7 +60,7 @@ static void agent_close(struct agent_link *agent)
     remote_host_free(agent->remote);
     if (was_registered) {
         agents->registered--;
-        log_notice("host %s: its link is gone", agent->host);
+        log_notice("host %s: connection lost", agent->host);
     }
     free(agent->host);
     free(agent);
@@ -77,7 +77,7 @@ static void on_registration(struct agent_link *agent, const Wafer__Report *repor
 
     /* Before the core sees it: its Welcome holds the clock as it runs from now on. */
     daemon_agent_came(agents->daemon, report->time_us);
-    log_notice("host %s registers with %zu systems", report->host, report->n_systems);
+    log_notice("host %s registered with %zu systems", report->host, report->n_systems);
     if (!agent->host)
         agents->registered++;
     free(agent->host);
@@ -120,8 +120,8 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
         if (agent->host)
             agent_close(agent);
         else
-            refuse(agent, "this socket is for the hosts of systems",
-                   "clients have one of their own, waferd.sock beside it by default");
+            refuse(agent, "this socket is for agents",
+                   "use the client socket, by default waferd.sock in the same directory");
         return;
     }
     message_forget_unknown(&message->base);
@@ -181,8 +181,8 @@ static int on_accept(struct listener *listener, void *userdata, int fd, uid_t ui
     struct agents *agents = userdata;
 
     if (uid != 0 && uid != geteuid()) {
-        log_error("process %d of uid %u wants to host systems: only root and uid %u may", (int)pid,
-                  (unsigned)uid, (unsigned)geteuid());
+        log_error("process %d of uid %u was rejected as an agent: only root and uid %u are allowed",
+                  (int)pid, (unsigned)uid, (unsigned)geteuid());
         close(fd);
         return -EACCES;
     }
@@ -304,7 +304,7 @@ void agents_send(struct agents *agents, uint64_t link, const Wafer__ToAgent *mes
         return; /* it is told again when it registers */
     int r = agent->remote ? send_remote(agent, message) : link_send(agent->link, &message->base);
     if (r == -ENOBUFS || r == -EMSGSIZE) {
-        log_error("host %s: closed: it does not read what it is told",
+        log_error("host %s: closed: it does not read its messages",
                   agent->host ? agent->host : "(not registered)");
         agent_close(agent);
     }

@@ -35,11 +35,12 @@ static int read_zone(const char *name, struct zone **ret, struct diag *diag)
     ssize_t more;
 
     if (!is_zone_name(name))
-        return diag_fail(diag, -EINVAL, "zone \"%.80s\" is no name like Europe/Berlin", name);
+        return diag_fail(diag, -EINVAL,
+                         "invalid time zone \"%.80s\"; use a name such as Europe/Berlin", name);
     owned(fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return diag_fail(diag, errno == ENOENT ? -EINVAL : -errno,
-                         "zone %s is not known here (%s: %m); tzdata has the names", name, path);
+                         "unknown time zone %s (%s: %m); use a name from tzdata", name, path);
     while (length < ZONE_FILE_BYTES &&
            (more = read(fd, bytes + length, ZONE_FILE_BYTES - length)) != 0) {
         if (more < 0)
@@ -99,7 +100,7 @@ static int settle(Wafer__ZonedTime *time, const char *field, struct diag *diag)
     if (r == 0)
         r = zone_utc_sure_s(zone, time->zone, time->us / SECOND_US, &utc_s, diag);
     if (r == 0 && __builtin_mul_overflow(utc_s, SECOND_US, &time->us))
-        r = diag_fail(diag, -EINVAL, "it is no time of the calendar");
+        r = diag_fail(diag, -EINVAL, "invalid calendar time");
     if (r < 0)
         return diag_prefix(diag, r, "%s", field);
     free(time->zone);
@@ -161,8 +162,8 @@ static void finish(struct task *task)
     };
 
     if (renewal->error < 0)
-        log_error("reservation %s: its next windows are not known: %s", renewal->reservation->name,
-                  renewal->diag.text);
+        log_error("reservation %s: cannot calculate its next windows: %s",
+                  renewal->reservation->name, renewal->diag.text);
     daemon_step(renewal->daemon, &input);
     drop(task);
 }

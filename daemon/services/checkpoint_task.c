@@ -52,7 +52,7 @@ static void run(struct task *task)
         work->error = work->number ? vault_delete(vault, &work->place, &work->diag)
                                    : vault_delete_uncommitted(vault, &work->place, &work->diag);
         break;
-    default: assert(!"no task of a checkpoint");
+    default: assert(!"not a checkpoint task");
     }
 }
 

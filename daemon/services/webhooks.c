@@ -79,17 +79,17 @@ static int check_target(const struct webhooks *webhooks, struct sending *sending
 
     if (delivery->webhook) {
         if (!find_webhook(settings, delivery->webhook, &place))
-            return diag_fail(diag, -ENOENT, "the site has no webhook '%s' any more",
+            return diag_fail(diag, -ENOENT, "webhook '%s' is no longer configured",
                              delivery->webhook);
         if (strcmp(settings->site->webhooks[place]->url, sending->url) != 0)
-            return diag_fail(diag, -EAGAIN, "webhook '%s' has another address now",
+            return diag_fail(diag, -EAGAIN, "the address of webhook '%s' has changed",
                              delivery->webhook);
         sending->post.secret = settings->secrets[place];
     }
     if (delivery->url &&
         (url_parse(delivery->url, &url, NULL) < 0 ||
          !url_is_allowed(&url, settings->notify_allow, settings->notify_allow_count)))
-        return diag_fail(diag, -EACCES, "the site does not allow that address any more");
+        return diag_fail(diag, -EACCES, "the address is no longer allowed");
     return 0;
 }
 

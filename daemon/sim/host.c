@@ -170,7 +170,7 @@ static void link_cut(struct host *host, int64_t until_us)
 
     if (end_us > host->cut_until_us)
         host->cut_until_us = end_us;
-    log_notice("a fault cuts this host off from the controller");
+    log_notice("an injected fault disconnected this host from the controller");
     if (host->link)
         host->cut = TAKE(host->link);
     host->registered = host->welcomed = false;
@@ -226,7 +226,7 @@ static void send_message(struct host *host, Wafer__ToController *message)
         return;
     int r = link_send(host->link, &message->base);
     if (r == -ENOBUFS)
-        link_drop(host, "the controller does not read, and the queue is full");
+        link_drop(host, "the controller is not reading, and the send queue is full");
     else if (r < 0 && r != -EPIPE) /* a link that is gone says so itself */
         log_error("a message could not be sent: %s", strerrordesc_np(-r));
 }
@@ -242,7 +242,7 @@ static void carry_out_one(struct host *host, struct agent_effect *effect)
     case AGENT_WRITE:
     case AGENT_READ: shards_start(host->shard_workers, host->vault, effect, on_shards, host); break;
     case AGENT_RESTART:
-        log_notice("a fault ends this process at once");
+        log_notice("exiting immediately because of an injected fault");
         raise(SIGKILL); /* nothing of it is kept, as after any other kill */
         break;
     case AGENT_CUT_OFF: link_cut(host, effect->until_us); break;
@@ -498,7 +498,7 @@ static int on_lease(sd_event_source *source, uint64_t usec, void *userdata)
                 host->lease.span_us / 1000, before - agent_running(host->agent));
     carry_out(host);
     if (host->link)
-        link_drop(host, "the controller is silent");
+        link_drop(host, "the controller is not responding");
     return 0;
 }
 
@@ -567,7 +567,7 @@ static int on_connect(sd_event_source *source, uint64_t usec, void *userdata)
 
     if (host->cut) { /* what was said on it is lost: it is of no use any more */
         host->link = TAKE(host->cut);
-        link_drop(host, "it was cut off");
+        link_drop(host, "disconnected by an injected fault");
         return 0;
     }
     if (host->config->remote) {
@@ -584,8 +584,8 @@ static int on_no_welcome(sd_event_source *source, uint64_t usec, void *userdata)
 {
     struct host *host = userdata;
 
-    connect_failed(host, -ETIMEDOUT, "it accepts and does not answer");
-    link_drop(host, "no welcome");
+    connect_failed(host, -ETIMEDOUT, "it accepted the connection but did not respond");
+    link_drop(host, "no response to the registration");
     return 0;
 }
 
@@ -593,7 +593,7 @@ static int on_linger(sd_event_source *source, uint64_t usec, void *userdata)
 {
     struct host *host = userdata;
 
-    log_notice("the controller has been gone for %" PRId64 " s: ending",
+    log_notice("the controller has been unreachable for %" PRId64 " s: exiting",
                host->config->linger_us / SECOND_US);
     return sd_event_exit(host->event, 0);
 }

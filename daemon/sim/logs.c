@@ -65,8 +65,8 @@ struct log_task {
 static void note_fill(char *bytes, size_t length, uint64_t lost_bytes)
 {
     char note[NOTE_WIDTH];
-    int text = snprintf(note, sizeof(note), "[%" PRIu64 " bytes of this log could not be kept]",
-                        lost_bytes);
+    int text =
+        snprintf(note, sizeof(note), "[%" PRIu64 " bytes of this log were lost]", lost_bytes);
 
     memset(bytes, '.', length);
     for (size_t i = NOTE_WIDTH; i <= length; i += NOTE_WIDTH)
@@ -231,7 +231,7 @@ static void stream_written(struct stream *stream)
     const struct log_about about = about_stream(stream);
 
     if (stream->logs->complained)
-        log_write_some(LOG_NOTICE, &about, "its log is written again");
+        log_write_some(LOG_NOTICE, &about, "its log is writable again");
     stream->logs->complained = false;
     stream_write(stream);
 }

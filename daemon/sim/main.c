@@ -102,7 +102,7 @@ static int host_run(const struct options *options, const struct agent_pool *pool
 
     int r = loop_new(&event);
     if (r < 0) {
-        log_error("no event loop: %s", strerrordesc_np(-r));
+        log_error("cannot create the event loop: %s", strerrordesc_np(-r));
         return EX_OSERR;
     }
     r = host_new(event, &config, &host, &diag);

@@ -85,10 +85,10 @@ static void notice_fault(const Wafer__InjectFault *fault)
     const char *name = fault_kind_name(fault->kind);
 
     if (fault->kind == WAFER__FAULT_KIND__HEAL)
-        log_write(LOG_NOTICE, &about, "system %s heals, as ordered", fault->system);
+        log_write(LOG_NOTICE, &about, "system %s: faults cleared on request", fault->system);
     else
-        log_write(LOG_NOTICE, &about, "system %s has the fault %s, as ordered", fault->system,
-                  name ? name : "of a later version");
+        log_write(LOG_NOTICE, &about, "system %s: injected fault %s", fault->system,
+                  name ? name : "(unknown to this version)");
 }
 
 void notices_order(struct notices *notices, const Wafer__ToAgent *order)
@@ -130,7 +130,7 @@ static void notice_suspension(const struct notices *notices, const Wafer__Suspen
     if (suspension->suspended)
         log_write_some(LOG_WARNING, &about, "suspended: %s", or_nothing(suspension->detail));
     else
-        log_write_some(LOG_NOTICE, &about, "goes on");
+        log_write_some(LOG_NOTICE, &about, "resumed");
 }
 
 static void notice_checkpoint(const struct notices *notices, const Wafer__CheckpointReport *report)

@@ -23,24 +23,24 @@ enum { FILLER_DEFAULT_BYTES = 64 << 10, NUMBER_DIGITS = 4 /* of LIMIT_SYSTEMS */
 const char options_usage[] =
     "Usage: wafersim --socket PATH --vault DIR --platforms DIR --pool POOL [--pool POOL]...\n"
     "\n"
-    "Hosts simulated systems for a controller (waferd) and runs the jobs that it gives them.\n"
+    "Provides systems to a controller (waferd) and runs the jobs allocated to them.\n"
     "\n"
-    "  --socket PATH      the controller's socket for agents; retried for ever\n"
-    "  --vault DIR        where checkpoints and logs go; the controller's vault\n"
-    "  --platforms DIR    platform files: what each kind of system can do\n"
-    "  --pool POOL        NAME=PLATFORM:COUNT[:PREFIX]: COUNT systems of PLATFORM (a file of\n"
+    "  --socket PATH      the controller's socket for agents; retried indefinitely\n"
+    "  --vault DIR        checkpoint and log storage, shared with the controller\n"
+    "  --platforms DIR    directory of platform files, which describe each type of system\n"
+    "  --pool POOL        NAME=PLATFORM:COUNT[:PREFIX]: COUNT systems of PLATFORM (a file in\n"
     "                     --platforms, without .yaml) in pool NAME, called PREFIX1, PREFIX2, ...\n"
-    "                     (default prefix: NAME-); at most 2048 systems in all\n"
-    "  --groups GROUPS    POOL=SYSTEMS[:MEMORY[:WORKERS]]: so many systems of that pool are "
+    "                     (default prefix: NAME-); at most 2048 systems in total\n"
+    "  --groups GROUPS    POOL=SYSTEMS[:MEMORY[:WORKERS]]: each group of SYSTEMS systems is "
     "behind\n"
-    "                     one switch, and share MEMORY of MemoryX and WORKERS that feed input\n"
-    "  --host NAME        of this process, the same after a restart (default: the host name)\n"
-    "  --seed N           of the times of compiles and other phases (default 1)\n"
-    "  --filler SIZE      bytes of each shard beside the training state (default 64 KiB; 0, 16M)\n"
-    "  --faults FACTOR    systems fail by themselves, FACTOR times as often as in the field\n"
+    "                     one switch, and shares MEMORY of MemoryX and WORKERS input workers\n"
+    "  --host NAME        agent name; keep it across restarts (default: the host name)\n"
+    "  --seed N           random seed for the duration of each phase (default 1)\n"
+    "  --filler SIZE      padding in each checkpoint shard, such as 0 or 16M (default 64 KiB)\n"
+    "  --faults FACTOR    inject random faults at FACTOR times the rate seen in production\n"
     "                     (default 0: never)\n"
-    "  --site FILE        the controller's site file: where a pool has `faults`, as that says\n"
-    "  --linger DURATION  end when the controller has been gone so long (default: never)\n"
+    "  --site FILE        controller configuration file; a pool's `faults` overrides --faults\n"
+    "  --linger DURATION  exit after DURATION without a controller (default: never)\n"
     "  --spool DIR        run real programs, and keep their state in DIR (default: run none)\n"
     "  --run-socket PATH  start programs through this socket of systemd, as their owners\n"
     "  --env VARIABLE     TARGET:NAME=VALUE: set a variable for programs on a system or pool\n"
@@ -72,8 +72,8 @@ static int name_check(const char *what, const char *name, size_t length_max, str
         return 0;
     return diag_fail(
         diag, -EINVAL,
-        "%s '%.80s': 1 to %zu letters, digits, . _ - are a name, not beginning with . or -", what,
-        name, length_max);
+        "%s '%.80s': invalid name; use 1 to %zu letters, digits or . _ -, not starting with . or -",
+        what, name, length_max);
 }
 
 static int number_parse(const char *option, const char *text, uint64_t max, uint64_t *ret,
@@ -84,8 +84,8 @@ static int number_parse(const char *option, const char *text, uint64_t max, uint
     errno = 0;
     unsigned long long number = strtoull(text, &end, 10);
     if (!isdigit((unsigned char)text[0]) || *end || errno == ERANGE || number > max)
-        return diag_fail(diag, -EINVAL, "%s '%.80s': a whole number up to %llu is wanted", option,
-                         text, (unsigned long long)max);
+        return diag_fail(diag, -EINVAL, "%s '%.80s': expected an integer up to %llu", option, text,
+                         (unsigned long long)max);
     *ret = number;
     return 0;
 }
@@ -120,9 +120,9 @@ static int pool_fill(struct pool_option *pool, const char *text, struct diag *di
     uint64_t number;
 
     if (!count)
-        return diag_fail(diag, -EINVAL,
-                         "--pool '%.80s': NAME=PLATFORM:COUNT[:PREFIX] is wanted, like wafer=cs3:8",
-                         text);
+        return diag_fail(
+            diag, -EINVAL,
+            "--pool '%.80s': expected NAME=PLATFORM:COUNT[:PREFIX], such as wafer=cs3:8", text);
     *platform++ = '\0';
     *count++ = '\0';
     if (prefix)
@@ -139,7 +139,7 @@ static int pool_fill(struct pool_option *pool, const char *text, struct diag *di
     if (r == 0)
         r = number_parse("--pool: count", count, LIMIT_SYSTEMS, &number, diag);
     if (r == 0 && number == 0)
-        r = diag_fail(diag, -EINVAL, "--pool '%.80s': a pool has at least one system", text);
+        r = diag_fail(diag, -EINVAL, "--pool '%.80s': a pool needs at least one system", text);
     if (r == 0)
         pool->count = (unsigned)number;
     return r;
@@ -163,7 +163,7 @@ static int pool_add(struct options *options, const char *text, struct diag *diag
         const struct pool_option *other = &options->pools[i];
         systems += other->count;
         if (strcmp(other->name, pool.name) == 0)
-            r = diag_fail(diag, -EINVAL, "--pool: there are two pools called '%s'", pool.name);
+            r = diag_fail(diag, -EINVAL, "--pool: pool '%s' is defined twice", pool.name);
         else if (prefixes_clash(other->prefix, pool.prefix) ||
                  prefixes_clash(pool.prefix, other->prefix))
             r = diag_fail(diag, -EINVAL,
@@ -171,7 +171,7 @@ static int pool_add(struct options *options, const char *text, struct diag *diag
                           other->prefix, pool.prefix);
     }
     if (r == 0 && systems + pool.count > LIMIT_SYSTEMS)
-        r = diag_fail(diag, -EINVAL, "--pool: %llu systems; at most %d are hosted by one process",
+        r = diag_fail(diag, -EINVAL, "--pool: %llu systems exceed the maximum of %d per process",
                       (unsigned long long)(systems + pool.count), LIMIT_SYSTEMS);
     if (r < 0) {
         pool_done(&pool);
@@ -202,10 +202,10 @@ static int groups_add(struct options *options, const char *text, struct diag *di
     uint64_t number = 0;
 
     if (!systems)
-        return diag_fail(diag, -EINVAL,
-                         "--groups '%.80s': POOL=SYSTEMS[:MEMORY[:WORKERS]] is wanted, like "
-                         "wafer=16:24T:64",
-                         text);
+        return diag_fail(
+            diag, -EINVAL,
+            "--groups '%.80s': expected POOL=SYSTEMS[:MEMORY[:WORKERS]], such as wafer=16:24T:64",
+            text);
     *systems++ = '\0';
     if (memory)
         *memory++ = '\0';
@@ -213,10 +213,11 @@ static int groups_add(struct options *options, const char *text, struct diag *di
         *workers++ = '\0';
     struct pool_option *pool = pool_named(options, copy);
     if (!pool)
-        return diag_fail(diag, -EINVAL, "--groups: there is no --pool '%.80s' before it", copy);
+        return diag_fail(diag, -EINVAL, "--groups: unknown pool '%.80s'; put its --pool first",
+                         copy);
     int r = number_parse("--groups: systems", systems, LIMIT_SYSTEMS, &number, diag);
     if (r == 0 && number == 0)
-        r = diag_fail(diag, -EINVAL, "--groups '%.80s': a group has at least one system", text);
+        r = diag_fail(diag, -EINVAL, "--groups '%.80s': a group needs at least one system", text);
     pool->group.systems = (unsigned)number;
     if (r == 0 && memory && *memory &&
         (r = size_parse(memory, &pool->group.memory_bytes, diag)) < 0)
@@ -362,11 +363,11 @@ static int check_complete(struct options *options, struct diag *diag)
                          : !options->platforms ? "--platforms DIR"
                                                : "--pool NAME=PLATFORM:COUNT");
     if (strlen(options->socket) == 0 || strlen(options->socket) >= sizeof(address.sun_path))
-        return diag_fail(diag, -EINVAL, "--socket: a path of 1 to %zu bytes is wanted, not %zu",
+        return diag_fail(diag, -EINVAL, "--socket: expected a path of 1 to %zu bytes, not %zu",
                          sizeof(address.sun_path) - 1, strlen(options->socket));
     if (!options->host) {
         if (gethostname(name, sizeof(name) - 1) < 0)
-            return diag_fail(diag, -EINVAL, "this machine has no name: say --host NAME");
+            return diag_fail(diag, -EINVAL, "this machine has no host name: specify --host NAME");
         options->host = text_copy_length(name, strnlen(name, LIMIT_NAME_BYTES));
     }
     return name_check("--host", options->host, LIMIT_NAME_BYTES, diag);
@@ -406,7 +407,7 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
     for (int option; (option = getopt_long(argc, argv, ":", known, NULL)) != -1;) {
         const char *word = argv[optind - 1];
         if (option == '?')
-            return diag_fail(diag, -EINVAL, "'%.80s' is no option; --help lists them", word);
+            return diag_fail(diag, -EINVAL, "unknown option '%.80s'; see --help", word);
         if (option == ':')
             return diag_fail(diag, -EINVAL, "%.80s needs a value", word);
         int r = option_take(ret, option, optarg, diag);
@@ -416,7 +417,7 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
             return 0;
     }
     if (optind < argc)
-        return diag_fail(diag, -EINVAL, "'%.80s' is one word too many", argv[optind]);
+        return diag_fail(diag, -EINVAL, "unexpected argument '%.80s'", argv[optind]);
     return check_complete(ret, diag);
 }
 

@@ -39,7 +39,7 @@ static void range_check(struct bind_errors *errors, const struct bind_places *pl
     if (range->min->us <= range->max->us)
         return;
     bind_place(places, field, &line, &column);
-    bind_errors_add(errors, line, column, field, "min is more than max");
+    bind_errors_add(errors, line, column, field, "min exceeds max");
 }
 
 static void positive_check(struct bind_errors *errors, const struct bind_places *places,
@@ -78,7 +78,7 @@ static void fault_rates_check(struct bind_errors *errors, const struct bind_plac
             text_format("%s.rates[%zu].%s", of, i, is_kind ? "per_1000_days" : "kind");
         bind_place(places, field, &line, &column);
         bind_errors_add(errors, line, column, field,
-                        is_kind ? "must be 0 or more" : "that is no fault");
+                        is_kind ? "must be 0 or more" : "unknown fault kind");
     }
 }
 

@@ -69,8 +69,7 @@ static int read_one(struct shards_task *task, uint32_t index)
     struct digest digest;
 
     if (state->digest.len != DIGEST_BYTES)
-        return diag_fail(&task->diag, -EBADMSG, "the checkpoint names no digest of shard %u",
-                         index);
+        return diag_fail(&task->diag, -EBADMSG, "the checkpoint has no digest for shard %u", index);
     memcpy(digest.bytes, state->digest.data, DIGEST_BYTES);
     int r = vault_shard_read(task->vault, &task->place, index, state->bytes, &digest, &bytes,
                              &task->diag);
@@ -159,9 +158,9 @@ void shards_start(struct workers *workers, struct vault *vault, struct agent_eff
         task->answer.shards = memory_new((task->answer.count + 1) * sizeof(struct agent_shard));
         task->task.run = run_read;
         if (task->answer.count > VAULT_SHARDS_MAX)
-            task->answer.error = diag_fail(&task->diag, -EBADMSG,
-                                           "the checkpoint names %zu shards; at most %d can be",
-                                           task->answer.count, VAULT_SHARDS_MAX);
+            task->answer.error =
+                diag_fail(&task->diag, -EBADMSG, "the checkpoint has %zu shards; the maximum is %d",
+                          task->answer.count, VAULT_SHARDS_MAX);
     }
     task->workers = workers;
     task->vault = vault;

@@ -101,7 +101,7 @@ int store_backup(const char *dir, const char *to, int64_t time_us, struct store_
     if (r >= 0)
         r = check_file(partial, &watermark, ret, diag);
     if (r >= 0 && ret->damaged)
-        r = diag_fail(diag, -EBADMSG, "what was copied is damaged: %s", ret->first_damage.text);
+        r = diag_fail(diag, -EBADMSG, "the backup is damaged: %s", ret->first_damage.text);
     if (r >= 0 && ret->loss.text[0])
         r = diag_fail(diag, -EBADMSG, "%s", ret->loss.text);
     return r < 0 ? r : finish_copy(partial, path, to, diag);

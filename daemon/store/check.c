@@ -84,10 +84,10 @@ static void check_row(struct checking *checking, const struct row *row)
 
     row_chain(row, &checking->chain, &chain);
     if (row->first_sequence != checking->next_sequence)
-        diag_fail(&why, 0, "after record %" PRIu64 " comes row %" PRIu64 ": some are missing",
+        diag_fail(&why, 0, "record %" PRIu64 " is followed by row %" PRIu64 ": records are missing",
                   checking->next_sequence - 1, row->first_sequence);
     else if (!digest_is_equal(&chain, &row->chain))
-        diag_fail(&why, 0, "row %" PRIu64 ": its hash does not fit", row->first_sequence);
+        diag_fail(&why, 0, "row %" PRIu64 ": hash mismatch", row->first_sequence);
     else if (row_read(row, row->first_sequence, UINT64_MAX, &ops, checking, &held, &why) < 0)
         ; /* `why` has it */
     else if (held != row->count)

@@ -60,9 +60,8 @@ int database_fail(sqlite3 *database, int result, struct diag *diag)
 
     if (error == -EBADMSG)
         return diag_fail(diag, error,
-                         "%s is damaged (%s): put a copy of the state in its place, as waferd(8) "
-                         "says",
-                         name, sqlite3_errmsg(database));
+                         "%s is damaged (%s): restore the state from a backup; see waferd(8)", name,
+                         sqlite3_errmsg(database));
     if (error == -ENOSPC)
         return diag_fail(diag, error, "%s cannot grow: no space left on its file system or quota",
                          name);
@@ -161,8 +160,8 @@ static int want_wal(sqlite3 *database, struct diag *diag)
     const char *mode = (const char *)sqlite3_column_text(statement, 0);
     if (!mode || strcmp(mode, "wal"))
         return diag_fail(diag, -EOPNOTSUPP,
-                         "%s: its file system has no shared memory maps, which the journal needs: "
-                         "choose a directory on a local file system",
+                         "%s: the file system does not support shared memory maps, which the "
+                         "journal needs: choose a directory on a local file system",
                          sqlite3_db_filename(database, "main"));
     return 0;
 }

@@ -109,7 +109,7 @@ static int load_row(struct load *load, struct row *row, struct diag *diag)
     }
     if (!fits && !load->damaged) {
         struct diag text;
-        diag_fail(&text, 0, "journal row %" PRIu64 ": its hash does not fit; its records are whole",
+        diag_fail(&text, 0, "journal row %" PRIu64 ": hash mismatch, but its records are intact",
                   row->first_sequence);
         note(load, text.text);
     }
@@ -127,8 +127,8 @@ static int load_row(struct load *load, struct row *row, struct diag *diag)
 static int fail_gap(const struct load *load, const struct row *row, struct diag *diag)
 {
     return diag_fail(diag, -EBADMSG,
-                     "the journal has a gap: after record %" PRIu64 " comes row %" PRIu64
-                     ": put a copy of the state in its place, as waferd(8) says",
+                     "the journal has a gap: record %" PRIu64 " is followed by row %" PRIu64
+                     ": restore the state from a backup; see waferd(8)",
                      load->next_sequence - 1, row->first_sequence);
 }
 

@@ -38,10 +38,9 @@ static int read_whole(const struct row *row, const struct frame *frame, uint64_t
                                       row->first_sequence, sequence);
     message_forget_unknown(&record->base);
     if (record->sequence != sequence) {
-        int r =
-            diag_fail(diag, -EBADMSG,
-                      "journal row %" PRIu64 " holds record %" PRIu64 " where %" PRIu64 " belongs",
-                      row->first_sequence, record->sequence, sequence);
+        int r = diag_fail(diag, -EBADMSG,
+                          "journal row %" PRIu64 " contains record %" PRIu64 " instead of %" PRIu64,
+                          row->first_sequence, record->sequence, sequence);
         wafer__record__free_unpacked(record, NULL);
         return r;
     }
@@ -56,7 +55,7 @@ static int read_damaged(const struct row *row, const struct frame *frame, uint64
                          "journal row %" PRIu64 ": record %" PRIu64
                          " is damaged and belongs to no single job",
                          row->first_sequence, sequence);
-    return ops->unreadable(userdata, frame->job, sequence, "its checksum does not fit", diag);
+    return ops->unreadable(userdata, frame->job, sequence, "checksum mismatch", diag);
 }
 
 int row_read(const struct row *row, uint64_t from, uint64_t to, const struct row_ops *ops,
@@ -72,7 +71,7 @@ int row_read(const struct row *row, uint64_t from, uint64_t to, const struct row
         if (state == FRAME_LOST)
             return diag_fail(diag, -EBADMSG,
                              "journal row %" PRIu64 " is damaged from record %" PRIu64
-                             " on: whose records these were is not known",
+                             " on: the affected jobs are unknown",
                              row->first_sequence, sequence);
         if (sequence < from || sequence >= to)
             continue;

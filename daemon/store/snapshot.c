@@ -133,14 +133,15 @@ static int verify(int fd, const char *path, off_t *ret_length, struct diag *diag
         size_t want = length - offset < CHUNK_BYTES ? (size_t)(length - offset) : CHUNK_BYTES;
         ssize_t got = pread(fd, chunk, want, offset);
         if (got <= 0)
-            return fail_damaged(path, got < 0 ? strerror(errno) : "it became shorter", diag);
+            return fail_damaged(
+                path, got < 0 ? strerror(errno) : "it was truncated while being read", diag);
         digest_add(&stream, chunk, (size_t)got);
         offset += got;
     }
     digest_end(&stream, &digest);
     if (pread(fd, trailer.bytes, DIGEST_BYTES, length) != DIGEST_BYTES ||
         !digest_is_equal(&digest, &trailer))
-        return fail_damaged(path, "its digest does not fit", diag);
+        return fail_damaged(path, "digest mismatch", diag);
     *ret_length = length;
     return 0;
 }
@@ -150,7 +151,8 @@ static int read_bytes(FILE *file, const char *path, void *bytes, size_t length, 
 {
     return fread(bytes, 1, length, file) == length
                ? 0
-               : fail_damaged(path, ferror(file) ? strerror(errno) : "it ends too early", diag);
+               : fail_damaged(path, ferror(file) ? strerror(errno) : "unexpected end of file",
+                              diag);
 }
 
 static int read_item(FILE *file, const char *path, off_t *left, struct buffer *body,
@@ -159,7 +161,7 @@ static int read_item(FILE *file, const char *path, off_t *left, struct buffer *b
     uint8_t head[FRAME_HEAD_BYTES];
 
     if (*left < FRAME_HEAD_BYTES)
-        return fail_damaged(path, "a frame is cut", diag);
+        return fail_damaged(path, "a frame is truncated", diag);
     int r = read_bytes(file, path, head, sizeof(head), diag);
     if (r < 0)
         return r;
@@ -306,11 +308,11 @@ int snapshots_start(struct snapshots *snapshots, uint64_t sequence, store_save_f
     pid_t parent = getpid();
 
     if (snapshots->started || snapshots->written)
-        return diag_fail(diag, -EBUSY, "the snapshot of record %" PRIu64 " is not done yet",
+        return diag_fail(diag, -EBUSY, "the snapshot of record %" PRIu64 " is still being written",
                          snapshots->started ? snapshots->started : snapshots->written);
     pid_t pid = fork();
     if (pid < 0)
-        return diag_fail(diag, -errno, "no process for a snapshot: %s", strerror(errno));
+        return diag_fail(diag, -errno, "cannot start the snapshot process: %s", strerror(errno));
     if (pid == 0)
         run_child(path, parent, save, core);
     snapshots->started = sequence;

@@ -121,11 +121,11 @@ int writer_new(sqlite3 *database, struct reserve *reserve, struct writer **ret, 
     writer->reserve = reserve;
     writer->state = reserve->held ? STORE_GOOD : STORE_FULL;
     if (!reserve->held)
-        diag_fail(&writer->why, -ENOSPC, "no room for the reserve %s of %d MiB", reserve->path,
-                  STORE_RESERVE_BYTES >> 20);
+        diag_fail(&writer->why, -ENOSPC, "no space for the reserve file %s of %d MiB",
+                  reserve->path, STORE_RESERVE_BYTES >> 20);
     writer->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (writer->fd < 0)
-        return diag_fail(diag, -errno, "no event descriptor for the journal: %m");
+        return diag_fail(diag, -errno, "cannot create an eventfd for the journal: %m");
     for (int i = 0; i < STATEMENTS; i++) {
         int r = database_prepare(database, sql[i], &writer->statements[i], diag);
         if (r < 0)

@@ -138,7 +138,7 @@ static int stored_read(const struct opened *opened, const struct vault_place *pl
     if (r < 0)
         return fail(diag, r, place, name, "%s", vault_reason(r));
     if (bytes > bytes_max)
-        return fail(diag, -EBADMSG, place, name, "%" PRId64 " bytes; at most %" PRId64 " can be",
+        return fail(diag, -EBADMSG, place, name, "%" PRId64 " bytes exceed the maximum of %" PRId64,
                     bytes, bytes_max);
     *ret_length = (size_t)bytes;
     r = file_read_at(fd, 0, buffer_reserve(ret, *ret_length), *ret_length);
@@ -157,8 +157,8 @@ static int digest_differs(const struct vault_place *place, const char *name,
         return 0;
     digest_hex(found, found_hex);
     digest_hex(expected, expected_hex);
-    return fail(diag, -EBADMSG, place, name, "its bytes have digest %.16s..., not %.16s...",
-                found_hex, expected_hex);
+    return fail(diag, -EBADMSG, place, name, "has digest %.16s..., expected %.16s...", found_hex,
+                expected_hex);
 }
 
 static int length_differs(const struct vault_place *place, const char *name, int64_t found,
@@ -200,7 +200,7 @@ int vault_shard_write(struct vault *vault, const struct vault_place *place, uint
         return remote_shard_write(vault, place, index, bytes, length, ret_digest, diag);
     shard_format(name, index);
     if (length > (uint64_t)VAULT_SHARD_BYTES_MAX)
-        return fail(diag, -EFBIG, place, name, "%zu bytes; at most %" PRId64 " can be", length,
+        return fail(diag, -EFBIG, place, name, "%zu bytes exceed the maximum of %" PRId64, length,
                     VAULT_SHARD_BYTES_MAX);
     int r = place_open(vault, place, true, &opened, diag);
     if (r < 0)
@@ -278,7 +278,7 @@ static int manifest_check(const Wafer__Manifest *manifest, const struct vault_pl
 
     if (manifest->format != 1)
         return fail(diag, error, place, MANIFEST_NAME,
-                    "format %" PRIu32 "; this version knows format 1", manifest->format);
+                    "format %" PRIu32 "; this version reads format 1", manifest->format);
     if (checkpoint->job != place->job || checkpoint->step != place->step ||
         checkpoint->fence->term != place->term || checkpoint->fence->epoch != place->epoch)
         return fail(
@@ -286,13 +286,13 @@ static int manifest_check(const Wafer__Manifest *manifest, const struct vault_pl
             "belongs to job %" PRIu64 ", step %" PRIu64 ", term %" PRIu64 ", epoch %" PRIu64,
             checkpoint->job, checkpoint->step, checkpoint->fence->term, checkpoint->fence->epoch);
     if (checkpoint->n_shards > VAULT_SHARDS_MAX)
-        return fail(diag, error, place, MANIFEST_NAME, "%zu shards; at most %d can be",
+        return fail(diag, error, place, MANIFEST_NAME, "%zu shards exceed the maximum of %d",
                     checkpoint->n_shards, VAULT_SHARDS_MAX);
     for (size_t i = 0; i < checkpoint->n_shards; i++)
         if (checkpoint->shards[i]->digest.len != DIGEST_BYTES || checkpoint->shards[i]->bytes < 0 ||
             checkpoint->shards[i]->bytes > VAULT_SHARD_BYTES_MAX)
             return fail(diag, error, place, MANIFEST_NAME,
-                        "shard %zu has no length and digest that can be", i);
+                        "shard %zu has an invalid length or digest", i);
     return 0;
 }
 
@@ -310,7 +310,7 @@ static int manifest_compare(const struct opened *opened, const struct vault_plac
     buffer_grow(&stored, length);
     if (stored.length != packed->length ||
         memcmp(buffer_data(&stored), buffer_data(packed), packed->length) != 0)
-        return fail(diag, -EEXIST, place, MANIFEST_NAME, "another one is there already");
+        return fail(diag, -EEXIST, place, MANIFEST_NAME, "a different manifest already exists");
     return 0;
 }
 
@@ -336,8 +336,8 @@ int vault_manifest_write(struct vault *vault, const struct vault_place *place,
         return r;
     size_t length = message_pack(&manifest->base, &packed);
     if (length > VAULT_MANIFEST_BYTES_MAX)
-        return fail(diag, -EINVAL, place, MANIFEST_NAME, "%zu bytes; at most %d can be", length,
-                    VAULT_MANIFEST_BYTES_MAX);
+        return fail(diag, -EINVAL, place, MANIFEST_NAME, "%zu bytes exceed the maximum of %d",
+                    length, VAULT_MANIFEST_BYTES_MAX);
 
     r = place_open(vault, place, true, &opened, diag);
     if (r < 0)
@@ -379,7 +379,7 @@ static int manifest_read(const struct opened *opened, const struct vault_place *
         return r;
     Wafer__Manifest *manifest = wafer__manifest__unpack(NULL, packed.length, buffer_data(&packed));
     if (!manifest)
-        return fail(diag, -EBADMSG, place, MANIFEST_NAME, "its bytes are no manifest");
+        return fail(diag, -EBADMSG, place, MANIFEST_NAME, "is not a valid manifest");
     r = manifest_check(manifest, place, -EBADMSG, diag);
     if (r < 0) {
         wafer__manifest__free_unpacked(manifest, NULL);
@@ -519,8 +519,7 @@ static int place_delete(struct vault *vault, const struct vault_place *place, bo
     job_format(name, place->job);
     r = directory_remove(vault->checkpoints, name);
     if (r < 0 && r != -ENOTEMPTY)
-        return fail(diag, r, place, "directory of the job", "cannot be removed: %s",
-                    vault_reason(r));
+        return fail(diag, r, place, "job directory", "cannot be removed: %s", vault_reason(r));
     return 0;
 }
 

@@ -28,7 +28,7 @@ int vault_floor_write(struct vault *vault, const struct vault_floor *floor, stru
     if (r == 0)
         r = directory_sync(vault->root);
     if (r < 0)
-        return diag_fail(diag, r, "the vault's floor cannot be written: %s", vault_reason(r));
+        return diag_fail(diag, r, "the vault's floor file cannot be written: %s", vault_reason(r));
     return 0;
 }
 
@@ -44,7 +44,7 @@ int vault_floor_read(struct vault *vault, struct vault_floor *ret, struct diag *
     if (r == 0)
         r = file_read_at(fd, 0, text, (size_t)bytes);
     if (r < 0)
-        return diag_fail(diag, r, "the vault's floor cannot be read: %s", vault_reason(r));
+        return diag_fail(diag, r, "the vault's floor file cannot be read: %s", vault_reason(r));
     struct vault_floor floor;
     if (sscanf(text, "term %" SCNu64 " next_job %" SCNu64 " lease_us %" SCNd64, &floor.term,
                &floor.next_job, &floor.lease_us) == 3) {
@@ -54,7 +54,7 @@ int vault_floor_read(struct vault *vault, struct vault_floor *ret, struct diag *
             return 0;
         }
     }
-    return diag_fail(diag, -EBADMSG, "the vault's floor is not what was written");
+    return diag_fail(diag, -EBADMSG, "the vault's floor file is damaged");
 }
 
 int vault_last_job(struct vault *vault, uint64_t *ret, struct diag *diag)

@@ -150,7 +150,7 @@ static int segments_open(struct vault *vault, struct segments *segments, bool ma
         r = brief_read(vault, segments->job, segments->attempt, &segments->brief);
         segments->length = segments->brief.length;
         if (r == -ENOENT && none)
-            return fail(diag, r, segments, "there is none");
+            return fail(diag, r, segments, "does not exist");
         if (r == -ENOENT)
             r = 0;
     }
@@ -182,7 +182,7 @@ static int segments_read(const struct segments *segments, uint64_t offset, uint8
         size_t number = segment_of(segments, offset), take = length;
 
         if (number == 0)
-            return fail(diag, -EBADMSG, segments, "its first segment is gone");
+            return fail(diag, -EBADMSG, segments, "its first segment is missing");
         uint64_t first = segments->firsts[number - 1];
         if (number < segments->count && segments->firsts[number] - offset < take)
             take = (size_t)(segments->firsts[number] - offset);
@@ -190,7 +190,7 @@ static int segments_read(const struct segments *segments, uint64_t offset, uint8
         if (r == 0)
             r = file_read_at(fd, offset - first, bytes, take);
         if (r == -ENODATA || r == -ENOENT)
-            return fail(diag, -EBADMSG, segments, "bytes before %" PRIu64 " are gone",
+            return fail(diag, -EBADMSG, segments, "bytes before %" PRIu64 " are no longer stored",
                         offset + take);
         if (r < 0)
             return fail(diag, r, segments, "%s", vault_reason(r));
@@ -315,7 +315,8 @@ static int compare(const struct segments *segments, uint64_t offset, const uint8
     if (r < 0)
         return r;
     if (memcmp(stored, bytes, length) != 0)
-        return fail(diag, -EEXIST, segments, "other bytes are at %" PRIu64 " already", offset);
+        return fail(diag, -EEXIST, segments, "different data already exists at offset %" PRIu64,
+                    offset);
     return 0;
 }
 
@@ -334,10 +335,11 @@ int vault_log_append(struct vault *vault, uint64_t job, uint32_t attempt, uint64
         return r;
     if (offset > segments.length)
         return fail(diag, -ERANGE, &segments,
-                    "has %" PRIu64 " bytes: nothing can follow at %" PRIu64, segments.length,
+                    "has %" PRIu64 " bytes: cannot append at offset %" PRIu64, segments.length,
                     offset);
     if (offset > OFFSET_MAX || length > OFFSET_MAX - offset)
-        return fail(diag, -EFBIG, &segments, "at most %" PRIu64 " bytes can be", OFFSET_MAX);
+        return fail(diag, -EFBIG, &segments, "exceeds the maximum of %" PRIu64 " bytes",
+                    OFFSET_MAX);
     if (offset < segments.length && length > 0) {
         uint64_t repeated = segments.length - offset;
         size_t same = repeated < length ? (size_t)repeated : length;

@@ -12,11 +12,12 @@
 const char *vault_reason(int error)
 {
     switch (error) {
-    case -ENOSPC: return "no space left in the vault (or a file size limit): make room there";
+    case -ENOSPC:
+        return "no space left in the vault (or a file size limit was reached): free some space";
     case -EPIPE: return "the files changed, or the job ended, during the copy";
     case -ENOTCONN: return "the controller cannot be reached";
-    case -EDQUOT: return "the disk quota of the vault is used up";
-    case -EBADMSG: return "something that is not the vault's is in its place: remove it";
+    case -EDQUOT: return "the disk quota of the vault is exceeded";
+    case -EBADMSG: return "an unexpected file is at this path: remove it";
     default: return strerrordesc_np(-error);
     }
 }

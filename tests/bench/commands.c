@@ -139,7 +139,7 @@ static void measure_restart(pid_t pid, const char *socket, char *const *command)
     while (!answers(socket)) {
         poll(NULL, 0, 1);
         if (now_s() - began > READY_S || waitpid(pid, NULL, WNOHANG) == pid)
-            give_up("%s does not get ready", command[0]);
+            give_up("%s did not become ready", command[0]);
     }
     tell("restart_s", now_s() - began);
     tell("pid", (double)pid);

@@ -131,7 +131,7 @@ static void measure_unpack(const char *job_file)
     job_request_init(&request, job_file);
     size_t length = wafer__request__get_packed_size(&request.request);
     if (length > sizeof(bytes))
-        give_up("a request of %zu bytes", length);
+        give_up("unexpected request size of %zu bytes", length);
     wafer__request__pack(&request.request, bytes);
     double began = now_s();
     for (; now_s() - began < 1; count += 1000)
@@ -172,7 +172,7 @@ static void measure_socket(void)
     int ends[2];
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-        give_up("no socket: %s", strerror(errno));
+        give_up("cannot create a socket: %s", strerror(errno));
     pid_t pid = fork();
     if (pid == 0) {
         close(ends[0]);
@@ -184,7 +184,7 @@ static void measure_socket(void)
         double start = now_s();
         if (write(ends[0], bytes, sizeof(bytes)) != sizeof(bytes) ||
             recv(ends[0], bytes, sizeof(bytes), MSG_WAITALL) != sizeof(bytes))
-            give_up("the socket: %s", strerror(errno));
+            give_up("socket error: %s", strerror(errno));
         took[count++] = now_s() - start;
     }
     tell("round_trips_per_s", (double)count / (now_s() - began));
@@ -203,7 +203,7 @@ static void measure_process(void)
         double start = now_s();
         pid_t pid;
         if (posix_spawnp(&pid, "true", NULL, NULL, arguments, environ) != 0)
-            give_up("no process: true");
+            give_up("cannot run 'true'");
         waitpid(pid, NULL, 0);
         took[i] = now_s() - start;
     }

@@ -54,7 +54,7 @@ static void expect_job(const uint8_t *bytes, size_t length)
     if (i < length && bytes[i] == (5 << 3 | 2))
         return;
     Wafer__Response *response = wafer__response__unpack(NULL, length, bytes);
-    give_up("a submission was answered with: %s",
+    give_up("a submission failed: %s",
             response && response->body_case == WAFER__RESPONSE__BODY_ERROR
                 ? response->error->message
                 : "no job");
@@ -65,7 +65,7 @@ static void write_out(struct caller *caller)
     ssize_t n = send(caller->fd, buffer_data(&caller->out), caller->out.length, MSG_NOSIGNAL);
 
     if (n < 0 && errno != EAGAIN)
-        give_up("%s: the controller went away: %s", caller->name, strerror(errno));
+        give_up("%s: lost the connection to the controller: %s", caller->name, strerror(errno));
     if (n > 0)
         buffer_take(&caller->out, (size_t)n);
 }
@@ -81,7 +81,7 @@ static void read_in(struct caller *caller)
     if (n < 0 && errno == EAGAIN)
         return;
     if (n <= 0)
-        give_up("%s: the controller went away", caller->name);
+        give_up("%s: lost the connection to the controller", caller->name);
     frame_feed(&caller->in, chunk, (size_t)n);
     while ((r = frame_next(&caller->in, &bytes, &length)) > 0) {
         if (caller->greeted) {
@@ -91,7 +91,7 @@ static void read_in(struct caller *caller)
         caller->greeted = true;
     }
     if (r < 0)
-        give_up("%s: a frame of a wrong size", caller->name);
+        give_up("%s: invalid frame size", caller->name);
     frame_keep(&caller->in);
 }
 
@@ -131,7 +131,7 @@ static void run_caller(struct caller *caller, const char *socket, int gate)
     while (!caller->greeted)
         move(caller);
     if (read(gate, &byte, 1) != 0)
-        give_up("the gate is broken");
+        give_up("cannot synchronise the start of the clients");
     while (caller->answered < caller->count) {
         submit_more(caller);
         move(caller);
@@ -203,7 +203,7 @@ static void start_callers(const char *socket, const char *job_file, unsigned cli
     for (unsigned i = 0; i < clients; i++) {
         pid_t pid = fork();
         if (pid < 0)
-            give_up("no process: %s", strerror(errno));
+            give_up("cannot fork: %s", strerror(errno));
         if (pid > 0)
             continue;
         owned(free) char *name = text_format("%d", (int)getpid());
@@ -234,7 +234,7 @@ int main(int argc, char **argv)
     uint64_t count = strtoull(argv[first + 3], NULL, 10);
 
     if (pipe(gate) < 0)
-        give_up("no pipe: %s", strerror(errno));
+        give_up("cannot create a pipe: %s", strerror(errno));
     start_callers(socket, argv[first + 1], clients, count, distinct, gate);
     poll(NULL, 0, 200); /* until all are connected; one that is late is measured as slow */
     double began = now_s();

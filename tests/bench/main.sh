@@ -68,7 +68,7 @@ cpu_us() { # cpu_us NAME PID: of its main thread and of all others
 
 # ---- the machine ----
 
-say 'what this machine can do'
+say 'machine baseline'
 keep '' "$here/limits" "$dir" "$jobs/null.yaml"
 
 # ---- the controller, with 64 systems that take no time ----
@@ -102,7 +102,7 @@ within() { # within SECONDS COMMAND...
     shift
     until "$@" 2>/dev/null; do
         tries=$((tries - 1))
-        [ "$tries" -gt 0 ] || die "waited in vain for: $*"
+        [ "$tries" -gt 0 ] || die "timed out waiting for: $*"
         sleep 0.05
     done
 }
@@ -128,7 +128,7 @@ done
 keep null_ "$here/commands" loop "$dir/loop" reset
 
 say 'a full pool and 10,000 pending jobs'
-"$here/load" "$dir/waferd.sock" "$jobs/long.yaml" 1 64 >/dev/null || die 'no long jobs'
+"$here/load" "$dir/waferd.sock" "$jobs/long.yaml" 1 64 >/dev/null || die 'cannot submit the long jobs'
 within 10 taken 64
 keep ten_ "$here/load" "$dir/waferd.sock" "$jobs/null.yaml" 4 10000
 keep ls_ "$here/commands" repeat 15 "$top_builddir/wafer" ls --limit 20000
@@ -168,7 +168,7 @@ keep filter_rare_ "$here/commands" repeat 5 "$top_builddir/wafer" ls --all --lab
 keep filter_common_ "$here/commands" repeat 5 "$top_builddir/wafer" ls --all --label sweep=common
 keep filter_since_ "$here/commands" repeat 5 "$top_builddir/wafer" ls --all --since 2000-01-01
 
-say 'passes of the scheduler, and replays'
+say 'scheduler passes and replays'
 for pending in 1000 10000 100000 1000000; do
     keep "pass_${pending}_" "$here/passes" "$pending"
 done
@@ -199,7 +199,7 @@ sed -n 's/^seed .*: \([0-9]*\) events.*/\1/p' "$dir/worlds" | awk '{ n += $1 } E
 # shellcheck disable=SC2086
 cpu_of dst "$top_builddir/tests/dst/dst" $worlds
 
-say 'training steps, and the machine again'
+say 'training steps, and the machine baseline again'
 keep '' "$here/steps" "$jobs/null.yaml"
 keep again_ "$here/limits" "$dir" "$jobs/null.yaml"
 
@@ -218,40 +218,40 @@ figure submit_pipelined_per_s "$(median submitted_per_s)" jobs/s "$rows" \
 figure submit_oneshot_over_fsync_ms "$(calc 'oneshot_ms - oneshot_fsync_ms')" ms "$(value process_median_ms)" \
     "median of 60: process $(value oneshot_ms) ms, fsync $(value oneshot_fsync_ms) ms; limit: a process that does nothing"
 figure job_end_to_end_per_s "$(median null_ended_per_s)" jobs/s "$(calc "64 * $synced")" \
-    "$(spread null_ended_per_s) in 5 rounds; they end where they are compiled; CPU us a job: loop $(value null_waferd_main_us), writer $(value null_waferd_rest_us), wafersim $(value null_wafersim_main_us) + $(value null_wafersim_rest_us); limit: 64 systems, one sync a job"
+    "$(spread null_ended_per_s) in 5 rounds; jobs end in the compile phase; CPU us per job: loop $(value null_waferd_main_us), writer $(value null_waferd_rest_us), wafersim $(value null_wafersim_main_us) + $(value null_wafersim_rest_us); limit: 64 systems, one sync per job"
 figure ls_10k_ms "$(value ls_median_ms)" ms "$(calc "10064 / unpack_per_s * 1000 + process_median_ms")" \
-    "median of 15, least $(value ls_least_ms); limit: a process that unpacks as many requests"
+    "median of 15, minimum $(value ls_least_ms); limit: a process that unpacks as many requests"
 figure ls_filter_1m_ms "$(for filter in state rare common since; do value "filter_${filter}_median_ms"; done | sort -g | tail -n 1)" ms null \
     "1,000,000 ended array tasks, the slowest median of 5: --state $(value filter_state_median_ms), a rare --label $(value filter_rare_median_ms), a common one $(value filter_common_median_ms), --since $(value filter_since_median_ms)"
 figure restart_100k_s "$(median restart_s)" s "$(calc "100000 / unpack_per_s")" \
-    "kill -9 to the first answer, $(value live_jobs) live jobs; limit: unpacking as many requests"
+    "kill -9 to the first response, $(value live_jobs) active jobs; limit: unpacking as many requests"
 figure pending_bytes_per_job "$(calc '(memory_after - memory_before) / 90000')" B "$(value request_bytes)" \
-    "90,000 jobs of one file; $(calc '(memory_after_distinct - memory_before_distinct) / 20000') B when no two are alike; limit: the request itself"
+    "90,000 jobs from one file; $(calc '(memory_after_distinct - memory_before_distinct) / 20000') B with distinct files; limit: the request itself"
 figure sim_steps_per_s "$(value steps_per_s)" steps/s null 'one system, one processor'
 figure sched_pass_100k_ms "$(value pass_100000_full_median_ms)" ms null \
-    "2,048 systems, conservative to depth 1,000, all planned anew; worst $(value pass_100000_full_worst_ms); 1k pending $(value pass_1000_full_median_ms), 10k $(value pass_10000_full_median_ms), 1M $(value pass_1000000_full_median_ms)"
+    "2,048 systems, conservative to depth 1,000, full replan; worst $(value pass_100000_full_worst_ms); 1k pending $(value pass_1000_full_median_ms), 10k $(value pass_10000_full_median_ms), 1M $(value pass_1000000_full_median_ms)"
 figure sched_arrival_100k_ms "$(value pass_100000_arrival_median_ms)" ms null \
     "a pass after one arrival; worst $(value pass_100000_arrival_worst_ms); 1M pending $(value pass_1000000_arrival_median_ms)"
 figure sched_end_100k_ms "$(value pass_100000_end_median_ms)" ms null \
-    "a pass after one end; worst $(value pass_100000_end_worst_ms); 1k pending $(value pass_1000_end_median_ms), 10k $(value pass_10000_end_median_ms), 1M $(value pass_1000000_end_median_ms)"
+    "a pass after one job ends; worst $(value pass_100000_end_worst_ms); 1k pending $(value pass_1000_end_median_ms), 10k $(value pass_10000_end_median_ms), 1M $(value pass_1000000_end_median_ms)"
 figure sched_groups_100k_ms "$(value pass_groups_full_median_ms)" ms null \
     "the same in 128 groups with MemoryX and input workers; worst $(value pass_groups_full_worst_ms)"
 figure sched_groups_arrival_100k_ms "$(value pass_groups_arrival_median_ms)" ms null \
-    "there, a pass after one arrival; worst $(value pass_groups_arrival_worst_ms)"
+    "with groups, a pass after one arrival; worst $(value pass_groups_arrival_worst_ms)"
 figure sched_groups_end_100k_ms "$(value pass_groups_end_median_ms)" ms null \
-    "there, a pass after one end; worst $(value pass_groups_end_worst_ms)"
+    "with groups, a pass after one job ends; worst $(value pass_groups_end_worst_ms)"
 if [ -n "$traces" ]; then
     figure replay_pass_jobs_per_s "$(value kth_jobs_per_s)" jobs/s null 'KTH, EASY, requested limits, without reading the file'
-    figure replay_easy_jobs_per_s "$(calc "28481 / kth_whole_cpu_s")" jobs/s null 'the same as a process that reads the gzip file, CPU time'
+    figure replay_easy_jobs_per_s "$(calc "28481 / kth_whole_cpu_s")" jobs/s null 'the same, including reading the gzip file, CPU time'
     figure replay_ctc_easy_s "$(value ctc_cpu_s)" s null "CPU of the process; conservative $(value ctc_all_cpu_s) s"
     figure replay_curie_easy_s "$(value curie_cpu_s)" s null "CPU of the process; $(value curie_memory_mb) MB"
 else
-    echo "# replay figures are left out: WAFERD_ORACLE_DIR is not set" >&2
+    echo "# replay figures are skipped: WAFERD_ORACLE_DIR is not set" >&2
 fi
 figure dst_hours_per_hour "$(calc 'dst_hours * 3600 / dst_cpu_s')" h/h null \
-    "8 sparse worlds (8 systems, 3 hosts heard of every 3 s, faults on) and their calm, CPU time; $(calc 'dst_events / dst_cpu_s') events/s"
+    "8 sparse worlds (8 systems, 3 hosts with 3 s heartbeats, faults on) including recovery, CPU time; $(calc 'dst_events / dst_cpu_s') events/s"
 figure loop_block_max_ms "$(value submit_loop_block_ms)" ms "$(best fdatasync_p99_ms)" \
-    "of $(value submit_loop_turns) turns while 90,000 jobs came; CPU alone $(value submit_loop_block_cpu_ms); null jobs $(value null_loop_block_ms) (CPU $(value null_loop_block_cpu_ms)), ls $(value ls_loop_block_ms) (CPU $(value ls_loop_block_cpu_ms)); limit: 99th percentile of a sync"
+    "of $(value submit_loop_turns) iterations during 90,000 submissions; CPU only $(value submit_loop_block_cpu_ms); null jobs $(value null_loop_block_ms) (CPU $(value null_loop_block_cpu_ms)), ls $(value ls_loop_block_ms) (CPU $(value ls_loop_block_cpu_ms)); limit: 99th percentile of a sync"
 figure fdatasync_per_s "$synced" syncs/s null "append 4 KiB; median $(value fdatasync_median_ms) ms before, $(value again_fdatasync_median_ms) after"
 figure sqlite_rows_per_s "$rows" rows/s null "300 B, one index, batches of 256 or 4096; before $(value sqlite_rows_per_s), after $(value again_sqlite_rows_per_s)"
 figure protobuf_unpack_per_s "$(best unpack_per_s)" messages/s null "a submission of $(value request_bytes) B"

@@ -52,7 +52,7 @@ restart_ms() { # the median from the kill of a rank to the first command of its 
 }
 
 bench_restart() {
-    [ -n "${WAFERD_TORCH_PYTHON-}" ] || { echo '# WAFERD_TORCH_PYTHON is not set: torchrun is left out' >&2 && return; }
+    [ -n "${WAFERD_TORCH_PYTHON-}" ] || { echo '# WAFERD_TORCH_PYTHON is not set: torchrun is skipped' >&2 && return; }
     head -c 1M /dev/urandom >small
     cat >dies.sh <<'END'
 [ "$RANK" = 0 ] || { [ "$(wc -l <stamps)" -ge 18 ] || exec sleep 99; exit 0; }

@@ -125,8 +125,8 @@ START_TEST(waiting_tells_its_reason_and_the_end_its_result)
     view_init(&now, 0);
     now.job.state = WAFER__JOB__STATE__SUSPENDED;
     now.job.has_phase = false;
-    now.job.detail = (char *)"the store is full";
-    expect(&before, &now, "job 7 gpt: SUSPENDED: the store is full\n");
+    now.job.detail = (char *)"checkpoint storage is full";
+    expect(&before, &now, "job 7 gpt: SUSPENDED: checkpoint storage is full\n");
 
     view_init(&before, 1000);
     view_init(&now, 1000);

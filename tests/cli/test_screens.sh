@@ -51,9 +51,9 @@ run none ls
 exits 0 && out_has "0 of 0 shown" && out_has "--all includes ended jobs" && run none ls --all && ! out_has "--all shows"
 ok "who finds none of his jobs any more is told where they are"
 
-printf -- '--- list\njobs: {schema: x, total: 1, items: [{id: 7, state: SUSPENDED, detail: the store is full}]}\n--- system_list\nsystems: {schema: x}\n' >"$folder/kept"
+printf -- '--- list\njobs: {schema: x, total: 1, items: [{id: 7, state: SUSPENDED, detail: checkpoint storage is full}]}\n--- system_list\nsystems: {schema: x}\n' >"$folder/kept"
 COLUMNS=140 run kept ls
-exits 0 && out_has "  the store is full"
+exits 0 && out_has "  checkpoint storage is full"
 ok "ls says what keeps a job that has systems"
 
 run ls ls --all-users --all --state failed,RUNNING --queue prod -n 5

@@ -130,7 +130,7 @@ ends 78 'roles.yaml:5:.* user "left-last-year": not found' \
     'a user who is gone is a mistake in the rules' --check-config --config "$dir/left.yaml"
 start left
 ok $? 'and does not prevent a start'
-grep -q 'warning: .*roles.yaml:5:.* group "left-too": .*: it stands for nobody' "$dir/out"
+grep -q 'warning: .*roles.yaml:5:.* group "left-too": .*: the entry is ignored' "$dir/out"
 ok $? 'which warns'
 stop TERM
 
@@ -229,9 +229,9 @@ sed -i 's/mtbf: 100d/mtbf: 200d/' "$dir/cs3.yaml"
 kill -HUP "$pid"
 says 'reload: snapshot_every: 2000 -> 3000$'
 ok $? 'SIGHUP reads the site file again and says what has changed'
-says 'reload: lease: 20s -> 30s; this waits for a restart'
+says 'reload: lease: 20s -> 30s; this requires a restart'
 ok $? 'and what waits for a restart'
-says 'reload: platform cs3: its file has changed; this waits for a restart'
+says 'reload: platform cs3: its file has changed; this requires a restart'
 ok $? 'a platform file too'
 site busy 'snapshot_every: 1' 'lease: 1h' >"$dir/busy.yaml"
 kill -HUP "$pid"

@@ -96,7 +96,7 @@ static bool is_same(uint64_t seed, uint64_t first)
     world_done(&world);
     if (second == first)
         return true;
-    fprintf(stderr, "seed %llu: another run of it has another digest\n", (unsigned long long)seed);
+    fprintf(stderr, "seed %llu: a second run gave a different digest\n", (unsigned long long)seed);
     return false;
 }
 

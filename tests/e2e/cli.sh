@@ -7,7 +7,7 @@ begin cli
 job "$folder/short.yaml" 3000
 id=$(submit "$folder/short.yaml")
 
-WAFER_SOCKET=$dir/agent.sock run 78 ls && err_has "this socket is for the hosts of systems"
+WAFER_SOCKET=$dir/agent.sock run 78 ls && err_has "this socket is for agents"
 ok "a client at the socket of the hosts is told which one is its own"
 
 wafer events -f "$id" >"$folder/followed" &

@@ -49,7 +49,7 @@ within 20 all_free
 ok 'all systems are free again'
 
 stop_all
-speed=2000 # what follows waits for whole runs, and for no moment within one
+speed=2000 # the text after waits for whole runs, and for no moment within one
 begin recovery
 ok 'the same state, and a faster clock'
 

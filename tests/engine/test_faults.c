@@ -188,7 +188,7 @@ START_TEST(a_step_that_does_not_end_is_reported_after_as_long_as_many_should_tak
 
     world_stop(&world, 7, 1, false, true, WAFER__CAUSE__SYSTEM_HUNG);
     ck_assert_str_eq(end_of(7)->system, "s2");
-    ck_assert_str_eq(end_of(7)->detail, "no step ended for 15 s");
+    ck_assert_str_eq(end_of(7)->detail, "no step completed for 15 s");
 }
 END_TEST
 
@@ -569,7 +569,7 @@ START_TEST(a_store_that_is_full_keeps_what_it_has)
     for (uint64_t step = 300; step <= 400; step += 100)
         ck_assert_str_eq(
             world_checkpoint(&world, 7, WAFER__CHECKPOINT_REPORT__KIND__FAILED, step)->detail,
-            "the store is full");
+            "checkpoint storage is full");
     world_fault(&world, "s1", WAFER__FAULT_KIND__HEAL, 0);
     until_step(501);
     ck_assert_uint_eq(world_newest_checkpoint(&world, 7)->step, 500);

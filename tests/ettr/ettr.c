@@ -102,9 +102,9 @@ static void run(const Wafer__Platform *platform, const Wafer__JobSpec *spec, uns
     strikes_init(&strikes, seed, between_us, TOTAL_US);
     site_run(platform, spec, systems, seed, &strikes, TOTAL_US, &outcome);
     if (outcome.held_us)
-        give_up("seed %llu, a failure each %.2f h: after %.1f h the job is %s",
-                (unsigned long long)seed, (double)between_us / (double)HOUR_US,
-                (double)outcome.held_us / (double)HOUR_US, outcome.detail);
+        give_up("seed %llu, MTBF %.2f h: after %.1f h the job is %s", (unsigned long long)seed,
+                (double)between_us / (double)HOUR_US, (double)outcome.held_us / (double)HOUR_US,
+                outcome.detail);
     const struct figures figures =
         figures_of(platform, &workload, &rate, systems, spec->systems->count);
     double ideal = ideal_ettr(&figures, &strikes, TOTAL_US, &every_us);
@@ -126,7 +126,7 @@ static bool table(const Wafer__Platform *platform, const Wafer__JobSpec *spec, u
     bool good = true;
 
     printf("%s: %s\n", platform->name, platform->title ? platform->title : "");
-    printf("  a failure each    ETTR  worst  %s  ideal  of ideal  worst  restarts  waited\n",
+    printf("            MTBF    ETTR  worst  %s  ideal  of ideal  worst  restarts  waited\n",
            has_goals ? " goal" : "     ");
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
         struct sums sums = { .worst = 1, .ratio_worst = 1 };

@@ -296,7 +296,7 @@ static const struct {
     { send_major, -EPROTONOSUPPORT, "wafer 9.0.0 speaks protocol 2.2 and waferd 0.1.0 speaks 1.2",
       0 },
     { send_minor_two_ahead, -EPROTONOSUPPORT, "wafer 0.9.0 speaks protocol 1.4", 0 },
-    { send_minor_one_ahead, 0, "the peer went away", 1 },
+    { send_minor_one_ahead, 0, "the peer disconnected", 1 },
     { send_other_magic, -EPROTO, "no Hello", 0 },
     { send_escape_in_program, -EPROTO, "not a printable text", 0 },
     { send_newline_in_program, -EPROTO, "not a printable text", 0 },
@@ -306,11 +306,11 @@ static const struct {
     { send_gibibyte, -EMSGSIZE, "larger than the 4096 bytes", 0 },
     { send_gibibyte_after_hello, -EMSGSIZE, "larger than the 1048576 bytes", 0 },
     { send_over_the_limit, -EMSGSIZE, "larger than the 1048576 bytes", 0 },
-    { send_empty_frame, -EPROTO, "a frame of no bytes", 0 },
+    { send_empty_frame, -EPROTO, "received an empty frame", 0 },
     { send_cut_length, -EPROTO, "ends within a frame", 0 },
     { send_cut_frame, -EPROTO, "ends within a frame", 0 },
     { send_cut_hello, -EPROTO, "ends within a frame", 0 },
-    { send_nothing_and_leave, 0, "the peer went away", 0 },
+    { send_nothing_and_leave, 0, "the peer disconnected", 0 },
 };
 
 START_TEST(a_peer_that_breaks_the_rules_gets_our_hello_and_is_closed_with_a_reason)

@@ -49,7 +49,7 @@ static const struct {
     { BYTES("\x08\x07\x22\x06\x0a\x04\x22\x00\x22\x00"), "Request.show.target.name: given twice" },
 
     { BYTES("\x08\x07\x22\x05\x0a\x03\x22\x01\x00"),
-      "Request.show.target.name: a text that is not UTF-8, or holds NUL" },
+      "Request.show.target.name: the string is not UTF-8, or contains NUL" },
     { BYTES("\x08\x07\x22\x07\x0a\x05\x22\x03\x61\x00\x62"), "holds NUL" },
     { BYTES("\x08\x07\x22\x05\x0a\x03\x22\x01\xff"), "not UTF-8" },
     { BYTES("\x08\x07\x22\x06\x0a\x04\x22\x02\xc0\x80"), "not UTF-8" },     /* NUL the long way */
@@ -58,7 +58,7 @@ static const struct {
     { BYTES("\x08\x07\x22\x07\x0a\x05\x22\x03\xe0\x80\xaf"), "not UTF-8" }, /* '/' the long way */
 
     { BYTES("\x08\x07\x1a\x03\x18\xe7\x07"),
-      "Request.list.states: a value that is not one of its enum" },
+      "Request.list.states: invalid enum value" },
     { BYTES("\x08\x07\x1a\x0b\x18\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
       "not one of its enum" },
     { BYTES("\x08\x07\x1a\x05\x1a\x03\x00\xe7\x07"), "not one of its enum" },

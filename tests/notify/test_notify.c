@@ -311,7 +311,7 @@ START_TEST(a_receiver_that_does_not_answer_in_time_has_not_acknowledged)
     post(&sent, receivers[0].port, silent[_i]);
     LOOP_UNTIL(event, sent.is_done);
     ck_assert_int_eq(sent.error, -ETIMEDOUT);
-    ck_assert_str_eq(sent.text, "no answer within 0.4 s");
+    ck_assert_str_eq(sent.text, "no response within 0.4 s");
     forget(&sent);
 }
 END_TEST

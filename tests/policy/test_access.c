@@ -196,36 +196,36 @@ static const struct {
     const char *text, *says;
 } mistakes[] = {
     { "apiVersion: wafer/v2\nkind: Job\nserial: 0\n",
-      "1:13: apiVersion: \"wafer/v2\" is not known (only wafer/v1 is)\n"
-      "2:7: kind: \"Job\" is not what this file is for (Roles)\n"
-      "3:9: serial: 0: at least 1, and more with each change\n" },
+      "1:13: apiVersion: unknown version \"wafer/v2\"; use wafer/v1\n"
+      "2:7: kind: wrong kind \"Job\" for this file; use Roles\n"
+      "3:9: serial: must be at least 1; increase it with each change\n" },
     { HEAD "roles: [{name: 'a b'}]\n",
-      "4:16: roles[0].name: \"a b\" is not a name (1 to 63 of A-Z a-z 0-9 . _ -)\n" },
-    { HEAD "roles: [{name: a}, {name: a}]\n", "4:27: roles[1].name: role \"a\" is there twice\n" },
+      "4:16: roles[0].name: invalid name \"a b\"; use 1 to 63 characters from A-Z a-z 0-9 . _ -\n" },
+    { HEAD "roles: [{name: a}, {name: a}]\n", "4:27: roles[1].name: role \"a\" is defined twice\n" },
     { HEAD "roles: [{name: a, own: [operate]}]\n",
-      "roles[0].own: operate is about no job: it goes below `all`\n" },
+      "roles[0].own: operate is a cluster-wide permission; list it under `all`\n" },
     { HEAD "roles: [{name: a, project: [show, resume]}]\n",
-      "roles[0].project: resume needs read beside it\n" },
+      "roles[0].project: resume also requires read\n" },
     { HEAD "roles: [{name: a, all: [resume], project: [read]}]\n",
-      "roles[0].all: resume needs read beside it\n" },
+      "roles[0].all: resume also requires read\n" },
     { HEAD "roles: [{name: a, own: [reserve]}]\n",
-      "roles[0].own: reserve is about no job: it goes below `all`\n" },
+      "roles[0].own: reserve is a cluster-wide permission; list it under `all`\n" },
     { ROLE "bindings: [{role: c, everyone: true}]\n",
-      "bindings[0].role: there is no role \"c\"\n" },
+      "bindings[0].role: unknown role \"c\"\n" },
     { ROLE "bindings: [{role: a}]\n",
-      "bindings[0]: names nobody (uids, users, gids, groups, or everyone: true)\n" },
+      "bindings[0]: matches no user; set uids, users, gids, groups, or everyone: true\n" },
     { ROLE "bindings: [{role: a, everyone: true, uids: [1]}]\n",
-      "bindings[0]: everyone: true, and others beside it: one of them\n" },
+      "bindings[0]: everyone: true cannot be combined with users or groups\n" },
     { ROLE "bindings: [{role: b, uids: [1]}]\n",
       "bindings[0].projects: role b acts on jobs of a project: name at least one (projects: "
       "[nlp])\n" },
     { ROLE "bindings: [{role: a, uids: [65534]}]\n",
-      "bindings[0]: uid 65534 is nobody: no caller is known by it\n" },
+      "bindings[0]: uid 65534 (nobody) cannot identify a user\n" },
     { ROLE "bindings: [{role: a, uids: [1], projects: ['']}]\n",
-      "bindings[0].projects: \"\" is not a name\n" },
+      "bindings[0].projects: invalid name \"\"\n" },
     { ROLE "bindings: [{role: a, uids: [1], not_before: \"2026-01-02T00:00:00Z\", "
            "not_after: \"2026-01-02T00:00:00Z\"}]\n",
-      "bindings[0]: not_after is not after not_before\n" },
+      "bindings[0]: not_after must be later than not_before\n" },
 };
 
 /* Places are those of the binder, which has tests of its own: here they count where it gives one.

@@ -117,9 +117,9 @@ text='reload: snapshot_every: default -> 5000' && within 5 journal_has -u waferd
 ok 'the log says what has changed, and nothing was started'
 { cat "$folder/site" && printf 'snapshot_every: 5000\nlease: 20s\n'; } | put_site
 inside systemctl reload waferd
-text='reload: lease: default -> 20s; this waits for a restart' && within 5 journal_has -u waferd
+text='reload: lease: default -> 20s; this requires a restart' && within 5 journal_has -u waferd
 ok 'what cannot change while it runs is named'
-same "$(property waferd StatusText)" 'serving; 1 setting waits for a restart'
+same "$(property waferd StatusText)" 'serving; 1 setting requires for a restart'
 ok 'the status says so too'
 { cat "$folder/site" && printf 'snapshot_every: 2\nlease: 1ms\n'; } | put_site
 ! inside systemctl reload waferd >"$folder/out" 2>&1 && same "$(pid)" "$old" && is_active waferd

@@ -146,7 +146,7 @@ START_TEST(what_could_not_be_kept_is_told_in_exactly_so_many_bytes)
     finish();
     owned(free) char *found = stored(1);
     char note[100];
-    snprintf(note, sizeof(note), "\n[%d bytes of this log could not be kept]",
+    snprintf(note, sizeof(note), "\n[%d bytes of this log were lost]",
              3 * LOGS_WAITING_BYTES / 2 + 9);
     ck_assert_uint_eq(strlen(found), offset + 11);
     ck_assert_ptr_eq(strstr(found, note), found + LOGS_WAITING_BYTES - 1);
@@ -178,7 +178,7 @@ START_TEST(a_note_that_room_ran_out_for_is_ended_when_there_is_some)
     finish();
     owned(free) char *found = stored(1);
     char rest[100];
-    snprintf(rest, sizeof(rest), "[%d bytes of this log could not be kept]", 2 * BLOCK + 9 - 150);
+    snprintf(rest, sizeof(rest), "[%d bytes of this log were lost]", 2 * BLOCK + 9 - 150);
     ck_assert_uint_eq(strlen(found), offset + 11);
     ck_assert_ptr_eq(strstr(found, rest), found + 2 * BLOCK + 150);
     ck_assert_str_eq(found + offset - 1, "\nkept again\n");

@@ -168,7 +168,7 @@ START_TEST(damage_is_counted_and_not_copied_for_good)
     sql("UPDATE journal SET chain = zeroblob(32) WHERE first_sequence = 2");
     ck_assert_int_eq(store_check(dir, NULL, NULL, &check, &diag), 0);
     ck_assert_uint_gt(check.damaged, 0);
-    ck_assert_ptr_nonnull(strstr(check.first_damage.text, "row 2: its hash does not fit"));
+    ck_assert_ptr_nonnull(strstr(check.first_damage.text, "row 2: hash mismatch"));
     ck_assert_int_eq(store_backup(dir, to, 1, &check, &diag), -EBADMSG);
 }
 END_TEST
