@@ -20,7 +20,7 @@
 /* What was asked for as 1.5T, as it is counted. */
 static void print_memory(const struct command *command, const Wafer__JobSpec *spec)
 {
-    if (spec && spec->systems && spec->systems->memory)
+    if (spec->systems && spec->systems->memory)
         page_format(command, "memory", "%" PRId64 " bytes (%s)", spec->systems->memory->bytes,
                     units_bytes(spec->systems->memory->bytes).text);
 }
@@ -28,18 +28,13 @@ static void print_memory(const struct command *command, const Wafer__JobSpec *sp
 static void print_job(const struct command *command, const Wafer__Plan *plan)
 {
     const Wafer__Job *job = plan->explanation->job;
-    /* Without the right to read the job there is no spec. */
-    struct job_terms terms = { .priority = job->priority,
-                               .systems_min = job->systems->min,
-                               .level = job->class_,
-                               .array_first = 1 };
+    struct job_terms terms;
     char priority[PRIORITY_TEXT_SIZE];
     uint32_t systems = job->systems->requested; /* a resume may ask for others than the file */
 
-    if (plan->spec)
-        job_terms(plan->spec, &terms);
+    job_terms(plan->spec, &terms);
     priority_format(terms.priority, priority);
-    page_heading(command, STYLE_NONE, "plan  %s", plan->spec ? plan->spec->name : job->name);
+    page_heading(command, STYLE_NONE, "plan  %s", plan->spec->name);
     page_format(
         command, "job", "%" PRIu32 " system%s%s, queue %s, priority %s, limit %s, class %s%s",
         systems, systems == 1 ? "" : "s",

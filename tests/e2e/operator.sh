@@ -75,7 +75,9 @@ for query in 'show 1' 'ls --all-users' 'events 1' 'resv show course'; do
 done
 
 as_user resume 1 --plan -o json
-same "$(jq -c '.item | [.resumption.job, .spec]' "$folder/out")" '[1,null]' && { as_user resume 1 --plan || out_has 'plan  job'; }
+same "$(jq -c '.item | [.resumption.job, (.spec | [paths(scalars) | join(".")] | sort)]' "$folder/out")" \
+    '[1,["apiVersion","data.class","kind","name","priority","systems.count","systems.min"]]' &&
+    { as_user resume 1 --plan || out_has 'plan  job'; }
 ok 'the plan of a resume has no job file for a user who may not read it'
 run 0 submit --systems 4 --priority p1 "$folder/job.yaml" && within 60 runs 2 && has_event 1 'for job 2' &&
     as_user show 1 && ! out_has 'job 2' && as_user events 1 && out_has 'for another job' && ! out_has 'job 2'

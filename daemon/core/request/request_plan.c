@@ -107,6 +107,28 @@ static Wafer__Plan *plan_new(struct request *request, struct job *job)
     return plan;
 }
 
+/* A substitute for a job file that the caller may not read, because clients require a spec in every
+ * plan. It repeats only fields of `job`, which is part of the same response. */
+static Wafer__JobSpec *spec_from_view(const Wafer__Job *job)
+{
+    Wafer__JobSpec spec = WAFER__JOB_SPEC__INIT;
+    Wafer__Priority priority = WAFER__PRIORITY__INIT;
+    Wafer__SystemsSpec systems = WAFER__SYSTEMS_SPEC__INIT;
+    Wafer__DataSpec data = WAFER__DATA_SPEC__INIT;
+
+    priority.value = job->priority;
+    systems.count = job->systems->requested;
+    SET(&systems, min, job->systems->min);
+    SET(&data, class_, job->class_);
+    spec.apiversion = (char *)"wafer/v1";
+    spec.kind = (char *)"Job";
+    spec.name = job->name;
+    spec.priority = &priority;
+    spec.systems = &systems;
+    spec.data = &data;
+    return MESSAGE_COPY(&spec);
+}
+
 static void answer(struct request *request, Wafer__Plan *plan, Wafer__Plan__Resumption *resumption)
 {
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_PLAN);
@@ -120,8 +142,10 @@ static void answer(struct request *request, Wafer__Plan *plan, Wafer__Plan__Resu
     }
     const Wafer__Job *job = plan->explanation->job;
     const struct object object = { job->uid, job->project, job->class_ };
-    if (resumption && !rights_permit(request->rights, WAFER__ROLE__ACTION__read, &object))
-        wafer__job_spec__free_unpacked(TAKE(plan->spec), NULL);
+    if (resumption && !rights_permit(request->rights, WAFER__ROLE__ACTION__read, &object)) {
+        wafer__job_spec__free_unpacked(plan->spec, NULL);
+        plan->spec = spec_from_view(job);
+    }
     plan->resumption = resumption;
     if (resumption && pool) {
         resumption->pool_classes = memory_new(32 * sizeof(*resumption->pool_classes));
