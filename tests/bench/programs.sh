@@ -30,7 +30,7 @@ start_ms() { # the median from before the submitting command to the first comman
 }
 
 bench_jobs() {
-    slurm_is_installed || { echo '# Slurm is missing: its comparisons are left out' >&2 && return; }
+    slurm_is_installed || { echo '# Slurm is missing: its comparisons are skipped' >&2 && return; }
     printf '#!/bin/true\n' >true.sh
     printf '#!/bin/sh\nexec date +%%s.%%N >stamp\n' >stamp.sh && chmod +x stamp.sh
     ours=$(for _ in 1 2 3; do seconds wafer run -q --detach --wait --array 1-1000 /bin/true; done | median)

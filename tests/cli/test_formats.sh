@@ -217,7 +217,7 @@ have_no_names() {
 have_no_names 'explain 7' "plan $folder/file" 'diff 7 8' 'report 7' 'show --attempts 7' whoami version doctor "replay $folder/file"
 ok "names and columns are for lists, and not silently a table"
 alone doctor --config "$folder/nowhere.yaml" -o json
-exits 78 && jq -e '.code == "E_CONFIG" and (.message | test("^there is no site file"))' "$folder/err" >/dev/null &&
+exits 78 && jq -e '.code == "E_CONFIG" and (.message | test("^configuration file .* does not exist"))' "$folder/err" >/dev/null &&
     alone replay "$folder/nowhere.swf" -o json && exits 66 && jq -e '.exit == 66' "$folder/err" >/dev/null
 ok "what helpers could not do is an ErrorItem too"
 

@@ -162,7 +162,7 @@ ok "version --json is version -o json"
 
 printf -- '--- list\n--- garbage\n' >"$folder/garbage"
 run garbage ls -q
-exits 76 && err_has "sent bytes that are no response"
+exits 76 && err_has "sent an invalid response"
 ok "bytes that are no response: 76"
 
 printf -- '--- show\nerror: {code: E_INTERNAL, exit: 70, message: it cannot be read, event: 815}\n' >"$folder/internal"

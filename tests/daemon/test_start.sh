@@ -142,7 +142,7 @@ cmp -s "$dir/broken/state.db" "$dir/before"
 ok $? 'and is left as it was'
 
 : >"$dir/taken.sock"
-ends 73 'is no socket' 'a file in the place of the socket is not removed' --config "$dir/taken.yaml"
+ends 73 'is not a socket' 'a file in the place of the socket is not removed' --config "$dir/taken.yaml"
 
 for name in lock state.db wafersim.pid wafersim.log; do
     mkdir -m 700 "$dir/odd.$name"
@@ -185,7 +185,7 @@ WAFER_SOCKET=$dir/busy.sock "$top_builddir/wafer" submit "$top_srcdir/examples/c
 ok $? 'it takes a job'
 stop TERM
 mv "$dir/busy.vault" "$dir/away"
-ends 73 'is it mounted' 'without the vault of its jobs it does not start' --config "$dir/busy.yaml"
+ends 73 'check that it is mounted' 'without the vault of its jobs it does not start' --config "$dir/busy.yaml"
 touch "$dir/busy.vault/floor"
 start busy
 ok $? 'unless somebody says that it is lost'
@@ -237,7 +237,7 @@ site busy 'snapshot_every: 1' 'lease: 1h' >"$dir/busy.yaml"
 kill -HUP "$pid"
 says 'reload: .*busy.yaml:9:17: snapshot_every: ' && says 'reload: .*busy.yaml:10:8: lease: '
 ok $? 'all mistakes are told'
-says 'reload: nothing of .*busy.yaml is applied'
+says 'reload: .*busy.yaml was not applied'
 ok $? 'and nothing is applied'
 site busy 'snapshot_every: 2000' 'lease: 20s' >"$dir/busy.yaml"
 sed -i 's/mtbf: 200d/mtbf: 100d/' "$dir/cs3.yaml"
@@ -278,10 +278,10 @@ if command -v systemd-socket-activate >/dev/null; then
         -l "$dir/first.sock" --fdname=clients
     handed 78 "socket named 'agents'" 'a socket of another name is refused' \
         -l "$dir/first.sock" --fdname=agents
-    handed 78 'hands over 2 sockets' 'and more than one' \
+    handed 78 'passed 2 sockets' 'and more than one' \
         -l "$dir/first.sock" -l "$dir/second.sock" --fdname=clients:clients
     sed -i "s,^socket: .*,socket: $dir/third.sock," "$dir/busy.yaml"
-    handed 78 "listens at $dir/first.sock, and the site file says $dir/third.sock" 'and one at another place' \
+    handed 78 "listens at $dir/first.sock, but the configuration file specifies $dir/third.sock" 'and one at another place' \
         -l "$dir/first.sock" --fdname=clients
 fi
 echo "1..$number"

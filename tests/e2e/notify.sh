@@ -145,7 +145,7 @@ run 65 submit --set 'notify=[{on: [FAILED], to: all}]' "$folder/a.yaml" && err_h
 ok 'and one is gone'
 sed -i "s,secret: $folder/secret,secret: ops-hook," "$site"
 kill -HUP "$daemon" && within 5 grep -q "credential 'ops-hook'" "$folder/$logs.log" &&
-    within 5 grep -q 'reload: nothing of .* is applied' "$folder/$logs.log"
+    within 5 grep -q 'reload: .* was not applied' "$folder/$logs.log"
 ok 'a credential that was not given at the start: nothing is applied'
 cp "$folder/before.yaml" "$site" && kill -HUP "$daemon" &&
     within 5 sh -c "[ \"\$(grep -c 'reload: webhooks: changed$' '$folder/$logs.log')\" -eq 2 ]"

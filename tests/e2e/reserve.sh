@@ -20,8 +20,8 @@ job "$folder/long.yaml" 100000000
 job "$folder/short.yaml" 100
 run 65 resv new m --start 2020-02-30T08:00 --zone Europe/Berlin --for 1h && err_has 'not a valid date' &&
     run 65 resv new m --start 2020-01-01T08:00 --zone Europe/Berlin --for 1h && err_has 'is in the past' &&
-    run 65 resv new m --start 2030-01-01T08:00 --zone Europe/Atlantis --for 1h && err_has 'is not known here' &&
-    run 65 resv new m --start 2030-01-01T08:00 --zone ../../etc/passwd --for 1h && err_has 'is no name' &&
+    run 65 resv new m --start 2030-01-01T08:00 --zone Europe/Atlantis --for 1h && err_has 'unknown time zone' &&
+    run 65 resv new m --start 2030-01-01T08:00 --zone ../../etc/passwd --for 1h && err_has 'invalid time zone' &&
     run 64 resv new m --start 2030-01-01T08:00 --zone UTC --for 1h --every fortnight && err_has 'once, daily, weekly'
 ok 'what makes no sense is refused, each with its reason'
 tomorrow=$(later 86400 %Y-%m-%dT%H:%M:00Z)

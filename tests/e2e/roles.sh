@@ -191,7 +191,7 @@ ok 'each reload left its record'
 waiting=$(wafer submit -q --hold --set data.class=confidential "$folder/job.yaml")
 site 'public, internal' >"$folder/site.yaml"
 kill -HUP "$daemon" && within 5 grep -q 'pools.wafer.classes: changed' "$folder/waferd.log" &&
-    ! grep -q 'waits for a restart' "$folder/waferd.log" &&
+    ! grep -q 'requires a restart' "$folder/waferd.log" &&
     run 0 release "$waiting" && within 5 is "$waiting" .reason.code ClassNotAllowed
 ok 'a class that a pool no longer takes waits, and says so'
 is "$secret" .state RUNNING

@@ -37,14 +37,14 @@ passes hang 'SYSTEM_HUNG.*no step'
 ok 'and the time until it was noticed is told as that'
 passes flap 'SYSTEM_FAILED.*crashed'
 passes starve 'INPUT_LOST.*all input workers'
-passes duplicate-shard 'DATA_SHARD.*read again'
-passes missing-shard 'DATA_SHARD.*left out'
+passes duplicate-shard 'DATA_SHARD.*repeated'
+passes missing-shard 'DATA_SHARD.*skipped'
 begins_again() { [ "$(field "$id" .attempt)" -ge 2 ]; } # a system that was healed is as good as others
 passes bug 'PROGRAM.*signal 11' begins_again
 wafer -o json report "$id" | jq -c '[.items[0].attempts[].systems[0]]' >"$folder/out"
 [ "$(jq '.[0] != .[1]' "$folder/out")" = true ]
 ok 'and the program was tried on another system next (F15)'
-passes store-full 'store is full'
+passes store-full 'storage is full'
 passes store-corrupt CORRUPT
 passes restart HOST_RESTARTED
 within 10 answers
@@ -61,7 +61,7 @@ run 0 cancel --now "$id" && run 0 system heal "$system"
 
 strike long unkillable && run 0 cancel --now "$id" && within 20 is "$id" .state CANCELLED
 ok 'what does not stop is cancelled all the same'
-says "$system" 'switched off'
+says "$system" 'powered off'
 ok 'by switching off its system, which says so'
 run 0 system heal "$system" && within 10 all_free && within 10 says "$system" null
 ok 'until it is healed'
@@ -87,7 +87,7 @@ site_begin && site_systems --pool wafer=cs3:1:a && site_systems --host h2 --pool
 ok 'two hosts with a system each'
 job "$folder/wide.yaml" 100000000
 on() { field "$1" '.systems.allocated[0]'; }
-is_cut() { [ "$(grep -c 'cuts this host off' "$folder/wafersim.log")" = "$1" ]; } # is_cut TIMES
+is_cut() { [ "$(grep -c 'disconnected this host' "$folder/wafersim.log")" = "$1" ]; } # is_cut TIMES
 is_back() { [ "$(grep -c 'registered with the controller: ' "$folder/wafersim.log")" = "$1" ]; }
 id=$(submit "$folder/wide.yaml") && within 20 has_reached "$id" 100 && first=$(on "$id") &&
     run 0 system fault "$first" partition --for 2m && within 10 is_cut 1 && within 10 is_back 3 &&

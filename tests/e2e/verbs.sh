@@ -43,7 +43,7 @@ ok 'a job begins at a time that clocks show in a zone'
 run 65 submit --deadline '2035-03-25T02:30 Europe/Berlin' "$folder/short.yaml" &&
     err_has 'deadline: in Europe/Berlin, 2035-03-25T02:30:00 does not exist' && err_has '2035-03-25T01:30:00Z or 2035-03-25T00:30:00Z' &&
     run 65 plan --begin '2035-10-28T02:30 Europe/Berlin' "$folder/short.yaml" && err_has twice &&
-    run 65 submit --begin '2035-10-28T02:30 Europe/Berlinn' "$folder/short.yaml" && err_has 'zone Europe/Berlinn is not known here'
+    run 65 submit --begin '2035-10-28T02:30 Europe/Berlinn' "$folder/short.yaml" && err_has 'unknown time zone Europe/Berlinn'
 ok 'one that they never show, or twice, is refused with both readings'
 
 # ---- queues and drained systems (B04) ----
@@ -125,7 +125,7 @@ ok 'diff: 0 for the same, 1 and what it is for others'
 
 # ---- doctor, and a restore from a copy (ids are never given twice) ----
 
-run 0 doctor "$dir" && ! grep -q '^fail' "$folder/out" && out_has 'is whole'
+run 0 doctor "$dir" && ! grep -q '^fail' "$folder/out" && out_has 'is intact'
 ok 'doctor finds nothing wrong'
 survivor=$(submit "$folder/long.yaml") && within 20 has_reached "$survivor" 400
 run 0 doctor "$dir" --backup "$folder/copy" && run 1 doctor "$dir" --backup "$folder/copy"
@@ -133,11 +133,11 @@ ok 'a copy is made of a controller that runs, and never over another'
 lost=$(submit "$folder/long.yaml") && within 20 runs "$lost" && last=$(submit --hold "$folder/short.yaml")
 ok 'work goes on, which the copy does not know'
 kill_daemon
-run 0 doctor "$dir" && out_has 'no controller runs' && out_has 'waferd --dev DIR'
+run 0 doctor "$dir" && out_has 'the controller is not running' && out_has 'waferd --dev DIR'
 ok 'doctor works without a controller'
 mkdir "$folder/gone" && mv "$dir/state.db" "$dir"/state.db-* "$dir/snapshots" "$folder/gone/" && cp "$folder/copy/state.db" "$dir/"
 wafer -o json doctor "$dir" >"$folder/out" # with what retention has deleted since, this may fail
-jq -e '[.items[] | select(.text | test("copy that nobody has run"))] | length == 1' "$folder/out" >/dev/null
+jq -e '[.items[] | select(.text | test("an unused backup"))] | length == 1' "$folder/out" >/dev/null
 ok 'doctor knows a copy for one'
 begin verbs && fresh=$(submit --hold "$folder/short.yaml") && [ "$fresh" -gt "$last" ]
 ok "after the restore new ids are above all that were given"
@@ -145,7 +145,7 @@ run 77 show "$lost" && run 77 show "$last"
 ok 'what the copy does not know is not there'
 within 30 alone_on_systems "$survivor"
 ok 'what it knows runs on, and nothing else does'
-has_event "$survivor" 'STATE_RESTORED\|put back from a copy'
+has_event "$survivor" 'STATE_RESTORED\|restored from a backup'
 ok 'and its events say what happened'
 kill_daemon && begin verbs && again=$(submit --hold "$folder/short.yaml") && [ "$again" -eq $((fresh + 1)) ]
 ok 'a restart after that is like any other'

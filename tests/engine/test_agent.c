@@ -118,8 +118,8 @@ static const struct {
 } refusals[] = {
     { "", "0 systems" },        { "s9", "s9 is not hosted" },
     { "x", "x is not hosted" }, { "s01", "s01 is not hosted" },
-    { "s2 s2", "s2 is taken" }, { "s2 s1", "s1 is taken by job 1" },
-    { "s2 s8", "s8 is down" },  { "s2 g1", "two platforms" },
+    { "s2 s2", "s2 is in use" }, { "s2 s1", "s1 is in use by job 1" },
+    { "s2 s8", "s8 is down" },  { "s2 g1", "different platforms" },
 };
 
 START_TEST(a_start_takes_all_its_systems_or_none)

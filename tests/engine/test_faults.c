@@ -418,7 +418,7 @@ START_TEST(a_shard_read_twice_or_left_out_is_never_saved)
     world_finish(&world);
     ck_assert_int_eq(end_of(7)->cause, WAFER__CAUSE__DATA_SHARD);
     ck_assert(!end_of(7)->has_digest); /* of no run that anybody asked for */
-    ck_assert_ptr_nonnull(strstr(end_of(7)->detail, _i ? "left out" : "read again"));
+    ck_assert_ptr_nonnull(strstr(end_of(7)->detail, _i ? "skipped" : "repeated"));
     ck_assert_uint_eq(world_newest_checkpoint(&world, 7)->step, 200);
 
     Wafer__CheckpointState *from = world_checkpoint_state(world_newest_checkpoint(&world, 7));
@@ -546,7 +546,7 @@ START_TEST(what_does_not_stop_ends_with_its_power)
     ck_assert_uint_eq(agent_running(world.agent), 0);
     ck_assert_ptr_nonnull(world.seen[world.seen_count - 1]->ended); /* its system is down by then */
     ck_assert_int_eq(hosted("s2")->state, WAFER__SYSTEM__STATE__DOWN);
-    ck_assert_ptr_nonnull(strstr(hosted("s2")->reason, "switched off"));
+    ck_assert_ptr_nonnull(strstr(hosted("s2")->reason, "powered off"));
     ck_assert_ptr_null(hosted("s1"));
     world_start(&world, 8, 1, spec, "s2");
     ck_assert_int_eq(end_of(8)->cause, WAFER__CAUSE__LAUNCH_REFUSED);

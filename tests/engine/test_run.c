@@ -1046,9 +1046,9 @@ START_TEST(the_log_reads_like_a_trainers)
     static const char *const lines[] = {
         "2026-02-01T08:00:00.000Z ctl Attempt 1 of job 7, gpt-111m: 2 wafer-test: s1 s2\n",
         "Compile: done in ",
-        "Load: processes up in ",
+        "Load: processes started in ",
         "Load: systems programmed in ",
-        "Load: weights in after ",
+        "Load: weights loaded in ",
         "| Train Device=CSX, Step=5, Loss=",
         " samples/sec, GlobalRate=",
         "| GradNorm Step=50, by rank: ",

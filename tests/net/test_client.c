@@ -219,8 +219,8 @@ static const struct {
     { serve_newer, -EPROTONOSUPPORT,
       "waferd 0.3.0 speaks protocol 1.4 and wafer 0.1.0 speaks 1.2" },
     { serve_http, -EMSGSIZE, "it sent the text" },
-    { serve_other_protocol, -EPROTO, "no Hello" },
-    { serve_nothing, -ETIMEDOUT, "did not say Hello within 50 ms" },
+    { serve_other_protocol, -EPROTO, "not a Hello" },
+    { serve_nothing, -ETIMEDOUT, "did not send Hello within 50 ms" },
 };
 
 START_TEST(a_handshake_succeeds_or_says_why_not)
@@ -442,7 +442,7 @@ static const struct {
     int error;
     const char *text;
 } failures[] = {
-    { serve_cut_response, -EPIPE, "within a message" },
+    { serve_cut_response, -EPIPE, "in the middle of a message" },
     { serve_gibibyte, -EMSGSIZE, "at most 8388608 bytes" },
     { serve_garbage, -EPROTO, "no response" },
 };
@@ -497,7 +497,7 @@ START_TEST(a_controller_that_takes_nothing_ends_a_send_in_time)
     for (uint64_t id = 1; r == 0 && id < 1000000; id++)
         r = client_send(client, small_request(id), &diag);
     ck_assert_int_eq(r, -ETIMEDOUT);
-    ck_assert_ptr_nonnull(strstr(diag.text, "took nothing for 500 ms"));
+    ck_assert_ptr_nonnull(strstr(diag.text, "accepted no data for 500 ms"));
     controller_done(&controller);
 }
 END_TEST

@@ -297,19 +297,19 @@ static const struct {
       0 },
     { send_minor_two_ahead, -EPROTONOSUPPORT, "wafer 0.9.0 speaks protocol 1.4", 0 },
     { send_minor_one_ahead, 0, "the peer disconnected", 1 },
-    { send_other_magic, -EPROTO, "no Hello", 0 },
-    { send_escape_in_program, -EPROTO, "not a printable text", 0 },
-    { send_newline_in_program, -EPROTO, "not a printable text", 0 },
+    { send_other_magic, -EPROTO, "not a Hello", 0 },
+    { send_escape_in_program, -EPROTO, "not a printable string", 0 },
+    { send_newline_in_program, -EPROTO, "not a printable string", 0 },
     { send_endless_program, -EPROTO, "1 to 256 bytes", 0 },
-    { send_request_before_hello, -EPROTO, "no Hello", 0 },
+    { send_request_before_hello, -EPROTO, "not a Hello", 0 },
     { send_http, -EMSGSIZE, "larger than the 4096 bytes", 0 },
     { send_gibibyte, -EMSGSIZE, "larger than the 4096 bytes", 0 },
     { send_gibibyte_after_hello, -EMSGSIZE, "larger than the 1048576 bytes", 0 },
     { send_over_the_limit, -EMSGSIZE, "larger than the 1048576 bytes", 0 },
     { send_empty_frame, -EPROTO, "received an empty frame", 0 },
-    { send_cut_length, -EPROTO, "ends within a frame", 0 },
-    { send_cut_frame, -EPROTO, "ends within a frame", 0 },
-    { send_cut_hello, -EPROTO, "ends within a frame", 0 },
+    { send_cut_length, -EPROTO, "ended in the middle of a frame", 0 },
+    { send_cut_frame, -EPROTO, "ended in the middle of a frame", 0 },
+    { send_cut_hello, -EPROTO, "ended in the middle of a frame", 0 },
     { send_nothing_and_leave, 0, "the peer disconnected", 0 },
 };
 
@@ -817,7 +817,7 @@ START_TEST(a_peer_that_does_not_take_what_is_left_is_closed_in_time)
     LOOP_UNTIL(end.event, end.closed_count);
     ck_assert_uint_ge(loop_now_us() - start_us, 29000);
     ck_assert_int_eq(end.error, 0);
-    ck_assert_ptr_nonnull(strstr(end.why, "did not take what was left"));
+    ck_assert_ptr_nonnull(strstr(end.why, "did not read the remaining data"));
     end_done(&end);
 }
 END_TEST

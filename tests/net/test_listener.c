@@ -362,7 +362,7 @@ START_TEST(whom_the_kernel_cannot_name_is_refused)
     ck_assert_int_ge(pid, 0);
     if (!pid) {
         ck_assert_int_eq(setresuid(NOBODY, NOBODY, NOBODY), 0);
-        check_refusal(connect_to(&server), 77, "uid 65534 is nobody");
+        check_refusal(connect_to(&server), 77, "uid 65534 (nobody)");
         _exit(0);
     }
     int status = -1;
@@ -497,7 +497,7 @@ START_TEST(what_is_no_socket_is_never_replaced)
     default: ck_abort();
     }
     ck_assert_int_eq(server_listen(&server, path, 0600, &diag), -EEXIST);
-    ck_assert_ptr_nonnull(strstr(diag.text, "is no socket"));
+    ck_assert_ptr_nonnull(strstr(diag.text, "is not a socket"));
     ck_assert_int_eq(lstat(path, &st), 0);
     rmdir(path);
     server_done(&server);

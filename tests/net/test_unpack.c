@@ -39,18 +39,18 @@ static const struct {
     { BYTES("\x08\x07\x0b\x0c"), "malformed" }, /* a group */
     { BYTES("\x08\x07\x0f\x00"), "malformed" }, /* wire type 7 */
     { BYTES("\x08\x07\x12\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"), "malformed" },
-    { BYTES("\x0a\x01\x07"), "another type" },     /* id as a text */
-    { BYTES("\x08\x07\x20\x01"), "another type" }, /* show as a number */
+    { BYTES("\x0a\x01\x07"), "the wrong type" },     /* id as a text */
+    { BYTES("\x08\x07\x20\x01"), "the wrong type" }, /* show as a number */
 
     { BYTES("\x08\x07\x08\x07"), "Request.id: given twice" },
     { BYTES("\x08\x07\xba\x01\x00\xba\x01\x00"), "Request.version: given twice" },
-    { BYTES("\x08\x07\x1a\x00\xba\x01\x00"), "Request.version: given beside another" },
+    { BYTES("\x08\x07\x1a\x00\xba\x01\x00"), "Request.version: conflicts with another" },
     { BYTES("\x08\x07\x22\x05\x0a\x01\x61\x0a\x00"), "Request.show.target" },
     { BYTES("\x08\x07\x22\x06\x0a\x04\x22\x00\x22\x00"), "Request.show.target.name: given twice" },
 
     { BYTES("\x08\x07\x22\x05\x0a\x03\x22\x01\x00"),
       "Request.show.target.name: the string is not UTF-8, or contains NUL" },
-    { BYTES("\x08\x07\x22\x07\x0a\x05\x22\x03\x61\x00\x62"), "holds NUL" },
+    { BYTES("\x08\x07\x22\x07\x0a\x05\x22\x03\x61\x00\x62"), "contains NUL" },
     { BYTES("\x08\x07\x22\x05\x0a\x03\x22\x01\xff"), "not UTF-8" },
     { BYTES("\x08\x07\x22\x06\x0a\x04\x22\x02\xc0\x80"), "not UTF-8" },     /* NUL the long way */
     { BYTES("\x08\x07\x22\x07\x0a\x05\x22\x03\xed\xa0\x80"), "not UTF-8" }, /* a surrogate */
@@ -60,9 +60,9 @@ static const struct {
     { BYTES("\x08\x07\x1a\x03\x18\xe7\x07"),
       "Request.list.states: invalid enum value" },
     { BYTES("\x08\x07\x1a\x0b\x18\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
-      "not one of its enum" },
-    { BYTES("\x08\x07\x1a\x05\x1a\x03\x00\xe7\x07"), "not one of its enum" },
-    { BYTES("\x08\x07\x1a\x05\x1a\x03\x00\x08\xff"), "not one of its enum" }, /* packed and cut */
+      "invalid enum value" },
+    { BYTES("\x08\x07\x1a\x05\x1a\x03\x00\xe7\x07"), "invalid enum value" },
+    { BYTES("\x08\x07\x1a\x05\x1a\x03\x00\x08\xff"), "invalid enum value" }, /* packed and cut */
 };
 
 START_TEST(bytes_are_a_message_of_the_schema_or_a_sentence_says_which_field_is_wrong)

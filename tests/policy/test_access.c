@@ -217,7 +217,7 @@ static const struct {
     { ROLE "bindings: [{role: a, everyone: true, uids: [1]}]\n",
       "bindings[0]: everyone: true cannot be combined with users or groups\n" },
     { ROLE "bindings: [{role: b, uids: [1]}]\n",
-      "bindings[0].projects: role b acts on jobs of a project: name at least one (projects: "
+      "bindings[0].projects: role b applies to projects: specify at least one (projects: "
       "[nlp])\n" },
     { ROLE "bindings: [{role: a, uids: [65534]}]\n",
       "bindings[0]: uid 65534 (nobody) cannot identify a user\n" },

@@ -119,15 +119,15 @@ ok 'the log says what has changed, and nothing was started'
 inside systemctl reload waferd
 text='reload: lease: default -> 20s; this requires a restart' && within 5 journal_has -u waferd
 ok 'what cannot change while it runs is named'
-same "$(property waferd StatusText)" 'serving; 1 setting requires for a restart'
+same "$(property waferd StatusText)" 'serving; 1 setting requires a restart'
 ok 'the status says so too'
 { cat "$folder/site" && printf 'snapshot_every: 2\nlease: 1ms\n'; } | put_site
 ! inside systemctl reload waferd >"$folder/out" 2>&1 && same "$(pid)" "$old" && is_active waferd
 ok 'a reload of a bad one fails and disturbs nobody'
 inside systemctl kill -s HUP --kill-whom=main waferd
-text='reload: nothing of .* is applied' && within 5 journal_has -u waferd
+text='reload: .* was not applied' && within 5 journal_has -u waferd
 ok 'also without asking first'
-property waferd StatusText >"$folder/out" && grep -q 'old settings; the new ones are wrong: .*yaml:[0-9:]* lease' "$folder/out"
+property waferd StatusText >"$folder/out" && grep -q 'old settings; the new ones are invalid: .*yaml:[0-9:]* lease' "$folder/out"
 ok 'and the status names the mistake with its place'
 put_site <"$folder/site"
 inside systemctl reload waferd && within 5 status_is serving
@@ -215,6 +215,6 @@ sed 's,^socket: .*,socket: /run/waferd/other.sock,' "$folder/site" | put_site
 inside systemctl start waferd >"$folder/out" 2>&1
 same "$(property waferd ExecMainStatus)" 78
 ok 'a socket that is not that of the site file is status 78'
-text='listens at /run/waferd/waferd.sock, and the site file says /run/waferd/other.sock' && within 5 journal_has -u waferd
+text='listens at /run/waferd/waferd.sock, but the configuration file specifies /run/waferd/other.sock' && within 5 journal_has -u waferd
 ok 'and both places are named'
 finish

@@ -96,18 +96,18 @@ static const struct {
     /* Gaps. */
     { "DELETE FROM journal WHERE first_sequence = 1", -EBADMSG, 0, 0, 0, "row 2" },
     { "DELETE FROM journal WHERE first_sequence = 3", -EBADMSG, 0, 0, 0,
-      "after record 2 comes row 4" },
+      "record 2 is followed by row 4" },
     { "UPDATE journal SET first_sequence = 300 WHERE first_sequence = 3", -EBADMSG, 0, 0, 0,
-      "after record 2 comes row 4" },
+      "record 2 is followed by row 4" },
     { "UPDATE journal SET first_sequence = 44 WHERE first_sequence = 4", -EBADMSG, 0, 0, 0,
-      "after record 3 comes row 44" },
+      "record 3 is followed by row 44" },
     { "UPDATE journal SET first_sequence = 0 WHERE first_sequence = 1", -EBADMSG, 0, 0, 0,
-      "after record 0 comes row 2" },
+      "record 0 is followed by row 2" },
     /* Two rows that changed places. */
     { "UPDATE journal SET first_sequence = -1 WHERE first_sequence = 2;"
       "UPDATE journal SET first_sequence = 2 WHERE first_sequence = 3;"
       "UPDATE journal SET first_sequence = 3 WHERE first_sequence = -1",
-      -EBADMSG, 0, 0, 0, "journal row 2 holds record 3" },
+      -EBADMSG, 0, 0, 0, "journal row 2 contains record 3" },
     /* Another version, another program. */
     { "PRAGMA user_version = 99", -EBADMSG, 0, 0, 0, "written by a newer version" },
     { "PRAGMA application_id = 7", -EBADMSG, 0, 0, 0, "another program" },
@@ -216,7 +216,7 @@ START_TEST(a_corrupt_database_is_refused_with_what_to_do)
     ck_assert_int_eq(pwrite(fd, bytes, (size_t)scribbles[_i].length, scribbles[_i].offset),
                      scribbles[_i].length);
     ck_assert_int_eq(load(&shadow, &diag), -EBADMSG);
-    ck_assert_msg(strstr(diag.text, "put a copy of the state in its place"), "%s", diag.text);
+    ck_assert_msg(strstr(diag.text, "restore the state from a backup"), "%s", diag.text);
 }
 END_TEST
 
