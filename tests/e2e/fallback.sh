@@ -23,7 +23,7 @@ moved=$(submit --set 'fallback={pool: gpu}' "$folder/plain.yaml") && catch is_un
     out_has 'queue gpu' && is "$moved" .pool wafer
 ok 'fallback --plan says what is lost, and moves nothing'
 run 0 fallback "$moved" --reason 'wafer is needed' && go_on && catch runs_in "$moved" gpu && kill_daemon && begin fallback &&
-    runs_in "$moved" gpu && run 2 fallback "$moved" && err_has 'in pool gpu already'
+    runs_in "$moved" gpu && run 2 fallback "$moved" && err_has 'already in pool gpu'
 ok 'it goes on in the GPU pool, also after a kill of the controller'
 run 0 return "$moved" && go_on && run 0 wait "$moved" && is "$moved" .pool wafer &&
     same "$(digest "$moved")" "$(digest "$undisturbed")"

@@ -18,7 +18,7 @@ ends() {
 WAFER_SOCKET=$folder/none.sock && export WAFER_SOCKET
 run 69 ls && err_has none.sock
 ok 'no controller: 69, with the socket'
-ends 73 'at most' 'a socket path that is too long' --dev "$folder/$(printf '%0120d' 0)"
+ends 73 'the maximum is' 'a socket path that is too long' --dev "$folder/$(printf '%0120d' 0)"
 : >"$folder/file"
 ends 73 "$folder/file" 'a state directory that is a file' --dev "$folder/file"
 mkdir "$folder/corrupt" && head -c 20000 /dev/urandom >"$folder/corrupt/state.db"

@@ -46,7 +46,7 @@ array=$(submit --name sweep --array 1-3 --hold "$folder/short.yaml") && run 0 ca
     run 3 wait "$array" && out_has "job ${array}_1: CANCELLED" && run 3 wait sweep && out_has "job ${array}_1: CANCELLED" &&
     within 20 shows_first # once no checkpoint of another is open
 ok 'an array is meant as a whole by its id and by its name, also once its first element has ended'
-run 77 submit --after "afterany:$again,afterok:9999" "$folder/short.yaml" && err_has 'after[1]: no job 9999 that' &&
+run 77 submit --after "afterany:$again,afterok:9999" "$folder/short.yaml" && err_has 'after[1]: job 9999 does not exist, or you lack permission' &&
     run 65 submit --after "afterok:${array}_9" "$folder/short.yaml" && err_has "job $array has no array task 9" &&
     run 64 submit --after 7 "$folder/short.yaml" && run 65 submit --after soon:7 "$folder/short.yaml" &&
     err_has 'after[0]'

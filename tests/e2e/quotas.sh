@@ -52,7 +52,7 @@ fourth=$(submit "$folder/job.yaml") && reason_is "$fourth" QuotaUser && run 0 ex
 ok 'a user has so many systems, and no more'
 run 75 submit "$folder/job.yaml" && err_has '2 pending jobs; the maximum is 2'
 ok 'more than may wait is refused for now'
-run 65 submit --set project=nlp --limit 11h "$folder/job.yaml" && err_has 'project nlp may have at most 10h' &&
+run 65 submit --set project=nlp --limit 11h "$folder/job.yaml" && err_has 'time limit for project nlp is 10h' &&
     run 65 submit --array 0-9 "$folder/job.yaml" && run 65 update "$second" --set limit=20h
 ok 'what may never be is refused for good'
 run 0 quota show && out_like 'user .* 3 of 3 .* 2 of 2' && out_like 'project *nlp *1 of 1' && out_has '10:00:00' &&
@@ -68,7 +68,7 @@ run 0 quota show wafer && out_like 'queue *wafer' && run 0 quota show queue:wafe
     run 2 quota show nlpp && err_has "'nlpp' is not a user, a queue or" && run 2 quota show queue:gpu &&
     run 2 quota show user:nobody-of-this-name && run 64 quota show users:root && takes_its_names
 ok 'who is named as it names them is shown, and a name that nobody has is told'
-run 0 whoami && out_has '3 systems' && run 0 queue show wafer && out_has 'at most 4 elements'
+run 0 whoami && out_has '3 systems' && run 0 queue show wafer && out_has 'at most 4 tasks'
 ok 'and so do whoami and queue show'
 
 kill -9 "$daemon" && wait "$daemon" 2>/dev/null
@@ -148,7 +148,7 @@ rules 7 'every: user, systems: 4' && kill_daemon && site_begin && most_is '[3,tr
 ok 'also after a kill, with the same file'
 rules 9 'every: user, systems: 4' && kill -HUP "$daemon" && within 10 most_is '[4,false]' && wafer events | grep -q 'override cleared'
 ok 'until the file has another serial'
-run 0 queue set wafer --set max_limit=2h && run 65 submit --limit 3h "$folder/job.yaml" && err_has 'queue wafer may have at most 2h' &&
+run 0 queue set wafer --set max_limit=2h && run 65 submit --limit 3h "$folder/job.yaml" && err_has 'time limit for queue wafer is 2h' &&
     run 0 queue set wafer --reset && run 0 submit -q --limit 3h "$folder/job.yaml"
 ok 'a queue has limits by hand too, and loses them again'
 lists() { wafer quota show -o name | grep -q "^$1\$"; }

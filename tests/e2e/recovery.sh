@@ -72,7 +72,7 @@ wafer -o json report "$costly" | jq '.items[0].faults' >"$folder/out"
 ok 'its report says which part of the time counted, and what the fault cost'
 [ "$(jq '.allocated_s - (.useful_s + .detect_s + .restart_s + .replay_s + .save_s + .spares_s + .other_s) | . >= 0 and . < 8' "$folder/out")" = true ]
 ok 'and the causes add up to all of it'
-run 0 show "$costly" && out_has 'ettr' && out_has 'fault cost' && run 0 report "$costly" && out_has '| ETTR' &&
+run 0 show "$costly" && out_has 'ettr' && out_has 'fault cost' && run 0 report "$costly" && out_has '| effective training time ratio (ETTR' &&
     same "$(field "$costly" .faults.ettr)" "$(wafer -o json report "$costly" | jq -r '.items[0].faults.ettr')"
 ok 'so do show, also for scripts, and the report for people'
 finish

@@ -120,11 +120,11 @@ ok 'of quotas one is told where one may see the jobs'
 as $auditor 0 show "$job" && as $auditor 0 events && as $auditor 77 logs "$job" &&
     as $auditor 77 ckpt ls "$job" && as $auditor 77 ckpt export "$job@1" "$folder/none" && as $auditor 77 cancel "$job"
 ok 'an auditor sees what happened, no content, and changes nothing'
-as $auditor 77 show --spec "$job" && err_has 'content' && [ ! -s "$folder/out" ]
+as $auditor 77 show --spec "$job" && err_has 'permission to read this job file' && [ ! -s "$folder/out" ]
 ok 'what the job is made of is content'
 as $operator 77 logs "$job" && as $operator 0 requeue "$shared"
 ok 'an operator acts on all, without content'
-as $operator 64 cancel "$shared" && err_has "job $shared belongs to another user: --yes" && [ "$(field "$shared" .state)" != CANCELLED ]
+as $operator 64 cancel "$shared" && err_has "job $shared belongs to another user: add --yes" && [ "$(field "$shared" .state)" != CANCELLED ]
 ok 'and is asked whether he means the job of somebody else'
 as $operator 77 submit "$folder/job.yaml"
 ok 'and submits nothing'
@@ -161,7 +161,7 @@ secret=$(wafer submit -q --set data.class=confidential "$folder/job.yaml")
 within 20 sh -c "'$top_builddir/wafer' -o json ckpt ls $secret | jq -e '[.items[] | select(.state == \"VERIFIED\")] | length > 0'" >/dev/null
 ok 'a confidential job runs where it may'
 step=$(wafer -o json ckpt ls "$secret" | jq '[.items[] | select(.state == "VERIFIED")][0].step')
-run 65 submit --set "resume={init_from: $secret@$step}" "$folder/job.yaml" && err_has 'the checkpoint is confidential'
+run 65 submit --set "resume={init_from: $secret@$step}" "$folder/job.yaml" && err_has 'the checkpoint has class confidential'
 ok 'a job that starts from its checkpoint is of its class at least'
 run 65 resume "$secret" --pool gpu && err_has 'pool gpu'
 ok 'and it cannot be moved where it may not be'
@@ -176,7 +176,7 @@ ok 'and an auditor can read on behind that'
 
 # Reload.
 rules 1 "{role: engineer, uids: [4999]}" >"$folder/policies/roles.yaml"
-kill -HUP "$daemon" && within 5 grep -q 'serial: 1 is not above 1' "$folder/waferd.log" && as 4999 77 system ls
+kill -HUP "$daemon" && within 5 grep -q 'serial: .* 1 is not above the current serial, 1' "$folder/waferd.log" && as 4999 77 system ls
 ok 'other rules under the same serial: the old ones go on'
 rules 2 "{role: engineer, uids: [4999]}" >"$folder/policies/roles.yaml"
 chmod 666 "$folder/policies/roles.yaml"
@@ -186,7 +186,7 @@ chmod 644 "$folder/policies/roles.yaml"
 kill -HUP "$daemon" && within 5 as 4999 0 system ls
 ok 'a higher serial: the new rules hold'
 wafer -o json events | jq -e '[.items[] | select(.kind == "SETTINGS_CHANGED" or .kind == "REFUSED") | .text] |
-    any(test("serial 1 -> 2")) and any(test("^reload: .*not above 1"))' >/dev/null
+    any(test("serial 1 -> 2")) and any(test("^reload: .*not above the current serial, 1"))' >/dev/null
 ok 'each reload left its record'
 waiting=$(wafer submit -q --hold --set data.class=confidential "$folder/job.yaml")
 site 'public, internal' >"$folder/site.yaml"

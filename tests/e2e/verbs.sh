@@ -71,7 +71,7 @@ ok 'who asks for more than there is hears so at once'
 
 seconds() { wafer -o json report "$1" | jq "$2"; }
 broken=$(submit "$folder/long.yaml") && within 20 has_reached "$broken" 400
-run 0 report "$broken" && out_has 'goes on'
+run 0 report "$broken" && out_has 'in progress'
 ok 'report of a job that runs has its attempt so far'
 run 0 system fault "$(field "$broken" '.systems.allocated[0]')" crash --for 10s &&
     within 20 is "$broken" .attempt 2 && begun=$(field "$broken" .progress.step) &&
@@ -107,7 +107,7 @@ run 0 explain "$waits" --system s1 && out_has 'obstacles   it is drained: NaN su
     run 0 explain "$held" --system s2 && out_has 'the job has ended' &&
     run 0 explain "$(submit --hold "$folder/long.yaml")" --system s2 && out_has 'the job is held'
 ok 'explain --system says all that keeps a job from one'
-run 2 explain "$waits" --system nowhere && run 64 explain "$waits" --system s1 --fix && err_has 'one of them'
+run 2 explain "$waits" --system nowhere && run 64 explain "$waits" --system s1 --fix && err_has 'only one of'
 ok 'and what makes no sense is refused'
 run 0 explain "$waits" --fix && sh -c "$(sed -n "s|^wafer|'$top_builddir/wafer'|p" "$folder/out" | head -n 1)" >/dev/null &&
     run 0 update "$waits" --set systems.count=1 && within 10 runs "$waits"

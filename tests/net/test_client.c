@@ -308,7 +308,7 @@ START_TEST(a_path_that_cannot_be_one_is_refused)
     path[108] = '\0';
     ck_assert_int_eq(client_connect(path, "wafer 0.1.0", NULL, PATIENT_MS, &client, &diag),
                      -ENAMETOOLONG);
-    ck_assert_ptr_nonnull(strstr(diag.text, "has 108 bytes, at most 107 fit"));
+    ck_assert_ptr_nonnull(strstr(diag.text, "has 108 bytes; the maximum is 107"));
     ck_assert_int_eq(client_connect("", "wafer 0.1.0", NULL, PATIENT_MS, &client, &diag), -EINVAL);
     ck_assert_ptr_nonnull(strstr(diag.text, "empty"));
 }
@@ -444,7 +444,7 @@ static const struct {
 } failures[] = {
     { serve_cut_response, -EPIPE, "in the middle of a message" },
     { serve_gibibyte, -EMSGSIZE, "at most 8388608 bytes" },
-    { serve_garbage, -EPROTO, "no response" },
+    { serve_garbage, -EPROTO, "invalid response" },
 };
 
 START_TEST(a_broken_response_is_an_error_and_no_crash)

@@ -18,7 +18,7 @@ exec "$charlm" "$top_srcdir/LICENSE" $steps 10 \$([ -e hurry ] && echo 0 || echo
 END
 draw=${KILLS_SEED:-1}
 random_moment() { draw=$(((draw * 75 + 74) % 65537)) && sleep "0.$(printf %03d $((draw % 600)))"; }
-registrations() { cat "$folder"/*.log | grep -c 'host dev registers'; }
+registrations() { cat "$folder"/*.log | grep -c 'host dev registered'; }
 has_registered() { [ "$(registrations)" -gt "$before" ]; }
 restart_agent() { before=$(registrations) && kill_systems && within 30 has_registered; }
 restart_controller() { before=$(registrations) && kill_daemon && begin kills && within 30 has_registered; }
