@@ -38,6 +38,7 @@ libdaemon_a_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"' -DSBINDIR='
 # The policy files, which a replay reads too.
 noinst_LIBRARIES += libpolicyfiles.a
 libpolicyfiles_a_SOURCES = \
+  daemon/config/data_files.c daemon/config/data_files.h \
   daemon/config/findings.c daemon/config/findings.h \
   daemon/config/recovery_file.c daemon/config/recovery_file.h \
   daemon/config/roles.c daemon/config/roles.h \

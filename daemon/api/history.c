@@ -259,6 +259,7 @@ static Wafer__Job *fresh_copy(struct daemon *daemon, const Wafer__Job *view)
     Wafer__Job *copy = (Wafer__Job *)message_copy(&view->base);
     struct diag diag;
 
+    core_relabel(daemon->core, copy);
     if (store_history_refresh(daemon->store, copy, &diag) < 0)
         log_error("history: %s", diag.text);
     return copy;
@@ -388,6 +389,7 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
         fail(daemon, effect, &diag);
         return;
     }
+    core_relabel(daemon->core, job.view);
     show.job = job.view;
     /* What a job is made of is content. */
     if (sight_rights(daemon, effect->client, &rights) &&

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "config/data_files.h"
 #include "config/recovery_file.h"
 #include "config/roles.h"
 #include "config/scheduling_file.h"
@@ -122,6 +123,61 @@ static void install_recovery(struct settings *settings, struct core *core)
     core_set_recovery(core, &rules);
 }
 
+/* ---- labels.yaml ---- */
+
+static const ProtobufCMessage *labels_message(const struct settings *settings)
+{
+    return (const ProtobufCMessage *)settings->labels;
+}
+
+static void read_labels(struct settings *settings, struct findings *findings)
+{
+    settings->labels = labels_file_read(findings);
+    labels_file_check_pools(findings, settings->labels, settings->pools, settings->pool_count);
+}
+
+static void free_labels(struct settings *settings)
+{
+    wafer__labels__free_unpacked(settings->labels, NULL);
+}
+
+static void swap_labels(struct settings *a, struct settings *b)
+{
+    SWAP(a->labels, b->labels);
+}
+
+static void install_labels(struct settings *settings, struct core *core)
+{
+    core_set_labels(core, settings->labels);
+}
+
+/* ---- approvals.yaml ---- */
+
+static const ProtobufCMessage *approvals_message(const struct settings *settings)
+{
+    return (const ProtobufCMessage *)settings->approvals;
+}
+
+static void read_approvals(struct settings *settings, struct findings *findings)
+{
+    settings->approvals = approvals_file_read(findings);
+}
+
+static void free_approvals(struct settings *settings)
+{
+    wafer__approvals__free_unpacked(settings->approvals, NULL);
+}
+
+static void swap_approvals(struct settings *a, struct settings *b)
+{
+    SWAP(a->approvals, b->approvals);
+}
+
+static void install_approvals(struct settings *settings, struct core *core)
+{
+    core_set_approvals(core, settings->approvals);
+}
+
 /* ---- the table ---- */
 
 const struct policy_file policy_files[] = {
@@ -130,6 +186,9 @@ const struct policy_file policy_files[] = {
       install_scheduling },
     { "recovery.yaml", recovery_message, read_recovery, free_recovery, swap_recovery,
       install_recovery },
+    { "labels.yaml", labels_message, read_labels, free_labels, swap_labels, install_labels },
+    { "approvals.yaml", approvals_message, read_approvals, free_approvals, swap_approvals,
+      install_approvals },
     { .name = NULL },
 };
 

@@ -96,8 +96,10 @@ int roles_read(struct findings *findings, Wafer__Roles **ret_file, struct access
         return r;
     Wafer__Roles *file = (Wafer__Roles *)message;
     r = access_check(file, findings->places, &findings->errors);
-    if (r == 0)
+    if (r == 0) {
         resolve(findings, file);
+        access_check_separation(file, findings->places, &findings->errors);
+    }
     if (findings->errors.count > 0) {
         wafer__roles__free_unpacked(file, NULL);
         return -EINVAL;

@@ -28,6 +28,8 @@ struct settings {
     struct preempt_rules preempt;
     struct quota_rules quotas;     /* their names are of `scheduling` */
     Wafer__Recovery *recovery;     /* NULL: there is no such file */
+    Wafer__Labels *labels;         /* likewise */
+    Wafer__Approvals *approvals;   /* likewise */
     struct core_webhook *webhooks; /* their URLs are in `site` */
     struct secret **secrets;       /* of each; NULL: none, or a credential that is not here */
     size_t webhook_count;

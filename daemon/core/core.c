@@ -9,6 +9,7 @@
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
+#include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/deliveries.h"
@@ -42,6 +43,7 @@ struct core *core_new(const struct core_config *config)
     list_init(&core->open_quotas);
     list_init(&core->meters);
     core->meters_due_us = INT64_MAX;
+    core->governance.expiry_us = INT64_MAX;
     core->preempt = config->preempt;
     core->recovery = recovery_rules_default();
     core->score = score_rules_default();
@@ -136,6 +138,7 @@ struct core *core_free(struct core *core)
         scheduler_free(core->pools[i].scheduler);
     }
     batches_free(core);
+    governance_free(core);
     forecast_free(core->forecast);
     quota_rules_done(core);
     for (size_t i = 0; i < core->level_count; i++)
@@ -194,6 +197,7 @@ static void step_begin(struct core *core, int64_t time_us, int64_t mono_us, stru
 static void step_end(struct core *core)
 {
     dependencies_settle(core);
+    compliance_settle(core);
     /* A full journal takes no grants: what a start would cost cannot be paid for. */
     if (core->pass_wanted && !core->journal_full) {
         core->pass_wanted = false;
@@ -202,6 +206,7 @@ static void step_end(struct core *core)
         else
             schedule_pass(core);
     }
+    compliance_settle(core); /* the pass may have ended jobs */
     effect_answer_job(core, NULL);
     core->asking = NULL;
     core->asking_role = NULL;
@@ -354,6 +359,7 @@ void core_step(struct core *core, const struct input *input, struct records *rec
                struct effects *effects)
 {
     step_begin(core, input->time_us, input->mono_us, records, effects);
+    compliance_settle(core); /* an approval may have expired since the last step */
     switch (input->type) { /* no default: adding an input makes the compiler point here */
     case INPUT_REQUEST: request_handle(core, input); break;
     case INPUT_BATCH: batches_continue(core); break;
@@ -526,6 +532,8 @@ void core_next(const struct core *core, int64_t *ret_time_us, int64_t *ret_mono_
     int64_t pass_us = schedule_next(core);
     if (pass_us < *ret_time_us)
         *ret_time_us = pass_us;
+    if (core->governance.expiry_us < *ret_time_us)
+        *ret_time_us = core->governance.expiry_us;
     if (core->pass_wanted && !core->journal_full)
         *ret_time_us = INT64_MIN; /* the last pass changed what it stood on */
     *ret_mono_us = retry && retry->due_us < lease_us ? retry->due_us : lease_us;

@@ -389,6 +389,13 @@ bool core_object(const struct core *core, uint64_t job, struct object *ret);
 void core_set_access(struct core *core, struct access *access);
 const struct access *core_access(const struct core *core);
 
+/* labels.yaml and approvals.yaml, or NULL. Both are copied. The next step stops the jobs that no
+ * longer comply. */
+void core_set_labels(struct core *core, const Wafer__Labels *file);
+void core_set_approvals(struct core *core, const Wafer__Approvals *file);
+/* Raise the label in a stored view to what the job's datasets require now. */
+void core_relabel(const struct core *core, Wafer__Job *view);
+
 /* What is told to whom from the next step on, and where else jobs may send notifications; both live
  * until the next call, or as long as the core. */
 void core_set_webhooks(struct core *core, const struct core_webhook *webhooks, size_t count,

@@ -13,6 +13,11 @@ libcore_a_SOURCES = \
   daemon/core/explain/reasons.c daemon/core/explain/reasons.h \
   daemon/core/explain/schedule_explain.c \
   daemon/core/explain/view.c \
+  daemon/core/governance/approvals.c daemon/core/governance/approvals.h \
+  daemon/core/governance/compliance.c daemon/core/governance/compliance.h \
+  daemon/core/governance/datasets.c daemon/core/governance/datasets.h \
+  daemon/core/governance/governance.h \
+  daemon/core/governance/lineage.c daemon/core/governance/lineage.h \
   daemon/core/job/attempt_state.c \
   daemon/core/job/attempts.c daemon/core/job/attempts.h \
   daemon/core/job/checkpoints.c daemon/core/job/checkpoints.h \
@@ -44,11 +49,14 @@ libcore_a_SOURCES = \
   daemon/core/request/request_admin.c \
   daemon/core/request/request_advice.c \
   daemon/core/request/request_after.c \
+  daemon/core/request/request_approval.c \
   daemon/core/request/request_change.c \
   daemon/core/request/request_checkpoint.c \
+  daemon/core/request/request_data.c daemon/core/request/request_data.h \
   daemon/core/request/request_explain.c \
   daemon/core/request/request_explain_system.c \
   daemon/core/request/request_plan.c \
+  daemon/core/request/request_policy.c \
   daemon/core/request/request_quota.c \
   daemon/core/request/request_reserve.c \
   daemon/core/request/request_resume.c \

@@ -58,12 +58,26 @@ static void check_supported(const struct bind_report *report, const Wafer__JobSp
     for (size_t i = 0; i < ELEMENTS(later); i++)
         if (later[i].is_set)
             bind_refuse(report, later[i].field, "not supported in this version; remove this key");
-    /* What production demands of a run - verified inputs, an accepted pilot - nothing checks yet.
-     */
-    if (spec->has_run_class && spec->run_class == WAFER__JOB_SPEC__RUN_CLASS__production)
-        bind_refuse(
-            report, "run_class",
-            "production is not supported in this version; use experiment, benchmark or pilot");
+}
+
+/* Admission checks that the inputs are registered. */
+static void check_production(const struct bind_report *report, const Wafer__JobSpec *spec)
+{
+    const Wafer__StopSpec *stop = spec->stop;
+    const struct {
+        const char *field;
+        bool is_set;
+    } required[] = {
+        { "owner", spec->owner && *spec->owner },
+        { "quality.target", spec->quality && spec->quality->target },
+        { "stop", stop && (stop->max_steps || stop->max_cost || stop->n_when) },
+        { "fallback", spec->fallback },
+        { "data.inputs", spec->data && spec->data->n_inputs },
+    };
+
+    for (size_t i = 0; i < ELEMENTS(required); i++)
+        if (spec->run_class == WAFER__JOB_SPEC__RUN_CLASS__production && !required[i].is_set)
+            bind_refuse(report, "run_class", "production requires %s", required[i].field);
 }
 
 /* ---- its parts ---- */
@@ -476,6 +490,7 @@ int job_spec_check(const Wafer__JobSpec *spec, const struct bind_places *places,
     if (bind_check(&spec->base, places, errors) < 0)
         return -EINVAL;
     check_supported(&report, spec);
+    check_production(&report, spec);
     check_head(&report, spec);
     check_systems(&report, spec);
     check_times(&report, spec);

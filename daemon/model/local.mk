@@ -21,6 +21,7 @@ libmodel_a_SOURCES = \
   daemon/model/bind_tree.c daemon/model/bind_tree.h \
   daemon/model/bind_yaml.c \
   daemon/model/calendar.c daemon/model/calendar.h \
+  daemon/model/data_label.c daemon/model/data_label.h \
   daemon/model/fault.c daemon/model/fault.h \
   daemon/model/given_up.c daemon/model/given_up.h \
   daemon/model/job.c daemon/model/job.h \

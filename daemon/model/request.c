@@ -29,6 +29,9 @@ struct request_properties request_properties(const Wafer__Request *request)
     case WAFER__REQUEST__BODY_SUBMIT:
         return PROPERTIES(.spec = request->submit->spec, .key = request->submit->key);
     case WAFER__REQUEST__BODY_ACCOUNTS:
+    case WAFER__REQUEST__BODY_APPROVAL_LIST:
+    case WAFER__REQUEST__BODY_DATASET_LIST:
+    case WAFER__REQUEST__BODY_POLICY_SHOW:
     case WAFER__REQUEST__BODY_LIST:
     case WAFER__REQUEST__BODY_SYSTEM_LIST: return PROPERTIES(.has_large_reply = true);
     case WAFER__REQUEST__BODY_SHOW:
@@ -72,6 +75,14 @@ struct request_properties request_properties(const Wafer__Request *request)
         return PROPERTIES(.job = request->report->target, .has_large_reply = true);
     case WAFER__REQUEST__BODY_EXPLAIN:
         return PROPERTIES(.job = request->explain->target, .has_large_reply = true);
+    case WAFER__REQUEST__BODY_DATASET_REGISTER:
+        return PROPERTIES(.reason = request->dataset_register->reason);
+    case WAFER__REQUEST__BODY_DATASET_CLASSIFY:
+        return PROPERTIES(.reason = request->dataset_classify->reason);
+    case WAFER__REQUEST__BODY_APPROVAL_DECIDE:
+        return PROPERTIES(.reason = request->approval_decide->reason);
+    case WAFER__REQUEST__BODY_POLICY_EXPLAIN:
+        return PROPERTIES(.job = request->policy_explain->target, .has_large_reply = true);
     case WAFER__REQUEST__BODY_PLAN: return PROPERTIES(.spec = request->plan->spec);
     case WAFER__REQUEST__BODY_RESERVATION_NEW:
         return PROPERTIES(.reason = request->reservation_new->reason);

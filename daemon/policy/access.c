@@ -4,15 +4,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/map.h"
 #include "base/memory.h"
+#include "model/job.h"
 #include "model/job_name.h"
+#include "model/message.h"
 
 #define ROLES_MAX      64
 #define PRINCIPALS_MAX 1024 /* of one binding */
 
 enum scope { SCOPE_NONE, SCOPE_OWN, SCOPE_PROJECT, SCOPE_ALL };
 
-#define ACTIONS (WAFER__ROLE__ACTION__reserve + 1)
+#define ACTIONS 700 /* above every Role.Action */
+/* Roles files from before these actions do not mention them. Root has each until some role does. */
+#define FIRST_NEWER_ACTION WAFER__ROLE__ACTION__classify
+
+/* Keys of the index. A uid is its own key. */
+#define KEY_GID(gid) (UINT64_C(1) << 32 | (gid))
+#define KEY_EVERYONE (UINT64_C(2) << 32)
 
 struct role {
     char *name;
@@ -22,15 +31,23 @@ struct role {
 
 struct binding {
     size_t role;
-    bool everyone;
-    uint32_t *uids, *gids;
-    size_t uid_count, gid_count;
     char **projects;
     size_t project_count;
     int64_t not_before_us, not_after_us;
 };
 
+/* A binding that names some user or group. */
+struct mention {
+    uint16_t binding;
+    struct mention *next;
+};
+
 struct access {
+    Wafer__Roles *file;
+    struct map index; /* user or group -> its mentions */
+    char **projects;  /* of all bindings, sorted; the names belong to `file` */
+    size_t project_count;
+    uid_t site_owner; /* beside root */
     struct role *roles;
     size_t role_count;
     struct binding *bindings;
@@ -38,24 +55,27 @@ struct access {
 };
 
 /* Actions that bring a person, or a job of his, to what a job has made or read. */
-static bool touches_content(Wafer__Role__Action action)
+bool action_needs_clearance(Wafer__Role__Action action)
 {
     switch (action) {
     case WAFER__ROLE__ACTION__submit:
     case WAFER__ROLE__ACTION__read:
+    case WAFER__ROLE__ACTION__classify:
+    case WAFER__ROLE__ACTION__approve:
     case WAFER__ROLE__ACTION__resume: return true;
     default: return false;
     }
 }
 
 /* What has no owner: a scope of jobs says nothing about it. */
-static bool is_of_pool(Wafer__Role__Action action)
+bool action_is_site_wide(Wafer__Role__Action action)
 {
     switch (action) {
     case WAFER__ROLE__ACTION__systems:
     case WAFER__ROLE__ACTION__operate:
     case WAFER__ROLE__ACTION__queues:
     case WAFER__ROLE__ACTION__reserve:
+    case WAFER__ROLE__ACTION__classify:
     case WAFER__ROLE__ACTION__audit: return true;
     default: return false;
     }
@@ -63,7 +83,7 @@ static bool is_of_pool(Wafer__Role__Action action)
 
 /* ---- the file ---- */
 
-static const char *action_name(Wafer__Role__Action action)
+const char *action_name(Wafer__Role__Action action)
 {
     return protobuf_c_enum_descriptor_get_value(&wafer__role__action__descriptor, (int)action)
         ->name;
@@ -75,7 +95,7 @@ static void check_scope(const struct bind_report *report, size_t i, const char *
     owned(free) char *field = text_format("roles[%zu].%s", i, scope);
 
     for (size_t n = 0; n < count; n++)
-        if (is_of_pool(actions[n]))
+        if (action_is_site_wide(actions[n]))
             bind_refuse(report, field, "%s is a cluster-wide permission; list it under `all`",
                         action_name(actions[n]));
 }
@@ -189,6 +209,59 @@ int access_check(const Wafer__Roles *file, const struct bind_places *places,
     return errors->count > before ? -EINVAL : 0;
 }
 
+static bool share_number(const uint32_t *a, size_t a_count, const uint32_t *b, size_t b_count)
+{
+    for (size_t i = 0; i < a_count; i++)
+        for (size_t n = 0; n < b_count; n++)
+            if (a[i] == b[n] && a[i] != 65534 && a[i] != UINT32_MAX) /* not a missing account */
+                return true;
+    return false;
+}
+
+static bool ends_before(const Wafer__Binding *a, const Wafer__Binding *b)
+{
+    return a->not_after && b->not_before && a->not_after->us <= b->not_before->us;
+}
+
+static bool bindings_overlap(const Wafer__Binding *a, const Wafer__Binding *b)
+{
+    return !ends_before(a, b) && !ends_before(b, a) &&
+           (share_number(a->uids, a->n_uids, b->uids, b->n_uids) ||
+            share_number(a->gids, a->n_gids, b->gids, b->n_gids));
+}
+
+static bool separates(const Wafer__Separation *rule, const Wafer__Binding *binding)
+{
+    for (size_t i = 0; i < rule->n_roles; i++)
+        if (strcmp(rule->roles[i], binding->role) == 0)
+            return true;
+    return false;
+}
+
+void access_check_separation(const Wafer__Roles *file, const struct bind_places *places,
+                             struct bind_errors *errors)
+{
+    const struct bind_report report = { .places = places, .errors = errors };
+    Wafer__Binding *const *all = file->bindings;
+
+    for (size_t i = 0; i < file->n_separate; i++) {
+        const Wafer__Separation *rule = file->separate[i];
+        owned(free) char *field = text_format("separate[%zu].roles", i);
+        if (rule->n_roles < 2)
+            bind_refuse(&report, field, "requires at least two roles");
+        for (size_t n = 0; n < rule->n_roles; n++)
+            if (!find_role(file, rule->roles[n]))
+                bind_refuse(&report, field, "unknown role \"%.80s\"", rule->roles[n]);
+        for (size_t a = 0; a < file->n_bindings; a++)
+            for (size_t b = 0; b < a && separates(rule, all[a]); b++)
+                if (separates(rule, all[b]) && strcmp(all[a]->role, all[b]->role) != 0 &&
+                    bindings_overlap(all[a], all[b]))
+                    bind_refuse(&report, field,
+                                "bindings[%zu] and bindings[%zu] give %s and %s to the same user",
+                                b, a, all[b]->role, all[a]->role);
+    }
+}
+
 /* ---- what it means ---- */
 
 static void add_actions(struct role *role, enum scope scope, const Wafer__Role__Action *actions,
@@ -207,13 +280,38 @@ static void role_set(struct role *role, const Wafer__Role *from)
     add_actions(role, SCOPE_ALL, from->all, from->n_all);
 }
 
-static uint32_t *numbers_copy(const uint32_t *from, size_t count)
+static void index_add(struct access *access, uint64_t key, size_t binding)
 {
-    uint32_t *to = memory_new(count * sizeof(*to));
+    struct mention *mention = NEW(struct mention);
 
-    if (count)
-        memcpy(to, from, count * sizeof(*to));
-    return to;
+    *mention = (struct mention){ (uint16_t)binding, map_get(&access->index, key) };
+    map_put(&access->index, key, mention);
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void index_bindings(struct access *access)
+{
+    size_t capacity = 0;
+
+    for (size_t i = access->binding_count; i-- > 0;) {
+        const Wafer__Binding *binding = access->file->bindings[i];
+        if (binding->everyone)
+            index_add(access, KEY_EVERYONE, i);
+        for (size_t n = 0; n < binding->n_uids; n++)
+            index_add(access, binding->uids[n], i);
+        for (size_t n = 0; n < binding->n_gids; n++)
+            index_add(access, KEY_GID(binding->gids[n]), i);
+        for (size_t n = 0; n < binding->n_projects; n++) {
+            ARRAY_RESERVE(access->projects, access->project_count, capacity);
+            access->projects[access->project_count++] = binding->projects[n];
+        }
+    }
+    if (access->projects)
+        qsort(access->projects, access->project_count, sizeof(char *), by_text);
 }
 
 static void binding_set(struct binding *binding, const Wafer__Roles *file,
@@ -221,11 +319,6 @@ static void binding_set(struct binding *binding, const Wafer__Roles *file,
 {
     while (strcmp(file->roles[binding->role]->name, from->role) != 0)
         binding->role++;
-    binding->everyone = from->has_everyone && from->everyone;
-    binding->uids = numbers_copy(from->uids, from->n_uids);
-    binding->uid_count = from->n_uids;
-    binding->gids = numbers_copy(from->gids, from->n_gids);
-    binding->gid_count = from->n_gids;
     binding->project_count = from->n_projects;
     binding->projects = memory_new(from->n_projects * sizeof(char *));
     for (size_t i = 0; i < from->n_projects; i++)
@@ -246,6 +339,8 @@ struct access *access_new(const Wafer__Roles *file)
     access->bindings = memory_new(file->n_bindings * sizeof(*access->bindings));
     for (size_t i = 0; i < file->n_bindings; i++)
         binding_set(&access->bindings[i], file, file->bindings[i]);
+    access->file = MESSAGE_COPY(file);
+    index_bindings(access);
     return access;
 }
 
@@ -257,12 +352,19 @@ struct access *access_free(struct access *access)
         free(access->roles[i].name);
     for (size_t i = 0; i < access->binding_count; i++) {
         struct binding *binding = &access->bindings[i];
-        free(binding->uids);
-        free(binding->gids);
         for (size_t n = 0; n < binding->project_count; n++)
             free(binding->projects[n]);
         free(binding->projects);
     }
+    size_t cursor = 0;
+    for (struct mention *mention, *next; (mention = map_next(&access->index, &cursor));)
+        for (; mention; mention = next) {
+            next = mention->next;
+            free(mention);
+        }
+    map_done(&access->index);
+    free(access->projects);
+    wafer__roles__free_unpacked(access->file, NULL);
     free(access->roles);
     free(access->bindings);
     free(access);
@@ -308,36 +410,67 @@ struct access *access_built_in(uid_t operator_uid)
     everyone.has_everyone = everyone.everyone = true;
     some.role = operators.name;
     some.uids = uids;
-    some.n_uids = ELEMENTS(uids);
+    some.n_uids = operator_uid ? 2 : 1;
     file.roles = roles;
     file.n_roles = ELEMENTS(roles);
     file.bindings = bindings;
     file.n_bindings = ELEMENTS(bindings);
-    return access_new(&file);
+    file.apiversion = (char *)"wafer/v1";
+    file.kind = (char *)"Roles";
+    struct access *access = access_new(&file);
+    access->site_owner = operator_uid;
+    return access;
 }
 
 /* ---- who ---- */
 
-static bool has_number(const uint32_t *numbers, size_t count, uint32_t number)
+static bool is_current(const struct binding *binding, int64_t now_us)
 {
-    for (size_t i = 0; i < count; i++)
-        if (numbers[i] == number)
-            return true;
-    return false;
+    return binding->not_before_us <= now_us && now_us < binding->not_after_us;
 }
 
-static bool names(const struct binding *binding, const struct subject *subject)
+/* Add the current bindings that mention `key`, keeping the order of the file. */
+static void add_bindings(struct rights *rights, uint64_t key, int64_t now_us)
 {
-    if (binding->everyone || has_number(binding->uids, binding->uid_count, subject->uid))
-        return true;
-    if (!binding->gid_count)
-        return false;
-    if (has_number(binding->gids, binding->gid_count, subject->gid))
-        return true;
-    for (size_t i = 0; i < subject->group_count; i++)
-        if (has_number(binding->gids, binding->gid_count, subject->groups[i]))
-            return true;
-    return false;
+    const struct access *access = rights->access;
+
+    for (const struct mention *each = map_get(&access->index, key); each; each = each->next) {
+        size_t at = rights->count;
+        while (at && rights->bindings[at - 1] > each->binding)
+            at--;
+        if ((at && rights->bindings[at - 1] == each->binding) ||
+            !is_current(&access->bindings[each->binding], now_us))
+            continue;
+        memmove(rights->bindings + at + 1, rights->bindings + at,
+                (rights->count++ - at) * sizeof(*rights->bindings));
+        rights->bindings[at] = each->binding;
+    }
+}
+
+/* The bit of the named role, or 0 if the rights lack it. */
+static uint64_t role_bit(const struct rights *rights, const char *name)
+{
+    for (size_t i = 0; i < rights->count; i++)
+        if (strcmp(rights_role(rights, i), name) == 0)
+            return UINT64_C(1) << rights->access->bindings[rights->bindings[i]].role;
+    return 0;
+}
+
+/* Group membership is not in the file, so separation of duties is also enforced on each request. */
+static uint64_t suspended_roles(const struct rights *rights)
+{
+    const Wafer__Roles *file = rights->access->file;
+    uint64_t suspended = 0;
+
+    for (size_t i = 0; i < file->n_separate; i++) {
+        uint64_t kept = 0;
+        for (size_t n = 0; n < file->separate[i]->n_roles; n++) {
+            uint64_t bit = role_bit(rights, file->separate[i]->roles[n]);
+            kept = kept ? kept : bit;
+            suspended |= bit & ~kept;
+        }
+    }
+    return suspended;
 }
 
 static bool is_chosen(const struct access *access, const struct binding *binding,
@@ -352,12 +485,22 @@ void access_rights(const struct access *access, const struct subject *subject, i
     ret->access = access;
     ret->uid = subject->uid;
     ret->count = 0;
-    for (size_t i = 0; i < access->binding_count; i++) {
-        const struct binding *binding = &access->bindings[i];
-        if (binding->not_before_us <= now_us && now_us < binding->not_after_us &&
-            is_chosen(access, binding, subject) && names(binding, subject))
-            ret->bindings[ret->count++] = (uint8_t)i;
+    ret->is_site_owner = !subject->role && (!subject->uid || subject->uid == access->site_owner);
+    add_bindings(ret, KEY_EVERYONE, now_us);
+    add_bindings(ret, subject->uid, now_us);
+    if (subject->gid != (gid_t)-1)
+        add_bindings(ret, KEY_GID(subject->gid), now_us);
+    for (size_t i = 0; i < subject->group_count; i++)
+        add_bindings(ret, KEY_GID(subject->groups[i]), now_us);
+    ret->suspended = suspended_roles(ret);
+
+    size_t kept = 0;
+    for (size_t i = 0; i < ret->count; i++) {
+        const struct binding *binding = &access->bindings[ret->bindings[i]];
+        if (!(ret->suspended >> binding->role & 1) && is_chosen(access, binding, subject))
+            ret->bindings[kept++] = ret->bindings[i];
     }
+    ret->count = kept;
 }
 
 /* ---- what ---- */
@@ -373,10 +516,8 @@ static bool has_project(const struct binding *binding, const char *project)
 /* Whether the file has members for the project: its budget is theirs. */
 static bool has_members(const struct access *access, const char *project)
 {
-    for (size_t i = 0; i < access->binding_count; i++)
-        if (has_project(&access->bindings[i], project))
-            return true;
-    return false;
+    return project && access->projects &&
+           bsearch(&project, access->projects, access->project_count, sizeof(char *), by_text);
 }
 
 /* A binding for some projects is about jobs of these alone, whatever the scope. */
@@ -399,17 +540,39 @@ static bool reaches(const struct rights *rights, const struct binding *binding,
     return may[SCOPE_OWN] && object->owner == rights->uid;
 }
 
+static bool has_action(const struct role *role, Wafer__Role__Action action)
+{
+    const bool *may = role->may[action];
+
+    return may[SCOPE_OWN] || may[SCOPE_PROJECT] || may[SCOPE_ALL];
+}
+
+static bool has_by_default(const struct rights *rights, Wafer__Role__Action action)
+{
+    if (!rights->is_site_owner || action < FIRST_NEWER_ACTION)
+        return false;
+    for (size_t i = 0; i < rights->access->role_count; i++)
+        if (has_action(&rights->access->roles[i], action))
+            return false;
+    return true;
+}
+
+static bool is_cleared(const struct role *role, Wafer__Role__Action action,
+                       const struct object *object)
+{
+    return !object || !action_needs_clearance(action) || object->level <= role->clearance;
+}
+
 bool rights_permit(const struct rights *rights, Wafer__Role__Action action,
                    const struct object *object)
 {
     for (size_t i = 0; i < rights->count; i++) {
         const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
-        const struct role *role = &rights->access->roles[binding->role];
         if (reaches(rights, binding, action, object) &&
-            (!object || !touches_content(action) || object->level <= role->clearance))
+            is_cleared(&rights->access->roles[binding->role], action, object))
             return true;
     }
-    return false;
+    return has_by_default(rights, action);
 }
 
 bool rights_reach_all(const struct rights *rights, Wafer__Role__Action action)
@@ -437,4 +600,85 @@ Wafer__Label__Level rights_clearance(const struct rights *rights)
 const char *rights_role(const struct rights *rights, size_t n)
 {
     return rights->access->roles[rights->access->bindings[rights->bindings[n]].role].name;
+}
+
+/* ---- explanations ---- */
+
+const Wafer__Roles *access_file(const struct access *access)
+{
+    return access->file;
+}
+
+static char *binding_verdict(const struct rights *rights, const struct binding *binding,
+                             Wafer__Role__Action action, const struct object *object)
+{
+    const struct role *role = &rights->access->roles[binding->role];
+
+    if (!has_action(role, action))
+        return text_format("does not have %s", action_name(action));
+    if (!reaches(rights, binding, action, object))
+        return text_format("has %s, but not for this owner or project", action_name(action));
+    if (!is_cleared(role, action, object))
+        return text_format("has %s, but its clearance is only %s", action_name(action),
+                           level_name(role->clearance));
+    return text_copy("permits it");
+}
+
+char **rights_explain(const struct rights *rights, Wafer__Role__Action action,
+                      const struct object *object, size_t *ret_count)
+{
+    const struct access *access = rights->access;
+    char **lines = memory_new((rights->count + access->role_count + 1) * sizeof(*lines));
+    size_t count = 0;
+
+    for (size_t i = 0; i < rights->count; i++) {
+        owned(free) char *verdict =
+            binding_verdict(rights, &access->bindings[rights->bindings[i]], action, object);
+        lines[count++] = text_format("bindings[%u]: role %s %s", rights->bindings[i],
+                                     rights_role(rights, i), verdict);
+    }
+    for (size_t i = 0; i < access->role_count; i++)
+        if (rights->suspended >> i & 1)
+            lines[count++] =
+                text_format("role %s is withheld by separation of duties", access->roles[i].name);
+    if (has_by_default(rights, action))
+        lines[count++] = text_format("no role has %s, so the site's owner does", action_name(action));
+    *ret_count = count;
+    return lines;
+}
+
+/* Resolved names are the last of the numbers. */
+static void add_principals(struct buffer *text, const char *kind, const uint32_t *numbers,
+                           size_t count, const char *name_kind, char *const *names,
+                           size_t name_count)
+{
+    for (size_t i = 0; i + name_count < count; i++)
+        buffer_format(text, "%s%s %u", text->length ? ", " : "", kind, numbers[i]);
+    for (size_t i = 0; i < name_count; i++)
+        buffer_format(text, "%s%s %s", text->length ? ", " : "", name_kind, names[i]);
+}
+
+char **access_readers(const struct access *access, const struct object *object, int64_t now_us,
+                      size_t *ret_count)
+{
+    const struct rights stranger = { .access = access, .uid = (uid_t)-1 };
+    char **lines = memory_new((access->binding_count + 1) * sizeof(*lines));
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    *ret_count = 0;
+    lines[(*ret_count)++] = text_copy("the submitter");
+    for (size_t i = 0; i < access->binding_count; i++) {
+        const struct binding *binding = &access->bindings[i];
+        const Wafer__Binding *from = access->file->bindings[i];
+        if (binding->not_after_us <= now_us ||
+            !reaches(&stranger, binding, WAFER__ROLE__ACTION__read, object) ||
+            !is_cleared(&access->roles[binding->role], WAFER__ROLE__ACTION__read, object))
+            continue;
+        add_principals(&text, "uid", from->uids, from->n_uids, "user", from->users, from->n_users);
+        add_principals(&text, "gid", from->gids, from->n_gids, "group", from->groups,
+                       from->n_groups);
+        buffer_format(&text, "%s (%s)", from->everyone ? "everyone" : "", from->role);
+        lines[(*ret_count)++] = buffer_text(&text);
+    }
+    return lines;
 }

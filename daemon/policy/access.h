@@ -21,7 +21,7 @@
 #include "model/bind.h"
 #include "policy.pb-c.h"
 
-#define ACCESS_BINDINGS_MAX 255
+#define ACCESS_BINDINGS_MAX 2048
 
 struct access;
 
@@ -45,6 +45,10 @@ struct object {
 int access_check(const Wafer__Roles *file, const struct bind_places *places,
                  struct bind_errors *errors);
 
+/* Once names are resolved: report users and groups that are bound to separated roles. */
+void access_check_separation(const Wafer__Roles *file, const struct bind_places *places,
+                             struct bind_errors *errors);
+
 /* Of a file that access_check() found nothing wrong with. */
 struct access *access_new(const Wafer__Roles *file);
 
@@ -60,7 +64,9 @@ struct rights {
     const struct access *access;
     uid_t uid;
     size_t count;
-    uint8_t bindings[ACCESS_BINDINGS_MAX];
+    bool is_site_owner; /* has the newer actions that no role mentions */
+    uint64_t suspended; /* roles withheld by separation of duties: bits by position */
+    uint16_t bindings[ACCESS_BINDINGS_MAX];
 };
 
 void access_rights(const struct access *access, const struct subject *subject, int64_t now_us,
@@ -78,5 +84,17 @@ Wafer__Label__Level rights_clearance(const struct rights *rights);
 
 /* The name of the role of the nth binding, for people. */
 const char *rights_role(const struct rights *rights, size_t n);
+
+const char *action_name(Wafer__Role__Action action);
+bool action_needs_clearance(Wafer__Role__Action action);
+bool action_is_site_wide(Wafer__Role__Action action); /* it applies to no job */
+const Wafer__Roles *access_file(const struct access *access);
+
+/* Lines for people, which the caller frees with the array: what each binding contributes to
+ * rights_permit(), and who may read the logs and checkpoints of a job. */
+char **rights_explain(const struct rights *rights, Wafer__Role__Action action,
+                      const struct object *object, size_t *ret_count);
+char **access_readers(const struct access *access, const struct object *object, int64_t now_us,
+                      size_t *ret_count);
 
 #endif

@@ -103,6 +103,7 @@ static int recall_job(struct webhooks *webhooks, struct sending *sending, struct
     if (r < 0)
         return r;
     sending->view = TAKE(job.view);
+    core_relabel(webhooks->daemon->core, sending->view);
     store_job_done(&job);
     return 0;
 }
@@ -120,6 +121,20 @@ static void leave_out_results(Wafer__Job *view)
         free(TAKE(view->result->state_digest));
 }
 
+static char *approval_body(struct sending *sending)
+{
+    Wafer__ApprovalNotification notification = WAFER__APPROVAL_NOTIFICATION__INIT;
+    Wafer__Time at = WAFER__TIME__INIT;
+
+    at.us = sending->delivery->at_us;
+    notification.schema = (char *)"wafer.approval.notification/v1";
+    notification.id = sending->id;
+    notification.at = &at;
+    notification.event = sending->delivery->event;
+    notification.approval = sending->delivery->approval;
+    return bind_json_text(&notification.base, false);
+}
+
 static int on_body(void *userdata, struct notify_post *post, char **ret, struct diag *diag)
 {
     struct sending *sending = CONTAINER_OF(post, struct sending, post);
@@ -127,6 +142,10 @@ static int on_body(void *userdata, struct notify_post *post, char **ret, struct 
     Wafer__Time at = WAFER__TIME__INIT;
     int r = check_target(userdata, sending, diag);
 
+    if (r >= 0 && sending->delivery->has_approval) {
+        *ret = approval_body(sending);
+        return 0;
+    }
     if (r >= 0)
         r = recall_job(userdata, sending, diag);
     if (r < 0)

@@ -120,8 +120,9 @@ static const struct {
       "shard\n" },
     { { "run_class=pilot" }, NULL },
     { { "run_class=production" },
-      "run_class: production is not supported in this version; use experiment, benchmark or "
-      "pilot\n" },
+      "run_class: production requires owner\nrun_class: production requires quality.target\n"
+      "run_class: production requires stop\nrun_class: production requires fallback\n"
+      "run_class: production requires data.inputs\n" },
 
     /* quality, stop */
     { { "quality={metric: eval_loss, target: 2.3, direction: below, every: {steps: 10}}" }, NULL },

@@ -7,6 +7,8 @@
 #include "core/cluster/health.h"
 #include "core/explain/rations.h"
 #include "core/explain/reasons.h"
+#include "core/governance/approvals.h"
+#include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/placement/claims.h"
 #include "core/placement/reserved.h"
@@ -302,7 +304,8 @@ static int64_t let_go_us(const struct core *core, const struct job *job)
     const struct job_terms *terms = &job->spec->terms;
     const struct pool *pool = job_pool(core, job);
 
-    if (pool->stopped || !pool_takes(pool, terms->level) || reserved_is_missing(core, job))
+    if (pool->stopped || !pool_accepts_job(pool, job) || job_lacks_approval(core, job) ||
+        reserved_is_missing(core, job))
         return INT64_MAX;
     int64_t us = no_earlier_us(others_settled_us(core, job), terms->begin_us);
     return no_earlier_us(us, job_not_before_us(core, job));

@@ -4,6 +4,8 @@
 
 #include "base/memory.h"
 #include "base/timestamp.h"
+#include "core/governance/approvals.h"
+#include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
@@ -291,13 +293,22 @@ static char *budget_line(const struct pending *pending, const Wafer__Explanation
 
 static bool is_class_denied(const struct pending *pending)
 {
-    return !pool_takes(pending->pool, pending->job->spec->terms.level);
+    return !pool_accepts_job(pending->pool, pending->job);
 }
 
 static char *class_detail(const struct pending *pending, uint64_t *ret_blocker)
 {
-    return text_format("pool %s no longer accepts data of class %s", pending->pool->name,
-                       level_name(pending->job->spec->terms.level));
+    return job_placement_refusal(pending->core, pending->job, pending->pool);
+}
+
+static bool lacks_approval(const struct pending *pending)
+{
+    return job_lacks_approval(pending->core, pending->job);
+}
+
+static char *approval_detail(const struct pending *pending, uint64_t *ret_blocker)
+{
+    return job_approval_text(pending->core, pending->job);
 }
 
 static bool has_claim(const struct pending *pending)
@@ -453,6 +464,11 @@ static const struct reason reasons[] = {
       .is_shared = true,
       .detail = class_detail,
       .no_estimate = never },
+    { .code = REASON(ApprovalNeeded),
+      .is_obstacle = lacks_approval,
+      .wait_list = WAIT_DORMANT,
+      .detail = approval_detail,
+      .no_estimate = "after it is approved" },
     { .code = REASON(LaunchFailed),
       .is_obstacle = awaits_relaunch,
       .detail = retry_detail,
@@ -539,7 +555,6 @@ static const struct reason reasons[] = {
     { .code = REASON(RetryLimit), .no_estimate = until_released },
     { .code = REASON(Diverged), .no_estimate = until_released },
     { .code = REASON(FallbackAsk), .no_estimate = until_released },
-    { .code = REASON(ApprovalNeeded), .no_estimate = until_released },
 };
 
 const struct reason *reason_row(Wafer__Job__Reason code)

@@ -7,6 +7,8 @@
 #include "base/memory.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
+#include "core/governance/approvals.h"
+#include "core/governance/lineage.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/fallback.h"
@@ -362,7 +364,8 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
         SET(view, array_first, job->spec->terms.array_first);
     }
     SET(view, attempt, state->attempt);
-    SET(view, class_, job->spec->terms.level);
+    lineage_view(core, job_lineage(job), view);
+    approvals_view(core, job, view);
     SET(view, priority, job->spec->terms.priority);
     view->exit = NEW(Wafer__Job__Exit);
     wafer__job__exit__init(view->exit);

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
+#include "core/governance/lineage.h"
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
 #include "core/job/fallback.h"
@@ -173,6 +174,8 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         SET(&start, array_index, job->state.array_index);
     if (job->spec->message->program)
         SET(&start, uid, job->state.uid);
+    owned(free) char **groups = job_data_groups(core, job, &start.n_data_groups);
+    start.data_groups = groups;
     Wafer__CadenceTerms cadence = cadence_terms(core, job);
     start.cadence = &cadence;
     owned(free) Wafer__BatchWindow **skip = divergence_windows(&job->state, &start.n_skip);

@@ -175,21 +175,15 @@ static void record_delivery(struct core *core, Wafer__RecordKind kind, Wafer__De
     Wafer__Record record = WAFER__RECORD__INIT;
 
     record.kind = kind;
-    SET(&record, job, state->job);
+    if (state->job)
+        SET(&record, job, state->job);
     record.delivery = state->number ? state : NULL;
     record.text = (char *)text;
     core_record(core, &record);
 }
 
-static void queue(struct core *core, const struct job *job, int event, int64_t at_us,
-                  const char *target)
+static void queue(struct core *core, Wafer__DeliveryState state, const char *target)
 {
-    Wafer__DeliveryState state = WAFER__DELIVERY_STATE__INIT;
-
-    state.job = job->state.id;
-    state.uid = job->state.uid;
-    state.event = (Wafer__NotifySpec__Event)event;
-    state.at_us = at_us;
     if (is_url(target))
         state.url = (char *)target;
     else
@@ -211,13 +205,19 @@ static void queue(struct core *core, const struct job *job, int event, int64_t a
 
 static void owe(struct core *core, const struct job *job, int event, int64_t at_us)
 {
+    Wafer__DeliveryState state = WAFER__DELIVERY_STATE__INIT;
+
+    state.job = job->state.id;
+    state.uid = job->state.uid;
+    state.event = (Wafer__NotifySpec__Event)event;
+    state.at_us = at_us;
     for (size_t i = 0; i < core->config.webhook_count; i++)
         if (core->config.webhooks[i].on >> event & 1)
-            queue(core, job, event, at_us, core->config.webhooks[i].name);
+            queue(core, state, core->config.webhooks[i].name);
     const Wafer__JobSpec *spec = job->spec->message;
     for (size_t i = 0; i < spec->n_notify; i++)
         if (is_on(spec->notify[i], event) && !is_told(core, spec, i, event))
-            queue(core, job, event, at_us, target_of(spec, spec->notify[i]));
+            queue(core, state, target_of(spec, spec->notify[i]));
 }
 
 void deliveries_owe(struct core *core, const Wafer__Record *draft)
@@ -238,6 +238,19 @@ void deliveries_owe(struct core *core, const Wafer__Record *draft)
 void deliveries_owe_event(struct core *core, const struct job *job, Wafer__NotifySpec__Event event)
 {
     owe(core, job, (int)event, core->now_us);
+}
+
+void deliveries_owe_approval(struct core *core, uint64_t approval, uid_t uid)
+{
+    Wafer__DeliveryState state = WAFER__DELIVERY_STATE__INIT;
+
+    SET(&state, approval, approval);
+    state.uid = uid;
+    state.event = WAFER__NOTIFY_SPEC__EVENT__APPROVAL_NEEDED;
+    state.at_us = core->now_us;
+    for (size_t i = 0; i < core->config.webhook_count; i++)
+        if (core->config.webhooks[i].on >> state.event & 1)
+            queue(core, state, core->config.webhooks[i].name);
 }
 
 /* ---- tries ---- */

@@ -13,6 +13,8 @@
 void deliveries_owe(struct core *core, const Wafer__Record *draft);
 /* The same for what no record says of a job; `event` is of now. */
 void deliveries_owe_event(struct core *core, const struct job *job, Wafer__NotifySpec__Event event);
+/* Notify the site webhooks of an approval request that has no job. */
+void deliveries_owe_approval(struct core *core, uint64_t approval, uid_t uid);
 void deliveries_send(struct core *core);    /* the end of the step */
 void deliveries_recover(struct core *core); /* all that are there */
 void deliveries_due(struct core *core);     /* by the clock: the next tries */

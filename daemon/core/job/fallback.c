@@ -1,6 +1,7 @@
 #include "core/job/fallback.h"
 
 #include "base/memory.h"
+#include "core/governance/compliance.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
@@ -22,7 +23,7 @@ const struct pool *fallback_open(const struct core *core, const struct job *job)
     const struct job_terms *terms = &job->spec->terms;
     int64_t limit_us = terms->limit_us ? terms->limit_us : INT64_MAX;
 
-    if (!pool || pool == job_pool(core, job) || !pool_takes(pool, terms->level) ||
+    if (!pool || pool == job_pool(core, job) || !pool_accepts_job(pool, job) ||
         job_systems_wanted(job) > pool->quota.limits.systems ||
         limit_us > pool->quota.limits.limit_max_us)
         return NULL;

@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -53,7 +54,7 @@ static int64_t expected_us(const struct core *core, const struct job *job,
 static bool may_start_again(const struct core *core, const struct job *job)
 {
     return !core->journal_full && job_pool(core, job) &&
-           pool_takes(job_pool(core, job), job->spec->terms.level) && quotas_let_back(job);
+           pool_accepts_job(job_pool(core, job), job) && quotas_let_back(job);
 }
 
 void straggler_leave(struct core *core, struct job *job)

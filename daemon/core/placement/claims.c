@@ -7,6 +7,8 @@
 #include "base/memory.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
+#include "core/governance/approvals.h"
+#include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/placement/promises.h"
 #include "core/placement/reserved.h"
@@ -176,7 +178,7 @@ void claims_start(struct core *core, struct pool *pool)
         if (job_pool(core, job) != pool)
             continue;
         bool is_put_off = schedule_is_put_off(core, job);
-        if (pool->stopped || !pool_takes(pool, job->spec->terms.level) ||
+        if (pool->stopped || !pool_accepts_job(pool, job) || job_lacks_approval(core, job) ||
             reserved_is_missing(core, job) || (is_complete(claim) && !is_open(claim)) ||
             (is_put_off && !schedule_keeps_place(core, job))) {
             claim_release(core, job);

@@ -520,6 +520,12 @@ static void review_all(struct core *core, struct pool *pool)
     quotas_reopen(core); /* windows may bar those no longer that are parked there */
 }
 
+/* Jobs with one spec can have different labels, unless they were submitted together. */
+static bool has_same_data(const struct job *a, const struct job *b)
+{
+    return (!a->state.data && !b->state.data) || (a->array && a->array == b->array);
+}
+
 static bool is_as_submitted(const struct job *job)
 {
     return !job->state.epoch && !job->state.has_systems_count && !job->state.queue;
@@ -534,7 +540,7 @@ static void unpark(struct core *core, struct pool *pool)
     list_foreach_safe (&pool->parked, link) {
         struct job *job = parked_job(link);
         if (kept && kept->spec == job->spec && kept->state.uid == job->state.uid &&
-            is_as_submitted(job))
+            is_as_submitted(job) && has_same_data(kept, job))
             continue;
         named_choose(core, job);
         const struct reason *obstacle = schedule_bar(core, job, pool);

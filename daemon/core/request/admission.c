@@ -11,12 +11,17 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
+#include "core/governance/approvals.h"
+#include "core/governance/compliance.h"
+#include "core/governance/datasets.h"
 #include "core/job/deliveries.h"
 #include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
+#include "core/request/request_data.h"
 #include "model/bind.h"
+#include "policy/data_rules.h"
 
 /* The inputs of a check. */
 enum {
@@ -28,6 +33,7 @@ enum {
     USES_TIMES = 1 << 5, /* the earliest start and the deadline */
     USES_RESERVATION = 1 << 6,
     USES_SPEC = 1 << 7, /* the job file as a whole */
+    USES_START = 1 << 8, /* the request starts the job, or starts it again */
 };
 
 /* An admission with its names and defaults resolved. */
@@ -39,6 +45,8 @@ struct candidate {
     struct quota_party party;    /* its pool is NULL if the site has no such pool */
     const struct pool *fallback; /* NULL if none is named, or the site has no such pool */
     uint32_t systems, systems_min;
+    struct lineage lineage;
+    struct data_label label;
     unsigned changed; /* USES_ bits; all of them for a new job */
 };
 
@@ -84,10 +92,106 @@ static bool check_speed(struct request *request, const struct candidate *job)
                     speed));
 }
 
+/* As accept_unless(), for a rule about the job's data. */
+static bool allow_unless(struct request *request, const struct candidate *job, const char *field,
+                         char *why)
+{
+    if (!why)
+        return true;
+    refuse(request, job->id, "E_CLASS", EX_DATAERR, field, why);
+    return false;
+}
+
+static bool check_inputs(struct request *request, const struct candidate *job)
+{
+    const struct core *core = request->core;
+    const Wafer__Labels *file = core->governance.labels;
+    bool is_required = (file && file->require_datasets) ||
+                       job->spec->run_class == WAFER__JOB_SPEC__RUN_CLASS__production;
+    const char *name, *erased = lineage_erased(core, job->lineage);
+    char *why = NULL;
+    size_t n = 0;
+
+    while ((name = lineage_source(job->lineage, n)) && dataset_find(core, name))
+        n++;
+    if (lineage_source(job->lineage, LIMIT_SOURCES))
+        why = text_format("a job may derive from at most %d datasets", LIMIT_SOURCES);
+    else if (erased)
+        why = text_format("dataset %s has been erased", erased);
+    else if (is_required && name)
+        why = text_format("dataset '%s' is not registered" HINT "run 'wafer data ls'", name);
+    else if (is_required && !n && job->spec->run_class != WAFER__JOB_SPEC__RUN_CLASS__benchmark)
+        why = text_copy("this site requires a registered dataset" HINT
+                        "name one with --data, or set run_class: benchmark for synthetic data");
+    else if (name && map_count(&core->governance.datasets))
+        request_warn(request, text_format("dataset '%.128s' is not registered", name));
+    return allow_unless(request, job, "data.inputs", why);
+}
+
+static bool check_clearance(struct request *request, const struct candidate *job)
+{
+    if (!job->lineage.data || job->label.level <= job->lineage.data->clearance)
+        return true;
+    refuse(request, 0, "E_DENIED", EXIT_DENIED, "data.inputs",
+           text_format("the job's datasets or checkpoint make it %s, which is above your clearance",
+                       level_name(job->label.level)));
+    return false;
+}
+
+static char *zone_refusal(const struct core *core, const struct candidate *job,
+                          const struct pool *pool)
+{
+    int zone = zone_of_pool(core->governance.labels, pool->name);
+
+    if (zone_accepts(core->governance.labels, zone, job->label))
+        return NULL;
+    owned(free) char *why = lineage_zone_refusal(core, job->lineage, zone);
+    return text_format("cannot use pool %s: %s", pool->name, why);
+}
+
+static bool check_zone(struct request *request, const struct candidate *job)
+{
+    const struct job *previous = job->asked->previous;
+    const struct pool *pool = job->party.pool;
+    char *why = pool ? zone_refusal(request->core, job, pool) : NULL;
+
+    if (!why && pool && previous && lineage_is_registered(request->core, job->lineage))
+        why = job_placement_refusal(request->core, previous, pool);
+    return allow_unless(request, job, "queue", why);
+}
+
+/* A resumed job cannot drop its fallback. It may run, and will not move to that pool. */
+static bool check_fallback_zone(struct request *request, const struct candidate *job)
+{
+    char *why = job->fallback ? zone_refusal(request->core, job, job->fallback) : NULL;
+
+    if (!job->asked->ended_job)
+        return allow_unless(request, job, "fallback.pool", why);
+    request_warn(request, why);
+    return true;
+}
+
+static bool check_approval(struct request *request, const struct candidate *job)
+{
+    const struct job *previous = job->asked->previous;
+
+    if (!approvers_needed(request->core->governance.approval_rules, job->label))
+        return true;
+    if (previous && job_has_systems(previous))
+        return allow_unless(request, job, NULL,
+                            text_copy("a change would void the approval of this running job" HINT
+                                      "requeue and hold it first; it then needs a new approval"));
+    if (previous && !request->warning)
+        request_warn(request, text_copy("the changed job needs a new approval"));
+    /* Changing a whole job or array replaces its approval. */
+    return (previous && (!previous->array || job->asked->whole_array)) ||
+           approvals_have_room(request, job->id, job->party.uid);
+}
+
 static bool check_class(struct request *request, const struct candidate *job)
 {
     const struct pool *pool = job->party.pool;
-    Wafer__Label__Level level = job->terms->level;
+    Wafer__Label__Level level = job->label.level;
 
     if (pool_takes(pool, level))
         return true;
@@ -138,8 +242,8 @@ static bool check_fallback_pool(struct request *request, const struct candidate 
         why = text_format("unknown pool '%s'", job->spec->fallback->pool);
     else if (strcmp(pool->name, job->terms->queue) == 0)
         why = text_format("%s is the job's own pool", pool->name);
-    else if (!pool_takes(pool, job->terms->level))
-        why = text_format("%s data is not allowed in pool %s", level_name(job->terms->level),
+    else if (!pool_takes(pool, job->label.level))
+        why = text_format("%s data is not allowed in pool %s", level_name(job->label.level),
                           pool->name);
     return accept_unless(request, job, "fallback.pool", why);
 }
@@ -316,10 +420,15 @@ static const struct {
 } checks[] = {
     { check_pool, USES_POOL },
     { check_speed, USES_FIXED },
+    { check_inputs, USES_FIXED },
+    { check_clearance, USES_FIXED },
     { check_class, USES_POOL },
+    { check_zone, USES_POOL | USES_START },
     { check_reservation, USES_POOL | USES_RESERVATION },
     { check_currency, USES_POOL },
     { check_fallback_pool, USES_FIXED },
+    { check_fallback_zone, USES_FIXED },
+    { check_approval, USES_SPEC },
     { check_fallback_size, USES_SYSTEMS_MIN },
     { check_fallback_quota, USES_SYSTEMS | USES_LIMIT },
     { check_webhooks, USES_FIXED },
@@ -362,6 +471,8 @@ static unsigned changed_inputs(const struct core *core, const struct job *previo
         changed |= USES_RESERVATION;
     if (job->spec != previous->spec->message)
         changed |= USES_SPEC;
+    if (job->asked->job_count)
+        changed |= USES_START;
     return changed;
 }
 
@@ -383,6 +494,8 @@ bool admit(struct request *request, const struct admission *admission)
         .systems = admission->systems ? admission->systems : admission->terms->systems_count,
     };
 
+    job.lineage = (struct lineage){ previous ? previous->state.data : admission->data, spec };
+    job.label = lineage_label(core, job.lineage);
     job.systems_min = systems_min(spec, job.systems);
     job.changed = previous ? changed_inputs(core, previous, &job) : ~0U;
     for (size_t i = 0; i < ELEMENTS(checks); i++)

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/request/request.h"
+#include "core/request/request_data.h"
 #include "model/limits.h"
 #include "model/request.h"
 
@@ -153,7 +154,7 @@ bool permits(struct request *request, const struct job *job)
 
 bool may(const struct request *request, Wafer__Role__Action action, const struct job *job)
 {
-    const struct object object = job_object(job);
+    const struct object object = job_object(request->core, job);
     return rights_permit(request->rights, action, &object);
 }
 
@@ -161,7 +162,7 @@ bool may_ended(const struct request *request, Wafer__Role__Action action, const 
 {
     const struct object object = { .owner = facts->state->uid,
                                    .project = facts->view->project,
-                                   .level = facts->view->class_ };
+                                   .level = ended_data_label(request->core, facts).level };
 
     return rights_permit(request->rights, action, &object);
 }
@@ -418,6 +419,20 @@ static struct verb verb_of(Wafer__Request__BodyCase body)
         return (struct verb){ on_reload, ABOUT_NOTHING, MAY(operate), false };
     case WAFER__REQUEST__BODY_ACCOUNTS:
         return (struct verb){ on_accounts, ABOUT_NOTHING, MAY(show), false };
+    case WAFER__REQUEST__BODY_DATASET_LIST:
+        return (struct verb){ on_dataset_list, ABOUT_POOL, MAY(systems), false };
+    case WAFER__REQUEST__BODY_DATASET_REGISTER:
+        return (struct verb){ on_dataset_register, ABOUT_POOL, MAY(classify), true };
+    case WAFER__REQUEST__BODY_DATASET_CLASSIFY:
+        return (struct verb){ on_dataset_classify, ABOUT_POOL, MAY(classify), true };
+    case WAFER__REQUEST__BODY_APPROVAL_LIST:
+        return (struct verb){ on_approval_list, ABOUT_EACH, MAY(show), false };
+    case WAFER__REQUEST__BODY_APPROVAL_DECIDE:
+        return (struct verb){ on_approval_decide, ABOUT_EACH, MAY(approve), true };
+    case WAFER__REQUEST__BODY_POLICY_SHOW:
+        return (struct verb){ on_policy_show, ABOUT_POOL, MAY(audit), false };
+    case WAFER__REQUEST__BODY_POLICY_EXPLAIN:
+        return (struct verb){ on_policy_explain, ABOUT_POOL, MAY(systems), false };
     case WAFER__REQUEST__BODY__NOT_SET:
     case _WAFER__REQUEST__BODY__CASE_IS_INT_SIZE: break;
     }

@@ -77,6 +77,7 @@ bool priority_is_allowed(struct request *request, uint64_t job, const struct job
 struct planned {
     ProtobufCBinaryData packed; /* with a limit, where the site gives it one; .data is owned */
     uint64_t resumed_from;      /* 0: nothing */
+    Wafer__JobData *data;       /* owned; may be NULL */
     Wafer__DependencyState **after;
     size_t after_count; /* dependencies_free() */
 };
@@ -89,6 +90,7 @@ struct admission {
     const struct job *previous; /* the active job that changes; NULL for a new job */
     uint64_t ended_job;         /* the ended job that a new job resumes, or 0 */
     const Wafer__JobSpec *spec; /* valid by the schema */
+    const Wafer__JobData *data; /* of a new job: submission_data() */
     const struct job_terms *terms;
     const char *queue;  /* target pool; NULL keeps the pool of `previous` */
     uint32_t systems;   /* overrides the count in the spec, unless 0 */

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/size.h"
 #include "core/cluster/health.h"
+#include "core/governance/compliance.h"
 #include "core/job/fallback.h"
 #include "core/placement/named.h"
 #include "core/placement/reserved.h"
@@ -213,7 +214,7 @@ static void advise_pool(struct advising *advising)
     for (size_t i = 0; i < core->pool_count; i++) {
         const struct pool *pool = &core->pools[i];
         uint32_t widest = schedule_widest(core, pool).free;
-        if (pool == own || !pool_takes(pool, advising->job->spec->terms.level) || pool->stopped ||
+        if (pool == own || !pool_accepts_job(pool, advising->job) || pool->stopped ||
             pool->queued || widest < wanted ||
             !schedule_has_place(core, pool, advising->job, wanted, GROUPS_FREE))
             continue;

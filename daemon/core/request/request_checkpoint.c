@@ -8,6 +8,7 @@
 #include "core/job/checkpoints.h"
 #include "core/job/retention.h"
 #include "core/request/request.h"
+#include "core/request/request_data.h"
 
 /* ---- checkpoints ---- */
 
@@ -162,7 +163,7 @@ void on_checkpoint_read(struct request *request)
     owned(chosen_done) struct chosen chosen = { .job = NULL };
 
     if (!choose_one(request, request->message->checkpoint_read->target, &chosen) ||
-        !was_complete(request, chosen.states[0]))
+        !export_is_allowed(request, chosen.job) || !was_complete(request, chosen.states[0]))
         return;
     /* Of an export the manifest is read first, and once. With a full journal reading goes on. */
     if (!request->message->checkpoint_read->has_shard && !request->core->journal_full)

@@ -6,6 +6,7 @@
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
+#include "core/governance/compliance.h"
 #include "core/placement/named.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
@@ -173,7 +174,7 @@ static void fit_waiting(struct fitting *fitting)
 
     if (!pool || system->pool != pool) {
         add(fitting, text_format("the job is in pool %s", pool ? pool->name : "-"));
-        if (system->pool && !pool_takes(system->pool, fitting->job->spec->terms.level))
+        if (system->pool && !pool_accepts_job(system->pool, fitting->job))
             add(fitting,
                 text_format("pool %s does not accept the job's data class", system->pool->name));
         return;

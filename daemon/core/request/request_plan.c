@@ -8,6 +8,7 @@
 #include "core/job/dependencies.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
+#include "core/request/request_data.h"
 #include "core/request/submission.h"
 #include "core/usage/accounts.h"
 
@@ -103,6 +104,7 @@ static Wafer__Plan *plan_new(struct request *request, struct job *job)
     add_quotas(core, job, plan);
     plan->cost_at_most = cost_at_most(&job->spec->terms, job_systems_wanted(job), pool);
     plan->space = space_new(&job->spec->terms, pool);
+    plan->data = data_plan_new(core, job, pool);
     plan->spec = MESSAGE_COPY(job->spec->message);
     return plan;
 }
@@ -213,6 +215,7 @@ void answer_plan_of_running(struct request *request, const struct job *job,
     plan->explanation = explanation_new(request, job, NULL);
     plan->cost_at_most = cost_at_most(terms, systems, pool);
     plan->space = space_new(terms, pool);
+    plan->data = data_plan_new(request->core, job, pool);
     plan->spec = MESSAGE_COPY(job->spec->message);
     /* The job as it is, but where it would go on. */
     Wafer__Job *view = plan->explanation->job;
@@ -240,9 +243,11 @@ void on_plan(struct request *request)
     state.submitted_us = request->core->now_us;
     state.after = planned.after;
     state.n_after = planned.after_count;
+    state.data = planned.data;
     if (planned.resumed_from)
         SET(&state, resumed_from, planned.resumed_from);
     answer_plan(request, planned.packed, &state, NULL);
     free(planned.packed.data);
+    wafer__job_data__free_unpacked(planned.data, NULL);
     dependencies_free(planned.after, planned.after_count);
 }

@@ -221,7 +221,12 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     owned(free) char *late = deadline_drop(request->core, spec, &terms);
     if (lacks_limit || lowered || late)
         submission.packed = submission_pack(spec, &bytes);
+    const struct lineage parent = { ended->data, spec };
+    owned(job_data_free) Wafer__JobData *data =
+        ended->data || lineage_source(parent, 0) ? submission_data(request, spec, &parent) : NULL;
+    submission.data = data;
     const struct admission admission = { .ended_job = ended->id,
+                                         .data = data,
                                          .spec = spec,
                                          .terms = &terms,
                                          .queue = queue,

@@ -68,6 +68,20 @@ bool request_is_known(struct request *request, const char *text, uint64_t body_h
     return true;
 }
 
+Wafer__JobData *submission_data(const struct request *request, const Wafer__JobSpec *spec,
+                                const struct lineage *parent)
+{
+    Wafer__JobData *data = job_data_new(request->core, spec, parent);
+    struct object object = { request->uid, spec->project, WAFER__LABEL__LEVEL__restricted };
+
+    if (!data)
+        return NULL;
+    while (object.level && !rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object))
+        object.level--;
+    data->clearance = object.level;
+    return data;
+}
+
 Wafer__JobState submission_state(const struct request *request, const struct submission *submission)
 {
     Wafer__JobState state = WAFER__JOB_STATE__INIT;
@@ -90,6 +104,7 @@ Wafer__JobState submission_state(const struct request *request, const struct sub
     if (submission->systems_count)
         SET(&state, systems_count, submission->systems_count);
     state.divergence = submission->divergence;
+    state.data = submission->data;
     state.queue = (char *)submission->queue;
     state.after = submission->after;
     state.n_after = submission->after_count;
@@ -292,11 +307,42 @@ static bool is_compatible(struct request *request, const char *field, const Wafe
     return true;
 }
 
-/* "JOB@STEP": a verified checkpoint of a job that the caller may read, for one of `spec`, which is
- * of class `level`. NULL: answered. */
+/* Another project has other readers. */
+static bool project_covers(struct request *request, const Wafer__JobSpec *spec,
+                           struct lineage parent)
+{
+    const char *project = parent.spec->project;
+
+    if (!project || (spec->project && strcmp(spec->project, project) == 0) ||
+        !lineage_is_registered(request->core, parent) ||
+        lineage_label(request->core, parent).level < WAFER__LABEL__LEVEL__confidential)
+        return true;
+    refuse(request, 0, "E_CLASS", EX_DATAERR, "project",
+           text_format("the checkpoint derives from classified data and must stay in project %s",
+                       project));
+    return false;
+}
+
+/* A job without a declared class inherits the label of its checkpoint. One that declares less than
+ * the checkpoint's job did is refused, and so is one whose parent has no readable spec. */
+static bool may_derive(struct request *request, const Wafer__JobSpec *spec, struct lineage parent)
+{
+    bool declares = spec->data && spec->data->has_class_;
+
+    if (!parent.spec)
+        return categories_cover(request, spec, NULL);
+    if (declares && (!class_covers(request, spec->data->class_,
+                                   declared_label(parent.spec).level) ||
+                     !categories_cover(request, spec, parent.spec)))
+        return false;
+    return project_covers(request, spec, parent);
+}
+
+/* "JOB@STEP": a verified checkpoint of a job that the caller may read. Also gives the data of the
+ * new job, which the caller frees. NULL: refused. */
 static const Wafer__CheckpointState *named_checkpoint(struct request *request, const char *field,
                                                       const char *text, const Wafer__JobSpec *spec,
-                                                      Wafer__Label__Level level)
+                                                      Wafer__JobData **ret_data)
 {
     const struct facts *facts = request->input->request.facts;
     const Wafer__CheckpointState *found = NULL;
@@ -311,21 +357,20 @@ static const Wafer__CheckpointState *named_checkpoint(struct request *request, c
     bool known = job ? may(request, WAFER__ROLE__ACTION__read, job)
                      : facts && facts->state && facts->state->id == id &&
                            may_ended(request, WAFER__ROLE__ACTION__read, facts);
-    if (known && !class_covers(request, level, job ? job->spec->terms.level : facts->view->class_))
-        return NULL;
-    owned(spec_free) Wafer__JobSpec *ended =
-        known && !job ? wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data) : NULL;
-    if (known && !categories_cover(request, spec, job ? job->spec->message : ended))
-        return NULL;
-    if (known && !is_compatible(request, field, spec, job ? job->spec->message : ended))
-        return NULL;
-    if (known && job)
-        found = checkpoint_verified(job, step, epoch);
-    else if (known)
-        found = checkpoint_choose(facts->checkpoints, facts->checkpoint_count, step, epoch);
-    if (!known)
+    if (!known) {
         refuse_unknown_in(request, field, text);
-    else if (!found)
+        return NULL;
+    }
+    owned(spec_free) Wafer__JobSpec *ended =
+        job ? NULL : wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
+    const struct lineage parent =
+        job ? job_lineage(job) : (struct lineage){ facts->state->data, ended };
+    if (!may_derive(request, spec, parent) || !is_compatible(request, field, spec, parent.spec))
+        return NULL;
+    *ret_data = submission_data(request, spec, &parent);
+    found = job ? checkpoint_verified(job, step, epoch)
+                : checkpoint_choose(facts->checkpoints, facts->checkpoint_count, step, epoch);
+    if (!found)
         refuse(request, id, "E_CHECKPOINT", EX_DATAERR, field,
                text_format("job %llu has no verified checkpoint at step %llu",
                            (unsigned long long)id, (unsigned long long)step));
@@ -359,14 +404,14 @@ static bool find_origin(struct request *request, const Wafer__JobSpec *spec,
 
     if (terms->init_from) {
         submission->origin =
-            named_checkpoint(request, "resume.init_from", terms->init_from, spec, terms->level);
+            named_checkpoint(request, "resume.init_from", terms->init_from, spec, &submission->data);
         submission->weights_only = true;
         return submission->origin;
     }
     if (!terms->resume_from || !strchr(terms->resume_from, '@'))
         return true;
     submission->origin =
-        named_checkpoint(request, "resume.from", terms->resume_from, spec, terms->level);
+        named_checkpoint(request, "resume.from", terms->resume_from, spec, &submission->data);
     if (!submission->origin || nothing_to_do(request, terms, submission->origin))
         return false;
     submission->lineage = submission->origin->lineage;
@@ -393,20 +438,27 @@ static void complete(const struct request *request, const Wafer__JobSpec *spec,
         ret->spec.limit = &ret->limit;
 }
 
-/* Admit a new job, then resolve its checkpoint and dependencies. False: answered. */
+/* Resolve the checkpoint, label and dependencies of a new job, and admit it. The caller frees
+ * submission->data in any case. False: answered. */
 static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
                             struct submission *submission)
 {
     const struct job_terms *terms = submission->terms;
     bool is_array = terms->array_first <= terms->array_last;
+
+    if (!find_origin(request, spec, submission))
+        return false;
+    if (!submission->origin)
+        submission->data = submission_data(request, spec, NULL);
     const struct admission admission = {
         .spec = spec,
+        .data = submission->data,
         .terms = terms,
         .queue = spec->queue,
         .job_count = is_array ? terms->array_size : 1,
     };
 
-    return admit(request, &admission) && find_origin(request, spec, submission) &&
+    return admit(request, &admission) &&
            dependencies_read(request, spec, &submission->after, &submission->after_count);
 }
 
@@ -438,10 +490,11 @@ void on_submit(struct request *request)
     if (asked->key && request_is_known(request, asked->key, hash_of(asked->spec), &key))
         return;
     /* A retried submit has returned its job above, even if it would not be admitted now. */
-    if (!read_submission(request, &completed.spec, &submission))
-        return;
-    submission_make(request, &submission);
-    dependencies_free(submission.after, submission.after_count);
+    if (read_submission(request, &completed.spec, &submission)) {
+        submission_make(request, &submission);
+        dependencies_free(submission.after, submission.after_count);
+    }
+    wafer__job_data__free_unpacked(submission.data, NULL);
 }
 
 bool plan_read(struct request *request, const Wafer__JobSpec *spec, struct planned *ret)
@@ -457,10 +510,13 @@ bool plan_read(struct request *request, const Wafer__JobSpec *spec, struct plann
         return false;
     job_terms(&completed.spec, &terms);
     if (!submission_is_permitted(request, &completed.spec, &terms) ||
-        !read_submission(request, &completed.spec, &submission))
+        !read_submission(request, &completed.spec, &submission)) {
+        wafer__job_data__free_unpacked(submission.data, NULL);
         return false;
+    }
     *ret = (struct planned){ .packed = { packed.len, TAKE(bytes) },
                              .resumed_from = submission.resumed_from,
+                             .data = submission.data,
                              .after = submission.after,
                              .after_count = submission.after_count };
     return true;

@@ -7,6 +7,7 @@
 #ifndef WAFERD_CORE_SUBMISSION_H
 #define WAFERD_CORE_SUBMISSION_H
 
+#include "core/governance/lineage.h"
 #include "core/request/request.h"
 
 struct submission {
@@ -19,6 +20,7 @@ struct submission {
     Wafer__CheckpointState **older_origins; /* to fall back on */
     size_t older_origin_count;
     bool weights_only;
+    Wafer__JobData *data;
     Wafer__DivergenceState *divergence; /* of the run that goes on */
     uint32_t systems_count;             /* 0: as in the spec */
     const char *queue;                  /* NULL: as in the spec */
@@ -58,6 +60,10 @@ bool nothing_to_do(struct request *request, const struct job_terms *terms,
  * refusal was answered where it returns false. */
 bool dependencies_read(struct request *request, const Wafer__JobSpec *spec,
                        Wafer__DependencyState ***ret, size_t *ret_count);
+
+/* job_data_new(), with the clearance of the caller. The caller frees. */
+Wafer__JobData *submission_data(const struct request *request, const Wafer__JobSpec *spec,
+                                const struct lineage *parent);
 
 /* The state that the job begins with; borrows of the submission. */
 Wafer__JobState submission_state(const struct request *request,

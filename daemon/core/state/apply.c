@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/governance/approvals.h"
+#include "core/governance/datasets.h"
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
 #include "core/placement/reserved.h"
@@ -94,6 +96,12 @@ static int apply(struct core *core, const Wafer__Record *record, struct diag *di
         reserved_remove(core, record->reservation->number);
     else if (record->reservation)
         reserved_change(core, record->reservation);
+    if (record->dataset)
+        dataset_change(core, record->dataset);
+    if (record->approval)
+        approval_change(core, record->approval);
+    if (record->has_forgotten_approval)
+        approval_forget(core, record->forgotten_approval);
     if (record->clock)
         clock_change(core, record->clock);
     if (record->settings)

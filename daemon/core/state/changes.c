@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "core/cluster/health.h"
+#include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
@@ -73,6 +74,7 @@ static void job_attach(struct core *core, struct job *job)
     if (spares_are_for(job))
         spares_await(core, job);
     job_timer_set(core, job);
+    compliance_note_job(core, job);
     core->pass_wanted = true;
 }
 

@@ -161,8 +161,9 @@ void effect_agent(struct core *core, const struct host *host, Wafer__ToAgent *me
 
 /* What a worker needs to find a checkpoint, and to know it when it sees it. */
 static void add_checkpoint(struct core *core, enum effect_type type,
-                           const Wafer__CheckpointState *state, const Wafer__JobSpec *spec)
+                           const Wafer__CheckpointState *state, const struct job *job)
 {
+    const Wafer__JobSpec *spec = job ? job->spec->message : NULL;
     Wafer__Manifest manifest = WAFER__MANIFEST__INIT;
     Wafer__Label label = WAFER__LABEL__INIT;
     Wafer__ResumeState nothing = WAFER__RESUME_STATE__INIT;
@@ -185,7 +186,7 @@ static void add_checkpoint(struct core *core, enum effect_type type,
         label.n_categories = spec->data->n_categories;
         label.categories = spec->data->categories;
     }
-    manifest.label = &label;
+    manifest.label = job && job->state.data ? job->state.data->label : &label;
 
     struct effect *effect = effect_add(core, type);
     effect->job = state->job;
@@ -201,8 +202,7 @@ static void add_checkpoint(struct core *core, enum effect_type type,
 void effect_checkpoint(struct core *core, enum effect_type type,
                        const struct checkpoint *checkpoint)
 {
-    add_checkpoint(core, type, &checkpoint->state,
-                   checkpoint->job ? checkpoint->job->spec->message : NULL);
+    add_checkpoint(core, type, &checkpoint->state, checkpoint->job);
 }
 
 void effect_verify(struct core *core, const Wafer__CheckpointState *state)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/governance/lineage.h"
 #include "core/job/dependencies.h"
 #include "core/state/state.h"
 
@@ -74,6 +75,7 @@ void job_state_copy(Wafer__JobState *to, const Wafer__JobState *from)
     to->shortage = from->shortage ? MESSAGE_COPY(from->shortage) : NULL;
     to->last_save = from->last_save ? MESSAGE_COPY(from->last_save) : NULL;
     to->used = from->used ? MESSAGE_COPY(from->used) : NULL;
+    to->data = from->data ? MESSAGE_COPY(from->data) : NULL;
 }
 
 /* spec_digest belongs to the spec. */
@@ -101,6 +103,7 @@ void job_state_done(Wafer__JobState *state)
     wafer__shortage_state__free_unpacked(state->shortage, NULL);
     wafer__save_state__free_unpacked(state->last_save, NULL);
     wafer__used_state__free_unpacked(state->used, NULL);
+    wafer__job_data__free_unpacked(state->data, NULL);
 }
 
 const Wafer__UsedState *job_used(const Wafer__JobState *state)
@@ -494,11 +497,11 @@ void spec_release(struct core *core, struct spec *spec)
     free(spec);
 }
 
-struct object job_object(const struct job *job)
+struct object job_object(const struct core *core, const struct job *job)
 {
     return (struct object){ .owner = job->state.uid,
                             .project = job->spec->message ? job->spec->message->project : NULL,
-                            .level = job->spec->terms.level };
+                            .level = job_data_label(core, job).level };
 }
 
 bool core_object(const struct core *core, uint64_t id, struct object *ret)
@@ -506,6 +509,6 @@ bool core_object(const struct core *core, uint64_t id, struct object *ret)
     const struct job *job = core_job(core, id);
 
     if (job)
-        *ret = job_object(job);
+        *ret = job_object(core, job);
     return job != NULL;
 }

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/governance/approvals.h"
+#include "core/governance/datasets.h"
 #include "core/placement/reserved.h"
 #include "core/state/changes.h"
 #include "core/state/state.h"
@@ -82,6 +84,12 @@ int core_save(const struct core *core, core_emit_fn emit, void *userdata)
     size_t cursor = 0;
     for (struct system *system; (system = map_next(&core->systems, &cursor));)
         EMIT(system, &system->state);
+    cursor = 0;
+    for (const Wafer__DatasetState *dataset; (dataset = dataset_next(core, &cursor));)
+        EMIT(dataset, (Wafer__DatasetState *)dataset);
+    cursor = 0;
+    for (const Wafer__Approval *approval; (approval = approval_next(core, &cursor));)
+        EMIT(approval, (Wafer__Approval *)approval);
     cursor = 0;
     for (struct key *key; (key = map_next(&core->keys, &cursor));) {
         Wafer__KeyState state = key_state(key);
@@ -172,6 +180,10 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
                              item->system->name);
         system_change(core, item->system);
     }
+    if (item->dataset)
+        dataset_change(core, item->dataset);
+    if (item->approval)
+        approval_change(core, item->approval);
     if (item->key)
         key_add(core, item->key);
     if (item->has_spec)

@@ -22,6 +22,7 @@
 #include "base/timers.h"
 #include "core/cluster/groups.h"
 #include "core/core.h"
+#include "core/governance/governance.h"
 #include "core/placement/preemption.h"
 #include "core/usage/meters.h"
 #include "core/usage/quotas.h"
@@ -369,6 +370,7 @@ struct quota_level {
 struct core {
     struct core_config config;
     struct access *access;
+    struct governance governance;
     struct preempt_rules preempt;
     struct recovery_rules recovery;
     struct score_rules score;
@@ -480,7 +482,8 @@ int64_t key_expires_us(int64_t since_us); /* which was over then */
 
 /* The pool whose queue the job waits in; NULL when the site no longer has it. */
 struct pool *job_pool(const struct core *core, const struct job *job);
-struct object job_object(const struct job *job); /* the job as the access rules see it */
+/* The job as the access rules see it. */
+struct object job_object(const struct core *core, const struct job *job);
 const char *job_queue(const struct job *job);
 bool job_is_moved(const struct job *job); /* to another pool than its job file says */
 uint32_t job_systems_wanted(const struct job *job);

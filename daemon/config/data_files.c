@@ -1,0 +1,109 @@
+#include "config/data_files.h"
+
+#include <stdlib.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "config/roles.h"
+#include "model/job_name.h"
+#include "policy/data_rules.h"
+
+#define APPROVERS_MAX 16
+
+static void check_zone(struct findings *findings, const Wafer__Labels *file, int i)
+{
+    const Wafer__Zone *zone = file->zones[i];
+    owned(free) char *name = text_format("zones[%d].name", i);
+    owned(free) char *pools = text_format("zones[%d].pools", i);
+
+    if (!job_name_is_valid(zone->name))
+        findings_add(findings, name, "\"%.80s\" is not a valid name", zone->name);
+    else if (zone_named(file, zone->name) != i)
+        findings_add(findings, name, "zone %s is defined twice", zone->name);
+    for (size_t n = 0; n < zone->n_pools; n++) {
+        int first = zone_of_pool(file, zone->pools[n]);
+        if (first != i)
+            findings_add(findings, pools, "pool %.80s is already in zone %.80s", zone->pools[n],
+                         zone_at(file, first)->name);
+    }
+}
+
+static void check_labels(struct findings *findings, ProtobufCMessage *message)
+{
+    const Wafer__Labels *file = (const Wafer__Labels *)message;
+
+    if (file->n_zones > ZONES_MAX) {
+        findings_add(findings, "zones", "must have at most %d entries", ZONES_MAX);
+        return;
+    }
+    for (size_t i = 0; i < file->n_zones; i++)
+        check_zone(findings, file, (int)i);
+    if (file->n_zones && !file->export_zone)
+        findings_add(findings, "zones",
+                     "requires export_zone, the zone in which users run 'wafer ckpt export'");
+    else if (zone_of_exports(file) == ZONE_NONE)
+        findings_add(findings, "export_zone", "unknown zone \"%.80s\"", file->export_zone);
+}
+
+Wafer__Labels *labels_file_read(struct findings *findings)
+{
+    ProtobufCMessage *file;
+
+    findings_read_policy(findings, &wafer__labels__descriptor, check_labels, &file);
+    return (Wafer__Labels *)file;
+}
+
+void labels_file_check_pools(struct findings *findings, const Wafer__Labels *file,
+                             const struct core_pool *pools, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (zone_of_pool(file, pools[i].name) == ZONE_NONE)
+            findings_add(findings, "zones", "pool %s is in no zone", pools[i].name);
+}
+
+static void check_period(struct findings *findings, const char *field,
+                         const Wafer__Duration *period)
+{
+    if (period && (period->us < SECOND_US || period->us > 3650 * DAY_US))
+        findings_add(findings, field, "must be between 1s and 3650d");
+}
+
+static void resolve_person(struct findings *findings, Wafer__Person *person, size_t i)
+{
+    owned(free) char *field = text_format("same_person[%zu]", i);
+
+    if (person->n_uids + person->n_users < 2) {
+        findings_add(findings, field, "requires at least two users or uids");
+        return;
+    }
+    person->uids =
+        memory_resize(person->uids, person->n_uids + person->n_users, sizeof(*person->uids));
+    for (size_t n = 0; n < person->n_users; n++)
+        roles_find_user(findings, field, person->users[n], &person->uids[person->n_uids++]);
+}
+
+static void check_approvals(struct findings *findings, ProtobufCMessage *message)
+{
+    Wafer__Approvals *file = (Wafer__Approvals *)message;
+
+    for (size_t i = 0; i < file->n_rules; i++) {
+        const Wafer__ApprovalRule *rule = file->rules[i];
+        owned(free) char *field = text_format("rules[%zu]", i);
+        if (!rule->has_class_ && !rule->n_categories)
+            findings_add(findings, field, "requires class or categories");
+        if (rule->approvers < 1 || rule->approvers > APPROVERS_MAX)
+            findings_add(findings, field, "approvers must be between 1 and %d", APPROVERS_MAX);
+    }
+    check_period(findings, "decide_within", file->decide_within);
+    check_period(findings, "valid_for", file->valid_for);
+    for (size_t i = 0; i < file->n_same_person; i++)
+        resolve_person(findings, file->same_person[i], i);
+}
+
+Wafer__Approvals *approvals_file_read(struct findings *findings)
+{
+    ProtobufCMessage *file;
+
+    findings_read_policy(findings, &wafer__approvals__descriptor, check_approvals, &file);
+    return (Wafer__Approvals *)file;
+}

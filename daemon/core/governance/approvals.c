@@ -1,0 +1,312 @@
+#include "core/governance/approvals.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/later.h"
+#include "base/memory.h"
+#include "core/governance/lineage.h"
+#include "core/job/deliveries.h"
+#include "policy/data_rules.h"
+
+struct approval {
+    Wafer__Approval *state;
+    struct approval *older; /* of the same subject */
+};
+
+static const Wafer__Approval *state_of(const struct approval *approval)
+{
+    return approval ? approval->state : NULL;
+}
+
+const Wafer__Approval *approval_find(const struct core *core, uint64_t id)
+{
+    return id <= core->governance.last_approval ? state_of(map_get(&core->governance.approvals, id))
+                                                : NULL;
+}
+
+const Wafer__Approval *approval_next(const struct core *core, size_t *cursor)
+{
+    return state_of(map_next(&core->governance.approvals, cursor));
+}
+
+const Wafer__Approval *approval_before(const struct core *core, uint64_t subject,
+                                       const Wafer__Approval *later)
+{
+    if (!later)
+        return state_of(map_get(&core->governance.subjects, subject));
+    const struct approval *approval = map_get(&core->governance.approvals, later->id);
+    return state_of(approval->older);
+}
+
+size_t approvals_open_of(const struct core *core, uid_t uid)
+{
+    size_t count = 0, cursor = 0;
+
+    for (const Wafer__Approval *approval; (approval = approval_next(core, &cursor));)
+        count += approval->uid == uid && approval_is_open(approval);
+    return count;
+}
+
+const char *approval_state_name(Wafer__Approval__State state)
+{
+    return protobuf_c_enum_descriptor_get_value(&wafer__approval__state__descriptor, (int)state)
+        ->name;
+}
+
+/* ---- jobs ---- */
+
+/* The job file names the main and the fallback pool, so a move between them changes nothing. */
+static void job_digest(const struct core *core, const struct job *job,
+                       char ret[static DIGEST_HEX_SIZE])
+{
+    const Wafer__FallbackSpec *fallback = job->spec->message->fallback;
+    const struct data_label label = job_data_label(core, job);
+    const char *pool = job_queue(job);
+    struct digest digest;
+
+    if (fallback && strcmp(pool, fallback->pool) == 0)
+        pool = job->spec->terms.queue;
+    digest_hex(&job->spec->digest, ret);
+    owned(free) char *text =
+        text_format("%" PRIu64 " %u %s %d %u %u %s", approval_subject(&job->state), job->state.uid,
+                    ret, (int)label.level, label.categories, job_systems_wanted(job), pool);
+    digest_of(text, strlen(text), &digest);
+    digest_hex(&digest, ret);
+}
+
+uint32_t job_approvers_needed(const struct core *core, const struct job *job)
+{
+    const Wafer__Approvals *rules = core->governance.approval_rules;
+
+    return rules && rules->n_rules ? approvers_needed(rules, job_data_label(core, job)) : 0;
+}
+
+static bool covers(const struct core *core, const Wafer__Approval *approval, const struct job *job)
+{
+    char digest[DIGEST_HEX_SIZE];
+
+    if (!approval_is_open(approval))
+        return false;
+    uint32_t needed = job_approvers_needed(core, job); /* the policy may have changed */
+    if (approval->state == APPROVAL(APPROVED) ? approval->needed < needed
+                                              : approval->needed != needed)
+        return false;
+    job_digest(core, job, digest);
+    return strcmp(digest, approval->digest) == 0;
+}
+
+const Wafer__Approval *job_approval(const struct core *core, const struct job *job)
+{
+    const struct approval *approval =
+        map_get(&core->governance.subjects, approval_subject(&job->state));
+
+    while (approval && !covers(core, approval->state, job))
+        approval = approval->older;
+    return state_of(approval);
+}
+
+bool job_lacks_approval(const struct core *core, const struct job *job)
+{
+    if (!job_approvers_needed(core, job))
+        return false;
+    const Wafer__Approval *approval = job_approval(core, job);
+    return !approval || approval->state != APPROVAL(APPROVED);
+}
+
+char *job_approval_text(const struct core *core, const struct job *job)
+{
+    const Wafer__Approval *approval = job_approval(core, job);
+    uint32_t needed = job_approvers_needed(core, job);
+
+    if (approval)
+        return text_format("approval %" PRIu64 " has %zu of %u grants", approval->id,
+                           approval->n_decisions, needed);
+    owned(free) char *label = data_label_text(job_data_label(core, job));
+    return text_format("%s data needs %u approver%s", label, needed, needed == 1 ? "" : "s");
+}
+
+static bool covers_active(const struct core *core, const Wafer__Approval *approval,
+                          const struct job *job)
+{
+    return job && !job_state_is_terminal(job->state.state) && covers(core, approval, job);
+}
+
+struct job *approval_job(const struct core *core, const Wafer__Approval *approval,
+                         const struct job *previous)
+{
+    const struct array *array = map_get(&core->arrays, approval->job);
+
+    if (!array) {
+        struct job *job = approval->has_job && !previous ? core_job(core, approval->job) : NULL;
+        return covers_active(core, approval, job) ? job : NULL;
+    }
+    for (struct list *link = previous ? previous->array_link.next : array->elements.next;
+         link != &array->elements; link = link->next) {
+        struct job *job = CONTAINER_OF(link, struct job, array_link);
+        if (covers_active(core, approval, job))
+            return job;
+    }
+    return NULL;
+}
+
+void approvals_view(const struct core *core, const struct job *job, Wafer__Job *view)
+{
+    const Wafer__Approval *approval = job_approval(core, job);
+
+    if (!approval)
+        return;
+    view->approvals = NEW(char *);
+    view->approvals[view->n_approvals++] = text_format("%" PRIu64, approval->id);
+}
+
+/* ---- records ---- */
+
+/* A revoked approval stays, because it blocks exports. */
+static uint64_t oldest_closed(const struct core *core)
+{
+    uint64_t oldest = 0;
+    size_t cursor = 0;
+
+    for (const Wafer__Approval *approval; (approval = approval_next(core, &cursor));)
+        if (!approval_is_open(approval) && approval->state != APPROVAL(REVOKED) &&
+            (!oldest || approval->id < oldest))
+            oldest = approval->id;
+    return oldest;
+}
+
+static void record_approval(struct core *core, Wafer__Record *record, Wafer__Approval *next,
+                            const char *reason)
+{
+    owned(free) char *text = text_format(
+        "approval %" PRIu64 " is %s%s%s%s%s", next->id, approval_state_name(next->state),
+        next->change ? " for dataset " : "", next->change ? next->change->name : "",
+        reason ? ": " : "", reason ? reason : "");
+
+    if (next->has_job)
+        SET(record, job, next->job);
+    record->approval = next;
+    record->text = text;
+    core_record(core, record);
+}
+
+uint64_t approval_request(struct core *core, const Wafer__Approval *draft)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__Approval next = *draft;
+    Wafer__Time now = WAFER__TIME__INIT, expires = WAFER__TIME__INIT;
+
+    now.us = core->now_us;
+    expires.us = later_us(now.us, approval_decide_within_us(core->governance.approval_rules));
+    next.id = core->governance.last_approval + 1;
+    next.state = APPROVAL(PENDING);
+    next.requested_at = &now;
+    next.expires_at = &expires;
+    record.kind = WAFER__RECORD_KIND__APPROVAL_REQUESTED;
+    SET(&record, uid, next.uid);
+    if (map_count(&core->governance.approvals) >= LIMIT_APPROVALS_KEPT)
+        SET(&record, forgotten_approval, oldest_closed(core));
+    record_approval(core, &record, &next, next.change ? next.change->reason : NULL);
+    return next.id;
+}
+
+void approval_request_job(struct core *core, const struct job *job)
+{
+    Wafer__Approval draft = WAFER__APPROVAL__INIT;
+    char digest[DIGEST_HEX_SIZE];
+
+    job_digest(core, job, digest);
+    draft.uid = job->state.uid;
+    SET(&draft, job, approval_subject(&job->state));
+    draft.project = job->spec->message->project;
+    draft.pool = (char *)job_queue(job);
+    draft.label = data_label_message(job_data_label(core, job));
+    draft.digest = digest;
+    draft.needed = job_approvers_needed(core, job);
+    approval_request(core, &draft);
+    wafer__label__free_unpacked(draft.label, NULL);
+    deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__APPROVAL_NEEDED);
+}
+
+void approval_set(struct core *core, const Wafer__Approval *approval, Wafer__Approval__State state,
+                  Wafer__Approval__Decision *decision)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__Approval *next = MESSAGE_COPY(approval);
+
+    next->state = state;
+    record.kind = WAFER__RECORD_KIND__APPROVAL_CLOSED;
+    if (decision) {
+        next->decisions = memory_resize(next->decisions, next->n_decisions + 1,
+                                        sizeof(Wafer__Approval__Decision *));
+        next->decisions[next->n_decisions++] = MESSAGE_COPY(decision);
+        SET(&record, uid, decision->uid);
+        if (decision->kind == WAFER__APPROVAL__DECISION__KIND__grant)
+            record.kind = WAFER__RECORD_KIND__APPROVAL_GRANTED;
+    }
+    if (state == APPROVAL(APPROVED))
+        next->expires_at->us =
+            later_us(core->now_us, approval_valid_for_us(core->governance.approval_rules));
+    record_approval(core, &record, next, decision ? decision->reason : NULL);
+    wafer__approval__free_unpacked(next, NULL);
+}
+
+/* ---- state ---- */
+
+/* Add the approval to the chain of its subject, or remove it. A snapshot has no order. */
+static void set_linked(struct governance *governance, struct approval *approval, bool linked)
+{
+    uint64_t subject = approval->state->job;
+    struct approval *newest = map_get(&governance->subjects, subject), **place = &newest;
+
+    while (*place && (*place)->state->id > approval->state->id)
+        place = &(*place)->older;
+    if (linked)
+        approval->older = *place;
+    *place = linked ? approval : approval->older;
+    if (newest)
+        map_put(&governance->subjects, subject, newest);
+    else
+        map_remove(&governance->subjects, subject);
+}
+
+void approval_change(struct core *core, const Wafer__Approval *next)
+{
+    struct governance *governance = &core->governance;
+    struct approval *approval = NEW(struct approval);
+
+    approval_forget(core, next->id);
+    approval->state = MESSAGE_COPY(next);
+    hash_exchange(core, NULL, &next->base);
+    map_put(&governance->approvals, next->id, approval);
+    set_linked(governance, approval, true);
+    if (governance->last_approval < next->id)
+        governance->last_approval = next->id;
+    if (approval_is_open(next) && next->expires_at->us < governance->expiry_us)
+        governance->expiry_us = next->expires_at->us;
+}
+
+void approval_forget(struct core *core, uint64_t id)
+{
+    struct approval *approval = map_remove(&core->governance.approvals, id);
+
+    if (!approval)
+        return;
+    set_linked(&core->governance, approval, false);
+    hash_exchange(core, &approval->state->base, NULL);
+    wafer__approval__free_unpacked(approval->state, NULL);
+    free(approval);
+}
+
+void approvals_free(struct core *core)
+{
+    size_t cursor = 0;
+
+    for (struct approval *approval; (approval = map_next(&core->governance.approvals, &cursor));) {
+        wafer__approval__free_unpacked(approval->state, NULL);
+        free(approval);
+    }
+    map_done(&core->governance.approvals);
+    map_done(&core->governance.subjects);
+}

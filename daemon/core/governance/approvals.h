@@ -1,0 +1,65 @@
+/* approvals — requests to run a job or to lower a classification, and the decisions on them.
+ *
+ * An approval is open while it is PENDING or APPROVED; a closed one never reopens. It covers the
+ * jobs whose digest it carries: one job, or the unchanged tasks of one array. The digest includes
+ * the job id, so no second job can use the approval. */
+#ifndef WAFERD_CORE_APPROVALS_H
+#define WAFERD_CORE_APPROVALS_H
+
+#include "core/state/state.h"
+
+#define LIMIT_APPROVALS_KEPT    10000 /* beyond this, each request drops the oldest closed one */
+#define LIMIT_APPROVALS_PER_UID 1000  /* open at once */
+
+#define APPROVAL(state) WAFER__APPROVAL__STATE__##state
+
+static inline bool approval_is_open(const Wafer__Approval *approval)
+{
+    return approval->state == APPROVAL(PENDING) || approval->state == APPROVAL(APPROVED);
+}
+
+/* It got all its grants and was not revoked. */
+static inline bool approval_was_granted(const Wafer__Approval *approval)
+{
+    return approval->n_decisions >= approval->needed && approval->state != APPROVAL(DENIED) &&
+           approval->state != APPROVAL(REVOKED);
+}
+
+/* The id under which the approvals of a job are kept. */
+static inline uint64_t approval_subject(const Wafer__JobState *job)
+{
+    return job->has_array_id ? job->array_id : job->id;
+}
+
+/* The results are valid until the next record of that approval. */
+const Wafer__Approval *approval_find(const struct core *core, uint64_t id);
+const Wafer__Approval *approval_next(const struct core *core, size_t *cursor); /* in no order */
+/* The newest approval of a subject, or the one before `later`. */
+const Wafer__Approval *approval_before(const struct core *core, uint64_t subject,
+                                       const Wafer__Approval *later);
+size_t approvals_open_of(const struct core *core, uid_t uid);
+const char *approval_state_name(Wafer__Approval__State state);
+
+uint32_t job_approvers_needed(const struct core *core, const struct job *job);
+/* The open approval that covers the job, or NULL. */
+const Wafer__Approval *job_approval(const struct core *core, const struct job *job);
+bool job_lacks_approval(const struct core *core, const struct job *job);
+char *job_approval_text(const struct core *core, const struct job *job); /* what it lacks */
+/* The first active job that the approval covers, or the one after `previous`. */
+struct job *approval_job(const struct core *core, const Wafer__Approval *approval,
+                         const struct job *previous);
+void approvals_view(const struct core *core, const struct job *job, Wafer__Job *view);
+
+/* Record a new request, and return its id. The draft needs no id, state or times. */
+uint64_t approval_request(struct core *core, const Wafer__Approval *draft);
+void approval_request_job(struct core *core, const struct job *job);
+/* Record a new state. `decision` may be NULL. */
+void approval_set(struct core *core, const Wafer__Approval *approval, Wafer__Approval__State state,
+                  Wafer__Approval__Decision *decision);
+
+/* Apply a record or a snapshot item. */
+void approval_change(struct core *core, const Wafer__Approval *next);
+void approval_forget(struct core *core, uint64_t id);
+void approvals_free(struct core *core);
+
+#endif

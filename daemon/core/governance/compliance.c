@@ -1,0 +1,278 @@
+#include "core/governance/compliance.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "core/governance/approvals.h"
+#include "core/governance/datasets.h"
+#include "core/governance/lineage.h"
+#include "core/job/attempts.h"
+#include "core/placement/schedule.h"
+#include "policy/data_rules.h"
+
+/* ---- placement ---- */
+
+static bool has_data_rules(const struct core *core)
+{
+    const Wafer__Labels *labels = core->governance.labels;
+
+    return map_count(&core->governance.datasets) || (labels && labels->n_zones);
+}
+
+static char *data_refusal(const struct core *core, const struct job *job, const struct pool *pool,
+                          Wafer__Label__Level level)
+{
+    if (!has_data_rules(core))
+        return NULL;
+    const char *erased = lineage_erased(core, job_lineage(job));
+    if (erased)
+        return text_format("dataset %s has been erased", erased);
+    if (level > (job->state.data ? job->state.data->clearance : job->spec->terms.level))
+        return text_format("the data is now %s, above the owner's clearance at submission",
+                           level_name(level));
+    return lineage_zone_refusal(core, job_lineage(job),
+                                zone_of_pool(core->governance.labels, pool->name));
+}
+
+char *job_placement_refusal(const struct core *core, const struct job *job, const struct pool *pool)
+{
+    Wafer__Label__Level level = job_data_label(core, job).level;
+
+    if (!pool_takes(pool, level))
+        return text_format("pool %s does not accept %s data", pool->name, level_name(level));
+    return data_refusal(core, job, pool, level);
+}
+
+bool pool_accepts_job(const struct pool *pool, const struct job *job)
+{
+    Wafer__Label__Level level = job_data_label(pool->core, job).level;
+    owned(free) char *refusal = data_refusal(pool->core, job, pool, level);
+
+    return pool_takes(pool, level) && !refusal;
+}
+
+/* ---- noting changes ---- */
+
+static bool uses_approvals(const struct core *core)
+{
+    const Wafer__Approvals *rules = core->governance.approval_rules;
+
+    return core->governance.last_approval || (rules && rules->n_rules);
+}
+
+static void note(struct core *core, const struct job *job, bool requeue)
+{
+    struct governance *governance = &core->governance;
+
+    ARRAY_RESERVE(governance->noted, governance->noted_count, governance->noted_capacity);
+    governance->noted[governance->noted_count++] =
+        (struct noted_job){ job->state.id, approval_subject(&job->state), requeue };
+    core->pass_wanted |= requeue;
+}
+
+void compliance_note_job(struct core *core, const struct job *job)
+{
+    if (!uses_approvals(core))
+        return;
+    if (!core->records) /* a replay */
+        core->governance.review_all = true;
+    else if (job_approvers_needed(core, job) ||
+             approval_before(core, approval_subject(&job->state), NULL))
+        note(core, job, false);
+}
+
+void compliance_note_dataset(struct core *core, const char *name)
+{
+    size_t cursor = 0;
+
+    if (!core->records) {
+        core->governance.review_all = true;
+        return;
+    }
+    for (const struct job *job; (job = ids_next(&core->jobs, &cursor));)
+        if (lineage_has(job_lineage(job), name))
+            note(core, job, true);
+}
+
+void core_set_labels(struct core *core, const Wafer__Labels *file)
+{
+    wafer__labels__free_unpacked(core->governance.labels, NULL);
+    core->governance.labels = file ? MESSAGE_COPY(file) : NULL;
+    core->governance.review_all |= has_data_rules(core);
+    core->pass_wanted = true;
+}
+
+void core_set_approvals(struct core *core, const Wafer__Approvals *file)
+{
+    core->governance.review_all |= uses_approvals(core);
+    wafer__approvals__free_unpacked(core->governance.approval_rules, NULL);
+    core->governance.approval_rules = file ? MESSAGE_COPY(file) : NULL;
+    core->governance.review_all |= uses_approvals(core);
+    core->pass_wanted = true;
+}
+
+/* ---- acting on them ---- */
+
+static bool is_running(const struct job *job)
+{
+    return job_has_systems(job) && job->state.state != WAFER__JOB__STATE__STOPPING;
+}
+
+/* A job that is already stopping may have been given a longer grace period. */
+static void stop(struct core *core, struct job *job, const char *why)
+{
+    if (is_running(job) || job_stop(job)->deadline_us - core->now_us > job_grace_us(job))
+        attempt_stop(core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), why, NULL);
+}
+
+/* The owner can release the job, which requests a new approval. */
+static void hold(struct core *core, struct job *job, char *why)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    if (job->state.state == WAFER__JOB__STATE__HELD || job_stop(job)->held)
+        return;
+    if (job_has_systems(job))
+        stop(core, job, why);
+    Wafer__JobState next = job->state;
+    Wafer__StopState stopping = *job_stop(job);
+    if (job_has_systems(job)) {
+        SET(&stopping, held, true);
+        stopping.held_reason = why;
+        next.stop = &stopping;
+    } else {
+        next.state = WAFER__JOB__STATE__HELD;
+        next.detail = why;
+        UNSET(&next, cause);
+    }
+    SET(&next, version, next.version + 1);
+    record.kind = WAFER__RECORD_KIND__JOB_HELD;
+    SET(&record, job, next.id);
+    record.job_state = &next;
+    record.text = why;
+    core_record(core, &record);
+    effect_changed(core, job);
+}
+
+void compliance_decide(struct core *core, const Wafer__Approval *approval,
+                       Wafer__Approval__State state, Wafer__Approval__Decision *decision)
+{
+    Wafer__Approval *before = MESSAGE_COPY(approval);
+    owned(free) char *why = text_format("approval %" PRIu64 " is %s; release the job to ask again",
+                                        approval->id, approval_state_name(state));
+
+    approval_set(core, before, state, decision);
+    for (struct job *job = NULL; (job = approval_job(core, before, job));) {
+        if (state == APPROVAL(PENDING) || state == APPROVAL(APPROVED))
+            note(core, job, true);
+        else if (decision || job_approvers_needed(core, job))
+            hold(core, job, why);
+    }
+    wafer__approval__free_unpacked(before, NULL);
+}
+
+static int by_number(const void *a, const void *b)
+{
+    uint64_t one = *(const uint64_t *)a, other = *(const uint64_t *)b;
+
+    return (one > other) - (one < other);
+}
+
+static void expire(struct core *core)
+{
+    owned(free) uint64_t *due =
+        memory_new((map_count(&core->governance.approvals) + 1) * sizeof(*due));
+    size_t count = 0, cursor = 0;
+
+    core->governance.expiry_us = INT64_MAX;
+    for (const Wafer__Approval *approval; (approval = approval_next(core, &cursor));) {
+        if (!approval_is_open(approval))
+            continue;
+        if (approval->expires_at->us <= core->now_us)
+            due[count++] = approval->id;
+        else if (approval->expires_at->us < core->governance.expiry_us)
+            core->governance.expiry_us = approval->expires_at->us;
+    }
+    qsort(due, count, sizeof(*due), by_number);
+    for (size_t i = 0; i < count; i++)
+        compliance_decide(core, approval_find(core, due[i]), APPROVAL(EXPIRED), NULL);
+}
+
+static char *stop_reason(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+    char *why = NULL;
+
+    /* A change to a pool's classes does not stop jobs that use no registered dataset. */
+    if (pool && lineage_is_registered(core, job_lineage(job)))
+        why = job_placement_refusal(core, job, pool);
+    else if (pool)
+        why = data_refusal(core, job, pool, job_data_label(core, job).level);
+    return !why && job_lacks_approval(core, job) ? job_approval_text(core, job) : why;
+}
+
+static void review_job(struct core *core, struct job *job, bool requeue)
+{
+    const struct pool *pool = job_pool(core, job);
+
+    if (job_has_systems(job)) {
+        owned(free) char *why = stop_reason(core, job);
+        if (why)
+            stop(core, job, why);
+    } else if (job->state.state == WAFER__JOB__STATE__PENDING && pool) {
+        if (job_approvers_needed(core, job) && !job_approval(core, job))
+            approval_request_job(core, job);
+        if (requeue)
+            schedule_review(core, job);
+        effect_changed(core, job);
+    }
+}
+
+/* Close the approvals that cover no job any more, because the job has changed or ended. */
+static void close_unused(struct core *core, uint64_t subject, bool has_changed)
+{
+    for (const Wafer__Approval *approval = approval_before(core, subject, NULL), *older; approval;
+         approval = older) {
+        older = approval_before(core, subject, approval);
+        if (!approval_is_open(approval) || approval_job(core, approval, NULL))
+            continue;
+        Wafer__Approval__State ended =
+            approval->state == APPROVAL(APPROVED) ? APPROVAL(USED) : APPROVAL(WITHDRAWN);
+        approval_set(core, approval, has_changed ? APPROVAL(SUPERSEDED) : ended, NULL);
+    }
+}
+
+void compliance_settle(struct core *core)
+{
+    struct governance *governance = &core->governance;
+    uint64_t last_subject = 0;
+    size_t cursor = 0;
+
+    if (governance->expiry_us <= core->now_us)
+        expire(core);
+    for (const struct job *job; governance->review_all && (job = ids_next(&core->jobs, &cursor));)
+        note(core, job, true);
+    governance->review_all = false;
+    if (governance->noted_count > 1) /* records must not depend on the order of a hash table */
+        qsort(governance->noted, governance->noted_count, sizeof(*governance->noted), by_number);
+    for (size_t i = 0; i < governance->noted_count; i++) { /* the list may grow */
+        const struct noted_job noted = governance->noted[i];
+        struct job *job = core_job(core, noted.id);
+        if (noted.subject != last_subject)
+            close_unused(core, noted.subject, job && !job_state_is_terminal(job->state.state));
+        last_subject = noted.subject;
+        if (job)
+            review_job(core, job, noted.requeue);
+    }
+    governance->noted_count = 0;
+}
+
+void governance_free(struct core *core)
+{
+    datasets_free(core);
+    approvals_free(core);
+    wafer__labels__free_unpacked(core->governance.labels, NULL);
+    wafer__approvals__free_unpacked(core->governance.approval_rules, NULL);
+    free(core->governance.noted);
+}

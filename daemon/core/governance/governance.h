@@ -1,0 +1,36 @@
+/* governance — the part of the core's state that the files of this folder own. */
+#ifndef WAFERD_CORE_GOVERNANCE_H
+#define WAFERD_CORE_GOVERNANCE_H
+
+#include <stdbool.h>
+
+#include "base/map.h"
+#include "governance.pb-c.h"
+
+struct noted_job {
+    uint64_t id; /* first, because it is the sort key */
+    uint64_t subject;
+    bool requeue; /* its pending reason may have changed */
+};
+
+struct governance {
+    /* Policy files; NULL if the site has none. */
+    Wafer__Labels *labels;
+    Wafer__Approvals *approval_rules;
+
+    /* Durable. */
+    struct map datasets;  /* by the hash of the name */
+    struct map approvals; /* by id */
+
+    /* Derived. */
+    struct map subjects; /* id of a job or array, or 0 for datasets -> its newest approval */
+    uint64_t last_approval;
+    int64_t expiry_us; /* no approval expires earlier */
+
+    /* For the next compliance_settle(). */
+    struct noted_job *noted;
+    size_t noted_count, noted_capacity;
+    bool review_all;
+};
+
+#endif

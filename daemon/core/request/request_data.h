@@ -1,0 +1,41 @@
+/* request_data — handlers for datasets, approvals and policy questions, and their shared parts. */
+#ifndef WAFERD_CORE_REQUEST_DATA_H
+#define WAFERD_CORE_REQUEST_DATA_H
+
+#include "core/governance/lineage.h"
+#include "core/request/request.h"
+
+/* ---- request_data.c ---- */
+
+/* NULL: there is no such dataset, and the request has been refused. */
+const Wafer__DatasetState *dataset_target(struct request *request, const char *name);
+/* Record a valid change, made by `uid`. */
+void dataset_record(struct core *core, const Wafer__DatasetChange *change, uid_t uid);
+/* Why the change is not valid now, or NULL. The caller frees. */
+char *dataset_change_refusal(const struct core *core, const Wafer__DatasetChange *change);
+
+void on_dataset_list(struct request *request);
+void on_dataset_register(struct request *request);
+void on_dataset_classify(struct request *request);
+
+/* ---- request_approval.c ---- */
+
+void answer_approval(struct request *request, uint64_t id);
+/* Whether the user may have another open approval. False: refused. */
+bool approvals_have_room(struct request *request, uint64_t job, uid_t uid);
+
+void on_approval_list(struct request *request);
+void on_approval_decide(struct request *request);
+
+/* ---- request_policy.c ---- */
+
+/* Whether the checkpoints of a job may be exported. `job` NULL: the one of the request's facts.
+ * False: refused. */
+bool export_is_allowed(struct request *request, const struct job *job);
+Wafer__DataPlan *data_plan_new(const struct core *core, const struct job *job,
+                               const struct pool *pool);
+
+void on_policy_show(struct request *request);
+void on_policy_explain(struct request *request);
+
+#endif

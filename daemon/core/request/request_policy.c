@@ -1,0 +1,172 @@
+/* What the policy says about a job's data: exports, `wafer plan` and `wafer policy explain`. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sysexits.h>
+
+#include "base/memory.h"
+#include "core/governance/approvals.h"
+#include "core/governance/compliance.h"
+#include "core/governance/datasets.h"
+#include "core/request/request_data.h"
+#include "core/request/submission.h"
+#include "policy/data_rules.h"
+
+/* ---- exports ---- */
+
+/* A revocation blocks exports until a later request for the job is granted. */
+static char *export_refusal(const struct core *core, const Wafer__JobState *job,
+                            const Wafer__JobSpec *spec)
+{
+    const struct lineage lineage = { job->data, spec };
+    const char *erased = lineage_erased(core, lineage);
+    const Wafer__Approval *approval = NULL;
+
+    if (erased)
+        return text_format("dataset %s has been erased", erased);
+    while ((approval = approval_before(core, approval_subject(job), approval)) &&
+           !approval_was_granted(approval))
+        if (approval->state == APPROVAL(REVOKED))
+            return text_format("approval %" PRIu64 " was revoked", approval->id);
+    return lineage_zone_refusal(core, lineage, zone_of_exports(core->governance.labels));
+}
+
+bool export_is_allowed(struct request *request, const struct job *job)
+{
+    const struct facts *facts = request->input->request.facts;
+    const Wafer__JobState *state = job ? &job->state : facts->state;
+    owned(spec_free) Wafer__JobSpec *ended =
+        job || state->data ? NULL
+                           : wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
+    owned(free) char *why = export_refusal(request->core, state, job ? job->spec->message : ended);
+
+    if (why)
+        refuse(request, state->id, "E_CLASS", EX_DATAERR, NULL,
+               text_format("cannot export: %s", why));
+    return !why;
+}
+
+/* ---- plans ---- */
+
+/* `pool` NULL: the zone of exports. */
+static void add_placement(const struct core *core, const struct job *job, const struct pool *pool,
+                          Wafer__DataPlan__Placement__Use use, Wafer__DataPlan *plan)
+{
+    const Wafer__Labels *file = core->governance.labels;
+    const Wafer__Zone *zone =
+        zone_at(file, pool ? zone_of_pool(file, pool->name) : zone_of_exports(file));
+    owned(free) char *why = pool ? job_placement_refusal(core, job, pool)
+                                 : export_refusal(core, &job->state, job->spec->message);
+    Wafer__DataPlan__Placement placement = WAFER__DATA_PLAN__PLACEMENT__INIT;
+
+    placement.use = use;
+    placement.pool = pool ? pool->name : NULL;
+    placement.zone = zone->name;
+    placement.outside = zone->outside;
+    placement.allowed = !why;
+    plan->placements[plan->n_placements++] = MESSAGE_COPY(&placement);
+    plan->leaves_organisation |= placement.outside && placement.allowed;
+}
+
+Wafer__DataPlan *data_plan_new(const struct core *core, const struct job *job,
+                               const struct pool *pool)
+{
+    const Wafer__Labels *file = core->governance.labels;
+    const Wafer__FallbackSpec *fallback = job->spec->message->fallback;
+    const struct pool *other = fallback ? core_pool(core, fallback->pool) : NULL;
+    const struct data_label label = job_data_label(core, job);
+    const struct object object = job_object(core, job);
+    Wafer__DataPlan *plan = NEW(Wafer__DataPlan);
+
+    wafer__data_plan__init(plan);
+    plan->label = data_label_message(label);
+    plan->zones = memory_new(ZONES_MAX * sizeof(char *));
+    for (int zone = 0; zone < zone_count(file); zone++)
+        if (zone_accepts(file, zone, label))
+            plan->zones[plan->n_zones++] = text_copy(zone_at(file, zone)->name);
+    plan->placements = memory_new(3 * sizeof(Wafer__DataPlan__Placement *));
+    add_placement(core, job, pool, WAFER__DATA_PLAN__PLACEMENT__USE__run, plan);
+    if (other)
+        add_placement(core, job, other, WAFER__DATA_PLAN__PLACEMENT__USE__fallback, plan);
+    add_placement(core, job, NULL, WAFER__DATA_PLAN__PLACEMENT__USE__export, plan);
+    plan->readers = access_readers(core->access, &object, core->now_us, &plan->n_readers);
+    plan->approvals_needed = job_approvers_needed(core, job);
+    return plan;
+}
+
+/* ---- the policy in force ---- */
+
+void on_policy_show(struct request *request)
+{
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_POLICY);
+    Wafer__PolicySet set = WAFER__POLICY_SET__INIT;
+
+    set.roles = (Wafer__Roles *)access_file(request->core->access);
+    set.labels = request->core->governance.labels;
+    set.approvals = request->core->governance.approval_rules;
+    response->policy = MESSAGE_COPY(&set);
+    effect_reply(request->core, request->input, response);
+}
+
+/* A dataset or label stands for a job of the user that has it. False: refused. */
+static bool find_object(struct request *request, uid_t uid, struct object *ret,
+                        struct data_label *ret_label)
+{
+    const Wafer__PolicyExplainRequest *asked = request->message->policy_explain;
+
+    *ret = (struct object){ .owner = uid, .project = asked->project };
+    if (asked->target) {
+        const struct facts *facts;
+        request->action = WAFER__ROLE__ACTION__show;
+        const struct job *job = seen_target(request, asked->target, &facts);
+        if (!job && !facts)
+            return false;
+        *ret = job ? job_object(request->core, job)
+                   : (struct object){ .owner = facts->state->uid, .project = facts->view->project };
+        *ret_label =
+            job ? job_data_label(request->core, job) : ended_data_label(request->core, facts);
+    } else if (asked->dataset) {
+        const Wafer__DatasetState *dataset = dataset_target(request, asked->dataset);
+        if (!dataset)
+            return false;
+        *ret_label = data_label_of(dataset_classification(dataset)->label);
+    } else if (asked->label) {
+        *ret_label = data_label_of(asked->label);
+    }
+    ret->level = ret_label->level;
+    return true;
+}
+
+void on_policy_explain(struct request *request)
+{
+    const Wafer__PolicyExplainRequest *asked = request->message->policy_explain;
+    const struct subject other = {
+        .uid = asked->uid, .gid = (gid_t)-1, .groups = asked->gids, .group_count = asked->n_gids
+    };
+    const struct subject *subject = asked->has_uid ? &other : &request->input->request.subject;
+    struct core *core = request->core;
+    struct data_label label = { 0 };
+    struct object object;
+    struct rights rights;
+
+    if (asked->has_uid && !rights_permit(request->rights, WAFER__ROLE__ACTION__audit, NULL)) {
+        refuse(request, 0, "E_DENIED", EXIT_DENIED, NULL,
+               text_copy("--user requires the audit permission"));
+        return;
+    }
+    if (!find_object(request, subject->uid, &object, &label))
+        return;
+    const struct object *about = asked->target || asked->dataset || asked->label ? &object : NULL;
+    owned(free) char *text = data_label_text(label);
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_POLICY_REPORT);
+    Wafer__PolicyReport *report = response->policy_report = NEW(Wafer__PolicyReport);
+    access_rights(core->access, subject, core->now_us, &rights);
+    wafer__policy_report__init(report);
+    report->schema = text_copy("wafer.policy/v1");
+    report->ok = rights_permit(&rights, asked->action, about);
+    report->lines = rights_explain(&rights, asked->action, about, &report->n_lines);
+    report->summary = text_format("%s: %s by uid %u on %s%s (roles serial %" PRIu64 ")",
+                                  report->ok ? "allowed" : "denied", action_name(asked->action),
+                                  (unsigned)subject->uid, about ? text : "the site",
+                                  about ? " data" : "", access_file(core->access)->serial);
+    effect_reply(core, request->input, response);
+}
