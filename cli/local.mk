@@ -15,10 +15,12 @@ libcli_a_SOURCES = \
   cli/client/targets.c cli/client/targets.h \
   cli/client/watch.c cli/client/watch.h \
   cli/cmd/announce.c \
+  cli/cmd/approval.c \
   cli/cmd/change.c \
   cli/cmd/checkpoint.c \
   cli/cmd/completion.c \
   cli/cmd/config.c \
+  cli/cmd/data.c \
   cli/cmd/diff.c \
   cli/cmd/doctor.c \
   cli/cmd/events.c \
@@ -30,6 +32,7 @@ libcli_a_SOURCES = \
   cli/cmd/plan.c cli/cmd/plan_page.h \
   cli/cmd/program_spec.c cli/cmd/program_spec.h \
   cli/cmd/policy.c \
+  cli/cmd/policy_tools.c \
   cli/cmd/proxy.c \
   cli/cmd/queue.c \
   cli/cmd/quota.c \
@@ -60,6 +63,7 @@ libcli_a_SOURCES = \
   cli/text/units.c cli/text/units.h \
   cli/text/user.c cli/text/user.h \
   cli/verbs.c \
+  cli/view/data_text.c cli/view/data_text.h \
   cli/view/event_line.c cli/view/event_line.h \
   cli/view/explanation.c cli/view/explanation.h \
   cli/view/fault_cost.c cli/view/fault_cost.h \
@@ -76,7 +80,7 @@ libcli_a_SOURCES = \
   cli/view/progress.c cli/view/progress.h \
   cli/view/top_frame.c cli/view/top_frame.h
 
-CLI_LIBS = libcli.a libckptarchive.a $(NET_LIBS) $(MODEL_LIBS)
+CLI_LIBS = libcli.a libpolicy.a libckptarchive.a $(NET_LIBS) $(MODEL_LIBS)
 
 bin_PROGRAMS += wafer
 wafer_CPPFLAGS = $(libcli_a_CPPFLAGS)

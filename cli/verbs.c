@@ -146,6 +146,16 @@ const struct flag flags[FLAGS] = {
                       "show stdout, stderr or controller messages" },
     [FLAG_SORT] = { "sort", 0, "[-]KEY", false,
                     "sort by a key of -o json; prefix - for descending order" },
+    [FLAG_DATA] = { "data", 0, "DATASET[,...]", false, "set data.inputs; may be repeated" },
+    [FLAG_CLASS] = { "class", 0, "CLASS", false, "public, internal, confidential or restricted" },
+    [FLAG_CATEGORY] = { "category", 0, "LIST", false,
+                        "personal, special, ip, contract, export, weights; or none" },
+    [FLAG_DATA_ZONE] = { "zone", 0, "LIST", false, "allow only these zones; or any" },
+    [FLAG_DATA_PATH] = { "path", 0, "PATH", false, "where the files are" },
+    [FLAG_DATA_GROUP] = { "group", 0, "GROUP", false, "Unix group that can read the files" },
+    [FLAG_CLOSED] = { "all", 0, NULL, false, "include closed approvals" },
+    [FLAG_FOR_USER] = { "user", 0, "USER", false, "explain for this user instead of yourself" },
+    [FLAG_IN_PROJECT] = { "project", 0, "PROJECT", false, "project of the job" },
     [FLAG_JSON] = { "json", 0, NULL, false, "same as -o json" },
     [FLAG_ORIGIN] = { "origin", 0, NULL, false, "show the source of each value" },
 };
@@ -156,7 +166,12 @@ const struct flag flags[FLAGS] = {
     (TAKES(FLAG_SET) | TAKES(FLAG_NAME) | TAKES(FLAG_QUEUE) | TAKES(FLAG_PRIORITY) |               \
      TAKES(FLAG_SYSTEMS) | TAKES(FLAG_LIMIT) | TAKES(FLAG_ARRAY) | TAKES(FLAG_KEY) |               \
      TAKES(FLAG_HOLD) | TAKES(FLAG_WAIT) | TAKES(FLAG_FOLLOW_JOB) | TAKES(FLAG_BEGIN) |            \
-     TAKES(FLAG_DEADLINE) | TAKES(FLAG_AFTER) | TAKES(FLAG_RESERVATION) | TAKES(FLAG_PLAN))
+     TAKES(FLAG_DEADLINE) | TAKES(FLAG_AFTER) | TAKES(FLAG_RESERVATION) | TAKES(FLAG_PLAN) |       \
+     TAKES(FLAG_DATA))
+
+#define DATASET_FLAGS                                                                              \
+    (TAKES(FLAG_CLASS) | TAKES(FLAG_CATEGORY) | TAKES(FLAG_DATA_ZONE) | TAKES(FLAG_DATA_PATH) |    \
+     TAKES(FLAG_DATA_GROUP) | TAKES(FLAG_REASON))
 
 const struct verb verbs[] = {
     { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,
@@ -175,7 +190,7 @@ const struct verb verbs[] = {
     { NULL, "plan", "FILE|-", 1, 1,
       TAKES(FLAG_SET) | TAKES(FLAG_NAME) | TAKES(FLAG_QUEUE) | TAKES(FLAG_PRIORITY) |
           TAKES(FLAG_SYSTEMS) | TAKES(FLAG_LIMIT) | TAKES(FLAG_ARRAY) | TAKES(FLAG_BEGIN) |
-          TAKES(FLAG_DEADLINE) | TAKES(FLAG_AFTER) | TAKES(FLAG_RESERVATION),
+          TAKES(FLAG_DEADLINE) | TAKES(FLAG_AFTER) | TAKES(FLAG_RESERVATION) | TAKES(FLAG_DATA),
       "validate a job and estimate its start time and cost",
       "The job is not submitted. Exits with 0 if it would start now, and 2 if it would be "
       "pending.\n",
@@ -325,6 +340,38 @@ const struct verb verbs[] = {
       run_resv_new },
     { "resv", "rm", "RESERVATION", 1, 1, TAKES(FLAG_REASON), "delete a reservation", NULL,
       run_resv_rm },
+    { "data", "ls", NULL, 0, 0, TAKES(FLAG_FIRST) | TAKES(FLAG_SORT), "list datasets", NULL,
+      run_data_list },
+    { "data", "show", "DATASET", 1, 1, 0, "show a dataset and its history", NULL, run_data_list },
+    { "data", "register", "DATASET", 1, 1, DATASET_FLAGS, "add a dataset to the catalog",
+      "--class is required. Jobs that use the dataset get its label. See wafer-data(1).\n",
+      run_data_register },
+    { "data", "classify", "DATASET", 1, 1, DATASET_FLAGS, "change a dataset's classification",
+      "A stricter one applies at once, also to derived jobs. A looser one needs a second person.\n",
+      run_data_classify },
+    { "approval", "ls", NULL, 0, 0, TAKES(FLAG_CLOSED) | TAKES(FLAG_FIRST) | TAKES(FLAG_SORT),
+      "list open approvals", NULL, run_approval_list },
+    { "approval", "show", "APPROVAL", 1, 1, 0, "show a request and its job file", NULL,
+      run_approval_list },
+    { "approval", "grant", "APPROVAL", 1, 1, TAKES(FLAG_REASON), "approve another user's request",
+      NULL, run_approval_decide },
+    { "approval", "deny", "APPROVAL", 1, 1, TAKES(FLAG_REASON), "reject a request and hold its job",
+      NULL, run_approval_decide },
+    { "approval", "revoke", "APPROVAL", 1, 1, TAKES(FLAG_REASON),
+      "take an approval back and stop its job", NULL, run_approval_decide },
+    { "policy", "check", "DIR", 1, 1, 0, "validate a policy directory",
+      "Needs no controller. Exits with 78 if a file has an error.\n", run_policy_check },
+    { "policy", "test", "DIR", 1, 1, 0, "run the allow and deny cases in DIR/tests",
+      "Needs no controller. Exits with 1 if a case fails. See wafer-policy(1).\n",
+      run_policy_test },
+    { "policy", "diff", "DIR [DIR]", 1, 2, 0, "show who would gain or lose what",
+      "Compares the policy in force with DIR, or the first DIR with the second. Exits with 1 if\n"
+      "they differ.\n",
+      run_policy_diff },
+    { "policy", "explain", "ACTION [OBJECT]", 1, 2, TAKES(FLAG_FOR_USER) | TAKES(FLAG_IN_PROJECT),
+      "show which roles allow or deny an action",
+      "OBJECT is a job id, a dataset or a label. Exits with 1 if the action is denied.\n",
+      run_policy_explain },
     { "policy", "reload", NULL, 0, 0, TAKES(FLAG_CONFIG),
       "make the controller reread its configuration and policies",
       "Waits for the result. Exits with 78 if the files are rejected; nothing is applied then.\n"
@@ -373,5 +420,7 @@ const struct group groups[] = {
     { "quota", "limits for users, projects and queues" },
     { "policy", "the configuration of the controller" },
     { "resv", "reservations of systems" },
+    { "data", "datasets and their classification" },
+    { "approval", "requests that need another person" },
 };
 const size_t groups_count = ELEMENTS(groups);

@@ -54,7 +54,9 @@ waferd_LDADD = $(DAEMON_LIBS) $(ALLOCATOR_LIBS)
 
 # What wafer execs for work that needs the state itself.
 helperdir = $(libexecdir)/waferd
-helper_PROGRAMS = waferd-doctor
+helper_PROGRAMS = waferd-doctor waferd-policy
 waferd_doctor_SOURCES = daemon/doctor/doctor_main.c
 waferd_doctor_CPPFLAGS = $(libdaemon_a_CPPFLAGS)
 waferd_doctor_LDADD = $(DAEMON_LIBS)
+waferd_policy_SOURCES = daemon/doctor/policy_main.c
+waferd_policy_LDADD = $(DAEMON_LIBS)

@@ -14,6 +14,14 @@ dist_examples_DATA = \
   examples/pool.yaml \
   examples/webhook-receiver.py
 
+institutedir = $(examplesdir)/institute
+dist_institute_DATA = \
+  examples/institute/approvals.yaml \
+  examples/institute/labels.yaml \
+  examples/institute/roles.yaml
+institutetestsdir = $(institutedir)/tests
+dist_institutetests_DATA = examples/institute/tests/access.yaml
+
 programexamplesdir = $(examplesdir)/programs
 dist_programexamples_DATA = \
   examples/programs/charlm.c \

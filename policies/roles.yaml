@@ -33,7 +33,17 @@ roles:
   - name: admin
     clearance: restricted
     all: [submit, urgent, show, read, hold, release, cancel, requeue, resume, update, checkpoint,
-          systems, operate, queues, reserve, audit]
+          systems, operate, queues, reserve, audit, classify, approve]
+
+  # Stewards register and classify datasets. Lowering a class needs a second person.
+  - name: steward
+    clearance: restricted
+    all: [show, systems, classify]
+
+  # Approvers decide the requests that approvals.yaml calls for, but never their own.
+  - name: approver
+    clearance: restricted
+    all: [show, systems, approve]
 
   - name: auditor
     all: [show, systems, audit]
@@ -44,3 +54,9 @@ bindings:
 # - {role: operator, groups: [wafer-operators]}
 # - {role: member, groups: [nlp], projects: [nlp]}
 # - {role: auditor, users: [anna], not_after: "2027-01-01T00:00:00Z"}
+# - {role: steward, groups: [data-stewards]}
+# - {role: approver, groups: [data-protection]}
+
+# Separation of duties: nobody holds more than one of these roles.
+# separate:
+#   - roles: [auditor, admin, approver]

@@ -29,13 +29,13 @@ config  core scheduler policy net notify model base
 runtime config core store vault model base
 services remote runtime config async core store vault net notify log model base
 api     services runtime async core policy store vault net log model base
-doctor  runtime config store vault net model base
+doctor  policy runtime config store vault net model base
 controller api services runtime config async core store vault net log model base
 cli/text    model base
 cli/options cli/text model base
 cli/view    cli/options cli/text model base
 cli/client  cli/view cli/options cli/text net model base
-cli/cmd     archive cli/client cli/view cli/options cli/text net model base
+cli/cmd     policy archive cli/client cli/view cli/options cli/text net model base
 cli         cli/cmd cli/client cli/view cli/options cli/text net model base
 '
 

@@ -10,6 +10,7 @@
 #include "cli/options/run.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
+#include "cli/view/data_text.h"
 #include "cli/view/explanation.h"
 #include "cli/view/job_text.h"
 #include "cli/view/output.h"
@@ -40,7 +41,7 @@ static void print_job(const struct command *command, const Wafer__Plan *plan)
         systems, systems == 1 ? "" : "s",
         terms.systems_min < systems ? " (may restart with fewer)" : "",
         job->queue ? job->queue : "-", priority,
-        job->has_limit_s ? units_seconds(job->limit_s).text : "none", level_name(terms.level),
+        job->has_limit_s ? units_seconds(job->limit_s).text : "none", level_name(job->has_class_ ? job->class_ : terms.level),
         job->has_resumed_from ? ", resumes from a checkpoint" : "");
     if (terms.array_first <= terms.array_last)
         page_format(command, "array", "%" PRIu32 " tasks; this plan describes the first",
@@ -158,6 +159,8 @@ static void print_page(const struct command *command, const Wafer__Plan *plan)
     print_job(command, plan);
     if (plan->resumption)
         print_resumption(command, plan->resumption);
+    if (plan->data)
+        data_plan_print(command, plan->data);
     print_fit(command, plan);
     for (size_t i = 0; i < plan->n_quotas; i++)
         print_quota(command, plan, plan->quotas[i], i == 0);

@@ -104,7 +104,7 @@ static const struct {
     { FLAG_RANKS_PER_SYSTEM, "program.ranks_per_system" },
 };
 
-enum { SET_SYSTEMS = ELEMENTS(direct), SET_SYSTEMS_MIN, SET_AFTER, SETS };
+enum { SET_SYSTEMS = ELEMENTS(direct), SET_SYSTEMS_MIN, SET_AFTER, SET_DATA, SETS };
 
 struct sets {
     char *made[SETS]; /* what the flags stand for, before the user's own */
@@ -180,6 +180,22 @@ static int set_after(const struct command *command, char **ret)
     return 0;
 }
 
+/* NULL without --data. Each name is quoted for YAML. */
+static char *data_assignment(const struct command *command)
+{
+    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
+    size_t count;
+    owned(free) char **names = command_list(command, FLAG_DATA, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        buffer_append_text(&list, i ? ", {id: '" : "data.inputs=[{id: '");
+        for (const char *c = names[i]; *c; c++)
+            buffer_format(&list, "%c%s", *c, *c == '\'' ? "'" : "");
+        buffer_append_text(&list, i + 1 < count ? "'}" : "'}]");
+    }
+    return count ? buffer_text(&list) : NULL;
+}
+
 static int sets_make(const struct command *command, struct sets *ret)
 {
     size_t count = 0;
@@ -187,6 +203,7 @@ static int sets_make(const struct command *command, struct sets *ret)
     for (size_t i = 0; i < ELEMENTS(direct); i++)
         if (command_has(command, direct[i].flag))
             ret->made[i] = text_format("%s=%s", direct[i].key, command->values[direct[i].flag]);
+    ret->made[SET_DATA] = data_assignment(command);
     int exit = set_systems(command, &ret->made[SET_SYSTEMS], &ret->made[SET_SYSTEMS_MIN]);
     if (!exit)
         exit = set_after(command, &ret->made[SET_AFTER]);

@@ -70,6 +70,8 @@ static const struct {
     { "sattach attach tail", "logs -f" },
     { "checkpoint checkpoints", "ckpt" },
     { "reservation reservations", "resv" },
+    { "dataset datasets catalog", "data" },
+    { "approve", "approval grant" },
     { "apply", "submit" },
     { "edit patch scale", "update" },
     { "drain cordon", "system drain" },

@@ -126,6 +126,19 @@ static int unknown_flag(const struct command *command, const char *word, size_t 
                         name, verb, *verb ? " " : "");
 }
 
+static void store_list(struct command *command, enum flag_id id, const char *value)
+{
+    do {
+        value += strspn(value, " ");
+        size_t length = strcspn(value, ",");
+        command->listed =
+            memory_resize(command->listed, command->listed_count + 1, sizeof(*command->listed));
+        command->listed[command->listed_count++] =
+            (struct listed_value){ id, text_copy_length(value, length) };
+        value += length;
+    } while (*value++);
+}
+
 static void store_flag(struct command *command, enum flag_id id, const char *value)
 {
     command->values[id] = value;
@@ -139,6 +152,8 @@ static void store_flag(struct command *command, enum flag_id id, const char *val
         command->variables[command->variable_count++] = value;
     if (id == FLAG_SECRET)
         command->secrets[command->secret_count++] = value;
+    if (id == FLAG_DATA || id == FLAG_CATEGORY || id == FLAG_DATA_ZONE)
+        store_list(command, id, value);
 }
 
 /* `value`: what stood after '=' or the letter, or NULL. */

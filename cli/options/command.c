@@ -235,6 +235,9 @@ void command_done(struct command *command)
     free(command->afters);
     free(command->variables);
     free(command->secrets);
+    for (size_t i = 0; i < command->listed_count; i++)
+        free(command->listed[i].text);
+    free(command->listed);
     settings_done(&command->settings);
 }
 
@@ -286,4 +289,15 @@ int command_duration(const struct command *command, enum flag_id flag, int64_t *
     if (text && duration_parse(text, ret_us, &diag) < 0)
         return message_fail(command, EXIT_USAGE, "--%s: %s", flags[flag].name, diag.text);
     return 0;
+}
+
+char **command_list(const struct command *command, enum flag_id flag, size_t *ret_count)
+{
+    char **values = memory_new((command->listed_count + 1) * sizeof(*values));
+
+    *ret_count = 0;
+    for (size_t i = 0; i < command->listed_count; i++)
+        if (command->listed[i].flag == flag)
+            values[(*ret_count)++] = command->listed[i].text;
+    return values;
 }

@@ -152,6 +152,15 @@ enum flag_id {
     FLAG_FORCE,
     FLAG_LIMITS,
     FLAG_RESET,
+    FLAG_DATA,
+    FLAG_CLASS,
+    FLAG_CATEGORY,
+    FLAG_DATA_ZONE,
+    FLAG_DATA_PATH,
+    FLAG_DATA_GROUP,
+    FLAG_CLOSED,
+    FLAG_FOR_USER,
+    FLAG_IN_PROJECT,
     FLAG_JSON,
     FLAGS,
 };
@@ -203,6 +212,11 @@ extern const size_t verbs_count;
 extern const struct group groups[];
 extern const size_t groups_count;
 
+struct listed_value {
+    enum flag_id flag;
+    char *text;
+};
+
 struct command {
     const struct verb *verb;   /* NULL: no verb was given */
     const struct group *group; /* of the verb, or a bare one */
@@ -215,6 +229,8 @@ struct command {
     size_t after_count;
     const char **variables, **secrets; /* of --env and --secret */
     size_t variable_count, secret_count;
+    struct listed_value *listed; /* of the flags that command_list() reads */
+    size_t listed_count;
     const char **targets;
     size_t target_count;
 
@@ -287,6 +303,9 @@ int command_exit(struct command *command, int exit);
 
 /* "submit", "ckpt ls", or "" before a verb is known: for messages. */
 const char *command_name(const struct command *command, char *room, size_t size);
+
+/* All values of a flag that may be repeated or have commas. The caller frees only the array. */
+char **command_list(const struct command *command, enum flag_id flag, size_t *ret_count);
 
 /* A whole number from a flag, at most `maximum`; 0 and `ret` untouched when the flag is absent. */
 int command_number(const struct command *command, enum flag_id flag, uint64_t maximum,

@@ -83,3 +83,15 @@ void user_fill_groups(Wafer__Whoami *who)
     for (size_t i = 1; i < who->n_gids; i++)
         who->groups[who->n_groups++] = user_group_name(who->gids[i]);
 }
+
+gid_t *user_groups(const char *name, gid_t primary, size_t *ret_count)
+{
+    gid_t *gids = NULL;
+    int count = 16;
+
+    do
+        gids = memory_resize(gids, (size_t)count, sizeof(*gids));
+    while (getgrouplist(name, primary, gids, &count) < 0);
+    *ret_count = (size_t)count;
+    return gids;
+}

@@ -29,4 +29,7 @@ void user_fill_quota(Wafer__Quota *quota); /* likewise; of a user */
 /* The names of the groups that the controller saw, the primary one first. */
 void user_fill_groups(Wafer__Whoami *who);
 
+/* All groups of an account on this host. The caller frees. */
+gid_t *user_groups(const char *name, gid_t primary, size_t *ret_count);
+
 #endif

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
+#include "cli/view/data_text.h"
 #include "cli/view/event_line.h"
 #include "cli/view/fault_cost.h"
 #include "cli/view/job_text.h"
@@ -62,9 +63,14 @@ static void print_owner(const struct command *command, const Wafer__Job *job)
         priority_format(job->priority, priority);
         add_part(&value, "priority %s", priority);
     }
+    owned(free) char *label = classification_text(job->class_, job->categories, job->n_categories);
     if (job->has_class_)
-        add_part(&value, "class %s", level_name(job->class_));
+        add_part(&value, "class %s", label);
     print_parts(command, "owner", &value);
+    for (size_t i = 0; i < job->n_datasets; i++)
+        page_field(command, i ? "" : "datasets", job->datasets[i]->name);
+    for (size_t i = 0; i < job->n_approvals; i++)
+        page_field(command, "approval", job->approvals[i]);
 }
 
 static void print_reason(const struct command *command, const Wafer__Job *job)

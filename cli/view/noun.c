@@ -49,6 +49,8 @@ IS_LIST(Wafer__QueueList);
 IS_LIST(Wafer__QuotaList);
 IS_LIST(Wafer__ReservationList);
 IS_LIST(Wafer__SettingList);
+IS_LIST(Wafer__DatasetList);
+IS_LIST(Wafer__ApprovalList);
 IS_ITEM(Wafer__JobItem);
 IS_ITEM(Wafer__EventItem);
 IS_ITEM(Wafer__CheckpointItem);
@@ -57,6 +59,8 @@ IS_ITEM(Wafer__QueueItem);
 IS_ITEM(Wafer__QuotaItem);
 IS_ITEM(Wafer__ReservationItem);
 IS_ITEM(Wafer__SettingItem);
+IS_ITEM(Wafer__DatasetItem);
+IS_ITEM(Wafer__ApprovalItem);
 
 ProtobufCMessage **noun_items(const ProtobufCMessage *list, size_t *ret_count)
 {

@@ -1,6 +1,7 @@
 #include "config/data_files.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/duration.h"
 #include "base/memory.h"
@@ -16,7 +17,7 @@ static void check_zone(struct findings *findings, const Wafer__Labels *file, int
     owned(free) char *name = text_format("zones[%d].name", i);
     owned(free) char *pools = text_format("zones[%d].pools", i);
 
-    if (!job_name_is_valid(zone->name))
+    if (!job_name_is_valid(zone->name) || strcmp(zone->name, "any") == 0)
         findings_add(findings, name, "\"%.80s\" is not a valid name", zone->name);
     else if (zone_named(file, zone->name) != i)
         findings_add(findings, name, "zone %s is defined twice", zone->name);

@@ -58,8 +58,9 @@ static void read_scheduling(struct settings *settings, struct findings *findings
         return;
     settings->schedule = scheduling_file_rules(settings->scheduling);
     settings->preempt = scheduling_file_preempt(settings->scheduling);
-    scheduling_file_quotas(findings, settings->scheduling, settings->pools, settings->pool_count,
-                           &settings->quotas);
+    if (settings->pool_count)
+        scheduling_file_quotas(findings, settings->scheduling, settings->pools,
+                               settings->pool_count, &settings->quotas);
 }
 
 static void free_scheduling(struct settings *settings)
@@ -99,7 +100,7 @@ static const ProtobufCMessage *recovery_message(const struct settings *settings)
 static void read_recovery(struct settings *settings, struct findings *findings)
 {
     recovery_file_read(findings, &settings->recovery);
-    if (settings->recovery)
+    if (settings->recovery && settings->pool_count)
         recovery_file_check_pools(findings, settings->recovery, settings->pools,
                                   settings->pool_count);
 }

@@ -47,7 +47,7 @@ bool roles_find_user(struct findings *findings, const char *field, const char *n
     return found || may_be_absent(findings, field, "user", name, errno);
 }
 
-static bool find_group(struct findings *findings, const char *field, const char *name, gid_t *ret)
+bool roles_find_group(struct findings *findings, const char *field, const char *name, gid_t *ret)
 {
     errno = 0;
     const struct group *found = getgrnam(name);
@@ -70,7 +70,7 @@ static void resolve_group(struct findings *findings, const char *field, Wafer__B
 {
     gid_t gid;
 
-    if (find_group(findings, field, name, &gid))
+    if (roles_find_group(findings, field, name, &gid))
         add_number(&binding->gids, &binding->n_gids, gid);
 }
 

@@ -16,5 +16,6 @@ int roles_read(struct findings *findings, Wafer__Roles **ret_file, struct access
 /* The number of a user of this machine, or ROLES_NOBODY if he is gone and findings->absent takes
  * that; false with a finding: there is none. */
 bool roles_find_user(struct findings *findings, const char *field, const char *name, uid_t *ret);
+bool roles_find_group(struct findings *findings, const char *field, const char *name, gid_t *ret);
 
 #endif

@@ -161,6 +161,16 @@ static void read_policies(struct settings *settings, const char *dir, struct buf
     settings->warnings = buffer_text(&warnings);
 }
 
+struct settings *settings_read_policies(const char *dir, struct buffer *errors)
+{
+    struct settings *settings = NEW(struct settings);
+
+    settings->path = text_copy("waferd.yaml");
+    policy_files_init(settings);
+    read_policies(settings, dir, errors, NULL);
+    return settings;
+}
+
 /* ---- the site ---- */
 
 static void check_path(struct findings *findings, const char *field, const char *path)

@@ -53,6 +53,9 @@ OWNED_DEFINE(settings_free, struct settings *);
 int settings_read(const char *path, struct settings **ret, struct buffer *errors,
                   struct absent *absent);
 
+/* Only the policy files of `dir`. There are no pools, so references to pools are not checked. */
+struct settings *settings_read_policies(const char *dir, struct buffer *errors);
+
 /* As --dev sets it up; `platforms_dir` NULL: no such directory was found. -EINVAL as above */
 int settings_dev(const struct options *options, const char *platforms_dir, struct settings **ret,
                  struct buffer *errors);

@@ -148,7 +148,7 @@ int main(int argc, char **argv)
     uid_t caller;
 
     if (argc < 2 || argv[1][0] != '/' || !receive(&attempt, &caller)) {
-        fputs("Usage: wafer-run WORK_DIR [USER|@GROUP]...\n"
+        fputs("Usage: wafer-run WORK_DIR [USER|@GROUP|+DATA_GROUP]...\n"
               "The agent starts this program; see wafer-run(8). To run a job, use 'wafer run'.\n",
               stderr);
         return EX_USAGE;
@@ -157,7 +157,9 @@ int main(int argc, char **argv)
         attempt.cgroup = status.cgroup = cgroup_own();
         spool_append(attempt.spool[SPOOL_STATE], &status.base);
     }
-    if (owner_find(attempt.launch->start->uid, caller, argv + 2, &owner, &diag) < 0)
+    if (owner_find(attempt.launch->start->uid, caller, argv + 2, &owner, &diag) < 0 ||
+        owner_set_data_groups(&owner, caller, argv + 2, attempt.launch->start->data_groups,
+                              attempt.launch->start->n_data_groups, &diag) < 0)
         end_with(&attempt, WAFER__CAUSE__CONFIG, diag.text);
     if (owner_make_directory(&owner, argv[1], &directory, &diag) < 0)
         end_with(&attempt, WAFER__CAUSE__CHECKPOINT_UNREACHABLE, diag.text);

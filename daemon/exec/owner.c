@@ -1,6 +1,7 @@
 #include "exec/owner.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdbool.h>
@@ -10,6 +11,9 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+
+#define FIRST_ORDINARY_GID 1000 /* lower ones are system groups, such as disk and sudo */
+#define NOGROUP            65534
 
 static void find_groups(struct owner *owner)
 {
@@ -61,6 +65,56 @@ int owner_find(uid_t uid, uid_t caller, char *const *allowed, struct owner *ret,
                      "user %s may not run programs on this host; wafer-run.conf lists the allowed "
                      "users and groups",
                      ret->name);
+}
+
+static bool is_listed(const struct group *group, char *const *allowed)
+{
+    for (; group && group->gr_gid != 0 && *allowed; allowed++)
+        if (**allowed == '+' && fnmatch(*allowed + 1, group->gr_name, 0) == 0)
+            return true;
+    return false;
+}
+
+/* Whether the group can serve no other purpose than a dataset. */
+static bool is_unused(const struct group *group)
+{
+    const struct passwd *account;
+
+    if (group->gr_gid < FIRST_ORDINARY_GID || group->gr_gid == NOGROUP || group->gr_mem[0])
+        return false;
+    setpwent();
+    while ((account = getpwent()) && account->pw_gid != group->gr_gid)
+        ;
+    endpwent();
+    return !account;
+}
+
+int owner_set_data_groups(struct owner *owner, uid_t caller, char *const *allowed,
+                          char *const *names, size_t count, struct diag *diag)
+{
+    bool has_no_list = caller == 0 && !*allowed;
+    size_t kept = 0;
+
+    if (!owner->groups)
+        return 0;
+    for (size_t i = 0; i < owner->group_count; i++)
+        if (has_no_list || !is_listed(getgrgid(owner->groups[i]), allowed))
+            owner->groups[kept++] = owner->groups[i];
+    owner->group_count = kept;
+    owner->groups = memory_resize(owner->groups, kept + count + 1, sizeof(gid_t));
+    for (size_t i = 0; i < count; i++) {
+        const struct group *group = getgrnam(names[i]);
+        if (!group)
+            return diag_fail(diag, -ESRCH, "dataset group %s does not exist on this host",
+                             names[i]);
+        if (has_no_list ? !is_unused(group) : !is_listed(group, allowed))
+            return diag_fail(diag, -EPERM, "this host does not grant dataset group %s: %s",
+                             names[i],
+                             has_no_list ? "it is a system group or has members"
+                                         : "it is not listed in wafer-run.conf");
+        owner->groups[owner->group_count++] = group->gr_gid;
+    }
+    return 0;
 }
 
 int owner_make_directory(const struct owner *owner, const char *work, char **ret, struct diag *diag)

@@ -20,6 +20,12 @@ struct owner {
  * @groups in `allowed`, which NULL ends; a group never admits root. */
 int owner_find(uid_t uid, uid_t caller, char *const *allowed, struct owner *ret, struct diag *diag);
 
+/* Give the owner exactly these dataset groups. The +PATTERN entries of `allowed` say which groups
+ * are for datasets. A root agent without a list may name any ordinary group that has no members.
+ * Nothing changes if the owner is the caller. */
+int owner_set_data_groups(struct owner *owner, uid_t caller, char *const *allowed,
+                          char *const *names, size_t count, struct diag *diag);
+
 /* Create WORK/UID, private to the owner. The caller frees the path. */
 int owner_make_directory(const struct owner *owner, const char *work, char **ret,
                          struct diag *diag);

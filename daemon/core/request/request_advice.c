@@ -328,6 +328,10 @@ static void advise_waiting(struct advising *advising)
                             (unsigned long long)view->reason->blockers[0]->id));
         break;
     case WAFER__JOB__REASON__ClassNotAllowed: advise_pool(advising); break;
+    case WAFER__JOB__REASON__ApprovalNeeded:
+        add(advising, text_copy("ask an approver to grant the request"),
+            text_copy("wafer approval ls"));
+        break;
     case WAFER__JOB__REASON__BudgetSpent: advise_budget(advising); break;
     case WAFER__JOB__REASON__QuotaUser: advise_quota(advising, QUOTA_USER); break;
     case WAFER__JOB__REASON__QuotaProject: advise_quota(advising, QUOTA_PROJECT); break;

@@ -1,0 +1,191 @@
+/* approval — the commands of `wafer approval`. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "cli/client/connection.h"
+#include "cli/client/list_poll.h"
+#include "cli/options/message.h"
+#include "cli/options/run.h"
+#include "cli/text/table.h"
+#include "cli/text/units.h"
+#include "cli/text/user.h"
+#include "cli/view/data_text.h"
+#include "cli/view/output.h"
+#include "cli/view/page.h"
+#include "model/bind.h"
+
+#define APPROVALS BODY_BIT(WAFER__RESPONSE__BODY_APPROVALS)
+
+/* ---- output ---- */
+
+static const char *state_of(const Wafer__Approval *approval)
+{
+    return protobuf_c_enum_descriptor_get_value(&wafer__approval__state__descriptor,
+                                                (int)approval->state)
+        ->name;
+}
+
+static unsigned grants_of(const Wafer__Approval *approval)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < approval->n_decisions; i++)
+        count += approval->decisions[i]->kind == WAFER__APPROVAL__DECISION__KIND__grant;
+    return count;
+}
+
+static char *request_of(const Wafer__Approval *approval)
+{
+    if (approval->change)
+        return dataset_change_text(approval->change);
+    return text_format("run job %" PRIu64 " in pool %s", approval->job,
+                       approval->pool ? approval->pool : "-");
+}
+
+static char *name_of(const ProtobufCMessage *item)
+{
+    return text_format("%" PRIu64, ((const Wafer__Approval *)item)->id);
+}
+
+static void print_plain(const ProtobufCMessage *item)
+{
+    const Wafer__Approval *approval = (const Wafer__Approval *)item;
+    owned(free) char *label = label_text(approval->label);
+    struct record record = { 0 };
+
+    output_number(&record, true, approval->id);
+    output_text(&record, state_of(approval));
+    output_number(&record, true, grants_of(approval));
+    output_number(&record, true, approval->needed);
+    output_text(&record, user_name(approval->uid));
+    output_text(&record, label);
+    output_number(&record, approval->has_job, approval->job);
+    output_text(&record, approval->change ? approval->change->name : NULL);
+    output_time(&record, approval->expires_at);
+    output_end(&record);
+}
+
+const struct noun approval_noun = {
+    .item_schema = "wafer.approval/v1",
+    .list_schema = "wafer.approval.list/v1",
+    .type = &wafer__approval__descriptor,
+    .envelope = &wafer__approval_item__descriptor,
+    .name = name_of,
+    .plain = print_plain,
+};
+
+static void print_table(const struct command *command, const ProtobufCMessage *message)
+{
+    static const struct column columns[] = {
+        { "ID", 0, 0, true },    { "STATE", 0, 0, false },  { "GRANTS", 0, 0, false },
+        { "USER", 8, 0, false }, { "LABEL", 12, 0, false }, { "REQUEST", 16, 0, false },
+    };
+    const Wafer__ApprovalList *list = (const Wafer__ApprovalList *)message;
+    owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
+    owned(free) char *count = noun_count(message, "approval");
+
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__Approval *approval = list->items[i];
+        owned(free) char *label = label_text(approval->label);
+        owned(free) char *request = request_of(approval);
+        table_format(table, STYLE_NONE, "%" PRIu64, approval->id);
+        table_cell(table, STYLE_NONE, state_of(approval));
+        table_format(table, STYLE_NONE, "%u of %u", grants_of(approval), approval->needed);
+        table_cell(table, STYLE_NONE, user_name(approval->uid));
+        table_cell(table, STYLE_NONE, label);
+        table_cell(table, STYLE_NONE, request);
+    }
+    table_print(table, !command_has(command, FLAG_NO_HEADER));
+    output_line(command, "%s", count);
+}
+
+static void print_page(const struct command *command, const Wafer__Approval *approval)
+{
+    static const char *const kinds[] = { "granted", "denied", "revoked" };
+    owned(free) char *label = label_text(approval->label);
+    owned(free) char *request = request_of(approval);
+    owned(free) char *spec = approval->spec ? bind_yaml_text(&approval->spec->base) : NULL;
+
+    page_heading(command, STYLE_NONE, "approval %" PRIu64 "  %s  %u of %u grants", approval->id,
+                 state_of(approval), grants_of(approval), approval->needed);
+    page_field(command, "request", request);
+    if (approval->change && approval->change->reason)
+        page_field(command, "reason", approval->change->reason);
+    page_field(command, "label", label);
+    page_field(command, "digest", approval->digest);
+    page_format(command, "requested", "%s by %s",
+                units_time(approval->requested_at->us, command->utc).text,
+                user_name(approval->uid));
+    for (size_t i = 0; i < approval->n_decisions; i++) {
+        const Wafer__Approval__Decision *decision = approval->decisions[i];
+        page_format(command, kinds[decision->kind], "%s by %s%s%s",
+                    units_time(decision->at->us, command->utc).text, user_name(decision->uid),
+                    decision->reason ? ": " : "", decision->reason ? decision->reason : "");
+    }
+    page_time(command, "expires", approval->expires_at);
+    for (char *rest = spec, *line; (line = strsep(&rest, "\n"));)
+        if (*line)
+            page_field(command, line == spec ? "job file" : "", line);
+}
+
+static void print_decision(const struct command *command, const Wafer__Approval *approval)
+{
+    owned(free) char *request = request_of(approval);
+
+    if (!command_has(command, FLAG_QUIET))
+        output_line(command, "approval %" PRIu64 " (%s): %s, %u of %u grants", approval->id,
+                    request, state_of(approval), grants_of(approval), approval->needed);
+}
+
+/* ---- commands ---- */
+
+/* `id` is the field of the request that takes the command's target. */
+static int call(const struct command *command, Wafer__Request *request, uint64_t *id,
+                void (*print)(const struct command *, const Wafer__Approval *))
+{
+    owned(response_free) Wafer__Response *response = NULL;
+
+    if (number_parse_whole(command->targets[0], INT64_MAX, id) < 0)
+        return message_fail(command, EXIT_USAGE,
+                            "'%s' is not an approval id" HINT "run 'wafer approval ls'",
+                            command->targets[0]);
+    int exit = noun_check_columns(command, &approval_noun);
+    if (!exit)
+        exit = connection_ask(command, request, APPROVALS, &response);
+    for (size_t i = 0; !exit && i < response->approvals->n_items; i++)
+        if (!noun_print_item(command, &approval_noun, &response->approvals->items[i]->base, false))
+            print(command, response->approvals->items[i]);
+    return exit;
+}
+
+int run_approval_list(const struct command *command)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ApprovalListRequest body = WAFER__APPROVAL_LIST_REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_APPROVAL_LIST;
+    request.approval_list = &body;
+    body.has_all = body.all = command_has(command, FLAG_CLOSED);
+    body.has_id = command->target_count > 0;
+    return body.has_id ? call(command, &request, &body.id, print_page)
+                       : list_poll(command, &approval_noun, &request, APPROVALS, print_table);
+}
+
+/* The command has the name of its decision. */
+int run_approval_decide(const struct command *command)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ApprovalDecideRequest body = WAFER__APPROVAL_DECIDE_REQUEST__INIT;
+    const ProtobufCEnumValue *kind = protobuf_c_enum_descriptor_get_value_by_name(
+        &wafer__approval__decision__kind__descriptor, command->verb->name);
+
+    request.body_case = WAFER__REQUEST__BODY_APPROVAL_DECIDE;
+    request.approval_decide = &body;
+    body.kind = (Wafer__Approval__Decision__Kind)kind->value;
+    body.reason = (char *)command->values[FLAG_REASON];
+    return call(command, &request, &body.id, print_decision);
+}

@@ -1,0 +1,249 @@
+/* data — `wafer data register`, `classify`, `ls` and `show`. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "cli/client/connection.h"
+#include "cli/client/list_poll.h"
+#include "cli/options/message.h"
+#include "cli/options/run.h"
+#include "cli/text/table.h"
+#include "cli/text/units.h"
+#include "cli/text/user.h"
+#include "cli/view/data_text.h"
+#include "cli/view/output.h"
+#include "cli/view/page.h"
+#include "model/data_label.h"
+#include "model/label.h"
+
+/* ---- output ---- */
+
+static char *label_of(const Wafer__Dataset *dataset)
+{
+    return classification_text(dataset->class_, dataset->categories, dataset->n_categories);
+}
+
+static const char *state_of(const Wafer__Dataset *dataset)
+{
+    return dataset->erased ? "erased" : "active";
+}
+
+static char *name_of(const ProtobufCMessage *item)
+{
+    return text_copy(((const Wafer__Dataset *)item)->name);
+}
+
+static void print_plain(const ProtobufCMessage *item)
+{
+    const Wafer__Dataset *dataset = (const Wafer__Dataset *)item;
+    owned(free) char *label = label_of(dataset);
+    owned(free) char *zones = zones_text(dataset->zones, dataset->n_zones);
+    const char *const fields[] = { dataset->name, state_of(dataset), label,
+                                   zones,         dataset->group,    dataset->path };
+    struct record record = { 0 };
+
+    for (size_t i = 0; i < ELEMENTS(fields); i++)
+        output_text(&record, fields[i]);
+    output_end(&record);
+}
+
+const struct noun dataset_noun = {
+    .item_schema = "wafer.dataset/v1",
+    .list_schema = "wafer.dataset.list/v1",
+    .type = &wafer__dataset__descriptor,
+    .envelope = &wafer__dataset_item__descriptor,
+    .name = name_of,
+    .plain = print_plain,
+};
+
+static void print_table(const struct command *command, const ProtobufCMessage *message)
+{
+    static const struct column columns[] = {
+        { "DATASET", 0, 0, false }, { "STATE", 0, 0, false }, { "LABEL", 0, 0, false },
+        { "ZONES", 8, 0, false },   { "GROUP", 8, 2, false }, { "PATH", 12, 3, false },
+    };
+    const Wafer__DatasetList *list = (const Wafer__DatasetList *)message;
+    owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
+    owned(free) char *count = noun_count(message, "dataset");
+
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__Dataset *dataset = list->items[i];
+        owned(free) char *label = label_of(dataset);
+        owned(free) char *zones = zones_text(dataset->zones, dataset->n_zones);
+        const char *const cells[] = { dataset->name, state_of(dataset), label,
+                                      zones,         dataset->group,    dataset->path };
+        for (size_t n = 0; n < ELEMENTS(cells); n++)
+            table_cell(table, STYLE_NONE, cells[n]);
+    }
+    table_print(table, !command_has(command, FLAG_NO_HEADER));
+    output_line(command, "%s", count);
+}
+
+static void print_page(const struct command *command, const Wafer__Dataset *dataset)
+{
+    owned(free) char *label = label_of(dataset);
+    owned(free) char *zones = zones_text(dataset->zones, dataset->n_zones);
+
+    page_heading(command, STYLE_NONE, "dataset %s  %s", dataset->name, state_of(dataset));
+    page_field(command, "label", label);
+    page_field(command, "zones", zones);
+    page_field(command, "group", dataset->group);
+    page_field(command, "path", dataset->path);
+    for (size_t i = 0; i < dataset->n_history; i++) {
+        const Wafer__Classification *revision = dataset->history[i];
+        owned(free) char *then = label_text(revision->label);
+        owned(free) char *where = zones_text(revision->zones, revision->n_zones);
+        page_format(command, i ? "" : "history", "%s  %s, zones %s, by %s",
+                    units_time(revision->at ? revision->at->us : 0, command->utc).text, then, where,
+                    user_name(revision->uid));
+    }
+}
+
+static void print_change(const struct command *command, const Wafer__Dataset *dataset)
+{
+    owned(free) char *label = label_of(dataset);
+    owned(free) char *zones = zones_text(dataset->zones, dataset->n_zones);
+
+    if (!command_has(command, FLAG_QUIET))
+        output_line(command, "dataset %s: %s, zones %s", dataset->name, label, zones);
+}
+
+static void print_request(const struct command *command, const Wafer__Approval *approval)
+{
+    if (command->format != FORMAT_COLUMNS &&
+        noun_print_item(command, &approval_noun, &approval->base, false))
+        return;
+    if (command_has(command, FLAG_QUIET))
+        output_line(command, "%" PRIu64, approval->id);
+    else
+        output_line(
+            command,
+            "dataset %s is unchanged until a second person runs 'wafer approval grant %" PRIu64 "'",
+            command->targets[0], approval->id);
+}
+
+static int call(const struct command *command, Wafer__Request *request,
+                void (*print)(const struct command *, const Wafer__Dataset *))
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit = noun_check_columns(command, &dataset_noun);
+
+    if (!exit)
+        exit = connection_ask(command, request,
+                              BODY_BIT(WAFER__RESPONSE__BODY_DATASETS) |
+                                  BODY_BIT(WAFER__RESPONSE__BODY_APPROVALS),
+                              &response);
+    if (exit)
+        return exit;
+    if (response->body_case == WAFER__RESPONSE__BODY_APPROVALS) {
+        for (size_t i = 0; i < response->approvals->n_items; i++)
+            print_request(command, response->approvals->items[i]);
+        return 0;
+    }
+    for (size_t i = 0; i < response->datasets->n_items; i++)
+        if (!noun_print_item(command, &dataset_noun, &response->datasets->items[i]->base, false))
+            print(command, response->datasets->items[i]);
+    return 0;
+}
+
+/* ---- commands ---- */
+
+int run_data_list(const struct command *command)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__DatasetListRequest body = WAFER__DATASET_LIST_REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_DATASET_LIST;
+    request.dataset_list = &body;
+    if (!command->target_count)
+        return list_poll(command, &dataset_noun, &request, BODY_BIT(WAFER__RESPONSE__BODY_DATASETS),
+                         print_table);
+    body.name = (char *)command->targets[0];
+    return call(command, &request, print_page);
+}
+
+static int join_label(const struct command *command, enum flag_id flag, const char *text,
+                      struct data_label *label)
+{
+    Wafer__Label parsed = WAFER__LABEL__INIT;
+    struct diag diag;
+
+    if (label_parse(text, &parsed, &diag) < 0)
+        return message_fail(command, EXIT_USAGE, "--%s: %s", flags[flag].name, diag.text);
+    *label = data_label_join(*label, data_label_of(&parsed));
+    free(parsed.categories);
+    return 0;
+}
+
+/* --class may be a whole label, such as confidential+personal. The caller frees the categories. */
+static int read_label(const struct command *command, Wafer__DatasetChange *change)
+{
+    struct data_label label = { 0 };
+    size_t count;
+    owned(free) char **categories = command_list(command, FLAG_CATEGORY, &count);
+
+    change->has_class_ = command_has(command, FLAG_CLASS);
+    int exit = change->has_class_
+                   ? join_label(command, FLAG_CLASS, command->values[FLAG_CLASS], &label)
+                   : 0;
+    for (size_t i = 0; !exit && i < count; i++) {
+        owned(free) char *text = text_format("public+%s", categories[i]);
+        if (count > 1 || strcasecmp(categories[i], "none") != 0)
+            exit = join_label(command, FLAG_CATEGORY, text, &label);
+    }
+    change->class_ = label.level;
+    change->categories = category_list(label.categories, &change->n_categories);
+    change->has_sets_categories = change->sets_categories = count || label.categories;
+    return exit;
+}
+
+static int send_change(const struct command *command, Wafer__Request *request,
+                       Wafer__DatasetChange *change)
+{
+    owned(free) char **zones = command_list(command, FLAG_DATA_ZONE, &change->n_zones);
+    int exit = read_label(command, change);
+
+    change->name = (char *)command->targets[0];
+    change->zones = zones;
+    change->has_sets_zones = change->sets_zones = change->n_zones > 0;
+    if (change->n_zones == 1 && strcmp(zones[0], "any") == 0)
+        change->n_zones = 0;
+    change->path = (char *)command->values[FLAG_DATA_PATH];
+    change->group = (char *)command->values[FLAG_DATA_GROUP];
+    change->reason = (char *)command->values[FLAG_REASON];
+    if (!exit && !change->has_class_ && !change->sets_categories && !change->sets_zones &&
+        !change->path && !change->group)
+        exit = message_fail(command, EXIT_USAGE,
+                            "nothing to change" HINT
+                            "use --class, --category, --zone, --path or --group");
+    if (!exit)
+        exit = call(command, request, print_change);
+    free(change->categories);
+    return exit;
+}
+
+int run_data_register(const struct command *command)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__DatasetChange change = WAFER__DATASET_CHANGE__INIT;
+
+    if (!command_has(command, FLAG_CLASS))
+        return message_fail(command, EXIT_USAGE,
+                            "--class is required" HINT
+                            "use public, internal, confidential or restricted");
+    request.body_case = WAFER__REQUEST__BODY_DATASET_REGISTER;
+    request.dataset_register = &change;
+    return send_change(command, &request, &change);
+}
+
+int run_data_classify(const struct command *command)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__DatasetChange change = WAFER__DATASET_CHANGE__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_DATASET_CLASSIFY;
+    request.dataset_classify = &change;
+    return send_change(command, &request, &change);
+}

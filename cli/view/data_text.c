@@ -1,0 +1,91 @@
+#include "cli/view/data_text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buffer.h"
+#include "base/cleanup.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "cli/view/page.h"
+#include "model/data_label.h"
+#include "model/job.h"
+
+char *classification_text(Wafer__Label__Level level, const Wafer__Label__Category *categories,
+                          size_t count)
+{
+    return data_label_text(
+        (struct data_label){ .level = level, .categories = category_bits(categories, count) });
+}
+
+char *label_text(const Wafer__Label *label)
+{
+    return data_label_text(data_label_of(label));
+}
+
+char *zones_text(char *const *zones, size_t count)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < count; i++)
+        buffer_format(&text, "%s%s", i ? "," : "", zones[i]);
+    return count ? buffer_text(&text) : text_copy("any");
+}
+
+char *dataset_change_text(const Wafer__DatasetChange *change)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    owned(free) char *label =
+        classification_text(change->class_, change->categories, change->n_categories);
+    owned(free) char *zones = zones_text(change->zones, change->n_zones);
+    const char *categories = strchr(label, '+');
+
+    buffer_format(&text, "classify %s", change->name);
+    if (change->has_class_)
+        buffer_format(&text, " --class %s", level_name(change->class_));
+    if (change->sets_categories)
+        buffer_format(&text, " --category %s", categories ? categories + 1 : "none");
+    if (change->sets_zones)
+        buffer_format(&text, " --zone %s", zones);
+    if (change->group)
+        buffer_format(&text, " --group '%s'", change->group);
+    if (change->path)
+        buffer_format(&text, " --path %s", change->path);
+    return buffer_text(&text);
+}
+
+static void print_retention(const struct command *command, const char *name, const char *what,
+                            bool is_limited, int64_t seconds)
+{
+    char period[DURATION_TEXT_SIZE];
+
+    duration_format(seconds * SECOND_US, period);
+    if (is_limited)
+        page_format(command, name, "%s: %s after the job ends", what, period);
+    else
+        page_format(command, name, "%s: no limit", what);
+}
+
+void data_plan_print(const struct command *command, const Wafer__DataPlan *plan)
+{
+    static const char *const uses[] = { "pool ", "fallback pool ", "exports" };
+    owned(free) char *label = label_text(plan->label);
+
+    page_format(command, "label", "%s; the data %s the organisation", label,
+                plan->leaves_organisation ? "may leave" : "stays inside");
+    for (size_t i = 0; i < plan->n_placements; i++) {
+        const Wafer__DataPlan__Placement *place = plan->placements[i];
+        page_format(command, i ? "" : "zones", "%s%s: %s (%s)%s", uses[place->use],
+                    place->pool ? place->pool : "", place->zone,
+                    place->outside ? "outside" : "inside", place->allowed ? "" : ", forbidden");
+    }
+    for (size_t i = 0; i < plan->n_readers; i++)
+        page_field(command, i ? "" : "readers", plan->readers[i]);
+    print_retention(command, "retention", "checkpoints", plan->has_checkpoints_kept_s,
+                    plan->checkpoints_kept_s);
+    print_retention(command, "", "logs", plan->has_logs_kept_s, plan->logs_kept_s);
+    if (plan->approvals_needed)
+        page_format(command, "approvals", "%u needed", plan->approvals_needed);
+    else
+        page_field(command, "approvals", "none needed");
+}

@@ -1,0 +1,16 @@
+/* data_text — labels, zones and the data section of a plan, for people. Callers free the texts. */
+#ifndef WAFERD_CLI_DATA_TEXT_H
+#define WAFERD_CLI_DATA_TEXT_H
+
+#include "cli/options/command.h"
+#include "governance.pb-c.h"
+
+char *classification_text(Wafer__Label__Level level, const Wafer__Label__Category *categories,
+                          size_t count);
+char *label_text(const Wafer__Label *label);
+char *zones_text(char *const *zones, size_t count); /* "any" if there are none */
+char *dataset_change_text(const Wafer__DatasetChange *change);
+
+void data_plan_print(const struct command *command, const Wafer__DataPlan *plan);
+
+#endif

@@ -1,0 +1,26 @@
+# Where data may be. See waferd.policies(5).
+apiVersion: wafer/v1
+kind: Labels
+serial: 1
+
+# With true, every job except a benchmark must name a registered dataset.
+require_datasets: false
+
+zones:
+  # A zone inside the organisation accepts every label, unless it sets limits.
+  - name: campus
+    pools: [wafer]
+
+  # A zone outside accepts only what it lists. This one takes no personal data.
+  - name: cloud
+    outside: true
+    pools: [gpu]
+    max_class: internal
+    categories: [weights]
+
+  - name: workstations
+    max_class: confidential
+    categories: [ip, contract, weights]
+
+# Where `wafer ckpt export` puts its copy.
+export_zone: workstations

@@ -1,0 +1,86 @@
+#!/bin/sh
+# Runs docs/governance.md with one Unix user for each role, and then checks dataset groups.
+#
+# In a "console" block, "USER$ COMMAND" must exit with 0, or with N if it ends in "# exit N". Each line
+# below it must occur in its output, ignoring repeated spaces. The accounts and paths of the page exist
+# only in a private mount namespace.
+# shellcheck disable=SC1091,SC2154,SC2016
+if [ "${1-}" != inside ]; then
+    if [ "$(id -u)" -eq 0 ] && command -v setpriv >/dev/null && unshare --mount true 2>/dev/null; then
+        exec unshare --mount "$0" inside
+    fi
+    echo '1..0 # SKIP requires root, setpriv and a mount namespace'
+    exit 0
+fi
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+umask 022
+chmod 711 "$folder"
+mkdir "$folder/bin"
+cp "$top_builddir/wafer" "$top_builddir"/waferd-doctor "$top_builddir"/waferd-policy "$folder/bin"
+cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && mount -t tmpfs -o mode=755 none /srv || exit 99
+
+# The group ids are those of examples/institute/roles.yaml.
+id=5000
+for user in engineer researcher steward approver auditor custodian; do
+    sed -i "1i $user:x:$id:$id::$folder/$user:/bin/sh" /etc/passwd
+    sed -i "1i $user:x:$id:" /etc/group
+    install -d -o $id "$folder/$user"
+    id=$((id + 1))
+done
+sed -i '1i wafer-data-survey:x:5100:' /etc/group
+rm -rf /etc/waferd
+mkdir /etc/waferd /srv/survey "$folder/root"
+cp -r "$top_srcdir/examples/institute" /etc/waferd/policies && chmod -R u+w,go-w /etc/waferd/policies
+marker=respondent-4711-answered-yes
+echo $marker >/srv/survey/answers.txt
+cat >"$folder/researcher/train" <<'END'
+#!/bin/sh -e
+cat /srv/survey/answers.txt
+sort /srv/survey/answers.txt >"$WAFER_CKPT_DIR/model"
+END
+chmod +x "$folder/researcher/train"
+
+{
+    site_places
+    echo 'policies_dir: /etc/waferd/policies
+pools:
+  - {name: wafer, platform: cs3, classes: [public, internal, confidential, restricted]}
+  - {name: gpu, platform: h100x8, classes: [public, internal, confidential]}'
+} >"$folder/site.yaml"
+site_begin && site_systems --pool wafer=cs3:2:s --pool gpu=h100x8:1:g --spool "$folder/spool" && within 20 are_up 3
+ok 'the site starts with the example policies'
+
+as() { # USER STATUS COMMAND
+    env -C "$folder/$1" HOME="$folder/$1" PATH="$folder/bin:/usr/bin:/bin" ASAN_OPTIONS="$quick_asan" \
+        timeout "$patience" setpriv --reuid="$1" --regid="$1" --init-groups sh -c "$3" >"$folder/out" 2>&1 </dev/null
+    same $? "$2"
+}
+
+sed -n '/^```console$/,/^```$/{/^```/!p}' "$top_srcdir/docs/governance.md" >page
+while read -r first rest; do
+    case $first in
+    *\$)
+        wanted=0
+        case $rest in *'# exit '*) wanted=${rest##* } ;; esac
+        as "${first%?}" "$wanted" "$rest"
+        ok "$first ${rest%%  \#*}"
+        ;;
+    *)
+        tr -s ' ' <"$folder/out" | grep -qF -e "$(echo "$first${rest:+ $rest}" | tr -s ' ')"
+        ok "prints: $first $rest"
+        ;;
+    esac
+done <page
+
+# ---- dataset groups ----
+
+echo 'wafer-data-open:x:5101:' >>/etc/group
+as steward 0 'wafer data register open --class public --group wafer-data-open' &&
+    as engineer 0 'wafer run --data open id -G' && out_has '5000 5101' && ! out_has 5100
+ok 'a program gets only the groups of its own datasets'
+for group in root disk steward missing; do
+    as steward 0 "wafer data register $group --class public --group $group" &&
+        as engineer 1 "wafer run --data $group touch ran" && out_has "dataset group $group" && [ ! -e "$folder/engineer/ran" ]
+    ok "the group $group is not granted"
+done
+finish
