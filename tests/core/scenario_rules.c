@@ -186,8 +186,26 @@ static void on_roles(struct scenario *scenario)
     step(scenario);
 }
 
+/* Until a restart, restricted data needs one approver, and both periods are an hour. */
+static void on_approvals(struct scenario *scenario)
+{
+    static const char text[] = "{apiVersion: wafer/v1, kind: Approvals, serial: 1, valid_for: 1h, "
+                               "decide_within: 1h, rules: [{class: restricted, approvers: 1}]}";
+    struct bind_errors errors = { .items = NULL };
+    ProtobufCMessage *file = NULL;
+
+    int r = bind_yaml(&wafer__approvals__descriptor, text, strlen(text), sizeof(text), &file, NULL,
+                      &errors);
+    ck_assert_int_eq(r, 0);
+    core_set_approvals(scenario->core, (Wafer__Approvals *)file);
+    protobuf_c_message_free_unpacked(file, NULL);
+    scenario->input.type = INPUT_TIMER;
+    step(scenario);
+}
+
 const struct scenario_verb scenario_rules[] = {
     { "roles", .alone = on_roles },
+    { "approvals", .alone = on_approvals },
     { "rules", .alone = on_rules },
     { "quotas", .alone = on_quotas },
     { "recovery", .alone = on_recovery },

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
+#include "catalog.h"
 #include "engine/effects.h"
 #include "model/job.h"
 #include "world.h"
@@ -260,6 +261,10 @@ static Wafer__Request *make(struct world *world, uid_t uid)
     Wafer__Request *request = MESSAGE_NEW(Wafer__Request, request);
     uint64_t job = some_job(world);
 
+    if (uid == 0 && catalog_is_used(world) && world_one_in(world, 2)) {
+        catalog_make_request(world, request);
+        return request;
+    }
     switch (world_below(world, 27)) {
     case 0: {
         Wafer__CancelRequest *cancel = BODY(request, CANCEL, cancel, Wafer__CancelRequest);

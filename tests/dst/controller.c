@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "catalog.h"
 #include "controller.h"
 #include "engine/effects.h"
 #include "model/job.h"
@@ -81,11 +82,9 @@ static void check_quota(struct world *world, const struct ledger *ledger,
 static void check_class(struct world *world, const struct ledger_job *job)
 {
     const char *queue = job->state->queue ? job->state->queue : job->terms->queue;
-    struct job_terms terms;
-
-    job_terms(job->terms, &terms);
     unsigned classes = queue && strcmp(queue, "gpu") == 0 ? site_gpu_classes(world) : 0;
-    if (classes && !(classes >> terms.level & 1))
+
+    if (classes && !(classes >> catalog_level(world, job) & 1))
         world_fail(world, "job %llu is granted systems of a pool that does not take its class",
                    (unsigned long long)job->id);
 }
@@ -285,6 +284,7 @@ void controller_follow(struct world *world, struct records *records, struct effe
 
     for (size_t i = 0; i < records->count; i++)
         append(world, records->items[i]);
+    catalog_check(world, records);
     if (records->count > LEDGER_SYSTEMS && /* few: not worth counting */
         records->count > RECORDS_EACH_MOST * things(&controller->ledger)) /* I22 */
         world_fail(world, "one step writes %zu records", records->count);
@@ -389,7 +389,10 @@ static void check_label(struct world *world, const Wafer__Manifest *manifest)
     struct job_terms terms;
 
     job_terms(job->terms, &terms);
-    if (!manifest->label || manifest->label->level != terms.level)
+    /* The manifest has the label at submission, and a dataset may have been raised since. */
+    Wafer__Label__Level most = catalog_level(world, job);
+    Wafer__Label__Level least = catalog_is_used(world) ? terms.level : most;
+    if (!manifest->label || manifest->label->level < least || manifest->label->level > most)
         world_fail(world, "a checkpoint of job %llu has another class than the job",
                    (unsigned long long)job->id);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "core/job/attempts.h"
 #include "core/job/dependencies.h"
 #include "core/job/retention.h"
 #include "core/placement/promises.h"
@@ -10,6 +11,7 @@
 #include "engine/metrics.h"
 #include "engine/training.h"
 #include "model/calendar.h"
+#include "policy/data_rules.h"
 
 const struct guard_entry guards[GUARDS] = {
     [GUARD_FENCE] = { .name = "fence", .says = "agent reports from an older epoch are ignored" },
@@ -53,6 +55,9 @@ const struct guard_entry guards[GUARDS] = {
     [GUARD_BUDGET] = { .name = "budget", .says = "running jobs stop at a hard budget" },
     [GUARD_EXTENSION] = { .name = "extension", .says = "an owner's extension breaks no promise" },
     [GUARD_OVERLAP] = { .name = "overlap", .says = "reservations overlap only by force" },
+    [GUARD_ZONE] = { .name = "zone", .says = "a job starts only in a zone that accepts its label" },
+    [GUARD_RAISE] = { .name = "raise", .says = "raising a dataset's class reaches active jobs" },
+    [GUARD_APPROVAL] = { .name = "approval", .says = "a job waits for its approval" },
     [GUARD_CURSOR] = { .name = "cursor", .says = "the data position is restored with the weights" },
     [GUARD_METRICS] = { .name = "metrics",
                         .says = "metrics from earlier attempts are carried over",
@@ -138,16 +143,16 @@ GUARDED(const Wafer__DependencyState *, dependency_open, const struct job *job)
     return gone == GUARD_AFTER ? NULL : __real_dependency_open(job);
 }
 
-GUARDED(void, attempt_send_start, struct core *core, struct job *job)
+GUARDED(void, attempt_send_start, struct core *core, struct job *job, const struct host *only)
 {
     if (gone != GUARD_START_AGAIN)
-        __real_attempt_send_start(core, job);
+        __real_attempt_send_start(core, job, only);
 }
 
-GUARDED(void, attempt_send_stop, struct core *core, struct job *job)
+GUARDED(void, attempt_send_stop, struct core *core, struct job *job, const struct host *only)
 {
     if (gone != GUARD_STOP_AGAIN)
-        __real_attempt_send_stop(core, job);
+        __real_attempt_send_stop(core, job, only);
 }
 
 GUARDED(void, core_recover, struct core *core, int64_t time_us, int64_t mono_us,
@@ -211,6 +216,22 @@ GUARDED(bool, calendar_overlap, const Wafer__Calendar *a, const struct zone *a_z
         Wafer__WindowState *ret)
 {
     return gone != GUARD_OVERLAP && __real_calendar_overlap(a, a_zone, b, b_zone, now_us, ret);
+}
+
+GUARDED(bool, zone_accepts, const Wafer__Labels *file, int zone, struct data_label label)
+{
+    return gone == GUARD_ZONE || __real_zone_accepts(file, zone, label);
+}
+
+GUARDED(void, compliance_note_dataset, struct core *core, const char *name)
+{
+    if (gone != GUARD_RAISE)
+        __real_compliance_note_dataset(core, name);
+}
+
+GUARDED(bool, job_lacks_approval, const struct core *core, const struct job *job)
+{
+    return gone != GUARD_APPROVAL && __real_job_lacks_approval(core, job);
 }
 
 GUARDED(void, training_load, struct training *training, const uint8_t *const *shards,

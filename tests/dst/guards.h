@@ -36,6 +36,9 @@ enum guard {
     GUARD_BUDGET,
     GUARD_EXTENSION,
     GUARD_OVERLAP,
+    GUARD_ZONE,
+    GUARD_RAISE,
+    GUARD_APPROVAL,
     /* of the engine */
     GUARD_CURSOR,
     GUARD_METRICS,

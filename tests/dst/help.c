@@ -43,7 +43,7 @@ static const struct {
     { "I21 event time may jump without affecting leases", "faults.c, hosts.c", NULL },
     { "I22 queues and records are bounded; overload gets an error", "controller.c",
       "tests/store checks journal retention" },
-    { "I23 data stays in allowed pools; checkpoints keep its class", "controller.c",
+    { "I23 jobs run only where their label and approval allow", "catalog.c",
       "tests/policy checks read access; nothing is scrubbed yet" },
     { "I24 pinned checkpoints and the last one are never deleted", "ledger.c", NULL },
     { "I25 changes are ordered and record a user or a cause", "ledger.c", NULL },

@@ -1,6 +1,7 @@
 # tests/dst — core and engine in one modelled world
 check_PROGRAMS += tests/dst/dst
 tests_dst_dst_SOURCES = \
+  tests/dst/catalog.c tests/dst/catalog.h \
   tests/dst/clients.c \
   tests/dst/controller.c tests/dst/controller.h \
   tests/dst/disk.c tests/dst/disk.h \
@@ -41,12 +42,14 @@ tests_dst_guarded = \
   checkpoint_is_origin \
   checkpoint_to_resume \
   checkpoint_unreadable \
+  compliance_note_dataset \
   core_key \
   core_recover \
   core_set_quotas \
   deliveries_recover \
   dependency_open \
   effect_checkpoint \
+  job_lacks_approval \
   meters_enforce \
   metrics_load \
   overtake_one \
@@ -54,5 +57,6 @@ tests_dst_guarded = \
   quotas_limit \
   retention_decide \
   schedule_count \
-  training_load
+  training_load \
+  zone_accepts
 tests_dst_dst_LDFLAGS = $(AM_LDFLAGS) $(tests_dst_guarded:%=-Wl,--wrap=%)

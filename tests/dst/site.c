@@ -2,6 +2,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "catalog.h"
 #include "controller.h"
 
 static struct schedule_rules rules_of(const struct world *world)
@@ -96,6 +97,7 @@ void site_set_rules(const struct world *world, struct core *core)
     core_set_recovery(core, &recovery);
     core_set_spares(core, 0, spares_of(world));
     core_set_classes(core, 1, site_gpu_classes(world));
+    catalog_set_rules(world, core);
 }
 
 struct core *site_core(const struct world *world)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "catalog.h"
 #include "engine/effects.h"
 #include "model/job.h"
 #include "world.h"
@@ -425,5 +426,6 @@ Wafer__JobSpec *spec_make(struct world *world)
         spec->data = MESSAGE_NEW(Wafer__DataSpec, data_spec);
         SET_FIELD(spec->data, class_, (Wafer__Label__Level)world_below(world, 4));
     }
+    catalog_add_input(world, spec);
     return spec;
 }

@@ -323,15 +323,15 @@ static bool project_covers(struct request *request, const Wafer__JobSpec *spec,
     return false;
 }
 
-/* A job without a declared class inherits the label of its checkpoint. One that declares less than
+/* A job without a declared label inherits that of its checkpoint. One that declares less than
  * the checkpoint's job did is refused, and so is one whose parent has no readable spec. */
 static bool may_derive(struct request *request, const Wafer__JobSpec *spec, struct lineage parent)
 {
-    bool declares = spec->data && spec->data->has_class_;
+    bool declares = spec->data && (spec->data->has_class_ || spec->data->n_categories);
 
     if (!parent.spec)
         return categories_cover(request, spec, NULL);
-    if (declares && (!class_covers(request, spec->data->class_,
+    if (declares && (!class_covers(request, declared_label(spec).level,
                                    declared_label(parent.spec).level) ||
                      !categories_cover(request, spec, parent.spec)))
         return false;
