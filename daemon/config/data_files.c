@@ -11,6 +11,18 @@
 
 #define APPROVERS_MAX 16
 
+/* A key that is not in the file has the place of its parent. */
+static bool has_categories_key(const struct findings *findings, int zone)
+{
+    owned(free) char *parent = text_format("zones[%d]", zone);
+    owned(free) char *key = text_format("%s.categories", parent);
+    unsigned line, column, parent_line, parent_column;
+
+    bind_place(findings->places, parent, &parent_line, &parent_column);
+    bind_place(findings->places, key, &line, &column);
+    return line != parent_line || column != parent_column;
+}
+
 static void check_zone(struct findings *findings, const Wafer__Labels *file, int i)
 {
     const Wafer__Zone *zone = file->zones[i];
@@ -21,6 +33,10 @@ static void check_zone(struct findings *findings, const Wafer__Labels *file, int
         findings_add(findings, name, "\"%.80s\" is not a valid name", zone->name);
     else if (zone_named(file, zone->name) != i)
         findings_add(findings, name, "zone %s is defined twice", zone->name);
+    if (!zone->outside && !zone->n_categories && has_categories_key(findings, i))
+        findings_add(findings, name,
+                     "categories is empty; list those that the zone accepts, or omit the key to "
+                     "accept all");
     for (size_t n = 0; n < zone->n_pools; n++) {
         int first = zone_of_pool(file, zone->pools[n]);
         if (first != i)

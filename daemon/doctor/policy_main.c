@@ -76,6 +76,7 @@ static char **split_lines(const char *text, size_t *ret_count)
     char **lines = NULL;
     size_t capacity = 0;
 
+    *ret_count = 0;
     for (size_t length; (length = strcspn(text, "\n")); text += length + (text[length] == '\n')) {
         ARRAY_RESERVE(lines, *ret_count, capacity);
         lines[(*ret_count)++] = utf8_repair(text, length);

@@ -28,7 +28,7 @@ mkdir "$folder/example" && cp "$top_srcdir/examples/cerebras-gpt-111m.yaml" "$fo
 cp "$top_srcdir/examples/morning.swf" "$top_srcdir/examples/pool.yaml" "$folder/example"
 for page in wafer-explain.1 wafer-replay.1 waferd.scheduling.5; do
     session "$page" | without_times >"$folder/wanted"
-    follow "$page" | without_times >"$folder/said"
+    follow "$page" | sed 's/uid 0, uid [0-9]*/uid 0/' | without_times >"$folder/said"
     diff "$folder/wanted" "$folder/said" >"$folder/out" && [ "$(grep -c '^\$ ' "$folder/wanted")" -ge 4 ]
     ok "$page shows what is said"
 done

@@ -16,6 +16,7 @@ while IFS='|' read -r file script error; do
 done <<'END'
 labels.yaml|s/\[gpu\]/[wafer]/|already in zone campus
 labels.yaml|s/name: cloud/name: campus/|defined twice
+labels.yaml|s/\[ip, contract, weights\]/[]/|categories is empty
 labels.yaml|/^export_zone/d|requires export_zone
 labels.yaml|s/^export_zone: .*/export_zone: home/|unknown zone
 approvals.yaml|s/approvers: 1/approvers: 0/|between 1 and 16

@@ -161,7 +161,8 @@ secret=$(wafer submit -q --set data.class=confidential "$folder/job.yaml")
 within 20 sh -c "'$top_builddir/wafer' -o json ckpt ls $secret | jq -e '[.items[] | select(.state == \"VERIFIED\")] | length > 0'" >/dev/null
 ok 'a confidential job runs where it may'
 step=$(wafer -o json ckpt ls "$secret" | jq '[.items[] | select(.state == "VERIFIED")][0].step')
-run 65 submit --set "resume={init_from: $secret@$step}" "$folder/job.yaml" && err_has 'the checkpoint has class confidential'
+run 65 submit --set data.class=internal --set "resume={init_from: $secret@$step}" "$folder/job.yaml" &&
+    err_has 'the checkpoint has class confidential'
 ok 'a job that starts from its checkpoint is of its class at least'
 run 65 resume "$secret" --pool gpu && err_has 'pool gpu'
 ok 'and it cannot be moved where it may not be'
