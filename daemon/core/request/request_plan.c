@@ -5,6 +5,7 @@
 #include "base/decimal.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/explain/forecast.h"
 #include "core/job/dependencies.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
@@ -195,6 +196,7 @@ void answer_plan(struct request *request, ProtobufCBinaryData packed, const Wafe
 
     if (has_pool(request, state, job_pool(core, job), resumption))
         answer_plan_of(request, job, resumption);
+    forecast_forget(core->forecast); /* it points to this job and its quotas */
     account_leave(core, job);
     spec_release(core, job->spec);
     free(job);

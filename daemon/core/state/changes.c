@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "core/cluster/health.h"
+#include "core/explain/forecast.h"
 #include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/job/deliveries.h"
@@ -143,6 +144,7 @@ void checkpoint_remove(struct core *core, struct checkpoint *checkpoint)
 
 void job_free(struct core *core, struct job *job)
 {
+    forecast_forget(core->forecast); /* it may point to this job and its array */
     list_foreach_safe (&job->checkpoints, link)
         checkpoint_remove(core, CONTAINER_OF(link, struct checkpoint, link));
     claim_release(core, job);

@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "core/explain/forecast.h"
 #include "core/job/attempts.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
@@ -190,6 +191,8 @@ static void leave(struct core *core, struct quota *quota)
 {
     if (!quota || --quota->accounts)
         return;
+    if (quota->rations[false] || quota->rations[true])
+        forecast_forget(core->forecast); /* it points to this quota */
     if (quota->kind == QUOTA_USER)
         map_remove(&core->user_quotas, quota->uid);
     else
