@@ -247,14 +247,20 @@ static void read_start(struct reader *reader)
 
 /* ---- readers ---- */
 
+static void cancel_read(struct reader *reader)
+{
+    if (!reader->task)
+        return;
+    reader->task->reader = NULL;
+    atomic_store(&reader->task->is_left, true);
+    reader->task = NULL;
+}
+
 static void reader_free(struct reader *reader)
 {
     struct log *log = reader->log;
 
-    if (reader->task) {
-        reader->task->reader = NULL;
-        atomic_store(&reader->task->is_left, true);
-    }
+    cancel_read(reader);
     list_remove(&reader->link);
     list_remove(&reader->all_link);
     list_remove(&reader->stalled_link);
@@ -418,8 +424,11 @@ static void begin_again(struct log *log)
     ring_reset(&log->ring);
     list_foreach (&log->readers, link) {
         struct reader *reader = CONTAINER_OF(link, struct reader, link);
-        if (reader->attempt == log->attempt && log->epoch > 0)
+        if (reader->attempt == log->attempt && log->epoch > 0) {
+            cancel_read(reader); /* its result would restore the old offset */
+            buffer_done(&reader->text);
             reader->offset = 0;
+        }
     }
 }
 

@@ -361,6 +361,7 @@ START_TEST(lines_of_a_grant_that_never_began_are_replaced_by_those_of_the_next)
     serve(0, false, true, 0, -1);
     tell(1, 1, 0, 150); /* the first grant of what may become attempt 1 */
     run(150, false);
+    logs_poll(logs);      /* a read at the old offset is in progress */
     tell(1, 2, 0, 300);   /* the second one got the same number */
     tell(1, 1, 150, 150); /* a late word of the first */
     run(450, false);
