@@ -6,9 +6,10 @@ fake=$top_builddir/tests/cli/fake_server
 wafer=$top_builddir/wafer
 LC_ALL=C.UTF-8 TZ=UTC COLUMNS=80 TERM=xterm PAGER=cat
 export LC_ALL TZ COLUMNS TERM PAGER
-unset NO_COLOR WAFER_SERVER WAFER_SOCKET WAFER_OUTPUT WAFER_TZ WAFER_QUEUE WAFER_PROJECT WAFER_SORT \
+unset NO_COLOR WAFER_SERVER WAFER_OUTPUT WAFER_TZ WAFER_QUEUE WAFER_PROJECT WAFER_SORT \
     WAFER_LS_COLUMNS WAFER_EXIT_ERROR
 HOME=$folder XDG_CONFIG_HOME=$folder/config && export HOME XDG_CONFIG_HOME
+WAFER_SOCKET=$folder/none.sock && export WAFER_SOCKET # never the controller of this machine
 FAKE_REQUESTS=$folder/requests && export FAKE_REQUESTS
 number=0
 kept=0

@@ -80,11 +80,13 @@ WAFER_EXIT_ERROR=200 WAFER_SOCKET=$folder/nobody alone proxy
 exits 69 && err_has "wafer: proxy: no controller at '$folder/nobody'"
 ok "a proxy without a controller"
 mkdir -p "$folder/config/waferd"
-printf 'apiVersion: wafer/v1\nkind: Client\nserver: ssh://head\n' >"$folder/config/waferd/config.yaml"
-alone proxy
-exits 69 && err_has "wafer: proxy: no controller at '/run/waferd/waferd.sock'"
+printf 'apiVersion: wafer/v1\nkind: Client\nsocket: %s\n' "$folder/local" >"$folder/config/waferd/config.yaml"
+cd "$folder" || exit 99
+printf 'apiVersion: wafer/v1\nkind: Client\nserver: ssh://head\n' >.wafer.yaml
+WAFER_SOCKET='' alone proxy
+exits 69 && err_has "wafer: proxy: no controller at '$folder/local'"
 ok "a proxy is there already, whatever a home that both machines share says"
-rm "$folder/config/waferd/config.yaml"
+rm .wafer.yaml "$folder/config/waferd/config.yaml"
 
 # A controller that starts again.
 printf -- '--- watch\nmore: true\njob: {id: 7, state: RUNNING}\n--- close\n--- watch\njob: {id: 7, state: SUCCEEDED}\n' >"$folder/restart"
@@ -104,7 +106,7 @@ ok "also when it takes longer than a proxy waits"
     exec 9>&-
     wait $!
     status=$?
-    unset WAFER_SOCKET
+    WAFER_SOCKET=$folder/none.sock
 }
 exits 69 && err_has "no controller at '$folder/later'"
 ok "but not for a client that has gone"

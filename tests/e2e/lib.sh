@@ -9,6 +9,7 @@ unset NO_COLOR WAFER_SERVER WAFER_OUTPUT WAFER_TZ WAFER_SORT WAFER_LS_COLUMNS WA
 folder=$(mktemp -d /tmp/wafer-e2e.XXXXXX) || exit 99
 mkdir "$folder/documents"
 HOME=$folder XDG_CONFIG_HOME=$folder/config && export HOME XDG_CONFIG_HOME
+WAFER_SOCKET=$folder/none.sock && export WAFER_SOCKET # never the controller of this machine
 # How long is no test's business: where much runs at once, all of it may take this many times as long.
 slowness=${CK_TIMEOUT_MULTIPLIER:-1}
 patience=$((60 * slowness))s
