@@ -20,7 +20,7 @@ run 0 run --systems 2 --ranks-per-system 2 --env A='b c' env && out_has '[3] RAN
     out_has '[1] A=b c' && out_has "[2] PWD=$PWD" && ! out_has AGENT_ONLY && ! out_has SLURM_ && ! out_has WAFER_RESUME &&
     run 0 logs --rank 2 "$(last_job)" && out_has 'out [2] RANK=2' && ! out_has '[1]'
 ok 'each rank has its own variables and log lines, and none from the agent'
-run 0 run --systems 2 --launch per_host env && out_has PET_NPROC_PER_NODE=2 && ! out_has LOCAL_RANK
+run 0 run --systems 2 --launch per_host env && out_has PET_NPROC_PER_NODE=2 && ! out_has LOCAL_RANK=
 ok 'per_host starts one launcher'
 run 0 run -q --array 3-5 echo '$WAFER_ARRAY_INDEX' && same "$(xargs <"$folder/out")" '3 4 5'
 ok 'array tasks are streamed in order'

@@ -121,7 +121,7 @@ text='reload: lease: default -> 20s; this requires a restart' && within 5 journa
 ok 'what cannot change while it runs is named'
 same "$(property waferd StatusText)" 'serving; 1 setting requires a restart'
 ok 'the status says so too'
-{ cat "$folder/site" && printf 'snapshot_every: 2\nlease: 1ms\n'; } | put_site
+{ cat "$folder/site" && printf 'snapshot_every: 5000\nlease: 1ms\n'; } | put_site
 ! inside systemctl reload waferd >"$folder/out" 2>&1 && same "$(pid)" "$old" && is_active waferd
 ok 'a reload of a bad one fails and disturbs nobody'
 inside systemctl kill -s HUP --kill-whom=main waferd
