@@ -27,8 +27,8 @@
 #define ARCHIVE_HEADER_BYTES 11
 #define ARCHIVE_SHARD_BYTES                                                                        \
     (UINT64_C(1) << 32) /* the vault cuts a stream into pieces of this size */
-#define ARCHIVE_SHARDS       1000
-#define ARCHIVE_PATH_BYTES   2048
+#define ARCHIVE_SHARDS     1000
+#define ARCHIVE_PATH_BYTES 2048
 
 /* Files to be written. They are held open, so the program may delete or rename them meanwhile. */
 struct archive {

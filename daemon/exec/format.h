@@ -13,7 +13,7 @@
 struct format {
     const Wafer__CheckpointFormat *rules; /* never NULL; empty for a job without a format */
     regex_t *names;
-    const char *marker; /* checkpoint.marker, or NULL */
+    const char *marker;                           /* checkpoint.marker, or NULL */
     uint32_t world_size, first_rank, local_ranks; /* markers are on the host of rank 0 */
 };
 

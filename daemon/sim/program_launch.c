@@ -29,10 +29,12 @@ static char *find_executable(void)
 
 static int make_directory(int parent, const char *name, mode_t mode)
 {
-    if (mkdirat(parent, name, mode) == 0)
-        fchmodat(parent, name, mode, 0); /* whatever the umask */
-    else if (errno != EEXIST)
+    if (mkdirat(parent, name, mode) == 0) {
+        if (fchmodat(parent, name, mode, 0) < 0) /* whatever the umask */
+            return -1;
+    } else if (errno != EEXIST) {
         return -1;
+    }
     return openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 

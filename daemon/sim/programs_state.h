@@ -39,12 +39,12 @@ struct hosted { /* one attempt */
     bool saved_is_acknowledged;
     char *restore_error;
 
-    uint64_t log_offset; /* up to here the log is in the vault */
+    uint64_t log_offset;       /* up to here the log is in the vault */
     Wafer__LogShare log_share; /* of a job on several hosts */
     bool log_is_busy, log_is_dirty;
     bool log_is_adopted;     /* the vault must say what log_offset is */
     bool log_is_unreachable; /* the controller is away */
-    int64_t log_retry_us; /* the vault failed; 0: it did not */
+    int64_t log_retry_us;    /* the vault failed; 0: it did not */
 
     Wafer__RunStatus *last; /* with the end */
     bool is_reported, is_acknowledged;

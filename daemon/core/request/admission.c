@@ -32,7 +32,7 @@ enum {
     USES_LIMIT = 1 << 4,
     USES_TIMES = 1 << 5, /* the earliest start and the deadline */
     USES_RESERVATION = 1 << 6,
-    USES_SPEC = 1 << 7, /* the job file as a whole */
+    USES_SPEC = 1 << 7,  /* the job file as a whole */
     USES_START = 1 << 8, /* the request starts the job, or starts it again */
 };
 
