@@ -85,7 +85,7 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
                      queue->systems);
         table_cell(table, STYLE_NONE,
                    queue->has_limit_max_s ? units_seconds(queue->limit_max_s).text : NULL);
-        table_cell(table, STYLE_NONE, queue->reason);
+        table_cell(table, STYLE_NONE, queue->reason ? queue->reason : queue->backend_error);
     }
     table_print(table, !command_has(command, FLAG_NO_HEADER));
     owned(free) char *count = noun_count(message, "queue");
@@ -102,6 +102,8 @@ static void print_page(const struct command *command, const Wafer__Queue *queue)
         page_time(command, "since", queue->since);
     if (queue->reason)
         page_field(command, "reason", queue->reason);
+    if (queue->backend_error)
+        page_field(command, "error", queue->backend_error);
     page_format(command, "jobs", "%" PRIu64 " pending, %" PRIu64 " held, %" PRIu64 " running",
                 queue->pending, queue->held, queue->running);
     page_format(command, "systems",

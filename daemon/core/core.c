@@ -63,6 +63,7 @@ struct core *core_new(const struct core_config *config)
         pool->platform = text_copy(config->pools[i].platform);
         pool->currency = text_copy(config->pools[i].currency);
         pool->price_micro = config->pools[i].price_micro;
+        pool->is_slurm = config->pools[i].is_slurm;
         pool->classes = config->pools[i].classes;
         pool->mtbf_us = config->pools[i].mtbf_us;
         pool->widest_us = pool->lanes_us = INT64_MIN; /* no step has this time */
@@ -124,6 +125,8 @@ struct core *core_free(struct core *core)
         free(core->hosts[i]->state.fabric);
         groups_free(core->hosts[i]);
         free(core->hosts[i]->supply);
+        free(core->hosts[i]->backend_status);
+        free(core->hosts[i]->backend_error);
         free(core->hosts[i]);
     }
     for (size_t i = 0; i < core->queue_count; i++) {

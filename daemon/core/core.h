@@ -43,6 +43,7 @@ struct core_pool {
     const char *currency;
     unsigned classes; /* bits of Label.Level: what may run here; 0: whatever */
     int64_t mtbf_us;  /* of one system, before anything was seen of them; 0: not known */
+    bool is_slurm;
 };
 
 struct core_webhook {
@@ -355,6 +356,18 @@ bool core_grant(const struct core *core, const char *host, uint64_t id, struct g
 bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, uint64_t step,
                         uint64_t epoch);
 const char *core_system_host(const struct core *core, const char *name); /* NULL: no such system */
+
+struct hosted_attempt {
+    uint64_t job, term, epoch;
+    uint32_t uid, systems;
+    bool is_leader, has_started;
+    int64_t longest_us; /* the rest of its time limit and its grace period; INT64_MAX: no limit */
+    int64_t lease_us;   /* after this long without contact, nothing of it runs on the host */
+};
+/* The attempt on the system `name`, if there is one. */
+bool core_attempt_on(const struct core *core, const char *name, struct hosted_attempt *ret);
+/* The host of each system of an active job, separated by spaces. The caller frees it. */
+char *core_attempt_hosts(const struct core *core, uint64_t id);
 
 uint64_t core_sequence(const struct core *core); /* of the last record */
 uint64_t core_term(const struct core *core);

@@ -24,6 +24,16 @@ void tls_public_key(const uint8_t seed[static TLS_SEED_BYTES], char ret[static T
     sodium_bin2hex(ret, TLS_KEY_SIZE, public, sizeof(public));
 }
 
+void tls_derive_key(const uint8_t seed[static TLS_SEED_BYTES], const char *purpose,
+                    char ret_private[static TLS_KEY_SIZE], char ret_public[static TLS_KEY_SIZE])
+{
+    uint8_t derived[TLS_SEED_BYTES];
+
+    crypto_auth_hmacsha256(derived, (const uint8_t *)purpose, strlen(purpose), seed);
+    sodium_bin2hex(ret_private, TLS_KEY_SIZE, derived, sizeof(derived));
+    tls_public_key(derived, ret_public);
+}
+
 static int generate(const char *path)
 {
     owned(free) char *temporary = text_format("%s.XXXXXX", path);

@@ -28,6 +28,9 @@ struct tls_peer {
 int tls_seed_read(const char *path, bool create, uint8_t ret[static TLS_SEED_BYTES],
                   struct diag *diag);
 void tls_public_key(const uint8_t seed[static TLS_SEED_BYTES], char ret[static TLS_KEY_SIZE]);
+/* The key pair for `purpose`, in hexadecimal. It does not reveal `seed`. */
+void tls_derive_key(const uint8_t seed[static TLS_SEED_BYTES], const char *purpose,
+                    char ret_private[static TLS_KEY_SIZE], char ret_public[static TLS_KEY_SIZE]);
 bool tls_key_is_valid(const char *text);
 
 struct tls_identity *tls_identity_new(const uint8_t seed[static TLS_SEED_BYTES], const char *name);

@@ -420,7 +420,7 @@ static void connect_failed(struct host *host, int error, const char *why)
     host->connect_error = error;
 }
 
-/* What is no message for hosts is most often a refusal, which is made for clients. */
+/* A frame that is not a ToAgent is usually a refusal, which is sent as a client's Response. */
 static void on_refusal(struct host *host, const uint8_t *bytes, size_t length, const char *fault)
 {
     struct diag diag;
@@ -428,7 +428,13 @@ static void on_refusal(struct host *host, const uint8_t *bytes, size_t length, c
         (Wafer__Response *)net_unpack(&wafer__response__descriptor, bytes, length, &diag);
     bool is_error = response && response->body_case == WAFER__RESPONSE__BODY_ERROR;
 
-    connect_failed(host, -EPROTO, is_error ? response->error->message : fault);
+    if (is_error && host->config->once) {
+        log_notice("exiting: %s", response->error->message);
+        host->welcomed = false;
+        sd_event_exit(host->event, 0);
+    } else if (!host->welcomed) {
+        connect_failed(host, -EPROTO, is_error ? response->error->message : fault);
+    }
     if (response)
         wafer__response__free_unpacked(response, NULL);
 }
@@ -442,8 +448,7 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
         return;
     ProtobufCMessage *message = net_unpack(&wafer__to_agent__descriptor, bytes, length, &diag);
     if (!message) {
-        if (!host->welcomed)
-            on_refusal(host, bytes, length, diag.text);
+        on_refusal(host, bytes, length, diag.text);
         link_drop(host, diag.text);
         return;
     }

@@ -22,6 +22,7 @@ struct host_config { /* borrowed for the host's life */
     const char *program;       /* "wafersim 0.1.0" */
     struct agent_config agent; /* boot id and times are filled in */
     int64_t linger_us;         /* end so long after the controller was seen last; 0: never */
+    bool once;                 /* end when the controller refuses this agent */
     const struct programs_config *programs;
 };
 

@@ -88,6 +88,7 @@ static int host_run(const struct options *options, const struct agent_pool *pool
         .remote = remote,
         .program = PROGRAM,
         .programs = &options->programs,
+        .once = options->once,
         .linger_us = options->linger_us,
         .agent = { .host = options->host,
                    .pools = pools,

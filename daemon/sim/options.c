@@ -49,6 +49,7 @@ const char options_usage[] =
     "--vault\n"
     "  --controller-key K that controller's public key, as wafer-enroll prints it\n"
     "  --key-file FILE    this host's private key; created if it is missing\n"
+    "  --once             exit when the controller refuses or dismisses this agent\n"
     "  --help, --version\n";
 
 /* --- values --- */
@@ -304,6 +305,7 @@ enum {
     OPTION_CONTROLLER,
     OPTION_CONTROLLER_KEY,
     OPTION_KEY_FILE,
+    OPTION_ONCE,
     OPTION_HELP,
     OPTION_VERSION
 };
@@ -335,6 +337,7 @@ static int option_take(struct options *options, int option, const char *value, s
     case OPTION_CONTROLLER: options->controller = value; return 0;
     case OPTION_CONTROLLER_KEY: options->controller_key = value; return 0;
     case OPTION_KEY_FILE: options->key_file = value; return 0;
+    case OPTION_ONCE: options->once = true; return 0;
     case OPTION_HELP: options->what = OPTIONS_HELP; return 0;
     case OPTION_VERSION: options->what = OPTIONS_VERSION; return 0;
     default: return -EINVAL;
@@ -394,6 +397,7 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "controller", required_argument, NULL, OPTION_CONTROLLER },
         { "controller-key", required_argument, NULL, OPTION_CONTROLLER_KEY },
         { "key-file", required_argument, NULL, OPTION_KEY_FILE },
+        { "once", no_argument, NULL, OPTION_ONCE },
         { "help", no_argument, NULL, OPTION_HELP },
         { "version", no_argument, NULL, OPTION_VERSION },
         { NULL, 0, NULL, 0 },

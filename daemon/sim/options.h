@@ -27,6 +27,7 @@ struct options {
     int64_t filler_bytes;
     int64_t fault_micro; /* so many times as many faults as in the field; 0: none */
     int64_t linger_us;   /* 0: never */
+    bool once;
     struct programs_config programs;
 };
 

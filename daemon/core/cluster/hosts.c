@@ -404,6 +404,13 @@ char *host_silence_text(const struct core *core, const struct host *host)
     return text_format("no heartbeat from host %s since %s", host->state.name, since);
 }
 
+char *host_backend_text(const struct host *host)
+{
+    return host->backend_status && host->backend_error
+               ? text_format("%s; %s", host->backend_status, host->backend_error)
+               : text_copy(host->backend_status);
+}
+
 char *host_absence_text(const struct core *core, const struct host *host)
 {
     char *silence = host_silence_text(core, host);
@@ -750,6 +757,10 @@ static void on_report(struct core *core, uint64_t link, const Wafer__Report *rep
     host_follow_lease(core, host);
     core->report_count++;
     host->speed = report->has_speed ? report->speed : 0;
+    free(host->backend_status);
+    free(host->backend_error);
+    host->backend_status = text_copy(report->backend_status);
+    host->backend_error = text_copy(report->backend_error);
     started_there(core, host, report);
     /* Ends and checkpoints first: what has ended there must not be taken for missing. */
     for (size_t i = 0; i < report->n_checkpoints; i++)

@@ -33,4 +33,7 @@ void host_expect_program(struct core *core, const struct host *host);
 /* Mark an idle system as lost, before it is removed. */
 void hosts_lose_system(struct core *core, struct system *system);
 
+/* What Slurm says of the job on this slot, or NULL. The caller frees it. */
+char *host_backend_text(const struct host *host);
+
 #endif

@@ -338,6 +338,8 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
         view->detail = host_silence_text(core, gang_leader(core, job));
     if (!view->detail)
         view->detail = text_copy(state->detail);
+    if (!view->detail && job_has_systems(job))
+        view->detail = host_backend_text(gang_leader(core, job));
     view->systems = systems_new(core, job, brief);
     view_times(core, job, view, brief);
     view->progress = progress_new(job, brief);

@@ -358,11 +358,24 @@ int64_t attempt_price(const struct core *core, const struct job *job)
     return pool ? pool->price_micro : 0;
 }
 
-int64_t attempt_cost(const struct core *core, const struct job *job, int64_t until_us)
+/* The wait in Slurm's queue is free. INT64_MAX: the attempt is not being charged. */
+static int64_t charged_from_us(const struct core *core, const struct job *job)
 {
     if (!job->state.has_granted_us)
+        return INT64_MAX;
+    const struct pool *pool = job_pool(core, job);
+    if (!pool || !pool->is_slurm)
+        return job->state.granted_us;
+    return job->state.has_started_us ? job->state.started_us : INT64_MAX;
+}
+
+int64_t attempt_cost(const struct core *core, const struct job *job, int64_t until_us)
+{
+    int64_t from_us = charged_from_us(core, job);
+
+    if (from_us == INT64_MAX)
         return 0;
-    int64_t held_us = until_us - job->state.granted_us;
+    int64_t held_us = until_us - from_us;
     return (int64_t)((__int128)attempt_price(core, job) * held_us * (int64_t)job->state.n_systems /
                      HOUR_US);
 }
@@ -488,7 +501,7 @@ static int64_t cost_due_us(const struct core *core, const struct job *job)
     int64_t left_micro = terms->max_cost_micro - job_used(&job->state)->cost_micro;
     if (left_micro < 0)
         left_micro = 0;
-    __int128 due_us = job->state.granted_us +
+    __int128 due_us = charged_from_us(core, job) +
                       (__int128)left_micro * HOUR_US / price_micro / (int64_t)job->state.n_systems;
     return due_us < INT64_MAX ? (int64_t)due_us : INT64_MAX;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/later.h"
 #include "base/memory.h"
 #include "core/job/attempts.h"
 #include "core/job/origins.h"
@@ -226,4 +227,37 @@ const char *core_system_host(const struct core *core, const char *name)
     const struct system *system = core_system_named(core, name);
 
     return system ? system->state.host : NULL;
+}
+
+bool core_attempt_on(const struct core *core, const char *name, struct hosted_attempt *ret)
+{
+    const struct system *system = core_system_named(core, name);
+    const struct job *job = system ? system->job : NULL;
+
+    if (!job)
+        return false;
+    int64_t left_us = job_limit_left_us(job);
+    *ret = (struct hosted_attempt){
+        .job = job->state.id,
+        .term = core->term,
+        .epoch = job->state.epoch,
+        .uid = job->state.uid,
+        .systems = (uint32_t)job->state.n_systems,
+        .is_leader = system->agent == gang_leader(core, job),
+        .has_started = job->state.has_started_us,
+        .longest_us = left_us == INT64_MAX ? INT64_MAX
+                                           : later_us(left_us > 0 ? left_us : 0, job_grace_us(job)),
+        .lease_us = system->agent->state.lease_us,
+    };
+    return true;
+}
+
+char *core_attempt_hosts(const struct core *core, uint64_t id)
+{
+    const struct job *job = core_job(core, id);
+    struct buffer names = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < job->state.n_systems; i++)
+        buffer_format(&names, "%s%s", i ? " " : "", system_at(core, job, i)->state.host);
+    return buffer_text(&names);
 }

@@ -291,6 +291,8 @@ static void count_systems(const struct core *core, const struct pool *pool, Wafe
         if (system->pool != pool)
             continue;
         ret->systems++;
+        if (!ret->backend_error)
+            ret->backend_error = text_copy(system->agent->backend_error);
         if (system->job)
             ret->busy++;
         else if (system->state.drained || system->state.quarantined)

@@ -279,6 +279,7 @@ struct host {
     bool is_denied; /* it has systems that are another host's */
     bool unheard;   /* since this start: nobody knows how long it lived */
     double speed;
+    char *backend_status, *backend_error; /* as last reported */
 };
 
 struct forecast;
@@ -294,6 +295,7 @@ struct pool {
     int64_t start_us; /* live: until the first step of the last attempt; 0: not known */
     unsigned classes; /* bits of Label.Level; 0: whatever */
     bool stopped;     /* durable, in core->queues */
+    bool is_slurm;
     struct scheduler *scheduler;
     struct list parked;   /* job->parked_link, by id: something of their own keeps them */
     struct list *shelved; /* of these, where the last one came to be; or the list itself */
