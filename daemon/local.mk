@@ -27,6 +27,7 @@ libdaemon_a_SOURCES = \
   daemon/services/agents.c daemon/services/agents.h \
   daemon/services/calendars.c daemon/services/calendars.h \
   daemon/services/checkpoint_task.c daemon/services/checkpoint_task.h \
+  daemon/services/confidential.c daemon/services/confidential.h \
   daemon/services/logs.c daemon/services/logs.h \
   daemon/services/remote_hosts.c daemon/services/remote_hosts.h \
   daemon/services/ring.c daemon/services/ring.h \
@@ -60,3 +61,8 @@ waferd_doctor_CPPFLAGS = $(libdaemon_a_CPPFLAGS)
 waferd_doctor_LDADD = $(DAEMON_LIBS)
 waferd_policy_SOURCES = daemon/doctor/policy_main.c
 waferd_policy_LDADD = $(DAEMON_LIBS)
+
+sbin_PROGRAMS += wafer-key
+wafer_key_SOURCES = daemon/doctor/key_main.c
+wafer_key_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"'
+wafer_key_LDADD = $(waferd_doctor_LDADD)

@@ -18,6 +18,7 @@
 #include "services/agents.h"
 #include "services/calendars.h"
 #include "services/checkpoint_task.h"
+#include "services/confidential.h"
 #include "services/logs.h"
 #include "services/storage.h"
 #include "services/webhooks.h"
@@ -80,6 +81,18 @@ static void serve_logs(struct daemon *daemon, const struct effect *effect)
                    effect->message->logs);
 }
 
+/* A confidential job starts only after the vault has been told to encrypt its files. If that fails,
+ * the agent reconnects and the start is sent again. */
+static void send_to_agent(struct daemon *daemon, const struct effect *effect)
+{
+    const Wafer__StartJob *start = effect->to_agent->start;
+
+    if (start && !confidential_protect(daemon, start->job))
+        agents_drop(daemon->agents, effect->link);
+    else
+        agents_send(daemon->agents, effect->link, effect->to_agent);
+}
+
 static void carry_out(struct daemon *daemon, const struct effect *effect)
 {
     switch (effect->type) { /* no default: adding an effect makes the compiler point here */
@@ -87,7 +100,7 @@ static void carry_out(struct daemon *daemon, const struct effect *effect)
     case EFFECT_HISTORY: answer(daemon, effect); break;
     case EFFECT_SUBSCRIBE: subscribe(daemon, effect); break;
     case EFFECT_LOGS: serve_logs(daemon, effect); break;
-    case EFFECT_AGENT: agents_send(daemon->agents, effect->link, effect->to_agent); break;
+    case EFFECT_AGENT: send_to_agent(daemon, effect); break;
     case EFFECT_DROP_LINK: agents_drop(daemon->agents, effect->link); break;
     case EFFECT_COMMIT_MANIFEST:
     case EFFECT_VERIFY:

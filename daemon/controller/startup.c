@@ -18,6 +18,7 @@
 #include "model/limits.h"
 #include "net/hello.h"
 #include "runtime/daemon.h"
+#include "services/confidential.h"
 #include "services/storage.h"
 #include "vault/anchor.h"
 
@@ -287,6 +288,8 @@ int startup(struct daemon *daemon, struct diag *diag)
         r = read_floor(daemon, diag);
     if (r >= 0)
         daemon_set_policies(daemon);
+    if (r >= 0)
+        confidential_begin(daemon);
     if (r >= 0)
         r = restore_prepare(daemon, &is_copy, diag);
     if (r >= 0)

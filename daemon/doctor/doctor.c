@@ -21,6 +21,7 @@
 #include "net/client.h"
 #include "runtime/daemon.h"
 #include "store/store.h"
+#include "vault/encryption.h"
 #include "vault/vault.h"
 
 #define CLOCK_SLACK_S 60
@@ -382,6 +383,35 @@ static void check_limits(struct doctor *doctor, pid_t holder)
              (unsigned long long)limit.rlim_cur);
 }
 
+static void check_key(struct doctor *doctor)
+{
+    const char *path = doctor->place->key_path;
+    bool is_needed = doctor->vault && vault_needs_key(doctor->vault);
+    owned(keyring_wipe) struct keyring ring = { .count = 0 };
+    struct key_census census = { 0 };
+    struct stat status;
+    struct diag diag;
+
+    if (!is_needed && !keyring_exists(path))
+        find(doctor, "key", WARN, "run 'wafer-key init'",
+             "%s does not exist, so confidential checkpoints and logs are not encrypted", path);
+    else if (keyring_read(path, &ring, &diag) < 0)
+        find(doctor, "key", FAIL, "restore it from a backup; see wafer-key(8)", "%s", diag.text);
+    else if (is_needed && vault_check_keys(doctor->vault, &ring, false, &census, &diag) < 0)
+        find(doctor, "key", FAIL, NULL, "%s", diag.text);
+    else if (census.locked > 0)
+        find(doctor, "key", FAIL, "append that key from a backup",
+             "%s lacks the master key of %" PRIu64 " files, for example of job %" PRIu64, path,
+             census.locked, census.locked_job);
+    else if (stat(path, &status) == 0 && status.st_mode & S_IRWXO)
+        find(doctor, "key", FAIL, "run 'chmod o=' on it, then 'wafer-key rotate'",
+             "%s is accessible to all users", path);
+    else
+        find(doctor, "key", census.damaged ? WARN : OK, NULL,
+             "%s opens %" PRIu64 " encrypted files%s", path, census.readable,
+             census.damaged ? "; others have a damaged header" : "");
+}
+
 Wafer__Doctor *doctor_examine(const struct doctor_place *place)
 {
     struct doctor doctor = doctor_new(place);
@@ -390,6 +420,7 @@ Wafer__Doctor *doctor_examine(const struct doctor_place *place)
     open_vault(&doctor);
     check_state(&doctor, &state);
     check_floor(&doctor);
+    check_key(&doctor);
     check_socket(&doctor, &state);
     check_programs(&doctor);
     for (const char *line = place->warnings; line && *line; line += strcspn(line, "\n") + 1)
@@ -473,6 +504,23 @@ static int write_manifests(const char *to, uint64_t *ret_count, struct diag *dia
     return r;
 }
 
+static void back_up_key(struct doctor *doctor, const char *to)
+{
+    owned(free) char *copy = text_format("%s/" KEYRING_NAME, to);
+    owned(keyring_wipe) struct keyring ring = { .count = 0 };
+    const char *path = doctor->place->key_path;
+    struct diag diag;
+
+    if (!keyring_exists(path))
+        find(doctor, "backup", WARN, NULL,
+             "the backup has no master key, because %s does not exist", path);
+    else if (keyring_read(path, &ring, &diag) < 0 || keyring_write(copy, &ring, NULL, &diag) < 0)
+        find(doctor, "backup", FAIL, "make another backup", "%s", diag.text);
+    else
+        find(doctor, "backup", OK, NULL,
+             "%s is the master key; store it apart from copies of the vault", copy);
+}
+
 Wafer__Doctor *doctor_backup(const struct doctor_place *place, const char *to)
 {
     struct doctor doctor = doctor_new(place);
@@ -488,6 +536,7 @@ Wafer__Doctor *doctor_backup(const struct doctor_place *place, const char *to)
     find(&doctor, "backup", OK, NULL,
          "%s/state.db contains the state up to record %" PRIu64 "; its hash chain is intact", to,
          state.last_sequence);
+    back_up_key(&doctor, to);
     if (write_manifests(to, &count, &diag) < 0)
         find(&doctor, "backup", FAIL, "make another backup", "%s", diag.text);
     else

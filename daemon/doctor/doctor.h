@@ -9,12 +9,14 @@ struct doctor_place {
     const char *state_dir, *vault_dir, *socket;
     uint32_t speed;       /* of the site; 0: of --dev, as the journal says */
     const char *warnings; /* about the policy files, one per line; may be NULL */
+    const char *key_path; /* of the master key, which need not exist */
 };
 
 /* The caller frees. */
 Wafer__Doctor *doctor_examine(const struct doctor_place *place);
 
-/* Copy the state to `to`, with a list of the manifests that it needs of the vault. */
+/* Copy the state and master key to `to`, with a list of the manifests that it needs of the vault.
+ */
 Wafer__Doctor *doctor_backup(const struct doctor_place *place, const char *to);
 
 /* Let the controller start with a journal that ends early. Changes nothing if it does not. */

@@ -13,6 +13,7 @@
 #include "config/settings.h"
 #include "doctor/doctor.h"
 #include "model/message.h"
+#include "vault/keyring.h"
 
 static int usage(void)
 {
@@ -56,8 +57,9 @@ static int run_site(const char *path, const char *backup, bool accept_loss)
         fwrite(buffer_data(&errors), 1, errors.length, stdout);
         return EX_CONFIG;
     }
+    owned(free) char *key = keyring_path(path, NULL);
     struct doctor_place place = { settings->state_dir, settings->vault_dir, settings->socket,
-                                  settings->speed, settings->warnings };
+                                  settings->speed,     settings->warnings,  key };
     return run(&place, backup, accept_loss);
 }
 
@@ -65,7 +67,8 @@ static int run_dev(const char *dir, const char *backup, bool accept_loss)
 {
     owned(free) char *vault = text_format("%s/vault", dir);
     owned(free) char *socket = text_format("%s/waferd.sock", dir);
-    struct doctor_place place = { dir, vault, socket, 0, NULL };
+    owned(free) char *key = keyring_path(NULL, dir);
+    struct doctor_place place = { dir, vault, socket, 0, NULL, key };
 
     return run(&place, backup, accept_loss);
 }

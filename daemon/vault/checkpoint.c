@@ -66,6 +66,7 @@ __attribute__((format(printf, 5, 6))) static int fail(struct diag *diag, int err
 /* --- places --- */
 
 struct opened {
+    struct vault *vault;
     int job, place; /* directories */
 };
 
@@ -95,6 +96,7 @@ static int place_open_once(struct vault *vault, const struct vault_place *place,
     r = next(opened.job, name, &opened.place);
     if (r < 0)
         return r;
+    opened.vault = vault;
     *ret = opened;
     opened = (struct opened)OPENED_NONE;
     return 0;
@@ -116,32 +118,32 @@ static int place_open(struct vault *vault, const struct vault_place *place, bool
 /* --- reading --- */
 
 /* Open for reading from the disk itself: what the page cache holds proves nothing. */
-static int stored_open(const struct opened *opened, const char *name, int *ret_fd,
-                       int64_t *ret_bytes)
+static int stored_open(const struct opened *opened, const char *name, struct content *content)
 {
-    int r = file_open(opened->place, name, O_RDONLY, ret_fd, ret_bytes);
+    int r = content_open(content, opened->place, name, O_RDONLY);
 
     if (r == 0)
-        posix_fadvise(*ret_fd, 0, 0, POSIX_FADV_DONTNEED);
+        posix_fadvise(content->fd, 0, 0, POSIX_FADV_DONTNEED);
     return r;
 }
 
-/* Into room at the end of `ret`, not yet counted there: the caller may not like what it sees. */
+/* Into room at the end of `ret`, not yet counted there: the caller may not like what it sees.
+ * `index` identifies an encrypted shard; manifests are never encrypted. */
 static int stored_read(const struct opened *opened, const struct vault_place *place,
-                       const char *name, int64_t bytes_max, struct buffer *ret, size_t *ret_length,
-                       struct diag *diag)
+                       const char *name, uint32_t index, int64_t bytes_max, struct buffer *ret,
+                       size_t *ret_length, struct diag *diag)
 {
-    owned(fd_close) int fd = -1;
-    int64_t bytes;
+    owned(content_close) struct content content = content_of_shard(opened->vault, place, index);
 
-    int r = stored_open(opened, name, &fd, &bytes);
+    int r = stored_open(opened, name, &content);
+    int64_t bytes = (int64_t)content.bytes;
     if (r < 0)
         return fail(diag, r, place, name, "%s", vault_reason(r));
     if (bytes > bytes_max)
         return fail(diag, -EBADMSG, place, name, "%" PRId64 " bytes exceed the maximum of %" PRId64,
                     bytes, bytes_max);
     *ret_length = (size_t)bytes;
-    r = file_read_at(fd, 0, buffer_reserve(ret, *ret_length), *ret_length);
+    r = content_read(&content, 0, buffer_reserve(ret, *ret_length), *ret_length);
     if (r < 0)
         return fail(diag, r == -ENODATA ? -EBADMSG : r, place, name, "%s", vault_reason(r));
     return 0;
@@ -173,11 +175,10 @@ static int length_differs(const struct vault_place *place, const char *name, int
 /* --- shards --- */
 
 int shard_open(struct vault *vault, const struct vault_place *place, uint32_t index, int flags,
-               int *ret_fd)
+               struct content *content)
 {
     owned(opened_done) struct opened opened = OPENED_NONE;
     char name[NAME_SIZE];
-    int64_t bytes;
 
     shard_format(name, index);
     int r = place_open(vault, place, flags & O_CREAT, &opened, NULL);
@@ -185,7 +186,25 @@ int shard_open(struct vault *vault, const struct vault_place *place, uint32_t in
         r = faccessat(opened.place, MANIFEST_NAME, F_OK, AT_SYMLINK_NOFOLLOW) == 0
                 ? -EEXIST
                 : file_remove(opened.place, name);
-    return r < 0 ? r : file_open(opened.place, name, flags, ret_fd, &bytes);
+    if (r == 0)
+        r = content_open(content, opened.place, name, flags);
+    if (r == 0 && flags & O_CREAT && encryption_covers(vault, place->job))
+        r = content_encrypt(content);
+    return r;
+}
+
+/* Written under its final name, because a key rotation could miss a file that is being renamed. */
+static int shard_write_encrypted(struct vault *vault, const struct vault_place *place,
+                                 uint32_t index, const uint8_t *bytes, size_t length)
+{
+    owned(content_close) struct content content = content_of_shard(vault, place, index);
+    int r = shard_open(vault, place, index, O_RDWR | O_CREAT | O_EXCL, &content);
+
+    for (size_t done = 0; r == 0 && done < length; done += BLOCK_BYTES) {
+        bool is_last = length - done <= BLOCK_BYTES;
+        r = content_append(&content, bytes + done, is_last ? length - done : BLOCK_BYTES, is_last);
+    }
+    return r == 0 && fsync(content.fd) < 0 ? -errno : r;
 }
 
 int vault_shard_write(struct vault *vault, const struct vault_place *place, uint32_t index,
@@ -206,7 +225,9 @@ int vault_shard_write(struct vault *vault, const struct vault_place *place, uint
     if (r < 0)
         return r;
     digest_of(bytes, length, ret_digest);
-    r = file_write(opened.place, name, SPACE_CHECKPOINT, bytes, length, true);
+    r = length > 0 && encryption_covers(vault, place->job)
+            ? shard_write_encrypted(vault, place, index, bytes, length)
+            : file_write(opened.place, name, SPACE_CHECKPOINT, bytes, length, true);
     if (r < 0)
         return fail(diag, r, place, name, "%s", vault_reason(r));
     return 0;
@@ -229,7 +250,7 @@ int vault_shard_read(struct vault *vault, const struct vault_place *place, uint3
     if (r < 0)
         return r;
     int64_t bytes_max = digest && bytes < VAULT_SHARD_BYTES_MAX ? bytes : VAULT_SHARD_BYTES_MAX;
-    r = stored_read(&opened, place, name, bytes_max, ret, &length, diag);
+    r = stored_read(&opened, place, name, index, bytes_max, ret, &length, diag);
     if (r < 0)
         return r;
     if (digest) {
@@ -248,20 +269,19 @@ int vault_shard_part(struct vault *vault, const struct vault_place *place, uint3
                      uint64_t offset, size_t bytes_max, struct buffer *ret, struct diag *diag)
 {
     owned(opened_done) struct opened opened = OPENED_NONE;
-    owned(fd_close) int fd = -1;
+    owned(content_close) struct content content = content_of_shard(vault, place, index);
     char name[NAME_SIZE];
-    int64_t bytes;
 
     assert(index < VAULT_SHARDS_MAX);
     shard_format(name, index);
     int r = place_open(vault, place, false, &opened, diag);
     if (r < 0)
         return r;
-    r = file_open(opened.place, name, O_RDONLY, &fd, &bytes);
-    if (r == 0 && offset < (uint64_t)bytes) {
-        uint64_t left = (uint64_t)bytes - offset;
+    r = content_open(&content, opened.place, name, O_RDONLY);
+    if (r == 0 && offset < content.bytes) {
+        uint64_t left = content.bytes - offset;
         size_t length = left < bytes_max ? (size_t)left : bytes_max;
-        r = file_read_at(fd, offset, buffer_reserve(ret, length), length);
+        r = content_read(&content, offset, buffer_reserve(ret, length), length);
         if (r == 0)
             buffer_grow(ret, length);
     }
@@ -303,8 +323,8 @@ static int manifest_compare(const struct opened *opened, const struct vault_plac
     owned(buffer_done) struct buffer stored = BUFFER_EMPTY;
     size_t length;
 
-    int r =
-        stored_read(opened, place, MANIFEST_NAME, VAULT_MANIFEST_BYTES_MAX, &stored, &length, diag);
+    int r = stored_read(opened, place, MANIFEST_NAME, 0, VAULT_MANIFEST_BYTES_MAX, &stored, &length,
+                        diag);
     if (r < 0)
         return r;
     buffer_grow(&stored, length);
@@ -367,8 +387,8 @@ static int manifest_read(const struct opened *opened, const struct vault_place *
     struct digest found;
     size_t length;
 
-    int r =
-        stored_read(opened, place, MANIFEST_NAME, VAULT_MANIFEST_BYTES_MAX, &packed, &length, diag);
+    int r = stored_read(opened, place, MANIFEST_NAME, 0, VAULT_MANIFEST_BYTES_MAX, &packed, &length,
+                        diag);
     if (r < 0)
         return r;
     buffer_grow(&packed, length);
@@ -404,7 +424,7 @@ int vault_manifest_read(struct vault *vault, const struct vault_place *place,
 /* --- verification --- */
 
 /* Block by block: a shard may be larger than memory should hold for this. */
-static int shard_digest(int fd, int64_t bytes, struct digest *ret)
+static int shard_digest(struct content *content, int64_t bytes, struct digest *ret)
 {
     owned(free) uint8_t *block = memory_resize(NULL, 1, BLOCK_BYTES);
     struct digest_stream stream;
@@ -412,7 +432,7 @@ static int shard_digest(int fd, int64_t bytes, struct digest *ret)
     digest_begin(&stream);
     for (int64_t offset = 0; offset < bytes; offset += BLOCK_BYTES) {
         size_t length = bytes - offset < BLOCK_BYTES ? (size_t)(bytes - offset) : BLOCK_BYTES;
-        int r = file_read_at(fd, (uint64_t)offset, block, length);
+        int r = content_read(content, (uint64_t)offset, block, length);
         if (r < 0)
             return r;
         digest_add(&stream, block, length);
@@ -424,13 +444,13 @@ static int shard_digest(int fd, int64_t bytes, struct digest *ret)
 static int shard_verify(const struct opened *opened, const struct vault_place *place,
                         uint32_t index, const Wafer__ShardState *shard, struct diag *diag)
 {
-    owned(fd_close) int fd = -1;
+    owned(content_close) struct content content = content_of_shard(opened->vault, place, index);
     struct digest found, expected;
     char name[NAME_SIZE];
-    int64_t bytes;
 
     shard_format(name, index);
-    int r = stored_open(opened, name, &fd, &bytes);
+    int r = stored_open(opened, name, &content);
+    int64_t bytes = (int64_t)content.bytes;
     if (r == -ENOENT)
         return fail(diag, -EBADMSG, place, name, "is missing");
     if (r < 0)
@@ -438,7 +458,7 @@ static int shard_verify(const struct opened *opened, const struct vault_place *p
     r = length_differs(place, name, bytes, shard->bytes, diag);
     if (r < 0)
         return r;
-    r = shard_digest(fd, bytes, &found);
+    r = shard_digest(&content, bytes, &found);
     if (r < 0)
         return fail(diag, r == -ENODATA ? -EBADMSG : r, place, name, "%s", vault_reason(r));
     memcpy(expected.bytes, shard->digest.data, DIGEST_BYTES);

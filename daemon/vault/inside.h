@@ -2,21 +2,27 @@
 #ifndef WAFERD_VAULT_INSIDE_H
 #define WAFERD_VAULT_INSIDE_H
 
+#include "vault/content.h"
 #include "vault/vault.h"
 
 struct vault {
     int root, checkpoints, logs; /* directories */
     vault_call_fn call;          /* NULL unless the vault is remote */
     void *userdata;
+    char *key_path; /* NULL in an agent */
 };
 
 /* The cause of a failure in words that say what would help. */
 const char *vault_reason(int error);
 
 /* Open a shard's file with the flags of file_open(); O_CREAT makes a new file, and its
- * directory too. -EEXIST: the checkpoint is committed */
+ * directory too, encrypted if the job requires it. -EEXIST: the checkpoint is committed */
 int shard_open(struct vault *vault, const struct vault_place *place, uint32_t index, int flags,
-               int *ret_fd);
+               struct content *content);
+
+/* encryption.c: whether the job's new files must be encrypted, and the master keys. -ENOKEY */
+bool encryption_covers(struct vault *vault, uint64_t job);
+int encryption_keys(struct vault *vault, struct keyring *ret);
 
 /* remote.c: the functions of vault.h for a remote vault. With a `share`, a log is merged. */
 int remote_stream_write(struct vault *vault, const struct vault_place *place, uint32_t first_shard,

@@ -4,9 +4,13 @@ libvault_a_SOURCES = \
   daemon/vault/anchor.c daemon/vault/anchor.h \
   daemon/vault/brief.c daemon/vault/brief.h \
   daemon/vault/checkpoint.c \
+  daemon/vault/content.c daemon/vault/content.h \
   daemon/vault/directory.c daemon/vault/directory.h \
+  daemon/vault/encryption.c daemon/vault/encryption.h \
+  daemon/vault/envelope.c daemon/vault/envelope.h \
   daemon/vault/floor.c \
   daemon/vault/inside.h \
+  daemon/vault/keyring.c daemon/vault/keyring.h \
   daemon/vault/log.c \
   daemon/vault/log_merge.c \
   daemon/vault/remote.c \

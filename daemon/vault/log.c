@@ -18,6 +18,7 @@ static const uint64_t OFFSET_MAX = 999999999999; /* what a name of twelve digits
 /* One attempt's segments: where each begins, ascending, and where the last one ends. `brief` is all
  * of it while they hold nothing. */
 struct segments {
+    struct vault *vault;
     uint64_t job;
     uint32_t attempt;
     int directory;
@@ -93,16 +94,14 @@ static int segments_list(struct segments *segments)
     return 0;
 }
 
-static int segment_open(const struct segments *segments, uint64_t first, int flags, int *ret_fd,
-                        uint64_t *ret_bytes)
+static int segment_open(const struct segments *segments, uint64_t first, int flags,
+                        struct content *ret)
 {
     char name[NAME_SIZE];
-    int64_t bytes = 0;
 
     segment_format(name, first);
-    int r = file_open(segments->directory, name, flags, ret_fd, &bytes);
-    *ret_bytes = (uint64_t)bytes;
-    return r;
+    *ret = content_of_log(segments->vault, segments->job, segments->attempt, first);
+    return content_open(ret, segments->directory, name, flags);
 }
 
 static void job_format(char name[static NAME_SIZE], uint64_t job)
@@ -121,6 +120,7 @@ static int directories_open(struct vault *vault, struct segments *segments, bool
     owned(fd_close) int job = -1;
     char name[NAME_SIZE];
 
+    segments->vault = vault;
     job_format(name, segments->job);
     int r = next(vault->logs, name, &job);
     attempt_format(name, segments->attempt);
@@ -131,8 +131,7 @@ static int directories_open(struct vault *vault, struct segments *segments, bool
 static int segments_open(struct vault *vault, struct segments *segments, bool make,
                          struct diag *diag)
 {
-    owned(fd_close) int last = -1;
-    uint64_t bytes;
+    owned(content_close) struct content last = { .fd = -1 };
     int r = directories_open(vault, segments, make);
 
     /* Deleting the last log of a job removes its directory, perhaps just under us. */
@@ -143,8 +142,8 @@ static int segments_open(struct vault *vault, struct segments *segments, bool ma
         r = segments_list(segments);
     if (r == 0 && segments->count > 0) {
         uint64_t first = segments->firsts[segments->count - 1];
-        r = segment_open(segments, first, O_RDONLY, &last, &bytes);
-        segments->length = first + bytes;
+        r = segment_open(segments, first, O_RDONLY, &last);
+        segments->length = first + last.bytes;
     }
     if (none || (r == 0 && segments->length == 0)) {
         r = brief_read(vault, segments->job, segments->attempt, &segments->brief);
@@ -177,8 +176,7 @@ static int segments_read(const struct segments *segments, uint64_t offset, uint8
         return 0;
     }
     while (length > 0) {
-        owned(fd_close) int fd = -1;
-        uint64_t found;
+        owned(content_close) struct content content = { .fd = -1 };
         size_t number = segment_of(segments, offset), take = length;
 
         if (number == 0)
@@ -186,9 +184,9 @@ static int segments_read(const struct segments *segments, uint64_t offset, uint8
         uint64_t first = segments->firsts[number - 1];
         if (number < segments->count && segments->firsts[number] - offset < take)
             take = (size_t)(segments->firsts[number] - offset);
-        int r = segment_open(segments, first, O_RDONLY, &fd, &found);
+        int r = segment_open(segments, first, O_RDONLY, &content);
         if (r == 0)
-            r = file_read_at(fd, offset - first, bytes, take);
+            r = content_read(&content, offset - first, bytes, take);
         if (r == -ENODATA || r == -ENOENT)
             return fail(diag, -EBADMSG, segments, "bytes before %" PRIu64 " are no longer stored",
                         offset + take);
@@ -284,18 +282,22 @@ static int segments_append(struct segments *segments, const uint8_t *bytes, size
 {
     uint64_t first = segments->count > 0 ? segments->firsts[segments->count - 1] : 0;
     int flags = segments->count > 0 ? O_RDWR : O_RDWR | O_CREAT | O_EXCL;
+    bool encrypt = encryption_covers(segments->vault, segments->job);
 
     while (length > 0) {
-        owned(fd_close) int fd = -1;
-        uint64_t used;
-        int r = segment_open(segments, first, flags, &fd, &used);
+        owned(content_close) struct content content = { .fd = -1 };
+        int r = segment_open(segments, first, flags, &content);
+        uint64_t used = content.bytes;
+        if (r == 0 && encrypt && used == 0)
+            r = content_encrypt(&content);
         if (r < 0)
             return r;
-        size_t take = fit(bytes, length, used);
-        r = space_write_at(fd, SPACE_LOG, used, bytes, take);
+        /* A log that began as plaintext continues in a new segment. */
+        size_t take = encrypt && !content.is_encrypted ? 0 : fit(bytes, length, used);
+        r = content_append(&content, bytes, take, false);
         if (r < 0)
             return r;
-        if (take < length && fdatasync(fd) < 0) /* full: nobody comes back to it */
+        if (take < length && fdatasync(content.fd) < 0) /* full: nobody comes back to it */
             return -errno;
         bytes += take;
         length -= take;
@@ -410,13 +412,15 @@ int vault_log_delete(struct vault *vault, uint64_t job, uint32_t attempt, struct
 
 /* --- of many attempts --- */
 
-/* What has a directory stays there; that of a piece at 0 has just been removed. */
+/* What has a directory stays there; that of a piece at 0 has just been removed. An encrypted
+ * log never shares a file. */
 static bool is_brief(struct vault *vault, const struct vault_log_text *text)
 {
     owned(segments_done) struct segments segments = SEGMENTS_OF(text->job, text->attempt);
 
     return text->length <= VAULT_LOG_BRIEF_BYTES &&
            text->offset <= VAULT_LOG_BRIEF_BYTES - text->length &&
+           !encryption_covers(vault, text->job) &&
            (text->offset == 0 || directories_open(vault, &segments, false) == -ENOENT);
 }
 
@@ -429,7 +433,7 @@ static int replace(struct vault *vault, const struct vault_log_text *text)
     if (text->offset > 0 || text->first)
         return 0;
     int r = segments_delete(vault, &segments);
-    if (r == 0 && text->length > VAULT_LOG_BRIEF_BYTES)
+    if (r == 0 && !is_brief(vault, text))
         r = brief_cut(vault, text->job, text->attempt);
     return r;
 }

@@ -16,7 +16,7 @@ static size_t block_length(int64_t left_bytes)
     return left_bytes < BLOCK_BYTES ? (size_t)left_bytes : BLOCK_BYTES;
 }
 
-static int receive_shard(const struct vault_io *io, int fd, uint8_t *block,
+static int receive_shard(const struct vault_io *io, struct content *content, uint8_t *block,
                          Wafer__ShardState *shard)
 {
     struct digest_stream stream;
@@ -29,15 +29,16 @@ static int receive_shard(const struct vault_io *io, int fd, uint8_t *block,
         if (r < 0)
             return r;
         digest_add(&stream, block, length);
-        r = space_write_at(fd, SPACE_CHECKPOINT, (uint64_t)offset, block, length);
+        r = content_append(content, block, length, offset + BLOCK_BYTES >= shard->bytes);
         if (r < 0)
             return r;
         if (offset > 0 && offset % WRITEBACK_BYTES == 0) /* the disk works while we hash */
-            sync_file_range(fd, offset - WRITEBACK_BYTES, WRITEBACK_BYTES, SYNC_FILE_RANGE_WRITE);
+            sync_file_range(content->fd, offset - WRITEBACK_BYTES, WRITEBACK_BYTES,
+                            SYNC_FILE_RANGE_WRITE);
     }
     digest_end(&stream, &digest);
     shard->digest = (ProtobufCBinaryData){ DIGEST_BYTES, memory_copy(digest.bytes, DIGEST_BYTES) };
-    return fsync(fd) < 0 ? -errno : 0;
+    return fsync(content->fd) < 0 ? -errno : 0;
 }
 
 int vault_stream_write(struct vault *vault, const struct vault_place *place, uint32_t first_shard,
@@ -56,14 +57,16 @@ int vault_stream_write(struct vault *vault, const struct vault_place *place, uin
         return diag_fail(diag, -EFBIG, "the checkpoint exceeds the limit of 4000 GiB");
     int r = space_check(vault->checkpoints, SPACE_CHECKPOINT, bytes);
     for (int64_t left = (int64_t)bytes; r == 0 && left > 0; left -= VAULT_SHARD_BYTES_MAX) {
-        owned(fd_close) int fd = -1;
+        owned(content_close) struct content content =
+            content_of_shard(vault, place, first_shard + count);
         Wafer__ShardState *shard = shards[count] = NEW(Wafer__ShardState);
         wafer__shard_state__init(shard);
         shard->bytes = left < VAULT_SHARD_BYTES_MAX ? left : VAULT_SHARD_BYTES_MAX;
-        r = shard_open(vault, place, first_shard + count++, O_RDWR | O_CREAT | O_EXCL, &fd);
+        r = shard_open(vault, place, first_shard + count++, O_RDWR | O_CREAT | O_EXCL, &content);
         if (r == 0)
-            r = receive_shard(io, fd, block, shard);
-        if (r < 0 && fd >= 0 && ftruncate(fd, 0) < 0) /* by now its name may be a retry's */
+            r = receive_shard(io, &content, block, shard);
+        /* By now its name may be a retry's. */
+        if (r < 0 && content.fd >= 0 && ftruncate(content.fd, 0) < 0)
             break;
     }
     if (r == 0) {
@@ -76,7 +79,7 @@ int vault_stream_write(struct vault *vault, const struct vault_place *place, uin
     return diag_fail(diag, r, "%s", vault_reason(r));
 }
 
-static int send_shard(int fd, const struct vault_io *io, uint8_t *block,
+static int send_shard(struct content *content, const struct vault_io *io, uint8_t *block,
                       const Wafer__ShardState *shard)
 {
     struct digest_stream stream;
@@ -85,7 +88,7 @@ static int send_shard(int fd, const struct vault_io *io, uint8_t *block,
     digest_begin(&stream);
     for (int64_t offset = 0; offset < shard->bytes; offset += BLOCK_BYTES) {
         size_t length = block_length(shard->bytes - offset);
-        int r = file_read_at(fd, (uint64_t)offset, block, length);
+        int r = content_read(content, (uint64_t)offset, block, length);
         if (r < 0)
             return r == -ENODATA ? -EBADMSG : r;
         digest_add(&stream, block, length);
@@ -111,10 +114,11 @@ int vault_stream_read(struct vault *vault, const struct vault_place *place, uint
     if (vault->call)
         return remote_stream_read(vault, place, first_shard, io, shards, count, diag);
     for (uint32_t i = 0; i < count; i++) {
-        owned(fd_close) int fd = -1;
-        int r = shard_open(vault, place, first_shard + i, O_RDONLY, &fd);
+        owned(content_close) struct content content =
+            content_of_shard(vault, place, first_shard + i);
+        int r = shard_open(vault, place, first_shard + i, O_RDONLY, &content);
         if (r == 0)
-            r = send_shard(fd, io, block, shards[i]);
+            r = send_shard(&content, io, block, shards[i]);
         if (r < 0)
             return diag_fail(diag, r, "checkpoint %" PRIu64 "@%" PRIu64 ", shard %" PRIu32 ": %s",
                              place->job, place->step, first_shard + i,

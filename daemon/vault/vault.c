@@ -16,8 +16,10 @@ const char *vault_reason(int error)
         return "no space left in the vault (or a file size limit was reached): free some space";
     case -EPIPE: return "the files changed, or the job ended, during the copy";
     case -ENOTCONN: return "the controller cannot be reached";
+    case -ENOKEY:
+        return "the master key (vault.key) is missing, unreadable or wrong: run 'wafer doctor'";
     case -EDQUOT: return "the disk quota of the vault is exceeded";
-    case -EBADMSG: return "an unexpected file is at this path: remove it";
+    case -EBADMSG: return "the file is damaged, or an unexpected file is at this path";
     default: return strerrordesc_np(-error);
     }
 }
@@ -73,6 +75,7 @@ struct vault *vault_close(struct vault *vault)
         fd_closep(&vault->root);
         fd_closep(&vault->checkpoints);
         fd_closep(&vault->logs);
+        free(vault->key_path);
         free(vault);
     }
     return NULL;

@@ -1,5 +1,6 @@
 # tests/bench — how fast it is, beside what the machine can do; `make bench`, never `make check`
 tests_bench_programs = \
+  tests/bench/encrypt \
   tests/bench/hosts \
   tests/bench/limits \
   tests/bench/load \
@@ -47,3 +48,7 @@ EXTRA_DIST += tests/bench/main.sh tests/bench/null.yaml tests/bench/long.yaml te
 EXTRA_DIST += tests/bench/programs.sh tests/bench/programs_systemd.sh tests/peers/slurm.sh
 EXTRA_DIST += tests/bench/hosts.sh tests/bench/catalog.sh
 tests_bench_hosts_LDADD = $(SIM_LIBS)
+
+tests_bench_encrypt_SOURCES = tests/bench/encrypt.c $(tests_bench_shared)
+tests_bench_encrypt_CPPFLAGS = $(tests_bench_cppflags)
+tests_bench_encrypt_LDADD = $(VAULT_LIBS)

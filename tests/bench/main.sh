@@ -257,6 +257,9 @@ figure sqlite_rows_per_s "$rows" rows/s null "300 B, one index, batches of 256 o
 figure protobuf_unpack_per_s "$(best unpack_per_s)" messages/s null "a submission of $(value request_bytes) B"
 figure unix_round_trips_per_s "$(best round_trips_per_s)" trips/s null "300 B each way, one client; median $(value round_trip_median_ms) ms"
 
+say 'encryption'
+"$here/encrypt" "$dir/encrypt" >>"$dir/figures" || die 'failed: encrypt'
+
 say 'a large catalog and policy'
 "$jobs/catalog.sh" >>"$dir/figures" || die 'failed: catalog.sh'
 

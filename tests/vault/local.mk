@@ -1,6 +1,6 @@
 # tests/vault
 tests_vault_tests = tests/vault/test_checkpoint tests/vault/test_crash tests/vault/test_fault \
-  tests/vault/test_floor tests/vault/test_log
+  tests/vault/test_floor tests/vault/test_log tests/vault/test_encryption
 check_PROGRAMS += $(tests_vault_tests)
 TESTS += $(tests_vault_tests)
 EXTRA_DIST += tests/scratch.h tests/vault/place.h
@@ -26,3 +26,7 @@ tests_vault_test_floor_LDADD = $(tests_vault_libs)
 tests_vault_test_log_CPPFLAGS = $(TEST_CPPFLAGS)
 tests_vault_test_log_CFLAGS = $(TEST_CFLAGS)
 tests_vault_test_log_LDADD = $(tests_vault_libs)
+
+tests_vault_test_encryption_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_vault_test_encryption_CFLAGS = $(TEST_CFLAGS)
+tests_vault_test_encryption_LDADD = $(tests_vault_libs)

@@ -1,0 +1,165 @@
+#include "vault/encryption.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "vault/directory.h"
+#include "vault/envelope.h"
+#include "vault/inside.h"
+
+#define MARKS_NAME "encrypted"
+#define PATH_NAME  "key-path"
+
+enum { NAME_SIZE = 40 };
+
+void vault_set_key_path(struct vault *vault, const char *path)
+{
+    free(vault->key_path);
+    vault->key_path = text_copy(path);
+}
+
+/* If in doubt the answer is yes, which never leads to plaintext. */
+static bool may_exist(const struct vault *vault, const char *name)
+{
+    struct stat status;
+
+    return fstatat(vault->root, name, &status, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
+}
+
+bool vault_needs_key(struct vault *vault)
+{
+    return may_exist(vault, MARKS_NAME);
+}
+
+bool encryption_covers(struct vault *vault, uint64_t job)
+{
+    char name[NAME_SIZE];
+
+    snprintf(name, sizeof(name), MARKS_NAME "/%" PRIu64, job);
+    return may_exist(vault, name);
+}
+
+static char *published_path(const struct vault *vault)
+{
+    owned(fd_close) int marks = -1, fd = -1;
+    char path[PATH_MAX] = "";
+    int64_t bytes;
+
+    if (directory_open(vault->root, MARKS_NAME, &marks) < 0 ||
+        file_open(marks, PATH_NAME, O_RDONLY, &fd, &bytes) < 0 || bytes >= PATH_MAX ||
+        file_read_at(fd, 0, path, (size_t)bytes) < 0)
+        return NULL;
+    return text_copy(path);
+}
+
+int encryption_keys(struct vault *vault, struct keyring *ret)
+{
+    owned(free) char *path = vault->key_path ? text_copy(vault->key_path) : keyring_credential();
+
+    if (!path)
+        path = published_path(vault);
+    return path ? keyring_read(path, ret, NULL) : -ENOKEY;
+}
+
+int vault_encrypt_job(struct vault *vault, uint64_t job, struct diag *diag)
+{
+    const char *path = vault->key_path;
+    owned(fd_close) int marks = -1, fd = -1;
+    char name[NAME_SIZE];
+    int64_t bytes;
+
+    if (!keyring_exists(path) && !vault_needs_key(vault))
+        return 0;
+    owned(free) char *published = published_path(vault);
+    int r = directory_make(vault->root, MARKS_NAME, &marks);
+    if (r == 0 && !published)
+        r = directory_sync(vault->root);
+    if (r == 0 && (!published || strcmp(published, path) != 0))
+        r = file_write(marks, PATH_NAME, SPACE_METADATA, path, strlen(path), true);
+    snprintf(name, sizeof(name), "%" PRIu64, job);
+    if (r == 0)
+        r = file_open(marks, name, O_RDWR | O_CREAT, &fd, &bytes);
+    if (r == 0)
+        r = directory_sync(marks);
+    return r < 0 ? diag_fail(diag, r, "cannot turn on encryption for job %s: %s", name,
+                             vault_reason(r))
+                 : 0;
+}
+
+/* --- all files --- */
+
+struct walk {
+    const struct keyring *ring;
+    bool rewrap;
+    uint64_t job;
+    struct key_census *census;
+};
+
+typedef int visit_fn(struct walk *walk, int directory, const char *name);
+
+/* Skips what was deleted meanwhile, and what is not the vault's. */
+static int each_entry(struct walk *walk, int parent, const char *name, visit_fn *visit)
+{
+    owned(fd_close) int directory = -1;
+    owned(closedir) DIR *list = NULL;
+    int r = directory_open(parent, name, &directory);
+
+    if (r == 0)
+        r = directory_list(directory, &list);
+    while (r == 0) {
+        errno = 0;
+        const struct dirent *entry = readdir(list);
+        if (!entry)
+            return -errno;
+        r = entry->d_name[0] == '.' ? 0 : visit(walk, directory, entry->d_name);
+        if (r == -ENOENT || r == -EBADMSG)
+            r = 0;
+    }
+    return r;
+}
+
+static int visit_file(struct walk *walk, int directory, const char *name)
+{
+    owned(fd_close) int fd = -1;
+    int64_t bytes;
+    int r = file_open(directory, name, walk->rewrap ? O_RDWR : O_RDONLY, &fd, &bytes);
+
+    if (r < 0)
+        return r;
+    r = envelope_check(walk->ring, fd, walk->rewrap);
+    walk->census->readable += r > 0;
+    walk->census->damaged += r == -EBADMSG;
+    if (r == -ENOKEY && walk->census->locked++ == 0)
+        walk->census->locked_job = walk->job;
+    return r > 0 || r == -ENOKEY ? 0 : r;
+}
+
+static int visit_artefact(struct walk *walk, int directory, const char *name)
+{
+    return each_entry(walk, directory, name, visit_file);
+}
+
+static int visit_job(struct walk *walk, int directory, const char *name)
+{
+    walk->job = strtoull(name, NULL, 10);
+    return walk->job ? each_entry(walk, directory, name, visit_artefact) : 0;
+}
+
+int vault_check_keys(struct vault *vault, const struct keyring *ring, bool rewrap,
+                     struct key_census *ret, struct diag *diag)
+{
+    struct walk walk = { .ring = ring, .rewrap = rewrap, .census = ret };
+
+    *ret = (struct key_census){ 0 };
+    int r = each_entry(&walk, vault->checkpoints, ".", visit_job);
+    if (r == 0)
+        r = each_entry(&walk, vault->logs, ".", visit_job);
+    return r < 0 ? diag_fail(diag, r, "cannot access the files of job %" PRIu64 ": %s", walk.job,
+                             vault_reason(r))
+                 : 0;
+}
