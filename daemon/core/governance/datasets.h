@@ -4,7 +4,8 @@
 
 #include "core/state/state.h"
 
-#define LIMIT_DATASETS 100000
+#define LIMIT_DATASETS           100000
+#define LIMIT_DATASET_NAME_BYTES 128
 
 const Wafer__DatasetState *dataset_find(const struct core *core, const char *name); /* or NULL */
 /* In no order. Start with *cursor = 0; NULL at the end. */

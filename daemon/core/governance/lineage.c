@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "core/governance/datasets.h"
 #include "policy/data_rules.h"
 
@@ -132,12 +133,18 @@ char *lineage_zone_refusal(const struct core *core, struct lineage lineage, int 
 
 /* ---- jobs ---- */
 
+/* Every record and view of a job repeats its sources, so an input ID that is too long for a dataset
+ * name is shortened. The suffix ensures that the result is no valid name either. */
 static Wafer__DataSource *source_new(const char *name, uint32_t revision)
 {
     Wafer__DataSource *source = NEW(Wafer__DataSource);
 
     wafer__data_source__init(source);
-    source->name = text_copy(name);
+    if (strlen(name) > LIMIT_DATASET_NAME_BYTES)
+        source->name =
+            text_format("%.*s[...]", (int)utf8_cut(name, LIMIT_DATASET_NAME_BYTES / 2), name);
+    else
+        source->name = text_copy(name);
     source->revision = revision;
     return source;
 }
@@ -162,9 +169,12 @@ Wafer__JobData *job_data_new(const struct core *core, const Wafer__JobSpec *spec
     for (size_t i = 0; i < source_count(own) && data->n_sources <= LIMIT_SOURCES; i++) {
         const char *name = source_name(own, i);
         const Wafer__DatasetState *dataset = dataset_find(core, name);
-        if (!lineage_has(lineage, name))
-            data->sources[data->n_sources++] =
-                source_new(name, dataset ? (uint32_t)dataset->n_revisions - 1 : 0);
+        Wafer__DataSource *source =
+            source_new(name, dataset ? (uint32_t)dataset->n_revisions - 1 : 0);
+        if (lineage_has(lineage, source->name))
+            wafer__data_source__free_unpacked(source, NULL);
+        else
+            data->sources[data->n_sources++] = source;
     }
     if (parent)
         label = data_label_join(label, lineage_label(core, *parent));

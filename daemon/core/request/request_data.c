@@ -13,7 +13,6 @@
 #include "policy/data_rules.h"
 
 #define ALPHANUMERIC  "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-#define NAME_BYTES    128
 #define PATH_BYTES    1024
 #define REVISIONS_MAX 256 /* after this many, a classification can only be raised */
 
@@ -100,7 +99,7 @@ void on_dataset_list(struct request *request)
 static bool is_name(const char *name, const char *characters)
 {
     return strspn(name, ALPHANUMERIC "_") && !name[strspn(name, characters)] &&
-           strlen(name) <= NAME_BYTES;
+           strlen(name) <= LIMIT_DATASET_NAME_BYTES;
 }
 
 static char *unknown_zone(const Wafer__Labels *file, const char *name)
@@ -139,7 +138,7 @@ char *dataset_change_refusal(const struct core *core, const Wafer__DatasetChange
         return text_format(
             "'%.80s' is not a valid dataset name" HINT
             "use up to %d characters from A-Z a-z 0-9 . _ - /, starting with a letter or digit",
-            change->name, NAME_BYTES);
+            change->name, LIMIT_DATASET_NAME_BYTES);
     if (dataset && dataset->erased)
         return text_format("dataset %s has been erased", dataset->name);
     if (change->path && (change->path[0] != '/' || strlen(change->path) > PATH_BYTES))
