@@ -16,6 +16,7 @@ libcli_a_SOURCES = \
   cli/client/watch.c cli/client/watch.h \
   cli/cmd/announce.c \
   cli/cmd/approval.c \
+  cli/cmd/audit.c \
   cli/cmd/change.c \
   cli/cmd/checkpoint.c \
   cli/cmd/completion.c \
@@ -23,6 +24,7 @@ libcli_a_SOURCES = \
   cli/cmd/data.c \
   cli/cmd/diff.c \
   cli/cmd/doctor.c \
+  cli/cmd/erase.c \
   cli/cmd/events.c \
   cli/cmd/explain.c \
   cli/cmd/export.c \

@@ -2,13 +2,16 @@
 noinst_LIBRARIES += libdaemon.a
 libdaemon_a_SOURCES = \
   daemon/api/accounts.c daemon/api/accounts.h \
+  daemon/api/audit_export.c daemon/api/audit_export.h \
   daemon/api/checkpoint_read.c daemon/api/checkpoint_read.h \
+  daemon/api/erasures.c daemon/api/erasures.h \
   daemon/api/facts.c daemon/api/facts.h \
   daemon/api/history.c daemon/api/history.h \
   daemon/api/report.c daemon/api/report.h \
   daemon/api/session.c daemon/api/session.h \
   daemon/api/sight.c daemon/api/sight.h \
   daemon/api/streams.c daemon/api/streams.h \
+  daemon/api/sweeper.c daemon/api/sweeper.h \
   daemon/async/workers.c daemon/async/workers.h \
   daemon/config/options.c daemon/config/options.h \
   daemon/config/policy_files.c daemon/config/policy_files.h \

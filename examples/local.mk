@@ -18,6 +18,7 @@ institutedir = $(examplesdir)/institute
 dist_institute_DATA = \
   examples/institute/approvals.yaml \
   examples/institute/labels.yaml \
+  examples/institute/retention.yaml \
   examples/institute/roles.yaml
 institutetestsdir = $(institutedir)/tests
 dist_institutetests_DATA = examples/institute/tests/access.yaml

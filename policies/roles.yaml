@@ -33,7 +33,7 @@ roles:
   - name: admin
     clearance: restricted
     all: [submit, urgent, show, read, hold, release, cancel, requeue, resume, update, checkpoint,
-          systems, operate, queues, reserve, audit, classify, approve]
+          systems, operate, queues, reserve, audit, classify, approve, erase]
 
   # Stewards register and classify datasets. Lowering a class needs a second person.
   - name: steward
@@ -44,6 +44,10 @@ roles:
   - name: approver
     clearance: restricted
     all: [show, systems, approve]
+
+  # Custodians erase data and set legal holds.
+  - name: custodian
+    all: [show, systems, erase]
 
   - name: auditor
     all: [show, systems, audit]

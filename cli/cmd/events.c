@@ -181,6 +181,7 @@ int run_events(const struct command *command)
         return exit;
     body.has_limit = command_has(command, FLAG_COUNT) || reader.since.is_given;
     body.limit = (uint32_t)limit;
+    body.has_audit = body.audit = command->group != NULL; /* `wafer audit ls` */
     body.has_before = command_has(command, FLAG_BEFORE);
     body.has_follow = body.follow = command_has(command, FLAG_FOLLOW);
     return body.follow ? follow(&reader, &connection) : print_once(&reader, connection);

@@ -161,6 +161,7 @@ enum flag_id {
     FLAG_CLOSED,
     FLAG_FOR_USER,
     FLAG_IN_PROJECT,
+    FLAG_SIGNER,
     FLAG_JSON,
     FLAGS,
 };

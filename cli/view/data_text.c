@@ -60,6 +60,8 @@ static void print_retention(const struct command *command, const char *name, con
     char period[DURATION_TEXT_SIZE];
 
     duration_format(seconds * SECOND_US, period);
+    if (seconds && seconds * SECOND_US % DAY_US == 0)
+        snprintf(period, sizeof(period), "%lldd", (long long)(seconds * SECOND_US / DAY_US));
     if (is_limited)
         page_format(command, name, "%s: %s after the job ends", what, period);
     else

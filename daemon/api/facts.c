@@ -11,6 +11,7 @@
 #include "model/limits.h"
 #include "model/message.h"
 #include "model/request.h"
+#include "store/evidence.h"
 
 /* Ended jobs that a new one waits for, each of which is read: others wait meanwhile. Beyond it no
  * other dependency is looked at, so that it may still be two arrays. */
@@ -297,7 +298,7 @@ static int find_target(struct store *store, const struct facts_wish *wish, struc
                                   .checkpoints = held->checkpoints,
                                   .checkpoint_count = held->checkpoint_count,
                                   .times = held->times };
-    return r;
+    return r < 0 ? r : store_deletion(store, job, &held->facts.deleted, &held->facts.removed, diag);
 }
 
 /* The outcomes that one dependency asks for. */

@@ -184,6 +184,8 @@ static int send_events(struct daemon *daemon, const struct effect *effect, bool 
     struct diag diag;
     if (!sight_rights(daemon, effect->client, &rights))
         return -ENOTCONN;
+    if (request->audit) /* the core has checked the permission */
+        events.rights = NULL;
     uint64_t before =
         request->has_before && request->before < INT64_MAX ? request->before : INT64_MAX;
     int r = collect_events(daemon, effect->job, before,

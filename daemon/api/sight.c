@@ -125,6 +125,9 @@ bool sight_event(const struct rights *rights, const Wafer__Event *event,
                                       .project = event->quota_project };
         return rights_permit(rights, WAFER__ROLE__ACTION__show, &party);
     }
+    /* Their reasons may name people or court cases. */
+    if (strstr("LEGAL_HOLD_CHANGED ERASURE_STARTED AUDIT_EXPORTED", event->kind))
+        return rights_permit(rights, WAFER__ROLE__ACTION__audit, NULL);
     /* What somebody was refused may hold what he named. */
     if (refused && event->has_uid && event->uid == rights->uid)
         return true;

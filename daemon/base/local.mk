@@ -18,6 +18,7 @@ libbase_a_SOURCES = \
   daemon/base/memory.c daemon/base/memory.h \
   daemon/base/number.c daemon/base/number.h \
   daemon/base/random.c daemon/base/random.h \
+  daemon/base/signature.c daemon/base/signature.h \
   daemon/base/size.c daemon/base/size.h \
   daemon/base/sort.c daemon/base/sort.h \
   daemon/base/timers.c daemon/base/timers.h \

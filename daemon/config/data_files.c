@@ -124,3 +124,27 @@ Wafer__Approvals *approvals_file_read(struct findings *findings)
     findings_read_policy(findings, &wafer__approvals__descriptor, check_approvals, &file);
     return (Wafer__Approvals *)file;
 }
+
+static void check_retention(struct findings *findings, ProtobufCMessage *message)
+{
+    const Wafer__Retention *file = (const Wafer__Retention *)message;
+
+    for (size_t i = 0; i < file->n_rules; i++) {
+        const Wafer__RetentionRule *rule = file->rules[i];
+        owned(free) char *field = text_format("rules[%zu]", i);
+        /* A forgotten condition must not delete the results of the whole site. */
+        if (!rule->has_class_ && !rule->n_categories)
+            findings_add(findings, field,
+                         "requires class or categories; 'class: public' covers all jobs");
+        if (!rule->checkpoints && !rule->logs)
+            findings_add(findings, field, "requires checkpoints or logs");
+    }
+}
+
+Wafer__Retention *retention_file_read(struct findings *findings)
+{
+    ProtobufCMessage *file;
+
+    findings_read_policy(findings, &wafer__retention__descriptor, check_retention, &file);
+    return (Wafer__Retention *)file;
+}

@@ -1,4 +1,4 @@
-/* data_files — reads labels.yaml and approvals.yaml. Both are optional. */
+/* data_files — reads labels.yaml, approvals.yaml and retention.yaml. All are optional. */
 #ifndef WAFERD_CONFIG_DATA_FILES_H
 #define WAFERD_CONFIG_DATA_FILES_H
 
@@ -9,6 +9,7 @@
 /* NULL if the file is missing, or if it has errors, which are added to `findings`. */
 Wafer__Labels *labels_file_read(struct findings *findings);
 Wafer__Approvals *approvals_file_read(struct findings *findings);
+Wafer__Retention *retention_file_read(struct findings *findings);
 
 /* If there are zones, each pool of the site must be in one. */
 void labels_file_check_pools(struct findings *findings, const Wafer__Labels *file,

@@ -179,6 +179,33 @@ static void install_approvals(struct settings *settings, struct core *core)
     core_set_approvals(core, settings->approvals);
 }
 
+/* ---- retention.yaml ---- */
+
+static const ProtobufCMessage *retention_message(const struct settings *settings)
+{
+    return (const ProtobufCMessage *)settings->retention;
+}
+
+static void read_retention(struct settings *settings, struct findings *findings)
+{
+    settings->retention = retention_file_read(findings);
+}
+
+static void free_retention(struct settings *settings)
+{
+    wafer__retention__free_unpacked(settings->retention, NULL);
+}
+
+static void swap_retention(struct settings *a, struct settings *b)
+{
+    SWAP(a->retention, b->retention);
+}
+
+static void install_retention(struct settings *settings, struct core *core)
+{
+    core_set_retention(core, settings->retention);
+}
+
 /* ---- the table ---- */
 
 const struct policy_file policy_files[] = {
@@ -190,6 +217,8 @@ const struct policy_file policy_files[] = {
     { "labels.yaml", labels_message, read_labels, free_labels, swap_labels, install_labels },
     { "approvals.yaml", approvals_message, read_approvals, free_approvals, swap_approvals,
       install_approvals },
+    { "retention.yaml", retention_message, read_retention, free_retention, swap_retention,
+      install_retention },
     { .name = NULL },
 };
 

@@ -4,11 +4,13 @@
 #include <unistd.h>
 
 #include "api/accounts.h"
+#include "api/audit_export.h"
 #include "api/checkpoint_read.h"
 #include "api/history.h"
 #include "api/session.h"
 #include "api/sight.h"
 #include "api/streams.h"
+#include "api/sweeper.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "controller/reload.h"
@@ -37,6 +39,8 @@ static void answer(struct daemon *daemon, const struct effect *effect)
     case WAFER__REQUEST__BODY_RELOAD:
         reload(daemon, effect->uid, effect->client, effect->request);
         break;
+    case WAFER__REQUEST__BODY_AUDIT_EXPORT: audit_export_answer(daemon, effect); break;
+    case WAFER__REQUEST__BODY_ERASE: sweeper_answer(daemon->sweeper, effect); break;
     case WAFER__REQUEST__BODY_ACCOUNTS: accounts_answer(daemon, effect); break;
     default: history_answer(daemon, effect);
     }
@@ -160,6 +164,7 @@ static void tell(struct daemon *daemon, const Wafer__Record *record)
     bool news = is_news(record);
 
     logs_on_record(daemon->logs, record);
+    sweeper_on_record(daemon->sweeper, record);
     if (!(news || streams_want_events(daemon->streams)) || !store_event_of(record, &event, &at))
         return;
     if (news)

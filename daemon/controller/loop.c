@@ -12,6 +12,7 @@
 #include "api/session.h"
 #include "api/sight.h"
 #include "api/streams.h"
+#include "api/sweeper.h"
 #include "async/workers.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -359,6 +360,8 @@ static int make_parts(struct daemon *daemon, struct diag *diag)
 
     if (r >= 0)
         r = webhooks_new(daemon, &daemon->webhooks, diag);
+    if (r >= 0)
+        r = sweeper_new(daemon, &daemon->sweeper, diag);
     if (r < 0)
         return r;
     daemon->streams = streams_new(&streams_ops, daemon);
@@ -397,6 +400,7 @@ static void finish(struct daemon *daemon)
     daemon->sessions = sessions_free(daemon->sessions);
     daemon->streams = streams_free(daemon->streams);
     daemon->logs = logs_free(daemon->logs);
+    daemon->sweeper = sweeper_free(daemon->sweeper);
     daemon->webhooks = webhooks_free(daemon->webhooks);
     daemon->workers = workers_free(daemon->workers);
     daemon->snapshots = snapshot_policy_free(daemon->snapshots);

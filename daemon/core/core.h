@@ -94,6 +94,7 @@ enum input_type {
     INPUT_BATCH,         /* continue a large request, while core_has_batches() */
     INPUT_TRACE,         /* a replay: what happened in the first pool */
     INPUT_CALENDAR,      /* answer to EFFECT_CALENDAR */
+    INPUT_DISPOSAL,      /* a step in deleting the data of ended jobs */
     INPUT_RELOADED,      /* the shell read the site's files again; what holds now was set before */
 };
 
@@ -119,6 +120,8 @@ struct fact_calendar {
     struct zone *zone, **other_zones;
 };
 
+enum data_part { DATA_CHECKPOINTS = 1, DATA_LOGS = 2, DATA_ALL = 3 };
+
 /* What history knows about a job that is no longer in memory. The shell attaches it when a request
  * names such a job; NULL members where history knows nothing. */
 struct facts {
@@ -127,6 +130,7 @@ struct facts {
     ProtobufCBinaryData spec;
     Wafer__CheckpointState *const *checkpoints; /* of the job, rising steps */
     size_t checkpoint_count;
+    unsigned deleted, removed;        /* data_part sets: deletion has started, and has finished */
     const Wafer__PhaseTimes *times;   /* of its last attempt, for a plan to resume it; or NULL */
     const struct fact_outcome *after; /* of those in spec.after that are no longer in memory */
     size_t after_count;
@@ -204,6 +208,12 @@ struct input {
             const char *text;     /* one thing that has changed, or what is wrong */
             const char *settings; /* what the files say now; NULL: refused */
         } reloaded;
+        struct {                               /* one of three: */
+            const struct facts *due;           /* delete what is due of this job */
+            const Wafer__Erasure *certificate; /* an erasure is complete */
+            uint64_t job;                      /* these parts of the job have left the vault */
+            unsigned deleted;
+        } disposal;
         const char *settings; /* INPUT_SETTINGS */
     };
 };
@@ -408,6 +418,18 @@ void core_set_labels(struct core *core, const Wafer__Labels *file);
 void core_set_approvals(struct core *core, const Wafer__Approvals *file);
 /* Raise the label in a stored view to what the job's datasets require now. */
 void core_relabel(const struct core *core, Wafer__Job *view);
+
+void core_set_retention(struct core *core, const Wafer__Retention *file); /* copied; or NULL */
+/* The parts of an ended job to delete now, and when to ask again (INT64_MAX: after a change). */
+unsigned core_deletion_due(const struct core *core, const struct facts *facts, int64_t now_us,
+                           int64_t *ret_next_us);
+bool core_is_held(const struct core *core, const struct facts *facts); /* by a legal hold */
+bool core_derives_from(const struct facts *facts, const char *dataset);
+/* The jobs in memory that derive from the dataset, in ascending order. The caller frees. */
+uint64_t *core_derived_jobs(const struct core *core, const char *dataset, size_t *ret_count);
+const Wafer__DatasetState *core_dataset(const struct core *core, const char *name); /* or NULL */
+/* Erased datasets without a certificate. Start with *cursor = 0; NULL at the end. */
+const Wafer__DatasetState *core_next_erasing(const struct core *core, size_t *cursor);
 
 /* What is told to whom from the next step on, and where else jobs may send notifications; both live
  * until the next call, or as long as the core. */

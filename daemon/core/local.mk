@@ -16,6 +16,7 @@ libcore_a_SOURCES = \
   daemon/core/governance/approvals.c daemon/core/governance/approvals.h \
   daemon/core/governance/compliance.c daemon/core/governance/compliance.h \
   daemon/core/governance/datasets.c daemon/core/governance/datasets.h \
+  daemon/core/governance/disposal.c daemon/core/governance/disposal.h \
   daemon/core/governance/governance.h \
   daemon/core/governance/lineage.c daemon/core/governance/lineage.h \
   daemon/core/job/attempt_state.c \
@@ -50,9 +51,11 @@ libcore_a_SOURCES = \
   daemon/core/request/request_advice.c \
   daemon/core/request/request_after.c \
   daemon/core/request/request_approval.c \
+  daemon/core/request/request_audit.c \
   daemon/core/request/request_change.c \
   daemon/core/request/request_checkpoint.c \
   daemon/core/request/request_data.c daemon/core/request/request_data.h \
+  daemon/core/request/request_erase.c \
   daemon/core/request/request_explain.c \
   daemon/core/request/request_explain_system.c \
   daemon/core/request/request_plan.c \

@@ -20,6 +20,7 @@
 #include "model/view.h"
 #include "net/client.h"
 #include "runtime/daemon.h"
+#include "store/evidence.h"
 #include "store/store.h"
 #include "vault/encryption.h"
 #include "vault/vault.h"
@@ -537,6 +538,9 @@ Wafer__Doctor *doctor_backup(const struct doctor_place *place, const char *to)
          "%s/state.db contains the state up to record %" PRIu64 "; its hash chain is intact", to,
          state.last_sequence);
     back_up_key(&doctor, to);
+    if (store_note_backup(place->state_dir, to, wall_us(), &diag) < 0)
+        find(&doctor, "backup", WARN, "erasure certificates will not list this backup", "%s",
+             diag.text);
     if (write_manifests(to, &count, &diag) < 0)
         find(&doctor, "backup", FAIL, "make another backup", "%s", diag.text);
     else

@@ -99,6 +99,7 @@ int main(int argc, char **argv)
     set->roles = TAKE(settings->roles);
     set->labels = TAKE(settings->labels);
     set->approvals = TAKE(settings->approvals);
+    set->retention = TAKE(settings->retention);
     read_tests(argv[1], set, &errors);
     owned(free) char *text = buffer_text(&errors);
     set->errors = split_lines(text, &set->n_errors);

@@ -51,7 +51,6 @@ static void check_supported(const struct bind_report *report, const Wafer__JobSp
         const char *field;
         bool is_set;
     } later[] = {
-        { "retention", spec->retention },
         { "cost", spec->cost },
     };
 

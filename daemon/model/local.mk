@@ -1,6 +1,7 @@
 # daemon/model — the nouns: schema and text; protobuf-c, libyaml, jansson
 noinst_LIBRARIES += libmodel.a
 libmodel_a_SOURCES = \
+  daemon/model/audit.c daemon/model/audit.h \
   daemon/model/bind.h \
   daemon/model/bind_anchors.c daemon/model/bind_anchors.h \
   daemon/model/bind_check.c \

@@ -30,6 +30,7 @@ struct request_properties request_properties(const Wafer__Request *request)
         return PROPERTIES(.spec = request->submit->spec, .key = request->submit->key);
     case WAFER__REQUEST__BODY_ACCOUNTS:
     case WAFER__REQUEST__BODY_APPROVAL_LIST:
+    case WAFER__REQUEST__BODY_AUDIT_EXPORT:
     case WAFER__REQUEST__BODY_DATASET_LIST:
     case WAFER__REQUEST__BODY_POLICY_SHOW:
     case WAFER__REQUEST__BODY_LIST:
@@ -81,6 +82,14 @@ struct request_properties request_properties(const Wafer__Request *request)
         return PROPERTIES(.reason = request->dataset_classify->reason);
     case WAFER__REQUEST__BODY_APPROVAL_DECIDE:
         return PROPERTIES(.reason = request->approval_decide->reason);
+    case WAFER__REQUEST__BODY_ERASE:
+        return PROPERTIES(.reason = request->erase->reason, .is_dry_run = request->erase->plan);
+    case WAFER__REQUEST__BODY_DATA_DELETE:
+        return PROPERTIES(.job = request->data_delete->target,
+                          .reason = request->data_delete->reason);
+    case WAFER__REQUEST__BODY_LEGAL_HOLD:
+        return PROPERTIES(.job = request->legal_hold->target,
+                          .reason = request->legal_hold->reason);
     case WAFER__REQUEST__BODY_POLICY_EXPLAIN:
         return PROPERTIES(.job = request->policy_explain->target, .has_large_reply = true);
     case WAFER__REQUEST__BODY_PLAN: return PROPERTIES(.spec = request->plan->spec);

@@ -76,6 +76,7 @@ bool action_is_site_wide(Wafer__Role__Action action)
     case WAFER__ROLE__ACTION__queues:
     case WAFER__ROLE__ACTION__reserve:
     case WAFER__ROLE__ACTION__classify:
+    case WAFER__ROLE__ACTION__erase:
     case WAFER__ROLE__ACTION__audit: return true;
     default: return false;
     }

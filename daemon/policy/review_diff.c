@@ -220,6 +220,21 @@ static void on_setting(void *userdata, const char *key, const char *from, const 
                                           : text_format("%s: changed", key));
 }
 
+static void compare_retention(struct comparison *comparison)
+{
+    const Wafer__Retention *before = comparison->sets[BEFORE]->retention;
+    const Wafer__Retention *after = comparison->sets[AFTER]->retention;
+    size_t before_count = before ? before->n_rules : 0, after_count = after ? after->n_rules : 0;
+
+    for (size_t i = 0; i < before_count || i < after_count; i++)
+        if (i >= after_count)
+            add_once(comparison, text_format("retention rule %zu: removed", i + 1));
+        else if (i >= before_count ||
+                 !message_is_equal(&before->rules[i]->base, &after->rules[i]->base))
+            add_once(comparison, text_format("retention rule %zu: %s; it also covers ended jobs",
+                                             i + 1, i < before_count ? "changed" : "added"));
+}
+
 static void compare_settings(struct comparison *comparison)
 {
     Wafer__Labels labels[SIDES] = { WAFER__LABELS__INIT, WAFER__LABELS__INIT };
@@ -238,6 +253,7 @@ static void compare_settings(struct comparison *comparison)
                 on_setting, comparison);
     bind_differ(&labels[BEFORE].base, &labels[AFTER].base, on_setting, comparison);
     bind_differ(&approvals[BEFORE].base, &approvals[AFTER].base, on_setting, comparison);
+    compare_retention(comparison);
 }
 
 static void compare_data_rules(const struct comparison *comparison)
@@ -279,7 +295,7 @@ Wafer__PolicyReport *policy_diff(const Wafer__PolicySet *before, const Wafer__Po
     for (int side = 0; side < SIDES; side++)
         access_free(comparison.access[side]);
     report->ok = !report->n_lines;
-    report->summary = text_format("%zu change%s to roles, zones and approvals", report->n_lines,
+    report->summary = text_format("%zu change%s to the access and data rules", report->n_lines,
                                   report->n_lines == 1 ? "" : "s");
     return report;
 }

@@ -26,6 +26,7 @@ struct logs;
 struct sessions;
 struct snapshot_policy;
 struct streams;
+struct sweeper;
 struct webhooks;
 struct workers;
 
@@ -42,6 +43,7 @@ struct daemon {
     struct streams *streams;
     struct logs *logs;
     struct webhooks *webhooks;
+    struct sweeper *sweeper;
     struct agents *agents;
     struct snapshot_policy *snapshots;
     struct dev *dev; /* NULL without --dev */

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "store/database.h"
+#include "store/evidence.h"
 #include "store/inside.h"
 #include "store/lock.h"
 #include "store/schema.h"
@@ -104,6 +105,8 @@ int store_backup(const char *dir, const char *to, int64_t time_us, struct store_
         r = diag_fail(diag, -EBADMSG, "the backup is damaged: %s", ret->first_damage.text);
     if (r >= 0 && ret->loss.text[0])
         r = diag_fail(diag, -EBADMSG, "%s", ret->loss.text);
+    if (r >= 0)
+        r = store_copy_signer(dir, to, diag);
     return r < 0 ? r : finish_copy(partial, path, to, diag);
 }
 

@@ -29,6 +29,7 @@ enum statement {
     CHANGE_JOB,
     PUT_CHECKPOINT,
     DELETE_CHECKPOINT,
+    ADD_DELETION,
     FORGET_COPY,
     STATEMENTS,
 };
@@ -45,6 +46,8 @@ static const char *const sql[STATEMENTS] = {
     [PUT_CHECKPOINT] =
         "INSERT INTO checkpoint VALUES (?1, ?2, ?3, ?4, checkpoint_bytes(?4), " OWNER_AND_PROJECT
         ") ON CONFLICT DO UPDATE SET step = ?3, body = ?4, bytes = excluded.bytes",
+    [ADD_DELETION] = "INSERT INTO deletion VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE"
+                     " SET started = started | ?2, finished = finished | ?3",
     [FORGET_COPY] = "DELETE FROM copy",
     [DELETE_CHECKPOINT] = "DELETE FROM checkpoint WHERE number = ?1",
 };
@@ -251,6 +254,16 @@ static int put_checkpoint(struct history *history, const Wafer__Record *record,
     return step(history, PUT_CHECKPOINT, diag);
 }
 
+static int add_deletion(struct history *history, const Wafer__Record *record, struct diag *diag)
+{
+    sqlite3_stmt *statement = history->statements[ADD_DELETION];
+
+    database_bind(statement, 1, record->job);
+    database_bind(statement, 2, record->deletion->started);
+    database_bind(statement, 3, record->deletion->finished);
+    return step(history, ADD_DELETION, diag);
+}
+
 int history_add(struct history *history, const Wafer__Record *record, const struct frame *frame,
                 struct diag *diag)
 {
@@ -268,6 +281,8 @@ int history_add(struct history *history, const Wafer__Record *record, const stru
         r = add_job(history, record, frame, diag);
     if (r >= 0 && record->kind == WAFER__RECORD_KIND__STATE_RESTORED)
         r = step(history, FORGET_COPY, diag);
+    if (r >= 0 && record->deletion)
+        r = add_deletion(history, record, diag);
     if (r >= 0 && record->checkpoint)
         r = put_checkpoint(history, record, frame, diag);
     return r;

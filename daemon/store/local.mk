@@ -5,6 +5,7 @@ libstore_a_SOURCES = \
   daemon/store/check.c \
   daemon/store/database.c daemon/store/database.h \
   daemon/store/event.c \
+  daemon/store/evidence.c daemon/store/evidence.h \
   daemon/store/frame.c daemon/store/frame.h \
   daemon/store/history.c daemon/store/history.h \
   daemon/store/inside.h \

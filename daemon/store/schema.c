@@ -58,7 +58,10 @@ static const char *const steps[] = {
     /* role      the one that somebody chose to act with */
     "ALTER TABLE event ADD COLUMN role TEXT; ALTER TABLE submission ADD COLUMN role TEXT;",
     /* job_bucket, job_index, label_set  job_index.h; they replace `ended`
-     * storage                           storage.h */
+     * storage                           storage.h
+     * deletion                          the sum of each job's Deletion messages */
+    "CREATE TABLE deletion (job INTEGER PRIMARY KEY, started INTEGER NOT NULL,"
+    " finished INTEGER NOT NULL) STRICT;"
     "DROP TABLE ended; DROP INDEX job_by_uid;"
     "CREATE TABLE job_bucket (number INTEGER PRIMARY KEY, uid INTEGER NOT NULL,"
     " project TEXT NOT NULL, class INTEGER NOT NULL, state INTEGER NOT NULL, queue TEXT NOT NULL,"

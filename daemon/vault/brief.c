@@ -234,7 +234,9 @@ static int cut(void *userdata, int fd, const struct piece *piece)
         return -EBADMSG;
     memset(nothing, '-', piece->length);
     int r = file_write_at(fd, piece->position + HEAD_BYTES, nothing, piece->length);
-    return r < 0 ? r : file_write_at(fd, piece->position, CUT_WORD, WORD_BYTES);
+    if (r >= 0)
+        r = file_write_at(fd, piece->position, CUT_WORD, WORD_BYTES);
+    return r >= 0 && fdatasync(fd) < 0 ? -errno : r;
 }
 
 int brief_cut(struct vault *vault, uint64_t job, uint32_t attempt)

@@ -13,6 +13,7 @@ libvault_a_SOURCES = \
   daemon/vault/keyring.c daemon/vault/keyring.h \
   daemon/vault/log.c \
   daemon/vault/log_merge.c \
+  daemon/vault/purge.c daemon/vault/purge.h \
   daemon/vault/remote.c \
   daemon/vault/space.c daemon/vault/space.h \
   daemon/vault/stream.c \

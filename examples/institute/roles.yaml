@@ -25,6 +25,10 @@ roles:
     clearance: restricted
     all: [show, approve]
 
+  # Custodians erase data and set legal holds.
+  - name: custodian
+    all: [show, erase]
+
   - name: operator
     all: [show, hold, release, cancel, requeue, operate, queues, reserve, audit]
   - name: auditor
@@ -36,8 +40,9 @@ bindings:
   - {role: steward, gids: [5002]}
   - {role: approver, gids: [5003]}
   - {role: auditor, gids: [5004]}
+  - {role: custodian, gids: [5005]}
   - {role: operator, uids: [0]}
 
 # A user in several of these groups holds only the first role.
 separate:
-  - roles: [auditor, operator, steward, approver]
+  - roles: [auditor, operator, steward, approver, custodian]

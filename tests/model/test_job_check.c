@@ -219,7 +219,6 @@ static const struct {
     { { "program={command: [true], ranks_per_system: 0}" },
       "program.ranks_per_system: the job would have 0 ranks; it must have 1 to 256\n" },
     { { "checkpoint.dir=/x" }, "checkpoint.dir: applies only to a job with a program\n" },
-    { { "retention={logs: 90d}" }, "retention: not supported in this version; remove this key\n" },
     { { "cost={center: '4711'}" }, "cost: not supported in this version; remove this key\n" },
 };
 
@@ -243,7 +242,7 @@ START_TEST(rules_name_the_line_and_are_all_checked_in_one_run)
     static const char text[] = "apiVersion: wafer/v1\n"
                                "kind: Job\n"
                                "name: a b\n"
-                               "retention: {logs: 90d}\n"
+                               "cost: {center: lab}\n"
                                "workload:\n"
                                "  model: {layers: 2, hidden: 64}\n"
                                "  batch: 1\n"
@@ -256,7 +255,7 @@ START_TEST(rules_name_the_line_and_are_all_checked_in_one_run)
     owned(free) char *said = errors_text(&errors);
     ck_assert_str_eq(
         said, "3:7: name: \"a b\" is not a valid name" NAME_RULE
-              "; use title for free text\n4:1: retention: not supported in this version; remove "
+              "; use title for free text\n4:1: cost: not supported in this version; remove "
               "this key\n5:1: workload: requires steps or tokens\n7:10: workload.batch: the batch "
               "size (1) must be at least the number of systems (4)\n8:26: systems.min: 9 must be "
               "between 1 and systems.count (4); use --systems MIN..MAX to set both\n9:15: "

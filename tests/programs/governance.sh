@@ -72,6 +72,12 @@ while read -r first rest; do
     esac
 done <page
 
+[ ! -e "$folder/vault/ckpt/2" ] && [ ! -e "$folder/vault/logs/2" ] && ! grep -rqa $marker "$folder/state" "$folder/vault" "$folder/spool"
+ok 'nothing is left of the erased results'
+as engineer 77 'wafer audit ls' && as engineer 77 'wafer audit export log' && as engineer 77 'wafer data hold 1' &&
+    as auditor 77 'wafer data delete -y 1' && as engineer 0 'wafer events' && ! out_has complaint && as engineer 0 'wafer data delete -y 1'
+ok 'audit and holds need their permissions, and owners can delete their own data'
+
 # ---- dataset groups ----
 
 echo 'wafer-data-open:x:5101:' >>/etc/group

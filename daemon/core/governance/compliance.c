@@ -274,5 +274,7 @@ void governance_free(struct core *core)
     approvals_free(core);
     wafer__labels__free_unpacked(core->governance.labels, NULL);
     wafer__approvals__free_unpacked(core->governance.approval_rules, NULL);
+    wafer__retention__free_unpacked(core->governance.retention, NULL);
+    wafer__legal_holds__free_unpacked(core->governance.holds, NULL);
     free(core->governance.noted);
 }

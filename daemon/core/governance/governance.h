@@ -13,19 +13,28 @@ struct noted_job {
     bool requeue; /* its pending reason may have changed */
 };
 
+struct recorded_export {
+    uint64_t client, checkpoint;
+};
+
 struct governance {
     /* Policy files; NULL if the site has none. */
     Wafer__Labels *labels;
     Wafer__Approvals *approval_rules;
+    Wafer__Retention *retention;
 
     /* Durable. */
-    struct map datasets;  /* by the hash of the name */
-    struct map approvals; /* by id */
+    struct map datasets;      /* by the hash of the name */
+    struct map approvals;     /* by id */
+    Wafer__LegalHolds *holds; /* NULL before the first */
 
     /* Derived. */
     struct map subjects; /* id of a job or array, or 0 for datasets -> its newest approval */
     uint64_t last_approval;
     int64_t expiry_us; /* no approval expires earlier */
+
+    /* Live: the export that a client last had recorded, so that its parts need no record. */
+    struct recorded_export exports[64];
 
     /* For the next compliance_settle(). */
     struct noted_job *noted;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/governance/disposal.h"
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
 #include "core/job/origins.h"
@@ -24,6 +25,8 @@ static enum retention hold_on(const struct core *core, const State *state)
 
     if (state->has_pinned && state->pinned)
         return RETAINED_PINNED;
+    if (job && is_under_hold(core, &job->state, job->spec->message))
+        return RETAINED_LEGAL_HOLD;
     /* Until it has been read, also when it turns out to be damaged meanwhile. */
     if (job && job_has_systems(job) && job_progress(job)->phase < WAFER__JOB__PHASE__EXECUTE &&
         job->state.has_resume_checkpoint && job->state.resume_checkpoint == state->number)
@@ -131,6 +134,7 @@ char *retention_text(enum retention why, const struct job_terms *terms)
     case RETAINED_UNSETTLED: return text_copy("kept: it is being written, verified or deleted");
     case RETAINED_NEWEST: return text_copy("kept: the newest verified checkpoint");
     case RETAINED_PINNED: return text_copy("kept: pinned");
+    case RETAINED_LEGAL_HOLD: return text_copy("kept: legal hold");
     case RETAINED_ATTEMPT: return text_copy("kept: an attempt starts from it");
     case RETAINED_NEXT: return text_copy("kept: the next attempt starts from it");
     case RETAINED_ORIGIN: return text_copy("kept: another job may start from it");

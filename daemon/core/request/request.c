@@ -429,6 +429,13 @@ static struct verb verb_of(Wafer__Request__BodyCase body)
         return (struct verb){ on_approval_list, ABOUT_EACH, MAY(show), false };
     case WAFER__REQUEST__BODY_APPROVAL_DECIDE:
         return (struct verb){ on_approval_decide, ABOUT_EACH, MAY(approve), true };
+    case WAFER__REQUEST__BODY_ERASE: return (struct verb){ on_erase, ABOUT_EACH, MAY(erase), true };
+    case WAFER__REQUEST__BODY_DATA_DELETE:
+        return (struct verb){ on_data_delete, ABOUT_JOB, MAY(checkpoint), true };
+    case WAFER__REQUEST__BODY_LEGAL_HOLD:
+        return (struct verb){ on_legal_hold, ABOUT_POOL, MAY(erase), false };
+    case WAFER__REQUEST__BODY_AUDIT_EXPORT:
+        return (struct verb){ on_audit_export, ABOUT_POOL, MAY(audit), false };
     case WAFER__REQUEST__BODY_POLICY_SHOW:
         return (struct verb){ on_policy_show, ABOUT_POOL, MAY(audit), false };
     case WAFER__REQUEST__BODY_POLICY_EXPLAIN:

@@ -165,9 +165,20 @@ void on_checkpoint_read(struct request *request)
     if (!choose_one(request, request->message->checkpoint_read->target, &chosen) ||
         !export_is_allowed(request, chosen.job) || !was_complete(request, chosen.states[0]))
         return;
-    /* Of an export the manifest is read first, and once. With a full journal reading goes on. */
-    if (!request->message->checkpoint_read->has_shard && !request->core->journal_full)
+    /* An export reads the manifest first. A client that skips it must not escape the audit log. */
+    struct governance *governance = &request->core->governance;
+    const struct recorded_export this = { request->input->request.client,
+                                          chosen.states[0]->number };
+    struct recorded_export *last =
+        &governance->exports[this.client % ELEMENTS(governance->exports)];
+    bool is_new = !request->message->checkpoint_read->has_shard || last->client != this.client ||
+                  last->checkpoint != this.checkpoint;
+    if (is_new && content_is_classified(request, chosen.job) && !read_can_be_recorded(request))
+        return;
+    if (is_new && !request->core->journal_full) {
         record_export(request, chosen.states[0]);
+        *last = this;
+    }
     effect_read(request->core, request->input, chosen.states[0]);
 }
 
@@ -250,7 +261,8 @@ void on_checkpoint_prune(struct request *request)
     Wafer__JobSpec *spec;
     struct job_terms terms;
 
-    if (!choose_all(request, asked->target, &chosen) || !terms_of(request, &chosen, &spec, &terms))
+    if (!choose_all(request, asked->target, &chosen) || !no_hold_applies(request, chosen.job) ||
+        !terms_of(request, &chosen, &spec, &terms))
         return;
     owned(free) enum retention *decided = memory_new(chosen.count * sizeof(*decided));
     owned(free) char **details = memory_new(chosen.count * sizeof(*details));

@@ -27,6 +27,26 @@ bool approvals_have_room(struct request *request, uint64_t job, uid_t uid);
 void on_approval_list(struct request *request);
 void on_approval_decide(struct request *request);
 
+/* In the next two parts, `job` NULL means the job of the request's facts. */
+
+/* ---- request_erase.c ---- */
+
+bool no_hold_applies(struct request *request, const struct job *job); /* false: refused */
+
+void on_legal_hold(struct request *request);
+void on_data_delete(struct request *request);
+void on_erase(struct request *request);
+
+/* ---- request_audit.c ---- */
+
+bool content_is_classified(const struct request *request, const struct job *job);
+bool read_can_be_recorded(struct request *request); /* false: refused */
+/* Record the read if the log is classified. False: refused. */
+bool log_read_begins(struct request *request, const struct job *job);
+bool audit_may_be_listed(struct request *request); /* false: refused */
+
+void on_audit_export(struct request *request);
+
 /* ---- request_policy.c ---- */
 
 /* Whether the checkpoints of a job may be exported. `job` NULL: the one of the request's facts.

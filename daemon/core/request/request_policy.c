@@ -3,10 +3,12 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
 #include "core/governance/datasets.h"
+#include "core/governance/disposal.h"
 #include "core/request/request_data.h"
 #include "core/request/submission.h"
 #include "policy/data_rules.h"
@@ -90,6 +92,12 @@ Wafer__DataPlan *data_plan_new(const struct core *core, const struct job *job,
     add_placement(core, job, NULL, WAFER__DATA_PLAN__PLACEMENT__USE__export, plan);
     plan->readers = access_readers(core->access, &object, core->now_us, &plan->n_readers);
     plan->approvals_needed = job_approvers_needed(core, job);
+    int64_t checkpoints_us = retention_period_us(core, job_lineage(job), DATA_CHECKPOINTS);
+    int64_t logs_us = retention_period_us(core, job_lineage(job), DATA_LOGS);
+    if (checkpoints_us != INT64_MAX)
+        SET(plan, checkpoints_kept_s, checkpoints_us / SECOND_US);
+    if (logs_us != INT64_MAX)
+        SET(plan, logs_kept_s, logs_us / SECOND_US);
     return plan;
 }
 
@@ -103,6 +111,7 @@ void on_policy_show(struct request *request)
     set.roles = (Wafer__Roles *)access_file(request->core->access);
     set.labels = request->core->governance.labels;
     set.approvals = request->core->governance.approval_rules;
+    set.retention = request->core->governance.retention;
     response->policy = MESSAGE_COPY(&set);
     effect_reply(request->core, request->input, response);
 }

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "core/job/attempts.h"
 #include "core/request/request.h"
+#include "core/request/request_data.h"
 #include "model/list_filter.h"
 
 #define LIST_DEFAULT 1000
@@ -64,6 +65,8 @@ void on_logs(struct request *request)
     const struct facts *facts;
     struct job *job = seen_target(request, request->message->logs->target, &facts);
 
+    if ((job || facts) && !log_read_begins(request, job))
+        return;
     if (job)
         hand_on(request, EFFECT_LOGS, job->state.id)->view = view_job(request->core, job);
     else if (facts)
@@ -93,6 +96,8 @@ void on_events(struct request *request)
     const struct facts *facts = NULL;
     uint64_t id = 0;
 
+    if (asked->audit && !audit_may_be_listed(request))
+        return;
     if (asked->target) {
         struct job *job = seen_target(request, asked->target, &facts);
         if (!job && !facts)

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "core/governance/approvals.h"
 #include "core/governance/datasets.h"
+#include "core/governance/disposal.h"
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
 #include "core/placement/reserved.h"
@@ -102,6 +103,8 @@ static int apply(struct core *core, const Wafer__Record *record, struct diag *di
         approval_change(core, record->approval);
     if (record->has_forgotten_approval)
         approval_forget(core, record->forgotten_approval);
+    if (record->holds)
+        holds_change(core, record->holds);
     if (record->clock)
         clock_change(core, record->clock);
     if (record->settings)
@@ -191,6 +194,8 @@ void core_record(struct core *core, Wafer__Record *draft)
     struct diag diag;
 
     deliveries_owe(core, draft); /* what says so may leave memory with this record */
+    if (draft->kind == WAFER__RECORD_KIND__JOB_ENDED)
+        retention_mark(core, draft);
     draft->sequence = core->sequence + 1;
     draft->time_us = core->now_us;
     if (draft->has_uid)

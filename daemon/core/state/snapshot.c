@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "core/governance/approvals.h"
 #include "core/governance/datasets.h"
+#include "core/governance/disposal.h"
 #include "core/placement/reserved.h"
 #include "core/state/changes.h"
 #include "core/state/state.h"
@@ -90,6 +91,8 @@ int core_save(const struct core *core, core_emit_fn emit, void *userdata)
     cursor = 0;
     for (const Wafer__Approval *approval; (approval = approval_next(core, &cursor));)
         EMIT(approval, (Wafer__Approval *)approval);
+    if (core->governance.holds)
+        EMIT(holds, core->governance.holds);
     cursor = 0;
     for (struct key *key; (key = map_next(&core->keys, &cursor));) {
         Wafer__KeyState state = key_state(key);
@@ -182,6 +185,8 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
     }
     if (item->dataset)
         dataset_change(core, item->dataset);
+    if (item->holds)
+        holds_change(core, item->holds);
     if (item->approval)
         approval_change(core, item->approval);
     if (item->key)

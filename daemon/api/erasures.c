@@ -1,0 +1,234 @@
+#include "api/erasures.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "api/facts.h"
+#include "api/session.h"
+#include "api/sweeper.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "log/log.h"
+#include "model/message.h"
+#include "model/view.h"
+#include "store/evidence.h"
+
+#define TURN_JOBS 64
+#define LIST_MAX  1000
+
+struct survey {
+    struct list link;
+    bool has_client;
+    uint64_t client, request;
+    uint64_t mark; /* of the pipeline: from then on, history has every job that was not in memory */
+    uint64_t next_job;
+    struct map active; /* a set: derived jobs that were in memory */
+    Wafer__Erasure *result;
+};
+
+struct erasures {
+    struct daemon *daemon;
+    struct list surveys;
+    bool is_due;
+};
+
+static void add_id(uint64_t **ids, size_t *count, uint64_t id)
+{
+    if (*count == LIST_MAX)
+        return;
+    *ids = memory_resize(*ids, *count + 1, sizeof(id));
+    (*ids)[(*count)++] = id;
+}
+
+static void add_copy(void *userdata, const char *text)
+{
+    Wafer__Erasure *result = userdata;
+
+    if (result->not_erased_count++ >= LIST_MAX)
+        return;
+    result->not_erased =
+        memory_resize(result->not_erased, result->n_not_erased + 1, sizeof(char *));
+    result->not_erased[result->n_not_erased++] = utf8_repair(text, strlen(text));
+}
+
+static void add_job(struct daemon *daemon, struct survey *survey, uint64_t job, bool remains)
+{
+    Wafer__Erasure *result = survey->result;
+
+    result->job_count++;
+    result->remaining += remains;
+    add_id(&result->jobs, &result->n_jobs, job);
+    if (remains && !survey->has_client)
+        sweeper_add(daemon->sweeper, job);
+}
+
+/* `effect` is the client's request, or NULL. */
+static void begin(struct erasures *erasures, const Wafer__DatasetState *dataset,
+                  const struct effect *effect)
+{
+    struct daemon *daemon = erasures->daemon;
+    struct survey *survey = NEW(struct survey);
+    Wafer__Erasure plan = WAFER__ERASURE__INIT;
+    size_t count;
+    owned(free) uint64_t *active = core_derived_jobs(daemon->core, dataset->name, &count);
+    owned(free) char *source = text_format("source files%s%s", dataset->path ? " in " : "",
+                                           dataset->path ? dataset->path : "");
+
+    plan.schema = (char *)ERASURE_SCHEMA;
+    plan.dataset = dataset->name;
+    if (dataset->erasure) {
+        plan.state = WAFER__ERASURE__STATE__ERASING;
+        plan.has_uid = true;
+        plan.uid = dataset->erasure->uid;
+        plan.reason = dataset->erasure->reason;
+        plan.requested_at = dataset->erasure->requested_at;
+    }
+    if (effect)
+        *survey = (struct survey){ .has_client = true,
+                                   .client = effect->client,
+                                   .request = effect->request };
+    survey->result = (Wafer__Erasure *)message_copy(&plan.base);
+    survey->mark = pipeline_mark(&daemon->pipeline);
+    add_copy(survey->result, source);
+    for (size_t i = 0; i < count; i++) {
+        map_put(&survey->active, active[i], survey);
+        add_id(&survey->result->active, &survey->result->n_active, active[i]);
+        add_job(daemon, survey, active[i], true);
+    }
+    list_push_tail(&erasures->surveys, &survey->link);
+}
+
+static void survey_free(struct survey *survey)
+{
+    list_remove(&survey->link);
+    map_done(&survey->active);
+    wafer__erasure__free_unpacked(survey->result, NULL);
+    free(survey);
+}
+
+/* 1: there may be more jobs; 0: that was all. */
+static int visit_next(struct daemon *daemon, struct survey *survey, struct diag *diag)
+{
+    Wafer__Erasure *result = survey->result;
+    struct facts_wish wish = { .has_target = true, .target.has_job = true };
+    struct facts_held held;
+    int r = store_history_next(daemon->store, survey->next_job, &wish.target.job);
+    uint64_t job = wish.target.job;
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : diag_fail(diag, r, "cannot read the job history");
+    survey->next_job = job + 1;
+    r = facts_find(daemon->store, &wish, &held, diag);
+    if (r < 0)
+        return r;
+    if (!map_get(&survey->active, job) && core_derives_from(&held.facts, result->dataset)) {
+        add_job(daemon, survey, job, held.facts.removed != DATA_ALL);
+        if (held.facts.deleted != DATA_ALL && core_is_held(daemon->core, &held.facts))
+            add_id(&result->held, &result->n_held, job);
+        r = store_exports(daemon->store, job, add_copy, result, diag);
+    }
+    facts_done(&held);
+    return r < 0 ? r : 1;
+}
+
+/* The client gets the certificate from the core, once it is durable. */
+static int certify(struct daemon *daemon, const Wafer__Erasure *result, struct diag *diag)
+{
+    owned(signer_done) struct signer signer = { .key = "" };
+
+    if (result->state == WAFER__ERASURE__STATE__PLANNED || result->remaining ||
+        core_dataset(daemon->core, result->dataset)->erasure->signature)
+        return 0;
+    int r = store_signer(daemon->settings->state_dir, &signer, diag);
+    if (r < 0)
+        return r;
+    Wafer__Erasure *certificate = (Wafer__Erasure *)message_copy(&result->base);
+    certificate->state = WAFER__ERASURE__STATE__CERTIFIED;
+    certificate->completed_at = view_time(daemon_time_us(daemon));
+    certificate_sign(certificate, &signer);
+    daemon_step(daemon,
+                &(struct input){ .type = INPUT_DISPOSAL, .disposal.certificate = certificate });
+    wafer__erasure__free_unpacked(certificate, NULL);
+    return 0;
+}
+
+static void advance(struct daemon *daemon, struct survey *survey)
+{
+    Wafer__Response response = WAFER__RESPONSE__INIT;
+    struct diag diag;
+    int r = 1;
+
+    for (int i = 0; i < TURN_JOBS && r > 0; i++)
+        r = visit_next(daemon, survey, &diag);
+    if (r > 0)
+        return;
+    if (r >= 0)
+        r = store_backups(daemon->settings->state_dir, add_copy, survey->result, &diag);
+    if (r >= 0)
+        r = certify(daemon, survey->result, &diag);
+    response.id = survey->request;
+    response.body_case = WAFER__RESPONSE__BODY_ERASURE;
+    response.erasure = survey->result;
+    if (survey->has_client && r >= 0)
+        sessions_reply(daemon->sessions, survey->client, &response);
+    else if (survey->has_client)
+        sessions_reply_error(daemon->sessions, survey->client, survey->request, "E_IO", EX_IOERR,
+                             diag.text);
+    else if (r < 0)
+        log_error("erasing dataset %s: %s", survey->result->dataset, diag.text);
+    survey_free(survey);
+}
+
+bool erasures_turn(struct erasures *erasures, bool may_begin)
+{
+    struct daemon *daemon = erasures->daemon;
+    size_t cursor = 0;
+
+    list_foreach (&erasures->surveys, link)
+        may_begin &= CONTAINER_OF(link, struct survey, link)->has_client;
+    if (erasures->is_due && may_begin) {
+        erasures->is_due = false;
+        for (const Wafer__DatasetState *dataset;
+             (dataset = core_next_erasing(daemon->core, &cursor));)
+            begin(erasures, dataset, NULL);
+    }
+    if (list_is_empty(&erasures->surveys))
+        return false;
+    struct survey *survey = CONTAINER_OF(erasures->surveys.next, struct survey, link);
+    if (pipeline_is_released(&daemon->pipeline, survey->mark))
+        advance(daemon, survey);
+    return true;
+}
+
+void erasures_answer(struct erasures *erasures, const struct effect *effect)
+{
+    begin(erasures, core_dataset(erasures->daemon->core, effect->message->erase->dataset), effect);
+}
+
+void erasures_recheck(struct erasures *erasures)
+{
+    erasures->is_due = true;
+}
+
+bool erasures_are_due(const struct erasures *erasures)
+{
+    return erasures->is_due;
+}
+
+struct erasures *erasures_new(struct daemon *daemon)
+{
+    struct erasures *erasures = NEW(struct erasures);
+
+    erasures->daemon = daemon;
+    erasures->is_due = true;
+    list_init(&erasures->surveys);
+    return erasures;
+}
+
+void erasures_free(struct erasures *erasures)
+{
+    list_foreach_safe (&erasures->surveys, link)
+        survey_free(CONTAINER_OF(link, struct survey, link));
+    free(erasures);
+}

@@ -1,0 +1,26 @@
+/* disposal — decides when the data of an ended job is deleted.
+ *
+ * A legal hold overrides an erasure, an erasure overrides a pin, and a pin overrides a retention
+ * period. api/sweeper.h describes how the deletion is carried out. */
+#ifndef WAFERD_CORE_DISPOSAL_H
+#define WAFERD_CORE_DISPOSAL_H
+
+#include "core/governance/lineage.h"
+
+void holds_change(struct core *core, const Wafer__LegalHolds *next); /* apply a record */
+bool is_under_hold(const struct core *core, const Wafer__JobState *job, const Wafer__JobSpec *spec);
+
+/* Counted from the end of the job; INT64_MAX: no limit. */
+int64_t retention_period_us(const struct core *core, struct lineage lineage, enum data_part part);
+/* Mark a JOB_ENDED record for the sweeper if the job has a retention period. */
+void retention_mark(const struct core *core, Wafer__Record *ended);
+
+/* A checkpoint that is pinned or in use, or NULL. */
+const Wafer__CheckpointState *deletion_obstacle(const struct core *core, const struct facts *facts);
+void deletion_start(struct core *core, const struct facts *facts, unsigned parts, const char *why,
+                    const uid_t *uid);
+
+void erasure_record(struct core *core, const Wafer__Erasure *erasure);
+void disposal_input(struct core *core, const struct input *input);
+
+#endif

@@ -1,0 +1,251 @@
+#include "store/evidence.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/timestamp.h"
+#include "store/database.h"
+#include "store/inside.h"
+#include "store/row.h"
+
+/* ---- the signing key ---- */
+
+static int read_seed(const char *dir, uint8_t seed[static SIGNER_SEED_BYTES + 1], struct diag *diag)
+{
+    owned(free) char *path = text_format("%s/audit.key", dir);
+    owned(fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+    if (fd < 0)
+        return diag_fail(diag, -errno, "cannot read %s: %m", path);
+    if (read(fd, seed, SIGNER_SEED_BYTES + 1) != SIGNER_SEED_BYTES)
+        return diag_fail(diag, -EBADMSG, "%s is damaged; restore it from a backup", path);
+    return 0;
+}
+
+static int write_seed(const char *dir, const uint8_t *seed, struct diag *diag)
+{
+    owned(fd_close) int folder = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    owned(fd_close) int fd =
+        folder < 0 ? -1
+                   : openat(folder, "audit.key.new",
+                            O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+
+    if (fd < 0 || write(fd, seed, SIGNER_SEED_BYTES) != SIGNER_SEED_BYTES || fsync(fd) < 0 ||
+        renameat(folder, "audit.key.new", folder, "audit.key") < 0 || fsync(folder) < 0)
+        return diag_fail(diag, -EIO, "cannot write %s/audit.key: %m", dir);
+    return 0;
+}
+
+int store_signer(const char *dir, struct signer *ret, struct diag *diag)
+{
+    uint8_t seed[SIGNER_SEED_BYTES + 1];
+    int r = read_seed(dir, seed, diag);
+
+    if (r == -ENOENT && getrandom(seed, SIGNER_SEED_BYTES, 0) == SIGNER_SEED_BYTES)
+        r = write_seed(dir, seed, diag);
+    if (r >= 0)
+        signer_init(ret, seed);
+    explicit_bzero(seed, sizeof(seed));
+    return r;
+}
+
+int store_copy_signer(const char *dir, const char *to, struct diag *diag)
+{
+    uint8_t seed[SIGNER_SEED_BYTES + 1];
+    int r = read_seed(dir, seed, diag);
+
+    if (r >= 0)
+        r = write_seed(to, seed, diag);
+    explicit_bzero(seed, sizeof(seed));
+    return r == -ENOENT ? 0 : r;
+}
+
+/* ---- the list of backups ---- */
+
+int store_note_backup(const char *dir, const char *to, int64_t time_us, struct diag *diag)
+{
+    owned(free) char *path = text_format("%s/backups", dir);
+    owned(free) char *absolute = realpath(to, NULL);
+    owned(fd_close) int fd =
+        open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
+    char at[TIMESTAMP_TEXT_SIZE];
+    struct stat folder;
+
+    timestamp_format_end(time_us, at);
+    /* Root may make the backup, but the controller's user reads the list. */
+    if (fd < 0 || stat(dir, &folder) < 0 ||
+        (geteuid() == 0 && fchown(fd, folder.st_uid, folder.st_gid) < 0) ||
+        dprintf(fd, "backup %s, made %s\n", absolute ? absolute : to, at) < 0 || fsync(fd) < 0)
+        return diag_fail(diag, -errno, "cannot add the backup to %s: %m", path);
+    return 0;
+}
+
+int store_backups(const char *dir, store_copy_fn each, void *userdata, struct diag *diag)
+{
+    owned(free) char *path = text_format("%s/backups", dir);
+    owned(fclose) FILE *file = fopen(path, "re");
+    owned(free) char *line = NULL;
+    size_t capacity = 0;
+
+    if (!file)
+        return errno == ENOENT ? 0 : diag_fail(diag, -errno, "cannot read %s: %m", path);
+    while (getline(&line, &capacity, file) > 0) {
+        line[strcspn(line, "\n")] = '\0';
+        each(userdata, line);
+    }
+    return ferror(file) ? diag_fail(diag, -EIO, "cannot read %s", path) : 0;
+}
+
+/* ---- exports and deletions ---- */
+
+static int query(struct store *store, const char *sql, uint64_t parameter, sqlite3_stmt **ret,
+                 struct diag *diag)
+{
+    int r = database_prepare(store->reader, sql, ret, diag);
+
+    if (r >= 0)
+        database_bind(*ret, 1, parameter);
+    return r;
+}
+
+int store_exports(struct store *store, uint64_t job, store_copy_fn each, void *userdata,
+                  struct diag *diag)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
+    int r = query(store,
+                  "SELECT printf('export of job %d %s by uid %d, ', job, text, uid) ||"
+                  " strftime('%Y-%m-%dT%H:%M:%SZ', max(time_us) / 1000000, 'unixepoch')"
+                  " FROM event WHERE job = ?1 AND kind = 'CHECKPOINT_EXPORTED' GROUP BY text, uid",
+                  job, &statement, diag);
+
+    while (r >= 0 && (r = database_next(store->reader, statement, diag)) > 0)
+        each(userdata, (const char *)sqlite3_column_text(statement, 0));
+    return r;
+}
+
+int store_deletion(struct store *store, uint64_t job, unsigned *ret_started, unsigned *ret_finished,
+                   struct diag *diag)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
+    int r = query(store, "SELECT started, finished FROM deletion WHERE job = ?1", job, &statement,
+                  diag);
+
+    if (r >= 0)
+        r = database_next(store->reader, statement, diag);
+    *ret_started = r > 0 ? (unsigned)sqlite3_column_int(statement, 0) : 0;
+    *ret_finished = r > 0 ? (unsigned)sqlite3_column_int(statement, 1) : 0;
+    return r < 0 ? r : 0;
+}
+
+int store_deletion_next(struct store *store, uint64_t job, uint64_t *ret)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
+    int r = query(store, "SELECT job FROM deletion WHERE job >= ?1 ORDER BY job LIMIT 1", job,
+                  &statement, NULL);
+
+    if (r >= 0)
+        r = database_next(store->reader, statement, NULL);
+    if (r <= 0)
+        return r < 0 ? r : -ENOENT;
+    *ret = (uint64_t)sqlite3_column_int64(statement, 0);
+    return 0;
+}
+
+/* ---- the audit log ---- */
+
+#define PAGE_RECORDS 1024
+#define PAGE_BYTES   (128 << 10)
+
+struct page {
+    struct audit_chain *chain;
+    struct buffer *out;
+};
+
+static int add_record(void *userdata, Wafer__Record *record, struct diag *diag)
+{
+    struct page *page = userdata;
+    Wafer__Event event;
+    Wafer__Time at;
+
+    if (page->out->length < PAGE_BYTES) {
+        page->chain->sequence = record->sequence;
+        if (store_event_of(record, &event, &at))
+            audit_append(page->chain, record, &event, page->out);
+    }
+    wafer__record__free_unpacked(record, NULL);
+    return 0;
+}
+
+/* A row that fails its hash, or is missing, is reported in the log and never passed off as true. */
+static void add_damage(struct page *page, uint64_t last)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__Event event = WAFER__EVENT__INIT;
+    owned(free) char *text =
+        text_format("records %" PRIu64 " to %" PRIu64 " are missing or altered",
+                    page->chain->sequence + 1, last);
+
+    page->chain->sequence = record.sequence = last;
+    event.kind = (char *)AUDIT_DAMAGE;
+    event.text = text;
+    audit_append(page->chain, &record, &event, page->out);
+}
+
+static int fail_record(void *userdata, uint64_t job, uint64_t sequence, const char *why,
+                       struct diag *diag)
+{
+    return -EBADMSG;
+}
+
+static struct row row_at(sqlite3_stmt *statement)
+{
+    struct row row = { .first_sequence = (uint64_t)sqlite3_column_int64(statement, 0),
+                       .count = (uint64_t)sqlite3_column_int64(statement, 1),
+                       .records = sqlite3_column_blob(statement, 3),
+                       .length = (size_t)sqlite3_column_bytes(statement, 3) };
+
+    if (sqlite3_column_bytes(statement, 2) == DIGEST_BYTES)
+        memcpy(row.chain.bytes, sqlite3_column_blob(statement, 2), DIGEST_BYTES);
+    return row;
+}
+
+int store_audit_page(struct store *store, struct audit_chain *chain, struct buffer *out,
+                     struct diag *diag)
+{
+    static const struct row_ops ops = { add_record, fail_record };
+    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
+    struct page page = { chain, out };
+    struct digest previous = { { 0 } }, expected;
+    uint64_t count, last = chain->until - chain->sequence > PAGE_RECORDS
+                               ? chain->sequence + PAGE_RECORDS
+                               : chain->until;
+    /* Start one row early, for its hash. */
+    int r = query(store,
+                  "SELECT * FROM journal WHERE first_sequence >= coalesce((SELECT first_sequence"
+                  " FROM journal WHERE first_sequence <= ?1 ORDER BY 1 DESC LIMIT 1 OFFSET 1), 0)"
+                  " ORDER BY first_sequence",
+                  chain->sequence + 1, &statement, diag);
+
+    while (r >= 0 && chain->sequence < last && out->length < PAGE_BYTES) {
+        r = database_next(store->reader, statement, diag);
+        if (r == 0)
+            add_damage(&page, chain->until);
+        if (r <= 0)
+            break;
+        const struct row row = row_at(statement);
+        uint64_t end = row.first_sequence + row.count - 1;
+        row_chain(&row, &previous, &expected);
+        previous = row.chain;
+        if (end > chain->sequence &&
+            (row.first_sequence > chain->sequence + 1 || !digest_is_equal(&expected, &row.chain) ||
+             row_read(&row, chain->sequence + 1, last + 1, &ops, &page, &count, diag) < 0))
+            add_damage(&page, end < chain->until ? end : chain->until);
+    }
+    return r < 0 ? r : 0;
+}

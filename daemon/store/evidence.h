@@ -1,0 +1,29 @@
+/* evidence — what audit exports and erasure certificates need from the state directory. */
+#ifndef WAFERD_STORE_EVIDENCE_H
+#define WAFERD_STORE_EVIDENCE_H
+
+#include "model/audit.h"
+#include "store/store.h"
+
+/* Read DIR/audit.key, or create it if it is missing. */
+int store_signer(const char *dir, struct signer *ret, struct diag *diag);
+int store_copy_signer(const char *dir, const char *to, struct diag *diag); /* if there is one */
+
+/* Copies that Waferd cannot erase, each described in one line. */
+typedef void (*store_copy_fn)(void *userdata, const char *text);
+int store_note_backup(const char *dir, const char *to, int64_t time_us, struct diag *diag);
+int store_backups(const char *dir, store_copy_fn each, void *userdata, struct diag *diag);
+int store_exports(struct store *store, uint64_t job, store_copy_fn each, void *userdata,
+                  struct diag *diag);
+
+/* The sum of the job's Deletion messages. */
+int store_deletion(struct store *store, uint64_t job, unsigned *ret_started, unsigned *ret_finished,
+                   struct diag *diag);
+/* The first job from `job` on that has any. -ENOENT */
+int store_deletion_next(struct store *store, uint64_t job, uint64_t *ret);
+
+/* Append the next entries to the empty buffer `out`, checking the journal's own hash chain. */
+int store_audit_page(struct store *store, struct audit_chain *chain, struct buffer *out,
+                     struct diag *diag);
+
+#endif

@@ -1,0 +1,9 @@
+# How long checkpoints and logs are kept after their job ends; see waferd.policies(5).
+# This file has no rules, so it deletes nothing. A new rule also applies to jobs that have already ended.
+apiVersion: wafer/v1
+kind: Retention
+serial: 1
+
+rules:
+# - {categories: [personal], checkpoints: 365d, logs: 90d}
+# - {class: public, logs: 730d}  # public or higher: all jobs
