@@ -54,6 +54,7 @@ include daemon/notify/local.mk
 include daemon/log/local.mk
 include daemon/sim/local.mk
 include daemon/local.mk
+include daemon/slurm/local.mk
 include daemon/archive/local.mk
 include daemon/exec/local.mk
 include daemon/remote/local.mk

@@ -27,7 +27,8 @@ sim     remote exec archive engine net vault log model base
 async   model base
 config  core scheduler policy net notify model base
 runtime config core store vault model base
-services remote runtime config async core store vault net notify log model base
+slurm   notify base
+services slurm remote runtime config async core store vault net notify log model base
 api     services runtime async core policy store vault net log model base
 doctor  policy runtime config store vault net model base
 controller api services runtime config async core store vault net log model base
@@ -45,8 +46,8 @@ sqlite3.h     store
 openssl/      remote
 sodium.h      remote base vault notify
 yaml.h        model
-jansson.h     model
-systemd/      remote net notify log sim async runtime services api controller
+jansson.h     slurm model
+systemd/      slurm remote net notify log sim async runtime services api controller
 pthread.h     remote store sim exec async
 curl/         notify
 zlib.h        replay

@@ -189,6 +189,34 @@ static void check_socket(struct findings *findings, const char *field, const cha
         findings_add(findings, field, "%s", diag.text);
 }
 
+static void check_slurm(struct findings *findings, const Wafer__Site *site, size_t index)
+{
+    const Wafer__Pool *pool = site->pools[index];
+    const Wafer__SlurmPool *slurm = pool->slurm;
+    owned(free) char *field = text_format("pools[%zu].%s", index, slurm ? "slurm" : "backend");
+
+    if ((pool->backend == WAFER__POOL_BACKEND__slurm) != (slurm != NULL))
+        findings_add(findings, field,
+                     "`backend: slurm` and the `slurm` section must be used together");
+    if (!slurm)
+        return;
+    if (strncmp(slurm->url, "http://", 7) != 0 && strncmp(slurm->url, "https://", 8) != 0)
+        findings_add(findings, field, "url must start with http:// or https://");
+    if (slurm->nodes < 1 || slurm->nodes > 256)
+        findings_add(findings, field, "nodes must be from 1 to 256");
+    if (slurm->has_cpus && (slurm->cpus < 1 || slurm->cpus > 65533))
+        findings_add(findings, field, "cpus must be from 1 to 65533");
+    if (strlen(pool->name) > 55)
+        findings_add(findings, field, "the name of a Slurm pool must have at most 55 characters");
+    if (!site->remote)
+        findings_add(findings, field,
+                     "the site needs `remote`, because the nodes connect over TCP");
+    else if (!slurm->controller && (strncmp(site->remote->listen, "0.0.0.0:", 8) == 0 ||
+                                    strncmp(site->remote->listen, "[::]:", 5) == 0))
+        findings_add(findings, field,
+                     "set controller to the HOST:PORT at which the nodes reach waferd");
+}
+
 static void check_pools(struct findings *findings, const Wafer__Site *site)
 {
     if (site->n_pools == 0)
@@ -199,6 +227,7 @@ static void check_pools(struct findings *findings, const Wafer__Site *site)
     for (size_t i = 0; i < site->n_pools; i++) {
         owned(free) char *name = text_format("pools[%zu].name", i);
         owned(free) char *platform = text_format("pools[%zu].platform", i);
+        check_slurm(findings, site, i);
         if (!job_name_is_valid(site->pools[i]->name)) /* job files name it */
             findings_add(findings, name, "\"%s\" is not a valid name", site->pools[i]->name);
         if (!is_file_name(site->pools[i]->platform))
@@ -296,6 +325,8 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
     for (size_t i = 0; i < site->n_pools; i++)
         add_pool(settings, site->pools[i]->name, site->pools[i]->platform,
                  classes_of(site->pools[i]), errors);
+    for (size_t i = 0; i < settings->pool_count; i++)
+        settings->pools[i].is_slurm = site->pools[i]->slurm != NULL;
     policy_files_init(settings);
     if (site->policies_dir)
         read_policies(settings, site->policies_dir, errors, absent);

@@ -335,7 +335,30 @@ static void check_programs(struct doctor *doctor)
              "--dev starts programs directly, without the cgroup and watchdog of systemd");
 }
 
-/* Does a controller answer, and is it what is installed? */
+static void check_slurm(struct doctor *doctor, struct client *client)
+{
+    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__Response *response = NULL;
+    struct diag diag;
+
+    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
+    request.queue_list = &body;
+    if (client_send(client, &request, &diag) < 0 ||
+        client_receive(client, ANSWER_MS, &response, &diag) < 0)
+        return;
+    for (size_t i = 0;
+         response->body_case == WAFER__RESPONSE__BODY_QUEUES && i < response->queues->n_items;
+         i++) {
+        const Wafer__Queue *queue = response->queues->items[i];
+        if (queue->backend_error)
+            find(doctor, "slurm", FAIL, "check slurmrestd, slurmctld and the pool's token",
+                 "pool %s: %s", queue->name, queue->backend_error);
+    }
+    wafer__response__free_unpacked(response, NULL);
+}
+
+/* Check that a controller responds, is the installed version, and can reach its Slurm clusters. */
 static void check_socket(struct doctor *doctor, const struct store_check *state)
 {
     const char *path = doctor->place->socket;
@@ -351,6 +374,7 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
                   : by_place(doctor, "restart it: systemctl restart waferd",
                              "restart it: stop it, then run 'waferd --dev DIR'"),
              "%s is installed, but %s is running", DAEMON_PROGRAM, program);
+        check_slurm(doctor, client);
         client_free(client);
     } else if (state->holder > 0) {
         find(doctor, "socket", FAIL,

@@ -17,6 +17,7 @@
 #include "runtime/daemon.h"
 #include "services/logs.h"
 #include "services/remote_hosts.h"
+#include "services/slurm_pools.h"
 
 /* A start for each of its systems, with a job file each: less would cut it off again and again. Of
  * one that does not read nothing comes any more, and then nothing starts there either. */
@@ -41,6 +42,7 @@ struct agents {
     struct daemon *daemon;
     struct listener *listener;
     struct remote_hosts *remote; /* NULL: the site has no remote agents */
+    struct slurm_pools *slurm;   /* NULL: the site has no Slurm pool */
     struct list links;
     uint64_t next_number;
     size_t registered;
@@ -57,6 +59,7 @@ static void agent_close(struct agent_link *agent)
     agent->link = link_free(agent->link);
     if (agent->is_local)
         listener_gone(agents->listener, agent->uid);
+    slurm_pools_agent_closed(agents->slurm, agent->number);
     remote_host_free(agent->remote);
     if (was_registered) {
         agents->registered--;
@@ -108,6 +111,11 @@ static void refuse(struct agent_link *agent, const char *message, const char *hi
     link_close_after_send(agent->link);
 }
 
+static void dismiss(struct agent_link *agent)
+{
+    refuse(agent, "the attempt of this agent has ended", NULL);
+}
+
 static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, size_t length)
 {
     struct agent_link *agent = userdata;
@@ -138,6 +146,10 @@ static void on_frame(struct link *link, void *userdata, const uint8_t *bytes, si
     if (message->log) {
         if (agent->host)
             logs_on_lines(agent->agents->daemon->logs, message->log);
+    } else if (agent->remote && remote_host_in_slurm(agent->remote)) {
+        if (!slurm_pools_from_agent(agent->agents->slurm, agent->number,
+                                    remote_host_in_slurm(agent->remote), message))
+            dismiss(agent);
     } else {
         struct input input = { .type = INPUT_AGENT,
                                .agent = { .link = agent->number, .message = message } };
@@ -243,8 +255,10 @@ int agents_new(struct daemon *daemon, struct agents **ret, struct diag *diag)
         if (r < 0)
             diag_fail(diag, r, "cannot set a timer: %s", strerror(-r));
     }
+    if (r >= 0)
+        r = slurm_pools_new(daemon, &agents->slurm, diag);
     if (r >= 0 && daemon->settings->site && daemon->settings->site->remote)
-        r = remote_hosts_new(daemon, on_remote, agents, &agents->remote, diag);
+        r = remote_hosts_new(daemon, agents->slurm, on_remote, agents, &agents->remote, diag);
     if (r < 0) {
         agents_free(agents);
         return r;
@@ -258,6 +272,7 @@ void agents_stop(struct agents *agents)
     list_foreach_safe (&agents->links, link)
         agent_close(CONTAINER_OF(link, struct agent_link, list_link));
     agents->remote = remote_hosts_free(agents->remote);
+    agents->slurm = slurm_pools_free(agents->slurm);
     agents->listener = listener_free(agents->listener);
     agents->beat = sd_event_source_disable_unref(agents->beat);
 }
@@ -300,6 +315,8 @@ void agents_send(struct agents *agents, uint64_t link, const Wafer__ToAgent *mes
 {
     struct agent_link *agent = find(agents, link);
 
+    if (link >= SLURM_FIRST_LINK && agents->slurm)
+        slurm_pools_from_core(agents->slurm, link, message);
     if (!agent)
         return; /* it is told again when it registers */
     int r = agent->remote ? send_remote(agent, message) : link_send(agent->link, &message->base);
@@ -316,6 +333,16 @@ void agents_drop(struct agents *agents, uint64_t link)
 
     if (agent)
         agent_close(agent);
+    else if (link >= SLURM_FIRST_LINK && agents->slurm)
+        slurm_pools_from_core(agents->slurm, link, NULL);
+}
+
+void agents_dismiss(struct agents *agents, uint64_t link)
+{
+    struct agent_link *agent = find(agents, link);
+
+    if (agent)
+        dismiss(agent);
 }
 
 size_t agents_registered(const struct agents *agents)

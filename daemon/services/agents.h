@@ -23,6 +23,8 @@ struct agents *agents_free(struct agents *agents); /* always NULL */
 /* One that cannot take it is closed: it registers again and is told what it missed. */
 void agents_send(struct agents *agents, uint64_t link, const Wafer__ToAgent *message);
 void agents_drop(struct agents *agents, uint64_t link);
+/* Make an agent inside a Slurm job exit. */
+void agents_dismiss(struct agents *agents, uint64_t link);
 size_t agents_registered(const struct agents *agents);
 
 #endif

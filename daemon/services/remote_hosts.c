@@ -15,11 +15,13 @@
 #include "remote/enrolment.h"
 #include "remote/vault_server.h"
 #include "runtime/daemon.h"
+#include "services/slurm_pools.h"
 
 enum { STARTS_KEPT = 16384, REJECTIONS_KEPT = 256 };
 
 struct remote_hosts {
     struct daemon *daemon;
+    struct slurm_pools *slurm;
     remote_connected_fn connected;
     void *userdata;
     struct tls_identity *identity;
@@ -47,6 +49,7 @@ struct remote_host {
     struct remote_hosts *hosts;
     struct list link;
     struct tls_peer peer;
+    uint64_t slurm_job; /* not 0: it has no enrolment, and acts for this job of ours only */
     Wafer__EnrolledHost *enrolment;
     uint64_t version; /* of its file */
 };
@@ -113,14 +116,20 @@ void remote_host_sent(struct remote_host *host, const Wafer__ToAgent *message)
         remember(host, message->start->job);
 }
 
-static bool is_connected(const struct remote_hosts *hosts, const struct tls_peer *peer)
+static const struct remote_host *connection_of(const struct remote_hosts *hosts,
+                                               const struct tls_peer *peer)
 {
     list_foreach (&hosts->hosts, link) {
-        const struct tls_peer *known = &CONTAINER_OF(link, struct remote_host, link)->peer;
-        if (strcmp(known->name, peer->name) == 0 && strcmp(known->key, peer->key) == 0)
-            return true;
+        const struct remote_host *host = CONTAINER_OF(link, struct remote_host, link);
+        if (strcmp(host->peer.name, peer->name) == 0 && strcmp(host->peer.key, peer->key) == 0)
+            return host;
     }
-    return false;
+    return NULL;
+}
+
+const struct tls_peer *remote_host_in_slurm(const struct remote_host *host)
+{
+    return host->slurm_job ? &host->peer : NULL;
 }
 
 static int permit(void *userdata, const struct tls_peer *peer, const Wafer__VaultRequest *request)
@@ -130,8 +139,14 @@ static int permit(void *userdata, const struct tls_peer *peer, const Wafer__Vaul
     struct grant grant;
     bool may;
 
-    if (!is_connected(hosts, peer))
+    const struct remote_host *host = connection_of(hosts, peer);
+    if (!host)
         return -ENOTCONN;
+    /* Jobs of other users have had this slot, and one may have it already. */
+    if (host->slurm_job && (request->kind == WAFER__VAULT_REQUEST__KIND__READ
+                                ? !core_grant(core, peer->name, host->slurm_job, &grant)
+                                : request->job != host->slurm_job))
+        return -EPERM;
     if (request->kind == WAFER__VAULT_REQUEST__KIND__WRITE)
         may = core_grant(core, peer->name, request->job, &grant) && grant.term == request->term &&
               grant.epoch == request->epoch;
@@ -180,6 +195,11 @@ int remote_host_receive(struct remote_host *host, Wafer__ToController *message, 
     if (log && !(has_run(host->hosts, host->peer.name, log->job, log->fence->epoch, 0) &&
                  has_run(host->hosts, host->peer.name, log->job, 0, log->attempt)))
         return -ESTALE;
+    if (host->slurm_job) {
+        if (report && strcmp(report->host, host->peer.name) != 0)
+            return diag_fail(diag, -EPERM, "it reports under another name");
+        return log && log->job != host->slurm_job ? -ESTALE : 0;
+    }
     if (!report)
         return 0;
     if (check_report(host, report, diag) < 0) {
@@ -224,15 +244,17 @@ static void on_accepted(void *userdata, struct tls *tls, const struct tls_peer *
     struct diag diag = { "it is enrolled with another key" };
 
     if (peer->service == TLS_VAULT) {
-        if (is_connected(hosts, peer))
+        if (connection_of(hosts, peer))
             vault_server_add(hosts->vault, tls, peer);
         else
             tls_free(tls);
         return;
     }
     uint64_t version = enrolment_version(hosts, peer->name);
-    enrolment_read(hosts->daemon->settings->site, peer->name, &enrolment, &diag);
-    if (!enrolment || strcasecmp(enrolment->key, peer->key) != 0) {
+    uint64_t slurm_job = slurm_pools_job_of(hosts->slurm, peer);
+    if (!slurm_job)
+        enrolment_read(hosts->daemon->settings->site, peer->name, &enrolment, &diag);
+    if (!slurm_job && (!enrolment || strcasecmp(enrolment->key, peer->key) != 0)) {
         owned(free) char *refusal = text_format(
             "this host is not enrolled; on the controller, run: wafer-enroll %s %s POOL...",
             peer->name, peer->key);
@@ -241,9 +263,11 @@ static void on_accepted(void *userdata, struct tls *tls, const struct tls_peer *
         return;
     }
     struct remote_host *host = NEW(struct remote_host);
-    *host = (struct remote_host){
-        .hosts = hosts, .peer = *peer, .enrolment = TAKE(enrolment), .version = version
-    };
+    *host = (struct remote_host){ .hosts = hosts,
+                                  .peer = *peer,
+                                  .enrolment = TAKE(enrolment),
+                                  .version = version,
+                                  .slurm_job = slurm_job };
     list_push_tail(&hosts->hosts, &host->link);
     hosts->connected(hosts->userdata, tls, host, NULL);
 }
@@ -253,15 +277,16 @@ struct remote_host *remote_host_free(struct remote_host *host)
     if (!host)
         return NULL;
     list_remove(&host->link);
-    if (!is_connected(host->hosts, &host->peer))
+    if (!connection_of(host->hosts, &host->peer))
         vault_server_drop(host->hosts->vault, host->peer.name);
     enrolment_free(host->enrolment);
     free(host);
     return NULL;
 }
 
-int remote_hosts_new(struct daemon *daemon, remote_connected_fn connected, void *userdata,
-                     struct remote_hosts **ret, struct diag *diag)
+int remote_hosts_new(struct daemon *daemon, struct slurm_pools *slurm,
+                     remote_connected_fn connected, void *userdata, struct remote_hosts **ret,
+                     struct diag *diag)
 {
     const Wafer__Site *site = daemon->settings->site;
     owned(free) char *path = controller_key_path(site);
@@ -273,6 +298,7 @@ int remote_hosts_new(struct daemon *daemon, remote_connected_fn connected, void 
         return r;
     struct remote_hosts *hosts = NEW(struct remote_hosts);
     hosts->daemon = daemon;
+    hosts->slurm = slurm;
     hosts->connected = connected;
     hosts->userdata = userdata;
     hosts->identity = tls_identity_new(seed, "waferd");

@@ -9,6 +9,7 @@
 #include "remote/tls.h"
 
 struct daemon;
+struct slurm_pools;
 struct remote_hosts;
 struct remote_host; /* one connection of an enrolled host */
 
@@ -16,8 +17,9 @@ struct remote_host; /* one connection of an enrolled host */
 typedef void (*remote_connected_fn)(void *userdata, struct tls *tls, struct remote_host *host,
                                     const char *refusal);
 
-int remote_hosts_new(struct daemon *daemon, remote_connected_fn connected, void *userdata,
-                     struct remote_hosts **ret, struct diag *diag);
+int remote_hosts_new(struct daemon *daemon, struct slurm_pools *slurm,
+                     remote_connected_fn connected, void *userdata, struct remote_hosts **ret,
+                     struct diag *diag);
 struct remote_hosts *
 remote_hosts_free(struct remote_hosts *hosts);                  /* after each host; always NULL */
 struct remote_host *remote_host_free(struct remote_host *host); /* always NULL */
@@ -26,6 +28,9 @@ struct remote_host *remote_host_free(struct remote_host *host); /* always NULL *
  * -EPERM: close the link, with the reason in `diag`; -ESTALE: ignore this message */
 int remote_host_receive(struct remote_host *host, Wafer__ToController *message, struct diag *diag);
 void remote_host_sent(struct remote_host *host, const Wafer__ToAgent *message);
+
+/* Its identity if it is an agent inside a Slurm job, else NULL. */
+const struct tls_peer *remote_host_in_slurm(const struct remote_host *host);
 
 /* Its enrolment was edited or removed, so it must connect again. */
 bool remote_host_is_outdated(const struct remote_host *host);

@@ -1,13 +1,43 @@
 # slurm.sh - sourced: a private Slurm cluster on loopback, run by the current user.
 # shellcheck shell=sh
-slurm_pids=
+slurm_dir=
+PATH=$PATH:/usr/sbin
 
-slurm_is_installed() { for tool in munged slurmctld slurmd sbatch; do command -v $tool >/dev/null || return; done; }
+slurm_is_installed() { for tool in munged slurmctld slurmd slurmrestd sbatch; do command -v $tool >/dev/null || return; done; }
 
+# slurm_daemon NAME: start munged, slurmctld, slurmrestd, or the slurmd of node NAME.
 slurm_daemon() {
+    slurm_name=$1
+    case $1 in
+    munged)
+        set -- munged --foreground --force --num-threads=4 --key-file="$slurm_dir/munge.key" \
+            --socket="$slurm_dir/munge.sock" --pid-file="$slurm_dir/munge.pid" --seed-file="$slurm_dir/munge.seed"
+        ;;
+    slurmctld) set -- slurmctld -D ;;
+    slurmrestd)
+        case $(sinfo -V) in *' 22.'* | *' 23.02'*) set -- openapi/v0.0.38 ;; *) set -- slurmctld ;; esac
+        set -- slurmrestd -a rest_auth/jwt -s "$1"
+        if [ "$(id -u)" = 0 ]; then
+            : "${slurm_public_conf:=$(mktemp)}" # the user nobody may have no access to DIR
+            install -m 644 "$SLURM_CONF" "$slurm_public_conf"
+            set -- SLURM_CONF="$slurm_public_conf" "$@" -u nobody -g "$(id -gn nobody)"
+        else # the cluster has only this user, who cannot unshare
+            set -- SLURMRESTD_SECURITY=disable_user_check,disable_unshare_sysv,disable_unshare_files "$@"
+        fi
+        set -- env SLURM_JWT=daemon "$@" "${slurm_url#http://}"
+        ;;
+    *) set -- slurmd -D -N "$1" ;;
+    esac
     "$@" >>"$slurm_dir/log" 2>&1 </dev/null &
-    slurm_pids="$! $slurm_pids"
+    echo $! >"$slurm_dir/$slurm_name.process"
 }
+
+slurm_kill() { # NAME SIGNAL
+    read -r slurm_pid <"$slurm_dir/$1.process" || return 0
+    rm "$slurm_dir/$1.process"
+    kill -"$2" "$slurm_pid" || :
+    wait "$slurm_pid" || :
+} 2>/dev/null
 
 slurm_await() {
     for _ in $(seq 600); do
@@ -21,8 +51,10 @@ slurm_await() {
 slurm_is_idle() { [ "$(sinfo -h -t idle -r -o %D)" = "$1" ]; }
 
 # slurm_start DIR NODES CPUS LINES: LINES are added to slurm.conf. Exports SLURM_CONF.
+# slurmrestd listens at $slurm_url, and DIR/token is a token for it.
 slurm_start() {
     slurm_dir=$1 slurm_port=$((30000 + $$ % 170 * 16))
+    slurm_url=http://127.0.0.1:$((slurm_port + 15))
     export SLURM_CONF="$1/slurm.conf"
     mkdir -p "$1/state"
     cat >"$SLURM_CONF" <<END
@@ -33,6 +65,8 @@ CommunicationParameters=NoInAddrAny,NoCtldInAddrAny
 SlurmUser=$(id -un)
 SlurmdUser=$(id -un)
 AuthInfo=socket=$1/munge.sock
+AuthAltTypes=auth/jwt
+AuthAltParameters=jwt_key=$1/jwt.key
 StateSaveLocation=$1/state
 SlurmdSpoolDir=$1/spool-%n
 SlurmctldPidFile=$1/slurmctld.pid
@@ -47,21 +81,26 @@ SelectTypeParameters=CR_CPU
 MessageTimeout=60
 ReturnToService=2
 $(for n in $(seq "$2"); do
-        echo "NodeName=n$n NodeHostname=$(hostname -s) NodeAddr=127.0.0.1 Port=$((slurm_port + n)) CPUs=$3"
+        echo "NodeName=n$n NodeHostname=$(hostname -s) NodeAddr=127.0.0.1 Port=$((slurm_port + n)) CPUs=$3 ${slurm_node-}"
     done)
 PartitionName=main Nodes=ALL Default=YES
 $4
 END
-    (umask 077 && head -c 128 /dev/urandom >"$1/munge.key")
-    slurm_daemon munged --foreground --force --num-threads=4 --key-file="$1/munge.key" --socket="$1/munge.sock" \
-        --pid-file="$1/munge.pid" --seed-file="$1/munge.seed"
+    (umask 077 && head -c 128 /dev/urandom >"$1/munge.key" && head -c 32 /dev/urandom >"$1/jwt.key")
+    slurm_daemon munged
     slurm_await test -S "$1/munge.sock" || return
-    slurm_daemon slurmctld -D
-    for n in $(seq "$2"); do slurm_daemon slurmd -D -N "n$n"; done
-    slurm_await slurm_is_idle "$2"
+    for n in slurmctld slurmrestd $(seq -f n%g "$2"); do slurm_daemon "$n"; done
+    slurm_await slurm_is_idle "$2" && (umask 077 && scontrol token lifespan=7200 >"$1/token")
 }
 
+slurm_is_empty() { [ -z "$(squeue -h)" ]; }
+
 slurm_stop() {
-    for pid in $slurm_pids; do kill "$pid" && wait "$pid"; done 2>/dev/null
-    slurm_pids=
+    [ -n "$slurm_dir" ] || return 0
+    if [ -e "$slurm_dir/slurmctld.process" ] && scancel --me; then slurm_await slurm_is_empty || :; fi
+    for n in "$slurm_dir"/n*.process; do slurm_kill "$(basename "$n" .process)" TERM; done
+    slurm_kill slurmrestd KILL
+    for n in slurmctld munged; do slurm_kill $n TERM; done
+    rm -f "${slurm_public_conf-}"
+    slurm_dir='' slurm_public_conf=''
 }

@@ -1,0 +1,187 @@
+#include "slurm/api.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+
+#define SEARCH_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+static json_t *encode_number(int version, int64_t value)
+{
+    return version == SLURM_API_OLDEST
+               ? json_integer(value)
+               : json_pack("{s:b,s:I}", "set", 1, "number", (json_int_t)value);
+}
+
+static json_t *encode_environment(int version, const Wafer__SlurmPool *config)
+{
+    json_t *object = json_pack("{s:s}", "PATH", SEARCH_PATH), *value;
+    const char *key;
+
+    for (size_t i = 0; i < config->n_env; i++)
+        json_object_set_new(object, config->env[i]->key, json_string(config->env[i]->value));
+    if (version == SLURM_API_OLDEST)
+        return object;
+    json_t *array = json_array();
+    json_object_foreach (object, key, value) {
+        json_array_append_new(array, json_sprintf("%s=%s", key, json_string_value(value)));
+    }
+    json_decref(object);
+    return array;
+}
+
+/* "gpu:8,nic:1" becomes "gres/gpu:8,gres/nic:1". Slurm 23.02 used a colon instead of the slash. */
+static json_t *encode_tres(int version, const char *gres)
+{
+    owned(free) char *copy = text_copy(gres);
+    json_t *all = json_string("");
+
+    for (char *rest = copy, *each; (each = strsep(&rest, ","));) {
+        json_t *longer = json_sprintf("%sgres%c%s%s", json_string_value(all),
+                                      version == 39 ? ':' : '/', each, rest ? "," : "");
+        json_decref(all);
+        all = longer;
+    }
+    return all;
+}
+
+json_t *slurm_encode_submission(int version, const Wafer__SlurmPool *config,
+                                const struct slurm_submission *job)
+{
+    /* With "singleton", Slurm never runs two jobs of one name at once. */
+    json_t *body = json_pack(
+        "{s:s,s:s,s:s?,s:s*,s:s*,s:s*,s:i,s:i,s:o}", "name", job->name, "dependency", "singleton",
+        "current_working_directory", job->directory, "partition", config->partition, "account",
+        config->account, "qos", config->qos, "tasks", (int)job->nodes, "cpus_per_task",
+        config->cpus ? (int)config->cpus : 1, "environment", encode_environment(version, config));
+    json_t *request = json_pack("{s:o}", "job", body);
+
+    json_object_set_new(version < 41 ? request : body, "script", json_string(job->script));
+    if (job->minutes)
+        json_object_set_new(body, "time_limit", encode_number(version, job->minutes));
+    if (config->memory)
+        json_object_set_new(body, "memory_per_node",
+                            encode_number(version, config->memory->bytes >> 20));
+    if (version == SLURM_API_OLDEST) {
+        json_object_set_new(body, "nodes", json_integer(job->nodes));
+        json_object_set_new(body, "no_requeue", json_true());
+        if (config->gres)
+            json_object_set_new(body, "gres", json_string(config->gres));
+    } else {
+        json_object_set_new(body, "nodes", json_sprintf("%u", job->nodes));
+        json_object_set_new(body, "requeue", json_false());
+        if (config->gres)
+            json_object_set_new(body, "tres_per_node", encode_tres(version, config->gres));
+    }
+    return request;
+}
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+
+    return text ? text : "";
+}
+
+/* From v0.0.40, the state is an array of a base state and flags. */
+static bool has_state(const json_t *state, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(state); i++) {
+        const char *each = json_string_value(json_array_get(state, i));
+        if (each && strcmp(each, name) == 0)
+            return true;
+    }
+    return json_is_string(state) && strcmp(json_string_value(state), name) == 0;
+}
+
+static int decode_job(const json_t *job, struct slurm_status *ret, struct diag *diag)
+{
+    static const struct {
+        const char *name;
+        enum slurm_state state;
+    } states[] = {
+        { "COMPLETING", SLURM_COMPLETING },
+        { "PENDING", SLURM_PENDING },
+        { "RUNNING", SLURM_RUNNING },
+        { "SUSPENDED", SLURM_RUNNING },
+        { "COMPLETED", SLURM_ENDED },
+        { "FAILED", SLURM_ENDED },
+        { "NODE_FAIL", SLURM_ENDED },
+        { "BOOT_FAIL", SLURM_ENDED },
+        { "CANCELLED", SLURM_CANCELLED },
+        { "PREEMPTED", SLURM_PREEMPTED },
+        { "TIMEOUT", SLURM_TIMEOUT },
+        { "DEADLINE", SLURM_TIMEOUT },
+        { "OUT_OF_MEMORY", SLURM_OUT_OF_MEMORY },
+        { "CONFIGURING", SLURM_RUNNING },
+        { "STOPPED", SLURM_RUNNING },
+        { "SIGNALING", SLURM_RUNNING },
+        { "RESIZING", SLURM_RUNNING },
+        { "STAGE_OUT", SLURM_COMPLETING },
+    };
+
+    for (size_t i = 0; i < ELEMENTS(states); i++) {
+        if (!has_state(json_object_get(job, "job_state"), states[i].name))
+            continue;
+        bool is_pending = states[i].state == SLURM_PENDING;
+        const char *more = text_of(job, is_pending ? "state_reason" : "nodes");
+        ret->id = json_integer_value(json_object_get(job, "job_id"));
+        ret->state = states[i].state;
+        snprintf(ret->text, sizeof(ret->text), "Slurm job %" PRId64 ": %s%s%.200s", ret->id,
+                 states[i].name,
+                 !*more       ? ""
+                 : is_pending ? ", reason "
+                              : " on ",
+                 more);
+        return 0;
+    }
+    return diag_fail(diag, -EBADMSG, "slurmrestd reports an unknown job state");
+}
+
+int slurm_decode_status(const json_t *reply, const char *name, uint32_t uid,
+                        struct slurm_status *ret, struct diag *diag)
+{
+    const json_t *jobs = json_object_get(reply, "jobs"), *oldest = NULL;
+    int error = slurm_decode_error(reply, diag);
+    int64_t oldest_id = INT64_MAX;
+
+    if (error != 0 && error != SLURM_INVALID_JOB_ID)
+        return -EBADMSG;
+    if (error == 0 && !json_is_array(jobs))
+        return diag_fail(diag, -EBADMSG, "the reply of slurmrestd has no list of jobs");
+    for (size_t i = 0; i < json_array_size(jobs); i++) {
+        const json_t *job = json_array_get(jobs, i), *owner = json_object_get(job, "user_id");
+        int64_t id = json_integer_value(json_object_get(job, "job_id"));
+        if (id <= 0 || !json_is_integer(owner) || !json_object_get(job, "name"))
+            return diag_fail(diag, -EBADMSG,
+                             "slurmrestd reports a job without an id, owner or name");
+        if (id < oldest_id && json_integer_value(owner) == uid &&
+            strcmp(text_of(job, "name"), name) == 0) {
+            oldest = job;
+            oldest_id = id;
+        }
+    }
+    if (oldest)
+        return decode_job(oldest, ret, diag);
+    ret->state = SLURM_FORGOTTEN;
+    snprintf(ret->text, sizeof(ret->text), "Slurm has no record of job %s", name);
+    return 0;
+}
+
+int slurm_decode_error(const json_t *reply, struct diag *diag)
+{
+    static const char *const keys[] = { "error_number", "error_code", "errno" };
+    const json_t *error = json_array_get(json_object_get(reply, "errors"), 0);
+    const char *text = text_of(error, "error");
+
+    if (!error)
+        return 0;
+    diag_fail(diag, -EIO, "Slurm reports: %s", *text ? text : text_of(error, "description"));
+    for (size_t i = 0; i < ELEMENTS(keys); i++)
+        if (json_integer_value(json_object_get(error, keys[i])) != 0)
+            return (int)json_integer_value(json_object_get(error, keys[i]));
+    return -1;
+}
