@@ -1,5 +1,6 @@
 /* Encrypted shards and logs: reading, tampering, bad keys and interrupted rotation. */
 #include <signal.h>
+#include <sodium.h>
 #include <sys/wait.h>
 
 #include "place.h"
@@ -178,6 +179,39 @@ START_TEST(a_bad_key_is_not_damage_and_never_gives_plaintext)
 }
 END_TEST
 
+/* Stored with a master key of zeros. Every later release must read these. */
+static const char *const format_1[] = {
+    /* shard */
+    "897761666572642d6372797074310a00d7ad06f54c9dce5bbf2a1be9fd30395f77f8d39b0a9ead280d001aa5"
+    "120a4de29622ca7401ab6edf27254a7c4c00a97a6e13b3148b625ab228b8353b948aea20436722ac6dba8816"
+    "e7e335a19f705c35d61ba45c730d5f01c580a5c5a661de9bb85b398e89ac9f0c04000000fbffffff5fbc261a"
+    "cbc893302d877eb64e2260134fcb3bb4ec9604d1d581584bfb91cf3c8fcf709414fbb63a5583903fef",
+    /* log */
+    "897761666572642d6372797074310a000612a509ea3d468d839ce634b37e336ae27594db0af926752cd3e681"
+    "40b6934540ec7559fdb2276e0fcca025e951412fa40fcba11e1e4d0111bc5ba67c8d1f8d64cd981aa5b4cca2"
+    "2a7317289630234b92e4b7b5dbb839330e1f2a93f03cc5845f0ec35b58b0cc4204000000fbffffffe3aadeb2"
+    "dd7cc748e7a176aeccfb9aa430859ace188cebf86560f4dd2c3f84ed630ac0f6faab9227bf84379f1a",
+};
+
+START_TEST(files_of_format_1_open)
+{
+    owned(buffer_done) struct buffer got = BUFFER_EMPTY;
+    uint8_t bytes[ENVELOPE_BYTES + CONTENT_RECORD_OVERHEAD + 4];
+
+    ck_assert_int_eq(vault_log_append(vault, JOB, 1, 0, "\n", 1, &diag), 0);
+    owned(fd_close) int shard = write_shard(0, 1), log = open(log_path, O_RDWR | O_CLOEXEC);
+    for (size_t i = 0; i < ELEMENTS(format_1); i++) {
+        sodium_hex2bin(bytes, sizeof(bytes), format_1[i], strlen(format_1[i]), NULL, NULL, NULL);
+        ck_assert_int_eq(pwrite(i ? log : shard, bytes, sizeof(bytes), 0), sizeof(bytes));
+    }
+    ck_assert_int_eq(keyring_write(key_path, &(struct keyring){ .count = 1 }, NULL, &diag), 0);
+    ck_assert_int_eq(vault_shard_read(vault, &place, 0, 0, NULL, &got, &diag), 0);
+    ck_assert_int_eq(vault_log_read(vault, JOB, 1, 0, 99, &got, &diag), 0);
+    ck_assert_uint_eq(got.length, 8);
+    ck_assert_mem_eq(buffer_data(&got), "one\ntwo\n", 8);
+}
+END_TEST
+
 static bool rotate_and_retire(void)
 {
     struct keyring ring;
@@ -230,6 +264,7 @@ int main(void)
     tcase_add_test(tcase, a_plaintext_log_continues_in_encrypted_segments);
     tcase_add_test(tcase, a_bad_key_is_not_damage_and_never_gives_plaintext);
     tcase_add_test(tcase, rotation_survives_kills_and_concurrent_writes);
+    tcase_add_test(tcase, files_of_format_1_open);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }
