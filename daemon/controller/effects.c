@@ -182,6 +182,7 @@ bool effects_carry_out(struct daemon *daemon, const struct records *records,
     bool is_long = false;
 
     storage_follow(daemon, records);
+    confidential_follow(daemon, records);
     /* Streams that begin here find the records of this step in history already, and are told of
      * none twice: events are numbered. */
     for (size_t i = 0; i < effects->count; i++) {

@@ -365,6 +365,8 @@ bool core_grant(const struct core *core, const char *host, uint64_t id, struct g
 /* Whether an attempt on the host `name` resumes from this checkpoint of job `id`. */
 bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, uint64_t step,
                         uint64_t epoch);
+/* The next job that holds systems, in no order; 0 after the last. `cursor` starts at 0. */
+uint64_t core_placed_job(const struct core *core, size_t *cursor);
 const char *core_system_host(const struct core *core, const char *name); /* NULL: no such system */
 
 struct hosted_attempt {

@@ -16,6 +16,23 @@ bool confidential_protect(struct daemon *daemon, uint64_t job)
     return false;
 }
 
+static void protect_running(struct daemon *daemon)
+{
+    size_t cursor = 0;
+
+    for (uint64_t job; (job = core_placed_job(daemon->core, &cursor));)
+        confidential_protect(daemon, job);
+}
+
+void confidential_follow(struct daemon *daemon, const struct records *records)
+{
+    for (size_t i = 0; i < records->count; i++)
+        if (records->items[i]->kind == WAFER__RECORD_KIND__DATASET_CHANGED) {
+            protect_running(daemon);
+            return;
+        }
+}
+
 void confidential_begin(struct daemon *daemon)
 {
     owned(free) char *path = keyring_path(daemon->settings->path, daemon->settings->state_dir);
@@ -30,4 +47,5 @@ void confidential_begin(struct daemon *daemon)
         r = keyring_create(path, NULL, &diag);
     if (r < 0)
         log_error("%s", diag.text);
+    protect_running(daemon);
 }

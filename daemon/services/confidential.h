@@ -9,5 +9,7 @@
 void confidential_begin(struct daemon *daemon);
 /* False if the job needs encryption and that could not be recorded. The cause is logged. */
 bool confidential_protect(struct daemon *daemon, uint64_t job);
+/* Protect the running jobs whose class these records raise. */
+void confidential_follow(struct daemon *daemon, const struct records *records);
 
 #endif

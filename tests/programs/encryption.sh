@@ -41,6 +41,14 @@ ok 'a backup restores the key'
 key --dev "$dir" rotate && is_readable "$first" && key --dev "$dir" retire && same "$(wc -l <"$dir/vault.key")" 1 &&
     ! grep -qf backup/vault.key "$dir/vault.key" && is_readable "$first" && train && run 0 doctor "$dir"
 ok 'rotation needs no restart, and the old key is no longer needed'
+
+program later <<'END'
+echo early && await raised && exec ./train
+END
+run 0 data register notes --class internal && id=$(start --data notes ./later) && within 20 logged "$id" early &&
+    run 0 data classify notes --class confidential --reason test && touch raised && ends 0 "$id" &&
+    within 20 has_verified "$id" 0 && logged "$id" early && is_readable "$id" && within 20 is_hidden "$dir"
+ok 'raising the class of a running job encrypts what it writes from then on'
 stop_all
 
 speed=3000

@@ -222,6 +222,14 @@ bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, 
     return false;
 }
 
+uint64_t core_placed_job(const struct core *core, size_t *cursor)
+{
+    for (const struct job *job; (job = ids_next(&core->jobs, cursor));)
+        if (job_has_systems(job))
+            return job->state.id;
+    return 0;
+}
+
 const char *core_system_host(const struct core *core, const char *name)
 {
     const struct system *system = core_system_named(core, name);
