@@ -87,12 +87,12 @@ run 0 wait --timeout "$patience" "$stopped" && is "$stopped" .attempt "$before"
 ok 'what was adopted succeeds, still in that attempt'
 
 # A job that ends while the controller is away. Its agent wrote when into the log; a second here is most of an hour there.
-job "$folder/away.yaml" 20000
+job "$folder/away.yaml" 60000 1 3000
 away=$(submit "$folder/away.yaml")
 catch is_under_way "$away" 700
 kill_daemon
 go_on
-sleep 3
+within 20 grep -q "job $away: ended" "$dir/wafersim.log"
 begin faults
 run 0 wait --timeout "$patience" "$away"
 last=$(wafer logs "$away" | tail -n 1)
