@@ -1,6 +1,7 @@
 """Plain PyTorch with DistributedDataParallel. It knows nothing about Waferd; see ddp.yaml."""
 
 import argparse
+import gc
 import os
 from pathlib import Path
 
@@ -69,8 +70,10 @@ def main() -> None:
     if dist.get_rank() == 0:
         torch.save(network.state_dict(), args.output_dir / "model.pt")
     dist.barrier()
-    dist.destroy_process_group()
 
 
 if __name__ == "__main__":
     main()
+    # Free the model first. If it holds the last reference to a Gloo group, PyTorch can deadlock.
+    gc.collect()
+    dist.destroy_process_group()

@@ -1,6 +1,7 @@
 """A tiny GPT-2 under the Hugging Face Trainer. It knows nothing about Waferd; see hf.yaml."""
 
 import argparse
+import gc
 
 import torch
 from transformers import GPT2Config, GPT2LMHeadModel, Trainer, TrainingArguments, set_seed
@@ -34,8 +35,12 @@ def main() -> None:
     )
     trainer.train(resume_from_checkpoint=args.resume_from_checkpoint)
     trainer.save_model()
-    trainer.accelerator.end_training()
+    trainer.accelerator.wait_for_everyone()
 
 
 if __name__ == "__main__":
     main()
+    # Free the model first. If it holds the last reference to a Gloo group, PyTorch can deadlock.
+    gc.collect()
+    if torch.distributed.is_initialized():
+        torch.distributed.destroy_process_group()
