@@ -4,6 +4,6 @@ apiVersion: wafer/v1
 kind: Retention
 serial: 1
 
-rules:
-# - {categories: [personal], checkpoints: 365d, logs: 90d}
-# - {class: public, logs: 730d}  # public or higher: all jobs
+# rules:
+#   - {categories: [personal], checkpoints: 365d, logs: 90d}
+#   - {class: public, logs: 730d}  # public or higher: all jobs

@@ -55,4 +55,7 @@ accepts_examples() {
 }
 accepts_examples
 ok 'the nine released job files are accepted'
+is_complete() { run 0 ckpt verify 1@6000 && run 0 logs 1 && ! grep -q DATA_DELETING "$folder/audit"; }
+run 0 audit export "$folder/audit" && run 0 audit verify "$folder/audit" && is_complete
+ok 'the audit log covers the released journal, and the upgrade has deleted nothing'
 finish
