@@ -113,7 +113,8 @@ static int visit_next(struct daemon *daemon, struct survey *survey, struct diag 
     Wafer__Erasure *result = survey->result;
     struct facts_wish wish = { .has_target = true, .target.has_job = true };
     struct facts_held held;
-    int r = store_history_next(daemon->store, survey->next_job, &wish.target.job);
+    int r =
+        store_next_candidate(daemon->store, survey->next_job, result->dataset, &wish.target.job);
     uint64_t job = wish.target.job;
 
     if (r < 0)

@@ -143,18 +143,40 @@ int store_deletion(struct store *store, uint64_t job, unsigned *ret_started, uns
     return r < 0 ? r : 0;
 }
 
+static int read_id(struct store *store, sqlite3_stmt *statement, uint64_t *ret)
+{
+    int r = database_next(store->reader, statement, NULL);
+
+    if (r <= 0)
+        return r < 0 ? r : -ENOENT;
+    *ret = (uint64_t)sqlite3_column_int64(statement, 0);
+    return 0;
+}
+
 int store_deletion_next(struct store *store, uint64_t job, uint64_t *ret)
 {
     owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
     int r = query(store, "SELECT job FROM deletion WHERE job >= ?1 ORDER BY job LIMIT 1", job,
                   &statement, NULL);
 
-    if (r >= 0)
-        r = database_next(store->reader, statement, NULL);
-    if (r <= 0)
-        return r < 0 ? r : -ENOENT;
-    *ret = (uint64_t)sqlite3_column_int64(statement, 0);
-    return 0;
+    return r < 0 ? r : read_id(store, statement, ret);
+}
+
+int store_next_candidate(struct store *store, uint64_t job, const char *name, uint64_t *ret)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
+    int r = query(store,
+                  "SELECT id FROM job WHERE id >= ?1 AND (id > ?1 + 128 OR instr(state, ?2) OR"
+                  " instr((SELECT body FROM spec WHERE number = coalesce("
+                  "(SELECT spec FROM updated WHERE job = id),"
+                  " (SELECT spec FROM submission WHERE job <= id ORDER BY job DESC LIMIT 1))), ?2))"
+                  " ORDER BY id LIMIT 1",
+                  job, &statement, NULL);
+
+    if (r < 0)
+        return r;
+    database_bind_bytes(statement, 2, name, strlen(name));
+    return read_id(store, statement, ret);
 }
 
 /* ---- the audit log ---- */
