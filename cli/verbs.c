@@ -40,6 +40,7 @@ const struct flag flags[FLAGS] = {
     [FLAG_WAIT] = { "wait", 0, NULL, false, "wait for the job to end and exit with its outcome" },
     [FLAG_FOLLOW_JOB] = { "follow", 'f', NULL, false, "like --wait, and show progress" },
     [FLAG_PLAN] = { "plan", 0, NULL, false, "preview the result without changing anything" },
+    [FLAG_DRILL] = { "drill", 0, NULL, false, "test the move with a short-lived copy of the job" },
     [FLAG_DETACH] = { "detach", 'd', NULL, false, "only submit the job" },
     [FLAG_CHECKPOINT_FORMAT] = { "checkpoint-format", 0, "NAME", false,
                                  "hf, lightning, dcp, modelzoo or file" },
@@ -260,7 +261,8 @@ const struct verb verbs[] = {
       "exits with 0 if the job would start now or 2 if it would be pending.\n",
       run_resume },
     { NULL, "fallback", "ID", 1, 1,
-      TAKES(FLAG_POOL) | TAKES(FLAG_FROM) | TAKES(FLAG_REASON) | TAKES(FLAG_PLAN) | TAKES(FLAG_KEY),
+      TAKES(FLAG_POOL) | TAKES(FLAG_FROM) | TAKES(FLAG_REASON) | TAKES(FLAG_PLAN) |
+          TAKES(FLAG_KEY) | TAKES(FLAG_DRILL),
       "move a job to its fallback pool",
       "The job resumes from its newest verified checkpoint, or from --from. --plan shows the work\n"
       "that would be lost, and exits with 0 if the job would start now or 2 if it would be\n"

@@ -43,6 +43,7 @@ libdaemon_a_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"' -DSBINDIR='
 noinst_LIBRARIES += libpolicyfiles.a
 libpolicyfiles_a_SOURCES = \
   daemon/config/data_files.c daemon/config/data_files.h \
+  daemon/config/fallback_file.c daemon/config/fallback_file.h \
   daemon/config/findings.c daemon/config/findings.h \
   daemon/config/recovery_file.c daemon/config/recovery_file.h \
   daemon/config/roles.c daemon/config/roles.h \

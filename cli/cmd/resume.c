@@ -77,6 +77,7 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     body.has_plan = body.plan = plans;
     body.has_move = move != WAFER__RESUME_REQUEST__MOVE__none;
     body.move = move;
+    body.has_drill = body.drill = command_has(command, FLAG_DRILL);
     body.reason = (char *)command->values[FLAG_REASON];
     request.body_case = WAFER__REQUEST__BODY_RESUME;
     request.resume = &body;

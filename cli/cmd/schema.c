@@ -30,6 +30,7 @@ static const struct {
     { "scheduling-file", &wafer__scheduling__descriptor, "Scheduling" },
     { "recovery-file", &wafer__recovery__descriptor, "Recovery" },
     { "labels-file", &wafer__labels__descriptor, "Labels" },
+    { "fallback-file", &wafer__fallback__descriptor, "Fallback" },
     { "approvals-file", &wafer__approvals__descriptor, "Approvals" },
     { "retention-file", &wafer__retention__descriptor, "Retention" },
     { "policy-tests-file", &wafer__policy_tests__descriptor, "PolicyTests" },

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "config/data_files.h"
+#include "config/fallback_file.h"
 #include "config/recovery_file.h"
 #include "config/roles.h"
 #include "config/scheduling_file.h"
@@ -206,6 +207,33 @@ static void install_retention(struct settings *settings, struct core *core)
     core_set_retention(core, settings->retention);
 }
 
+/* ---- fallback.yaml ---- */
+
+static const ProtobufCMessage *fallback_message(const struct settings *settings)
+{
+    return (const ProtobufCMessage *)settings->fallback;
+}
+
+static void read_fallback(struct settings *settings, struct findings *findings)
+{
+    settings->fallback = fallback_file_read(findings);
+}
+
+static void free_fallback(struct settings *settings)
+{
+    wafer__fallback__free_unpacked(settings->fallback, NULL);
+}
+
+static void swap_fallback(struct settings *a, struct settings *b)
+{
+    SWAP(a->fallback, b->fallback);
+}
+
+static void install_fallback(struct settings *settings, struct core *core)
+{
+    core_set_fallback(core, settings->fallback);
+}
+
 /* ---- the table ---- */
 
 const struct policy_file policy_files[] = {
@@ -219,6 +247,8 @@ const struct policy_file policy_files[] = {
       install_approvals },
     { "retention.yaml", retention_message, read_retention, free_retention, swap_retention,
       install_retention },
+    { "fallback.yaml", fallback_message, read_fallback, free_fallback, swap_fallback,
+      install_fallback },
     { .name = NULL },
 };
 

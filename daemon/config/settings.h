@@ -29,6 +29,7 @@ struct settings {
     struct quota_rules quotas;     /* their names are of `scheduling` */
     Wafer__Recovery *recovery;     /* NULL: there is no such file */
     Wafer__Labels *labels;         /* likewise */
+    Wafer__Fallback *fallback;     /* likewise */
     Wafer__Approvals *approvals;   /* likewise */
     Wafer__Retention *retention;   /* likewise */
     struct core_webhook *webhooks; /* their URLs are in `site` */

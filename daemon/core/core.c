@@ -182,6 +182,7 @@ struct core *core_free(struct core *core)
     timers_done(&core->timers);
     timers_done(&core->retries);
     hashes_free(core->hashes);
+    wafer__fallback__free_unpacked(core->fallback, NULL);
     free(core);
     return NULL;
 }

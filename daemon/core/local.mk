@@ -27,6 +27,7 @@ libcore_a_SOURCES = \
   daemon/core/job/dependencies.c daemon/core/job/dependencies.h \
   daemon/core/job/divergence.c daemon/core/job/divergence.h \
   daemon/core/job/fallback.c daemon/core/job/fallback.h \
+  daemon/core/job/fallback_policy.c daemon/core/job/fallback_policy.h \
   daemon/core/job/gang.c daemon/core/job/gang.h \
   daemon/core/job/origins.c daemon/core/job/origins.h \
   daemon/core/job/retention.c daemon/core/job/retention.h \

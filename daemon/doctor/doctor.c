@@ -373,7 +373,7 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
              same ? NULL
                   : by_place(doctor, "restart it: systemctl restart waferd",
                              "restart it: stop it, then run 'waferd --dev DIR'"),
-             "%s is installed, but %s is running", DAEMON_PROGRAM, program);
+             "%s is installed, and %s is running", DAEMON_PROGRAM, program);
         check_slurm(doctor, client);
         client_free(client);
     } else if (state->holder > 0) {

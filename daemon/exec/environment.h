@@ -24,6 +24,7 @@ static inline void strings_donep(struct strings *strings)
 struct start_facts {
     struct strings secrets; /* the values, in the order of program.secrets */
     char *restored;         /* absolute path of the checkpoint; NULL on a first start */
+    char *restored_pool;    /* where it was saved, after a move; else NULL */
     uint64_t resume_step;
     unsigned port;
 };

@@ -16,6 +16,8 @@ libexec_a_SOURCES = \
   daemon/exec/supervisor.c daemon/exec/supervisor.h \
   daemon/exec/supervisor_checkpoints.c \
   daemon/exec/supervisor_gang.c \
+  daemon/exec/supervisor_move.c \
+  daemon/exec/adapt.c daemon/exec/adapt.h \
   daemon/exec/supervisor_state.h \
   daemon/exec/supervisor_status.c \
   daemon/exec/transfer.c daemon/exec/transfer.h

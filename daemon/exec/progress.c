@@ -129,8 +129,24 @@ static void take_loss(struct progress *progress, enum metric metric, double valu
     if (metric == METRIC_LOSS && !progress->saw_nan)
         progress->finite_step = progress->step;
     value = value > NUMBER_MAX ? NUMBER_MAX : value < -NUMBER_MAX ? -NUMBER_MAX : value;
+    if (metric == METRIC_LOSS) {
+        if (progress->loss_count < LOSSES_COMPARED)
+            progress->losses[LOSSES_FIRST][progress->loss_count] = value;
+        progress->losses[LOSSES_LAST][progress->loss_count++ % LOSSES_COMPARED] = value;
+    }
     metrics_see(&progress->metrics, metric, progress->step,
                 (int64_t)(value * 1e6 + (value < 0 ? -0.5 : 0.5)));
+}
+
+bool progress_mean_loss(const struct progress *progress, enum losses which, double *ret)
+{
+    uint64_t count =
+        progress->loss_count < LOSSES_COMPARED ? progress->loss_count : LOSSES_COMPARED;
+
+    *ret = 0;
+    for (uint64_t i = 0; i < count; i++)
+        *ret += progress->losses[which][i] / (double)count;
+    return count > 0;
 }
 
 bool progress_read(struct progress *progress, uint32_t rank, const char *line, int64_t now_us)

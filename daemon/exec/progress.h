@@ -14,6 +14,9 @@
 #include "engine/metrics.h"
 #include "run.pb-c.h"
 
+enum { LOSSES_COMPARED = 5 };
+enum losses { LOSSES_FIRST, LOSSES_LAST };
+
 struct progress {
     const Wafer__CheckpointFormat *format; /* NULL: status lines only */
     regex_t *patterns;
@@ -26,6 +29,8 @@ struct progress {
     uint64_t step, total; /* total 0: unknown */
     struct metrics metrics;
     uint64_t finite_step; /* the last with a finite loss */
+    double losses[LOSSES_LAST + 1][LOSSES_COMPARED];
+    uint64_t loss_count;
     bool saw_nan;
     int64_t first_us, advanced_us, longest_gap_us; /* of steps */
     int64_t reported_us;                           /* the last line that matched */
@@ -38,6 +43,9 @@ void progress_resume(struct progress *progress, uint64_t step, const Wafer__Resu
 
 /* Returns true if the line reported anything. */
 bool progress_read(struct progress *progress, uint32_t rank, const char *line, int64_t now_us);
+
+/* The mean of this attempt's first or last LOSSES_COMPARED losses. False: it has reported none. */
+bool progress_mean_loss(const struct progress *progress, enum losses which, double *ret);
 
 /* Whether the program began far below the step that was restored for it. */
 bool progress_has_restarted(const struct progress *progress);

@@ -12,6 +12,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "exec/adapt.h"
 #include "exec/processes.h"
 #include "exec/scratch.h"
 #include "exec/supervisor_state.h"
@@ -43,7 +44,7 @@ static void kill_processes(struct supervisor *self, enum writers writers)
 {
     if (self->stage >= STAGE_DRAIN)
         return;
-    self->stage = self->stage == STAGE_RUN ? STAGE_DRAIN : STAGE_DONE;
+    self->stage = self->stage == STAGE_RUN && !self->move.must_convert ? STAGE_DRAIN : STAGE_DONE;
     self->writers = writers;
     self->drained_us = boottime_us();
     ranks_signal(&self->ranks, SIGKILL);
@@ -155,6 +156,21 @@ static void on_ranks_exited(struct supervisor *self)
     decide(self, WAFER__CAUSE__FINISHED, NULL);
 }
 
+static void on_conversion_exited(struct supervisor *self)
+{
+    kill_processes(self, WRITERS_KILLED);
+    if (self->ranks.first_failure)
+        decide(self, WAFER__CAUSE__PROGRAM, "fallback.convert failed; see the job's log");
+    if (self->cause != WAFER__CAUSE__NO_CAUSE)
+        return;
+    free(self->ranks.items);
+    self->ranks = (struct ranks){ .count = 0 };
+    self->move.must_convert = false;
+    self->drained_us = 0;
+    self->writers = WRITERS_RUNNING;
+    supervisor_start_ranks(self);
+}
+
 static void watch_ranks(struct supervisor *self)
 {
     const struct ranks *ranks = &self->ranks;
@@ -162,7 +178,9 @@ static void watch_ranks(struct supervisor *self)
     bool is_due = self->kill_us && now_us >= self->kill_us;
 
     ranks_reap(&self->ranks);
-    if (ranks->first_failure && !self->is_signalled)
+    if (self->move.must_convert && ranks->alive == 0)
+        on_conversion_exited(self);
+    else if (ranks->first_failure && !self->is_signalled)
         on_rank_failure(self);
     else if (ranks->alive == 0 && (!ranks->has_descendants || is_due))
         on_ranks_exited(self);
@@ -205,7 +223,8 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
     struct supervisor *self = userdata;
     bool had_restarted = progress_has_restarted(&self->progress);
 
-    if (self->attempt->first_rank > 0 || !progress_read(&self->progress, rank, line, boottime_us()))
+    if (self->attempt->first_rank > 0 || self->move.must_convert ||
+        !progress_read(&self->progress, rank, line, boottime_us()))
         return;
     self->has_news = true;
     if (!had_restarted && progress_has_restarted(&self->progress))
@@ -240,7 +259,9 @@ void supervisor_start_ranks(struct supervisor *self)
     int r =
         self->facts.port ? 0 : ranks_reserve_port(self->attempt->launch, &self->facts.port, &diag);
     if (r == 0)
-        r = ranks_start(&self->ranks, self->attempt, &self->facts, &self->output, &diag);
+        r = self->move.must_convert
+                ? move_start_conversion(self, &diag)
+                : ranks_start(&self->ranks, self->attempt, &self->facts, &self->output, &diag);
     if (r < 0) /* a shortage on the host may pass; a wrong command will not */
         supervisor_abort(self,
                          r == -EADDRINUSE || r == -EAGAIN || r == -ENOMEM || r == -ENOSPC
@@ -341,7 +362,9 @@ static void turn(struct supervisor *self, int signals)
         accept_agent(self);
     if (fds[ANNOUNCE].revents)
         checkpoints_on_announce(self);
-    checkpoints_tick(self);
+    if (!self->move.must_convert)
+        checkpoints_tick(self);
+    move_compare_losses(self);
 }
 
 static void set_up_process(void)
@@ -369,10 +392,12 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
                                .exit = WAFER__PROGRAM_EXIT__INIT };
     int signal_fd = signalfd(-1, signals, SFD_NONBLOCK | SFD_CLOEXEC);
 
-    attempt->spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
+    attempt->spec = spec;
     const Wafer__Program *program = attempt->spec ? attempt->spec->program : NULL;
     if (!program || signal_fd < 0)
         return EX_SOFTWARE;
+    program_adapt(spec, attempt->launch->pool);
     attempt->ranks_per_system = program->ranks_per_system ? program->ranks_per_system : 1;
     attempt->world_size = attempt->local_ranks =
         attempt->ranks_per_system * (uint32_t)start->n_systems;

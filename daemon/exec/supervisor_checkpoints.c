@@ -52,6 +52,7 @@ static void use_restored(struct supervisor *self, const char *name, uint64_t ste
     self->facts.resume_step = step;
     if (state && !start->weights_only) {
         format_link_alias(&self->saves.format, self->facts.restored);
+        move_on_restored(self, state);
         progress_resume(&self->progress, step, state);
         saves_restored(&self->saves, name, step);
     }

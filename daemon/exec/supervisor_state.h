@@ -41,6 +41,12 @@ struct supervisor {
     int64_t kill_us;    /* the end of the grace period; 0: none */
     int64_t blocked_us; /* when the program last had to wait for us */
     bool is_frozen, are_stopped;
+
+    struct {
+        bool must_convert; /* until then, `ranks` is the conversion command */
+        bool must_compare;
+        double loss_before;
+    } move;
     char *suspended; /* why, under checkpoint.on_error: pause */
 
     struct saves saves;
@@ -95,5 +101,10 @@ void gang_describe(struct supervisor *self, Wafer__GangNote *note, Wafer__GangNo
 /* supervisor_status.c */
 void status_send(struct supervisor *self);
 void status_record_end(struct supervisor *self);
+
+/* supervisor_move.c */
+void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state);
+int move_start_conversion(struct supervisor *self, struct diag *diag);
+void move_compare_losses(struct supervisor *self);
 
 #endif

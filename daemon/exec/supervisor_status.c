@@ -100,6 +100,10 @@ void status_send(struct supervisor *self)
             gang_complete_offer(self, &offer);
         metrics_save(&self->progress.metrics, &resume);
         resume.has_archive = resume.archive = true;
+        double loss = 0;
+        resume.has_recent_loss_micro = progress_mean_loss(&self->progress, LOSSES_LAST, &loss);
+        resume.recent_loss_micro = (int64_t)(loss * 1e6);
+        resume.pool = self->attempt->launch->pool;
         offer.resume = &resume;
         offer.step = self->save.step;
         offer.bytes = archive_bytes(self->save.archive);

@@ -75,12 +75,40 @@ static void check_checkpoint(const struct bind_report *report, const Wafer__JobS
         bind_refuse(report, "checkpoint.dir", "must not be empty");
 }
 
+static void check_fallback(const struct bind_report *report, const Wafer__JobSpec *spec)
+{
+    const Wafer__FallbackSpec *fallback = spec->fallback;
+    const Wafer__FallbackProgram *other = fallback->program;
+
+    if (!spec->program &&
+        (other || fallback->n_convert || fallback->loss_tolerance || fallback->drill))
+        bind_refuse(
+            report, "fallback",
+            "program, convert, loss_tolerance and drill apply only to a job with a program");
+    if (fallback->loss_tolerance && fallback->loss_tolerance->micro < 0)
+        bind_refuse(report, "fallback.loss_tolerance", "must not be negative");
+    if (!other)
+        return;
+    uint64_t ranks = (uint64_t)other->ranks_per_system * (spec->systems ? spec->systems->count : 1);
+    if (other->has_ranks_per_system && (ranks == 0 || ranks > LIMIT_RANKS))
+        bind_refuse(report, "fallback.program.ranks_per_system", "the job must have 1 to %d ranks",
+                    LIMIT_RANKS);
+    if (other->workdir && *other->workdir != '/')
+        bind_refuse(report, "fallback.program.workdir", "must be an absolute path");
+    for (size_t i = 0; i < other->n_env; i++)
+        if (!variable_name_is_valid(other->env[i]->key, strlen(other->env[i]->key)))
+            bind_refuse(report, "fallback.program.env", "\"%.80s\" is not a variable name",
+                        other->env[i]->key);
+}
+
 void program_check(const struct bind_report *report, const Wafer__JobSpec *spec)
 {
     const Wafer__Program *program = spec->program;
 
     if (spec->checkpoint)
         check_checkpoint(report, spec);
+    if (spec->fallback)
+        check_fallback(report, spec);
     if (!program)
         return;
     if ((program->n_command > 0) == (program->script != NULL))

@@ -12,6 +12,7 @@
 
 #include "base/memory.h"
 #include "engine/effects.h"
+#include "exec/adapt.h"
 #include "exec/processes.h"
 #include "net/channel.h"
 #include "sim/platforms.h"
@@ -85,6 +86,7 @@ static int read_spec(const struct programs_config *config, Wafer__RunLaunch *lau
     owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
     int r = 0;
 
+    program_adapt(spec, launch->pool);
     launch->has_ranks_per_system = true;
     launch->ranks_per_system =
         spec->program->ranks_per_system ? spec->program->ranks_per_system : 1;

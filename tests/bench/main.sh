@@ -265,6 +265,7 @@ say 'a large catalog and policy'
 
 say 'real programs'
 "$jobs/programs.sh" >>"$dir/figures" || die 'failed: programs.sh'
+"$jobs/fallback.sh" >>"$dir/figures" || die 'failed: fallback.sh'
 "$jobs/hosts.sh" >>"$dir/figures" || die 'failed: hosts.sh'
 
 jq -s . "$dir/figures" >"$json"

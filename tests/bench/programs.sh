@@ -1,6 +1,6 @@
 #!/bin/sh
 # programs.sh [jobs|restart|checkpoint]...: real programs beside Slurm, torchrun and cp, one JSON figure per line.
-# A comparison is left out if its peer is missing: scripts/install-deps bench torch, and WAFERD_TORCH_PYTHON.
+# A comparison is left out if its peer is missing: scripts/install-deps slurm torch, and WAFERD_TORCH_PYTHON.
 # shellcheck disable=SC1091,SC2016
 set -eu
 top_builddir=$(realpath "${top_builddir:-.}") top_srcdir=$(realpath "${top_srcdir:-$(dirname "$0")/../..}")

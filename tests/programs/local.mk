@@ -2,4 +2,6 @@
 dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/programs/kills.sh \
   tests/programs/torch_hosts.sh tests/programs/remote.sh tests/programs/governance.sh \
   tests/programs/cases.sh tests/programs/checkpoints.sh tests/programs/run.sh tests/programs/encryption.sh
-EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py
+dist_check_SCRIPTS += tests/programs/slurm_torch.sh tests/programs/slurm_kills.sh tests/programs/slurm.sh \
+  tests/programs/slurm_losses.sh tests/programs/slurm_runbook.sh tests/programs/moves.sh
+EXTRA_DIST += tests/programs/slurm_lib.sh tests/programs/lib.sh tests/programs/killed_while_saving.py

@@ -20,7 +20,7 @@ PreemptMode=CANCEL
 PartitionName=urgent Nodes=ALL PriorityTier=9'
 }
 
-slurm_site() { # [MORE_POOLS]
+slurm_site() { # [LINES], which follow the pools
     mkdir -p "$folder/policies" && cp "$top_srcdir/policies/roles.yaml" "$folder/policies"
     cat >"$folder/site.yaml" <<END
 $(site_places)

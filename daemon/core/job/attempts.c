@@ -12,6 +12,7 @@
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
 #include "core/job/fallback.h"
+#include "core/job/fallback_policy.h"
 #include "core/job/gang.h"
 #include "core/job/origins.h"
 #include "core/placement/schedule.h"
@@ -93,6 +94,8 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     Wafer__UsedState used = *job_used(&job->state);
     SET(&used, price_micro, job_pool(core, job)->price_micro);
     used.progress = NULL;
+    if (!job_is_moved(job))
+        UNSET(&used, may_return);
     next.used = &used;
     UNSET(&next, not_before_us);
     UNSET(&next, cause);
@@ -183,6 +186,8 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     start.resume = attempt_resumes_from(core, job);
     if (start.resume && start.resume->job != job->state.id && job->state.weights_only)
         SET(&start, weights_only, true);
+    if (start.resume && fallback_loss_tolerance(core, job))
+        SET(&start, loss_tolerance_micro, fallback_loss_tolerance(core, job));
     gang_send_start(core, job, &start, only);
 }
 
@@ -702,6 +707,16 @@ static void go_back(struct core *core, struct job *job, Wafer__JobState *next,
     wafer__divergence_state__free_unpacked(verdict.divergence, NULL);
 }
 
+/* The loss did not continue after a move. The owner may release the job or return it. */
+static void hold_for_loss(struct core *core, const struct job *job, Wafer__JobState *next,
+                          const char *text, Wafer__AttemptState *attempt)
+{
+    hold_for_limit(next, WAFER__CAUSE__DIVERGED);
+    SET(next->used, loss_jumped_from, job->state.resume_checkpoint);
+    SET(attempt, held, true);
+    record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
 /* The system on which the attempt failed; NULL: it was none, or not what decided. */
 static struct system *suspect(const struct core *core, const struct ending *ending,
                               Wafer__Cause cause)
@@ -853,6 +868,12 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         free(text);
         decided.detail = text = reason;
     }
+    if (text && started && fallback_settings(core, job).drill) {
+        char *timed = text_format("%s; %.1f s after the request", text,
+                                  (double)(ended_us - job->state.submitted_us) / SECOND_US);
+        free(text);
+        decided.detail = text = timed;
+    }
     struct attempt_description over;
     attempt_times(core, job, ending->times);
     attempt_describe(core, job, ended_us, &over);
@@ -883,6 +904,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         fall_back(core, job, &next, other, text, &over.state);
     else if (final >= 0)
         end_with(core, &next, (Wafer__Job__State) final, text, NULL, &over.state);
+    else if (ending->exit && ending->exit->loss_jumped)
+        hold_for_loss(core, job, &next, text, &over.state);
     else if (ending->trouble && cause == ending->cause)
         go_back(core, job, &next, ending, text, &over.state);
     else
@@ -927,6 +950,7 @@ void job_timer_set(struct core *core, struct job *job)
     case WAFER__JOB__STATE__SUSPENDED:
         due_us = earlier(limit_due_us(job), cost_due_us(core, job));
         due_us = earlier(due_us, job->spec->terms.deadline_us);
+        due_us = earlier(due_us, fallback_return_next_us(core, job));
         break;
     case WAFER__JOB__STATE__STOPPING:
         if (job->state.stop && !job->state.stop->power_off)
@@ -963,6 +987,8 @@ void job_timer_due(struct core *core, struct job *job)
         else if (terms->deadline_us <= core->now_us)
             attempt_stop(core, job, WAFER__CAUSE__DEADLINE, false, job_grace_us(job),
                          "deadline reached", NULL);
+        else if (job_used(&job->state)->may_return && cost_due_us(core, job) > core->now_us)
+            fallback_return_due(core, job);
         else
             attempt_stop(core, job, WAFER__CAUSE__STOP_COST, false, job_grace_us(job),
                          "stop.max_cost reached", NULL);

@@ -2,10 +2,10 @@
 
 #include "base/memory.h"
 #include "core/governance/compliance.h"
+#include "core/job/fallback_policy.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
-#define LOOK_US  MINUTE_US
 #define AFTER_US (10 * MINUTE_US) /* fallback.after, where the job does not say */
 
 static bool names(const Wafer__FallbackSpec *spec, Wafer__Cause cause)
@@ -32,9 +32,10 @@ const struct pool *fallback_open(const struct core *core, const struct job *job)
 
 const struct pool *fallback_pool(const struct core *core, const struct job *job, Wafer__Cause cause)
 {
-    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
-
-    return spec && names(spec, cause) ? fallback_open(core, job) : NULL;
+    if (!job->spec->message->fallback)
+        return NULL;
+    const Wafer__FallbackSpec settings = fallback_settings(core, job);
+    return names(&settings, cause) ? fallback_open(core, job) : NULL;
 }
 
 char *fallback_take(const struct job *job, const struct pool *pool, Wafer__JobState *next)
@@ -64,9 +65,17 @@ static bool is_watched(const struct core *core, const struct job *job)
            fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
 }
 
+static int64_t after_us(const struct core *core, const struct job *job)
+{
+    const Wafer__Duration *after = fallback_settings(core, job).after;
+
+    return after ? after->us : AFTER_US;
+}
+
 int64_t fallback_next_us(const struct core *core, const struct job *job)
 {
-    return is_watched(core, job) ? core->now_us + LOOK_US : INT64_MAX;
+    return is_watched(core, job) ? core->now_us + fallback_interval_us(after_us(core, job))
+                                 : INT64_MAX;
 }
 
 /* On record, or each restart of the controller would begin the time anew. */
@@ -107,7 +116,6 @@ static bool is_early(const struct core *core, const struct job *job)
 
 bool fallback_due(struct core *core, struct job *job)
 {
-    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
     const struct pool *other = fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
 
     if (!is_watched(core, job))
@@ -115,16 +123,20 @@ bool fallback_due(struct core *core, struct job *job)
     bool is_short = schedule_is_kept_by(core, job, WAFER__JOB__REASON__SystemUnavailable);
     if (is_short != (job->state.shortage != NULL))
         record_shortage(core, job, is_short);
-    if (!is_short ||
-        core->now_us - job->state.shortage->since_us < (spec->after ? spec->after->us : AFTER_US) ||
+    if (!is_short || core->now_us - job->state.shortage->since_us < after_us(core, job) ||
         is_early(core, job) || !has_place(core, other, job))
         return false;
 
     Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__JobState next = job->state;
     owned(free) char *text = fallback_take(job, other, &next);
+    Wafer__UsedState used = *job_used(&next);
+    SET(&used, moves, used.moves + 1);
+    SET(&used, may_return, true);
     if (next.state == WAFER__JOB__STATE__HELD)
         next.detail = text;
+    else
+        next.used = &used;
     SET(&next, version, next.version + 1);
     record.kind = next.state == WAFER__JOB__STATE__HELD ? WAFER__RECORD_KIND__JOB_HELD
                                                         : WAFER__RECORD_KIND__JOB_MOVED;

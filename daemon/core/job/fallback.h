@@ -7,11 +7,10 @@
  * When the job's `when` names it:
  *   RETRY_LIMIT           it failed once more than retry.max without a new checkpoint
  *   UNSUPPORTED_OPERATOR  its platform lacks an operator that it needs
- *   NO_HEALTHY_SYSTEM     for `after` too few systems of its pool have worked; looked at each
- * minute
+ *   NO_HEALTHY_SYSTEM     for `after` too few systems of its pool have worked
  *
  * With `ask` it is held instead, with the reason FallbackAsk, until somebody says which of the two:
- * wafer fallback, or wafer release. It falls back once; `wafer return` brings it home. */
+ * wafer fallback, or wafer release. fallback_policy.h has the automatic return. */
 #ifndef WAFERD_CORE_FALLBACK_H
 #define WAFERD_CORE_FALLBACK_H
 

@@ -60,7 +60,7 @@ static bool find_start(struct request *request, const Wafer__JobState *ended,
         return submission->origin;
     }
     const struct job *held = core_job(request->core, ended->id);
-    if (held && checkpoint_is_awaited(held)) {
+    if (held && checkpoint_is_awaited(held) && !request->message->resume->drill) {
         refuse(request, ended->id, "E_STATE", EX_TEMPFAIL, NULL,
                text_format("the last checkpoint of job %s is being verified" HINT
                            "try again later, or select an older one with --from",
@@ -378,6 +378,12 @@ static void resume_live(struct request *request, struct job *job)
         any ? divergence_forgiven(&job->state)
             : divergence_wanted(request->core, job, step, request->uid);
     next.divergence = divergence;
+    Wafer__UsedState used = *job_used(&next);
+    if (pool && next.used) { /* a person has chosen the pool, and has accepted no loss there */
+        UNSET(&used, may_return);
+        UNSET(&used, loss_jumped_from);
+        next.used = &used;
+    }
     next.after = dependencies_released(request->core, job);
     if (job->state.state == WAFER__JOB__STATE__HELD) { /* why it was means nothing any more */
         next.detail = NULL;
@@ -478,6 +484,61 @@ static bool resume_is_known(struct request *request, Wafer__KeyState *ret)
     return request_is_known(request, asked->key, hash64(buffer_data(&body), body.length), ret);
 }
 
+static const char *drill_refusal(const struct request *request, const struct job *job)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+    const Wafer__CheckpointState *from = checkpoint_to_resume(job);
+
+    if (!job->spec->message->program || !job->spec->message->fallback)
+        return "a drill needs a job with a program and a fallback pool";
+    if (job->state.uid != request->uid)
+        return "only the job's owner can start a drill";
+    if (asked->pool || asked->from || job_is_moved(job))
+        return "a drill goes from the job's own pool and newest checkpoint to its fallback pool";
+    if (!from)
+        return "the job has no verified checkpoint yet";
+    Wafer__ResumeState *state =
+        wafer__resume_state__unpack(NULL, from->resume.len, from->resume.data);
+    bool has_loss = state && state->has_recent_loss_micro;
+    wafer__resume_state__free_unpacked(state, NULL);
+    return has_loss ? NULL : "the program has reported no loss that a drill could compare";
+}
+
+/* Submit a copy of the job to its fallback pool. The copy must not write where the job does. */
+static void drill(struct request *request, const struct job *job)
+{
+    const char *refusal = drill_refusal(request, job);
+
+    if (refusal) {
+        refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL, text_copy(refusal));
+        return;
+    }
+    Wafer__JobSpec spec = *job->spec->message;
+    if (spec.checkpoint && spec.checkpoint->dir) {
+        refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
+               text_copy("a drill would overwrite checkpoint.dir" HINT
+                         "save to ${WAFER_CKPT_DIR} instead"));
+        return;
+    }
+    Wafer__FallbackSpec fallback = *spec.fallback;
+    Wafer__RetrySpec retry = WAFER__RETRY_SPEC__INIT;
+    Wafer__JobState state = job->state;
+    owned(free) char *name = text_format("drill-%llu", (unsigned long long)state.id);
+    owned(free) uint8_t *bytes = NULL;
+    size_t count;
+    owned(free) Wafer__CheckpointState **checkpoints = checkpoint_states(job, &count);
+
+    SET(&fallback, drill, true);
+    SET(&retry, max, 0);
+    spec.name = name;
+    spec.fallback = &fallback;
+    spec.retry = &retry;
+    spec.n_notify = 0;
+    state.queue = fallback.pool;
+    state.lineage = 0;
+    resume_ended(request, &state, submission_pack(&spec, &bytes), checkpoints, count, NULL);
+}
+
 void on_resume(struct request *request)
 {
     Wafer__KeyState key = WAFER__KEY_STATE__INIT;
@@ -495,7 +556,10 @@ void on_resume(struct request *request)
     size_t count;
     owned(free) struct job **jobs = job ? resumed_jobs(request, job, &count) : NULL;
     if (jobs && !job_state_is_terminal(jobs[0]->state.state)) {
-        resume_jobs(request, jobs, count);
+        if (asked->drill)
+            drill(request, jobs[0]);
+        else
+            resume_jobs(request, jobs, count);
         return;
     }
     const Wafer__JobState *ended = facts ? facts->state : &job->state;

@@ -185,6 +185,7 @@ struct progress {                 /* live */
     uint64_t step;
     uint64_t total_steps; /* as a program reports it; 0: unknown */
     bool restart_warned;  /* the program ignored its checkpoint, and that was recorded */
+    int64_t home_free_us; /* since when its own pool has had room for it; 0: it has none */
     int64_t loss_micro, samples_per_s_micro, eta_us;
     bool has_loss, has_rate, has_eta, has_times, has_cadence;
     Wafer__PhaseTimes times; /* of the attempt */
@@ -296,6 +297,7 @@ struct pool {
     unsigned classes; /* bits of Label.Level; 0: whatever */
     bool stopped;     /* durable, in core->queues */
     bool is_slurm;
+    uint64_t returning; /* live: the last job that was sent back from its fallback pool */
     struct scheduler *scheduler;
     struct list parked;   /* job->parked_link, by id: something of their own keeps them */
     struct list *shelved; /* of these, where the last one came to be; or the list itself */
@@ -375,6 +377,7 @@ struct core {
     struct governance governance;
     struct preempt_rules preempt;
     struct recovery_rules recovery;
+    Wafer__Fallback *fallback; /* fallback.yaml, or NULL */
     struct score_rules score;
     struct score_share *shares;
     size_t share_count;

@@ -1,0 +1,122 @@
+#include "core/job/fallback_policy.h"
+
+#include "base/memory.h"
+#include "core/governance/compliance.h"
+#include "core/job/attempts.h"
+#include "core/placement/schedule.h"
+
+enum { MAX_MOVES = 4, DRILL_TOLERANCE_MICRO = 250000 };
+
+void core_set_fallback(struct core *core, const Wafer__Fallback *file)
+{
+    bool is_change = file || core->fallback;
+    size_t cursor = 0;
+
+    wafer__fallback__free_unpacked(core->fallback, NULL);
+    core->fallback = file ? MESSAGE_COPY(file) : NULL;
+    for (struct job *job; is_change && (job = ids_next(&core->jobs, &cursor));)
+        if (job->spec->message->fallback)
+            job_timer_set(core, job);
+}
+
+Wafer__FallbackSpec fallback_settings(const struct core *core, const struct job *job)
+{
+    const Wafer__Fallback *site = core->fallback;
+
+    if (!job->spec->message->fallback)
+        return (Wafer__FallbackSpec)WAFER__FALLBACK_SPEC__INIT;
+    Wafer__FallbackSpec own = *job->spec->message->fallback;
+    if (!own.has_max_moves)
+        own.max_moves = site && site->has_max_moves ? site->max_moves : MAX_MOVES;
+    if (!site)
+        return own;
+    if (own.n_when == 0) {
+        own.when = site->when;
+        own.n_when = site->n_when;
+    }
+    own.after = own.after ? own.after : site->after;
+    own.return_after = own.return_after ? own.return_after : site->return_after;
+    own.loss_tolerance = own.loss_tolerance ? own.loss_tolerance : site->loss_tolerance;
+    return own;
+}
+
+int64_t fallback_interval_us(int64_t period_us)
+{
+    return period_us < MINUTE_US ? SECOND_US : MINUTE_US;
+}
+
+int64_t fallback_return_next_us(const struct core *core, const struct job *job)
+{
+    const Wafer__UsedState *used = job_used(&job->state);
+
+    if (!used->may_return)
+        return INT64_MAX;
+    const Wafer__FallbackSpec settings = fallback_settings(core, job);
+    if (!settings.return_after || used->moves >= settings.max_moves)
+        return INT64_MAX;
+    /* On a grid, because each record of the job sets its timer again. */
+    int64_t interval_us = fallback_interval_us(settings.return_after->us);
+    return (core->now_us / interval_us + 1) * interval_us;
+}
+
+/* A job does not give up its systems in order to wait. */
+static bool could_start_in(const struct core *core, const struct pool *pool, const struct job *job)
+{
+    struct lane_demand demand = entry_demand(&job->entry);
+    int64_t limit_us = job->spec->terms.limit_us ? job->spec->terms.limit_us : INT64_MAX;
+
+    demand.systems = job_systems_wanted(job);
+    demand.choice = NULL;
+    return pool && !pool->stopped && pool_accepts_job(pool, job) &&
+           demand.systems <= pool->quota.limits.systems &&
+           limit_us <= pool->quota.limits.limit_max_us &&
+           groups_hold(core, pool, &demand, GROUPS_FREE);
+}
+
+void fallback_return_due(struct core *core, struct job *job)
+{
+    struct pool *home = core_pool(core, job->spec->terms.queue);
+    struct progress *progress = job_progress_change(job);
+
+    job_timer_set(core, job);
+    if (fallback_return_next_us(core, job) == INT64_MAX || !could_start_in(core, home, job)) {
+        progress->home_free_us = 0;
+        return;
+    }
+    if (!progress->home_free_us)
+        progress->home_free_us = core->now_us;
+    /* One at a time, or all jobs would return to the same free systems. */
+    const struct job *returning = home->returning ? core_job(core, home->returning) : NULL;
+    if (core->now_us - progress->home_free_us < fallback_settings(core, job).return_after->us ||
+        (returning &&
+         (returning->state.next_queue || returning->state.state == WAFER__JOB__STATE__PENDING)))
+        return;
+    home->returning = job->state.id;
+
+    owned(free) char *text = text_format("to pool %s: it has working systems again", home->name);
+    attempt_stop(core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), text, NULL);
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState next = job->state;
+    Wafer__UsedState used = *job_used(&next);
+    SET(&used, moves, used.moves + 1);
+    UNSET(&used, may_return);
+    next.used = &used;
+    next.next_queue = home->name;
+    SET(&next, version, next.version + 1);
+    record.kind = WAFER__RECORD_KIND__JOB_MOVED;
+    SET(&record, job, next.id);
+    record.job_state = &next;
+    record.text = text;
+    core_record(core, &record);
+}
+
+int64_t fallback_loss_tolerance(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec settings = fallback_settings(core, job);
+    int64_t micro = settings.loss_tolerance ? settings.loss_tolerance->micro : 0;
+
+    if (settings.drill)
+        return micro ? micro : DRILL_TOLERANCE_MICRO;
+    /* Whoever released the job has accepted the change. */
+    return job_used(&job->state)->loss_jumped_from == job->state.resume_checkpoint ? 0 : micro;
+}

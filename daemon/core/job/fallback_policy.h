@@ -1,0 +1,20 @@
+/* fallback_policy — the site's defaults for fallbacks, the automatic return and the loss check. */
+#ifndef WAFERD_CORE_JOB_FALLBACK_POLICY_H
+#define WAFERD_CORE_JOB_FALLBACK_POLICY_H
+
+#include "core/state/state.h"
+
+/* The job's `fallback` section, completed from fallback.yaml. It borrows from both. */
+Wafer__FallbackSpec fallback_settings(const struct core *core, const struct job *job);
+
+/* How often to check a condition that must last for `period_us`. */
+int64_t fallback_interval_us(int64_t period_us);
+
+/* When fallback_return_due() is to be called for a job with systems; INT64_MAX: never. */
+int64_t fallback_return_next_us(const struct core *core, const struct job *job);
+void fallback_return_due(struct core *core, struct job *job);
+
+/* For the current attempt, in millionths; 0: losses are not compared. */
+int64_t fallback_loss_tolerance(const struct core *core, const struct job *job);
+
+#endif

@@ -1,0 +1,46 @@
+#!/bin/sh
+# What happens around a move: another program, conversion, the loss check, drills and the return.
+# shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+site_with ''
+program train <<'END'
+step=${WAFER_RESUME_STEP:-0}
+[ "$step" = 0 ] || echo "restored $(cat "$WAFER_RESUME_FROM") in $WAFER_POOL with '$*'"
+for step in $(seq $((step + 1)) $((step + 6))); do echo "wafer: step=$step loss=${LOSS:-2}"; done
+echo weights >"$D/state-$step" && wafer ckpt announce "$D/state-$step" --step "$step"
+await never
+END
+program convert <<'END'
+echo "converted from $WAFER_RESUME_POOL" >"$WAFER_RESUME_FROM"
+END
+training() { # the keys of `fallback`
+    [ -z "${id-}" ] || wafer cancel -q --now "$id" >/dev/null
+    echo "{apiVersion: wafer/v1, kind: Job, name: t, program: {command: [./train], env: {LOSS: '2'}}, fallback: {pool: gpu, $1}}" >t.yaml &&
+        id=$(submit t.yaml) && within 30 has_verified "$id" 6
+}
+drill() { copy=$(wafer -q fallback "$id" --drill 2>"$folder/err") && ends "$1" "$copy" && field "$copy" .detail >"$folder/out"; }
+runs_in() { is "$id" " | .state == \"RUNNING\" and .pool == \"$1\"" true; }
+each_system() { for system in s1 s2 s3 s4; do run 0 system "$1" $system ${2:+"$2"} || return; done; }
+
+training 'program: {command: [./train, --gpu]}, convert: [./convert], loss_tolerance: 0.1' && drill 0 && out_has 'drill passed' &&
+    out_has 's after the request' && runs_attempt "$id" 1
+ok 'a drill records its time and its losses'
+run 0 fallback "$id" && within 30 has_verified "$id" 12 && logged "$id" "restored converted from wafer in gpu with '--gpu'" &&
+    run 0 requeue "$id" && within 30 has_verified "$id" 18 && logged "$id" 'restored weights in gpu' &&
+    run 0 return "$id" && within 30 logged "$id" "restored converted from gpu in wafer with ''"
+ok 'each pool has its command, and only a checkpoint of the other pool is converted'
+training 'convert: ["false"]' && drill 1 && out_has 'fallback.convert failed'
+ok 'a failing conversion fails the drill'
+
+training 'program: {env: {LOSS: "3"}}, loss_tolerance: 0.1' && drill 1 && out_has 'drill failed: the loss was 2 in pool wafer and is 3' &&
+    run 0 fallback "$id" && within 30 is "$id" .state HELD && is "$id" .checkpoint.last_good_step 6 && run 0 explain "$id" && out_has tolerance
+ok 'a jump of the loss fails a drill, and holds a moved job before it stores a checkpoint'
+kill_daemon && site_begin && run 0 release "$id" && within 30 has_verified "$id" 12
+ok 'release accepts the jump'
+
+echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml"
+run 0 policy reload && training 'max_moves: 1' && capped=$id && id= && training 'ask: false' && each_system fault crash && within 90 runs_in gpu &&
+    within 90 is "$capped" ' | .state + .pool' RUNNINGgpu && each_system heal && within 90 runs_in wafer && id=$capped && runs_in gpu
+ok 'site defaults move both jobs, and max_moves keeps one from returning'
+wafer cancel -q --now --yes "$capped" "$((capped + 1))" >/dev/null && within 30 all_free
+finish
