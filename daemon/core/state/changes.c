@@ -505,9 +505,11 @@ void host_change(struct core *core, const Wafer__HostState *next)
     SET(&host->state, lease_us, next->lease_us);
     host->state.has_programs = host->state.programs = next->programs;
     host->state.has_is_fabric = host->state.is_fabric = next->is_fabric;
-    owned(free) char *address = host->state.address, *fabric = host->state.fabric;
+    char *address = host->state.address, *fabric = host->state.fabric;
     host->state.address = text_copy(next->address);
     host->state.fabric = text_copy(next->fabric);
+    free(address);
+    free(fabric);
     groups_change(core, host, next);
     hash_replace(core, &host->hash, &host->state.base);
 }
