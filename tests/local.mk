@@ -22,6 +22,7 @@ include tests/net/local.mk
 include tests/notify/local.mk
 include tests/replay/local.mk
 include tests/exec/local.mk
+include tests/slurm/local.mk
 include tests/sim/local.mk
 include tests/daemon/local.mk
 include tests/cli/local.mk

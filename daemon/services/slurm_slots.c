@@ -148,11 +148,11 @@ static void report_end(struct slot *slot, bool has_started)
         end.cause = cause_in_slurm(batch->status.state, has_started);
         end.exit = NULL;
         end.signal = 0;
-        end.detail = batch->status.text;
         if (batch->status.state == SLURM_ENDED)
-            end.detail = detail = text_format(
-                "%s; see %s/slurm-%" PRId64 ".out", end.detail,
-                batch->submission.directory ? batch->submission.directory : "~", batch->status.id);
+            detail = text_format("%s; see %s/slurm-%" PRId64 ".out", batch->status.text,
+                                 batch->submission.directory ? batch->submission.directory : "~",
+                                 batch->status.id);
+        end.detail = detail ? detail : batch->status.text;
     } else if (!use->end) {
         end.cause = use->stop ? use->stop : WAFER__CAUSE__SYSTEM_LOST;
         end.detail =

@@ -53,7 +53,11 @@ slurm_is_idle() { [ "$(sinfo -h -t idle -r -o %D)" = "$1" ]; }
 # slurm_start DIR NODES CPUS LINES: LINES are added to slurm.conf. Exports SLURM_CONF.
 # slurmrestd listens at $slurm_url, and DIR/token is a token for it.
 slurm_start() {
-    slurm_dir=$1 slurm_port=$((30000 + $$ % 170 * 16))
+    slurm_dir=$1
+    for slurm_port in $(seq 30000 16 32700 | shuf); do # 16 ports that no other test is using
+        exec 8>>"/tmp/waferd-slurm-$(id -u)-$slurm_port.lock"
+        if flock -n 8; then break; fi
+    done
     slurm_url=http://127.0.0.1:$((slurm_port + 15))
     export SLURM_CONF="$1/slurm.conf"
     mkdir -p "$1/state"
@@ -101,6 +105,6 @@ slurm_stop() {
     for n in "$slurm_dir"/n*.process; do slurm_kill "$(basename "$n" .process)" TERM; done
     slurm_kill slurmrestd KILL
     for n in slurmctld munged; do slurm_kill $n TERM; done
-    rm -f "${slurm_public_conf-}"
+    rm -f "${slurm_public_conf-}" "/tmp/waferd-slurm-$(id -u)-$slurm_port.lock"
     slurm_dir='' slurm_public_conf=''
 }

@@ -30,7 +30,7 @@ scontrol update partition=main state=up
 
 waiting && scancel "$(slurm_id "$id")" && within 60 is "$id" .state CANCELLED
 ok 'scancel cancels the job'
-waiting && srun -Q -p urgent -N 2 -c 4 true && within 60 runs_attempt "$id" 2 && has_event "$id" PREEMPTED && finishes
+waiting && srun -Q -p urgent -N 2 -c 16 true && within 60 runs_attempt "$id" 2 && has_event "$id" PREEMPTED && finishes
 ok 'a preempted job runs again'
 id=$(start --queue typo true) && within 30 has_event "$id" 'nvalid partition' && run 0 cancel "$id"
 ok 'a rejected submission names the cause'

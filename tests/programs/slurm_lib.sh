@@ -12,7 +12,7 @@ slurm_pool() { # NAME URL KEYS
 
 slurm_cluster() {
     slurm_node=Gres=accel:no_consume:2
-    slurm_start "$folder/slurm" 2 4 'GresTypes=accel
+    slurm_start "$folder/slurm" 2 16 'GresTypes=accel
 SchedulerParameters=batch_sched_delay=0,sched_interval=1
 KillWait=5
 PreemptType=preempt/partition_prio

@@ -1,0 +1,6 @@
+# tests/slurm — the JSON of slurmrestd
+check_PROGRAMS += tests/slurm/test_api
+TESTS += tests/slurm/test_api
+tests_slurm_test_api_CPPFLAGS = $(TEST_CPPFLAGS)
+tests_slurm_test_api_CFLAGS = $(TEST_CFLAGS)
+tests_slurm_test_api_LDADD = libdaemon.a $(MODEL_LIBS) $(CHECK_LIBS)
