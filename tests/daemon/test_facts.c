@@ -235,7 +235,7 @@ END_TEST
 /* A core in whose memory is job 7. */
 static struct core *core_with_job(void)
 {
-    const struct core_pool pool = { "wafer", "cs3", 0, "EUR", 0, 0 };
+    const struct core_pool pool = { .name = "wafer", .platform = "cs3", .currency = "EUR" };
     const struct core_config config = { .pools = &pool, .pool_count = 1, .lease_us = 1000000 };
     struct core *core = core_new(&config);
     Wafer__JobSpec spec = WAFER__JOB_SPEC__INIT;
