@@ -8,3 +8,4 @@ serial: 1
 # return_after: 30m
 # max_moves: 4
 # loss_tolerance: 0.25
+# drill_within: 7d

@@ -62,7 +62,8 @@ void move_compare_losses(struct supervisor *self)
         output_note(&self->output, "%s", text);
         return;
     }
-    self->exit.has_loss_jumped = self->exit.loss_jumped = !continues;
+    self->exit.has_loss_jumped = true;
+    self->exit.loss_jumped = !continues;
     self->cause = WAFER__CAUSE__NO_CAUSE; /* also if the program has exited meanwhile */
     supervisor_abort(self,
                      !is_drill   ? WAFER__CAUSE__REQUEUED

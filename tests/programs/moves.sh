@@ -13,9 +13,9 @@ END
 program convert <<'END'
 echo "converted from $WAFER_RESUME_POOL" >"$WAFER_RESUME_FROM"
 END
-training() { # the keys of `fallback`
+training() { # FALLBACK_KEYS [JOB_KEYS]
     [ -z "${id-}" ] || wafer cancel -q --now "$id" >/dev/null
-    echo "{apiVersion: wafer/v1, kind: Job, name: t, program: {command: [./train], env: {LOSS: '2'}}, fallback: {pool: gpu, $1}}" >t.yaml &&
+    echo "{apiVersion: wafer/v1, kind: Job, name: t, program: {command: [./train], env: {LOSS: '2'}}, fallback: {pool: gpu, $1}, ${2-}}" >t.yaml &&
         id=$(submit t.yaml) && within 30 has_verified "$id" 6
 }
 drill() { copy=$(wafer -q fallback "$id" --drill 2>"$folder/err") && ends "$1" "$copy" && field "$copy" .detail >"$folder/out"; }
@@ -38,7 +38,16 @@ ok 'a jump of the loss fails a drill, and holds a moved job before it stores a c
 kill_daemon && site_begin && run 0 release "$id" && within 30 has_verified "$id" 12
 ok 'release accepts the jump'
 
-echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml"
+drill_within() {
+    echo "{apiVersion: wafer/v1, kind: Fallback, serial: $1, drill_within: $2}" >"$folder/policies/fallback.yaml" && run 0 policy reload
+}
+run 0 data register texts --class internal && training 'ask: false' 'run_class: production, owner: team, stop: {max_steps: 999},
+    quality: {metric: loss, target: 1}, data: {inputs: [{id: texts}]}' && drill_within 1 1s && within 30 is "$id" .state HELD &&
+    has_event "$id" 'recent drill' && drill 0 && has_event "$id" 'drill passed' && drill_within 2 1d && run 0 release "$id" &&
+    within 30 has_verified "$id" 12
+ok 'a production job without a recent drill is held, and can be drilled and released'
+
+echo '{apiVersion: wafer/v1, kind: Fallback, serial: 3, when: [NO_HEALTHY_SYSTEM], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml"
 run 0 policy reload && training 'max_moves: 1' && capped=$id && id= && training 'ask: false' && each_system fault crash && within 90 runs_in gpu &&
     within 90 is "$capped" ' | .state + .pool' RUNNINGgpu && each_system heal && within 90 runs_in wafer && id=$capped && runs_in gpu
 ok 'site defaults move both jobs, and max_moves keeps one from returning'

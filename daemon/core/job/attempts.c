@@ -873,6 +873,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
                                   (double)(ended_us - job->state.submitted_us) / SECOND_US);
         free(text);
         decided.detail = text = timed;
+        if (ending->exit && ending->exit->has_loss_jumped && !ending->exit->loss_jumped)
+            fallback_drill_passed(core, job, text);
     }
     struct attempt_description over;
     attempt_times(core, job, ending->times);
@@ -950,6 +952,7 @@ void job_timer_set(struct core *core, struct job *job)
     case WAFER__JOB__STATE__SUSPENDED:
         due_us = earlier(limit_due_us(job), cost_due_us(core, job));
         due_us = earlier(due_us, job->spec->terms.deadline_us);
+        due_us = earlier(due_us, fallback_drill_due_us(core, job));
         due_us = earlier(due_us, fallback_return_next_us(core, job));
         break;
     case WAFER__JOB__STATE__STOPPING:
@@ -987,6 +990,8 @@ void job_timer_due(struct core *core, struct job *job)
         else if (terms->deadline_us <= core->now_us)
             attempt_stop(core, job, WAFER__CAUSE__DEADLINE, false, job_grace_us(job),
                          "deadline reached", NULL);
+        else if (fallback_drill_due_us(core, job) <= core->now_us)
+            fallback_hold_for_drill(core, job);
         else if (job_used(&job->state)->may_return && cost_due_us(core, job) > core->now_us)
             fallback_return_due(core, job);
         else

@@ -1,5 +1,6 @@
 #include "core/job/fallback_policy.h"
 
+#include "base/later.h"
 #include "base/memory.h"
 #include "core/governance/compliance.h"
 #include "core/job/attempts.h"
@@ -59,6 +60,19 @@ int64_t fallback_return_next_us(const struct core *core, const struct job *job)
     return (core->now_us / interval_us + 1) * interval_us;
 }
 
+static void record_state(struct core *core, Wafer__RecordKind kind, Wafer__JobState *next,
+                         const char *text)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    SET(next, version, next->version + 1);
+    record.kind = kind;
+    SET(&record, job, next->id);
+    record.job_state = next;
+    record.text = (char *)text;
+    core_record(core, &record);
+}
+
 /* A job does not give up its systems in order to wait. */
 static bool could_start_in(const struct core *core, const struct pool *pool, const struct job *job)
 {
@@ -95,19 +109,55 @@ void fallback_return_due(struct core *core, struct job *job)
 
     owned(free) char *text = text_format("to pool %s: it has working systems again", home->name);
     attempt_stop(core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), text, NULL);
-    Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__JobState next = job->state;
     Wafer__UsedState used = *job_used(&next);
     SET(&used, moves, used.moves + 1);
     UNSET(&used, may_return);
     next.used = &used;
     next.next_queue = home->name;
-    SET(&next, version, next.version + 1);
-    record.kind = WAFER__RECORD_KIND__JOB_MOVED;
-    SET(&record, job, next.id);
-    record.job_state = &next;
-    record.text = text;
-    core_record(core, &record);
+    record_state(core, WAFER__RECORD_KIND__JOB_MOVED, &next, text);
+}
+
+int64_t fallback_drill_due_us(const struct core *core, const struct job *job)
+{
+    const Wafer__JobSpec *spec = job->spec->message;
+    const Wafer__UsedState *used = job_used(&job->state);
+
+    /* A drill needs a checkpoint, so the first one cannot be required at submission. */
+    if (!core->fallback || !core->fallback->drill_within || !spec->program || job_is_moved(job) ||
+        spec->run_class != WAFER__JOB_SPEC__RUN_CLASS__production ||
+        !job->state.has_first_started_us)
+        return INT64_MAX;
+    return later_us(used->has_drilled_us ? used->drilled_us : job->state.first_started_us,
+                    core->fallback->drill_within->us);
+}
+
+void fallback_hold_for_drill(struct core *core, struct job *job)
+{
+    const char *text =
+        "the site requires a recent drill; run 'wafer fallback --drill', then release the job";
+
+    attempt_stop(core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), text, NULL);
+    Wafer__JobState next = job->state;
+    Wafer__StopState stop = *job_stop(job);
+    SET(&stop, held, true);
+    stop.held_reason = (char *)text;
+    next.stop = &stop;
+    record_state(core, WAFER__RECORD_KIND__JOB_HELD, &next, text);
+}
+
+void fallback_drill_passed(struct core *core, const struct job *drill, const char *text)
+{
+    const struct job *job =
+        drill->state.resumed_from ? core_job(core, drill->state.resumed_from) : NULL;
+
+    if (!job || job_state_is_terminal(job->state.state) || !job_is_moved(drill))
+        return;
+    Wafer__JobState next = job->state;
+    Wafer__UsedState used = *job_used(&next);
+    SET(&used, drilled_us, core->now_us);
+    next.used = &used;
+    record_state(core, WAFER__RECORD_KIND__JOB_UPDATED, &next, text);
 }
 
 int64_t fallback_loss_tolerance(const struct core *core, const struct job *job)

@@ -14,6 +14,12 @@ int64_t fallback_interval_us(int64_t period_us);
 int64_t fallback_return_next_us(const struct core *core, const struct job *job);
 void fallback_return_due(struct core *core, struct job *job);
 
+/* When a job with systems is to be held for lack of a drill; INT64_MAX: never. */
+int64_t fallback_drill_due_us(const struct core *core, const struct job *job);
+void fallback_hold_for_drill(struct core *core, struct job *job);
+/* Record the result on the job that `drill` is a copy of. */
+void fallback_drill_passed(struct core *core, const struct job *drill, const char *text);
+
 /* For the current attempt, in millionths; 0: losses are not compared. */
 int64_t fallback_loss_tolerance(const struct core *core, const struct job *job);
 
