@@ -42,7 +42,7 @@ drill_within() {
     echo "{apiVersion: wafer/v1, kind: Fallback, serial: $1, drill_within: $2}" >"$folder/policies/fallback.yaml" && run 0 policy reload
 }
 run 0 data register texts --class internal && training 'ask: false' 'run_class: production, owner: team, stop: {max_steps: 999},
-    quality: {metric: loss, target: 1}, data: {inputs: [{id: texts}]}' && drill_within 1 1s && within 30 is "$id" .state HELD &&
+    quality: {metric: eval_loss, target: 1}, data: {inputs: [{id: texts}]}' && drill_within 1 1s && within 30 is "$id" .state HELD &&
     has_event "$id" 'recent drill' && drill 0 && has_event "$id" 'drill passed' && drill_within 2 1d && run 0 release "$id" &&
     within 30 has_verified "$id" 12
 ok 'a production job without a recent drill is held, and can be drilled and released'
