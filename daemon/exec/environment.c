@@ -179,7 +179,7 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
 /* Replace ${NAME} and $NAME for the variables of `job`. Any other text is left for the program. */
 static char *expand(const struct strings *job, const char *text)
 {
-    struct buffer result = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer result = BUFFER_EMPTY;
 
     while (*text) {
         size_t braces = text[0] == '$' && text[1] == '{';

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/buffer.h"
+#include "base/cleanup.h"
 #include "slurm/batch.h"
 
 /* The key travels in the environment, which other users cannot read, unlike the arguments. */
@@ -38,7 +39,7 @@ static void add_variable(struct buffer *script, const char *name, const char *va
 
 char *slurm_script(const Wafer__SlurmPool *config, const struct slurm_agents *agents)
 {
-    struct buffer script = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer script = BUFFER_EMPTY;
 
     buffer_format(&script, "#!/bin/sh\nexport W_LINGER=%" PRId64 "s\n", agents->linger_s);
     add_variable(&script, "AGENT", config->agent ? config->agent : "wafersim");

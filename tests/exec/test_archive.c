@@ -50,7 +50,7 @@ static size_t extract(void)
 
 START_TEST(files_that_were_deleted_meanwhile_are_restored)
 {
-    struct buffer bytes = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
 
     ck_assert_int_eq(archive_write(archive, stream, NULL), 0);
     ck_assert_uint_eq(extract(), archive_bytes(archive));

@@ -28,7 +28,7 @@ static char *log_of(const char *text, uint64_t seed)
     const struct attempt attempt = { .launch = &launch, .spec = &spec };
     struct output output = { .attempt = &attempt, .secrets = &secrets, .on_line = on_line };
     struct stream stream = { .fd = -1 };
-    struct buffer lines = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer lines = BUFFER_EMPTY;
     struct random random;
 
     random_init(&random, seed);
@@ -38,6 +38,7 @@ static char *log_of(const char *text, uint64_t seed)
     }
     output_close(&output, &stream);
     owned(free) char *log = buffer_text(&output.unwritten);
+    buffer_done(&output.unwritten);
     for (char *rest = log, *line; *(line = strsep(&rest, "\n"));)
         buffer_format(&lines, "%s;", line + TIME_BYTES + strlen("out [0] "));
     return buffer_text(&lines);

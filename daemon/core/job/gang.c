@@ -265,7 +265,7 @@ bool core_attempt_on(const struct core *core, const char *name, struct hosted_at
 char *core_attempt_hosts(const struct core *core, uint64_t id)
 {
     const struct job *job = core_job(core, id);
-    struct buffer names = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
 
     for (size_t i = 0; i < job->state.n_systems; i++)
         buffer_format(&names, "%s%s", i ? " " : "", system_at(core, job, i)->state.host);
