@@ -1,5 +1,6 @@
 #include "core/job/gang.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/later.h"
@@ -246,6 +247,7 @@ bool core_attempt_on(const struct core *core, const char *name, struct hosted_at
 
     if (!job)
         return false;
+    assert(system->agent);
     int64_t left_us = job_limit_left_us(job);
     *ret = (struct hosted_attempt){
         .job = job->state.id,
