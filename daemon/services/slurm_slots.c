@@ -146,6 +146,9 @@ static void report_end(struct slot *slot, bool has_started)
     end.system = NULL; /* a slot is not a machine that could be blamed */
     if (batch->status.state >= SLURM_ENDED && (end.cause != WAFER__CAUSE__FINISHED || is_killed)) {
         end.cause = cause_in_slurm(batch->status.state, has_started);
+        /* Slurm also reports a launch that it has aborted itself as cancelled. */
+        if (batch->status.state == SLURM_CANCELLED && batch->status.has_nodes && !has_started)
+            end.cause = WAFER__CAUSE__LAUNCH_REFUSED;
         end.exit = NULL;
         end.signal = 0;
         if (batch->status.state == SLURM_ENDED)
@@ -156,7 +159,7 @@ static void report_end(struct slot *slot, bool has_started)
     } else if (!use->end) {
         end.cause = use->stop ? use->stop : WAFER__CAUSE__SYSTEM_LOST;
         end.detail =
-            use->stop ? NULL : (char *)"contact with the Slurm node was lost and the lease expired";
+            use->stop ? NULL : (char *)"no contact with the Slurm node within program_lease";
     }
     use->is_ended = true;
     message.ended = &end;
@@ -174,8 +177,9 @@ static bool has_ended(const struct slot_use *use, const struct hosted_attempt *a
     if (use->end) /* Slurm's signal may be why the program exited, even with status 0 */
         return use->stop || state >= SLURM_ENDED || now_us > use->end_us + CAUSE_US ||
                (batch->status_us >= use->end_us && state != SLURM_COMPLETING);
-    if (!use->may_run)
-        return use->stop || state >= SLURM_ENDED;
+    if (!use->may_run) /* Slurm may take half an hour to notice that it has lost a launch */
+        return use->stop || state >= SLURM_ENDED ||
+               (state == SLURM_RUNNING && batch->status_us > use->contact_us + attempt->lease_us);
     if (!use->agent && state > SLURM_ENDED && state != SLURM_FORGOTTEN)
         return true; /* Slurm has killed its processes */
     return now_us > use->contact_us + attempt->lease_us &&
@@ -205,8 +209,10 @@ void slot_advance(struct slot *slot)
     if (!use->allocation || use->is_ended)
         return;
     const struct slurm_batch *batch = &use->allocation->batch;
-    if (batch->status.state == SLURM_PENDING && !batch->has_run)
+    if (batch->status.state == SLURM_PENDING && !batch->has_run) {
         use->may_run = false;
+        use->contact_us = daemon_mono_us();
+    }
     if (!is_current(slot, &attempt) || has_ended(use, &attempt))
         report_end(slot, attempt.has_started);
     else if (use->agent && batch->status.state >= SLURM_ENDED)

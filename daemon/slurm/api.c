@@ -103,24 +103,15 @@ static int decode_job(const json_t *job, struct slurm_status *ret, struct diag *
         const char *name;
         enum slurm_state state;
     } states[] = {
-        { "COMPLETING", SLURM_COMPLETING },
-        { "PENDING", SLURM_PENDING },
-        { "RUNNING", SLURM_RUNNING },
-        { "SUSPENDED", SLURM_RUNNING },
-        { "COMPLETED", SLURM_ENDED },
-        { "FAILED", SLURM_ENDED },
-        { "NODE_FAIL", SLURM_ENDED },
-        { "BOOT_FAIL", SLURM_ENDED },
-        { "CANCELLED", SLURM_CANCELLED },
-        { "PREEMPTED", SLURM_PREEMPTED },
-        { "TIMEOUT", SLURM_TIMEOUT },
-        { "DEADLINE", SLURM_TIMEOUT },
-        { "OUT_OF_MEMORY", SLURM_OUT_OF_MEMORY },
-        { "CONFIGURING", SLURM_RUNNING },
-        { "STOPPED", SLURM_RUNNING },
-        { "SIGNALING", SLURM_RUNNING },
-        { "RESIZING", SLURM_RUNNING },
-        { "STAGE_OUT", SLURM_COMPLETING },
+        { "COMPLETING", SLURM_COMPLETING }, { "PENDING", SLURM_PENDING },
+        { "CONFIGURING", SLURM_PENDING },   { "RUNNING", SLURM_RUNNING },
+        { "SUSPENDED", SLURM_RUNNING },     { "COMPLETED", SLURM_ENDED },
+        { "FAILED", SLURM_ENDED },          { "NODE_FAIL", SLURM_ENDED },
+        { "BOOT_FAIL", SLURM_ENDED },       { "CANCELLED", SLURM_CANCELLED },
+        { "PREEMPTED", SLURM_PREEMPTED },   { "TIMEOUT", SLURM_TIMEOUT },
+        { "DEADLINE", SLURM_TIMEOUT },      { "OUT_OF_MEMORY", SLURM_OUT_OF_MEMORY },
+        { "STOPPED", SLURM_RUNNING },       { "SIGNALING", SLURM_RUNNING },
+        { "RESIZING", SLURM_RUNNING },      { "STAGE_OUT", SLURM_COMPLETING },
     };
 
     for (size_t i = 0; i < ELEMENTS(states); i++) {
@@ -130,6 +121,7 @@ static int decode_job(const json_t *job, struct slurm_status *ret, struct diag *
         const char *more = text_of(job, is_pending ? "state_reason" : "nodes");
         ret->id = json_integer_value(json_object_get(job, "job_id"));
         ret->state = states[i].state;
+        ret->has_nodes = !is_pending && *more;
         snprintf(ret->text, sizeof(ret->text), "Slurm job %" PRId64 ": %s%s%.200s", ret->id,
                  states[i].name,
                  !*more       ? ""

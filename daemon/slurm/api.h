@@ -33,6 +33,7 @@ struct slurm_submission {
 struct slurm_status {
     int64_t id;
     enum slurm_state state;
+    bool has_nodes;
     char text[320]; /* for people */
 };
 

@@ -1,9 +1,12 @@
 #!/bin/sh
 # Kill waferd and each Slurm daemon at seeded random moments.
+#
+# slurmctld gets SIGTERM unless SLURMCTLD_SIGNAL=KILL. After SIGKILL it forgets its last seconds, reuses job ids, drains
+# nodes and cancels jobs on its own, so the result then depends on Slurm.
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/slurm_lib.sh"
 
-slurm_cluster && slurm_site 'program_lease: 30s'
+slurm_cluster && slurm_site 'program_lease: 15s'
 ok 'the site starts'
 program job <<'END'
 echo "$WAFER_JOB_ID $WAFER_ATTEMPT" >>started
@@ -17,13 +20,17 @@ set -- waferd slurmctld slurmrestd n1
 for pause in $pauses; do
     start --queue gpu --set retry.max=20 ./job >/dev/null
     sleep "$pause"
-    if [ "$1" = waferd ]; then kill_daemon && site_begin; else slurm_kill "$1" KILL && slurm_daemon "$1"; fi
+    case $1 in
+    waferd) kill_daemon && site_begin ;;
+    slurmctld) slurm_kill "$1" "${SLURMCTLD_SIGNAL:-TERM}" && slurm_daemon "$1" ;;
+    *) slurm_kill "$1" KILL && slurm_daemon "$1" ;;
+    esac
     set -- "$2" "$3" "$4" "$1"
 done
-# A killed slurmctld loses its last seconds. It corrects its records when the nodes register again.
+# As an operator would, return the nodes that Slurm has taken out of service.
 for _ in $(seq 20); do
     run 0 wait --timeout 30s $(seq 20) && break
-    scontrol reconfigure
+    for node in n1 n2; do scontrol update node=$node state=resume 2>/dev/null; done
 done
 run 0 wait --timeout 5s $(seq 20) && same "$(sort -nu finished)" "$(seq 20)"
 ok 'all 20 jobs run and succeed'

@@ -58,6 +58,7 @@ static const struct {
     { JOB(5, "['RUNNING', 'A_NEW_FLAG']"), SLURM_RUNNING },
     { JOB(5, "['CANCELLED', 'COMPLETING']"), SLURM_COMPLETING },
     { JOB(5, "['COMPLETED'], 'exit_code': {'return_code': {'number': 0}}"), SLURM_ENDED },
+    { JOB(5, "['RUNNING', 'CONFIGURING']"), SLURM_PENDING },
     { JOB(6, "['RUNNING']"), SLURM_FORGOTTEN },
     { "{'errors': [{'error_number': 2017}]}", SLURM_FORGOTTEN },
     { "{'jobs': [], 'errors': [{'error_number': 1007}]}", SLURM_UNKNOWN },
