@@ -238,7 +238,7 @@ static void pass_start(struct slot *slot, const Wafer__StartJob *start)
         gang.leader_address = use->allocation->leader_address;
         own.gang = &gang;
     }
-    use->is_started = use->may_run = true;
+    use->may_run = true;
     message.start = &own;
     agents_send(daemon_of(slot)->agents, use->agent, &message);
 }
@@ -312,7 +312,6 @@ static void on_registration(struct slot *slot, uint64_t link, const struct tls_p
         use->allocation->batch.due_us = 0;
     use->allocation->batch.has_run = true;
     use->agent = link;
-    use->is_started = false;
 }
 
 static void keep_end(struct slot *slot, const Wafer__AttemptEnd *end)
@@ -344,6 +343,7 @@ bool slurm_pools_from_agent(struct slurm_pools *pools, uint64_t link, const stru
     } else if (message->report) {
         for (size_t i = 0; i < message->report->n_ended; i++)
             keep_end(slot, message->report->ended[i]);
+        slot->use.is_started = message->report->n_running > 0;
         report(slot, message->report);
     } else if (!message->checked) {
         tell_core(slot, &passed);

@@ -44,7 +44,7 @@ struct slot {
         uint64_t agent; /* its link; 0: not connected */
         char *boot_id, *address;
         bool may_run;    /* an agent may have received the start */
-        bool is_started; /* the start was sent on this link */
+        bool is_started; /* as the agent reports; until then, the start is repeated */
         int64_t contact_us;
         Wafer__Cause stop;      /* as the core has ordered */
         Wafer__AttemptEnd *end; /* from the agent */
