@@ -75,7 +75,8 @@ static void check_spec(const Wafer__JobSpec *spec, const struct bind_places *pla
 
     if (job_spec_check(spec, places, &errors) == 0 && spec->workload) {
         job_terms(spec, &terms);
-        assert(terms.max_steps > 0 && terms.systems_min <= terms.systems_count);
+        assert(terms.max_steps > 0 || spec->program); /* a program need not declare its steps */
+        assert(terms.systems_min <= terms.systems_count);
         assert(terms.batch >= terms.systems_count);
     }
     take_errors(&errors);
