@@ -46,17 +46,24 @@ static void feed_watchdog(void)
            (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path)));
 }
 
-__attribute__((noreturn)) static void end_with(const struct attempt *attempt, Wafer__Cause cause,
-                                               const char *detail)
+static bool has_recorded_end(const struct attempt *attempt)
 {
     Wafer__RunStatus *last =
         spool_read_last(attempt->spool[SPOOL_STATE], &wafer__run_status__descriptor);
+    bool has_end = last && last->end;
+
+    wafer__run_status__free_unpacked(last, NULL);
+    return has_end;
+}
+
+__attribute__((noreturn)) static void end_with(const struct attempt *attempt, Wafer__Cause cause,
+                                               const char *detail)
+{
     Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
     Wafer__AttemptEnd end = launch_end(attempt->launch, cause, detail);
 
     status.end = &end;
-    if (!last || !last->end)
-        spool_append(attempt->spool[SPOOL_STATE], &status.base);
+    spool_append(attempt->spool[SPOOL_STATE], &status.base);
     _exit(EX_OK);
 }
 
@@ -114,7 +121,8 @@ __attribute__((noreturn)) static void guard(struct attempt *attempt, const struc
     Wafer__Cause cause = watch(attempt, supervisor, &signals, &detail);
     while (!processes_kill_descendants(SECOND_US))
         feed_watchdog();
-    if (cause == WAFER__CAUSE__NO_CAUSE)
+    /* Once the end is reported, the scratch directory may belong to the job's next attempt. */
+    if (cause == WAFER__CAUSE__NO_CAUSE || has_recorded_end(attempt))
         _exit(EX_OK);
     if (owner_become(owner, &diag) == 0)
         files_remove_tree(AT_FDCWD, attempt->scratch_dir);
