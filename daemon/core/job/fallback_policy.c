@@ -167,6 +167,6 @@ int64_t fallback_loss_tolerance(const struct core *core, const struct job *job)
 
     if (settings.drill)
         return micro ? micro : DRILL_TOLERANCE_MICRO;
-    /* Whoever released the job has accepted the change. */
+    /* Releasing the job accepts the change in loss. */
     return job_used(&job->state)->loss_jumped_from == job->state.resume_checkpoint ? 0 : micro;
 }
