@@ -19,14 +19,15 @@ enum { IGNORED_SHOWN = 10 };
 static int read_runs(const struct command *command, const Wafer__Pilot *pilot, const char *source,
                      Wafer__Baseline **runs)
 {
+    struct flag_values maps = command_values(command, FLAG_MAP);
     const char *experiment = command->values[FLAG_MLFLOW],
                *filter = command->values[FLAG_RUN_FILTER];
     owned(buffer_done) struct buffer lines = BUFFER_EMPTY;
     char target[DECIMAL_TEXT_SIZE];
     ProtobufCMessage *answer;
 
-    for (size_t i = 0; i < command->set_count; i++)
-        buffer_format(&lines, "%s\n", command->sets[i]);
+    for (size_t i = 0; i < maps.count; i++)
+        buffer_format(&lines, "%s\n", maps.items[i]);
     decimal_format(pilot->spec->quality->target->micro, target);
     owned(free) char *map = buffer_text(&lines);
     const char *const arguments[] = { experiment ? "mlflow" : "csv",

@@ -289,12 +289,13 @@ static int send_requeue(const struct command *command, struct connection *connec
 static int send_update(const struct command *command, struct connection *connection,
                        Wafer__Target *target)
 {
+    struct flag_values sets = command_values(command, FLAG_SET);
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__UpdateRequest body = WAFER__UPDATE_REQUEST__INIT;
 
     body.target = target;
-    body.set = (char **)command->sets;
-    body.n_set = command->set_count;
+    body.set = sets.items;
+    body.n_set = sets.count;
     body.has_if_version = command_has(command, FLAG_IF_VERSION);
     if (body.has_if_version)
         command_number(command, FLAG_IF_VERSION, UINT64_MAX, &body.if_version);
@@ -308,7 +309,7 @@ int run_update(const struct command *command)
     uint64_t version;
     int exit = command_number(command, FLAG_IF_VERSION, UINT64_MAX, &version);
 
-    if (!exit && command->set_count == 0)
+    if (!exit && !command_has(command, FLAG_SET))
         exit = message_fail(command, EXIT_USAGE, "nothing to change" HINT "use --set KEY=VALUE");
     return exit ? exit : change_jobs(command, send_update, NULL);
 }

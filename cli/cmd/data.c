@@ -181,34 +181,34 @@ static int join_label(const struct command *command, enum flag_id flag, const ch
 static int read_label(const struct command *command, Wafer__DatasetChange *change)
 {
     struct data_label label = { 0 };
-    size_t count;
-    owned(free) char **categories = command_list(command, FLAG_CATEGORY, &count);
+    struct flag_values categories = command_values(command, FLAG_CATEGORY);
 
     change->has_class_ = command_has(command, FLAG_CLASS);
     int exit = change->has_class_
                    ? join_label(command, FLAG_CLASS, command->values[FLAG_CLASS], &label)
                    : 0;
-    for (size_t i = 0; !exit && i < count; i++) {
-        owned(free) char *text = text_format("public+%s", categories[i]);
-        if (count > 1 || strcasecmp(categories[i], "none") != 0)
+    for (size_t i = 0; !exit && i < categories.count; i++) {
+        owned(free) char *text = text_format("public+%s", categories.items[i]);
+        if (categories.count > 1 || strcasecmp(categories.items[i], "none") != 0)
             exit = join_label(command, FLAG_CATEGORY, text, &label);
     }
     change->class_ = label.level;
     change->categories = category_list(label.categories, &change->n_categories);
-    change->has_sets_categories = change->sets_categories = count || label.categories;
+    change->has_sets_categories = change->sets_categories = categories.count || label.categories;
     return exit;
 }
 
 static int send_change(const struct command *command, Wafer__Request *request,
                        Wafer__DatasetChange *change)
 {
-    owned(free) char **zones = command_list(command, FLAG_DATA_ZONE, &change->n_zones);
+    struct flag_values zones = command_values(command, FLAG_DATA_ZONE);
     int exit = read_label(command, change);
 
     change->name = (char *)command->targets[0];
-    change->zones = zones;
+    change->zones = zones.items;
+    change->n_zones = zones.count;
     change->has_sets_zones = change->sets_zones = change->n_zones > 0;
-    if (change->n_zones == 1 && strcmp(zones[0], "any") == 0)
+    if (change->n_zones == 1 && strcmp(zones.items[0], "any") == 0)
         change->n_zones = 0;
     change->path = (char *)command->values[FLAG_DATA_PATH];
     change->group = (char *)command->values[FLAG_DATA_GROUP];

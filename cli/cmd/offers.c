@@ -114,12 +114,11 @@ static int read_measured(const struct command *command, const Wafer__JobSpec *sp
 static int read_flag(const struct command *command, enum flag_id flag, const Wafer__JobSpec *spec,
                      struct platform_files *files, struct offer *offers)
 {
-    size_t count;
-    owned(free) char **values = command_list(command, flag, &count);
+    struct flag_values values = command_values(command, flag);
     int exit = 0;
 
-    for (size_t i = 0; i < count && !exit; i++) {
-        owned(free) char *copy = text_copy(values[i]);
+    for (size_t i = 0; i < values.count && !exit; i++) {
+        owned(free) char *copy = text_copy(values.items[i]);
         char *value = copy;
         size_t at = platform_files_find(files, strsep(&value, "="));
 

@@ -52,21 +52,22 @@ static int read_job(const struct command *command, Wafer__PilotSpec *spec)
     struct command of_job = *command;
 
     of_job.targets = targets;
-    of_job.set_count = 0;
+    of_job.repeated[FLAG_SET].count = 0;
     return spec_read(&of_job, &spec->job);
 }
 
 /* The file with the user's assignments, or NULL if it is not a mapping. */
 static struct node *read_tree(const struct command *command, const struct buffer *text)
 {
+    struct flag_values sets = command_values(command, FLAG_SET);
     owned(node_free) struct node *root = NULL;
     struct bind_errors errors = { .count = 0 };
     int r = tree_parse((const char *)buffer_data(text), text->length, LIMIT_PILOT_BYTES, &root,
                        &errors);
     bool is_mapping = r == 0 && root->kind == NODE_MAPPING;
 
-    for (size_t i = 0; is_mapping && i < command->set_count; i++)
-        tree_set(root, command->sets[i], &errors);
+    for (size_t i = 0; is_mapping && i < sets.count; i++)
+        tree_set(root, sets.items[i], &errors);
     bind_errors_done(&errors); /* parse() reports them */
     return is_mapping ? TAKE(root) : NULL;
 }
@@ -128,17 +129,19 @@ static size_t add_defaults(const struct node *root, const char **sets)
 
 static int parse(const struct command *command, struct pilot_file *file)
 {
+    struct flag_values own = command_values(command, FLAG_SET);
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     owned(free) const char **sets =
-        memory_new((command->set_count + ELEMENTS(job_head) + 9) * sizeof(char *));
+        memory_new((own.count + ELEMENTS(job_head) + 9) * sizeof(char *));
     ProtobufCMessage *message = NULL;
     int exit = spec_read_text(command, command->targets[0], &text);
 
     if (exit)
         return exit;
-    memcpy(sets, command->sets, command->set_count * sizeof(char *));
-    memcpy(sets + command->set_count, job_head, sizeof(job_head));
-    size_t count = command->set_count + ELEMENTS(job_head);
+    for (size_t i = 0; i < own.count; i++)
+        sets[i] = own.items[i];
+    memcpy(sets + own.count, job_head, sizeof(job_head));
+    size_t count = own.count + ELEMENTS(job_head);
     owned(node_free) struct node *root = read_tree(command, &text);
     owned(free) char *fallback = fallback_assignment(root);
     owned(free) char *metric = metric_assignment(root);

@@ -131,16 +131,15 @@ int platform_files_check_currency(const struct command *command, const Wafer__Pl
 int platform_files_read(const struct command *command, struct platform_files *files)
 {
     owned(free) char *directory = installed_directory();
-    size_t count;
-    owned(free) char **names = command_list(command, FLAG_PLATFORM, &count);
-    int exit = count ? 0 : read_path(command, directory, files);
+    struct flag_values names = command_values(command, FLAG_PLATFORM);
+    int exit = names.count ? 0 : read_path(command, directory, files);
 
     while (files->n_installed < files->n_items)
         MESSAGE_APPEND(files, installed, true);
-    for (size_t i = 0; i < count && !exit; i++) {
-        bool is_path = strpbrk(names[i], "/.");
-        exit = is_path ? read_path(command, names[i], files)
-                       : read_named(command, directory, names[i], files);
+    for (size_t i = 0; i < names.count && !exit; i++) {
+        bool is_path = strpbrk(names.items[i], "/.");
+        exit = is_path ? read_path(command, names.items[i], files)
+                       : read_named(command, directory, names.items[i], files);
         while (files->n_installed < files->n_items)
             MESSAGE_APPEND(files, installed, !is_path);
     }

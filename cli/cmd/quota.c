@@ -244,14 +244,15 @@ int run_quota_show(const struct command *command)
 /* Whose they are has been said: --set is for the limits alone. */
 static int check_keys(const struct command *command)
 {
+    struct flag_values sets = command_values(command, FLAG_LIMITS);
     static const char *const parties[] = { "every", "user", "uid", "project", "queue" };
 
-    for (size_t i = 0; i < command->set_count; i++) {
-        size_t length = strcspn(command->sets[i], "=");
+    for (size_t i = 0; i < sets.count; i++) {
+        size_t length = strcspn(sets.items[i], "=");
         for (size_t j = 0; j < ELEMENTS(parties); j++)
-            if (strlen(parties[j]) == length && strncmp(command->sets[i], parties[j], length) == 0)
+            if (strlen(parties[j]) == length && strncmp(sets.items[i], parties[j], length) == 0)
                 return message_fail(command, EXIT_USAGE, "--set %s: not a quota limit",
-                                    command->sets[i]);
+                                    sets.items[i]);
     }
     return 0;
 }
@@ -259,11 +260,12 @@ static int check_keys(const struct command *command)
 /* The limits of --set, into a rule that names its party. */
 static int set_limits(const struct command *command, Wafer__QuotaRule *party)
 {
+    struct flag_values sets = command_values(command, FLAG_LIMITS);
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__QuotaSetRequest body = WAFER__QUOTA_SET_REQUEST__INIT;
     struct bind_errors errors = { .items = NULL };
 
-    if (!command->set_count == !command_has(command, FLAG_RESET))
+    if (!sets.count == !command_has(command, FLAG_RESET))
         return message_fail(command, EXIT_USAGE,
                             "specify either --set KEY=VALUE or --reset" HINT
                             "see 'wafer quota set -h'");
@@ -272,8 +274,8 @@ static int set_limits(const struct command *command, Wafer__QuotaRule *party)
         return exit;
     owned(rule_free) Wafer__QuotaRule *rule = (Wafer__QuotaRule *)message_copy(&party->base);
     free(TAKE(rule->user)); /* the request names a uid */
-    for (size_t i = 0; i < command->set_count; i++)
-        bind_set(&rule->base, command->sets[i], &errors);
+    for (size_t i = 0; i < sets.count; i++)
+        bind_set(&rule->base, sets.items[i], &errors);
     exit = errors.count ? message_bind(command, "--set", &errors) : 0;
     bind_errors_done(&errors);
     body.rule = rule;

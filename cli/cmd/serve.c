@@ -493,7 +493,7 @@ static int find_model(const struct command *command, struct model *model)
         return 0;
     if (command->target_count == 1 && stat(text, &status) == 0 && S_ISREG(status.st_mode)) {
         memset(file.values + FLAGS_EVERYWHERE, 0, (FLAGS - FLAGS_EVERYWHERE) * sizeof(char *));
-        file.set_count = 0;
+        memset(file.repeated, 0, sizeof(file.repeated));
         file.targets = &text;
         return spec_translate(&file, &model->spec, &notes);
     }
@@ -530,7 +530,7 @@ static int make_spec(const struct command *command, const struct model *model, W
     struct command run = *command;
     struct verb verb = *command->verb;
 
-    verb.flags |= TAKES(FLAG_DETACH);
+    verb.flags = FLAG_LIST(FLAG_DETACH);
     run.verb = &verb;
     run.targets = has_command ? command->targets + 1 : &placeholder;
     run.target_count -= has_command;

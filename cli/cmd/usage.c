@@ -125,21 +125,21 @@ static void print_table(const struct command *command, const Wafer__UsageRequest
 
 static int read_keys(const struct command *command, Wafer__UsageRequest *body)
 {
-    size_t count;
-    owned(free) char **keys = command_list(command, FLAG_BY, &count);
+    struct flag_values keys = command_values(command, FLAG_BY);
 
     body->has_by_project = body->has_by_user = body->has_by_pool = true;
-    body->by_project = count == 0;
-    for (size_t i = 0; i < count; i++)
-        if (strcasecmp(keys[i], "project") == 0 || strcasecmp(keys[i], "account") == 0)
+    body->by_project = keys.count == 0;
+    for (size_t i = 0; i < keys.count; i++)
+        if (strcasecmp(keys.items[i], "project") == 0 || strcasecmp(keys.items[i], "account") == 0)
             body->by_project = true;
-        else if (strcasecmp(keys[i], "user") == 0)
+        else if (strcasecmp(keys.items[i], "user") == 0)
             body->by_user = true;
-        else if (strcasecmp(keys[i], "pool") == 0 || strcasecmp(keys[i], "queue") == 0)
+        else if (strcasecmp(keys.items[i], "pool") == 0 || strcasecmp(keys.items[i], "queue") == 0)
             body->by_pool = true;
         else
             return message_fail(command, EXIT_USAGE,
-                                "--by: unknown key '%s'" HINT "use project, user or pool", keys[i]);
+                                "--by: unknown key '%s'" HINT "use project, user or pool",
+                                keys.items[i]);
     return 0;
 }
 

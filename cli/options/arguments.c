@@ -28,6 +28,16 @@ const struct verb *verb_find(const char *group, const char *name)
     return NULL;
 }
 
+bool verb_has(const struct verb *verb, enum flag_id flag)
+{
+    if (!verb)
+        return flag < FLAGS_EVERYWHERE;
+    for (const enum flag_id *each = verb->flags; each && *each != FLAGS; each++)
+        if (*each == flag)
+            return true;
+    return false;
+}
+
 const struct group *group_find(const char *name)
 {
     for (size_t i = 0; i < groups_count; i++)
@@ -127,17 +137,15 @@ static int unknown_flag(const struct command *command, const char *word, size_t 
                         name, verb, *verb ? " " : "");
 }
 
-static void store_list(struct command *command, enum flag_id id, const char *value)
+static void store_values(struct flag_values *values, const char *text, bool splits)
 {
     do {
-        value += strspn(value, " ");
-        size_t length = strcspn(value, ",");
-        command->listed =
-            memory_resize(command->listed, command->listed_count + 1, sizeof(*command->listed));
-        command->listed[command->listed_count++] =
-            (struct listed_value){ id, text_copy_length(value, length) };
-        value += length;
-    } while (*value++);
+        text += splits ? strspn(text, " ") : 0;
+        size_t length = strcspn(text, splits ? "," : "");
+        values->items = memory_resize(values->items, values->count + 1, sizeof(*values->items));
+        values->items[values->count++] = text_copy_length(text, length);
+        text += length;
+    } while (*text++);
 }
 
 static void store_flag(struct command *command, enum flag_id id, const char *value)
@@ -147,21 +155,8 @@ static void store_flag(struct command *command, enum flag_id id, const char *val
     if (id == FLAG_OUTPUT && verb_has(command->verb, FLAG_USAGE_FORMAT) && !strcmp(value, "csv"))
         id = FLAG_USAGE_FORMAT;
     command->values[id] = value;
-    if (id == FLAG_SET || id == FLAG_LIMITS || id == FLAG_MAP)
-        command->sets[command->set_count++] = value;
-    if (id == FLAG_LABEL)
-        command->labels[command->label_count++] = value;
-    if (id == FLAG_AFTER)
-        command->afters[command->after_count++] = value;
-    if (id == FLAG_ENV)
-        command->variables[command->variable_count++] = value;
-    if (id == FLAG_SAVES)
-        command->saves[command->save_count++] = value;
-    if (id == FLAG_SECRET)
-        command->secrets[command->secret_count++] = value;
-    if (id == FLAG_DATA || id == FLAG_CATEGORY || id == FLAG_DATA_ZONE || id == FLAG_BY ||
-        id == FLAG_PLATFORM || id == FLAG_PRICE || id == FLAG_MEASURED)
-        store_list(command, id, value);
+    if (flags[id].repeats)
+        store_values(&command->repeated[id], value, flags[id].repeats == REPEATS_WITH_COMMAS);
 }
 
 /* `value`: what stood after '=' or the letter, or NULL. */
@@ -275,7 +270,7 @@ static bool submits_script(const struct command *command)
     char line[256] = "";
     struct stat status;
 
-    if (command->target_count != 1 || !verb_has(command->verb, FLAGS_OF_PROGRAMS) ||
+    if (command->target_count != 1 || !verb_has(command->verb, FLAG_OUTPUT_DIR) ||
         stat(command->targets[0], &status) < 0 || !S_ISREG(status.st_mode))
         return false;
     owned(fclose) FILE *file = fopen(command->targets[0], "re");
@@ -288,12 +283,6 @@ int arguments_parse(int argc, char *const *argv, struct command *command)
     struct words words = { .argc = argc, .next = 1, .argv = argv };
     bool options_ended = false, has_dashes = false;
 
-    command->sets = memory_new(((size_t)argc + 1) * sizeof(*command->sets));
-    command->labels = memory_new(((size_t)argc + 1) * sizeof(*command->labels));
-    command->afters = memory_new(((size_t)argc + 1) * sizeof(*command->afters));
-    command->variables = memory_new(((size_t)argc + 1) * sizeof(*command->variables));
-    command->saves = memory_new(((size_t)argc + 1) * sizeof(*command->saves));
-    command->secrets = memory_new(((size_t)argc + 1) * sizeof(*command->secrets));
     command->targets = memory_new(((size_t)argc + 1) * sizeof(*command->targets));
     while (words.next < argc) {
         const char *word = argv[words.next++];

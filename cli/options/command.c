@@ -252,16 +252,12 @@ int command_parse(int argc, char *const *argv, struct command *ret)
 
 void command_done(struct command *command)
 {
-    free(command->sets);
     free(command->targets);
-    free(command->labels);
-    free(command->afters);
-    free(command->variables);
-    free(command->secrets);
-    free(command->saves);
-    for (size_t i = 0; i < command->listed_count; i++)
-        free(command->listed[i].text);
-    free(command->listed);
+    for (enum flag_id id = 0; id < FLAGS; id++) {
+        for (size_t i = 0; i < command->repeated[id].count; i++)
+            free(command->repeated[id].items[i]);
+        free(command->repeated[id].items);
+    }
     settings_done(&command->settings);
 }
 
@@ -313,15 +309,4 @@ int command_duration(const struct command *command, enum flag_id flag, int64_t *
     if (text && duration_parse(text, ret_us, &diag) < 0)
         return message_fail(command, EXIT_USAGE, "--%s: %s", flags[flag].name, diag.text);
     return 0;
-}
-
-char **command_list(const struct command *command, enum flag_id flag, size_t *ret_count)
-{
-    char **values = memory_new((command->listed_count + 1) * sizeof(*values));
-
-    *ret_count = 0;
-    for (size_t i = 0; i < command->listed_count; i++)
-        if (command->listed[i].flag == flag)
-            values[(*ret_count)++] = command->listed[i].text;
-    return values;
 }

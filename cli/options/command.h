@@ -186,8 +186,7 @@ enum flag_id {
     FLAG_LAST_DAY,
     FLAG_USAGE_FORMAT,
     FLAG_JSON,
-    FLAGS_OF_PROGRAMS, /* these share one bit: `run` and `submit` take all of them */
-    FLAG_CHECKPOINT_FORMAT = FLAGS_OF_PROGRAMS,
+    FLAG_CHECKPOINT_FORMAT,
     FLAG_OUTPUT_DIR,
     FLAG_SAVES,
     FLAG_RESUME_ARGS,
@@ -199,8 +198,7 @@ enum flag_id {
     FLAG_ENV,
     FLAG_SECRET,
     FLAG_SNAPSHOT,
-    FLAGS_LISTED, /* the rest have no bit: flag_lists.c names their verbs */
-    FLAG_MODEL = FLAGS_LISTED,
+    FLAG_MODEL,
     FLAG_UPDATE,
     FLAG_REPLICAS,
     FLAG_SLOTS,
@@ -234,10 +232,13 @@ enum flag_id {
     FLAG_ARM,
     FLAGS,
 };
-/* A verb has a bit for each flag that does not work everywhere. */
-#define TAKES(flag)                                                                                \
-    BIT(((flag) < FLAGS_OF_PROGRAMS ? (flag) : FLAGS_OF_PROGRAMS) - FLAGS_EVERYWHERE)
-_Static_assert(FLAGS_OF_PROGRAMS - FLAGS_EVERYWHERE < 128, "there is a bit for each");
+#define FLAG_LIST(...) ((const enum flag_id[]){ __VA_ARGS__, FLAGS })
+
+enum flag_repeats {
+    REPEATS_NEVER, /* the last value counts */
+    REPEATS,
+    REPEATS_WITH_COMMAS, /* --flag a,b is the same as --flag a --flag b */
+};
 
 struct flag {
     const char *name;
@@ -245,6 +246,9 @@ struct flag {
     const char *argument;   /* NULL: takes none */
     bool argument_optional; /* only as --name=VALUE */
     const char *summary;
+    enum flag_repeats repeats;
+    const char *key; /* the key of the job file that the flag sets, or NULL */
+    bool is_text;    /* the key gets the value as a string, not as YAML; a list if it repeats */
 };
 extern const struct flag flags[FLAGS];
 
@@ -267,7 +271,7 @@ struct verb {
     const char *name;
     const char *targets; /* of the synopsis; NULL: none */
     size_t targets_min, targets_max;
-    bit_set flags; /* TAKES(FLAG_...) beside those that work everywhere */
+    const enum flag_id *flags; /* a FLAG_LIST() besides the global flags, or NULL */
     const char *summary;
     const char *text; /* more help, or NULL */
     int (*run)(const struct command *command);
@@ -283,9 +287,9 @@ extern const size_t verbs_count;
 extern const struct group groups[];
 extern const size_t groups_count;
 
-struct listed_value {
-    enum flag_id flag;
-    char *text;
+struct flag_values {
+    char **items;
+    size_t count;
 };
 
 struct command {
@@ -293,18 +297,7 @@ struct command {
     const struct verb *verb;   /* NULL: no verb was given */
     const struct group *group; /* of the verb, or a bare one */
     const char *values[FLAGS]; /* NULL: not given; "" given without a value */
-    const char **sets;         /* of --set, in order */
-    size_t set_count;
-    const char **labels; /* of --label, in order */
-    size_t label_count;
-    const char **afters; /* of --after, in order */
-    size_t after_count;
-    const char **variables, **secrets; /* of --env and --secret */
-    size_t variable_count, secret_count;
-    const char **saves; /* of --saves */
-    size_t save_count;
-    struct listed_value *listed; /* of the flags that command_list() reads */
-    size_t listed_count;
+    struct flag_values repeated[FLAGS];
     const char **targets;
     size_t target_count;
     size_t after_dashes;  /* how many of the targets came after "--" */
@@ -346,16 +339,8 @@ static inline bool command_is_for_people(const struct command *command)
     return command->format == FORMAT_TABLE || command->format == FORMAT_WIDE;
 }
 
-bool verb_is_listed(const struct verb *verb, enum flag_id flag);
-
-/* Is the flag one of those that this verb has beside those that work everywhere? Without a verb: is
- * it one of the latter? */
-static inline bool verb_has(const struct verb *verb, enum flag_id flag)
-{
-    if (!verb || flag < FLAGS_EVERYWHERE)
-        return !verb && flag < FLAGS_EVERYWHERE;
-    return (flag < FLAGS_LISTED && verb->flags & TAKES(flag)) || verb_is_listed(verb, flag);
-}
+/* Does the verb's list name this flag? Without a verb: is it a global flag? */
+bool verb_has(const struct verb *verb, enum flag_id flag);
 
 /* Are the targets a program and its arguments? */
 static inline bool command_runs_program(const struct command *command)
@@ -384,8 +369,11 @@ int command_exit(struct command *command, int exit);
 /* "submit", "ckpt ls", or "" before a verb is known: for messages. */
 const char *command_name(const struct command *command, char *room, size_t size);
 
-/* All values of a flag that may be repeated or have commas. The caller frees only the array. */
-char **command_list(const struct command *command, enum flag_id flag, size_t *ret_count);
+/* All values of a flag that repeats, in order. They belong to the command. */
+static inline struct flag_values command_values(const struct command *command, enum flag_id flag)
+{
+    return command->repeated[flag];
+}
 
 /* A whole number from a flag, at most `maximum`; 0 and `ret` untouched when the flag is absent. */
 int command_number(const struct command *command, enum flag_id flag, uint64_t maximum,

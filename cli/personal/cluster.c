@@ -172,6 +172,7 @@ static Wafer__Pool *pool_of(Wafer__Site *site)
 
 static int read_flags(const struct command *command, Wafer__SlurmPool *slurm)
 {
+    struct flag_values sets = command_values(command, FLAG_SET);
     const char *host = command->values[FLAG_SLURM_HOST];
     struct bind_errors errors = { .count = 0 };
     int exit = 0;
@@ -180,8 +181,8 @@ static int read_flags(const struct command *command, Wafer__SlurmPool *slurm)
     slurm->partition = text_copy(command->values[FLAG_SLURM_PARTITION]);
     slurm->account = text_copy(command->values[FLAG_SLURM_ACCOUNT]);
     slurm->setup = text_copy(command->values[FLAG_SLURM_SETUP]);
-    for (size_t i = 0; !exit && i < command->set_count; i++)
-        if (bind_set(&slurm->base, command->sets[i], &errors) < 0)
+    for (size_t i = 0; !exit && i < sets.count; i++)
+        if (bind_set(&slurm->base, sets.items[i], &errors) < 0)
             exit = message_bind(command, "--set", &errors);
     bind_errors_done(&errors);
     return exit;
@@ -193,7 +194,7 @@ int cluster_add(const struct command *command, Wafer__Site *site, const char **r
     struct nodes nodes = { .partition = NULL };
 
     if (!command_has(command, FLAG_SLURM_HOST))
-        return command->set_count || command_has(command, FLAG_SLURM_PARTITION) ||
+        return command_has(command, FLAG_SET) || command_has(command, FLAG_SLURM_PARTITION) ||
                        command_has(command, FLAG_SLURM_ACCOUNT) ||
                        command_has(command, FLAG_SLURM_SETUP)
                    ? message_fail(command, EXIT_USAGE,

@@ -168,8 +168,10 @@ static int count_node_gpus(const struct command *command, const Wafer__Queue *qu
 /* A script's partition belongs to another site, but a queue on the command line must exist. */
 static bool has_queue_flag(const struct command *command)
 {
-    for (size_t i = 0; i < command->set_count; i++)
-        if (strncmp(command->sets[i], "queue=", strlen("queue=")) == 0)
+    struct flag_values sets = command_values(command, FLAG_SET);
+
+    for (size_t i = 0; i < sets.count; i++)
+        if (strncmp(sets.items[i], "queue=", strlen("queue=")) == 0)
             return true;
     return command_has(command, FLAG_QUEUE);
 }

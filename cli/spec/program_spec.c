@@ -141,16 +141,18 @@ static bool has_secret(const Wafer__Program *program, const char *name)
 
 static int apply_flags(const struct command *command, Wafer__Program *program)
 {
+    struct flag_values secrets = command_values(command, FLAG_SECRET);
+    struct flag_values variables = command_values(command, FLAG_ENV);
     owned(free) char *words = text_copy(command->values[FLAG_RESUME_ARGS]);
 
     for (char *rest = words, *word; (word = strsep(&rest, " \t"));)
         if (*word)
             append(&program->resume_args, &program->n_resume_args, text_copy(word));
-    for (size_t i = 0; i < command->secret_count; i++)
-        if (!has_secret(program, command->secrets[i]))
-            append(&program->secrets, &program->n_secrets, text_copy(command->secrets[i]));
-    for (size_t i = 0; i < command->variable_count; i++) {
-        const char *text = command->variables[i], *value = getenv(text);
+    for (size_t i = 0; i < secrets.count; i++)
+        if (!has_secret(program, secrets.items[i]))
+            append(&program->secrets, &program->n_secrets, text_copy(secrets.items[i]));
+    for (size_t i = 0; i < variables.count; i++) {
+        const char *text = variables.items[i], *value = getenv(text);
         if (!strchr(text, '=') && !value)
             return message_fail(command, EXIT_USAGE,
                                 "--env: %s is not set" HINT "use --env %s=VALUE", text, text);
@@ -295,16 +297,16 @@ int program_spec_change(const struct command *command, Wafer__JobSpec *spec)
     const char *list = command->values[FLAG_EXPORT];
     int exit = apply_flags(command, program);
 
-    if (exit || (!command->secret_count && !list))
+    if (exit || (!command_has(command, FLAG_SECRET) && !list))
         return exit;
     if (command->ssh_host || !program->workdir)
         return message_fail(command, EXIT_USAGE,
                             "--secret and --export need the whole command line here");
-    if (command->secret_count && !program->secrets_dir) {
+    if (command_has(command, FLAG_SECRET) && !program->secrets_dir) {
         program->secrets_dir = private_env_directory();
         make_absolute(&program->secrets_dir, program->workdir);
     }
-    if (command->secret_count)
+    if (command_has(command, FLAG_SECRET))
         exit = private_env_store_secrets(command, program);
     if (exit || !list)
         return exit;

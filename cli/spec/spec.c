@@ -76,28 +76,6 @@ int spec_read_text(const struct command *command, const char *path, struct buffe
     return exit;
 }
 
-/* Flags whose value is the key's. */
-static const struct {
-    enum flag_id flag;
-    const char *key;
-} direct[] = {
-    { FLAG_NAME, "name" },
-    { FLAG_QUEUE, "queue" },
-    { FLAG_PRIORITY, "priority" },
-    { FLAG_LIMIT, "limit" },
-    { FLAG_ARRAY, "array" },
-    { FLAG_BEGIN, "begin" },
-    { FLAG_DEADLINE, "deadline" },
-    { FLAG_RESERVATION, "reservation" },
-    { FLAG_INIT_FROM, "resume.init_from" },
-    { FLAG_LAUNCH, "program.launch" },
-    { FLAG_FALLBACK, "fallback.pool" },
-    { FLAG_CHECKPOINT_FORMAT, "checkpoint.format" },
-    { FLAG_RANKS_PER_SYSTEM, "program.ranks_per_system" },
-    { FLAG_MEM, "program.memory" },
-    { FLAG_CPUS_PER_TASK, "program.cpus_per_task" },
-};
-
 /* What flags without a value set. Input cannot be repeated, and a person at a prompt is no hang. */
 static const struct {
     enum flag_id flag;
@@ -108,8 +86,7 @@ static const struct {
     { FLAG_PTY, "retry.never=[PROGRAM]" },         { FLAG_PTY, "program.hang_timeout=unlimited" },
 };
 
-enum { SET_SYSTEMS = ELEMENTS(direct), SET_SYSTEMS_MIN, SET_AFTER, SET_DATA, SET_OUTPUT_DIR,
-       SET_SAVES, SETS };
+enum { SET_SYSTEMS = FLAGS, SET_SYSTEMS_MIN, SET_AFTER, SET_DATA, SETS };
 
 struct sets {
     char *made[SETS]; /* what the flags stand for, before the user's own */
@@ -172,35 +149,20 @@ static int add_after(const struct command *command, const char *text, struct buf
 /* "afterok:7,afterany:8_3", and those of each --after more, as the list that a job file has. */
 static int set_after(const struct command *command, char **ret)
 {
+    struct flag_values afters = command_values(command, FLAG_AFTER);
     owned(buffer_done) struct buffer list = BUFFER_EMPTY;
 
-    if (!command->after_count)
+    if (!afters.count)
         return 0;
     buffer_append_text(&list, "after=[");
-    for (size_t i = 0; i < command->after_count; i++) {
-        int exit = add_after(command, command->afters[i], &list);
+    for (size_t i = 0; i < afters.count; i++) {
+        int exit = add_after(command, afters.items[i], &list);
         if (exit)
             return exit;
     }
     buffer_append_text(&list, "]");
     *ret = buffer_text(&list);
     return 0;
-}
-
-/* NULL without --data. Each name is quoted for YAML. */
-static char *data_assignment(const struct command *command)
-{
-    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
-    size_t count;
-    owned(free) char **names = command_list(command, FLAG_DATA, &count);
-
-    for (size_t i = 0; i < count; i++) {
-        buffer_append_text(&list, i ? ", {id: '" : "data.inputs=[{id: '");
-        for (const char *c = names[i]; *c; c++)
-            buffer_format(&list, "%c%s", *c, *c == '\'' ? "'" : "");
-        buffer_append_text(&list, i + 1 < count ? "'}" : "'}]");
-    }
-    return count ? buffer_text(&list) : NULL;
 }
 
 static void append_quoted(struct buffer *text, const char *value)
@@ -211,47 +173,47 @@ static void append_quoted(struct buffer *text, const char *value)
     buffer_append_text(text, "\"");
 }
 
-static char *output_dir_assignment(const struct command *command)
+/* KEY=["a", "b"], with each string between `before` and `after`. NULL without values. */
+static char *list_assignment(const char *key, struct flag_values values, const char *before,
+                             const char *after)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    if (!command_has(command, FLAG_OUTPUT_DIR))
+    if (!values.count)
         return NULL;
-    buffer_append_text(&text, "checkpoint.output_dir=");
-    append_quoted(&text, command->values[FLAG_OUTPUT_DIR]);
-    return buffer_text(&text);
-}
-
-static char *saves_assignment(const struct command *command)
-{
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-
-    if (!command->save_count)
-        return NULL;
-    for (size_t i = 0; i < command->save_count; i++) {
-        buffer_append_text(&text, i ? ", " : "checkpoint.saves=[");
-        append_quoted(&text, command->saves[i]);
+    buffer_format(&text, "%s=[", key);
+    for (size_t i = 0; i < values.count; i++) {
+        buffer_append_text(&text, before);
+        append_quoted(&text, values.items[i]);
+        buffer_format(&text, "%s%s", after, i + 1 < values.count ? ", " : "]");
     }
-    buffer_append_text(&text, "]");
     return buffer_text(&text);
 }
 
-/* NULL if the flag sets no key directly. As in Slurm, a bare number for --mem is MiB. */
-static char *direct_assignment(const struct command *command, enum flag_id flag, const char *key)
+/* NULL if the flag is absent or sets no key. As in Slurm, a bare number for --mem is MiB. */
+static char *flag_assignment(const struct command *command, enum flag_id flag)
 {
-    const char *value = command->values[flag];
+    const char *key = flags[flag].key, *value = command->values[flag];
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    if (!command_has(command, flag) ||
-        (flag == FLAG_RANKS_PER_SYSTEM && gpu_request_is_per_gpu(command)) ||
+    if (!key || !value || (flag == FLAG_RANKS_PER_SYSTEM && gpu_request_is_per_gpu(command)) ||
         (flag == FLAG_MEM && strcmp(value, "0") == 0))
         return NULL;
-    return text_format("%s=%s%s", key, value,
-                       flag == FLAG_MEM && *value && !value[strspn(value, "0123456789")] ? "M"
-                                                                                         : "");
+    if (flags[flag].repeats)
+        return list_assignment(key, command_values(command, flag), "", "");
+    buffer_format(&text, "%s=", key);
+    if (flags[flag].is_text)
+        append_quoted(&text, value);
+    else
+        buffer_append_text(&text, value);
+    if (flag == FLAG_MEM && *value && !value[strspn(value, "0123456789")])
+        buffer_append_text(&text, "M");
+    return buffer_text(&text);
 }
 
 static int sets_make(const struct command *command, struct sets *ret)
 {
+    struct flag_values sets = command_values(command, FLAG_SET);
     owned(free) char *origin = text_copy(command->values[FLAG_INIT_FROM]);
     struct command resolved = *command;
     size_t count = 0;
@@ -260,19 +222,18 @@ static int sets_make(const struct command *command, struct sets *ret)
     if (failed)
         return failed;
     resolved.values[FLAG_INIT_FROM] = origin;
-    for (size_t i = 0; i < ELEMENTS(direct); i++)
-        ret->made[i] = direct_assignment(&resolved, direct[i].flag, direct[i].key);
-    ret->made[SET_OUTPUT_DIR] = output_dir_assignment(command);
-    ret->made[SET_SAVES] = saves_assignment(command);
-    ret->made[SET_DATA] = data_assignment(command);
+    for (enum flag_id flag = 0; flag < FLAGS; flag++)
+        ret->made[flag] = flag_assignment(&resolved, flag);
+    ret->made[SET_DATA] =
+        list_assignment("data.inputs", command_values(command, FLAG_DATA), "{id: ", "}");
     int exit = set_systems(command, &ret->made[SET_SYSTEMS], &ret->made[SET_SYSTEMS_MIN]);
     if (!exit)
         exit = set_after(command, &ret->made[SET_AFTER]);
     if (exit)
         return exit;
 
-    ret->all = memory_new((ELEMENTS(implied) + ELEMENTS(ret->made) + command->set_count + 2) *
-                          sizeof(*ret->all));
+    ret->all =
+        memory_new((ELEMENTS(implied) + ELEMENTS(ret->made) + sets.count + 2) * sizeof(*ret->all));
     count++; /* the first place is for an adapter */
     for (size_t i = 0; i < ELEMENTS(ret->made); i++)
         if (ret->made[i])
@@ -280,8 +241,8 @@ static int sets_make(const struct command *command, struct sets *ret)
     for (size_t i = 0; i < ELEMENTS(implied); i++)
         if (command_has(command, implied[i].flag))
             ret->all[count++] = implied[i].assignment;
-    for (size_t i = 0; i < command->set_count; i++)
-        ret->all[count++] = command->sets[i];
+    for (size_t i = 0; i < sets.count; i++)
+        ret->all[count++] = sets.items[i];
     return 0;
 }
 

@@ -13,8 +13,10 @@
 
 static int read_labels(const struct command *command, struct job_filter *ret)
 {
-    ret->labels = command->labels;
-    ret->label_count = command->label_count;
+    struct flag_values labels = command_values(command, FLAG_LABEL);
+
+    ret->labels = (const char *const *)labels.items;
+    ret->label_count = labels.count;
     for (size_t i = 0; i < ret->label_count; i++)
         if (!strchr(ret->labels[i], '=') || ret->labels[i][0] == '=')
             return message_fail(command, EXIT_USAGE, "--label: invalid label '%s'; use KEY=VALUE",
