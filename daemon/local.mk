@@ -17,6 +17,7 @@ include daemon/agent/step/local.mk
 include daemon/common/archive/local.mk
 include daemon/common/async/local.mk
 include daemon/common/base/local.mk
+include daemon/common/batch/local.mk
 include daemon/common/evaluation/local.mk
 include daemon/common/import/local.mk
 include daemon/common/io/local.mk

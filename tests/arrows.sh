@@ -11,12 +11,13 @@ number=0
 arrows='
 base
 model   base
+batch   model base
 plan    model base
-import  model base
+import  batch model base
 engine  plan model base
 policy  model base
 scheduler base
-core    plan scheduler policy model base
+core    plan scheduler policy batch model base
 store   core model base
 vault   io net archive model base
 net     model base
@@ -34,16 +35,16 @@ exec    exec/files exec/isolation spool io archive engine net model base
 remote  io vault net model base
 host    async io plan remote spool archive engine net vault log model base
 async   model base
-config  plan core scheduler policy net notify model base
+config  plan core scheduler policy net notify batch model base
 runtime config core store vault log model base
-slurm   async io model base
-step    spool remote io net model base
+slurm   async io batch model base
+step    spool remote io net batch model base
 replica model base
 load    import io model base
 gateway runtime config async core net io log base
 relay   remote net base
 mlflow  vault io model base
-services mlflow slurm remote runtime config async core store vault net notify log model base
+services mlflow slurm remote runtime config async core store vault net notify log batch model base
 standby remote io runtime config store vault log model base
 api     standby services runtime async core policy store vault net log model base
 doctor  main standby remote io policy runtime config store vault net model base
@@ -57,8 +58,8 @@ cli/client  cli/view cli/options cli/text net model base
 cli/spec    import plan archive io cli/client cli/view cli/options cli/text net model base
 cli/personal io cli/client cli/view cli/options cli/text net model base
 cli/cmd     cli/personal evaluation import plan policy archive io cli/spec cli/client cli/view cli/options cli/text net model base
-cli/slurm   cli/cmd cli/spec import io cli/client cli/view cli/options cli/text model base
-cli         cli/slurm cli/cmd cli/client cli/view cli/options cli/text net model base
+cli/slurm   cli/cmd cli/spec import io cli/client cli/view cli/options cli/text batch model base
+cli         cli/slurm cli/cmd cli/client cli/view cli/options cli/text net batch model base
 '
 
 # Who may include which library's headers.
@@ -89,7 +90,7 @@ mko?stemps?[(]                       doctor/site_files.c
 (while|for).[(](.*[^_a-z])?read[(]   step/signals.c files/scanner.c gateway/gateway.c store/wal.c
 '
 
-pure='base evaluation model plan import policy engine scheduler core'
+pure='base batch evaluation model plan import policy engine scheduler core'
 # What asks the world: a pure folder that needs one of these is not pure.
 worldly='time\.h|sys/time\.h|sys/stat\.h|sys/socket\.h|sys/un\.h|fcntl\.h|poll\.h|sys/epoll\.h|signal\.h|pthread\.h|threads\.h|dirent\.h'
 
@@ -162,9 +163,20 @@ found=$(offences "$top")
 ok $? 'every include follows an arrow, and each mechanism has one copy'
 [ -z "$found" ] || echo "$found" | sed 's/^/# /'
 
-# A check that finds nothing may be blind: each kind of offence, planted in a copy, is found.
+# unlisted TREE: the C files that no makefile names. They would be neither compiled nor distributed.
+unlisted() {
+    (cd "$1" && find daemon cli -name local.mk -exec cat {} + | tr -s ' ' '\n' | sort -u >"$copy/listed" &&
+        find daemon cli -name '*.[ch]' | sort | comm -23 - "$copy/listed")
+}
+
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
+found=$(unlisted "$top")
+[ -z "$found" ]
+ok $? 'a makefile lists every source file'
+[ -z "$found" ] || echo "$found" | sed 's/^/# /'
+
+# A check that finds nothing may be blind: each kind of offence, planted in a copy, is found.
 cp -R "$top/daemon" "$top/cli" "$copy/"
 chmod -R u+w "$copy"
 planted() { # planted FILE LINE NAME
@@ -200,4 +212,7 @@ planted cli/main.c 'clock_gettime(CLOCK_MONOTONIC, &now);' 'a second clock is fo
 planted cli/main.c 'mkostemp(temporary, O_CLOEXEC);' 'a second atomic replacement is found'
 planted cli/main.c 'n = read(fd, buffer_reserve(ret, 4096), 4096);' 'a second read into a buffer is found'
 planted cli/main.c 'while ((n = read(fd, bytes, sizeof(bytes))) > 0)' 'a second read loop is found'
+touch "$copy/cli/forgotten.c"
+[ "$(unlisted "$copy")" = cli/forgotten.c ]
+ok $? 'a file that no makefile lists is found'
 echo "1..$number"

@@ -9,9 +9,9 @@
 #include "base/duration.h"
 #include "base/hostlist.h"
 #include "base/memory.h"
+#include "batch/batch_script.h"
 #include "cli/slurm/states.h"
 #include "cli/text/user.h"
-#include "model/batch_script.h"
 
 /* ---- kinds of values ---- */
 

@@ -6,10 +6,10 @@
 #include "base/duration.h"
 #include "base/hostlist.h"
 #include "base/sort.h"
+#include "batch/batch_script.h"
 #include "cli/options/message.h"
 #include "cli/slurm/slurm.h"
 #include "cli/slurm/states.h"
-#include "model/batch_script.h"
 #include "model/job.h"
 #include "model/message.h"
 

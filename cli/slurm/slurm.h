@@ -7,8 +7,8 @@
 
 #include <getopt.h>
 
+#include "batch/batch_script.h"
 #include "cli/options/command.h"
-#include "model/batch_script.h"
 
 #define SLURM_DONE         (-1)             /* it has printed its help or its version */
 #define SLURM_EXIT(status) (256 + (status)) /* exit with this status instead of 1 */

@@ -1,10 +1,11 @@
 /* srun outside a batch job. It submits a script that runs the job's own srun, and shows the log. */
+#include <errno.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/keyword.h"
+#include "batch/srun_option.h"
 #include "cli/client/attach.h"
 #include "cli/client/submission.h"
 #include "cli/cmd/submit.h"
@@ -16,62 +17,12 @@
 #include "model/message.h"
 #include "model/program_resources.h"
 
-/* The options of the step. All others describe the job, as in sbatch. */
-#define STEP_FLAGS   "label unbuffered kill-on-bad-exit overlap exact whole"
-#define STEP_VALUES  "output error open-mode wait mpi cpu-bind accel-bind"
-#define STEP_LETTERS "oeW"
-
 struct srun {
-    struct strings step;    /* its command line */
-    struct strings options; /* as given, without --jobid, --pty and --overlap */
-    const char *job;        /* --jobid */
+    struct strings step;     /* its command line */
+    struct strings options;  /* all but --jobid and --pty, each as --NAME[=VALUE] */
+    const char *job, *nodes; /* --jobid and --nodelist */
     bool has_terminal;
 };
-
-/* Returns 1 if it took an option, 0 if the next word is none of the step's, or -1. */
-static int take_step_option(struct srun *self, char ***words)
-{
-    const char *word = **words;
-
-    if (!word || word[0] != '-' || !word[1])
-        return 0;
-    bool is_long = word[1] == '-';
-    owned(free) char *name = text_copy_length(word + 2, is_long ? strcspn(word + 2, "=") : 0);
-    const char *attached = is_long ? strchr(word, '=') : word[2] ? word + 1 : NULL;
-    bool is_job = keyword_equal(name, "jobid");
-    bool has_value =
-        is_long ? is_job || keyword_in(name, STEP_VALUES) : strchr(STEP_LETTERS, word[1]) != NULL;
-    bool is_flag =
-        is_long ? keyword_in(name, STEP_FLAGS " pty") : !word[1 + strspn(word + 1, "luK01")];
-
-    if (!has_value && !is_flag)
-        return 0;
-    const char *next = has_value && !attached ? *++*words : NULL;
-    if (has_value && !attached && !next)
-        return -1;
-    ++*words;
-    if (is_job)
-        self->job = next ? next : attached + 1;
-    else if (keyword_equal(name, "pty"))
-        self->has_terminal = true;
-    else
-        strings_add_all(&self->step, word, next, NULL);
-    return 1;
-}
-
-/* The value of -w or --nodelist, or NULL. */
-static const char *given_nodes(const struct strings *options)
-{
-    for (char **word = options->items; word && *word; word++) {
-        if (strcmp(*word, "-w") == 0 || strcmp(*word, "--nodelist") == 0)
-            return word[1];
-        if (strncmp(*word, "--nodelist=", strlen("--nodelist=")) == 0)
-            return strchr(*word, '=') + 1;
-        if (strncmp(*word, "-w", 2) == 0)
-            return *word + 2;
-    }
-    return NULL;
-}
 
 /* The first system of the job that passes the selection's filter of nodes. */
 static const char *selected_system(const struct selection *job)
@@ -87,7 +38,7 @@ static const char *selected_system(const struct selection *job)
  * starts the tasks. */
 static int add_exec_line(const struct srun *self, struct selection *job, struct strings *line)
 {
-    const char *nodes = self->has_terminal ? given_nodes(&self->options) : NULL;
+    const char *nodes = self->has_terminal ? self->nodes : NULL;
 
     SET(job->request, with_details, true);
     if (selection_add(job, BY_JOB, self->job) || (nodes && selection_add(job, BY_NODE, nodes)) ||
@@ -97,9 +48,10 @@ static int add_exec_line(const struct srun *self, struct selection *job, struct 
         return slurm_fail(job->command, "--jobid %s is not a running job%s%s", self->job,
                           nodes ? " on " : "", nodes ? nodes : "");
     bool is_batch = job->rows[0]->details && job->rows[0]->details->output;
-    if (!self->has_terminal && !is_batch && self->options.count)
-        return slurm_fail(job->command, "%s is not supported, because job %s is no batch job",
-                          self->options.items[0], self->job);
+    for (size_t i = 0; !self->has_terminal && !is_batch && i < self->options.count; i++)
+        if (strcmp(self->options.items[i], "--overlap") != 0)
+            return slurm_fail(job->command, "%s is not supported, because job %s is no batch job",
+                              self->options.items[i], self->job);
     strings_add_all(line, "wafer", "exec", self->has_terminal ? "--pty" : NULL, NULL);
     if (nodes)
         strings_add_all(line, "--system", selected_system(job), NULL);
@@ -194,29 +146,43 @@ static int run_new_job(struct command *command, struct srun *self, char **words,
 }
 
 /* Returns 1 if it took an option, 0 at the command, or a negative number. */
-static int take_option(struct srun *self, struct sbatch_call *call, char ***words,
+static int take_option(struct srun *self, struct sbatch_call *call, struct srun_cursor *cursor,
                        struct diag *diag)
 {
-    char **first = *words;
-    int r = take_step_option(self, words);
+    const struct srun_option *option;
+    const char *value;
+    int r = srun_option_next(cursor, &option, &value, diag);
 
-    if (r == 0)
-        r = sbatch_call_take(call, words, diag);
-    bool is_own = r > 0 && (strncmp(*first, "--jobid", strlen("--jobid")) == 0 ||
-                            strcmp(*first, "--pty") == 0 || strcmp(*first, "--overlap") == 0);
-    for (; r > 0 && !is_own && first < *words; first++)
-        strings_add_all(&self->options, *first, NULL);
-    return r;
+    if (r == -ENOENT && !cursor->letters) /* an option that only a new job can have */
+        return sbatch_call_take(call, &cursor->words, diag);
+    if (r <= 0)
+        return r;
+    if (option->id == SRUN_JOB_ID || option->id == SRUN_PTY) {
+        self->job = value ? value : self->job;
+        self->has_terminal |= option->id == SRUN_PTY;
+        return 1;
+    }
+    if (option->id == SRUN_NODELIST)
+        self->nodes = value;
+    char *word = text_format("--%s%s%s", option->name, value ? "=" : "", value ? value : "");
+    strings_add(&self->options, word);
+    if (option->scope == SRUN_OF_STEP) {
+        strings_add_all(&self->step, word, NULL);
+        return 1;
+    }
+    char *alone[] = { word, NULL }, **words = alone;
+    return sbatch_call_take(call, &words, diag);
 }
 
 static int parse_and_run(struct command *command, struct srun *self, char **words)
 {
     owned(import_notes_done) struct import_notes notes = { .n_assumed = 0 };
     struct sbatch_call *call = &notes.sbatch;
-    struct diag diag = { "an option needs a value" };
+    struct srun_cursor cursor = { .words = words };
+    struct diag diag;
     int r;
 
-    while ((r = take_option(self, call, &words, &diag)) > 0)
+    while ((r = take_option(self, call, &cursor, &diag)) > 0)
         continue;
     if (r < 0)
         return slurm_fail(command, "%s", diag.text);
@@ -228,6 +194,9 @@ static int parse_and_run(struct command *command, struct srun *self, char **word
     }
     if (call->only_tests || call->wrapped)
         return slurm_fail(command, "--test-only and --wrap are not supported; use sbatch");
+    words = cursor.words;
+    if (*words && strcmp(*words, ":") == 0)
+        return slurm_fail(command, "heterogeneous jobs (':') are not supported");
     if (!*words)
         return slurm_fail(command, "No command given to execute.");
     return self->job ? run_in_job(command, self, words) : run_new_job(command, self, words, &notes);

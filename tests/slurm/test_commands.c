@@ -4,8 +4,8 @@
 #include "base/cleanup.h"
 #include "base/hostlist.h"
 #include "base/memory.h"
+#include "batch/gres.h"
 #include "cli/options/slurm_time.h"
-#include "model/gres.h"
 #include "tap.h"
 
 static const char *const host_lists[][2] = {

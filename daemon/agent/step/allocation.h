@@ -5,7 +5,7 @@
 #ifndef WAFERD_STEP_ALLOCATION_H
 #define WAFERD_STEP_ALLOCATION_H
 
-#include "model/batch_script.h"
+#include "batch/batch_script.h"
 #include "step.pb-c.h"
 #include "task.pb-c.h"
 

@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "batch/batch_script.h"
 #include "io/clock.h"
-#include "model/batch_script.h"
 
 enum reach { TO_SCRIPT, TO_TASKS, TO_PROGRAMS, TO_ALL };
 

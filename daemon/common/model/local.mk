@@ -22,7 +22,6 @@ libmodel_a_SOURCES = \
   daemon/common/model/bind/bind_tree.c daemon/common/model/bind/bind_tree.h \
   daemon/common/model/bind/bind_yaml.c \
   daemon/common/model/calendar.c daemon/common/model/calendar.h \
-  daemon/common/model/batch_script.c daemon/common/model/batch_script.h \
   daemon/common/model/capability.c daemon/common/model/capability.h \
   daemon/common/model/code_snapshot.h \
   daemon/common/model/confinement.c daemon/common/model/confinement.h \
@@ -31,7 +30,6 @@ libmodel_a_SOURCES = \
   daemon/common/model/fault.c daemon/common/model/fault.h \
   daemon/common/model/file_index.c daemon/common/model/file_index.h \
   daemon/common/model/given_up.c daemon/common/model/given_up.h \
-  daemon/common/model/gres.c daemon/common/model/gres.h \
   daemon/common/model/job.c daemon/common/model/job.h \
   daemon/common/model/job_check.c \
   daemon/common/model/job_name.c daemon/common/model/job_name.h \

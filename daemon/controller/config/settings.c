@@ -17,7 +17,7 @@
 #include "config/store_settings.h"
 #include "config/webhook_settings.h"
 #include "io/system.h"
-#include "model/gres.h"
+#include "batch/gres.h"
 #include "model/job_name.h"
 #include "model/limits.h"
 #include "net/address.h"

@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
-#include "model/batch_script.h"
+#include "batch/batch_script.h"
 #include "slurm/batch.h"
 #include "slurm/shell.h"
 

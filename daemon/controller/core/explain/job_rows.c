@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "batch/batch_script.h"
 #include "core/state/state.h"
-#include "model/batch_script.h"
 #include "model/message.h"
 #include "model/program_resources.h"
 

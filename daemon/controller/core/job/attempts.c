@@ -21,7 +21,7 @@
 #include "core/placement/capable.h"
 #include "core/state/state.h"
 #include "core/usage/storage.h"
-#include "model/batch_script.h"
+#include "batch/batch_script.h"
 #include "model/confinement.h"
 #include "model/given_up.h"
 #include "model/mentions.h"

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "core/job/attempts.h"
 #include "core/state/state.h"
-#include "model/batch_script.h"
+#include "batch/batch_script.h"
 
 typedef Wafer__Job__After__Kind Kind;
 typedef Wafer__Job__After__Status Status;

@@ -10,7 +10,7 @@
 #include "core/job/divergence.h"
 #include "core/request/batch.h"
 #include "core/request/request.h"
-#include "model/batch_script.h"
+#include "batch/batch_script.h"
 
 /* ---- changes ---- */
 

@@ -6,8 +6,8 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "batch/gres.h"
 #include "log/log.h"
-#include "model/gres.h"
 #include "model/message.h"
 #include "remote/enrolment.h"
 #include "services/pools/slurm_slots.h"

@@ -1,7 +1,7 @@
 /* batch_script — what the controller, the agent and the client must agree on for an sbatch script.
  */
-#ifndef WAFERD_MODEL_BATCH_SCRIPT_H
-#define WAFERD_MODEL_BATCH_SCRIPT_H
+#ifndef WAFERD_BATCH_SCRIPT_H
+#define WAFERD_BATCH_SCRIPT_H
 
 #include <stdbool.h>
 

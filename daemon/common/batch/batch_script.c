@@ -1,4 +1,4 @@
-#include "model/batch_script.h"
+#include "batch/batch_script.h"
 
 #include "model/program_resources.h"
 

@@ -1,6 +1,6 @@
 /* gres — Slurm's lists of generic resources. */
-#ifndef WAFERD_MODEL_GRES_H
-#define WAFERD_MODEL_GRES_H
+#ifndef WAFERD_BATCH_GRES_H
+#define WAFERD_BATCH_GRES_H
 
 #include <stdint.h>
 

@@ -1,4 +1,4 @@
-#include "model/gres.h"
+#include "batch/gres.h"
 
 #include <string.h>
 

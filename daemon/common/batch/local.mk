@@ -1,0 +1,6 @@
+# daemon/common/batch — Slurm's conventions that several programs share; pure: links model and base
+noinst_LIBRARIES += libbatch.a
+libbatch_a_SOURCES = \
+  daemon/common/batch/batch_script.c daemon/common/batch/batch_script.h \
+  daemon/common/batch/gres.c daemon/common/batch/gres.h \
+  daemon/common/batch/srun_option.c daemon/common/batch/srun_option.h

@@ -1,0 +1,130 @@
+#include "batch/srun_option.h"
+
+#include <errno.h>
+#include <stdbool.h>
+#include <string.h>
+
+/* clang-format off */
+const struct srun_option srun_option_table[] = {
+    { "nodes",             'N', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NODES },
+    { "ntasks",            'n', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TASKS },
+    { "tasks",             0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TASKS },
+    { "ntasks-per-node",   0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TASKS_PER_NODE },
+    { "tasks-per-node",    0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TASKS_PER_NODE },
+    { "ntasks-per-gpu",    0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TASKS_PER_GPU },
+    { "cpus-per-task",     'c', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_CPUS_PER_TASK },
+    { "nodelist",          'w', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NODELIST },
+    { "exclude",           'x', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_EXCLUDE },
+    { "distribution",      'm', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_DISTRIBUTION },
+    { "gres",              0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_GRES },
+    { "gpus",              'G', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_GPUS },
+    { "gpus-per-node",     0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_GPUS_PER_NODE },
+    { "gpus-per-task",     0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_GPUS_PER_TASK },
+    { "gpu-bind",          0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_GPU_BIND },
+    { "chdir",             'D', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_CHDIR },
+    { "export",            0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_EXPORT },
+    { "time",              't', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TIME },
+    { "oversubscribe",     's', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_OVERLAP },
+    { "overcommit",        'O', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_OVERLAP },
+    { "version",           'V', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_VERSION },
+    { "account",           'A', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "partition",         'p', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "qos",               'q', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "job-name",          'J', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "comment",           0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "constraint",        'C', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "mem-bind",          0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "hint",              0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "threads-per-core",  0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "cpus-per-gpu",      0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "mem",               0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "mem-per-cpu",       0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "mem-per-gpu",       0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "gres-flags",        0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "network",           0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "exclusive",         0,   SRUN_OPTIONAL_VALUE, SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "quiet",             'Q', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "verbose",           'v', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "jobid",             0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_JOB_ID },
+    { "pty",               0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_PTY },
+    { "relative",          'r', SRUN_VALUE,          SRUN_OF_STEP, SRUN_RELATIVE },
+    { "output",            'o', SRUN_VALUE,          SRUN_OF_STEP, SRUN_OUTPUT },
+    { "error",             'e', SRUN_VALUE,          SRUN_OF_STEP, SRUN_ERROR },
+    { "open-mode",         0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_OPEN_MODE },
+    { "wait",              'W', SRUN_VALUE,          SRUN_OF_STEP, SRUN_WAIT },
+    { "mpi",               0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_MPI },
+    { "kill-on-bad-exit",  'K', SRUN_OPTIONAL_VALUE, SRUN_OF_STEP, SRUN_KILL_ON_BAD_EXIT },
+    { "label",             'l', SRUN_FLAG,           SRUN_OF_STEP, SRUN_LABEL },
+    { "unbuffered",        'u', SRUN_FLAG,           SRUN_OF_STEP, SRUN_UNBUFFERED },
+    { "overlap",           0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_OVERLAP },
+    { "external-launcher", 0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_OVERLAP }, /* for mpirun */
+    { "cpu-bind",          0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "cpu_bind",          0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "accel-bind",        0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "exact",             0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "whole",             0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { .name = NULL },
+};
+/* clang-format on */
+
+static const struct srun_option *find_letter(char letter)
+{
+    for (const struct srun_option *each = srun_option_table; each->name; each++)
+        if (each->letter == letter)
+            return each;
+    return NULL;
+}
+
+/* The name may be abbreviated, if only one option starts with it. */
+static const struct srun_option *find_name(const char *name, size_t length)
+{
+    const struct srun_option *found = NULL;
+    size_t count = 0;
+
+    for (const struct srun_option *each = srun_option_table; each->name; each++) {
+        if (strncmp(each->name, name, length) != 0)
+            continue;
+        if (!each->name[length])
+            return each;
+        count += !found || found->id != each->id || each->id == SRUN_NO_EFFECT;
+        found = each;
+    }
+    return count == 1 ? found : NULL;
+}
+
+int srun_option_next(struct srun_cursor *cursor, const struct srun_option **ret_option,
+                     const char **ret_value, struct diag *diag)
+{
+    const char *word = cursor->letters ? NULL : *cursor->words;
+
+    if (!cursor->letters && (!word || word[0] != '-' || !word[1]))
+        return 0;
+    if (word && strcmp(word, "--") == 0) {
+        cursor->words++;
+        return 0;
+    }
+    bool is_long = word && word[1] == '-';
+    const char *name = word ? word + 1 + is_long : cursor->letters;
+    size_t length = is_long ? strcspn(name, "=") : 1;
+    const struct srun_option *option = is_long ? find_name(name, length) : find_letter(*name);
+    if (!option)
+        return diag_fail(diag, -ENOENT, "%s%.*s is not supported, or is ambiguous",
+                         is_long ? "--" : "-", length < 60 ? (int)length : 60, name);
+
+    const char *value = name[length] ? name + length + is_long : NULL;
+    cursor->words += word != NULL;
+    cursor->letters = NULL;
+    if (option->form == SRUN_FLAG && value) {
+        if (is_long)
+            return diag_fail(diag, -EINVAL, "--%s takes no value", option->name);
+        cursor->letters = value;
+        value = NULL;
+    } else if (option->form == SRUN_VALUE && !value) {
+        if (!*cursor->words)
+            return diag_fail(diag, -EINVAL, "--%s needs a value", option->name);
+        value = *cursor->words++;
+    }
+    *ret_option = option;
+    *ret_value = value;
+    return 1;
+}
