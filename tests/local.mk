@@ -1,5 +1,6 @@
 # tests/ mirrors daemon/; each folder says what it may link
-EXTRA_DIST += tests/README.md tests/tap.h
+EXTRA_DIST += tests/README.md tests/tap.h tests/tap.sh tests/run-script
+SH_LOG_COMPILER = $(top_srcdir)/tests/run-script
 # The longest first. Most of these wait more than they work; beside them runs what only works.
 if HAVE_CHECK
 include tests/dst/local.mk
@@ -41,4 +42,4 @@ include tests/fuzz/local.mk
 include tests/oracle/local.mk
 include tests/bench/local.mk
 include tests/ettr/local.mk
-dist_check_SCRIPTS += tests/arrows.sh
+dist_check_SCRIPTS += tests/arrows.sh tests/test_tap.sh

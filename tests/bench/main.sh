@@ -4,6 +4,7 @@
 # must be on a real disk. `nice -n -5 make bench` helps on a machine where others work too.
 set -u
 : "${top_builddir:=.}" "${top_srcdir:=$(cd "$(dirname "$0")/../.." && pwd)}"
+. "$top_srcdir/tests/tap.sh"
 LC_ALL=C.UTF-8
 export LC_ALL
 unset WAFER_SERVER WAFER_OUTPUT
@@ -98,21 +99,13 @@ start_systems() {
         --host bench --pool wafer=idle:64:s 2>>"$dir/wafersim.log" &
     systems=$!
 }
-within() { # within SECONDS COMMAND...
-    tries=$(($1 * 20))
-    shift
-    until "$@" 2>/dev/null; do
-        tries=$((tries - 1))
-        [ "$tries" -gt 0 ] || die "timed out waiting for: $*"
-        sleep 0.05
-    done
-}
+must() { within "$@" >&2 || die "timed out waiting for: $*"; } # must SECONDS COMMAND...
 up() { [ "$("$top_builddir/wafer" -o json system ls | jq '[.items[] | select(.state == "UP")] | length')" = 64 ]; }
 taken() { [ "$("$top_builddir/wafer" -o json system ls | jq '[.items[] | select(.job != null)] | length')" = "$1" ]; }
 
 start_daemon
 start_systems
-within 10 up
+must 10 up
 
 say 'null jobs on 64 systems'
 null_jobs=10000
@@ -130,7 +123,7 @@ keep null_ "$here/commands" loop "$dir/loop" reset
 
 say 'a full pool and 10,000 pending jobs'
 "$here/load" "$dir/waferd.sock" "$jobs/long.yaml" 1 64 >/dev/null || die 'cannot submit the long jobs'
-within 10 taken 64
+must 10 taken 64
 keep ten_ "$here/load" "$dir/waferd.sock" "$jobs/null.yaml" 4 10000
 keep ls_ "$here/commands" repeat 15 "$top_builddir/wafer" ls --limit 20000
 keep ls_ "$here/commands" loop "$dir/loop" reset

@@ -1,6 +1,7 @@
 # lib.sh - sourced by the shell tests of the command line: TAP, and wafer against a scripted
 # controller. A test file calls `plan N` first.
 set -u
+. "$top_srcdir/tests/tap.sh"
 folder=$(mktemp -d) && trap 'rm -rf "$folder"' EXIT
 fake=$top_builddir/tests/cli/fake_server
 wafer=$top_builddir/wafer
@@ -11,7 +12,6 @@ unset NO_COLOR WAFER_SERVER WAFER_OUTPUT WAFER_TZ WAFER_QUEUE WAFER_PROJECT WAFE
 HOME=$folder XDG_CONFIG_HOME=$folder/config && export HOME XDG_CONFIG_HOME
 WAFER_SOCKET=$folder/none.sock && export WAFER_SOCKET # never the controller of this machine
 FAKE_REQUESTS=$folder/requests && export FAKE_REQUESTS
-number=0
 kept=0
 mkdir "$folder/documents"
 
@@ -19,12 +19,9 @@ plan() {
     echo "1..$1"
 }
 
-ok() { # NAME, after a command
-    if [ $? -eq 0 ]; then result=ok; else result="not ok"; fi
-    number=$((number + 1))
-    echo "$result $number - $1"
-    [ "$result" = ok ] || sed 's/^/# out: /' "$folder/out"
-    [ "$result" = ok ] || sed 's/^/# err: /' "$folder/err"
+describe_failure() {
+    sed 's/^/out: /' "$folder/out"
+    sed 's/^/err: /' "$folder/err"
 }
 
 # run SCRIPT ARGUMENT...: wafer against the script; fills $folder/out, $folder/err, $status

@@ -1,9 +1,9 @@
 #!/bin/sh
 # How waferd starts and ends: what it says, and with which exit status. Prints TAP.
 : "${top_builddir:=.}" "${top_srcdir:=.}"
+. "$top_srcdir/tests/tap.sh"
 waferd=$top_builddir/waferd
 dir=$(mktemp -d /tmp/waferd-test.XXXXXX) || exit 99
-number=0
 pid=
 
 end() {
@@ -45,15 +45,7 @@ EOF
     for line; do echo "$line"; done
 }
 
-ok() { # ok TEST-RESULT NAME
-    number=$((number + 1))
-    if [ "$1" -eq 0 ]; then
-        echo "ok $number - $2"
-    else
-        echo "not ok $number - $2"
-        sed 's/^/# /' "$dir/out"
-    fi
-}
+describe_failure() { cat "$dir/out"; }
 
 # ends STATUS TEXT NAME ARGUMENT...: waferd with these arguments ends so and says so.
 ends() {
@@ -64,7 +56,8 @@ ends() {
     [ "$got" -eq "$status" ] && { [ -z "$text" ] || grep -q -e "$text" "$dir/out"; }
     result=$?
     [ "$result" -eq 0 ] || echo "# exit status $got, wanted $status and '$text'"
-    ok "$result" "$name"
+    [ "$result" -eq 0 ]
+    ok "$name"
 }
 
 # start NAME: runs until it is told to end.
@@ -101,7 +94,7 @@ ends 64 'did you mean --config' 'an unknown option is a usage error with the nea
 ends 78 'cannot read the file: No such file' 'a site file that is missing is named' --config "$dir/none.yaml"
 ends 0 '' 'a good site file is found good' --config "$dir/good.yaml" --check-config
 [ ! -e "$dir/good" ]
-ok $? 'checking it creates nothing'
+ok 'checking it creates nothing'
 ends 78 'slow.yaml:9:8: speed: ' 'a mistake is named with its place' --check-config --config "$dir/slow.yaml"
 ends 78 'slow.yaml:9:8: speed: ' 'and is no less one when starting' --config "$dir/slow.yaml"
 ends 78 'cs9.yaml does not exist' 'a platform file that is missing is named' --config "$dir/unknown.yaml"
@@ -129,9 +122,9 @@ site left "policies_dir: $dir/policies" >"$dir/left.yaml"
 ends 78 'roles.yaml:5:.* user "left-last-year": not found' \
     'a user who is gone is a mistake in the rules' --check-config --config "$dir/left.yaml"
 start left
-ok $? 'and does not prevent a start'
+ok 'and does not prevent a start'
 grep -q 'warning: .*roles.yaml:5:.* group "left-too": .*: the entry is ignored' "$dir/out"
-ok $? 'which warns'
+ok 'which warns'
 stop TERM
 
 mkdir "$dir/broken"
@@ -139,7 +132,7 @@ head -c 20000 /dev/zero | tr '\0' x >"$dir/broken/state.db"
 cp "$dir/broken/state.db" "$dir/before"
 ends 74 'state.db is damaged' 'a corrupt database ends it' --config "$dir/broken.yaml"
 cmp -s "$dir/broken/state.db" "$dir/before"
-ok $? 'and is left as it was'
+ok 'and is left as it was'
 
 : >"$dir/taken.sock"
 ends 73 'is not a socket' 'a file in the place of the socket is not removed' --config "$dir/taken.yaml"
@@ -159,46 +152,47 @@ for name in wafersim.pid wafersim.log; do
     done
     grep -q 'is ready' "$dir/out"
     ready=$?
-    ok "$ready" "and in that of $name does not stop it"
+    [ "$ready" -eq 0 ]
+    ok "and in that of $name does not stop it"
     if [ "$ready" -eq 0 ]; then kill "$pid"; else kill -9 "$pid"; fi
     wait "$pid"
     pid=
 done
 
 start busy
-ok $? 'it starts'
+ok 'it starts'
 ends 75 "in use by process $pid" 'a second one on the same directory is told who has it' --config "$dir/busy.yaml"
 stop TERM
-ok $? 'SIGTERM ends it with status 0'
+ok 'SIGTERM ends it with status 0'
 [ ! -e "$dir/busy.sock" ] && [ ! -e "$dir/busy.agent" ]
-ok $? 'and its sockets are gone'
+ok 'and its sockets are gone'
 start busy && stop KILL
 [ -S "$dir/busy.sock" ]
-ok $? 'after a kill -9 the socket is left'
+ok 'after a kill -9 the socket is left'
 start busy
-ok $? 'and the next one takes its place'
+ok 'and the next one takes its place'
 stop INT
-ok $? 'SIGINT ends it with status 0'
+ok 'SIGINT ends it with status 0'
 
 start busy
 WAFER_SOCKET=$dir/busy.sock "$top_builddir/wafer" submit "$top_srcdir/examples/cerebras-gpt-111m.yaml" >"$dir/out" 2>&1
-ok $? 'it takes a job'
+ok 'it takes a job'
 stop TERM
 mv "$dir/busy.vault" "$dir/away"
 ends 73 'check that it is mounted' 'without the vault of its jobs it does not start' --config "$dir/busy.yaml"
 touch "$dir/busy.vault/floor"
 start busy
-ok $? 'unless somebody says that it is lost'
+ok 'unless somebody says that it is lost'
 stop TERM
 rm -r "$dir/busy.vault"
 mv "$dir/away" "$dir/busy.vault"
 start busy
-ok $? 'and once it is back as ever'
+ok 'and once it is back as ever'
 stop TERM
 rm "$dir/busy.vault/floor"
 mkdir -p "$dir/busy.vault/ckpt/1"
 start busy
-ok $? 'a vault that has something of a job is that of the jobs'
+ok 'a vault that has something of a job is that of the jobs'
 stop TERM
 
 # A directory in the place of the floor: as without room, it cannot be written.
@@ -207,10 +201,10 @@ mkdir -p "$dir/full.vault/floor"
 start full
 submit() { WAFER_SOCKET=$dir/full.sock "$top_builddir/wafer" submit "$top_srcdir/examples/cerebras-gpt-111m.yaml"; }
 submit >"$dir/out" 2>&1 && rmdir "$dir/full.vault/floor" && submit >"$dir/out" 2>&1 && [ -s "$dir/full.vault/floor" ]
-ok $? 'a floor that could not be written is there with the next job'
+ok 'a floor that could not be written is there with the next job'
 stop TERM
 start full
-ok $? 'and the next start finds it'
+ok 'and the next start finds it'
 stop TERM
 
 # says TEXT: the log has it, soon.
@@ -228,27 +222,27 @@ site busy 'snapshot_every: 3000' 'lease: 30s' >"$dir/busy.yaml"
 sed -i 's/mtbf: 100d/mtbf: 200d/' "$dir/cs3.yaml"
 kill -HUP "$pid"
 says 'reload: snapshot_every: 2000 -> 3000$'
-ok $? 'SIGHUP reads the site file again and says what has changed'
+ok 'SIGHUP reads the site file again and says what has changed'
 says 'reload: lease: 20s -> 30s; this requires a restart'
-ok $? 'and what waits for a restart'
+ok 'and what waits for a restart'
 says 'reload: platform cs3: its file has changed; this requires a restart'
-ok $? 'a platform file too'
+ok 'a platform file too'
 site busy 'snapshot_every: 1' 'lease: 1h' >"$dir/busy.yaml"
 kill -HUP "$pid"
 says 'reload: .*busy.yaml:9:17: snapshot_every: ' && says 'reload: .*busy.yaml:10:8: lease: '
-ok $? 'all mistakes are told'
+ok 'all mistakes are told'
 says 'reload: .*busy.yaml was not applied'
-ok $? 'and nothing is applied'
+ok 'and nothing is applied'
 site busy 'snapshot_every: 2000' 'lease: 20s' >"$dir/busy.yaml"
 sed -i 's/mtbf: 200d/mtbf: 100d/' "$dir/cs3.yaml"
 kill -HUP "$pid"
 says 'reload: snapshot_every: 3000 -> 2000$'
-ok $? 'what is compared is what runs, not what was refused'
+ok 'what is compared is what runs, not what was refused'
 kill -HUP "$pid"
 says 'reload: nothing has changed'
-ok $? 'the same file again changes nothing'
+ok 'the same file again changes nothing'
 stop TERM
-ok $? 'and it ends as ever'
+ok 'and it ends as ever'
 
 if command -v systemd-socket-activate >/dev/null; then
     # handed STATUS TEXT NAME SOCKET-OPTION...: what waferd makes of the sockets that it is given.
@@ -268,7 +262,7 @@ if command -v systemd-socket-activate >/dev/null; then
         [ "$status" -gt 0 ] || kill "$pid"
         wait "$pid"
         [ $? -eq "$status" ] && [ "$result" -eq 0 ]
-        ok $? "$name"
+        ok "$name"
         pid=
         rm -f "$dir"/*.sock
     }

@@ -3,6 +3,7 @@
 # shellcheck shell=sh disable=SC1007,SC2015,SC2094
 set -u
 : "${top_builddir:=.}" "${top_srcdir:=$(cd "$(dirname "$0")/../.." && pwd)}"
+. "$top_srcdir/tests/tap.sh"
 . "$top_srcdir/tests/peers/ports.sh"
 LC_ALL=C.UTF-8 TZ=UTC COLUMNS=100 TERM=dumb
 export LC_ALL TZ COLUMNS TERM
@@ -11,13 +12,9 @@ folder=$(mktemp -d /tmp/wafer-e2e.XXXXXX) || exit 99
 mkdir "$folder/documents"
 HOME=$folder XDG_CONFIG_HOME=$folder/config && export HOME XDG_CONFIG_HOME
 WAFER_SOCKET=$folder/none.sock && export WAFER_SOCKET # never the controller of this machine
-# How long is no test's business: where much runs at once, all of it may take this many times as long.
-slowness=${CK_TIMEOUT_MULTIPLIER:-1}
 patience=$((60 * slowness))s
-number=0
-failed=0
 dir= daemon= simulators= logs=0
-last_check= evidence=
+evidence= after_failure=end_report
 
 if ! command -v jq >/dev/null 2>&1; then
     echo '1..0 # SKIP jq is missing'
@@ -66,32 +63,27 @@ documents_match() {
 # Assertions print nothing themselves, because tests also poll and negate them. The command shows what was there.
 checked() {
     set -- "$?" "$@"
-    if [ "$1" -eq 0 ]; then last_check="passed: $2"; else last_check="failed: $2"; fi
     evidence=${3-}
-    return "$1"
+    record_check "$1" "$2"
 }
 
-# ok NAME, after a command: its status is the result. A failure prints the last assertion, and $folder/out and err.
-ok() {
-    if [ $? -eq 0 ]; then result=ok; else result="not ok" failed=$((failed + 1)); fi
-    number=$((number + 1))
-    echo "$result $number - $1"
-    if [ "$result" != ok ]; then
-        [ -z "$last_check" ] || printf 'the last check %s\n' "$last_check" | sed 's/^/# /'
-        [ -z "$evidence" ] || $evidence 2>&1 | tail -n 20 | sed 's/^/# found: /'
-        for part in out err; do
-            [ ! -s "$folder/$part" ] || tail -n 20 "$folder/$part" | awk -v part="$part" '{ print "# " part ": " $0 }'
-        done
-    fi
-    last_check= evidence=
+describe_failure() {
+    [ -z "$evidence" ] || $evidence 2>&1 | tail -n 20 | sed 's/^/found: /'
+    for part in out err; do
+        [ ! -s "$folder/$part" ] || tail -n 20 "$folder/$part" | awk -v part="$part" '{ print part ": " $0 }'
+    done
 }
 
-# finish: the plan; also what waferd said, when a test has failed.
-finish() {
-    documents_match
+# end_report: the plan, and the controller's log if a case has failed.
+end_report() {
     echo "1..$number"
     [ "$failed" -eq 0 ] || tail -n 40 "$folder"/*.log | sed 's/^/# /'
     [ "$failed" -eq 0 ]
+}
+
+finish() {
+    documents_match
+    end_report
 }
 
 # run STATUS ARGUMENT...: wafer ends with this status; $folder/out and err have what it said.
@@ -119,18 +111,18 @@ same() {
     }
 }
 
-# within SECONDS COMMAND...: true as soon as the command is, false after that long.
-within() {
-    tries=$(($1 * 20 * slowness))
-    shift
-    until "$@" 2>/dev/null; do
-        tries=$((tries - 1))
-        [ "$tries" -gt 0 ] || {
-            echo "# waited in vain for: $*"
-            return 1
-        }
-        sleep 0.05
-    done
+# is_hopeless COMMAND...: the command needs a controller that has died, or waits for a state of a job that has ended.
+is_hopeless() {
+    checks=/dev/null
+    case $1 in
+    is | runs | has_event | has_reached | has_verified | logged | are_up | all_free | answers) ;;
+    *) return 1 ;;
+    esac
+    if [ -n "$daemon" ] && ! grep -qs '^State:.[^Z]' "/proc/$daemon/status"; then
+        ! wafer -q ls >/dev/null 2>&1
+    else
+        { [ "$1" = runs ] || [ "$1 ${3-}" = 'is .state' ]; } && field "$2" .state | grep -qxE 'SUCCEEDED|FAILED|CANCELLED'
+    fi
 }
 
 # By comparing: jq -e of nothing at all is a success.

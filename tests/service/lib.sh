@@ -4,11 +4,11 @@
 # shellcheck shell=sh disable=SC1007
 set -u
 : "${top_builddir:=.}" "${top_srcdir:=$(cd "$(dirname "$0")/../.." && pwd)}"
+. "$top_srcdir/tests/tap.sh"
 LC_ALL=C.UTF-8 TZ=UTC COLUMNS=100 TERM=dumb
 export LC_ALL TZ COLUMNS TERM
 unset NO_COLOR WAFER_SERVER WAFER_SOCKET WAFER_OUTPUT WAFER_TZ
-number=0
-failed=0
+after_failure=finish
 folder= cgroup= nspawn= leader=
 
 skip_all() {
@@ -16,33 +16,13 @@ skip_all() {
     exit 0
 }
 
-# ok NAME, after a command: its status is the result, and $folder/out says more.
-ok() {
-    if [ $? -eq 0 ]; then result=ok; else result="not ok" failed=$((failed + 1)); fi
-    number=$((number + 1))
-    echo "$result $number - $1"
-    [ "$result" = ok ] || [ ! -s "$folder/out" ] || tail -n 20 "$folder/out" | sed 's/^/# /'
-}
+describe_failure() { [ ! -s "$folder/out" ] || tail -n 20 "$folder/out"; }
 
 # finish: the plan; also what the journal has, when a test has failed.
 finish() {
     echo "1..$number"
     [ "$failed" -eq 0 ] || inside journalctl --no-pager -n 80 | sed 's/^/# /'
     [ "$failed" -eq 0 ]
-}
-
-# within SECONDS COMMAND...: true as soon as the command is, false after that long.
-within() {
-    tries=$(($1 * 20))
-    shift
-    until "$@" >/dev/null 2>&1; do
-        tries=$((tries - 1))
-        [ "$tries" -gt 0 ] || {
-            echo "# waited in vain for: $*"
-            return 1
-        }
-        sleep 0.05
-    done
 }
 
 same() {

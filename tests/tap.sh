@@ -1,0 +1,77 @@
+# tap.sh - sourced by the shell tests: TAP results, failure reports, and waiting with a deadline.
+#
+# A test may redefine `describe_failure` and `is_hopeless`. If its cases depend on each other, it sets
+# `after_failure` to a command that ends it. WAFERD_KEEP_GOING=1 runs the remaining cases all the same.
+# shellcheck shell=sh
+number=0 failed=0 after_failure=
+# On a busy machine, everything may take this many times as long.
+slowness=${CK_TIMEOUT_MULTIPLIER:-1}
+# A file, because a check at the end of a pipeline runs in a subshell. tests/run-script provides it.
+checks=${WAFERD_CHECKS_FILE:-/dev/null}
+unset WAFERD_CHECKS_FILE
+
+describe_failure() { :; }
+is_hopeless() { false; } # COMMAND...: waiting for this command can no longer succeed
+
+# record_check STATUS TEXT: remember a check for the failure report, and return STATUS.
+record_check() {
+    printf '\n@%s %s\n' "$1" "$2" 2>/dev/null >>"$checks"
+    return "$1"
+}
+recorded() {
+    command "$@"
+    record_check $? "$*"
+}
+
+# describe_case NAME: where the case is, and its last check.
+describe_case() {
+    grep -nF -e "$1" "$0" 2>/dev/null | sed -n "1s|:.*||;1s|^|the case ends at ${0##*/}:|p"
+    awk '/^@[0-9]+ / { status = substr($1, 2); text = substr($0, length($1) + 2); next }
+        NF { text = text "\\n" $0 }
+        END { if (status != "") print "the last check was " (status == 0 ? "true" : "false") ": " substr(text, 1, 600)
+              if (status == "0") print "so that check is negated, or the command after it failed" }' "$checks"
+}
+
+# ok NAME, after a command: its status is the result.
+ok() {
+    if [ $? -eq 0 ]; then result=ok; else result="not ok" failed=$((failed + 1)); fi
+    number=$((number + 1))
+    echo "$result $number - $1"
+    [ "$result" = ok ] || { describe_case "$1" && describe_failure; } 2>&1 | awk '{ print "# " $0 }'
+    true 2>/dev/null >"$checks"
+    [ "$result" = ok ] || [ -z "$after_failure" ] || [ -n "${WAFERD_KEEP_GOING-}" ] || {
+        echo '# the later cases depend on this one, and are not run'
+        $after_failure
+        exit 1
+    }
+}
+
+# A test may set the date, but not the uptime.
+read_uptime() { IFS=. read -r uptime_s _ </proc/uptime; }
+
+# within SECONDS COMMAND...: true as soon as the command is, and false after that long.
+# The limit is a few seconds longer on any machine, and at most four minutes longer on a busy one.
+within() {
+    read_uptime
+    # $1 is the deadline, and $2 the next check for it and for hopelessness. COMMAND may call this function too.
+    set -- $((uptime_s + 10 + ($1 * slowness < $1 + 230 ? $1 * slowness : $1 + 230))) $((uptime_s + 3)) "$@"
+    until after_three "$@" 2>/dev/null; do
+        read_uptime
+        if [ "$uptime_s" -ge "$2" ]; then
+            if [ "$uptime_s" -ge "$1" ] || (shift 3 && is_hopeless "$@"); then
+                shift 3
+                "$@" 2>/dev/null && return
+                echo "# waited in vain for: $*"
+                return 1
+            fi
+            within_end_s=$1
+            shift 2
+            set -- "$within_end_s" $((uptime_s + 3)) "$@"
+        fi
+        sleep 0.05
+    done
+}
+after_three() { shift 3 && "$@"; }
+
+# From here on, the usual checks are recorded too.
+alias '[=recorded [' test='recorded test' grep='recorded grep' cmp='recorded cmp' diff='recorded diff'
