@@ -19,6 +19,7 @@ include daemon/common/async/local.mk
 include daemon/common/base/local.mk
 include daemon/common/batch/local.mk
 include daemon/common/evaluation/local.mk
+include daemon/common/gpu/local.mk
 include daemon/common/import/local.mk
 include daemon/common/io/local.mk
 include daemon/common/log/local.mk

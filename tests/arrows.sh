@@ -12,6 +12,7 @@ arrows='
 base
 model   base
 batch   model base
+gpu     model base
 plan    model base
 import  batch model base
 engine  plan model base
@@ -28,17 +29,17 @@ replay  config core scheduler policy model base
 evaluation model base
 baseline import model base
 archive io model base
-spool   io model base
+spool   io gpu model base
 exec/files     spool io archive net model base
-exec/isolation spool io net model base
-exec    exec/files exec/isolation spool io archive engine net model base
+exec/isolation spool io net gpu model base
+exec    exec/files exec/isolation spool io archive engine net gpu model base
 remote  io vault net model base
-host    async io plan remote spool archive engine net vault log model base
+host    async io plan remote spool archive engine net vault log gpu model base
 async   model base
 config  plan core scheduler policy net notify batch model base
 runtime config core store vault log model base
-slurm   async io batch model base
-step    spool remote io net batch model base
+slurm   async io batch gpu model base
+step    spool remote io net batch gpu model base
 replica model base
 load    import io model base
 gateway runtime config async core net io log base
@@ -55,9 +56,9 @@ cli/text    model base
 cli/options io cli/text model base
 cli/view    evaluation plan cli/options cli/text model base
 cli/client  cli/view cli/options cli/text net model base
-cli/spec    import plan archive io cli/client cli/view cli/options cli/text net model base
-cli/personal io cli/client cli/view cli/options cli/text net model base
-cli/cmd     cli/personal evaluation import plan policy archive io cli/spec cli/client cli/view cli/options cli/text net model base
+cli/spec    import plan archive io cli/client cli/view cli/options cli/text net gpu model base
+cli/personal io cli/client cli/view cli/options cli/text net gpu model base
+cli/cmd     cli/personal evaluation import plan policy archive io cli/spec cli/client cli/view cli/options cli/text net gpu model base
 cli/slurm   cli/cmd cli/spec import io cli/client cli/view cli/options cli/text batch model base
 cli         cli/slurm cli/cmd cli/client cli/view cli/options cli/text net batch model base
 '
@@ -90,7 +91,7 @@ mko?stemps?[(]                       doctor/site_files.c
 (while|for).[(](.*[^_a-z])?read[(]   step/signals.c files/scanner.c gateway/gateway.c store/wal.c
 '
 
-pure='base batch evaluation model plan import policy engine scheduler core'
+pure='base gpu batch evaluation model plan import policy engine scheduler core'
 # What asks the world: a pure folder that needs one of these is not pure.
 worldly='time\.h|sys/time\.h|sys/stat\.h|sys/socket\.h|sys/un\.h|fcntl\.h|poll\.h|sys/epoll\.h|signal\.h|pthread\.h|threads\.h|dirent\.h'
 

@@ -17,6 +17,7 @@
 #include "cli/personal/site_file.h"
 #include "cli/view/job_text.h"
 #include "cli/view/output.h"
+#include "gpu/vendor.h"
 #include "io/process.h"
 #include "model/job.h"
 #include "model/message.h"
@@ -221,7 +222,7 @@ int cluster_add(const struct command *command, Wafer__Site *site, const char **r
     message_note(command, "using partition %s%s; --partition chooses another", slurm->partition,
                  slurm->gres ? "" : ", which has no GPUs");
     free(pool->platform);
-    pool->platform = text_copy(site_file_gpu_platform(nodes.gres));
+    pool->platform = text_copy(gpu_vendor.platform_of(nodes.gres));
     set_listener(site, slurm);
     UNSET(site, on_lost_contact); /* a job must not hold nodes for a controller that is gone */
     *ret_pool = pool->name;

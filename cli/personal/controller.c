@@ -16,6 +16,7 @@
 #include "cli/options/message.h"
 #include "cli/personal/site_file.h"
 #include "cli/text/user.h"
+#include "gpu/vendor.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/process.h"
@@ -246,13 +247,13 @@ static int open_log(const char *path)
 
 /* The agent searches only the standard directories, but the site file lists the GPUs that the
  * nvidia-smi in the user's PATH found. */
-static void export_nvidia_smi(void)
+static void export_gpu_tool(void)
 {
     const char *path = getenv("PATH");
-    owned(free) char *found = path ? executable_find(path, "nvidia-smi") : NULL;
+    owned(free) char *found = path ? executable_find(path, gpu_vendor.tool) : NULL;
 
     if (found && found[0] == '/')
-        setenv("WAFER_RUN_NVIDIA_SMI", found, false);
+        setenv(GPU_TOOL_SETTING, found, false);
 }
 
 int controller_start(const struct command *command, const struct personal *personal,
@@ -272,7 +273,7 @@ int controller_start(const struct command *command, const struct personal *perso
         return message_fail(command, EXIT_CANNOT_CREATE, "cannot write %s: %s", log_path,
                             strerror(errno));
     setenv("WAFER_RUN_LOGS", "1T", false); /* with a limit, logs count towards the quota */
-    export_nvidia_smi();
+    export_gpu_tool();
     if (prefers_unit() && start_unit(words, log_path))
         return 0;
     pid_t pid = process_start(&(struct process_options){ .arguments = words,

@@ -11,12 +11,13 @@
 #include "base/digest.h"
 #include "base/memory.h"
 #include "cli/options/message.h"
+#include "gpu/vendor.h"
 #include "io/files.h"
 #include "io/process.h"
 #include "io/system.h"
 #include "model/message.h"
 
-enum { NVIDIA_SMI_MS = 60000, OUTPUT_BYTES = 4 << 20, STORAGE_MAX_MIB = 1 << 20 };
+enum { GPU_TOOL_MS = 60000, OUTPUT_BYTES = 4 << 20, STORAGE_MAX_MIB = 1 << 20 };
 
 static const char heading[] =
     "# The personal controller of `wafer up`. See wafer-up(1), and waferd.yaml(5) for the keys.\n"
@@ -34,37 +35,28 @@ char *controller_executable(void)
     return installed_path("waferd", "../sbin/waferd", SBINDIR "/waferd");
 }
 
-const char *site_file_gpu_platform(const char *description)
-{
-    static const char *const models[][2] = { { "a100", "a100x8" },
-                                             { "h200", "h200x8" },
-                                             { "b200", "b200x8" } };
-
-    for (size_t i = 0; i < ELEMENTS(models); i++)
-        if (strcasestr(description, models[i][0]))
-            return models[i][1];
-    return "h100x8";
-}
-
 /* The platform of this host's GPUs, or NULL if it has none. The agent asks the same question. */
 static const char *find_gpus(const struct command *command)
 {
     owned(buffer_done) struct buffer output = BUFFER_EMPTY;
-    char *program = getenv("WAFER_RUN_NVIDIA_SMI");
-    char *words[] = { program ? program : (char *)"nvidia-smi", (char *)"-q", NULL };
+    const char *program = getenv(GPU_TOOL_SETTING);
+    char *words[] = { (char *)(program ? program : gpu_vendor.tool),
+                      (char *)gpu_vendor.list_query[0], NULL };
     const struct process_options process = { .arguments = words,
                                              .input = PROCESS_DEV_NULL,
                                              .errors = STDOUT_FILENO,
                                              .group = PROCESS_OWN_GROUP };
-    int status = process_run(&process, NVIDIA_SMI_MS, OUTPUT_BYTES, &output);
+    int status = process_run(&process, GPU_TOOL_MS, OUTPUT_BYTES, &output);
     owned(free) char *text = buffer_text(&output);
-    char *name = strstr(text, "Product Name");
+    Wafer__HostFacts *facts = message_create(&wafer__host_facts__descriptor);
 
-    if (strstr(text, "GPU UUID")) {
-        if (name)
-            name[strcspn(name, "\n")] = '\0';
-        return site_file_gpu_platform(name ? name : "");
-    }
+    gpu_vendor.parse_list(text, facts);
+    const char *platform =
+        facts->n_gpus ? gpu_vendor.platform_of(facts->gpus[0]->model ? facts->gpus[0]->model : "")
+                      : NULL;
+    wafer__host_facts__free_unpacked(facts, NULL);
+    if (platform)
+        return platform;
     const char *first = text + strspn(text, "\n");
     if (status != -ENOENT)
         message_note(command, "warning: %s lists no GPU: %.*s", words[0], (int)strcspn(first, "\n"),

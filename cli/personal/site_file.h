@@ -16,10 +16,6 @@ int site_file_write(const struct command *command, const struct personal *person
 /* Ask the controller's executable whether the file at `path` is valid. */
 int site_file_check(const struct command *command, const char *path);
 
-/* The platform whose name occurs in a description of GPUs, such as "NVIDIA A100" or "gpu:a100:4".
- * Without a match it is h100x8. A platform affects only estimates and costs. */
-const char *site_file_gpu_platform(const char *description);
-
 char *controller_executable(void); /* the caller frees it */
 
 #endif

@@ -22,9 +22,9 @@
 #include "base/diag.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "exec/isolation/gpu_tool.h"
 #include "exec/isolation/helpers.h"
 #include "exec/isolation/monitor.h"
-#include "exec/isolation/nvidia.h"
 #include "exec/isolation/owner.h"
 #include "exec/isolation/privacy.h"
 #include "exec/isolation/redirect.h"
@@ -189,7 +189,7 @@ __attribute__((noreturn)) static void guard(struct attempt *attempt, const struc
     attempt->shared = shared;
     if (limits_apply(attempt, work, &diag) < 0)
         end_with(attempt, WAFER__CAUSE__LAUNCH_REFUSED, diag.text);
-    const char *broken = nvidia_prepare(attempt, &diag);
+    const char *broken = gpu_tool_prepare(attempt, &diag);
     if (broken)
         end_on(attempt, WAFER__CAUSE__SYSTEM_FAILED, diag.text, broken);
     if (!run_hook(attempt, "prolog", attempt->settings.prolog))

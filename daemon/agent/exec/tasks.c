@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/diag.h"
 #include "base/memory.h"
+#include "gpu/vendor.h"
 #include "io/system.h"
 #include "model/message.h"
 #include "model/program_resources.h"
@@ -121,7 +122,7 @@ static Wafer__RunLaunch *with_nodes_of(const Wafer__RunLaunch *launch, uint32_t 
             continue;
         }
         for (size_t j = 0; j < system->n_env; j++)
-            if (strcmp(system->env[j]->key, GPUS_VARIABLE) == 0) {
+            if (strcmp(system->env[j]->key, gpu_vendor.variable) == 0) {
                 free(system->env[j]->value);
                 system->env[j]->value = gpus_visible(launch, i, size);
             }

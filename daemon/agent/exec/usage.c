@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "exec/isolation/helpers.h"
 #include "exec/job_log.h"
+#include "gpu/devices.h"
 #include "io/system.h"
 #include "model/message.h"
 #include "spool/gpus.h"
@@ -219,7 +220,7 @@ static void warn_of_requests(const struct attempt *attempt, struct job_log *outp
     const Wafer__RunLaunch *launch = attempt->launch;
     const Wafer__Program *program = attempt->spec->program;
     owned(free) char *devices = gpus_visible(launch, 0, launch->n_systems);
-    uint32_t gpus = *devices ? gpus_count(devices) : launch->host_gpus;
+    uint32_t gpus = *devices ? devices_count(devices) : launch->host_gpus;
 
     if (program->launch != WAFER__PROGRAM__LAUNCH__plain && gpus > attempt->local_ranks)
         job_log_warn(output,

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "engine/effects.h"
+#include "gpu/vendor.h"
 #include "host/platforms.h"
 #include "host/programs_state.h"
 #include "io/process.h"
@@ -25,7 +26,6 @@
 #include "model/program_resources.h"
 #include "net/channel.h"
 #include "spool/adapt.h"
-#include "spool/gpus.h"
 #include "spool/processes.h"
 #include "spool/settings.h"
 #include "spool/spool.h"
@@ -89,9 +89,8 @@ static Wafer__RunLaunch__System *describe_system(const struct programs_config *c
     const Wafer__Gpu *gpu = find_system(config, name)->gpu;
     if (gpu) {
         system->gpu = MESSAGE_COPY(gpu);
-        add_variable(system, GPUS_VARIABLE, text_format("%u", gpu->index));
-        add_variable(system, "CUDA_DEVICE_ORDER",
-                     text_copy("PCI_BUS_ID")); /* as nvidia-smi counts */
+        add_variable(system, gpu_vendor.variable, text_format("%u", gpu->index));
+        add_variable(system, gpu_vendor.order_variable, text_copy(gpu_vendor.order_value));
     }
     for (size_t t = 0; t < ELEMENTS(targets); t++)
         for (size_t i = config->variable_count; i-- > 0;) {

@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/list.h"
+#include "gpu/devices.h"
 #include "log/log.h"
 #include "model/message.h"
 #include "net/channel.h"
@@ -67,7 +68,7 @@ static bool holds_gpu(const Wafer__RunLaunch *launch, const Wafer__Gpu *gpu)
         return false;
     }
     owned(free) char *list = gpus_visible(launch, 0, launch->n_systems);
-    return *list ? gpus_include(list, gpu) : launch->host_gpus > 0;
+    return *list ? devices_include(list, gpu) : launch->host_gpus > 0;
 }
 
 static void pass_on_gpu_use(struct hosted *attempt, const Wafer__HostFacts *facts)

@@ -14,6 +14,7 @@
 #include "base/number.h"
 #include "base/size.h"
 #include "base/utf8.h"
+#include "gpu/vendor.h"
 
 #define BYTE_ORDER_MARK "\xEF\xBB\xBF"
 enum { ERRORS_MAX = 10, NAME_SHOWN_BYTES = 80 };
@@ -71,7 +72,7 @@ static const struct {
     parse_fn *parse;
     size_t offset;
 } keys[] = {
-    { SETTINGS_PREFIX "NVIDIA_SMI", parse_path, FIELD(nvidia_smi) },
+    { GPU_TOOL_SETTING, parse_path, FIELD(gpu_tool) },
     { SETTINGS_PREFIX "MEMORY", parse_amount, FIELD(memory) },
     { SETTINGS_PREFIX "SCRATCH", parse_amount, FIELD(scratch) },
     { SETTINGS_PREFIX "LOGS", parse_amount, FIELD(logs) },
@@ -138,7 +139,7 @@ void host_settings_check(const char *text, struct strings *ret_errors)
 
 int host_settings_read(struct host_settings *ret, struct diag *diag)
 {
-    *ret = (struct host_settings){ .nvidia_smi = "nvidia-smi",
+    *ret = (struct host_settings){ .gpu_tool = gpu_vendor.tool,
                                    .health_interval_us = 5 * MINUTE_US,
                                    .hook_timeout_us = MINUTE_US,
                                    .kill_timeout_us = MINUTE_US };

@@ -21,7 +21,7 @@ struct host_settings {
     uint64_t tasks;                      /* for one system; 0: no limit */
     bool shares_cpus, restricts_devices, has_private_shm;
     const char *health, *prolog, *epilog; /* NULL: none */
-    const char *nvidia_smi;
+    const char *gpu_tool;
     int64_t health_interval_us, hook_timeout_us;
     int64_t kill_timeout_us; /* the supervisor waits for one half, and the guard for the other */
 };

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "gpu/devices.h"
 #include "io/files.h"
 #include "step/allocation.h"
 
@@ -73,10 +74,8 @@ void variables_set_counts(const char *names, Wafer__Allocation__Node *const *nod
 
 void variables_select_gpus(uint32_t first, uint32_t count)
 {
-    static const char *const names[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES" };
-
-    for (size_t i = 0; count > 0 && i < ELEMENTS(names); i++) {
-        owned(free) char *copy = text_copy(getenv(names[i]));
+    for (const char *const *name = device_variables; count > 0 && *name; name++) {
+        owned(free) char *copy = text_copy(getenv(*name));
         struct buffer list = BUFFER_EMPTY;
         char *devices[256];
         size_t total = 0;
@@ -85,7 +84,7 @@ void variables_select_gpus(uint32_t first, uint32_t count)
         for (size_t j = 0; j < count && j < total; j++)
             buffer_format(&list, ",%s", devices[(first + j) % total]);
         if (total > 0)
-            set_list(names[i], &list);
+            set_list(*name, &list);
     }
 }
 

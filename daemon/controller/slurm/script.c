@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "batch/batch_script.h"
+#include "gpu/devices.h"
 #include "slurm/batch.h"
 #include "slurm/shell.h"
 
@@ -34,7 +35,7 @@ static const char body[] =
     "shift \"$SLURM_NODEID\"\n"
     "set -- --host \"$1\" --pool \"$W_POOL=$W_PLATFORM:1:slurm\"\n"
     "for name in $W_CHANGED; do set -- \"$@\" --env \"$W_POOL:$name\"; done\n"
-    "for name in CUDA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES ZE_AFFINITY_MASK; do\n"
+    "for name in $W_DEVICES; do\n"
     "    if value=$(printenv $name); then set -- \"$@\" --env \"$W_POOL:$name=$value\"; fi\n"
     "done\n"
     "scratch=${TMPDIR:-/tmp}/waferd-$(id -u)-$W_JOB\n"
@@ -80,6 +81,8 @@ char *slurm_script(const struct slurm_transport *transport, const struct slurm_a
                 transport->relay_file ? transport->relay_file : config->controller);
     shell_quote(&script, " W_CONTROLLER_KEY=", agents->controller_key);
     shell_quote(&script, " W_KEY=", agents->private_key);
+    for (const char *const *name = device_variables; *name; name++)
+        buffer_format(&script, "%s%s", name == device_variables ? " W_DEVICES=" : "\\ ", *name);
     shell_quote(&script, "\nW_SETUP=", config->setup);
     buffer_format(&script, "\n%s%s", config->setup ? setup : "", body);
     return buffer_text(&script);

@@ -21,6 +21,7 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "base/utf8.h"
+#include "gpu/vendor.h"
 #include "io/files.h"
 #include "io/process.h"
 #include "net/address.h"
@@ -171,8 +172,9 @@ int hook_run(const char *path, int64_t timeout_us, const Wafer__RunLaunch *launc
         buffer_format(&names, "%s%s", i == first ? "WAFER_SYSTEMS=" : ",",
                       launch->start->systems[i]);
     strings_add(&variables, buffer_text(&names));
-    strings_add(&variables, text_format(GPUS_VARIABLE "=%s", devices));
-    strings_add(&variables, text_copy("CUDA_DEVICE_ORDER=PCI_BUS_ID"));
+    strings_add(&variables, text_format("%s=%s", gpu_vendor.variable, devices));
+    strings_add(&variables,
+                text_format("%s=%s", gpu_vendor.order_variable, gpu_vendor.order_value));
     if (user) {
         add_slurm_job(&variables, launch, user, kind, devices);
         strings_add(&variables, text_format("WAFER_JOB_ID=%" PRIu64, launch->start->job));

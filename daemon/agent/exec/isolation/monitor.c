@@ -14,8 +14,8 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/utf8.h"
+#include "exec/isolation/gpu_tool.h"
 #include "exec/isolation/helpers.h"
-#include "exec/isolation/nvidia.h"
 #include "exec/isolation/privacy.h"
 #include "exec/isolation/sandbox.h"
 #include "exec/isolation/unit.h"
@@ -163,7 +163,7 @@ static void send_health(const Wafer__RunLaunch *launch, const char *host_fault, 
 {
     facts.health = health;
     for (size_t i = 0; i < launch->n_systems; i++) {
-        owned(free) char *gpu_fault = nvidia_fault(launch, i, &facts);
+        owned(free) char *gpu_fault = gpu_tool_fault(launch, i, &facts);
         const char *fault = host_fault ? host_fault : faults[i] ? faults[i] : gpu_fault;
         if (!fault)
             continue;
@@ -187,7 +187,7 @@ static void watch(const struct host_settings *settings, const Wafer__RunLaunch *
         watchdog_feed();
         SET(facts, sampled, facts->n_gpus && boottime_us() >= gpu_us);
         if (facts->sampled) {
-            nvidia_sample(settings, facts);
+            gpu_tool_sample(settings, facts);
             gpus_name(facts->gpu_sample, launch);
             gpu_us = boottime_us() + (settings->health_interval_us < GPU_INTERVAL_US
                                           ? settings->health_interval_us
@@ -210,7 +210,7 @@ void monitor_run(const Wafer__RunLaunch *launch, const char *work, const char *c
 
     if (host_settings_read(&settings, &diag) < 0)
         facts->settings_error = text_copy(diag.text);
-    nvidia_list(&settings, facts);
+    gpu_tool_list(&settings, facts);
     if (launch->n_systems) {
         watch(&settings, launch, work, cgroup, facts);
     } else {

@@ -15,12 +15,12 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "exec/isolation/helpers.h"
+#include "gpu/vendor.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/confinement.h"
-#include "spool/gpus.h"
 
-enum { NVIDIA_MAJOR = 195, WEIGHT_PER_SYSTEM = 100, WEIGHT_MAX = 10000 };
+enum { WEIGHT_PER_SYSTEM = 100, WEIGHT_MAX = 10000 };
 
 static int set_properties(const char *cgroup, const char *const *properties, struct diag *diag)
 {
@@ -38,20 +38,20 @@ static void add_devices(const Wafer__RunLaunch *launch, struct strings *properti
 {
     owned(free) char *drivers = text_of_file("/proc/devices");
 
-    strings_add_all(properties, "DevicePolicy=closed", "DeviceAllow=block-* rw",
-                    "DeviceAllow=/dev/char/195:254 rw", /* nvidia-modeset */
-                    "DeviceAllow=/dev/char/195:255 rw", /* nvidiactl */
-                    "DeviceAllow=char-nvidia-uvm rw", NULL);
+    strings_add_all(properties, "DevicePolicy=closed", "DeviceAllow=block-* rw", NULL);
+    for (const char *const *device = gpu_vendor.shared_devices; *device; device++)
+        strings_add(properties, text_format("DeviceAllow=%s rw", *device));
     for (char *rest = drivers, *line; (line = strsep(&rest, "\n")) && *line;) {
         char *name;
         unsigned long number = strtoul(line, &name, 10);
-        if (number && number != NVIDIA_MAJOR && *name && !strpbrk(name + 1, " /"))
+        if (number && number != gpu_vendor.device_major && *name && !strpbrk(name + 1, " /"))
             strings_add(properties, text_format("DeviceAllow=char-%s rw", name + 1));
     }
     for (size_t i = 0; i < launch->n_systems; i++)
         if (launch->systems[i]->gpu && launch->systems[i]->gpu->has_node)
-            strings_add(properties, text_format("DeviceAllow=/dev/char/%d:%" PRIu32 " rw",
-                                                NVIDIA_MAJOR, launch->systems[i]->gpu->node));
+            strings_add(properties,
+                        text_format("DeviceAllow=/dev/char/%u:%" PRIu32 " rw",
+                                    gpu_vendor.device_major, launch->systems[i]->gpu->node));
 }
 
 static bool restricts_devices(const struct attempt *attempt)
@@ -70,7 +70,7 @@ void unit_renumber_gpus(const struct attempt *attempt)
             number +=
                 launch->systems[j]->gpu && launch->systems[j]->gpu->index < system->gpu->index;
         for (size_t j = 0; system->gpu && j < system->n_env; j++)
-            if (strcmp(system->env[j]->key, GPUS_VARIABLE) == 0) {
+            if (strcmp(system->env[j]->key, gpu_vendor.variable) == 0) {
                 free(system->env[j]->value);
                 system->env[j]->value = text_format("%u", number);
             }

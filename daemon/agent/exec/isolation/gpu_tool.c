@@ -1,0 +1,150 @@
+#include "exec/isolation/gpu_tool.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/buffer.h"
+#include "base/cleanup.h"
+#include "base/duration.h"
+#include "base/memory.h"
+#include "exec/isolation/helpers.h"
+#include "gpu/devices.h"
+#include "gpu/vendor.h"
+#include "spool/gpus.h"
+
+#define START_QUERY_US (5 * SECOND_US)
+
+/* The tool needs only the control node, so a host without the other one looks healthy. */
+static bool lacks_compute_node(void)
+{
+    return access(gpu_vendor.control_node, F_OK) == 0 && access(gpu_vendor.compute_node, F_OK) < 0;
+}
+
+/* The first GPU program would do this through the setuid bit, which has no effect in a job. */
+static void create_compute_node(const struct host_settings *settings, const Wafer__HostFacts *facts)
+{
+    if (facts->n_gpus && lacks_compute_node())
+        helper_run((char **)gpu_vendor.compute_loader, NULL, settings->hook_timeout_us, NULL, NULL);
+}
+
+static char *compute_node_fault(void)
+{
+    owned(buffer_done) struct buffer command = BUFFER_EMPTY;
+
+    for (const char *const *word = gpu_vendor.compute_loader; *word; word++)
+        buffer_format(&command, "%s%s", command.length ? " " : "", *word);
+    return text_format("%s is missing, and '%.*s' did not create it", gpu_vendor.compute_node,
+                       (int)command.length, buffer_data(&command));
+}
+
+static char *recovery_fault(const char *action)
+{
+    return text_format("its GPU needs the recovery action '%s'; see %s %s", action, gpu_vendor.tool,
+                       gpu_vendor.list_query[0]);
+}
+
+static int run_query(const struct host_settings *settings, const char *const query[GPU_QUERY_WORDS],
+                     int64_t timeout_us, char **ret_output, struct diag *diag)
+{
+    const char *words[1 + GPU_QUERY_WORDS] = { settings->gpu_tool };
+
+    memcpy(words + 1, query, GPU_QUERY_WORDS * sizeof(*query));
+    return helper_run((char **)words, NULL, timeout_us, ret_output, diag);
+}
+
+static char *ask(const struct host_settings *settings, const char *const query[GPU_QUERY_WORDS],
+                 Wafer__HostFacts *facts)
+{
+    struct diag diag;
+    char *output;
+
+    free(TAKE(facts->gpu_error));
+    if (run_query(settings, query, settings->hook_timeout_us, &output, &diag) < 0)
+        facts->gpu_error = text_format("%s %s", gpu_vendor.tool, diag.text);
+    return output;
+}
+
+/* The text for parse_recovery(). NULL if there is no answer in time. */
+static char *ask_recovery(const struct host_settings *settings, int64_t timeout_us)
+{
+    for (size_t i = 0; i < GPU_RECOVERY_QUERIES; i++) {
+        owned(free) char *output = NULL;
+        if (run_query(settings, gpu_vendor.recovery_queries[i], timeout_us, &output, NULL) ==
+            -ETIMEDOUT)
+            break;
+        if (gpu_vendor.parse_index(output, NULL) >= 0)
+            return TAKE(output);
+    }
+    return NULL;
+}
+
+void gpu_tool_list(const struct host_settings *settings, Wafer__HostFacts *facts)
+{
+    owned(free) char *list = ask(settings, gpu_vendor.list_query, facts);
+
+    gpu_vendor.parse_list(list, facts);
+    create_compute_node(settings, facts);
+}
+
+void gpu_tool_sample(const struct host_settings *settings, Wafer__HostFacts *facts)
+{
+    free(facts->gpu_sample);
+    facts->gpu_sample = ask(settings, gpu_vendor.use_query, facts);
+    for (size_t i = 0; i < facts->n_gpus; i++)
+        gpu_vendor.parse_use(facts->gpu_sample, facts->gpus[i]);
+    owned(free) char *states = ask_recovery(settings, settings->hook_timeout_us);
+    for (size_t i = 0; states && i < facts->n_gpus; i++) {
+        free(facts->gpus[i]->recovery);
+        facts->gpus[i]->recovery = gpu_vendor.parse_recovery(states, facts->gpus[i]);
+    }
+    create_compute_node(settings, facts);
+}
+
+char *gpu_tool_fault(const Wafer__RunLaunch *launch, size_t index, const Wafer__HostFacts *facts)
+{
+    const Wafer__RunLaunch__System *system = launch->systems[index];
+    owned(free) char *visible = gpus_visible(launch, index, 1);
+    bool is_listed = false;
+
+    if (system->gpu && system->gpu->missing) /* the agent does not know its device node */
+        return text_copy(
+            "its GPU was missing when the agent started; repair it, then restart the agent");
+    for (size_t i = 0; i < facts->n_gpus; i++) {
+        const Wafer__Gpu *gpu = facts->gpus[i];
+        bool is_own = system->gpu
+                          ? strcmp(gpu->uuid, system->gpu->uuid) == 0
+                          : system->gpu_server && (!*visible || devices_include(visible, gpu));
+        if (is_own && gpu->recovery)
+            return recovery_fault(gpu->recovery);
+        is_listed |= is_own && !gpu->missing;
+    }
+    if (system->gpu && !is_listed)
+        return facts->gpu_error ? text_copy(facts->gpu_error)
+                                : text_format("%s no longer lists its GPU", gpu_vendor.tool);
+    return is_listed && lacks_compute_node() ? compute_node_fault() : NULL;
+}
+
+/* Without persistence mode the driver takes seconds for each GPU. The latest sample then applies.
+ */
+const char *gpu_tool_prepare(const struct attempt *attempt, struct diag *diag)
+{
+    const Wafer__RunLaunch *launch = attempt->launch;
+
+    if (!launch->n_systems || !launch->systems[0]->gpu)
+        return NULL;
+    owned(free) char *states = ask_recovery(&attempt->settings, START_QUERY_US);
+    if (states || launch->gpu_sample)
+        gpus_name(states ? states : launch->gpu_sample, launch);
+    for (size_t i = 0; states && i < launch->n_systems; i++) {
+        const Wafer__Gpu *gpu = launch->systems[i]->gpu;
+        owned(free) char *action = gpu ? gpu_vendor.parse_recovery(states, gpu) : NULL;
+        if (action) {
+            owned(free) char *fault = recovery_fault(action);
+            diag_fail(diag, -EIO, "%s: %s", launch->start->systems[i], fault);
+            return launch->start->systems[i];
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,33 @@
+#include "gpu/devices.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/number.h"
+
+const char *const device_variables[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
+                                         "ZE_AFFINITY_MASK", NULL };
+
+uint32_t devices_count(const char *list)
+{
+    uint32_t count = *list != '\0';
+
+    for (; *list; list++)
+        count += *list == ',';
+    return count;
+}
+
+bool devices_include(const char *list, const Wafer__Gpu *gpu)
+{
+    owned(free) char *copy = text_copy(list);
+    uint64_t index;
+
+    for (char *rest = copy, *each; (each = strsep(&rest, ", "));)
+        if (number_parse_whole(each, UINT32_MAX - 1, &index) == 0
+                ? index == gpu->index
+                : *each && strncmp(gpu->uuid, each, strlen(each)) == 0)
+            return true;
+    return false;
+}

@@ -1,0 +1,16 @@
+/* devices — the variables that select a process's GPUs, and their values, such as "0,2". */
+#ifndef WAFERD_GPU_DEVICES_H
+#define WAFERD_GPU_DEVICES_H
+
+#include <stdbool.h>
+
+#include "run.pb-c.h"
+
+/* Those of all vendors, which Slurm sets for a job. The list ends with NULL. */
+extern const char *const device_variables[];
+
+uint32_t devices_count(const char *list);
+/* Whether `list` names the GPU, by index or by the beginning of its UUID. */
+bool devices_include(const char *list, const Wafer__Gpu *gpu);
+
+#endif

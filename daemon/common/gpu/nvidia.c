@@ -1,0 +1,162 @@
+/* nvidia — the row of NVIDIA, and the parsers of nvidia-smi's output. */
+#include <ctype.h>
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "gpu/vendor.h"
+#include "model/message.h"
+
+#define CSV_FORMAT "--format=csv,noheader,nounits"
+
+/* Only `nvidia-smi -q` has the minor numbers. A GPU's name and MIG mode come before its UUID. So do
+ * the sizes of its MIG instances, which is why only the first size after a UUID counts. */
+static void parse_list(const char *text, Wafer__HostFacts *facts)
+{
+    owned(free) char *copy = text_copy(text);
+    Wafer__Gpu *gpu = NULL;
+    const char *previous = "";
+    char model[96] = "", value[96];
+    bool is_mig = false;
+
+    for (char *rest = copy, *line; (line = strsep(&rest, "\r\n"));) {
+        uint64_t number;
+        if (!*line || sscanf(line, " Product Name : %95[ -~]", model) == 1)
+            continue;
+        if (strstr(previous, "MIG Mode")) {
+            is_mig = strstr(line, "Enabled") != NULL;
+        } else if (sscanf(line, " GPU UUID : %95[-0-9A-Za-z]", value) == 1) {
+            gpu = message_create(&wafer__gpu__descriptor);
+            gpu->index = (uint32_t)facts->n_gpus;
+            gpu->uuid = text_copy(value);
+            gpu->model = *model ? text_copy(model) : NULL;
+            gpu->has_mig = gpu->mig = is_mig;
+            MESSAGE_APPEND(facts, gpus, gpu);
+            *model = '\0';
+            is_mig = false;
+        } else if (gpu && sscanf(line, " Minor Number : %95s", value) == 1 &&
+                   number_parse_whole(value, UINT8_MAX, &number) == 0) {
+            SET(gpu, node, (uint32_t)number);
+        } else if (gpu && !gpu->has_total_mib && strstr(previous, "FB Memory Usage") &&
+                   sscanf(line, " Total : %95s", value) == 1 &&
+                   number_parse_whole(value, UINT32_MAX, &number) == 0) {
+            SET(gpu, total_mib, number);
+        }
+        previous = line;
+    }
+}
+
+/* A value can be "[N/A]" or "[Not Supported]". */
+static bool read_cell(char **rest, uint64_t max, uint64_t *ret)
+{
+    const char *cell = strsep(rest, ",");
+
+    *ret = 0;
+    return cell && number_parse_whole(cell + strspn(cell, " "), max, ret) == 0;
+}
+
+/* The cells that follow the GPU's UUID, or NULL if it is not listed. The caller frees them. */
+static char *cells_of(const char *text, const Wafer__Gpu *gpu)
+{
+    owned(free) char *key = text_format("%s,", gpu->uuid);
+    const char *line = *gpu->uuid ? strstr(text, key) : NULL;
+
+    return line ? text_copy_length(line + strlen(key), strcspn(line + strlen(key), "\r\n")) : NULL;
+}
+
+static void parse_use(const char *text, Wafer__Gpu *gpu)
+{
+    owned(free) char *cells = cells_of(text, gpu);
+    char *rest = cells;
+
+    SET(gpu, missing, !cells);
+    gpu->has_percent = read_cell(&rest, 100, &gpu->percent);
+    gpu->has_memory_mib = read_cell(&rest, UINT32_MAX, &gpu->memory_mib);
+}
+
+/* The cell is gpu_recovery_action or pstate. */
+static char *parse_recovery(const char *text, const Wafer__Gpu *gpu)
+{
+    owned(free) char *cells = cells_of(text, gpu);
+    const char *value = cells ? cells + strspn(cells, " ") : "";
+
+    if (strcasestr(value, "requires reset"))
+        return text_copy("Reset");
+    bool is_unknown = !*value || *value == '[' || strcmp(value, "N/A") == 0;
+    bool is_healthy = strcmp(value, "None") == 0 || fnmatch("P[0-9]*", value, 0) == 0;
+    return is_unknown || is_healthy ? NULL : text_copy(value);
+}
+
+static int parse_index(const char *text, const char *uuid)
+{
+    owned(free) char *copy = text_copy(text);
+    int index = 0;
+
+    for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
+        if (strncmp(line, "GPU-", 4) != 0)
+            continue;
+        if (!uuid || strcmp(strsep(&line, ","), uuid) == 0)
+            return index;
+        index++;
+    }
+    return -1;
+}
+
+/* A host without GPUs often has the tool, which then finds no device or cannot reach the driver.
+ * NVML reports the other errors, such as a version mismatch after an update. */
+static bool is_driver_error(const char *text)
+{
+    return strstr(text, "Failed to initialize NVML") || strstr(text, "Unable to determine");
+}
+
+/* "RTX A1000" is not an A100, but "gpu:a100_80gb" is. */
+static bool names_model(const char *description, const char *model)
+{
+    const char *found = strcasestr(description, model);
+
+    return found && !isdigit((unsigned char)found[strlen(model)]);
+}
+
+static const char *platform_of(const char *description)
+{
+    static const char *const models[][2] = { { "a100", "a100x8" },
+                                             { "h200", "h200x8" },
+                                             { "b200", "b200x8" } };
+
+    for (size_t i = 0; i < ELEMENTS(models); i++)
+        if (names_model(description, models[i][0]))
+            return models[i][1];
+    return "h100x8";
+}
+
+const struct gpu_vendor gpu_vendor = {
+    .name = "NVIDIA",
+    .variable = "CUDA_VISIBLE_DEVICES",
+    .order_variable = "CUDA_DEVICE_ORDER",
+    .order_value = "PCI_BUS_ID",
+
+    .tool = "nvidia-smi",
+    .list_query = { "-q" },
+    .use_query = { "--query-gpu=uuid,utilization.gpu,memory.used", CSV_FORMAT },
+    .recovery_queries = { { "--query-gpu=uuid,gpu_recovery_action", CSV_FORMAT },
+                          { "--query-gpu=uuid,pstate", CSV_FORMAT } },
+    .parse_list = parse_list,
+    .parse_use = parse_use,
+    .parse_recovery = parse_recovery,
+    .parse_index = parse_index,
+    .is_driver_error = is_driver_error,
+
+    .device_major = 195,
+    .shared_devices = (const char *const[]){ "/dev/char/195:254", /* nvidia-modeset */
+                                             "/dev/char/195:255", /* nvidiactl */
+                                             "char-nvidia-uvm", NULL },
+    .control_node = "/dev/nvidiactl",
+    .compute_node = "/dev/nvidia-uvm",
+    .compute_loader = (const char *const[]){ "nvidia-modprobe", "-u", "-c", "0", NULL },
+
+    .platform_of = platform_of,
+};
