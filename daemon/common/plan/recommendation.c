@@ -150,7 +150,8 @@ static const char *kind_name(const struct comparison_request *request, const Waf
     static const char *const names[] = { [WAFER__PLATFORM__TARGET__wafer] = "wafer systems",
                                          [WAFER__PLATFORM__TARGET__ipu] = "IPUs",
                                          [WAFER__PLATFORM__TARGET__gpu] = "GPUs",
-                                         [WAFER__PLATFORM__TARGET__tpu] = "TPUs" };
+                                         [WAFER__PLATFORM__TARGET__tpu] = "TPUs",
+                                         [WAFER__PLATFORM__TARGET__cpu] = "CPUs" };
 
     return names[target_of(request, row)];
 }

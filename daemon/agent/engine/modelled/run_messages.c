@@ -340,7 +340,8 @@ void run_log_step(struct run *run, int64_t now_us)
     static const char *const devices[] = { [WAFER__PLATFORM__TARGET__wafer] = "CSX",
                                            [WAFER__PLATFORM__TARGET__ipu] = "IPU",
                                            [WAFER__PLATFORM__TARGET__gpu] = "GPU",
-                                           [WAFER__PLATFORM__TARGET__tpu] = "TPU" };
+                                           [WAFER__PLATFORM__TARGET__tpu] = "TPU",
+                                           [WAFER__PLATFORM__TARGET__cpu] = "CPU" };
     const struct metric_seen *loss = &run->metrics.seen[METRIC_LOSS];
     uint64_t step = run->training.step;
     double global_s = (double)(now_us - run->loaded_us) / 1e6;
