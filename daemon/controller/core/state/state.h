@@ -295,6 +295,7 @@ struct host {
     uint32_t lacks;                       /* capabilities that its agent did not announce */
     char version[16];                     /* of its agent; empty if unknown */
     char *backend_status, *backend_error; /* as last reported */
+    char *refusal;                        /* of the last agent, until one registers; or NULL */
     Wafer__HostHealth *health;            /* likewise; NULL: not known */
     int64_t quiet_until_us; /* monotonic: until then, refused agents are not recorded */
 };
