@@ -186,6 +186,10 @@ struct progress {                 /* live */
     Wafer__Job__Phase phase;
     uint64_t step;
     uint64_t total_steps; /* as a program reports it; 0: unknown */
+    uint64_t room_bytes, room_device; /* as in Progress */
+    bool may_skip, needs_vault;       /* by the last CheckpointReport; neither before the first */
+    uint64_t skipped_checkpoint;      /* the last that was refused for a storage limit */
+    int64_t reclaimed_bytes;          /* not 0 if its newest checkpoint was deleted to free space */
     bool restart_warned;  /* the program ignored its checkpoint, and that was recorded */
     int64_t missing_us;   /* since when its projection has missed; 0: it does not */
     int64_t home_free_us; /* since when its own pool has had room for it; 0: it has none */
@@ -451,10 +455,11 @@ struct core {
     struct list meters;        /* quota->meter_link */
     struct core_storage *storage;
     size_t storage_count;
-    struct shortage {   /* live: the largest holder, while the vault is nearly full */
+    struct shortage {    /* live */
+        bool has_holder; /* the vault is nearly full, and `uid` holds the most */
         uid_t uid;
-        int64_t limit_bytes;     /* replaces its storage quota; 0: nobody is limited */
-        int64_t unsettled_bytes; /* of its running jobs, beyond what is charged */
+        bool is_full; /* see core_set_vault_full() */
+        int64_t limit_bytes, unsettled_bytes;
     } shortage;
     int64_t meters_due_us;
     struct list open_quotas;    /* quota->open_link */
