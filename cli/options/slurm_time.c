@@ -62,7 +62,8 @@ static const char *clock_of_word(const char *text)
 
 static bool parse_calendar(const char *text, time_t now, enum time_direction direction, time_t *ret)
 {
-    static const char *const clocks[] = { "%H:%M", "%H:%M:%S", "%I:%M %p", "%I:%M:%S %p", NULL };
+    static const char *const clocks[] = { "%H:%M",       "%H:%M:%S", "%I:%M %p",
+                                          "%I:%M:%S %p", "%I %p",    NULL };
     static const char *const dates[] = { "%Y-%m-%d",
                                          "%Y-%m-%dT%H:%M",
                                          "%Y-%m-%dT%H:%M:%S",
@@ -83,8 +84,12 @@ static bool parse_calendar(const char *text, time_t now, enum time_direction dir
 
     localtime_r(&now, &time);
     time.tm_hour = time.tm_min = time.tm_sec = 0;
-    bool is_clock = matches(clock_of_word(text), clocks, &time);
-    bool is_tomorrow = strcasecmp(text, "tomorrow") == 0;
+    size_t word = strcspn(text, " -");
+    bool is_tomorrow = word == strlen("tomorrow") && strncasecmp(text, "tomorrow", word) == 0;
+    const char *clock = is_tomorrow && text[word] ? text + word + 1 : text;
+    bool is_clock = matches(clock_of_word(clock), clocks, &time);
+    if (clock != text && !is_clock)
+        return false;
     if (!is_clock && !is_tomorrow && strcasecmp(text, "today") != 0 && !matches(text, dates, &time))
         return false;
     time.tm_isdst = -1;

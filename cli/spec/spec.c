@@ -190,6 +190,14 @@ static char *list_assignment(const char *key, struct flag_values values, const c
     return buffer_text(&text);
 }
 
+/* 22:00 or tomorrow, as a timestamp. NULL for what a job file accepts, and for a bare number. */
+static char *resolve_local_time(const char *text)
+{
+    bool is_local = strncmp(text, "now", 3) != 0 && text[strspn(text, "0123456789")];
+
+    return is_local ? slurm_time_resolve(text) : NULL;
+}
+
 /* NULL if the flag is absent or sets no key. As in Slurm, a bare number for --mem is MiB. */
 static char *flag_assignment(const struct command *command, enum flag_id flag)
 {
@@ -201,11 +209,13 @@ static char *flag_assignment(const struct command *command, enum flag_id flag)
         return NULL;
     if (flags[flag].repeats)
         return list_assignment(key, command_values(command, flag), "", "");
+    owned(free) char *time =
+        flag == FLAG_BEGIN || flag == FLAG_DEADLINE ? resolve_local_time(value) : NULL;
     buffer_format(&text, "%s=", key);
     if (flags[flag].is_text)
         append_quoted(&text, value);
     else
-        buffer_append_text(&text, value);
+        buffer_append_text(&text, time ? time : value);
     if (flag == FLAG_MEM && *value && !value[strspn(value, "0123456789")])
         buffer_append_text(&text, "M");
     return buffer_text(&text);
