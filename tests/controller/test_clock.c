@@ -50,7 +50,7 @@ START_TEST(on_the_same_boot_time_runs_on_over_a_restart_whatever_the_wall_clock_
 }
 END_TEST
 
-START_TEST(after_a_reboot_time_follows_only_a_trusted_wall_clock)
+START_TEST(after_a_reboot_time_follows_the_wall_clock_and_remembers_the_jump)
 {
     Wafer__ClockState journaled = anchor("a", 999 * SECOND_US, WALL, 1);
     struct clock clock = begin(&(struct clock_start){ .boot_id = "b",
@@ -60,13 +60,51 @@ START_TEST(after_a_reboot_time_follows_only_a_trusted_wall_clock)
                                                       .journaled = &journaled,
                                                       .newest_us = WALL + 60 * SECOND_US });
 
-    ck_assert_int_eq(clock_follow(&clock, 5 * SECOND_US, WALL + 86400 * SECOND_US, false), 0);
-    ck_assert_int_eq(clock.doubted_us, 86340 * SECOND_US);
-    ck_assert_int_eq(clock_time_us(&clock, 5 * SECOND_US), WALL + 60 * SECOND_US);
-    ck_assert_int_eq(clock_follow(&clock, 5 * SECOND_US, WALL + 86400 * SECOND_US, true),
-                     86340 * SECOND_US);
+    ck_assert_int_eq(clock_follow(&clock, 5 * SECOND_US, WALL + DAY_US, false), 86340 * SECOND_US);
+    ck_assert_int_eq(clock_time_us(&clock, 5 * SECOND_US), WALL + DAY_US);
+    ck_assert_uint_eq(clock.jump_count, 1);
+    ck_assert_int_eq(clock.jumped_by_us[0], 86340 * SECOND_US);
+    ck_assert_int_eq(clock_follow(&clock, 5 * SECOND_US, WALL + DAY_US, true), 0);
+    ck_assert_uint_eq(clock.jump_count, 0);
+}
+END_TEST
+
+START_TEST(an_untrusted_step_back_only_undoes_jumps)
+{
+    struct clock clock =
+        begin(&(struct clock_start){ .boot_id = "a", .wall_us = WALL, .speed = 1 });
+
+    clock_follow(&clock, 0, WALL + 365 * DAY_US, false);
+    ck_assert_int_eq(clock_follow(&clock, 0, WALL + DAY_US, false), -364 * DAY_US);
+    ck_assert_int_eq(clock.jumped_by_us[0], DAY_US);
+    ck_assert_int_eq(clock.jumped_to_us[0], WALL + DAY_US);
+    ck_assert_int_eq(clock_follow(&clock, 0, WALL - DAY_US, false), 0);
+    ck_assert_int_eq(clock.doubted_us, -2 * DAY_US);
+    ck_assert_uint_eq(clock.jump_count, 1);
+    ck_assert_int_eq(clock_follow(&clock, 0, WALL, false), -DAY_US);
+    ck_assert_uint_eq(clock.jump_count, 0);
     ck_assert_int_eq(clock.doubted_us, 0);
-    ck_assert_int_eq(clock_time_us(&clock, 5 * SECOND_US), WALL + 86400 * SECOND_US);
+}
+END_TEST
+
+START_TEST(many_jumps_keep_their_sum_through_a_restart)
+{
+    struct clock clock =
+        begin(&(struct clock_start){ .boot_id = "a", .wall_us = WALL, .speed = 1 });
+    Wafer__ClockState state;
+    int64_t sum_us = 0;
+
+    for (int day = 1; day <= 365; day++)
+        clock_follow(&clock, 0, WALL + day * DAY_US, false);
+    clock_state(&clock, &state);
+    struct clock again = begin(
+        &(struct clock_start){ .boot_id = "a", .wall_us = WALL, .speed = 1, .journaled = &state });
+    for (size_t i = 0; i < again.jump_count; i++) {
+        sum_us += again.jumped_by_us[i];
+        ck_assert_int_eq(again.jumped_to_us[i], WALL + sum_us);
+        ck_assert_int_le(again.jumped_by_us[i], 31 * DAY_US);
+    }
+    ck_assert_int_eq(sum_us, 365 * DAY_US);
 }
 END_TEST
 
@@ -205,7 +243,9 @@ int main(void)
     tcase_add_test(tcase, the_first_start_takes_the_wall_clock);
     tcase_add_test(tcase,
                    on_the_same_boot_time_runs_on_over_a_restart_whatever_the_wall_clock_says);
-    tcase_add_test(tcase, after_a_reboot_time_follows_only_a_trusted_wall_clock);
+    tcase_add_test(tcase, after_a_reboot_time_follows_the_wall_clock_and_remembers_the_jump);
+    tcase_add_test(tcase, an_untrusted_step_back_only_undoes_jumps);
+    tcase_add_test(tcase, many_jumps_keep_their_sum_through_a_restart);
     tcase_add_test(tcase, after_a_reboot_time_never_goes_back_before_the_newest_record);
     tcase_add_test(tcase, what_stood_still_goes_on_frozen_at_the_newest_record);
     tcase_add_test(tcase, a_clock_that_was_frozen_when_the_process_ended_is_frozen_still);

@@ -368,6 +368,47 @@ START_TEST(nothing_is_deleted_early_or_by_a_rule_for_other_data)
 }
 END_TEST
 
+/* The clock has just jumped by `by_us` to `to_us`. With 0, it is trusted again. */
+static void set_jump(int64_t to_us, int64_t by_us)
+{
+    Wafer__ClockState clock = WAFER__CLOCK_STATE__INIT;
+    struct input input = { .type = INPUT_CLOCK, .clock = &clock };
+
+    clock.boot_id = (char *)"a";
+    clock.speed = 1;
+    clock.jumped_to_us = &to_us;
+    clock.jumped_by_us = &by_us;
+    clock.n_jumped_to_us = clock.n_jumped_by_us = by_us != 0;
+    input.time_us = core->now_us;
+    input.mono_us = core->mono_us;
+    core_step(core, &input, &scenario->records, &scenario->effects);
+    run("0s timer");
+}
+
+START_TEST(retention_counts_no_untrusted_jump_after_the_job)
+{
+    run("0s submit");
+    set_retention("rules: [{class: public, logs: 1h}]");
+    set_jump(DAY_US, DAY_US);
+    ck_assert_uint_eq(due_at(DAY_US + HOUR_US - 1, NULL, 0), 0);
+    ck_assert_uint_eq(due_at(DAY_US + HOUR_US, NULL, 0), DATA_LOGS);
+    set_jump(0, DAY_US); /* before the job ended */
+    ck_assert_uint_eq(due_at(HOUR_US, NULL, 0), DATA_LOGS);
+}
+END_TEST
+
+START_TEST(an_approval_expires_by_a_jump_only_once_the_clock_is_trusted)
+{
+    start_approved_job();
+    set_jump(core->now_us + DAY_US, DAY_US);
+    run("7200s timer");
+    ASSERT_APPROVAL(1, APPROVED);
+    set_jump(0, 0);
+    run("7200s timer");
+    ASSERT_APPROVAL(1, EXPIRED);
+}
+END_TEST
+
 START_TEST(a_legal_hold_overrides_retention_and_erasure)
 {
     run("0s submit data.inputs=[{id:+notes}]");
@@ -428,10 +469,11 @@ START_TEST(a_token_needs_its_whole_digest_and_expires)
     state.digest.len++;
     token_add(core, &state);
     ck_assert_ptr_null(core_token(core, digest, state.token->expires_at->us));
-    const Wafer__TokenState *stored = core_token(core, digest, 0);
+    ck_assert_ptr_null(core_token(core, digest, state.token->created_at->us - 2 * DAY_US));
+    const Wafer__TokenState *stored = core_token(core, digest, state.token->created_at->us);
     ck_assert_ptr_nonnull(stored);
     stored->digest.data[DIGEST_BYTES - 1] ^= 1; /* as another token with the same key */
-    ck_assert_ptr_null(core_token(core, digest, 0));
+    ck_assert_ptr_null(core_token(core, digest, state.token->created_at->us));
 }
 END_TEST
 
@@ -479,6 +521,8 @@ int main(void)
     tcase_add_test(tcase, a_label_rises_with_its_dataset_and_never_falls);
     tcase_add_test(tcase, a_program_gets_no_group_of_an_inherited_dataset);
     tcase_add_test(tcase, nothing_is_deleted_early_or_by_a_rule_for_other_data);
+    tcase_add_test(tcase, retention_counts_no_untrusted_jump_after_the_job);
+    tcase_add_test(tcase, an_approval_expires_by_a_jump_only_once_the_clock_is_trusted);
     tcase_add_loop_test(tcase, a_legal_hold_overrides_retention_and_erasure, 0, 2);
     tcase_add_test(tcase, a_pinned_or_busy_checkpoint_outlasts_retention_but_not_erasure);
     tcase_add_test(tcase, deleting_logs_leaves_the_checkpoints);

@@ -14,10 +14,6 @@ power_on() { # NAME
 }
 boot() { end_controller a TERM && power_on a && within 30 leads a; }
 accepts() { curl -sf --noproxy '*' -o /dev/null -H "Authorization: Bearer $1" "http://127.0.0.1:$((etcd_port + 9))/api/v1/jobs"; }
-expires_within_days() { # NAME DAYS
-    wafer -o json token ls | jq -e --arg name "$1" --argjson days "$2" \
-        '.items[] | select(.name == $name) | (.expires_at[:19] + "Z" | fromdate) < now + $days * 86400' >/dev/null
-}
 is_ahead_by() { # SECONDS
     wafer -o json ls | jq -e --argjson by "$1" '(.generated_at[:19] + "Z" | fromdate) - now - $by | fabs < 100' >/dev/null
 }
@@ -31,24 +27,24 @@ http: {listen: '127.0.0.1:$((etcd_port + 9))'}" standby_lease=60
 set_clock 0 0 && configure a single && boot && add_host x && within 30 are_up 1 &&
     old=$(start sh -c 'echo hello; echo r >$WAFER_CKPT_DIR/result') && ends 0 "$old" && within 30 has_verified "$old" 0 &&
     id=$(start --limit 7d ./exclusive go) && within 30 runs "$id" && token=$(wafer token create -q) &&
-    set_clock $year 0 && boot && within 30 doctor_says 'ahead of cluster time, so retention waits' && within 30 are_up 1 &&
-    is_ahead_by 0 && has_log "$old" && has_verified "$old" 0 && runs_attempt "$id" 1
-ok 'a boot with the clock a year ahead deletes and stops nothing'
-accepts "$token" && brief=$(wafer token create -q brief --expires 1d) && accepts "$brief" && expires_within_days brief 2
-ok 'tokens do not expire by that clock'
-set_clock 0 0 && boot && is_ahead_by 0 && ! doctor_says 'retention waits' && has_log "$old" && accepts "$token"
-ok 'the next boot, with a correct clock, is in order'
+    urgent=$(start --deadline now+2days --limit 1h true) &&
+    set_clock $year 0 && boot && within 30 doctor_says 'jumped forward.*retention waits' && within 30 are_up 1 &&
+    is_ahead_by $year && has_log "$old" && has_verified "$old" 0 && runs_attempt "$id" 1 && is "$urgent" .state PENDING
+ok 'dates follow a clock that is a year ahead after a boot, but nothing is deleted or stopped'
+! accepts "$token" && brief=$(wafer token create -q brief --expires 1d) && accepts "$brief"
+ok 'tokens expire by that clock'
+set_clock 0 0 && boot && is_ahead_by 0 && ! doctor_says 'retention waits' && has_log "$old" && accepts "$token" && ! accepts "$brief"
+ok 'the next boot, with a correct clock, is in order: the old token is valid again, and the new one is not'
 
 end_controller a TERM && configure a && configure b && controller a && within 30 leads a && copy_keys a b &&
     set_clock $year 0 && power_on b && stands_by b && end_controller a TERM && within 30 leads b &&
-    within 30 grep -q 'ahead of cluster time.*retention waits' "$folder/b.log" && within 30 are_up 1 &&
-    is_ahead_by 0 && accepts "$token" && has_log "$old" && has_verified "$old" 0 && runs_attempt "$id" 1 &&
+    within 30 are_up 1 && is_ahead_by $year && has_log "$old" && has_verified "$old" 0 && runs_attempt "$id" 1 &&
     set_clock 0 0 && power_on a && stands_by a && end_controller b TERM && within 30 leads a && is_ahead_by 0 && has_log "$old"
 ok 'a standby with the clock a year ahead takes over, and deletes and stops nothing'
 
 set_clock $year 0 && within 30 doctor_says 'retention waits' && set_clock $year 1 && within 30 is_ahead_by $year &&
-    within 30 eval '! has_log "$old"' && ! accepts "$token" && runs_attempt "$id" 1
-ok 'a synchronised clock is followed: retention acts, tokens expire, and the time limit does not'
+    within 30 eval '! has_log "$old"' && within 30 is "$urgent" .state TIMEOUT && runs_attempt "$id" 1
+ok 'once the clock is synchronised, retention and deadlines act, and the time limit does not'
 set_clock 0 0 && within 30 doctor_says 'behind cluster time' && is_ahead_by $year && held=$(start --hold true) && confirm &&
     within 30 is_ahead_by 0 && runs_attempt "$id" 1 && boot && is_ahead_by 0
 ok 'dates return to a corrected clock when an operator confirms it'
@@ -56,6 +52,8 @@ touch go && ends 0 "$id" && is "$id" .attempt 1 &&
     is "$id" ' | (.ended_at[:19] + "Z" | fromdate) - (.started_at[:19] + "Z" | fromdate) | . > 3 and . < 600' true &&
     run 0 release "$held" && ends 0 "$held" && is "$held" ' | .submitted_at <= .started_at' true
 ok 'the job has run for the time that elapsed, and later jobs start'
+set_clock 43200 0 && boot && is_ahead_by 43200 && id=$(start --begin "$(date -u -d '12 hours 2 seconds' +%FT%TZ)" true) && ends 0 "$id"
+ok 'after a night with the machine off, a job begins at its time without a confirmation'
 run 0 audit export audit.jsonl && run 0 audit verify audit.jsonl && grep -q 'CLOCK_CHANGED.*moved back' audit.jsonl
 ok 'the audit log has the steps, and verifies'
 finish

@@ -9,7 +9,7 @@
 
 #define ANCHOR_NAME "clock"
 
-enum { ANCHOR_BYTES = 256 };
+enum { ANCHOR_BYTES = 1024 };
 
 int vault_anchor_write(struct vault *vault, const Wafer__ClockState *clock, struct diag *diag)
 {

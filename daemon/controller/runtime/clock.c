@@ -18,6 +18,29 @@ static int64_t ran_us(int64_t cluster_us, int64_t passed_us, uint32_t speed)
     return time_us < INT64_MAX ? (int64_t)time_us : INT64_MAX;
 }
 
+/* Join the two neighbours with the least sum. The later date is kept, so nothing is due earlier. */
+static void join_jumps(struct clock *clock)
+{
+    int64_t *to_us = clock->jumped_to_us, *by_us = clock->jumped_by_us;
+    size_t first = 0;
+
+    for (size_t i = 1; i + 1 < clock->jump_count; i++)
+        if (by_us[i] + by_us[i + 1] < by_us[first] + by_us[first + 1])
+            first = i;
+    by_us[first + 1] += by_us[first];
+    size_t moved = --clock->jump_count - first;
+    memmove(to_us + first, to_us + first + 1, moved * sizeof(*to_us));
+    memmove(by_us + first, by_us + first + 1, moved * sizeof(*by_us));
+}
+
+static void add_jump(struct clock *clock, int64_t to_us, int64_t by_us)
+{
+    if (clock->jump_count == CLOCK_JUMPS)
+        join_jumps(clock);
+    clock->jumped_to_us[clock->jump_count] = to_us;
+    clock->jumped_by_us[clock->jump_count++] = by_us;
+}
+
 void clock_begin(struct clock *clock, const struct clock_start *start)
 {
     const Wafer__ClockState *journaled = start->journaled;
@@ -48,14 +71,40 @@ void clock_begin(struct clock *clock, const struct clock_start *start)
         clock->boottime_us = journaled->boottime_us;
         clock->frozen = true;
     }
+    for (size_t i = 0; journaled && i < journaled->n_jumped_to_us && i < journaled->n_jumped_by_us;
+         i++)
+        add_jump(clock, journaled->jumped_to_us[i], journaled->jumped_by_us[i]);
     snprintf(clock->boot_id, sizeof(clock->boot_id), "%s", start->boot_id);
+}
+
+/* Take `back_us` off the newest jumps. False, with no change, if they are too small. */
+static bool undo_jumps(struct clock *clock, int64_t back_us)
+{
+    size_t count = clock->jump_count;
+
+    while (count && clock->jumped_by_us[count - 1] - back_us <= CLOCK_JUMP_US && back_us > 0)
+        back_us -= clock->jumped_by_us[--count];
+    if (!count && back_us > CLOCK_JUMP_US)
+        return false;
+    if (count && back_us > 0) {
+        clock->jumped_by_us[count - 1] -= back_us;
+        clock->jumped_to_us[count - 1] -= back_us;
+    }
+    clock->jump_count = count;
+    return true;
 }
 
 int64_t clock_follow(struct clock *clock, int64_t boottime_us, int64_t wall_us, bool is_trusted)
 {
     int64_t ahead_us = wall_us - clock_time_us(clock, boottime_us);
 
-    clock->doubted_us = llabs(ahead_us) > CLOCK_JUMP_US && !is_trusted ? ahead_us : 0;
+    clock->doubted_us = 0;
+    if (is_trusted)
+        clock->jump_count = 0;
+    else if (ahead_us > CLOCK_JUMP_US)
+        add_jump(clock, wall_us, ahead_us);
+    else if (ahead_us < -CLOCK_JUMP_US && !undo_jumps(clock, -ahead_us))
+        clock->doubted_us = ahead_us;
     if (clock->doubted_us || llabs(ahead_us) <= CLOCK_SLACK_US)
         return 0;
     clock->boottime_us = boottime_us;
@@ -116,4 +165,7 @@ void clock_state(const struct clock *clock, Wafer__ClockState *ret)
     ret->speed = clock->frozen ? 0 : clock->speed;
     ret->has_doubted_us = clock->doubted_us != 0;
     ret->doubted_us = clock->doubted_us;
+    ret->jumped_to_us = (int64_t *)clock->jumped_to_us;
+    ret->jumped_by_us = (int64_t *)clock->jumped_by_us;
+    ret->n_jumped_to_us = ret->n_jumped_by_us = clock->jump_count;
 }

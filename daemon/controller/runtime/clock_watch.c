@@ -68,13 +68,15 @@ static bool look(struct daemon *daemon, bool is_confirmed)
 {
     struct clock *clock = &daemon->clock;
     int64_t before_us = clock->doubted_us;
+    size_t jumps_before = clock->jump_count;
     /* Before the reading and after it: the clock may be set in between. */
     bool was_synchronised = is_synchronised();
     int64_t boottime_us = daemon_boottime_us(), wall_us = daemon_real_us();
     int64_t step_us = clock_follow(clock, boottime_us, wall_us,
                                    is_confirmed || (was_synchronised && is_synchronised()));
 
-    if (!step_us && llabs(clock->doubted_us - before_us) <= CLOCK_SLACK_US) {
+    if (!step_us && clock->jump_count == jumps_before &&
+        llabs(clock->doubted_us - before_us) <= CLOCK_SLACK_US) {
         clock->doubted_us = before_us;
         return false;
     }
@@ -82,16 +84,14 @@ static bool look(struct daemon *daemon, bool is_confirmed)
         log_notice("cluster time moves by %+" PRId64 " s to match the system clock",
                    step_us / SECOND_US);
     else if (clock->doubted_us)
-        log_warning("the system clock is %lld s %s cluster time and is not synchronised, so it is "
-                    "not followed and retention waits; correct it, or run 'wafer doctor "
+        log_warning("the system clock is %lld s behind cluster time and is not synchronised, so it "
+                    "is not followed and retention waits; correct it, or run 'wafer doctor "
                     "--confirm-clock'",
-                    llabs(clock->doubted_us) / SECOND_US,
-                    clock->doubted_us > 0 ? "ahead of" : "behind");
+                    llabs(clock->doubted_us) / SECOND_US);
     else
-        log_notice("the system clock matches cluster time again");
+        log_notice("the system clock and cluster time agree");
     journal(daemon, step_us);
-    if (step_us)
-        save_anchor(daemon);
+    save_anchor(daemon);
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* clock_watch — keeps cluster time in line with the system clock, as far as that can be trusted.
+/* clock_watch — keeps cluster time in line with the system clock.
  *
  * The system clock is trusted while the kernel says that it is synchronised, and once after an
  * operator has created the file below in the state directory. A simulation is not watched. */

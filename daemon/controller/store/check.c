@@ -55,6 +55,9 @@ static int on_record(void *userdata, Wafer__Record *record, struct diag *diag)
     if (record->clock) {
         ret->speed = record->clock->speed;
         ret->doubted_us = record->clock->doubted_us;
+        ret->jumped_us = 0;
+        for (size_t i = 0; i < record->clock->n_jumped_by_us; i++)
+            ret->jumped_us += record->clock->jumped_by_us[i];
     }
     uint64_t next_job = record->kind != WAFER__RECORD_KIND__JOB_SUBMITTED
                             ? record->next_job

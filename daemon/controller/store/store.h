@@ -90,6 +90,7 @@ struct store_check {
     int64_t newest_us;    /* of a record */
     uint32_t speed;       /* of the cluster clock; 0: not known */
     int64_t doubted_us;   /* as in the last ClockState */
+    int64_t jumped_us;    /* the sum of its jumps */
     uint64_t checkpoints; /* that can be resumed from */
 };
 /* Read everything and change nothing. `checkpoint` is told of each checkpoint that the state points

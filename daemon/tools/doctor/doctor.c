@@ -246,6 +246,13 @@ static void check_clock(struct doctor *doctor, const struct store_check *state)
              "--confirm-clock' there",
              "the system clock is %lld s %s cluster time, so retention waits",
              llabs(state->doubted_us) / SECOND_US, state->doubted_us > 0 ? "ahead of" : "behind");
+    else if (state->jumped_us)
+        find(doctor, "clock", WARN,
+             "synchronise the leader's clock; if it is right, run 'wafer doctor --confirm-clock' "
+             "there",
+             "the system clock has jumped forward by %lld s without synchronisation, so retention "
+             "waits that much longer",
+             (long long)(state->jumped_us / SECOND_US));
     else if (ahead_s > CLOCK_SLACK_S)
         find(doctor, "clock", WARN, "check the system clock with timedatectl",
              "the system clock is %lld s behind the journal", (long long)ahead_s);
@@ -692,11 +699,13 @@ Wafer__Doctor *doctor_confirm_clock(const struct doctor_place *place)
 
     if (store_check(place->state_dir, NULL, NULL, &state, &diag) < 0)
         find(&doctor, "clock", FAIL, "run as the controller's user, or as root", "%s", diag.text);
-    else if (!state.doubted_us)
+    else if (!state.doubted_us && !state.jumped_us)
         find(&doctor, "clock", OK, NULL, "the clock is not in doubt; nothing was changed");
     else if (offer_confirmation(place, &diag) < 0)
         find(&doctor, "clock", FAIL, "run this on the leader, while its journal is writable", "%s",
              diag.text);
+    else if (!state.doubted_us)
+        find(&doctor, "clock", OK, NULL, "the jumps of the clock now count as elapsed time");
     else
         find(&doctor, "clock", OK, NULL,
              "cluster time moves %s by %lld s to the system clock, and retention continues",

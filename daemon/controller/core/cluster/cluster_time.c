@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/later.h"
 #include "base/memory.h"
 #include "core/cluster/hosts.h"
 #include "core/job/redate.h"
@@ -10,6 +11,19 @@
 bool cluster_time_is_doubted(const struct core *core)
 {
     return core->clock && core->clock->doubted_us;
+}
+
+static size_t jump_count(const Wafer__ClockState *clock)
+{
+    return clock && clock->n_jumped_to_us == clock->n_jumped_by_us ? clock->n_jumped_to_us : 0;
+}
+
+int64_t cluster_time_due_us(const struct core *core, int64_t set_us, int64_t date_us)
+{
+    for (size_t i = 0; i < jump_count(core->clock); i++)
+        if (core->clock->jumped_to_us[i] > set_us)
+            date_us = later_us(date_us, core->clock->jumped_by_us[i]);
+    return date_us;
 }
 
 /* The text of the event, or NULL if the anchor is routine. */
@@ -22,13 +36,15 @@ static char *describe(const struct core *core, const Wafer__ClockState *next)
     if (next->step_us)
         return text_format("cluster time moved %s by %s to match the system clock",
                            by_us > 0 ? "forward" : "back", span);
+    if (jump_count(next) < jump_count(core->clock))
+        return text_copy("the system clock is trusted, so its jumps count as elapsed time");
     if (!next->doubted_us == !cluster_time_is_doubted(core))
         return NULL;
     if (!next->doubted_us)
         return text_copy("the system clock matches cluster time again");
-    return text_format("the system clock is %s %s cluster time; retention waits until the clock is "
+    return text_format("the system clock is %s behind cluster time; retention waits until it is "
                        "synchronised, corrected or confirmed",
-                       span, by_us > 0 ? "ahead of" : "behind");
+                       span);
 }
 
 /* Whatever was planned for the old time is now too far away. */
@@ -47,11 +63,23 @@ static void plan_again(struct core *core)
     core->pass_wanted = true;
 }
 
+/* Deadlines and the expiry of approvals no longer wait for the jumps. */
+static void review_dates(struct core *core)
+{
+    size_t cursor = 0;
+
+    core->governance.expiry_us = core->now_us;
+    for (struct job *job; (job = ids_next(&core->jobs, &cursor));)
+        if (job->spec->terms.deadline_us != INT64_MAX)
+            job_timer_set(core, job);
+}
+
 void cluster_time_set(struct core *core, const Wafer__ClockState *clock)
 {
     Wafer__Record record = WAFER__RECORD__INIT;
     owned(free) char *text = describe(core, clock);
     bool may_have_missed_time = clock->doubted_us && !cluster_time_is_doubted(core);
+    bool had_jumps = jump_count(core->clock) > 0;
 
     record.kind = text ? WAFER__RECORD_KIND__CLOCK_CHANGED : WAFER__RECORD_KIND__CLOCK_SET;
     record.text = text;
@@ -61,5 +89,7 @@ void cluster_time_set(struct core *core, const Wafer__ClockState *clock)
     core_record(core, &record);
     if (clock->step_us < 0)
         plan_again(core);
+    if (had_jumps && text)
+        review_dates(core);
     host_clock_changed(core);
 }

@@ -6,6 +6,7 @@
 #include "base/ids.h"
 #include "base/list.h"
 #include "base/memory.h"
+#include "core/cluster/cluster_time.h"
 #include "core/governance/approvals.h"
 #include "core/governance/clearance.h"
 #include "core/governance/datasets.h"
@@ -218,6 +219,15 @@ static int by_number(const void *a, const void *b)
     return (one > other) - (one < other);
 }
 
+static int64_t expiry_us(const struct core *core, const Wafer__Approval *approval)
+{
+    const Wafer__Time *set = approval->state == APPROVAL(APPROVED) && approval->n_decisions
+                                 ? approval->decisions[approval->n_decisions - 1]->at
+                                 : approval->requested_at;
+
+    return cluster_time_due_us(core, set->us, approval->expires_at->us);
+}
+
 static void expire(struct core *core)
 {
     owned(free) uint64_t *due =
@@ -228,10 +238,11 @@ static void expire(struct core *core)
     for (const Wafer__Approval *approval; (approval = approval_next(core, &cursor));) {
         if (!approval_is_open(approval))
             continue;
-        if (approval->expires_at->us <= core->now_us)
+        int64_t due_us = expiry_us(core, approval);
+        if (due_us <= core->now_us)
             due[count++] = approval->id;
-        else if (approval->expires_at->us < core->governance.expiry_us)
-            core->governance.expiry_us = approval->expires_at->us;
+        else if (due_us < core->governance.expiry_us)
+            core->governance.expiry_us = due_us;
     }
     qsort(due, count, sizeof(*due), by_number);
     for (size_t i = 0; i < count; i++)

@@ -139,7 +139,9 @@ unsigned core_deletion_due(const struct core *core, const struct facts *facts, i
     if (cluster_time_is_doubted(core)) /* the sweeper starts again when that changes */
         return 0;
     for (unsigned part = DATA_CHECKPOINTS; part <= DATA_LOGS; part <<= 1) {
-        int64_t due_us = later_us(facts->state->ended_us, retention_period_us(core, lineage, part));
+        int64_t ended_us = facts->state->ended_us;
+        int64_t due_us = cluster_time_due_us(
+            core, ended_us, later_us(ended_us, retention_period_us(core, lineage, part)));
         const Wafer__CheckpointState *obstacle =
             part == DATA_CHECKPOINTS ? deletion_obstacle(core, facts) : NULL;
         if (facts->deleted & part || (obstacle && obstacle->pinned))

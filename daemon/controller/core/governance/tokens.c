@@ -37,6 +37,9 @@ const Wafer__TokenState *core_token(const struct core *core, const uint8_t diges
 
     if (!state || memcmp(state->digest.data, digest, DIGEST_BYTES) != 0)
         return NULL;
+    /* A clock that was a year ahead must not add a year to a token's life. */
+    if (state->token->created_at->us - DAY_US > real_us)
+        return NULL;
     return real_us < state->token->expires_at->us ? state : NULL;
 }
 

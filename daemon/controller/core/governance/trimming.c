@@ -33,8 +33,9 @@ bool core_may_trim(const struct core *core, const struct facts *facts, int64_t n
     const Wafer__JobState *job = facts->state;
     bool has_results = facts->checkpoint_count > 0 ||
                        (job_used(job)->unstored && !(facts->deleted & DATA_CHECKPOINTS));
+    int64_t due_us = later_us(job->ended_us, core_history_period_us(core));
 
-    if (has_results || later_us(job->ended_us, core_history_period_us(core)) > now_us)
+    if (has_results || cluster_time_due_us(core, job->ended_us, due_us) > now_us)
         return false;
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
     bool is_needed =

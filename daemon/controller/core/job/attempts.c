@@ -6,6 +6,8 @@
 
 #include "base/later.h"
 #include "base/memory.h"
+#include "batch/batch_script.h"
+#include "core/cluster/cluster_time.h"
 #include "core/cluster/fencing.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
@@ -21,7 +23,6 @@
 #include "core/placement/capable.h"
 #include "core/state/state.h"
 #include "core/usage/storage.h"
-#include "batch/batch_script.h"
 #include "model/confinement.h"
 #include "model/given_up.h"
 #include "model/mentions.h"
@@ -219,7 +220,9 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         SET(&start, steps_back, used->load_failures - retries);
     if (used->continues) {
         int64_t left_us = job_limit_left_us(job);
-        int64_t until_deadline_us = job->spec->terms.deadline_us - core->now_us;
+        int64_t until_deadline_us =
+            cluster_time_due_us(core, job->state.submitted_us, job->spec->terms.deadline_us) -
+            core->now_us;
         SET(&start, continues, true);
         SET(&start, stop_after_us, left_us < until_deadline_us ? left_us : until_deadline_us);
     }

@@ -3,6 +3,7 @@
 
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/cluster/cluster_time.h"
 #include "core/cluster/health.h"
 #include "core/job/attempts_inside.h"
 #include "core/job/fallback.h"
@@ -92,13 +93,20 @@ int64_t job_too_late_us(const struct job *job)
     return left_us > 0 ? deadline_us - left_us + 1 : deadline_us;
 }
 
+/* A wrong clock must not end a job. */
+static int64_t deadline_due_us(const struct core *core, const struct job *job, int64_t date_us)
+{
+    return cluster_time_due_us(core, job->state.submitted_us, date_us);
+}
+
 void job_timer_set(struct core *core, struct job *job)
 {
     int64_t due_us = INT64_MAX;
 
     switch (job->state.state) {
     case WAFER__JOB__STATE__PENDING:
-        due_us = earlier(job_too_late_us(job), fallback_next_us(core, job));
+        due_us = deadline_due_us(core, job, job_too_late_us(job));
+        due_us = earlier(due_us, fallback_next_us(core, job));
         due_us = earlier(due_us, projection_next_us(core, job));
         due_us = earlier(due_us, health_avoids_until_us(core, job));
         due_us = earlier(due_us, suspects_next_us(core, job));
@@ -116,7 +124,7 @@ void job_timer_set(struct core *core, struct job *job)
     case WAFER__JOB__STATE__RUNNING:
     case WAFER__JOB__STATE__SUSPENDED:
         due_us = earlier(limit_due_us(job), cost_due_us(core, job));
-        due_us = earlier(due_us, job->spec->terms.deadline_us);
+        due_us = earlier(due_us, deadline_due_us(core, job, job->spec->terms.deadline_us));
         due_us = earlier(due_us, fallback_drill_due_us(core, job));
         due_us = earlier(due_us, fallback_return_next_us(core, job));
         due_us = earlier(due_us, projection_next_us(core, job));
@@ -143,7 +151,7 @@ void job_timer_due(struct core *core, struct job *job)
 
     switch (job->state.state) {
     case WAFER__JOB__STATE__PENDING:
-        if (job_too_late_us(job) <= core->now_us) {
+        if (deadline_due_us(core, job, job_too_late_us(job)) <= core->now_us) {
             job_end(core, job, WAFER__JOB__STATE__TIMEOUT, WAFER__CAUSE__DEADLINE,
                     "the job can no longer finish by its deadline", NULL);
             break;
@@ -160,7 +168,7 @@ void job_timer_due(struct core *core, struct job *job)
         if (limit_due_us(job) <= core->now_us)
             attempt_stop(core, job, WAFER__CAUSE__TIME_LIMIT, false, job_grace_us(job),
                          "time limit reached", NULL);
-        else if (terms->deadline_us <= core->now_us)
+        else if (deadline_due_us(core, job, terms->deadline_us) <= core->now_us)
             attempt_stop(core, job, WAFER__CAUSE__DEADLINE, false, job_grace_us(job),
                          "deadline reached", NULL);
         else if (fallback_drill_due_us(core, job) <= core->now_us)

@@ -6,6 +6,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/cluster/cluster_time.h"
 #include "core/governance/tokens.h"
 #include "core/request/request_service.h"
 
@@ -32,6 +33,12 @@ static struct fact_token facts_of(const struct request *request)
 static bool is_expired(const struct request *request, const Wafer__Token *token)
 {
     return token->expires_at->us <= facts_of(request).real_us;
+}
+
+static bool may_be_deleted(const struct request *request, const Wafer__Token *token)
+{
+    return cluster_time_due_us(request->core, token->created_at->us, token->expires_at->us) <=
+           facts_of(request).real_us;
 }
 
 static bool may_manage(const struct request *request, const Wafer__Token *token)
@@ -156,7 +163,7 @@ static void record_creation(struct request *request, Wafer__Token *token)
     state.has_temporary = state.temporary = asked->temporary;
     state.account = facts_of(request).account;
     for (const Wafer__TokenState *old; (old = map_next(tokens, &cursor));)
-        if (is_expired(request, old->token) || old == displaced ||
+        if (may_be_deleted(request, old->token) || old == displaced ||
             (asked->has_replaces && old->token->id == asked->replaces))
             removed[record.n_removed_tokens++] = token_key(old->digest.data);
     record.kind = WAFER__RECORD_KIND__TOKEN_CREATED;

@@ -546,13 +546,11 @@ void queue_change(struct core *core, const Wafer__QueueState *next)
 
 void clock_change(struct core *core, const Wafer__ClockState *next)
 {
-    if (core->clock)
-        free(core->clock->boot_id);
-    else
-        core->clock = NEW(Wafer__ClockState);
-    *core->clock = *next;
-    core->clock->boot_id = text_copy(next->boot_id);
+    Wafer__ClockState *before = core->clock;
+
+    core->clock = MESSAGE_COPY(next);
     hash_replace(core, &core->clock_hash, &core->clock->base);
+    wafer__clock_state__free_unpacked(before, NULL);
 }
 
 void settings_change(struct core *core, const Wafer__SettingsState *next)
