@@ -41,6 +41,7 @@ struct agent_pool {
     unsigned count;
     struct agent_group group;
     const Wafer__PoolFaults *faults; /* that come by themselves there; NULL: as everywhere */
+    const unsigned *numbers;         /* in the names of its systems; NULL: 1 to `count` */
 };
 
 struct agent_config {

@@ -22,7 +22,7 @@ static void add_pool(struct units *units, const struct agent_pool *pool, unsigne
         struct unit *unit = &units->items[units->count++];
         *unit = (struct unit){ .pool = text_copy(pool->name),
                                .platform = pool->platform,
-                               .name = text_format("%s%u", pool->prefix, i),
+                               .name = text_format("%s%u", pool->prefix, pool->numbers ? pool->numbers[i - 1] : i),
                                .group = pool->group.systems ? (unsigned)units->group_count : 0,
                                .pool_order = order,
                                .pool_index = i - 1,

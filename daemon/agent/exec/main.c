@@ -132,6 +132,25 @@ __attribute__((noreturn)) static void refuse(const struct attempt *attempt, cons
     end_with(attempt, WAFER__CAUSE__LAUNCH_REFUSED, why);
 }
 
+/* Nothing has run, so the attempt does not count, and the job's files stay as they are. */
+__attribute__((noreturn)) static void leave_foreign_gpu(const struct attempt *attempt, int index)
+{
+    const Wafer__RunLaunch *launch = attempt->launch;
+    Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
+    char *detail = text_format("GPU %" PRIu32 " is in use by another process",
+                               launch->systems[index]->gpu->index);
+    Wafer__AttemptEnd end = launch_end(launch, WAFER__CAUSE__LAUNCH_REFUSED, detail);
+
+    end.started = end.has_started_us = false;
+    end.system = launch->start->systems[index];
+    SET(&end, gpu_in_use, true);
+    status.end = &end;
+    status.full_gpus = &launch->systems[index]->gpu;
+    status.n_full_gpus = 1;
+    spool_append(attempt->spool[SPOOL_STATE], &status.base);
+    _exit(EX_OK);
+}
+
 /* Returns NO_CAUSE if the supervisor ended the attempt itself. */
 static Wafer__Cause watch(const struct attempt *attempt, pid_t supervisor, const sigset_t *signals,
                           const char **ret_detail)
@@ -192,6 +211,9 @@ __attribute__((noreturn)) static void guard(struct attempt *attempt, const struc
     const char *broken = gpu_tool_prepare(attempt, &diag);
     if (broken)
         end_on(attempt, WAFER__CAUSE__SYSTEM_FAILED, diag.text, broken);
+    int foreign = gpu_tool_find_foreign(attempt);
+    if (foreign >= 0)
+        leave_foreign_gpu(attempt, foreign);
     if (!run_hook(attempt, "prolog", attempt->settings.prolog))
         refuse(attempt, "the site's prolog failed");
     if (unit_restrict(attempt, &diag) < 0 ||

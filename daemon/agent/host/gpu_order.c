@@ -10,6 +10,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "gpu/devices.h"
 #include "host/programs.h"
 #include "io/files.h"
 #include "log/log.h"
@@ -78,4 +79,26 @@ int gpu_order_apply(const char *spool, Wafer__HostFacts *facts, struct diag *dia
             : files_replace(directory, ORDER_FILE, after, strlen(after), NULL);
     return r < 0 ? diag_fail(diag, r, "cannot write %s/" ORDER_FILE ": %s", spool, strerror(-r))
                  : 0;
+}
+
+unsigned gpu_order_choose(Wafer__HostFacts *facts, const char *list, Wafer__Gpu ***ret_gpus,
+                          unsigned **ret_numbers)
+{
+    Wafer__Gpu **gpus = *ret_gpus = memory_new((facts->n_gpus + 1) * sizeof(Wafer__Gpu *));
+    unsigned *numbers = *ret_numbers = memory_new((facts->n_gpus + 1) * sizeof(*numbers));
+    unsigned count = 0;
+
+    for (uint32_t i = 0; i < facts->n_gpus; i++)
+        if (!list ||
+            devices_include(list, &(Wafer__Gpu){ .index = i, .uuid = facts->gpus[i]->uuid })) {
+            gpus[count] = facts->gpus[i];
+            numbers[count++] = i + 1;
+        }
+    if (count)
+        return count;
+    /* It takes the name that the first GPU of the list will have. */
+    numbers[0] = 1 + (list ? (uint8_t)strtoul(list, NULL, 10) : 0);
+    gpus[0] = take_gpu(NULL, 0, "");
+    MESSAGE_APPEND(facts, gpus, gpus[0]);
+    return 1;
 }

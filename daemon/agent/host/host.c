@@ -405,6 +405,14 @@ static void on_program_unkillable(void *userdata, uint64_t job)
     carry_out(host);
 }
 
+static void on_new_gpu(void *userdata)
+{
+    const struct host *host = userdata;
+
+    log_notice("a GPU has appeared; restarting to offer it");
+    sd_event_exit(host->event, HOST_EXIT_NEW_GPU);
+}
+
 static bool on_program_task(void *userdata, Wafer__TaskMessage *task)
 {
     Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
@@ -424,6 +432,7 @@ static const struct programs_ops programs_ops = {
     .on_log = on_program_log,
     .on_kept = on_program_kept,
     .on_unkillable = on_program_unkillable,
+    .on_new_gpu = on_new_gpu,
 };
 
 /* --- messages --- */

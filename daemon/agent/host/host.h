@@ -26,6 +26,10 @@ struct host_config { /* borrowed for the host's life */
     const struct programs_config *programs;
 };
 
+/* The event loop ends with this code when there is a new GPU. The caller then examines the host
+ * again and creates another `struct host`. */
+enum { HOST_EXIT_NEW_GPU = 75 };
+
 /* -ENOTDIR and others: the vault cannot be used */
 int host_new(sd_event *event, const struct host_config *config, struct host **ret,
              struct diag *diag);

@@ -19,6 +19,7 @@
 #include "host/programs.h"
 #include "log/log.h"
 #include "model/capability.h"
+#include "model/message.h"
 #include "plan/machine.h"
 #include "remote/enrolment.h"
 
@@ -26,8 +27,10 @@
 
 static void pools_free(struct agent_pool *pools, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         wafer__platform__free_unpacked((Wafer__Platform *)pools[i].platform, NULL);
+        free((unsigned *)pools[i].numbers);
+    }
     free(pools);
 }
 
@@ -56,7 +59,7 @@ static int pools_read(const struct options *options, struct agent_pool **ret,
             machine_keep_one_device(platform);
         pools[i] =
             (struct agent_pool){ pool->name,  pool->prefix, platform,
-                                 pool->count, pool->group,  faults_of(*ret_site, pool->name) };
+                                 pool->count, pool->group,  faults_of(*ret_site, pool->name), NULL };
     }
     *ret = pools;
     if (errors.length == 0)
@@ -65,13 +68,41 @@ static int pools_read(const struct options *options, struct agent_pool **ret,
     return -EINVAL;
 }
 
+/* Give `pool` a system for each GPU. With a broken driver they start drained, so that the other
+ * pools work. Returns an exit status. */
+static int find_gpus(const struct options *options, struct agent_pool *pool, Wafer__Gpu ***ret_gpus)
+{
+    const char *spool = options->programs.spool;
+    Wafer__HostFacts *facts = options->programs.facts;
+    unsigned *numbers;
+    struct diag diag;
+
+    if (facts->has_confines && gpu_order_apply(spool, facts, &diag) < 0) {
+        log_error("%s", diag.text);
+        return EX_CANTCREAT;
+    }
+    if (!facts->has_confines || (!facts->n_gpus && options->pool_count == 1)) {
+        log_error("pool %s: no GPU was found: %s", pool->name,
+                  !spool                ? "the count auto needs --spool"
+                  : facts->gpu_error    ? facts->gpu_error
+                  : facts->has_confines ? "the driver lists none"
+                                        : "wafer-run did not answer");
+        return EX_UNAVAILABLE; /* systemd tries again: the driver may not be loaded yet */
+    }
+    if (facts->gpu_error)
+        log_warning("pool %s: %s", pool->name, facts->gpu_error);
+    pool->count = gpu_order_choose(facts, options->gpus, ret_gpus, &numbers);
+    pool->numbers = numbers;
+    SET(facts, needs_monitor, true);
+    return 0;
+}
+
 /* Find the GPUs and list the systems. Returns an exit status. */
 static int examine_host(struct options *options, struct agent_pool *pools)
 {
     struct programs_config *config = &options->programs;
     Wafer__HostFacts *facts = config->facts = programs_probe(config);
     size_t capacity = 0;
-    struct diag diag;
 
     config->is_temporary = options->once;
     if (facts->settings_error) {
@@ -79,28 +110,16 @@ static int examine_host(struct options *options, struct agent_pool *pools)
         return EX_CONFIG;
     }
     for (size_t i = 0; i < options->pool_count; i++) {
-        bool is_per_gpu = options->pools[i].is_per_gpu;
-        if (is_per_gpu &&
-            !facts->n_gpus) { /* systemd tries again: the driver may not be loaded yet */
-            log_error("pool %s: no GPU was found: %s", pools[i].name,
-                      !config->spool        ? "the count auto needs --spool"
-                      : facts->gpu_error    ? facts->gpu_error
-                      : facts->has_confines ? "nvidia-smi lists none"
-                                            : "wafer-run did not answer");
-            return EX_UNAVAILABLE;
-        }
-        if (is_per_gpu && gpu_order_apply(config->spool, facts, &diag) < 0) {
-            log_error("%s", diag.text);
-            return EX_CANTCREAT;
-        }
-        if (is_per_gpu)
-            pools[i].count = (unsigned)facts->n_gpus;
+        owned(free) Wafer__Gpu **gpus = NULL;
+        int code = options->pools[i].is_per_gpu ? find_gpus(options, &pools[i], &gpus) : 0;
+        if (code)
+            return code;
         for (unsigned n = 0; n < pools[i].count; n++) {
             ARRAY_RESERVE(config->systems, config->system_count, capacity);
             config->systems[config->system_count++] = (struct host_system){
-                .name = text_format("%s%u", pools[i].prefix, n + 1),
+                .name = text_format("%s%u", pools[i].prefix, gpus ? pools[i].numbers[n] : n + 1),
                 .pool = pools[i].name,
-                .gpu = is_per_gpu ? facts->gpus[n] : NULL,
+                .gpu = gpus ? gpus[n] : NULL,
                 .is_gpu_server = pools[i].count == 1 &&
                                  pools[i].platform->target == WAFER__PLATFORM__TARGET__gpu,
             };
@@ -184,6 +203,8 @@ static int host_run(const struct options *options, const struct agent_pool *pool
     r = sd_event_add_signal(event, NULL, SIGTERM, on_terminate, host);
     if (r >= 0)
         r = sd_event_loop(event);
+    if (r == HOST_EXIT_NEW_GPU)
+        return r;
     sd_notify(0, "STOPPING=1");
     if (r < 0) {
         log_error("the event loop failed: %s", strerrordesc_np(-r));
@@ -268,13 +289,12 @@ static int run(struct options *options)
     return code;
 }
 
-int main(int argc, char **argv)
+static int parse_and_run(int argc, char **argv)
 {
     struct options options;
     struct diag diag;
     int code = EXIT_SUCCESS;
 
-    log_open("wafersim");
     if (options_parse(argc, argv, &options, &diag) < 0) {
         fprintf(stderr, "wafersim: %s\n", diag.text);
         code = EX_USAGE;
@@ -286,5 +306,16 @@ int main(int argc, char **argv)
         code = run(&options);
     }
     options_done(&options);
+    return code;
+}
+
+int main(int argc, char **argv)
+{
+    int code;
+
+    log_open("wafersim");
+    do
+        code = parse_and_run(argc, argv);
+    while (code == HOST_EXIT_NEW_GPU);
     return code;
 }

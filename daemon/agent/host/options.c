@@ -15,6 +15,7 @@
 #include "base/keyword.h"
 #include "base/memory.h"
 #include "base/size.h"
+#include "gpu/devices.h"
 #include "model/fault.h"
 #include "model/limits.h"
 #include "model/program.h"
@@ -38,6 +39,7 @@ const char options_usage[] =
     "                     --platforms, without .yaml) in pool NAME, called PREFIX1, PREFIX2, ...\n"
     "                     (default prefix: NAME-); at most 2048 systems in total;\n"
     "                     COUNT \"auto\" is one system for each GPU that nvidia-smi finds\n"
+    "  --gpus LIST        offer only these GPUs in that pool: indices or UUIDs, such as 2,3\n"
     "  --groups GROUPS    POOL=SYSTEMS[:MEMORY[:WORKERS]]: each group of SYSTEMS systems is "
     "behind\n"
     "                     one switch, and shares MEMORY of MemoryX and WORKERS input workers\n"
@@ -305,6 +307,7 @@ enum {
     OPTION_VAULT,
     OPTION_PLATFORMS,
     OPTION_POOL,
+    OPTION_GPUS,
     OPTION_GROUPS,
     OPTION_HOST,
     OPTION_SEED,
@@ -331,6 +334,12 @@ static int option_take(struct options *options, int option, const char *value, s
     case OPTION_VAULT: options->vault = value; return 0;
     case OPTION_PLATFORMS: options->platforms = options->programs.platforms = value; return 0;
     case OPTION_POOL: return pool_add(options, value, diag);
+    case OPTION_GPUS:
+        options->gpus = value;
+        return devices_are_valid(value) || strcmp(value, "none") == 0
+                   ? 0
+                   : diag_fail(diag, -EINVAL,
+                               "--gpus '%.80s': expected indices or UUIDs, such as 2,3", value);
     case OPTION_GROUPS: return groups_add(options, value, diag);
     case OPTION_HOST:
         free(options->host);
@@ -398,6 +407,7 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "vault", required_argument, NULL, OPTION_VAULT },
         { "platforms", required_argument, NULL, OPTION_PLATFORMS },
         { "pool", required_argument, NULL, OPTION_POOL },
+        { "gpus", required_argument, NULL, OPTION_GPUS },
         { "groups", required_argument, NULL, OPTION_GROUPS },
         { "host", required_argument, NULL, OPTION_HOST },
         { "seed", required_argument, NULL, OPTION_SEED },

@@ -21,6 +21,7 @@ struct options {
     const char *socket, *vault, *platforms; /* borrowed from argv */
     const char *site;                       /* likewise; NULL: no pool has faults of its own */
     const char *controller, *controller_key, *key_file; /* of a remote agent; else NULL */
+    const char *gpus; /* that an auto pool offers; NULL: all */
     char *host;
     struct pool_option *pools;
     size_t pool_count, pool_capacity;

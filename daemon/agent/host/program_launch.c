@@ -166,13 +166,15 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
     launch->token = text_format("@wafer-%016" PRIx64 "%016" PRIx64, random[0], random[1]);
     launch->has_pieces = launch->pieces = true;
     SET(launch, excludes_owner, launch->start->confinement && config->facts->excludes_owner);
-    launch->gpu_sample = text_copy(attempt->programs->gpu_sample);
+    launch->gpu_sample =
+        attempt->programs->sample ? text_copy(attempt->programs->sample->gpu_sample) : NULL;
     launch->first_port = config->first_port;
     launch->last_port = config->last_port;
     launch->n_systems = launch->start->n_systems;
     launch->systems = memory_new(launch->n_systems * sizeof(Wafer__RunLaunch__System *));
     for (size_t i = 0; i < launch->n_systems; i++)
         launch->systems[i] = describe_system(config, launch->pool, launch->start->systems[i]);
+    gpu_use_on_launch(attempt);
     checkpoint_formats_read(config->platforms, &attempt->programs->formats, launch);
     return read_spec(config, launch, diag);
 }

@@ -7,16 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 #include <systemd/sd-daemon.h>
+#include <unistd.h>
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/list.h"
-#include "gpu/devices.h"
+#include "io/files.h"
+#include "io/system.h"
 #include "log/log.h"
 #include "model/message.h"
 #include "net/channel.h"
-#include "spool/gpus.h"
 
 #define RESTART_US (5 * SECOND_US)
 enum { PROBE_S = 50, FIRST_CHECK_MS = 5000 };
@@ -58,31 +59,6 @@ Wafer__HostFacts *programs_probe(const struct programs_config *config)
     return facts;
 }
 
-/* The indices in `launch` may be those of an earlier agent, so a known UUID takes precedence. */
-static bool holds_gpu(const Wafer__RunLaunch *launch, const Wafer__Gpu *gpu)
-{
-    if (launch->n_systems && launch->systems[0]->gpu) {
-        for (size_t i = 0; i < launch->n_systems; i++)
-            if (launch->systems[i]->gpu && strcmp(launch->systems[i]->gpu->uuid, gpu->uuid) == 0)
-                return true;
-        return false;
-    }
-    owned(free) char *list = gpus_visible(launch, 0, launch->n_systems);
-    return *list ? devices_include(list, gpu) : launch->host_gpus > 0;
-}
-
-static void pass_on_gpu_use(struct hosted *attempt, const Wafer__HostFacts *facts)
-{
-    Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
-
-    for (size_t i = 0; i < facts->n_gpus; i++)
-        if (holds_gpu(attempt->launch, facts->gpus[i]))
-            MESSAGE_APPEND(&order, gpus, facts->gpus[i]);
-    if (order.n_gpus)
-        hosted_send(attempt, &order, NULL);
-    free(order.gpus);
-}
-
 static void restart_later(struct programs *programs);
 
 static int on_facts(sd_event_source *source, int fd, uint32_t events, void *userdata)
@@ -95,14 +71,17 @@ static int on_facts(sd_event_source *source, int fd, uint32_t events, void *user
         restart_later(programs);
     if (r < 0)
         return 0;
-    list_foreach (&programs->attempts, link)
-        if (facts->sampled)
-            pass_on_gpu_use(CONTAINER_OF(link, struct hosted, link), facts);
+    if (facts->sampled)
+        gpu_use_on_sample(programs, facts);
     wafer__host_health__free_unpacked(programs->health, NULL);
     programs->health = TAKE(facts->health);
-    free(programs->gpu_sample);
-    programs->gpu_sample = TAKE(facts->gpu_sample);
-    wafer__host_facts__free_unpacked(facts, NULL);
+    wafer__host_facts__free_unpacked(programs->sample, NULL);
+    programs->sample = facts;
+    /* The pause keeps a GPU that comes and goes from restarting the agent in a tight loop. A
+     * restart would also end the sessions of `wafer exec`. */
+    if (boottime_us() > programs->created_us + RESTART_US && !map_count(&programs->tasks) &&
+        gpu_use_has_new_gpu(programs))
+        programs->ops->on_new_gpu(programs->userdata);
     return 0;
 }
 
@@ -151,6 +130,26 @@ void monitor_start(struct programs *programs)
         on_facts(NULL, channel, EPOLLIN, programs);
 }
 
+static int64_t meminfo_bytes(const char *text, const char *key)
+{
+    const char *line = strstr(text, key);
+
+    return line ? strtoll(line + strlen(key), NULL, 10) << 10 : 0;
+}
+
+static Wafer__HostLoad *host_load_new(void)
+{
+    Wafer__HostLoad *load = message_create(&wafer__host_load__descriptor);
+    owned(free) char *meminfo = text_of_file("/proc/meminfo");
+
+    SET(load, cpus, (uint32_t)sysconf(_SC_NPROCESSORS_ONLN));
+    load->has_load = getloadavg(&load->load, 1) == 1;
+    load->memory_bytes = meminfo_bytes(meminfo, "MemTotal:");
+    load->memory_used_bytes = load->memory_bytes - meminfo_bytes(meminfo, "MemAvailable:");
+    load->has_memory_bytes = load->has_memory_used_bytes = load->memory_bytes > 0;
+    return load;
+}
+
 void programs_report(const struct programs *programs, Wafer__Report *report)
 {
     if (report->registration)
@@ -162,8 +161,11 @@ void programs_report(const struct programs *programs, Wafer__Report *report)
             report->running[i]->elapsed_us = boottime_us() - attempt->launch->boottime_us;
         }
     }
-    if (programs->health)
+    if (programs->health) {
         report->health = MESSAGE_COPY(programs->health);
+        report->health->load = host_load_new();
+        gpu_use_report(programs, report->health);
+    }
     if (programs->config->facts->has_confines) /* otherwise there may be unknown directories */
         report->kept = leftovers_list(programs);
 }

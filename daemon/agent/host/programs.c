@@ -87,6 +87,7 @@ static void set_last(struct hosted *attempt, Wafer__RunStatus *status)
     if (!status->end->detail)
         status->end->detail = TAKE(attempt->restore_error);
     leftovers_on_end(attempt);
+    gpu_use_on_end(attempt);
 }
 
 static void end_with(struct hosted *attempt, Wafer__Cause cause, const char *detail)
@@ -192,6 +193,7 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
     int fds[2];
     int r = channel_receive(fd, &wafer__run_status__descriptor, &status, fds, 2);
 
+    attempt->awaits_gpu_check &= r < 0;
     if (r == -EPIPE) {
         disconnect(attempt);
     } else if (r == 0 && status->end) {
@@ -255,7 +257,8 @@ void programs_start(struct programs *programs, const Wafer__StartJob *start, con
         attempt->last->end->started = false;
     } else {
         connect_supervisor(attempt);
-        programs->ops->on_status(programs->userdata, start->job, &started);
+        if (!attempt->awaits_gpu_check) /* otherwise the supervisor's first status says so */
+            programs->ops->on_status(programs->userdata, start->job, &started);
     }
     hosted_advance(attempt);
 }
@@ -377,6 +380,8 @@ int programs_new(sd_event *event, const struct programs_config *config, struct v
                                    .directory = -1,
                                    .kept = -1,
                                    .lease = -1 };
+    programs->gpu_uses = memory_new((config->system_count + 1) * sizeof(*programs->gpu_uses));
+    programs->created_us = boottime_us();
     list_init(&programs->attempts);
     int r = sd_event_add_time_relative(event, &programs->timer, CLOCK_BOOTTIME, TICK_US, 1000,
                                        on_tick, programs);
@@ -423,7 +428,8 @@ struct programs *programs_free(struct programs *programs)
     fd_closep(&programs->lease);
     sd_event_source_disable_unref(programs->monitor);
     wafer__host_health__free_unpacked(programs->health, NULL);
-    free(programs->gpu_sample);
+    wafer__host_facts__free_unpacked(programs->sample, NULL);
+    free(programs->gpu_uses);
     wafer__host_identity__free_unpacked(programs->identity, NULL);
     free(programs);
     return NULL;

@@ -46,6 +46,7 @@ struct programs_ops {
     void (*on_log)(void *userdata, Wafer__LogLines *lines);      /* already in the vault */
     void (*on_kept)(void *userdata, Wafer__KeptFiles *question); /* for the controller */
     void (*on_unkillable)(void *userdata, uint64_t job);
+    void (*on_new_gpu)(void *userdata); /* the host must be examined again to offer it */
     bool (*on_task)(void *userdata, Wafer__TaskMessage *message); /* false: it was not sent */
 };
 
@@ -53,7 +54,8 @@ struct programs;
 
 /* Examine the host, for `config->facts`. This blocks. The caller frees the result. */
 Wafer__HostFacts *programs_probe(const struct programs_config *config);
-/* Add the host's identity and health, the programs' elapsed times, and the jobs with files here. */
+/* Add the host's identity, health and load, the programs' elapsed times, and the jobs with files
+ * here. */
 void programs_report(const struct programs *programs, Wafer__Report *report);
 
 /* Adopts every attempt in the spool, so call it before registering with the controller. */

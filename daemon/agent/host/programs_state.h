@@ -8,6 +8,11 @@
 #include "host/programs.h"
 #include "spool/spool.h"
 
+struct gpu_use {
+    int64_t free_by_us; /* until this CLOCK_BOOTTIME, its memory may be that of an ended attempt */
+    bool is_foreign;
+};
+
 struct programs {
     const struct programs_config *config;
     const struct programs_ops *ops;
@@ -20,7 +25,9 @@ struct programs {
     int directory, lease;      /* attempts/ and the lease file */
     sd_event_source *monitor;  /* its channel, or the timer that restarts it */
     Wafer__HostHealth *health; /* NULL: not known yet */
-    char *gpu_sample;          /* likewise; see HostFacts */
+    Wafer__HostFacts *sample;  /* the monitor's latest; likewise */
+    struct gpu_use *gpu_uses;  /* in the order of config->systems */
+    int64_t created_us;        /* CLOCK_BOOTTIME */
     Wafer__HostIdentity *identity;
     int64_t cluster_us; /* as the controller last said; 0: it has not */
     struct list attempts;
@@ -43,7 +50,8 @@ struct hosted { /* one attempt */
     int directory, log;
     int channel; /* to the supervisor; -1: it has gone */
     sd_event_source *source;
-    int64_t killed_us; /* when it was ordered to die at once; 0: not */
+    int64_t killed_us;     /* when it was ordered to die at once; 0: not */
+    bool awaits_gpu_check; /* wafer-run may still find that another process fills its GPUs */
 
     struct list store_tasks;
     uint64_t reported_step; /* of the last checkpoint report that was passed on */
@@ -89,6 +97,15 @@ int launch_monitor(const struct programs_config *config, bool with_systems);
 
 /* program_monitor.c */
 void monitor_start(struct programs *programs);
+
+/* program_gpus.c */
+void gpu_use_on_sample(struct programs *programs, const Wafer__HostFacts *facts);
+/* Mark the systems whose GPUs wafer-run must find free. */
+void gpu_use_on_launch(struct hosted *attempt);
+void gpu_use_on_end(const struct hosted *attempt);
+void gpu_use_report(const struct programs *programs, Wafer__HostHealth *health);
+/* Whether the latest sample has a GPU that did not work when the host was examined. */
+bool gpu_use_has_new_gpu(const struct programs *programs);
 
 /* program_store.c */
 /* Takes the request and its two descriptors. */

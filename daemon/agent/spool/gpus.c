@@ -8,11 +8,23 @@
 #include "base/memory.h"
 #include "gpu/vendor.h"
 
+enum { DESKTOP_MIB = 2 << 10, ASSUMED_TOTAL_MIB = 80 << 10 };
+
+bool gpus_is_full(const Wafer__Gpu *gpu, struct amount limit)
+{
+    uint64_t total_mib = gpu->total_mib ? gpu->total_mib : ASSUMED_TOTAL_MIB;
+
+    if (limit.percent)
+        return gpu->memory_mib * 100 > total_mib * limit.percent;
+    if (limit.bytes)
+        return gpu->memory_mib << 20 > (uint64_t)limit.bytes;
+    return gpu->memory_mib > DESKTOP_MIB && gpu->memory_mib * 10 > total_mib;
+}
+
 static bool has_same_index(const char *text, const Wafer__Gpu *gpu)
 {
-    int index = gpu_vendor.parse_index(text, gpu->uuid);
-
-    return index >= 0 && (uint32_t)index == gpu->index;
+    return gpu_vendor.parse_count(text, gpu->uuid) == gpu->index &&
+           gpu->index < gpu_vendor.parse_count(text, NULL);
 }
 
 void gpus_name(const char *text, const Wafer__RunLaunch *launch)

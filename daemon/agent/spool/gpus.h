@@ -2,7 +2,14 @@
 #ifndef WAFERD_SPOOL_GPUS_H
 #define WAFERD_SPOOL_GPUS_H
 
+#include <stdbool.h>
+
 #include "run.pb-c.h"
+#include "spool/settings.h"
+
+/* Whether more of the GPU's memory is in use than `limit` allows. The default is a tenth, but at
+ * least 2 GiB, so that a desktop does not count. */
+bool gpus_is_full(const Wafer__Gpu *gpu, struct amount limit);
 
 /* The loss of a GPU renumbers those after it. Name the systems' GPUs by index if `text`, the output
  * of a query that begins with the UUID, confirms every index, and otherwise by UUID. */

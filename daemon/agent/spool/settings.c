@@ -73,6 +73,7 @@ static const struct {
     size_t offset;
 } keys[] = {
     { GPU_TOOL_SETTING, parse_path, FIELD(gpu_tool) },
+    { SETTINGS_PREFIX "FOREIGN_GPU_MEMORY", parse_amount, FIELD(foreign_gpu_memory) },
     { SETTINGS_PREFIX "MEMORY", parse_amount, FIELD(memory) },
     { SETTINGS_PREFIX "SCRATCH", parse_amount, FIELD(scratch) },
     { SETTINGS_PREFIX "LOGS", parse_amount, FIELD(logs) },

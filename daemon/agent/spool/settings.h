@@ -18,6 +18,7 @@ struct amount { /* both 0: no limit */
 
 struct host_settings {
     struct amount memory, scratch, logs; /* for all systems together */
+    struct amount foreign_gpu_memory;    /* of one GPU; 0: the default */
     uint64_t tasks;                      /* for one system; 0: no limit */
     bool shares_cpus, restricts_devices, has_private_shm;
     const char *health, *prolog, *epilog; /* NULL: none */

@@ -10,6 +10,21 @@
 const char *const device_variables[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
                                          "ZE_AFFINITY_MASK", NULL };
 
+bool devices_are_valid(const char *list)
+{
+    owned(free) char *copy = text_copy(list);
+    bool has_any = false;
+    uint64_t index;
+
+    for (char *rest = copy, *each; (each = strsep(&rest, ", "));) {
+        bool is_uuid = strncmp(each, "GPU-", 4) == 0 && each[4];
+        if (*each && !is_uuid && number_parse_whole(each, UINT8_MAX, &index) < 0)
+            return false;
+        has_any |= *each != '\0';
+    }
+    return has_any;
+}
+
 uint32_t devices_count(const char *list)
 {
     uint32_t count = *list != '\0';

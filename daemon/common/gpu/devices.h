@@ -9,6 +9,8 @@
 /* Those of all vendors, which Slurm sets for a job. The list ends with NULL. */
 extern const char *const device_variables[];
 
+/* Whether `list` has only indices and UUIDs of whole GPUs, and at least one. */
+bool devices_are_valid(const char *list);
 uint32_t devices_count(const char *list);
 /* Whether `list` names the GPU, by index or by the beginning of its UUID. */
 bool devices_include(const char *list, const Wafer__Gpu *gpu);

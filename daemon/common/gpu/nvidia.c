@@ -91,19 +91,17 @@ static char *parse_recovery(const char *text, const Wafer__Gpu *gpu)
     return is_unknown || is_healthy ? NULL : text_copy(value);
 }
 
-static int parse_index(const char *text, const char *uuid)
+static uint32_t parse_count(const char *text, const char *uuid)
 {
     owned(free) char *copy = text_copy(text);
-    int index = 0;
+    uint32_t count = 0;
 
     for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
-        if (strncmp(line, "GPU-", 4) != 0)
-            continue;
-        if (!uuid || strcmp(strsep(&line, ","), uuid) == 0)
-            return index;
-        index++;
+        if (uuid && strcmp(strsep(&(char *){ line }, ","), uuid) == 0)
+            break;
+        count += strncmp(line, "GPU-", 4) == 0;
     }
-    return -1;
+    return count;
 }
 
 /* A host without GPUs often has the tool, which then finds no device or cannot reach the driver.
@@ -147,7 +145,7 @@ const struct gpu_vendor gpu_vendor = {
     .parse_list = parse_list,
     .parse_use = parse_use,
     .parse_recovery = parse_recovery,
-    .parse_index = parse_index,
+    .parse_count = parse_count,
     .is_driver_error = is_driver_error,
 
     .device_major = 195,

@@ -30,9 +30,9 @@ struct gpu_vendor {
     void (*parse_use)(const char *text, Wafer__Gpu *gpu);
     /* What the driver wants done to `gpu`, such as "Reset", or NULL. The caller frees it. */
     char *(*parse_recovery)(const char *text, const Wafer__Gpu *gpu);
-    /* The index of the GPU in the output of a use or recovery query, or -1. With a NULL `uuid`,
-     * that of the first GPU. */
-    int (*parse_index)(const char *text, const char *uuid);
+    /* How many GPUs the output of a use or recovery query has before the one with `uuid`, which
+     * is that GPU's index. If there is no such GPU, or `uuid` is NULL, it counts all. */
+    uint32_t (*parse_count)(const char *text, const char *uuid);
     /* Whether the tool's error means that the host has GPUs, but their driver does not work. */
     bool (*is_driver_error)(const char *text);
 

@@ -9,12 +9,16 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "exec/isolation/helpers.h"
 #include "gpu/devices.h"
 #include "gpu/vendor.h"
+#include "io/system.h"
+#include "model/message.h"
 #include "spool/gpus.h"
 
 #define START_QUERY_US (5 * SECOND_US)
+enum { RECHECK_US = 200000, MESSAGE_BYTES = 160 };
 
 /* The tool needs only the control node, so a host without the other one looks healthy. */
 static bool lacks_compute_node(void)
@@ -61,8 +65,14 @@ static char *ask(const struct host_settings *settings, const char *const query[G
     char *output;
 
     free(TAKE(facts->gpu_error));
-    if (run_query(settings, query, settings->hook_timeout_us, &output, &diag) < 0)
-        facts->gpu_error = text_format("%s %s", gpu_vendor.tool, diag.text);
+    if (run_query(settings, query, settings->hook_timeout_us, &output, &diag) == 0)
+        return output;
+    /* `diag` has the last line, but the cause of a driver's error is in the first. */
+    owned(free) char *first = text_copy_length(output, strcspn(output, "\r\n"));
+    owned(free) char *shown = utf8_escape(first, strnlen(first, MESSAGE_BYTES));
+    facts->gpu_error = gpu_vendor.is_driver_error(first)
+                           ? text_format("%s: %s", gpu_vendor.tool, shown)
+                           : text_format("%s %s", gpu_vendor.tool, diag.text);
     return output;
 }
 
@@ -74,7 +84,7 @@ static char *ask_recovery(const struct host_settings *settings, int64_t timeout_
         if (run_query(settings, gpu_vendor.recovery_queries[i], timeout_us, &output, NULL) ==
             -ETIMEDOUT)
             break;
-        if (gpu_vendor.parse_index(output, NULL) >= 0)
+        if (gpu_vendor.parse_count(output, NULL) > 0)
             return TAKE(output);
     }
     return NULL;
@@ -84,16 +94,41 @@ void gpu_tool_list(const struct host_settings *settings, Wafer__HostFacts *facts
 {
     owned(free) char *list = ask(settings, gpu_vendor.list_query, facts);
 
+    while (facts->n_gpus)
+        wafer__gpu__free_unpacked(facts->gpus[--facts->n_gpus], NULL);
+    free(TAKE(facts->gpus));
     gpu_vendor.parse_list(list, facts);
     create_compute_node(settings, facts);
+}
+
+static void read_use(const struct host_settings *settings, const char *text, Wafer__Gpu *gpu)
+{
+    gpu_vendor.parse_use(text, gpu);
+    gpu->has_full = gpu->has_memory_mib;
+    gpu->full = gpus_is_full(gpu, settings->foreign_gpu_memory);
+}
+
+/* Returns how many of the listed GPUs are in the sample. */
+static size_t read_uses(const struct host_settings *settings, Wafer__HostFacts *facts)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < facts->n_gpus; i++) {
+        read_use(settings, facts->gpu_sample, facts->gpus[i]);
+        count += !facts->gpus[i]->missing;
+    }
+    return count;
 }
 
 void gpu_tool_sample(const struct host_settings *settings, Wafer__HostFacts *facts)
 {
     free(facts->gpu_sample);
+    SET(facts, sampled_us, boottime_us());
     facts->gpu_sample = ask(settings, gpu_vendor.use_query, facts);
-    for (size_t i = 0; i < facts->n_gpus; i++)
-        gpu_vendor.parse_use(facts->gpu_sample, facts->gpus[i]);
+    if (read_uses(settings, facts) < gpu_vendor.parse_count(facts->gpu_sample, NULL)) {
+        gpu_tool_list(settings, facts);
+        read_uses(settings, facts);
+    }
     owned(free) char *states = ask_recovery(settings, settings->hook_timeout_us);
     for (size_t i = 0; states && i < facts->n_gpus; i++) {
         free(facts->gpus[i]->recovery);
@@ -102,15 +137,24 @@ void gpu_tool_sample(const struct host_settings *settings, Wafer__HostFacts *fac
     create_compute_node(settings, facts);
 }
 
+/* The agent does not know the GPU's device node until it has examined the host again. */
+static char *missing_fault(const Wafer__Gpu *gpu, const Wafer__HostFacts *facts)
+{
+    if (!facts->n_gpus)
+        return facts->gpu_error ? text_copy(facts->gpu_error)
+                                : text_format("%s lists no GPU", gpu_vendor.tool);
+    return text_copy(*gpu->uuid ? "its GPU was missing when the agent started"
+                                : "the agent has not found a GPU that its --gpus allows");
+}
+
 char *gpu_tool_fault(const Wafer__RunLaunch *launch, size_t index, const Wafer__HostFacts *facts)
 {
     const Wafer__RunLaunch__System *system = launch->systems[index];
     owned(free) char *visible = gpus_visible(launch, index, 1);
     bool is_listed = false;
 
-    if (system->gpu && system->gpu->missing) /* the agent does not know its device node */
-        return text_copy(
-            "its GPU was missing when the agent started; repair it, then restart the agent");
+    if (system->gpu && system->gpu->missing)
+        return missing_fault(system->gpu, facts);
     for (size_t i = 0; i < facts->n_gpus; i++) {
         const Wafer__Gpu *gpu = facts->gpus[i];
         bool is_own = system->gpu
@@ -147,4 +191,32 @@ const char *gpu_tool_prepare(const struct attempt *attempt, struct diag *diag)
         }
     }
     return NULL;
+}
+
+/* Returns the index of the first system whose GPU should be free but is full, or -1. */
+static int find_full_gpu(const struct attempt *attempt)
+{
+    const Wafer__RunLaunch *launch = attempt->launch;
+    owned(free) char *text = NULL;
+
+    for (size_t i = 0; i < launch->n_systems; i++) {
+        if (!launch->systems[i]->has_gpu_free_by_us)
+            continue;
+        if (!text)
+            run_query(&attempt->settings, gpu_vendor.use_query, START_QUERY_US, &text, NULL);
+        read_use(&attempt->settings, text, launch->systems[i]->gpu);
+        if (launch->systems[i]->gpu->full)
+            return (int)i;
+    }
+    return -1;
+}
+
+int gpu_tool_find_foreign(const struct attempt *attempt)
+{
+    for (;; usleep(RECHECK_US)) {
+        int64_t sampled_us = boottime_us();
+        int index = find_full_gpu(attempt);
+        if (index < 0 || sampled_us >= attempt->launch->systems[index]->gpu_free_by_us)
+            return index;
+    }
 }

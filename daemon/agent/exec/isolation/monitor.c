@@ -182,10 +182,13 @@ static void watch(const struct host_settings *settings, const Wafer__RunLaunch *
     owned(strings_done) struct strings faults = { memory_new(launch->n_systems * sizeof(char *)),
                                                   launch->n_systems };
     int64_t health_us = 0, gpu_us = 0;
+    bool has_gpus = facts->n_gpus > 0;
 
+    for (size_t i = 0; i < launch->n_systems; i++)
+        has_gpus |= launch->systems[i]->gpu != NULL;
     do {
         watchdog_feed();
-        SET(facts, sampled, facts->n_gpus && boottime_us() >= gpu_us);
+        SET(facts, sampled, has_gpus && boottime_us() >= gpu_us);
         if (facts->sampled) {
             gpu_tool_sample(settings, facts);
             gpus_name(facts->gpu_sample, launch);

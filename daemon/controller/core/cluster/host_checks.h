@@ -1,4 +1,5 @@
-/* host_checks — drains the systems whose health check, prolog or epilog has failed. */
+/* host_checks — drains the systems whose health check, prolog or epilog has failed, or whose
+ * GPU is foreign, which means that a process that is not a job fills it. */
 #ifndef WAFERD_CLUSTER_HOST_CHECKS_H
 #define WAFERD_CLUSTER_HOST_CHECKS_H
 
@@ -9,5 +10,12 @@ void host_checks_reported(struct core *core, struct host *host, const Wafer__Hos
 /* The job's systems on `host` stay drained until an operator undrains them. */
 void host_checks_hook_failed(struct core *core, const struct host *host, const struct job *job,
                              const char *why);
+/* The agent found the GPU of system `name` foreign when it was about to start a job. */
+void host_checks_gpu_in_use(struct core *core, const struct host *host, const char *name);
+/* Adjust `next` for an operator's request. A drain then no longer ends by itself. An undrain lets
+ * jobs share a foreign GPU until the other process has left it. */
+void host_checks_on_drain(const struct system *system, bool is_drained, Wafer__SystemState *next);
+/* Add the system's GPUs and its host's load. */
+void host_checks_describe(const struct system *system, Wafer__System *view);
 
 #endif

@@ -176,7 +176,8 @@ static void end_attempt(struct core *core, struct job *job, const Wafer__Attempt
                              .trouble = trouble_of(end),
                              .times = end->times,
                              .ended_us = end->time_us,
-                             .started_us = end->started_us };
+                             .started_us = end->started_us,
+                             .is_gpu_in_use = end->gpu_in_use };
     if (job->spec->message->program && end->has_digest) { /* it simulated the workload */
         ending.cause = WAFER__CAUSE__CONFIG;
         ending.detail = "the agent is too old to run programs; restart wafersim";
@@ -216,6 +217,8 @@ static void attempt_reported_end(struct core *core, struct host *host, const Waf
                          : "drill passed");
         end = &without_losses;
     }
+    if (job && end->gpu_in_use && end->system)
+        host_checks_gpu_in_use(core, host, end->system);
     if (job && end->hook_failure)
         host_checks_hook_failed(core, host, job, end->hook_failure);
     if (job && gang_has_several(core, job)) {

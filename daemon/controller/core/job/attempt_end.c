@@ -534,7 +534,7 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     struct avoid_change avoided;
     if (failed && failure_class(cause) == FAILURE_SYSTEM)
         health_blame(core, failed, ended_us, ending->detail);
-    if (cause == WAFER__CAUSE__LAUNCH_REFUSED && ending->system)
+    if (cause == WAFER__CAUSE__LAUNCH_REFUSED && ending->system && !ending->is_gpu_in_use)
         health_refused(core, job, ending->system, ending->detail,
                        job->state.launch_refusals >= core->recovery.launch.max);
     decided.cause = cause;
@@ -627,7 +627,7 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         hold_for_loss(core, job, &next, text, &over.state);
     else if (ending->trouble && cause == ending->cause)
         go_back(core, job, &next, ending, text, &over.state);
-    else
-        wait_again(core, job, &next, cause, started, text, &over.state);
+    else /* a job that gives way to another process waits as a preempted one does */
+        wait_again(core, job, &next, ending->is_gpu_in_use && cause == ending->cause ? WAFER__CAUSE__PREEMPTED : cause, started, text, &over.state);
     checkpoint_hold_if_lost(core, id);
 }

@@ -20,6 +20,7 @@ struct ending {
     int64_t started_us;             /* by the same clock; 0: not known */
     bool unseen;                    /* nobody can say when it ended */
     bool is_lost;                   /* its lease expired */
+    bool is_gpu_in_use;             /* refused, and neither the job nor its system is at fault */
 };
 
 void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count);

@@ -7,6 +7,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "core/cluster/health.h"
+#include "core/cluster/host_checks.h"
 #include "core/cluster/hosts.h"
 #include "core/request/request.h"
 #include "model/fault.h"
@@ -22,6 +23,7 @@ static void answer_system(struct request *request, struct system *const *systems
     LIST_BEGIN(list, "wafer.system.list/v1", request->core->now_us, count, count);
     for (size_t i = 0; i < count; i++) {
         list->items[i] = view_system(request->core, systems[i]);
+        host_checks_describe(systems[i], list->items[i]);
         SET(list->items[i], busy, list->items[i]->has_job);
         if (list->items[i]->has_job && !may(request, WAFER__ROLE__ACTION__show, systems[i]->job))
             UNSET(list->items[i], job);
@@ -142,6 +144,7 @@ void on_system_drain(struct request *request)
     Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__SystemState next = system->state;
     SET(&next, drained, asked->drained);
+    host_checks_on_drain(system, asked->drained, &next);
     /* Why it is drained outlives what becomes of its state meanwhile, and who drains it again. */
     if (asked->reason || !asked->drained)
         next.drain_reason = asked->drained ? asked->reason : NULL;
