@@ -5,9 +5,10 @@
  *     stored PATH SIZE TIME [part]     in the checkpoint; the first part is its resume point
  *     restart [WORD...]                the expected choice follows, indented
  *
- * Words of a file: torn (a truncated ZIP file), appended, changed=TIME, to=TARGET. Of a stored one:
- * guessed, announced, step=N. Of a restart: ended=TIME, complete=TIME, back=N, free=BYTES, cut_off,
- * rollback, hosts, shared. */
+ * Words of a file: torn (a truncated ZIP file), zip (a whole one), appended, changed=TIME,
+ * to=TARGET. Of a stored one: guessed, announced, step=N. Of a restart: ended=TIME, complete=TIME,
+ * back=N, free=BYTES, writing (the newest save was open), cut_off, rollback, hosts, one_disk,
+ * shared. With the word step, the result has the step too. */
 #include <check.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -24,6 +25,7 @@
 #include "tap.h"
 
 #define TORN (1U << 20)
+#define ZIP  (1U << 21)
 enum { FORMATS_MAX = 16 };
 
 static struct strings scenarios;
@@ -42,7 +44,10 @@ static void fake_read(const void *files, const char *path, uint64_t offset, size
 {
     const struct indexed_file *file = index_find(files, path, IN_TREE);
 
-    buffer_append_text(ret, file && file->flags & TORN ? "PK\3\4" : "{}  ");
+    if (file && file->flags & ZIP && length > 4)
+        buffer_append_text(ret, "PK\5\6 and 18 bytes more");
+    else
+        buffer_append_text(ret, file && file->flags & (TORN | ZIP) ? "PK\3\4" : "{}  ");
 }
 
 static const struct probe_ops probes = { fake_size, fake_read };
@@ -65,7 +70,7 @@ static void add_file(struct file_index *index, char *line, bool is_stored)
     file.version = hash64(path, strlen(path)) + file.bytes + (uint64_t)file.modified_ns;
     file.target = target ? target + strlen("to=") : NULL;
     file.flags |= (target ? FILE_LINK : 0) | (strstr(line, "torn") ? TORN : 0) |
-                  (strstr(line, "appended") ? FILE_APPENDED : 0) |
+                  (strstr(line, "zip") ? ZIP : 0) | (strstr(line, "appended") ? FILE_APPENDED : 0) |
                   (strstr(line, "part") ? PART_OF_SAVE : 0);
     if (path[strlen(path) - 1] == '/') {
         path[strlen(path) - 1] = '\0';
@@ -78,7 +83,7 @@ static void add_file(struct file_index *index, char *line, bool is_stored)
     if (!save) {
         save = index->header->save = message_create(&wafer__indexed_save__descriptor);
         save->path = text_copy(path);
-        save->number = format_number(basename(path));
+        save->number = name_last_number(basename(path));
         save->step = (uint64_t)value_of(line, "step=", save->number < 0 ? 0 : save->number);
         save->certainty = strstr(line, "guessed")     ? SAVE_GUESSED
                           : strstr(line, "announced") ? SAVE_ANNOUNCED
@@ -102,21 +107,28 @@ static char *run_restart(struct format *format, struct file_index *files, struct
     index_sort(stored);
     format_list(format, files, files,
                 point && point->certainty == SAVE_ANNOUNCED ? point->path : NULL, &listing);
-    resume_choose(&(struct restart){ .format = format,
-                                     .listing = &listing,
-                                     .files = files,
-                                     .stored = stored,
-                                     .complete_ns = value_of(words, "complete=", 0),
-                                     .ended_ns = value_of(words, "ended=", INT64_MAX),
-                                     .free_bytes = (uint64_t)value_of(words, "free=", INT64_MAX),
-                                     .was_cut_off = strstr(words, "cut_off"),
-                                     .is_rollback = strstr(words, "rollback"),
-                                     .has_other_hosts = strstr(words, "hosts"),
-                                     .is_shared = strstr(words, "shared"),
-                                     .steps_back = (uint32_t)value_of(words, "back=", 0) },
-                  &choice);
+    resume_choose(
+        &(struct restart){ .format = format,
+                           .listing = &listing,
+                           .files = files,
+                           .stored = stored,
+                           .complete_ns = value_of(words, "complete=", 0),
+                           .ended_ns = value_of(words, "ended=", INT64_MAX),
+                           .free_bytes = (uint64_t)value_of(words, "free=", INT64_MAX),
+                           .was_cut_off = strstr(words, "cut_off"),
+                           .is_rollback = strstr(words, "rollback"),
+                           .has_other_hosts = strstr(words, "hosts"),
+                           .hosts_share_disk = strstr(words, "one_disk"),
+                           .open_save = strstr(words, "writing") ? save_id(listing.items) : 0,
+                           .is_shared = strstr(words, "shared"),
+                           .steps_back = (uint32_t)value_of(words, "back=", 0) },
+        &choice);
     buffer_format(&text, "    %s %s\n", choice.is_guess ? "guess" : "resume",
                   choice.path ? choice.path : "nothing");
+    if (strstr(words, "step"))
+        buffer_format(&text, "    step %llu\n", (unsigned long long)choice.step);
+    if (choice.is_for_all_hosts)
+        buffer_append_text(&text, "    tell the other hosts\n");
     for (size_t i = 0; i < choice.count; i++)
         buffer_format(&text, "    %s %s\n", names[choice.actions[i].type], choice.actions[i].path);
     if (choice.may_delete)
@@ -179,6 +191,34 @@ START_TEST(a_running_programs_save_counts_once_it_has_moved_on)
 }
 END_TEST
 
+START_TEST(a_smaller_save_counts_as_soon_as_any_other)
+{
+    owned(index_done) struct file_index files = { .header = NULL };
+    owned(index_done) struct file_index latest = { .header = message_create(
+                                                       &wafer__index_header__descriptor) };
+    struct saves saves = {
+        .format = { .known = formats, .known_count = format_count, .probes = &probes },
+        .files = &files,
+        .latest = &latest
+    };
+    struct moment moment = { .now_us = 1000 };
+
+    add_file(&files, (char[]){ "step-10.pkl 100 10" }, false);
+    add_file(&files, (char[]){ "step-20.pkl 60 20" }, false);
+    format_list(&saves.format, &files, &files, NULL, &saves.listing);
+    saves_watch(&saves, &moment);
+    ck_assert_uint_eq(saves_being_written(&saves, 1), 0);
+    saves.is_on_nfs = true;
+    ck_assert_uint_eq(saves_being_written(&saves, 1), save_id(saves.listing.items));
+    ck_assert_ptr_null(saves_find(&saves, WRITERS_RUNNING, &moment));
+    moment.now_us += 2100000;
+    ck_assert_ptr_eq(saves_find(&saves, WRITERS_RUNNING, &moment), saves.listing.items);
+    ck_assert_uint_eq(saves_being_written(&saves, 1), 0);
+    listing_donep(&saves.listing);
+    format_done(&saves.format);
+}
+END_TEST
+
 static char *read_text(const char *path)
 {
     FILE *file = fopen(path, "re");
@@ -234,6 +274,7 @@ int main(void)
     for_each_file("tests/exec/scenarios/*.txt", add_scenarios);
     tcase_add_loop_test(tcase, a_restart_does_what_its_scenario_says, 0, (int)scenarios.count);
     tcase_add_test(tcase, a_running_programs_save_counts_once_it_has_moved_on);
+    tcase_add_test(tcase, a_smaller_save_counts_as_soon_as_any_other);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

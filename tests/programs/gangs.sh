@@ -28,6 +28,22 @@ ok 'with restore: own, a host gets only its own large files'
 partial --output-dir out && logged "$id" '1] resumed step-10 with step-10/0.pt step-10/1.pt$' &&
     same "$(cat "$folder/vault/ckpt/$id"/pieces/* | wc -c)" 2200000 && ! has_event "$id" 'another job'
 ok 'a directory that the hosts share is stored once'
+
+program deleted <<'END'
+[ "$WAFER_ATTEMPT" = 1 ] || exec echo "resumed ${WAFER_RESUME_FROM##*/} at $WAFER_RESUME_STEP with" "$1"/*
+[ "$RANK" != 0 ] || { echo a >"$1/step-200.pt" && sleep 0.1 && echo b >"$1/step-300.pt"; }
+sleep 999
+END
+id=$(start --systems 2 --output-dir spike ./deleted spike) && within 30 has_verified "$id" 300 && run 0 requeue --hold "$id" &&
+    within 30 is "$id" .state HELD && rm spike/step-300.pt && run 0 release "$id" && ends 0 "$id" &&
+    logged "$id" '0] resumed step-200.pt at 200 with spike/step-200.pt$' && logged "$id" '1] resumed step-200.pt at 200 with spike/step-200.pt$' &&
+    exported "$id" copy && same "$(ls copy)" step-200.pt
+ok 'hosts that share a directory do not bring back a save that the user deleted'
+id=$(start --systems 2 --output-dir 'own$WAFER_HOST_RANK' ./deleted 'own$WAFER_HOST_RANK') && within 30 has_verified "$id" 300 &&
+    run 0 requeue --hold "$id" && within 30 is "$id" .state HELD && rm own0/step-300.pt && run 0 release "$id" && ends 0 "$id" &&
+    logged "$id" '0] resumed step-300.pt at 300 with .*own0/step-300.pt$' && logged "$id" '1] resumed step-300.pt at 300 with .*own1/step-300.pt$'
+ok 'hosts with separate disks resume from the stored save'
+
 for key in dir output_dir; do
     for slow in 0 1; do
         run 0 run --timeout "$patience" --systems 2 --set "checkpoint.$key=$key$slow" \

@@ -80,7 +80,7 @@ static int take(struct supervisor *self, struct diag *diag)
     owned(free) char *name = tree_relative(&outputs->tree, path);
     owned(save_done) struct save save = { .path = name ? name : basename(path),
                                           .certainty = SAVE_ANNOUNCED,
-                                          .number = format_number(basename(path)) };
+                                          .number = name_last_number(basename(path)) };
     int r = check_request(self, save.path, diag);
     if (r < 0)
         return r;

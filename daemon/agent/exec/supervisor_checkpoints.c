@@ -30,6 +30,16 @@ static struct moment moment_of(const struct supervisor *self)
 
 /* ---- describing a checkpoint ---- */
 
+/* A save can be later without a higher `number`, as `epoch_1_step_10` after `epoch_0_step_90`. */
+static bool has_later_name(const Wafer__IndexHeader *header)
+{
+    if (!header->previous || !paths_are_of_one_series(header->save->path, header->previous->path))
+        return false;
+    return header->save->number <= header->previous->number &&
+           paths_compare_numbers(basename(header->save->path), basename(header->previous->path)) >
+               0;
+}
+
 /* Without a step, nothing shows that a restarted program has got any further. */
 static bool is_progress(const struct supervisor *self, Wafer__IndexHeader *header)
 {
@@ -37,6 +47,8 @@ static bool is_progress(const struct supervisor *self, Wafer__IndexHeader *heade
 
     if (header->save->number != UNNUMBERED || header->save->certainty == SAVE_ANNOUNCED)
         step = header->save->step;
+    if (has_later_name(header) && !progress_has_restarted(&self->progress))
+        return true;
     if (header->has_highest_step && step <= header->highest_step &&
         (!header->previous || progress_has_restarted(&self->progress) ||
          paths_are_of_one_series(header->save->path, header->previous->path) ||
@@ -102,6 +114,7 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *snapshot)
     }
     if (self->outputs.has_dropped)
         job_log_warn(&self->output, "checkpoint.keep drops older saves from the vault");
+    SET(snapshot->index.header, open_save, self->outputs.mark.open_save);
     snapshot->report = report_new(self, snapshot);
     snapshot->round = ++self->backup.round;
     backup_add(self, snapshot);
@@ -125,7 +138,8 @@ void checkpoints_begin(struct supervisor *self)
     int64_t tick_ns = has_whole_seconds ? 2 * SECOND_NS : CLOCK_TICK_NS;
 
     self->outputs.saves.floor_ns = realtime_ns() + tree->clock_offset_ns - tick_ns;
-    tree->superseded_ns = tree->is_users && tree_is_on_nfs(tree);
+    self->outputs.saves.is_on_nfs = tree->is_users && tree_is_on_nfs(tree);
+    tree->superseded_ns = self->outputs.saves.is_on_nfs;
     self->backup.scanner = (struct scanner){ .files = &self->outputs,
                                              .wake = self->wake,
                                              .rest_us = boottime_us() + FIRST_SCAN_US };
@@ -186,6 +200,9 @@ static void on_scanned(struct supervisor *self)
     supervisor_read_output(self); /* what is pending is no progress after the save */
     struct moment moment = moment_of(self);
     saves_watch(&outputs->saves, &moment);
+    uint64_t open_save = saves_being_written(&outputs->saves, outputs->mark.open_save);
+    self->backup.scanner.must_mark |= open_save != outputs->mark.open_save;
+    outputs->mark.open_save = open_save;
     if (listing->data_bytes > self->backup.data_bytes) /* a growing save is no hang */
         self->blocked_us = moment.now_us;
     self->backup.data_bytes = listing->data_bytes;

@@ -3,6 +3,8 @@
  *
  * The leader chooses the rendezvous port and each checkpoint, one round at a time. All hosts then
  * copy and upload their own files at once, and the leader reports their indexes to the controller.
+ * Before a restart, the others tell the leader whether they see its output directory. If all do, it
+ * chooses the resume point as a single host would, and sends its choice with the port.
  * When a rank fails, every host kills its ranks and stays until the outputs are stored. */
 #include <errno.h>
 #include <string.h>
@@ -169,6 +171,37 @@ static void follow(struct supervisor *self)
 
 /* ---- both ---- */
 
+/* Whether the restore may begin. The leader has not yet replaced the mark of the last attempt, so
+ * a host that reads the same mark has the same directory. */
+bool gang_is_ready_to_restore(struct supervisor *self)
+{
+    const Wafer__StartJob *start = self->attempt->launch->start;
+
+    if (!start->gang || !self->attempt->output_dir)
+        return true;
+    if (!self->gang.has_read_mark) {
+        self->gang.mark = mark_read_path(self->attempt->output_dir);
+        self->gang.has_read_mark = self->is_urgent = true;
+    }
+    if (self->attempt->first_rank > 0)
+        return self->facts.port;
+    bool has_run_here = (self->gang.mark.job == start->job && start->attempt > 1) ||
+                        (start->resume && self->gang.mark.job == start->resume->job);
+    if (!has_run_here || self->gang.has_other_disk || self->gang.is_broken)
+        return true;
+    self->resumption.hosts_share_disk = map_count(&self->gang.sharing) + 1 == member_count(self);
+    return self->resumption.hosts_share_disk;
+}
+
+/* Release 0.4.0 sends no disk, and cannot take the leader's choice. */
+static void note_disk(struct supervisor *self, const Wafer__GangNote__Disk *disk)
+{
+    if (!disk || disk->mark_ns != self->gang.mark.seen_ns)
+        self->gang.has_other_disk = true;
+    else if (disk->member > 0 && disk->member < member_count(self))
+        map_put(&self->gang.sharing, disk->member, self);
+}
+
 void gang_tick(struct supervisor *self)
 {
     struct checkpoint *snapshot = self->backup.count ? self->backup.queue[0] : NULL;
@@ -194,6 +227,8 @@ void gang_on_note(struct supervisor *self, const Wafer__GangNote *note)
         supervisor_kill(self, WAFER__CAUSE__PROGRAM, NULL);
     }
     if (self->attempt->first_rank == 0) {
+        if (self->stage == STAGE_RESTORE)
+            note_disk(self, note->disk);
         if (!part || part->member >= member_count(self))
             return;
         if (!self->gang.parts)
@@ -210,8 +245,11 @@ void gang_on_note(struct supervisor *self, const Wafer__GangNote *note)
         message_free(self->gang.wanted);
         self->gang.wanted = MESSAGE_COPY(wanted);
     }
+    if (note->resume && !self->facts.port && note->port)
+        self->resumption.leaders = MESSAGE_COPY(note->resume);
     if (note->port)
         self->facts.port = note->port;
+    self->is_urgent |= !self->facts.port; /* the leader may have missed this host's first note */
     if (self->stage == STAGE_RENDEZVOUS)
         supervisor_start_ranks(self);
 }
@@ -252,9 +290,14 @@ Wafer__GangNote *gang_describe(const struct supervisor *self)
     SET(note, failed, self->gang.has_failed);
     if (self->attempt->first_rank > 0) {
         note->part = describe_part(self, snapshot);
+        note->disk = message_create(&wafer__gang_note__disk__descriptor);
+        note->disk->member = self->outputs.tree.member;
+        note->disk->mark_ns = self->gang.mark.seen_ns;
         return note;
     }
     SET(note, port, self->facts.port);
+    if (self->facts.port && self->resumption.for_others)
+        note->resume = MESSAGE_COPY(self->resumption.for_others);
     SET(note, verified_round, self->backup.verified_round);
     if (!snapshot)
         return note;

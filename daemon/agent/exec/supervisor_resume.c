@@ -60,6 +60,9 @@ static void use_resumption(struct supervisor *self)
                                                             from ? from->resume.data : NULL);
 
     report_moves(self);
+    /* The other hosts recognise a shared directory by a fresh mark, and a restore may take long. */
+    if (start->gang)
+        job_files_mark(&self->outputs, &self->outputs.mark, false);
     self->facts.initial = resumption->init_path;
     self->facts.restored = resumption->path;
     self->facts.resume_step = resumption->step;
@@ -103,10 +106,9 @@ void resumption_tick(struct supervisor *self)
     const Wafer__StartJob *start = self->attempt->launch->start;
     struct worker *worker = &self->backup.transfer;
 
-    /* The leader restores a directory that the hosts share, and then names the port. */
-    if (self->attempt->output_dir && self->attempt->first_rank > 0 && !self->facts.port)
-        return;
     if (!self->resumption.outputs) {
+        if (!gang_is_ready_to_restore(self))
+            return;
         self->resumption.outputs = &self->outputs;
         if (start->resume || start->attempt > 1 || start->has_snapshot_job) {
             worker_start(worker, self->wake, resume_prepare, &self->resumption);

@@ -3,6 +3,7 @@
 #define WAFERD_EXEC_SUPERVISOR_STATE_H
 
 #include "base/cleanup.h"
+#include "base/map.h"
 #include "exec/files/resume.h"
 #include "exec/files/scanner.h"
 #include "exec/progress.h"
@@ -102,7 +103,10 @@ struct supervisor {
         Wafer__GangNote__Wanted *wanted; /* another member's, as the rest */
         int64_t wanted_us;
         uint64_t verified_round;
-        char *error; /* of its part in the current round */
+        char *error;      /* of its part in the current round */
+        struct mark mark; /* that the output directory had before this attempt */
+        bool has_read_mark, has_other_disk;
+        struct map sharing; /* the leader's: the members that have read the same mark */
     } gang;
 };
 
@@ -150,7 +154,8 @@ void backup_on_verified(struct supervisor *self);
 void backup_on_failed(struct supervisor *self, int error, const char *why);
 Wafer__ShardState backup_index_shard(struct checkpoint *snapshot); /* borrows */
 
-/* supervisor_gang.c; the first three also serve a job on one host */
+/* supervisor_gang.c; the first four also serve a job on one host */
+bool gang_is_ready_to_restore(struct supervisor *self);
 bool gang_has_stored(const struct supervisor *self); /* all other hosts have, and this one leads */
 void gang_complete_report(const struct supervisor *self, Wafer__CheckpointReport *report);
 void gang_on_failure(struct supervisor *self, const char *why);

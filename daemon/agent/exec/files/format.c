@@ -102,30 +102,6 @@ bool format_is_weights(struct format *format, const char *path)
     return is_of_kind(format, WEIGHTS, path);
 }
 
-bool paths_are_of_one_series(const char *a, const char *b)
-{
-    for (;; a++, b++) {
-        a += strspn(a, DIGITS);
-        b += strspn(b, DIGITS);
-        if (*a != *b || !*a)
-            return *a == *b;
-    }
-}
-
-int64_t format_number(const char *name)
-{
-    const char *dot = strrchr(name, '.');
-    const char *end = dot && isalpha((unsigned char)dot[1]) && strlen(dot) <= sizeof(".h5py")
-                          ? dot
-                          : name + strlen(name);
-    int64_t number = UNNUMBERED;
-
-    for (; (name += strcspn(name, DIGITS)) < end; name += strspn(name, DIGITS))
-        if (strspn(name, DIGITS) <= STEP_DIGITS)
-            number = strtoll(name, NULL, 10);
-    return number;
-}
-
 /* ---- one entry ---- */
 
 struct candidate {
@@ -133,6 +109,7 @@ struct candidate {
     struct indexed_file *entry;
     const char *counted; /* where the part of its path begins that holds the number */
     size_t rank;         /* the lowest is resumed from: a pattern's position, or a guess's doubt */
+    uint64_t key;        /* of the numbers in that part */
     uint64_t group;      /* equal for the files of one save */
 };
 
@@ -153,25 +130,17 @@ static const char *without_prefix(const char *path)
                : path;
 }
 
-/* The number is in the text that the first wildcard matches, as in `model-*-0.pt`. */
-static int64_t number_at_wildcard(const char *glob, const char *text)
+/* The numbers are in the text that the wildcards match, as in `model-*-0.pt`. */
+static struct name_numbers numbers_at_wildcards(const struct format *format, const char *glob,
+                                                const char *text)
 {
-    const char *rest = text + strcspn(glob, "*?[");
-    const char *digits = rest + strcspn(rest, DIGITS);
     const char *tail = glob + strlen(glob);
 
     while (tail > glob && !strchr("*?]", tail[-1]))
         tail--;
-    if (tail == glob)
-        return UNNUMBERED;
-    owned(free) char *matched = text_copy_length(rest, strlen(rest) - strlen(tail));
-    if (format_number(matched) == UNNUMBERED)
-        return UNNUMBERED;
-    /* `epoch=3-step=120.ckpt` counts steps; `step-120-loss-0.41.pt` does too. */
-    const char *step = strstr(rest, "step");
-    if (step && isdigit((unsigned char)step[4 + strspn(step + 4, "s-_=")]))
-        digits = step + 4 + strspn(step + 4, "s-_=");
-    return strspn(digits, DIGITS) <= STEP_DIGITS ? strtoll(digits, NULL, 10) : UNNUMBERED;
+    size_t end = tail > glob && strlen(tail) < strlen(text) ? strlen(text) - strlen(tail) : 0;
+    size_t begin = strcspn(glob, "*?[");
+    return name_numbers_read(text, begin < end ? begin : end, end, format->world_size);
 }
 
 /* Skip to the last component with a wildcard. Earlier ones select a run, whose name may have
@@ -196,13 +165,15 @@ static bool matches_glob(const struct format *format, struct candidate *found)
         skip_run_directories(&glob, &text);
         found->rank = i;
         found->counted = text;
-        found->save.number = number_at_wildcard(glob, text);
+        struct name_numbers numbers = numbers_at_wildcards(format, glob, text);
+        found->save.number = numbers.counter;
+        found->key = numbers.key;
         return true;
     }
     return false;
 }
 
-/* The last group of digits in the pattern is the number. */
+/* The number is the one after "step", or else the last group of digits in the pattern. */
 static bool matches_convention(const struct format *format, struct save *save)
 {
     const char *name = basename(save->path);
@@ -219,6 +190,8 @@ static bool matches_convention(const struct format *format, struct save *save)
                 strspn(name + groups[j].rm_so, DIGITS) == length)
                 save->number = strtoll(name + groups[j].rm_so, NULL, 10);
         }
+        int64_t step = name_numbers_read(name, 0, SIZE_MAX, 0).step;
+        save->number = step != UNNUMBERED ? step : save->number;
         return true;
     }
     return false;
@@ -251,22 +224,79 @@ static bool has_marker(const struct format *format, const struct file_index *fil
     return false;
 }
 
-/* Whether a directory holds files of the kind, but no series of saves, as that of a run would. */
-static bool holds_state(struct format *format, const struct file_index *files,
-                        struct indexed_file *directory, bool needs_weights)
+/* Such as `global_step_20` or `snap.3`. */
+static bool is_named_by_step(struct format *format, const char *name)
 {
-    bool found = false;
+    return isdigit((unsigned char)name[strlen(name) - 1]) && is_of_kind(format, STATE, name);
+}
+
+/* Whether a directory is that of a whole run, because it holds numbered saves. If it has a step in
+ * its own name, only conventional names count. Accelerate's `random_states_0.pkl` is no save. */
+static bool is_run(struct format *format, const struct file_index *files,
+                   struct indexed_file *directory)
+{
+    bool has_step = is_named_by_step(format, basename(directory->path));
 
     for (struct indexed_file *end = after_contents(files, directory), *file = directory + 1;
          file < end; file++) {
         const char *name = basename(file->path);
-        bool is_numbered = format_number(name) != UNNUMBERED;
-        if (is_numbered && is_of_kind(format, STATE, name) && !strstr(name, "states"))
-            return false;
-        found |= needs_weights ? is_of_kind(format, WEIGHTS, name)
-                               : file_is_regular(file) && !is_of_kind(format, REPORT, name);
+        struct save inner = { .path = file->path };
+        if (name_numbers_read(name, 0, SIZE_MAX, 0).has_only_ranks ||
+            !is_of_kind(format, STATE, name))
+            continue;
+        if (has_step ? matches_convention(format, &inner) : !strstr(name, "states"))
+            return true;
     }
-    return found;
+    return false;
+}
+
+/* Whether a directory holds weights or else any data, and is not that of a run. */
+static bool holds_state(struct format *format, const struct file_index *files,
+                        struct indexed_file *directory, bool needs_weights)
+{
+    for (struct indexed_file *end = after_contents(files, directory), *file = directory + 1;
+         file < end; file++) {
+        const char *name = basename(file->path);
+        if (needs_weights ? is_of_kind(format, WEIGHTS, name)
+                          : file_is_regular(file) && !is_of_kind(format, REPORT, name))
+            return !is_run(format, files, directory);
+    }
+    return false;
+}
+
+static bool has_sibling_in_series(const struct file_index *files, const char *path)
+{
+    size_t parent_length = (size_t)(basename(path) - path);
+
+    index_foreach (files, other)
+        if (other->flags & FILE_DIRECTORY && strncmp(other->path, path, parent_length) == 0 &&
+            paths_are_of_one_series(other->path, path) && strcmp(other->path, path) != 0)
+            return true;
+    return false;
+}
+
+/* Whether a numbered directory is a save, of which a directory with a marker is only one part, as
+ * in `save_20/optim/.metadata`. */
+static bool holds_marked_part(struct format *format, const struct file_index *files,
+                              struct indexed_file *directory)
+{
+    const char *name = basename(directory->path);
+    bool has_part = false;
+
+    if (!isdigit((unsigned char)name[strlen(name) - 1]))
+        return false;
+    for (struct indexed_file *end = after_contents(files, directory), *file = directory + 1;
+         file < end; file++) {
+        struct save inner = { .path = file->path };
+        if (!(file->flags & FILE_DIRECTORY) || !has_marker(format, files, &inner, false))
+            continue;
+        if (matches_convention(format, &inner) ||
+            name_last_number(basename(file->path)) != UNNUMBERED)
+            return false; /* it is a save by itself */
+        has_part = true;
+    }
+    return has_part && !is_run(format, files, directory) &&
+           (is_named_by_step(format, name) || has_sibling_in_series(files, directory->path));
 }
 
 static enum certainty recognise(struct format *format, const struct file_index *files,
@@ -283,8 +313,11 @@ static enum certainty recognise(struct format *format, const struct file_index *
                                                                             : SAVE_NONE;
     if (has_marker(format, files, save, is_named))
         return SAVE_MARKED;
-    return is_named && (has_globs || holds_state(format, files, found->entry, true)) ? SAVE_NAMED
-                                                                                     : SAVE_NONE;
+    if (has_globs)
+        return is_named ? SAVE_NAMED : SAVE_NONE;
+    if (is_named && holds_state(format, files, found->entry, true))
+        return SAVE_NAMED;
+    return holds_marked_part(format, files, found->entry) ? SAVE_NAMED : SAVE_NONE;
 }
 
 /* Rank 0: weights or a name like `state`; 1: a best or final model; 2: any other data. */
@@ -335,6 +368,32 @@ void save_donep(struct save *save)
     free(save->files);
 }
 
+static int order(int64_t a, int64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+int save_compare(const struct save *a, const struct save *b)
+{
+    int by_all = paths_compare_numbers(a->path, b->path), by_step = order(a->number, b->number);
+
+    if (by_all && by_step && by_all != by_step)
+        return order(a->modified_ns, b->modified_ns) ?: by_step;
+    return by_step ?: by_all;
+}
+
+struct save save_of_point(const Wafer__IndexedSave *point)
+{
+    return (struct save){ .path = point->path,
+                          .number = point->number,
+                          .modified_ns = point->modified_ns };
+}
+
+uint64_t save_id(const struct save *save)
+{
+    return hash64(save->path, strlen(save->path)) >> 2 | 1;
+}
+
 static uint64_t series_of(const struct candidate *found)
 {
     const char *path = found->save.path;
@@ -347,20 +406,16 @@ static uint64_t series_of(const struct candidate *found)
 }
 
 /* Files without a number belong together only if the job has named them. */
-static uint64_t key_of(const struct format *format, const struct save *save)
+static uint64_t group_of(const struct format *format, const struct candidate *found)
 {
+    const struct save *save = &found->save;
     bool is_alone =
         save->is_directory || save->certainty == SAVE_ANNOUNCED ||
         (save->number == UNNUMBERED && (!format->globs.count || save->certainty == SAVE_GUESSED));
 
     return is_alone ? hash64(save->path, strlen(save->path))
                     : hash64(save->path, (size_t)(basename(save->path) - save->path)) +
-                          (uint64_t)save->number;
-}
-
-static int order(int64_t a, int64_t b)
-{
-    return (a > b) - (a < b);
+                          (uint64_t)save->number + found->key;
 }
 
 /* By save, and the file to resume from first: of `model10.pt`, `opt10.pt` and
@@ -396,13 +451,18 @@ struct candidates {
     size_t count, capacity;
 };
 
-static struct candidate candidate_of(struct indexed_file *entry)
+static struct candidate candidate_of(const struct format *format, struct indexed_file *entry)
 {
+    const char *name = basename(entry->path);
+    struct name_numbers numbers = name_numbers_read(name, 0, SIZE_MAX, format->world_size);
+    int64_t number = numbers.step != UNNUMBERED ? numbers.step : name_last_number(name);
+
     return (struct candidate){ .save = { .path = entry->path,
-                                         .number = format_number(basename(entry->path)),
+                                         .number = number,
                                          .is_directory = entry->flags & FILE_DIRECTORY },
                                .entry = entry,
-                               .counted = basename(entry->path) };
+                               .counted = name,
+                               .key = numbers.key };
 }
 
 /* A directory that continues a series is a save from its first moment, and needs its marker. */
@@ -426,7 +486,7 @@ static void collect(struct format *format, const struct file_index *files, const
         const char *name = basename(entry->path);
         if (entry->target || strcmp(entry->path, OWN_DIRECTORY) == 0)
             continue; /* the second may hold the private directory */
-        struct candidate found = candidate_of(entry);
+        struct candidate found = candidate_of(format, entry);
         bool is_own = path_is_within(without_prefix(entry->path), OWN_DIRECTORY);
         bool is_hidden = is_of_kind(format, TEMPORARY, name) || name[0] == '.';
         bool is_skipped = is_own || (is_hidden && !announced);
@@ -437,7 +497,7 @@ static void collect(struct format *format, const struct file_index *files, const
             continue_series(known, &found);
         if (found.save.certainty) {
             found.save.series = series_of(&found);
-            found.group = key_of(format, &found.save);
+            found.group = group_of(format, &found);
             ARRAY_RESERVE(ret->items, ret->count, ret->capacity);
             ret->items[ret->count++] = found;
         }
@@ -476,14 +536,21 @@ static struct candidates find_candidates(struct format *format, const struct fil
     return found;
 }
 
-/* Only the signatures of `before` are read, because its index is gone. */
-static bool was_whole(const struct listing *before, const struct save *save)
+/* Only the signatures and verdicts of `before` are read, because its index is gone. */
+static void check_once(const struct format *format, const void *tree, const struct listing *before,
+                       struct save *save)
 {
-    for (size_t i = 0; i < before->count; i++)
-        if (before->items[i].signature == save->signature &&
-            before->items[i].certainty == save->certainty)
-            return before->items[i].is_whole;
-    return false;
+    for (size_t i = 0; i < before->count; i++) {
+        const struct save *known = &before->items[i];
+        if (known->signature == save->signature && known->certainty == save->certainty &&
+            known->is_whole) {
+            save->is_whole = true;
+            save->is_zip = known->is_zip;
+            return;
+        }
+    }
+    save->is_whole = format_check(format, tree, save, NULL) == 0;
+    save->is_zip = save->is_whole && format_is_zip(format, tree, save);
 }
 
 void format_list(struct format *format, const void *tree, const struct file_index *files,
@@ -506,8 +573,7 @@ void format_list(struct format *format, const void *tree, const struct file_inde
     }
     free(found.items);
     for (size_t i = 0; i < next.count; i++)
-        next.items[i].is_whole = was_whole(listing, &next.items[i]) ||
-                                 format_check(format, tree, &next.items[i], NULL) == 0;
+        check_once(format, tree, listing, &next.items[i]);
     if (next.count > 1)
         qsort(next.items, next.count, sizeof(*next.items), compare_saves);
     index_foreach (files, file)
@@ -531,9 +597,8 @@ const struct save *listing_predecessor(const struct listing *listing, const stru
 
     for (size_t i = 0; i < listing->count; i++) {
         const struct save *each = &listing->items[i];
-        bool is_lower = each->number != UNNUMBERED && each->number < save->number;
-        if (is_lower && each->is_whole && each->series == save->series &&
-            (!found || each->number > found->number))
+        if (each->is_whole && each->series == save->series && save_compare(each, save) < 0 &&
+            (!found || save_compare(each, found) > 0))
             found = each;
     }
     return found;

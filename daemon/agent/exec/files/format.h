@@ -2,8 +2,8 @@
  *
  * A save is a match of checkpoint.saves or, without that key, of the conventional names; a
  * directory with a framework's marker; or a path of the series that the program announces. Matches
- * in one directory with the same number form one save. A series is the saves whose paths differ
- * only in that number. If a job has no save, one may be guessed.
+ * in one directory with the same numbers form one save. A series is the saves whose paths differ
+ * only in their numbers. If a job has no save, one may be guessed.
  *
  * Pure: the files come from an index, and their bytes through `struct probe_ops`. */
 #ifndef WAFERD_EXEC_FILES_FORMAT_H
@@ -12,10 +12,10 @@
 #include <regex.h>
 
 #include "base/strings.h"
+#include "exec/files/save_name.h"
 #include "model/file_index.h"
 #include "run.pb-c.h"
 
-#define UNNUMBERED     INT64_C(-1)
 #define PRIVATE_PREFIX OWN_DIRECTORY "/private"
 
 /* The values are stored. Release 0.3.0 also stored 2, for a guess. */
@@ -57,10 +57,11 @@ struct save {         /* borrows from an index */
     const char *path; /* what the program resumes from */
     enum certainty certainty;
     const Wafer__CheckpointFormat *rules; /* may be NULL */
-    int64_t number;
+    int64_t number; /* the step, as far as its name tells; save_compare() orders saves */
     uint64_t series;
     bool is_directory;
     bool is_whole; /* it has passed format_check() */
+    bool is_zip;   /* ... and the file that was written last is a ZIP file, so that has its end */
     struct indexed_file **files;
     size_t count, capacity;
     uint64_t bytes;                  /* of all its files */
@@ -84,22 +85,30 @@ const struct save *listing_predecessor(const struct listing *listing, const stru
 /* Add an entry of `files`, with its contents if it is a directory. */
 void save_add(struct save *save, const struct file_index *files, struct indexed_file *entry);
 void save_donep(struct save *save);
-/* Whether it has fewer files or clearly fewer bytes than the version or the save before it. */
-bool save_is_smaller(const struct save *save, const struct listing *listing,
-                     const struct file_index *stored);
+/* The order of two saves of one series: -1, 0 or 1. Their numbers decide, from left to right. If
+ * the step disagrees with that, as in `loss=0.3-step=20`, the newer save is the later one. */
+int save_compare(const struct save *a, const struct save *b);
+/* A checkpoint's resume point, without its files. */
+struct save save_of_point(const Wafer__IndexedSave *point);
+/* Identifies a save in a directory's mark. Never 0. */
+uint64_t save_id(const struct save *save);
+
+/* What a save lacks, compared with the save before it or with its stored version. */
+enum shortfall { LACKS_NOTHING, LACKS_BYTES, LACKS_FILES };
+enum shortfall save_shortfall(const struct save *save, const struct listing *listing,
+                              const struct file_index *stored);
 
 /* -EAGAIN: it is certainly incomplete, and `diag` says why */
 int format_check(const struct format *format, const void *tree, const struct save *save,
                  struct diag *diag);
+/* Whether the file that was written last begins as a ZIP file does. */
+bool format_is_zip(const struct format *format, const void *tree, const struct save *save);
 /* Whether passing format_check() is enough, because the framework writes a marker last. */
 bool format_proves(const struct format *format, const struct save *save);
 
 /* A path that programs use before a rename, and one with an extension such as .pt. */
 bool format_is_temporary(struct format *format, const char *path);
 bool format_is_weights(struct format *format, const char *path);
-/* The last number in a name, apart from its extension; or UNNUMBERED. */
-int64_t format_number(const char *name);
-/* Equal apart from their digits. */
-bool paths_are_of_one_series(const char *a, const char *b);
+#define format_number name_last_number
 
 #endif

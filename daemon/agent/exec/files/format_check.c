@@ -17,17 +17,31 @@ struct check {
     struct diag *diag;
 };
 
+static bool is_zip(const struct format *format, const void *tree, const struct indexed_file *file)
+{
+    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
+
+    if (file->bytes >= 4)
+        format->probes->read(tree, file->path, 0, 4, &bytes);
+    return bytes.length == 4 && memcmp(buffer_data(&bytes), "PK\3\4", 4) == 0;
+}
+
+bool format_is_zip(const struct format *format, const void *tree, const struct save *save)
+{
+    for (size_t i = save->count; i-- > 0;)
+        if (file_is_regular(save->files[i]) && save->files[i]->modified_ns == save->modified_ns)
+            return is_zip(format, tree, save->files[i]);
+    return false;
+}
+
 /* torch.save and NumPy write ZIP files, whose end-of-central-directory record comes last. */
 static bool is_truncated_zip(const struct check *check, const struct indexed_file *file)
 {
     owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
     const struct probe_ops *probes = check->format->probes;
 
-    if (file->bytes >= 4)
-        probes->read(check->tree, file->path, 0, 4, &bytes);
-    if (bytes.length != 4 || memcmp(buffer_data(&bytes), "PK\3\4", 4) != 0)
+    if (!is_zip(check->format, check->tree, file))
         return false;
-    buffer_clear(&bytes);
     probes->read(check->tree, file->path,
                  file->bytes > ZIP_END_BYTES ? file->bytes - ZIP_END_BYTES : 0, ZIP_END_BYTES,
                  &bytes);
@@ -161,34 +175,54 @@ static bool is_clearly_less(uint64_t bytes, uint64_t before_bytes)
 }
 
 /* A save that is rewritten in place may still have its earlier files. */
-static bool has_shrunk_or_is_mixed(const struct save *save, const struct file_index *stored)
+static enum shortfall shortfall_in_place(const struct save *save, const struct file_index *stored)
 {
     uint32_t written_count = 0;
+    bool has_shrunk = false;
 
     for (size_t i = 0; i < save->count; i++) {
         const struct indexed_file *file = save->files[i];
         const struct indexed_file *old = index_find(stored, file->path, IN_SAVE);
-        if (old && is_clearly_less(file->bytes, old->bytes))
-            return true;
+        has_shrunk |= old && is_clearly_less(file->bytes, old->bytes);
         written_count += file_is_regular(file) && (!old || old->modified_ns != file->modified_ns);
     }
     bool is_rewritten = written_count > 0 && save->number == UNNUMBERED &&
                         index_find(stored, save->path, PART_OF_SAVE);
-    return is_rewritten && written_count < stored->header->save->written_count;
+    if (is_rewritten && written_count < stored->header->save->written_count)
+        return LACKS_FILES;
+    return has_shrunk ? LACKS_BYTES : LACKS_NOTHING;
 }
 
-bool save_is_smaller(const struct save *save, const struct listing *listing,
-                     const struct file_index *stored)
+static size_t save_file_count(const struct save *save)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < save->count; i++)
+        count += !(save->files[i]->flags & FILE_DIRECTORY);
+    return count;
+}
+
+static enum shortfall shortfall_against(const struct save *save, size_t file_count, uint64_t bytes)
+{
+    return save_file_count(save) < file_count    ? LACKS_FILES
+           : is_clearly_less(save->bytes, bytes) ? LACKS_BYTES
+                                                 : LACKS_NOTHING;
+}
+
+enum shortfall save_shortfall(const struct save *save, const struct listing *listing,
+                              const struct file_index *stored)
 {
     const struct save *before = listing_predecessor(listing, save);
     const Wafer__IndexedSave *point = stored->header->save;
 
     if (before)
-        return save->count < before->count || is_clearly_less(save->bytes, before->bytes);
+        return shortfall_against(save, save_file_count(before), before->bytes);
     if (!point)
-        return false;
-    bool succeeds_point = save->number != UNNUMBERED && save->number > point->number &&
-                          paths_are_of_one_series(point->path, save->path);
-    return succeeds_point ? is_clearly_less(save->bytes, point->bytes)
-                          : has_shrunk_or_is_mixed(save, stored);
+        return LACKS_NOTHING;
+    struct save earlier = save_of_point(point);
+    bool succeeds_point = save->number != UNNUMBERED &&
+                          paths_are_of_one_series(point->path, save->path) &&
+                          save_compare(save, &earlier) > 0;
+    return succeeds_point ? shortfall_against(save, point->written_count, point->bytes)
+                          : shortfall_in_place(save, stored);
 }

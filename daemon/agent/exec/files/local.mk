@@ -12,6 +12,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/restore.c daemon/agent/exec/files/restore.h \
   daemon/agent/exec/files/resume.c daemon/agent/exec/files/resume.h \
   daemon/agent/exec/files/resume_choose.c daemon/agent/exec/files/resume_choose.h \
+  daemon/agent/exec/files/save_name.c daemon/agent/exec/files/save_name.h \
   daemon/agent/exec/files/saves.c daemon/agent/exec/files/saves.h \
   daemon/agent/exec/files/scanner.c daemon/agent/exec/files/scanner.h \
   daemon/agent/exec/files/transfer.c daemon/agent/exec/files/transfer.h \

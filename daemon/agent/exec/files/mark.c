@@ -19,12 +19,12 @@ enum { MARK_BYTES = 160 };
 
 static struct mark parse(char *text)
 {
-    int64_t n[7];
+    int64_t n[8];
 
     for (size_t i = 0; i < ELEMENTS(n); i++)
         n[i] = strtoll(text, &text, 10) & (INT64_MAX >> 1);
-    return (struct mark){ (uint64_t)n[0], (uint64_t)n[1], n[2],     n[3],
-                          n[4],           (uint64_t)n[5], n[6] != 0 };
+    return (struct mark){ (uint64_t)n[0], (uint64_t)n[1], n[2],      n[3],
+                          n[4],           (uint64_t)n[5], n[6] != 0, (uint64_t)n[7] };
 }
 
 static struct mark read_file(int directory, const char *name)
@@ -81,11 +81,11 @@ void mark_write(const char *path, struct mark *mark, int64_t offset_ns)
     mark->seen_ns = realtime_ns() + offset_ns;
     if (mark->has_ended && offset_ns) /* the offset is less exact than a user is quick */
         mark_clock_offset_ns(path, &mark->seen_ns);
-    int length =
-        snprintf(text, sizeof(text),
-                 "%" PRIu64 " %" PRIu64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRIu64 " %d\n",
-                 mark->job, mark->epoch, mark->since_ns, mark->seen_ns, mark->saved_ns,
-                 mark->saved_step, mark->has_ended);
+    int length = snprintf(text, sizeof(text),
+                          "%" PRIu64 " %" PRIu64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRIu64
+                          " %d %" PRIu64 "\n",
+                          mark->job, mark->epoch, mark->since_ns, mark->seen_ns, mark->saved_ns,
+                          mark->saved_step, mark->has_ended, mark->open_save);
     if (fsetxattr(directory, ATTRIBUTE, text, (size_t)length, 0) == 0)
         return;
     owned(free) char *beside = name_beside(path);

@@ -209,6 +209,8 @@ static struct restart describe_restart(const struct job_files *outputs)
                              .complete_ns = is_current ? earlier->saved_ns : 0,
                              .complete_step = earlier->saved_step,
                              .ended_ns = is_current ? mark_end_ns(earlier) : INT64_MAX,
+                             .open_save = is_current ? earlier->open_save
+                                                     : outputs->settled.header->open_save,
                              .free_bytes = free_bytes_of(&outputs->tree),
                              .was_cut_off = is_current && !earlier->has_ended,
                              .is_rollback = start->rolled_back || goes_back,
@@ -317,7 +319,11 @@ static int return_to_save(struct resumption *self, struct diag *diag)
                 &listing);
     restart.files = &files;
     restart.listing = &listing;
-    resume_choose(&restart, &choice);
+    restart.hosts_share_disk = self->hosts_share_disk;
+    if (self->leaders)
+        choice = (struct choice){ .path = self->leaders->path, .step = self->leaders->step };
+    else
+        resume_choose(&restart, &choice);
     if (choice.is_older)
         strings_add(&self->warnings, text_copy("the program has failed to start from its newest "
                                                "save too often, so it resumes from an older save"));
@@ -326,10 +332,16 @@ static int return_to_save(struct resumption *self, struct diag *diag)
     self->step = choice.step;
     self->is_guess = choice.is_guess;
     int r = choice.count ? carry_out(self, &choice, diag) : 0;
-    if (outputs->aside.count || !job_files_are_current(outputs, ""))
+    if (!self->leaders && (outputs->aside.count || !job_files_are_current(outputs, "")))
         keep_order_of_directories(&outputs->tree, choice.is_guess ? NULL : self->path);
     if (restart.is_rollback)
         outputs->mark.saved_ns = 0;
+    outputs->mark.open_save = restart.open_save; /* that save may have stayed in place */
+    if (choice.is_for_all_hosts) {
+        self->for_others = message_create(&wafer__gang_note__resume__descriptor);
+        self->for_others->path = text_copy(choice.path ?: self->path ? "" : NULL);
+        self->for_others->step = choice.step;
+    }
     return r;
 }
 
@@ -424,7 +436,7 @@ int resume_prepare(void *resumption, struct diag *diag)
     job_files_claim(outputs);
     if (resumes && !start->resume->has_file_bytes) {
         r = resume_archive(self, diag);
-    } else if (resumes || job_files_were_here(outputs)) {
+    } else if (resumes || self->leaders || job_files_were_here(outputs)) {
         r = restore_outputs(self, diag);
         if (r == 0)
             r = return_to_save(self, diag);

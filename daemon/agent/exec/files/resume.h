@@ -9,6 +9,9 @@
 
 struct resumption {
     struct job_files *outputs;
+    bool hosts_share_disk;                  /* the caller sets these two: for the leader, ... */
+    const Wafer__GangNote__Resume *leaders; /* ... and for another host, the leader's choice */
+    Wafer__GangNote__Resume *for_others;    /* the leader's result, or NULL */
     char *path;      /* for WAFER_RESUME_FROM; NULL: the program starts from the beginning */
     char *init_path; /* for WAFER_INIT_FROM, or NULL */
     uint64_t step;

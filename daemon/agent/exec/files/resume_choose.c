@@ -1,5 +1,6 @@
 #include "exec/files/resume_choose.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -65,7 +66,32 @@ static bool was_seen_complete(const struct restart *restart, const struct save *
     return save->modified_ns <= restart->complete_ns - is_ambiguous || is_as_stored(restart, save);
 }
 
-/* Only the save that was written last can be unfinished without proof. */
+/* Programs update a link to the save, or a text file such as DeepSpeed's `latest`, once the save is
+ * complete. */
+static bool is_named_as_latest(const struct restart *restart, const struct save *save)
+{
+    size_t parent_length = (size_t)(basename(save->path) - save->path);
+
+    index_foreach (restart->files, file) {
+        if (file->modified_ns < save->modified_ns ||
+            strncmp(file->path, save->path, parent_length) != 0)
+            continue;
+        if (file->target
+                ? strcmp(basename(file->target), basename(save->path)) == 0
+                : file_is_regular(file) && file->modified_ns > save->modified_ns &&
+                      fnmatch("latest?(*.txt)", file->path + parent_length, FNM_EXTMATCH) == 0)
+            return true;
+    }
+    return false;
+}
+
+static enum shortfall shortfall_of(const struct restart *restart, const struct save *save)
+{
+    return save_shortfall(save, restart->listing, restart->stored);
+}
+
+/* Only the save that was written last can be unfinished without proof. Compressed and pruned saves
+ * vary in size, so a smaller one is unfinished only if it was still being written. */
 static bool is_complete(const struct restart *restart, const struct save *save)
 {
     if (!save->is_whole)
@@ -77,22 +103,26 @@ static bool is_complete(const struct restart *restart, const struct save *save)
     saves_foreach (restart, other)
         if (other->modified_ns > save->modified_ns && !is_users(restart, other))
             return true;
-    return format_proves(restart->format, save) ||
-           !save_is_smaller(save, restart->listing, restart->stored);
+    if (format_proves(restart->format, save) && !restart->has_other_hosts)
+        return true; /* that check covers only this host's ranks */
+    enum shortfall shortfall = shortfall_of(restart, save);
+    bool was_cut_short = restart->open_save == save_id(save) && !save->is_zip;
+    return shortfall == LACKS_NOTHING || (shortfall == LACKS_BYTES && !was_cut_short) ||
+           is_named_as_latest(restart, save);
 }
 
 /* ---- the resume point ---- */
 
-/* The complete save with the highest number in the series that was written last. Only saves before
+/* The complete save with the highest numbers in the series that was written last. Only saves before
  * `limit`, if there is one, count. */
 static const struct save *best_on_disk(const struct restart *restart, const struct save *limit)
 {
     const struct save *best = NULL;
 
     saves_foreach (restart, save) {
-        bool is_excluded =
-            limit && (save->series == limit->series ? save->number >= limit->number : save < limit);
-        bool is_better = !best || (save->series == best->series && save->number > best->number);
+        bool is_excluded = limit && (save->series == limit->series ? save_compare(save, limit) >= 0
+                                                                   : save < limit);
+        bool is_better = !best || (save->series == best->series && save_compare(save, best) > 0);
         if (!is_excluded && is_better && is_complete(restart, save))
             best = save;
     }
@@ -178,7 +208,7 @@ static bool stored_save_is_on_disk(const struct restart *restart)
     return true;
 }
 
-/* For a rollback, several hosts or a shared directory. */
+/* For a rollback, hosts with separate disks, or a directory that other jobs use. */
 static void return_to_stored(const struct restart *restart, struct choice *choice)
 {
     const Wafer__IndexedSave *point = stored_point(restart);
@@ -223,7 +253,7 @@ static bool needs_repair(const struct restart *restart, const struct save *best)
 static bool has_complete_predecessor(const struct restart *restart, const struct save *save)
 {
     saves_foreach (restart, other)
-        if (other->series == save->series && other->number < save->number &&
+        if (other->series == save->series && save_compare(other, save) < 0 &&
             is_complete(restart, other))
             return true;
     return false;
@@ -255,7 +285,7 @@ static void replace_unfinished(const struct restart *restart, const struct save 
         bool has_version =
             is_point || (save->number == UNNUMBERED && !is_as_stored(restart, save) &&
                          stored_version(restart, save->path));
-        bool is_overtaken = best && best->series == save->series && best->number > save->number;
+        bool is_overtaken = best && best->series == save->series && save_compare(best, save) > 0;
         /* A program that keeps one save may have deleted the last before it finished the next. */
         bool needs_stored = !best && point && point->certainty >= SAVE_NAMED &&
                             paths_are_of_one_series(point->path, save->path);
@@ -267,7 +297,7 @@ static void replace_unfinished(const struct restart *restart, const struct save 
         if (needs_stored && !is_point)
             restore_stored_save(restart, choice);
         bool is_better = !best || (best->series == save->series
-                                       ? best->number < save->number
+                                       ? save_compare(best, save) < 0
                                        : point && best->modified_ns <= point->modified_ns);
         if (needs_stored || (is_point && is_better))
             choose_stored(restart, choice);
@@ -295,18 +325,21 @@ static void step_back(const struct restart *restart, struct choice *choice)
         choose_on_disk(restart, save = older, choice);
         choice->is_older = true;
     }
+    /* A smaller save may be torn after all, and may have replaced the only other one. */
+    if (save && restart->steps_back && !choice->is_older && stored_point(restart) &&
+        !is_as_stored(restart, save) && !is_users(restart, save) &&
+        shortfall_of(restart, save) != LACKS_NOTHING) {
+        choose_stored(restart, choice);
+        add(choice, ACTION_COPY, choice->path);
+        choice->is_older = true;
+    }
 }
 
-void resume_choose(const struct restart *restart, struct choice *ret)
+static void choose_as_one_host(const struct restart *restart, struct choice *ret)
 {
     const struct save *best = best_on_disk(restart, NULL);
     const Wafer__IndexedSave *point = stored_point(restart);
 
-    *ret = (struct choice){ .path = NULL };
-    if (restart->is_rollback || restart->has_other_hosts || restart->is_shared) {
-        return_to_stored(restart, ret);
-        return;
-    }
     if (best)
         choose_on_disk(restart, best, ret);
     replace_unfinished(restart, best, ret);
@@ -327,4 +360,31 @@ void resume_choose(const struct restart *restart, struct choice *ret)
     if (!ret->path && point && !restart->listing->count && stored_save_is_on_disk(restart))
         choose_stored(restart, ret);
     step_back(restart, ret);
+}
+
+/* A private copy and the private directory are on one host only. */
+static bool is_usable_by_all_hosts(const struct restart *restart, const struct choice *choice)
+{
+    const Wafer__IndexedSave *point = stored_point(restart);
+
+    for (size_t i = 0; i < choice->count; i++)
+        if (choice->actions[i].type == ACTION_COPY)
+            return false;
+    return !(point && path_is_within(point->path, PRIVATE_PREFIX)) &&
+           !(choice->path && path_is_within(choice->path, PRIVATE_PREFIX));
+}
+
+void resume_choose(const struct restart *restart, struct choice *ret)
+{
+    *ret = (struct choice){ .path = NULL };
+    if (!restart->is_rollback && !restart->is_shared &&
+        (!restart->has_other_hosts || restart->hosts_share_disk)) {
+        choose_as_one_host(restart, ret);
+        ret->is_for_all_hosts = restart->has_other_hosts;
+        if (!restart->has_other_hosts || is_usable_by_all_hosts(restart, ret))
+            return;
+        choice_donep(ret);
+        *ret = (struct choice){ .path = NULL };
+    }
+    return_to_stored(restart, ret);
 }

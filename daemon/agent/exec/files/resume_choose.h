@@ -16,10 +16,12 @@ struct restart {
     int64_t complete_ns;             /* saves up to this time were seen complete ... */
     uint64_t complete_step;          /* ... and this was the step of the last */
     int64_t ended_ns;                /* a later change is the user's */
+    uint64_t open_save;              /* the save_id() of the one that it was writing, or 0 */
     uint64_t free_bytes;             /* on the disk */
     bool was_cut_off;                /* the last attempt ran here and did not end, as in a reboot */
     bool is_rollback;                /* saves after the stored one are given up */
-    bool has_other_hosts;            /* they can only agree on the stored save */
+    bool has_other_hosts;            /* they agree on the stored save, unless ... */
+    bool hosts_share_disk;           /* ... they have this directory and take this host's choice */
     bool is_shared;                  /* other jobs use the directory, so nothing in it may change */
     uint32_t steps_back;
 };
@@ -34,6 +36,7 @@ struct choice {
     const char *path; /* borrowed; NULL: the program starts from the beginning */
     uint64_t step;
     bool is_guess, is_older;
+    bool is_for_all_hosts; /* the others must be told */
     bool may_delete; /* what the actions move aside, because it is torn and the disk is short */
     struct action {
         enum action_type type;

@@ -9,7 +9,7 @@
 
 #define FILE_QUIET_US      (2 * SECOND_US)
 #define DIRECTORY_QUIET_US (5 * SECOND_US)
-#define SMALLER_QUIET_US   (30 * SECOND_US)
+#define PARTIAL_QUIET_US   (30 * SECOND_US) /* between two files of one save */
 #define LAST_SAVE_US       MINUTE_US
 
 static const Wafer__IndexedSave *resume_point_of(const struct saves *saves)
@@ -74,9 +74,20 @@ void saves_watch(struct saves *saves, const struct moment *moment)
 
 /* ---- completeness ---- */
 
-static bool is_smaller(const struct saves *saves, const struct save *save)
+/* A scan does not see the open files of other hosts. */
+uint64_t saves_being_written(const struct saves *saves, uint64_t before)
 {
-    return save_is_smaller(save, &saves->listing, saves->latest);
+    const struct save *newest = next_new(saves, NULL);
+    bool is_blind = saves->is_on_nfs || saves->may_be_shared;
+
+    if (!newest)
+        return before;
+    return saves->watched.is_open || (is_blind && !saves->watched.is_ready) ? save_id(newest) : 0;
+}
+
+static enum shortfall shortfall_of(const struct saves *saves, const struct save *save)
+{
+    return save_shortfall(save, &saves->listing, saves->latest);
 }
 
 static bool has_settled(const struct saves *saves, const struct save *save,
@@ -92,14 +103,18 @@ static bool has_settled(const struct saves *saves, const struct save *save,
 
     if (is_complete_here && !saves->may_be_shared)
         return true;
-    if (is_smaller(saves, save))
-        return quiet_us > SMALLER_QUIET_US || (has_moved_on && (is_quiet || is_starved));
+    enum shortfall shortfall = shortfall_of(saves, save);
+    if (shortfall == LACKS_FILES)
+        return quiet_us > PARTIAL_QUIET_US || (has_moved_on && (is_quiet || is_starved));
+    if (shortfall == LACKS_BYTES) /* another rank may still be writing its part */
+        return is_quiet || (has_moved_on && (is_starved || !saves->may_be_shared));
     if (is_complete_here && !is_first)
         return true;
     return has_moved_on || is_quiet || (is_starved && (!is_first || save->count == 1));
 }
 
-/* The program has ended. resume_choose() judges a save by the same signs. */
+/* The program has ended. A smaller save does not replace the stored resume point unless it had
+ * settled. It is still backed up, and resume_choose() may choose it. */
 static bool was_complete(const struct saves *saves, const struct save *save, enum writers writers,
                          const struct moment *moment)
 {
@@ -109,7 +124,7 @@ static bool was_complete(const struct saves *saves, const struct save *save, enu
         return true;
     if (was_watched && (saves->watched.is_ready || has_settled(saves, save, moment)))
         return true;
-    return !is_smaller(saves, save);
+    return shortfall_of(saves, save) == LACKS_NOTHING;
 }
 
 const struct save *saves_find(struct saves *saves, enum writers writers,
@@ -127,7 +142,8 @@ const struct save *saves_find(struct saves *saves, enum writers writers,
     if (!save || (save->is_whole && was_complete(saves, save, writers, moment)))
         return save;
     while ((save = next_new(saves, save))) /* the program has moved on to the newest */
-        if (save->is_whole && (format_proves(&saves->format, save) || !is_smaller(saves, save)))
+        if (save->is_whole &&
+            (format_proves(&saves->format, save) || shortfall_of(saves, save) != LACKS_FILES))
             break;
     return save;
 }
@@ -161,6 +177,18 @@ static bool are_siblings(const char *a, const char *b)
     return length == (size_t)(basename(b) - b) && strncmp(a, b, length) == 0;
 }
 
+/* Two saves of one series may have the same `number`, as in `epoch_1_100` and `epoch_1_200`. */
+static bool has_numbers_of(const struct saves *saves, const struct save *save,
+                           const Wafer__IndexedSave *wanted)
+{
+    uint32_t ranks = saves->format.world_size;
+
+    return save->number == wanted->number &&
+           (save->number == UNNUMBERED || !paths_are_of_one_series(save->path, wanted->path) ||
+            name_numbers_read(basename(save->path), 0, SIZE_MAX, ranks).key ==
+                name_numbers_read(basename(wanted->path), 0, SIZE_MAX, ranks).key);
+}
+
 int saves_part(struct saves *saves, const void *tree, const Wafer__IndexedSave *wanted,
                struct save *ret, struct diag *diag)
 {
@@ -179,7 +207,7 @@ int saves_part(struct saves *saves, const void *tree, const Wafer__IndexedSave *
     for (size_t i = 0; i < saves->listing.count && !is_announced; i++) {
         const struct save *save = &saves->listing.items[i];
         bool belongs = !save->is_directory && are_siblings(save->path, wanted->path) &&
-                       (save->number == wanted->number ||
+                       (has_numbers_of(saves, save, wanted) ||
                         (!entry && paths_are_of_one_series(save->path, wanted->path) &&
                          wanted->number == 0)); /* the number is the rank */
         for (size_t j = 0; belongs && j < save->count; j++)

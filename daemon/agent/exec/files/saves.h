@@ -29,6 +29,7 @@ struct saves {
     const struct file_index *latest; /* the last checkpoint */
     struct listing listing;          /* of `files` */
     bool may_be_shared;              /* the ranks of other hosts may write to the directory */
+    bool is_on_nfs;                  /* a scan cannot tell whether a file is open */
     bool has_part;                   /* the resume point describes this host's part of a save */
     int64_t closed_ns;               /* saves up to this time were seen closed */
     int64_t floor_ns;                /* older saves are not new */
@@ -44,6 +45,10 @@ struct saves {
 
 /* Call this after each scan of a running program's files, once its pending output is read. */
 void saves_watch(struct saves *saves, const struct moment *moment);
+
+/* The save_id() of the newest save if the program may still be writing it, or else 0. `before` is
+ * the result if the program has not begun a save. */
+uint64_t saves_being_written(const struct saves *saves, uint64_t before);
 
 /* Whether the program has written it since the resume point. */
 bool saves_is_new(const struct saves *saves, const struct save *save);
