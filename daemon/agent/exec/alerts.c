@@ -21,6 +21,16 @@ static bool is_first(struct job_log *output, enum alert alert)
     return !was_raised;
 }
 
+static const char *restart_advice(const Wafer__JobSpec *spec)
+{
+    if (!spec->checkpoint || !(spec->checkpoint->output_dir || spec->checkpoint->dir))
+        return "to resume, name the directory of its saves with --output-dir and its resume "
+               "option with --resume-args";
+    return spec->program->n_resume_args
+               ? "it had no complete save; if it wrote one, name it with --saves"
+               : "it had no complete save, or needs its resume option in --resume-args";
+}
+
 void alerts_on_progress(const struct progress *progress, struct job_log *output)
 {
     if (progress->guessed_nan && is_first(output, ALERT_NAN))
@@ -37,9 +47,8 @@ void alerts_on_progress(const struct progress *progress, struct job_log *output)
     else
         job_log_warn(output,
                      "the program started again from the beginning after reaching step %" PRIu64
-                     "; to resume, name the directory of its saves with --output-dir and its "
-                     "resume option with --resume-args",
-                     progress->previous_step);
+                     "; %s",
+                     progress->previous_step, restart_advice(output->attempt->spec));
 }
 
 /* The default is cautious, because an evaluation or the final save may take many steps' time: it
