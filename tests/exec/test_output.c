@@ -120,6 +120,13 @@ static const struct {
       "100%|#| 40/40 [0]\n{'loss': '1'}\n 0%| | 0/60 [0]\n100%|#| 60/60 [0]\n{'eval_loss': '2'}\n"
       "100%|#| 40/40 [0]\n100%|#| 60/60 [0]\n{'train_loss': '3'}\n",
       40, 40, 3000000, 2000000, false },
+    { "file", "\033[31mstep: 3  \033[1;32mloss: \033(B1.5\033[0m\033\n", 3, 0, 1500000, NONE, false },
+    { "file", "\033[32mwafer:\033[0m step=4 loss=2\033[K\n", 4, 0, 2000000, NONE, false },
+    { "file",
+      "Resuming from step 10\nstep 00010/00020 | loss: 1.5 | epoch: 1\n"
+      "step 00010/00020 | loss: 1.4 | epoch: 1\nstep 00011/00020 | loss: 1.25 | epoch: 1\n",
+      11, 20, 1250000, NONE, false },
+    { "file", "step 3/4\nstep 4/4\nepoch 2 step 1/4\n", 5, 0, NONE, NONE, false },
     { "modelzoo", "INFO:   | Train Device=CSX, Step=40, Loss=6.5, Rate=9 samples/sec\n", 40, 0,
       6500000, NONE, false },
 };

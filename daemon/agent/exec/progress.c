@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
 
@@ -14,6 +15,7 @@
 #define NUMBER_MAX     1e12 /* of a step or an epoch */
 #define STATUS_PREFIX  "wafer: "
 #define DEFAULT_FORMAT "file"
+#define ESCAPE         '\033'
 enum { GROUPS_MAX = 10, MATCHED_BYTES = 1024 };
 
 struct reading {
@@ -253,8 +255,30 @@ bool progress_mean_loss(const struct progress *progress, enum losses which, doub
     return count > 0;
 }
 
-bool progress_read(struct progress *progress, uint32_t rank, const char *line, int64_t now_us)
+/* Without the control sequences of ECMA-48, such as colours. NULL: the line has none. */
+static char *without_escapes(const char *line)
 {
+    char *plain = strchr(line, ESCAPE) ? text_copy(line) : NULL, *to = plain;
+
+    while (plain && *line) {
+        if (*line != ESCAPE) {
+            *to++ = *line++;
+            continue;
+        }
+        char first_final = *++line == '[' ? '@' : '0';
+        for (line += *line == '['; *line >= ' ' && *line < first_final;)
+            line++;
+        line += *line >= first_final && *line <= '~';
+    }
+    if (plain)
+        *to = '\0';
+    return plain;
+}
+
+bool progress_read(struct progress *progress, uint32_t rank, const char *printed, int64_t now_us)
+{
+    owned(free) char *plain = without_escapes(printed);
+    const char *line = plain ? plain : printed;
     const char *status = strstr(line, STATUS_PREFIX); /* a logger may put its own prefix first */
     struct reading reading = { .any = false };
 

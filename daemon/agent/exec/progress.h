@@ -57,7 +57,7 @@ void progress_done(struct progress *progress);
 void progress_resume(struct progress *progress, uint64_t step, const Wafer__ResumeState *state);
 
 /* Returns true if the line reported anything. */
-bool progress_read(struct progress *progress, uint32_t rank, const char *line, int64_t now_us);
+bool progress_read(struct progress *progress, uint32_t rank, const char *printed, int64_t now_us);
 
 /* The mean of this attempt's first or last LOSSES_COMPARED losses. False: it has reported none. */
 bool progress_mean_loss(const struct progress *progress, enum losses which, double *ret);

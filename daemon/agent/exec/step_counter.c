@@ -82,6 +82,9 @@ static bool take(struct step_counter *steps, struct counters line)
         steps->step = line.epoch;
         return true;
     }
+    /* The first counter with an epoch begins none, as after "Resuming from step 10". */
+    if (line.has_epoch && !steps->last.has_epoch && line.count >= steps->last.count)
+        steps->last.epoch = line.epoch;
     uint64_t offset = steps->offset;
     count_epochs(steps, &line);
     /* A bar may get the label of the next epoch before its count is reset. */
