@@ -7,12 +7,14 @@
 #include "cli/client/connection.h"
 #include "cli/client/list_poll.h"
 #include "cli/client/targets.h"
+#include "cli/cmd/list.h"
 #include "cli/options/run.h"
 #include "cli/text/table.h"
 #include "cli/text/units.h"
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
 #include "cli/view/page.h"
+#include "model/message.h"
 
 /* ---- how checkpoints are shown -------------------------------------------------------------- */
 
@@ -164,19 +166,59 @@ int run_ckpt_ls(const struct command *command)
     return exit ? exit : list_checkpoints(command, &request);
 }
 
+static int prune_job(struct connection *connection, Wafer__Request *request,
+                     Wafer__CheckpointList **all)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit =
+        connection_call(connection, request, BIT(WAFER__RESPONSE__BODY_CHECKPOINTS), &response);
+
+    if (exit)
+        return exit;
+    const Wafer__CheckpointList *list = response->checkpoints;
+    if (!*all) {
+        *all = MESSAGE_COPY(list);
+        return 0;
+    }
+    for (size_t i = 0; i < list->n_items; i++)
+        MESSAGE_APPEND(*all, items, MESSAGE_COPY(list->items[i]));
+    (*all)->total += list->total;
+    (*all)->has_snapshot_bytes |= list->has_snapshot_bytes;
+    (*all)->snapshot_bytes += list->snapshot_bytes;
+    return 0;
+}
+
+/* A refusal for one job does not stop the others. Their checkpoints are printed as one list. */
 int run_ckpt_prune(const struct command *command)
 {
+    owned(connection_close) struct connection *connection = NULL;
+    owned(targets_done) struct targets targets = { .count = 0 };
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__CheckpointPruneRequest body = WAFER__CHECKPOINT_PRUNE_REQUEST__INIT;
-    Wafer__Target target;
-    int exit = target_read(command, command->targets[0], &target);
+    Wafer__CheckpointList *all = NULL;
+    int exit = noun_check_columns(command, &checkpoint_noun);
 
-    body.target = &target;
+    if (!exit)
+        exit = list_read_deletion_targets(command, false, &targets);
+    if (!exit)
+        exit = targets_confirm(command, targets.count);
+    if (!exit)
+        exit = connection_open(command, &connection);
+    if (exit)
+        return exit;
     body.has_dry_run = body.dry_run = command_has(command, FLAG_DRY_RUN);
     body.has_all = body.all = command_has(command, FLAG_PRUNE_ALL);
     request.body_case = WAFER__REQUEST__BODY_CHECKPOINT_PRUNE;
     request.checkpoint_prune = &body;
-    return exit ? exit : list_checkpoints(command, &request);
+    for (size_t i = 0; i < targets.count && !connection_is_broken(connection); i++) {
+        body.target = &targets.items[i];
+        int failed = prune_job(connection, &request, &all);
+        exit = exit ? exit : failed;
+    }
+    if (all && !noun_print_list(command, &checkpoint_noun, &all->base))
+        print_table(command, &all->base);
+    wafer__checkpoint_list__free_unpacked(all, NULL);
+    return exit;
 }
 
 /* ---- verbs on checkpoints ------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 #include "cli/client/connection.h"
 #include "cli/client/targets.h"
 #include "cli/client/watch.h"
+#include "cli/cmd/list.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/units.h"
@@ -155,7 +156,7 @@ int run_data_delete(const struct command *command)
     Wafer__DataDeleteRequest body = WAFER__DATA_DELETE_REQUEST__INIT;
     owned(connection_close) struct connection *connection = NULL;
     owned(targets_done) struct targets targets = { .count = 0 };
-    int exit = targets_read(command, &targets);
+    int exit = list_read_deletion_targets(command, true, &targets), refused = 0;
     owned(free) char *what = text_format("the checkpoints and logs of %zu job%s", targets.count,
                                          targets.count == 1 ? "" : "s");
 
@@ -177,8 +178,12 @@ int run_data_delete(const struct command *command)
             !command_has(command, FLAG_QUIET))
             output_line(command, "job %s: deleting its checkpoints and logs",
                         targets.words.items[i]);
+        if (exit && list_has_filter(command) && !connection_is_broken(connection)) {
+            refused = exit;
+            exit = 0;
+        }
     }
-    return exit;
+    return exit ? exit : refused;
 }
 
 /* ---- legal holds ---- */

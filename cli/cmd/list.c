@@ -14,6 +14,7 @@
 #include "cli/text/user.h"
 #include "cli/view/job_filter.h"
 #include "cli/view/job_list.h"
+#include "cli/view/job_text.h"
 #include "model/job.h"
 #include "model/message.h"
 #include "net/unpack.h"
@@ -217,7 +218,10 @@ bool list_has_filter(const struct command *command)
     return false;
 }
 
-static int select_jobs(const struct command *command, bool with_ended, Wafer__JobList *ret)
+/* The jobs that a filter selects, unless it names their states. */
+enum scope { ACTIVE, ENDED_IF_NAMED, ACTIVE_AND_ENDED, ONLY_ENDED };
+
+static int select_jobs(const struct command *command, enum scope scope, Wafer__JobList *ret)
 {
     owned(connection_close) struct connection *connection = NULL;
     owned(job_filter_done) struct job_filter filter = { .label_count = 0 };
@@ -225,7 +229,8 @@ static int select_jobs(const struct command *command, bool with_ended, Wafer__Jo
     Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
     int exit = read_filter(command, &body, &filter);
 
-    if (with_ended && (filter.name || filter.label_count || filter.since.is_given))
+    if (scope >= ACTIVE_AND_ENDED ||
+        (scope == ENDED_IF_NAMED && (filter.name || filter.label_count || filter.since.is_given)))
         SET(&body, ended, true);
     if (!filter.name)
         filter.name = "*"; /* so that every page is read */
@@ -240,22 +245,38 @@ static int select_jobs(const struct command *command, bool with_ended, Wafer__Jo
     return exit;
 }
 
-int list_read_targets(const struct command *command, bool with_ended, struct targets *ret)
+static int read_targets(const struct command *command, enum scope scope, struct targets *ret)
 {
     if (!list_has_filter(command))
         return targets_read(command, ret);
     if (command->target_count)
         return message_fail(command, EXIT_USAGE, "specify either jobs or filters, not both");
     Wafer__JobList *jobs = message_create(&wafer__job_list__descriptor);
-    int exit = select_jobs(command, with_ended, jobs);
-    if (!exit && !jobs->n_items)
-        exit = message_fail(command, EXIT_NOTHING_MATCHED, "no job matches");
-    *ret = (struct targets){ .count = jobs->n_items };
-    ret->items = memory_new((ret->count + 1) * sizeof(*ret->items));
-    for (size_t i = 0; i < ret->count; i++)
-        ret->items[i] = target_of_job(jobs->items[ret->count - 1 - i]);
+    int exit = select_jobs(command, scope, jobs);
+    *ret = (struct targets){ .items = memory_new((jobs->n_items + 1) * sizeof(*ret->items)) };
+    for (size_t i = jobs->n_items; i-- > 0;) {
+        struct words *words = &ret->words;
+        if (scope == ONLY_ENDED && !job_state_is_terminal(jobs->items[i]->state))
+            continue;
+        ret->items[ret->count++] = target_of_job(jobs->items[i]);
+        ARRAY_RESERVE(words->items, words->count, words->capacity);
+        words->items[words->count++] = text_copy(job_id_text(jobs->items[i]).text);
+    }
     wafer__job_list__free_unpacked(jobs, NULL);
-    return exit;
+    return exit || ret->count ? exit : message_fail(command, EXIT_NOTHING_MATCHED, "no job matches");
+}
+
+int list_read_targets(const struct command *command, bool with_ended, struct targets *ret)
+{
+    return read_targets(command, with_ended ? ENDED_IF_NAMED : ACTIVE, ret);
+}
+
+int list_read_deletion_targets(const struct command *command, bool only_ended, struct targets *ret)
+{
+    if (!command->target_count && !list_has_filter(command))
+        return message_fail(command, EXIT_USAGE,
+                            "no job was given" HINT "give an ID, or a filter such as --state SUCCEEDED");
+    return read_targets(command, only_ended ? ONLY_ENDED : ACTIVE_AND_ENDED, ret);
 }
 
 int run_ls(const struct command *command)

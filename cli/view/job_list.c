@@ -31,6 +31,7 @@ static const struct {
     { { "PHASE", 7, 3, false }, ALWAYS },    { { "ATTEMPT", 0, 0, true }, WIDE },
     { { "STEP/MAX", 0, 0, false }, ALWAYS }, { { "ELAPSED/LIMIT", 0, 2, false }, ALWAYS },
     { { "ENDS IN", 0, 0, false }, WIDE },    { { "CKPT", 0, 4, false }, ALWAYS },
+    { { "SIZE", 0, 1, true }, ALWAYS },
     { { "SUBMITTED", 0, 0, false }, WIDE },  { { "STARTS BY", 0, 0, false }, WIDE },
     { { "ON", 0, 0, false }, WIDE },         { { "LOSS", 0, 0, true }, ALWAYS },
     { { "", 0, 1, true }, ALWAYS },          { { "", 0, 7, true }, ALWAYS },
@@ -177,6 +178,7 @@ static void add_row(struct job_list *list, const Wafer__Job *job, const Wafer__T
                        ? units_seconds(job->progress->eta_s).text
                        : NULL);
     add_checkpoint(table, job, now);
+    table_cell(table, STYLE_NONE, job->has_stored_bytes ? units_bytes(job->stored_bytes).text : NULL);
     if (is_wide) {
         table_cell(table, STYLE_NONE,
                    job->submitted_at ? units_time(job->submitted_at->us, command->utc).text : NULL);

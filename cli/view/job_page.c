@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
@@ -201,6 +203,9 @@ static void print_checkpoint(const struct command *command, const Wafer__Job *jo
     add_part(&value, "%s", checkpoint->verified ? "verified" : "not verified yet");
     if (checkpoint->has_bytes)
         add_part(&value, "%s", units_bytes(checkpoint->bytes).text);
+    int64_t age_s = checkpoint->at ? time(NULL) - checkpoint->at->us / SECOND_US : -1;
+    if (job->output_dir && !job->ended_at && age_s >= 0)
+        add_part(&value, "%s ago", units_ago(age_s).text);
     print_parts(command, "checkpoint", &value);
     if (checkpoint->at)
         page_time(command, "", checkpoint->at);

@@ -18,6 +18,13 @@ const char *list_order_metric(const char *sort)
     return strncmp(sort, "metrics.", strlen("metrics.")) == 0 ? sort + strlen("metrics.") : sort;
 }
 
+/* "size" is the SIZE column, unless the job reports a metric of that name. */
+static void sort_value(const Wafer__Job *job, const char *metric, double *ret)
+{
+    if (!job_metric(job, metric, ret) && strcmp(metric, "size") == 0)
+        *ret = (double)job->stored_bytes;
+}
+
 int list_order_check(const struct command *command, const struct list_order *order,
                      const Wafer__JobList *jobs)
 {
@@ -25,7 +32,7 @@ int list_order_check(const struct command *command, const struct list_order *ord
     double value;
 
     if (!order->metric || order->metric != sort->value + order->descends ||
-        strcmp(order->metric, "loss") == 0)
+        strcmp(order->metric, "loss") == 0 || strcmp(order->metric, "size") == 0)
         return 0;
     for (size_t i = 0; i < jobs->n_items; i++)
         if (job_metric(jobs->items[i], order->metric, &value))
@@ -69,8 +76,8 @@ int list_order_compare(const struct list_order *order, const ProtobufCMessage *a
 {
     if (order->metric) {
         double one = NAN, other = NAN;
-        job_metric((const Wafer__Job *)a, order->metric, &one);
-        job_metric((const Wafer__Job *)b, order->metric, &other);
+        sort_value((const Wafer__Job *)a, order->metric, &one);
+        sort_value((const Wafer__Job *)b, order->metric, &other);
         if (isnan(one) || isnan(other))
             return !isnan(other) - !isnan(one);
         return order->descends ? (one < other) - (one > other) : (one > other) - (one < other);

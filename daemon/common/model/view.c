@@ -52,6 +52,20 @@ int64_t view_checkpoint_bytes(const Wafer__CheckpointState *state)
     return bytes;
 }
 
+int64_t view_charged_bytes(const Wafer__CheckpointState *state)
+{
+    if (state->state != WAFER__CHECKPOINT__STATE__VERIFIED &&
+        state->state != WAFER__CHECKPOINT__STATE__CORRUPT)
+        return 0;
+    return state->has_charged_bytes ? state->charged_bytes : view_checkpoint_bytes(state);
+}
+
+void view_add_stored(Wafer__Job *view, const Wafer__CheckpointState *state)
+{
+    view->stored_bytes += view_charged_bytes(state);
+    view->has_stored_bytes = view->stored_bytes > 0;
+}
+
 Wafer__Job__LastCheckpoint *view_last_checkpoint(const Wafer__CheckpointState *state)
 {
     Wafer__Job__LastCheckpoint *last = NEW(Wafer__Job__LastCheckpoint);

@@ -17,6 +17,9 @@ Wafer__Decimal *view_metric(int64_t micro, double exact);
 
 char *view_checkpoint_id(const Wafer__CheckpointState *state); /* 7@1200.3: job, step and epoch */
 int64_t view_checkpoint_bytes(const Wafer__CheckpointState *state);
+/* What it counts towards a storage quota. Bytes that two checkpoints share count once. */
+int64_t view_charged_bytes(const Wafer__CheckpointState *state);
+void view_add_stored(Wafer__Job *view, const Wafer__CheckpointState *state);
 /* The last good checkpoint of a job; NULL: it has none, and nothing is said of it. */
 Wafer__Job__LastCheckpoint *view_last_checkpoint(const Wafer__CheckpointState *state);
 

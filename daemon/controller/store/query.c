@@ -133,6 +133,10 @@ static int refresh(struct store *store, Wafer__Job *view, const Wafer__JobState 
         return r;
     if (is_own(view->checkpoint, view->id))
         set_checkpoint(view, NULL);
+    view->has_stored_bytes = false;
+    view->stored_bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        view_add_stored(view, checkpoints[i]);
     if (count && !known) { /* most have none */
         r = read_state(store, view->id, &state, diag);
         known = state;

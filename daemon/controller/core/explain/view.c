@@ -374,6 +374,8 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
     view_add_metrics(job, view);
     if (!brief || !list_is_empty(&job->checkpoints) || state->origin)
         view->checkpoint = view_last_checkpoint(last_good(job));
+    list_foreach (&job->checkpoints, link)
+        view_add_stored(view, &CONTAINER_OF(link, struct checkpoint, link)->state);
     return view;
 }
 
