@@ -42,6 +42,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/message.c daemon/common/model/message.h \
   daemon/common/model/message_pack.c \
   daemon/common/model/percentiles.h \
+  daemon/common/model/personal.h \
   daemon/common/model/pilot.c daemon/common/model/pilot.h \
   daemon/common/model/pilot_check.c \
   daemon/common/model/priority.c daemon/common/model/priority.h \

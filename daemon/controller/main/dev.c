@@ -19,6 +19,7 @@
 #include "io/process.h"
 #include "io/system.h"
 #include "log/log.h"
+#include "model/personal.h"
 #include "net/address.h"
 #include "runtime/daemon.h"
 #include "services/pools/agents.h"
@@ -338,7 +339,7 @@ static void add_arguments(struct dev *dev, const struct options *options)
     add_option(dev, "--spool", text_format("%s/spool", settings->state_dir));
     add_option(dev, "--linger", text_copy("30s"));
     if (settings->site) {
-        add_option(dev, "--host", text_copy("local"));
+        add_option(dev, "--host", text_copy(LOCAL_HOST));
         for (size_t i = 0; i < settings->site->n_agent_options; i++)
             add_argument(dev, text_copy(settings->site->agent_options[i]));
         return;
@@ -380,6 +381,13 @@ static void end_process(struct dev *dev)
 
 static int begin(struct dev *dev, struct diag *diag)
 {
+    owned(fd_close) int own = (int)syscall(SYS_pidfd_open, getpid(), 0);
+
+    if (own < 0)
+        return diag_fail(diag, -errno,
+                         "cannot watch the local agent: pidfd_open: %s; this needs Linux 5.3 or "
+                         "later, and a container that allows that system call",
+                         strerror(errno));
     int r = sd_event_add_time_relative(dev->daemon->event, &dev->timer, CLOCK_MONOTONIC, ADOPT_US,
                                        TIMER_SLACK_US, on_timer, dev);
     if (r < 0)

@@ -302,8 +302,7 @@ static void run_child(const char *path, pid_t parent, store_save_fn save, const 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent)
         _exit(ESRCH);
-    if (close_range(0, UINT_MAX, 0) < 0)
-        _exit(errno);
+    closefrom(0);
     alarm(CHILD_S);
     _exit(-write_snapshot(path, save, core));
 }
