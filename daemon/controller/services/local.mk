@@ -13,6 +13,7 @@ libservices_a_SOURCES = \
   daemon/controller/services/pools/remote_hosts.c daemon/controller/services/pools/remote_hosts.h \
   daemon/controller/services/pools/slurm_pools.c daemon/controller/services/pools/slurm_pools.h \
   daemon/controller/services/pools/slurm_slots.c daemon/controller/services/pools/slurm_slots.h \
+  daemon/controller/services/pools/ssh_hosts.c daemon/controller/services/pools/ssh_hosts.h \
   daemon/controller/services/ring.c daemon/controller/services/ring.h \
   daemon/controller/services/series.c daemon/controller/services/series.h \
   daemon/controller/services/snapshot_policy.c daemon/controller/services/snapshot_policy.h \

@@ -5,24 +5,22 @@
 #include <inttypes.h>
 #include <libgen.h>
 #include <string.h>
-#include <systemd/sd-id128.h>
 
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/list.h"
 #include "base/memory.h"
-#include "base/utf8.h"
 #include "batch/batch_script.h"
-#include "io/system.h"
 #include "slurm/batch.h"
 #include "slurm/listing.h"
+#include "slurm/login.h"
 #include "slurm/shell.h"
 
 #define COMMAND_US   (3 * MINUTE_US)
 #define COPY_US      (15 * MINUTE_US)
 #define POLL_GAP_US  SECOND_US /* between two runs of squeue, however urgent */
 #define PARTITION_US (10 * MINUTE_US)
-enum { MESSAGE_BYTES = 280, AGENT_IS_MISSING = 66, SKIPPED_PROBES_MAX = 8 };
+enum { AGENT_IS_MISSING = 66, SKIPPED_PROBES_MAX = 8 };
 
 struct batches {
     struct slurm_batch **items;
@@ -45,30 +43,9 @@ static struct commands *commands_of(struct slurm_transport *transport)
     return CONTAINER_OF(transport, struct commands, transport);
 }
 
-/* `what`, and the end of `output` on one line. */
-static struct diag fault_of(const char *what, char *output)
+static struct login login_of(const Wafer__SlurmPool *config)
 {
-    size_t length = 0;
-    struct diag fault;
-
-    for (size_t i = 0; output[i]; i++)
-        if (!strchr("\r\n", output[i]))
-            output[length++] = output[i];
-        else if (length > 0 && !strchr("\r\n", output[i + 1]))
-            output[length++] = ' ';
-    size_t skipped = length > MESSAGE_BYTES ? length - MESSAGE_BYTES : 0;
-    owned(free) char *text = utf8_escape(output + skipped, length - skipped);
-    diag_fail(&fault, -EIO, "%s: %s", what, *text ? text : "no message");
-    return fault;
-}
-
-/* The rest of the line after `label`, or NULL. The caller frees it. */
-static char *value_of(const char *output, const char *label)
-{
-    const char *found = strstr(output, label);
-
-    return found ? text_copy_length(found + strlen(label), strcspn(found, "\n") - strlen(label))
-                 : NULL;
+    return (struct login){ config->ssh, config->ssh_options, config->n_ssh_options };
 }
 
 static void run(struct shell *shell, struct buffer *script, shell_done_fn *done, void *userdata)
@@ -118,7 +95,7 @@ static void append_clusters(const struct commands *self, struct buffer *script)
 static void fail_probe(struct commands *self, const char *what, char *output)
 {
     self->is_probing = self->transport.is_healthy = false;
-    self->transport.fault = fault_of(what, output);
+    self->transport.fault = login_fault(what, output);
 }
 
 /* Sites block an address that fails to log in too often. */
@@ -148,7 +125,7 @@ static void on_checked(void *userdata, int status, char *output)
 {
     struct commands *self = userdata;
     struct slurm_transport *transport = &self->transport;
-    owned(free) char *uid = value_of(output, "waferd-uid=");
+    owned(free) char *uid = login_value(output, "waferd-uid=");
 
     if (status != 0 || !uid) {
         fail_login(self, "cannot use the login node", output);
@@ -169,33 +146,18 @@ static void on_checked(void *userdata, int status, char *output)
     run(self->session, &script, on_partitions, self);
 }
 
-/* ssh uses the first value of an option, so the pool's options override these. */
-static void add_ssh(struct buffer *command, const Wafer__SlurmPool *config, const char *forward)
-{
-    buffer_append_text(command, " ssh");
-    for (size_t i = 0; i < config->n_ssh_options; i++)
-        shell_quote(command, " ", config->ssh_options[i]);
-    buffer_append_text(command, " -T -x -a -o BatchMode=yes -o ConnectTimeout=20 "
-                                "-o ServerAliveInterval=15 -o RemoteCommand=none");
-    shell_quote(command, " -R ", forward);
-    shell_quote(command, " -- ", config->ssh);
-}
-
 /* Appends what the new shell must run first to `script`. */
 static void open_session(struct commands *self, struct buffer *script)
 {
     const Wafer__SlurmPool *config = self->transport.config;
     owned(buffer_done) struct buffer command = BUFFER_EMPTY;
-    sd_id128_t random = SD_ID128_NULL;
+    const struct login login = login_of(config);
 
     /* By default sshd forwards only from the login node itself, hence the relay. */
-    sd_id128_randomize(&random);
-    owned(free) char *socket = text_format("/tmp/waferd-%016" PRIx64 ".sock", random.qwords[0]);
+    owned(free) char *socket = login_socket_path();
     owned(free) char *forward =
         self->relay_to ? text_format("%s:%s", socket, self->relay_to) : NULL;
-    if (config->ssh)
-        add_ssh(&command, config, forward);
-    buffer_append_text(&command, config->ssh ? " bash -l -s" : "sh");
+    login_append_shell(&command, &login, forward);
     owned(free) char *text = buffer_text(&command);
     shell_open(self->session, text);
     /* Such variables in a profile would hide jobs from squeue. */
@@ -238,7 +200,7 @@ static void check_session(struct commands *self)
 static void on_copied(void *userdata, int status, char *output)
 {
     struct commands *self = userdata;
-    owned(free) char *directory = value_of(output, "waferd-agent=");
+    owned(free) char *directory = login_value(output, "waferd-agent=");
 
     shell_close(self->copier);
     if (status != 0 || !directory) {
@@ -255,17 +217,10 @@ static void on_copied(void *userdata, int status, char *output)
 static void copy_agent(struct commands *self)
 {
     const Wafer__SlurmPool *config = self->transport.config;
-    owned(free) char *program =
-        installed_path("waferd-copy-agent", NULL, HELPERDIR "/waferd-copy-agent");
+    const struct login login = login_of(config);
     struct buffer script = BUFFER_EMPTY;
 
-    shell_quote(&script, "", program);
-    shell_quote(&script, " ", config->platforms_dir);
-    shell_quote(&script, " ", config->agent_dir ? config->agent_dir : ".cache/waferd");
-    if (config->ssh)
-        add_ssh(&script, config, NULL);
-    else
-        buffer_append_text(&script, " sh -c");
+    login_append_copy(&script, &login, config->platforms_dir, config->agent_dir);
     shell_open(self->copier, "sh");
     run(self->copier, &script, on_copied, self);
 }
@@ -293,9 +248,9 @@ static void on_submitted(void *userdata, int status, char *output)
 {
     int64_t id = status == 0 ? listing_job_id(output) : 0;
     owned(free) char *label = text_format("%" PRId64 ";", id);
-    owned(free) char *cluster = id ? value_of(output, label) : NULL;
+    owned(free) char *cluster = id ? login_value(output, label) : NULL;
     bool is_refused = status > 0 && (status < 128 || status == 255) && !listing_is_unclear(output);
-    struct diag fault = fault_of(is_refused ? "Slurm reports" : "sbatch failed", output);
+    struct diag fault = login_fault(is_refused ? "Slurm reports" : "sbatch failed", output);
 
     if (cluster)
         add_cluster(commands_of(((struct slurm_batch *)userdata)->transport), cluster);
@@ -339,7 +294,7 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
 
 static void on_cancelled(void *userdata, int status, char *output)
 {
-    struct diag fault = status ? fault_of("scancel failed", output) : (struct diag){ "" };
+    struct diag fault = status ? login_fault("scancel failed", output) : (struct diag){ "" };
 
     slurm_batch_on_cancelled(userdata, &fault);
 }
@@ -368,7 +323,7 @@ static void collect(struct slurm_transport *transport, struct slurm_batch *batch
 static void on_listed(void *userdata, int status, char *output)
 {
     struct commands *self = userdata;
-    struct diag fault = status ? fault_of("squeue failed", output) : (struct diag){ "" };
+    struct diag fault = status ? login_fault("squeue failed", output) : (struct diag){ "" };
 
     for (size_t i = 0; i < self->polled.count; i++) {
         struct slurm_batch *batch = self->polled.items[i];
@@ -376,9 +331,9 @@ static void on_listed(void *userdata, int status, char *output)
         bool is_known =
             status == 0 && listing_status(output, batch->submission.name, &found, &fault) == 0;
         owned(free) char *label = text_format("waferd-output-%" PRId64 "=", batch->status.id);
-        owned(free) char *lines = value_of(output, label);
+        owned(free) char *lines = login_value(output, label);
         if (lines && *lines)
-            batch->output = fault_of("its output ends with", lines);
+            batch->output = login_fault("its output ends with", lines);
         slurm_batch_on_status(batch, is_known ? &found : NULL, &fault);
     }
     free(TAKE(self->polled.items));

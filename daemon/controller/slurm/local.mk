@@ -5,6 +5,7 @@ libslurm_a_SOURCES = \
   daemon/controller/slurm/batch.c daemon/controller/slurm/batch.h \
   daemon/controller/slurm/commands.c \
   daemon/controller/slurm/listing.c daemon/controller/slurm/listing.h \
+  daemon/controller/slurm/login.c daemon/controller/slurm/login.h \
   daemon/controller/slurm/rest.c \
   daemon/controller/slurm/script.c \
   daemon/controller/slurm/shell.c daemon/controller/slurm/shell.h \

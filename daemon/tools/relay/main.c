@@ -17,6 +17,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "io/files.h"
+#include "model/personal.h"
 #include "net/address.h"
 #include "remote/tcp.h"
 
@@ -106,8 +107,8 @@ static int publish(const char *path, const char *host, unsigned port, struct dia
 
 int main(int argc, char **argv)
 {
-    struct diag diag = { "sshd did not forward a socket; see AllowStreamLocalForwarding in "
-                         "sshd_config(5), or set `controller` for this pool" };
+    struct diag diag = { FORWARDING_REFUSED "; see AllowTcpForwarding, DisableForwarding and "
+                         "AllowStreamLocalForwarding in sshd_config(5)" };
     struct sockaddr_un target;
     struct rlimit files;
     unsigned port = 0;

@@ -397,11 +397,11 @@ static struct agent_link *find(const struct agents *agents, uint64_t number)
 static int send_remote(struct agent_link *agent, const Wafer__ToAgent *message)
 {
     remote_host_sent(agent->remote, message);
-    if (!message->welcome && !message->clock && !(message->start && message->start->gang))
+    if (!message->welcome && !message->clock && !message->start)
         return link_send(agent->link, &message->base);
     Wafer__ToAgent *copy = MESSAGE_COPY(message);
     if (copy->start)
-        copy->start->gang->key = remote_hosts_gang_key(agent->agents->remote, copy->start);
+        remote_host_complete_start(agent->remote, copy->start);
     else
         (copy->welcome ? copy->welcome->clock : copy->clock)->cluster_us =
             daemon_time_us(agent->agents->daemon);

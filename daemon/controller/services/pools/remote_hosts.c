@@ -19,12 +19,14 @@
 #include "runtime/daemon.h"
 #include "services/piece_access.h"
 #include "services/pools/slurm_pools.h"
+#include "services/pools/ssh_hosts.h"
 
 enum { STARTS_KEPT = 16384, REJECTIONS_KEPT = 256 };
 
 struct remote_hosts {
     struct daemon *daemon;
     struct slurm_pools *slurm;
+    struct ssh_hosts *ssh;
     remote_connected_fn connected;
     void *userdata;
     uint8_t seed[TLS_SEED_BYTES];
@@ -120,7 +122,8 @@ void remote_host_sent(struct remote_host *host, const Wafer__ToAgent *message)
         remember(host, message->start->job);
 }
 
-char *remote_hosts_gang_key(const struct remote_hosts *hosts, const Wafer__StartJob *start)
+/* The secret that the hosts of this attempt share. */
+static char *gang_key(const struct remote_hosts *hosts, const Wafer__StartJob *start)
 {
     owned(free) char *purpose = text_format("gang-%" PRIu64 "-%" PRIu64 ".%" PRIu64, start->job,
                                             start->fence->term, start->fence->epoch);
@@ -128,6 +131,14 @@ char *remote_hosts_gang_key(const struct remote_hosts *hosts, const Wafer__Start
 
     tls_derive_key(hosts->seed, purpose, secret, unused);
     return text_copy(secret);
+}
+
+void remote_host_complete_start(const struct remote_host *host, Wafer__StartJob *start)
+{
+    if (start->gang)
+        start->gang->key = gang_key(host->hosts, start);
+    if (!host->slurm_job)
+        ssh_hosts_adapt(host->hosts->ssh, host->peer.name, start);
 }
 
 static const struct remote_host *connection_of(const struct remote_hosts *hosts,
@@ -271,18 +282,21 @@ bool remote_host_is_outdated(const struct remote_host *host)
     return enrolment_version(host->hosts, host->peer.name) != host->version;
 }
 
-/* The agent of a head node may offer systems in every pool. NULL: the peer is not one. */
-static Wafer__EnrolledHost *enrol_head(const struct remote_hosts *hosts,
-                                       const struct tls_peer *peer)
+/* The agent of a head node, or one that the controller has started through ssh, may offer systems
+ * in every pool. NULL: the peer is neither. */
+static Wafer__EnrolledHost *enrol_own(const struct remote_hosts *hosts, const struct tls_peer *peer)
 {
     const Wafer__Site *site = hosts->daemon->settings->site;
     char secret[TLS_KEY_SIZE], key[TLS_KEY_SIZE];
+    const char *address = NULL;
 
     tls_derive_key(hosts->seed, HEAD_AGENT_PURPOSE, secret, key);
-    if (strcasecmp(key, peer->key) != 0 || !job_name_is_valid(peer->name))
+    bool is_head = strcasecmp(key, peer->key) == 0 && job_name_is_valid(peer->name);
+    if (!is_head && !ssh_hosts_vouch(hosts->ssh, peer, &address))
         return NULL;
     Wafer__EnrolledHost *enrolment = message_create(&wafer__enrolled_host__descriptor);
-    enrolment->key = text_copy(key);
+    enrolment->key = text_copy(peer->key);
+    enrolment->address = text_copy(address);
     for (size_t i = 0; i < site->n_pools; i++)
         MESSAGE_APPEND(enrolment, pools, text_copy(site->pools[i]->name));
     return enrolment;
@@ -303,7 +317,7 @@ static void on_accepted(void *userdata, struct tls *tls, const struct tls_peer *
     }
     uint64_t version = enrolment_version(hosts, peer->name);
     uint64_t slurm_job = slurm_pools_job_of(hosts->slurm, peer);
-    if (!slurm_job && !(enrolment = enrol_head(hosts, peer)))
+    if (!slurm_job && !(enrolment = enrol_own(hosts, peer)))
         enrolment_read(hosts->daemon->settings->site, peer->name, &enrolment, &diag);
     if (!slurm_job && (!enrolment || strcasecmp(enrolment->key, peer->key) != 0)) {
         owned(free) char *refusal = text_format(
@@ -359,6 +373,8 @@ int remote_hosts_new(struct daemon *daemon, struct slurm_pools *slurm,
     if (r == 0)
         r = acceptor_new(daemon->event, site->remote->listen, hosts->identity, on_accepted, hosts,
                          &hosts->acceptor, diag);
+    if (r == 0)
+        r = ssh_hosts_new(daemon, seed, &hosts->ssh, diag);
     if (r < 0) {
         remote_hosts_free(hosts);
         return r;
@@ -373,6 +389,7 @@ struct remote_hosts *remote_hosts_free(struct remote_hosts *hosts)
 {
     if (!hosts)
         return NULL;
+    ssh_hosts_free(hosts->ssh);
     acceptor_free(hosts->acceptor);
     vault_server_free(hosts->vault);
     tls_identity_free(hosts->identity);

@@ -29,8 +29,8 @@ struct remote_host *remote_host_free(struct remote_host *host); /* always NULL *
 int remote_host_receive(struct remote_host *host, Wafer__ToController *message, struct diag *diag);
 void remote_host_sent(struct remote_host *host, const Wafer__ToAgent *message);
 
-/* The secret that the hosts of this attempt share. The caller frees it. */
-char *remote_hosts_gang_key(const struct remote_hosts *hosts, const Wafer__StartJob *start);
+/* Add what only a remote host needs to a start order, such as the secret of its gang. */
+void remote_host_complete_start(const struct remote_host *host, Wafer__StartJob *start);
 
 /* Its identity if it is an agent inside a Slurm job, else NULL. */
 const struct tls_peer *remote_host_in_slurm(const struct remote_host *host);

@@ -1,0 +1,80 @@
+#include "slurm/login.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <systemd/sd-id128.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "io/system.h"
+#include "slurm/shell.h"
+
+enum { MESSAGE_BYTES = 280 };
+
+/* ssh uses the first value of an option, so the user's options override these. */
+static void append_ssh(struct buffer *command, const struct login *login, const char *forward)
+{
+    buffer_append_text(command, " ssh");
+    for (size_t i = 0; i < login->option_count; i++)
+        shell_quote(command, " ", login->options[i]);
+    buffer_append_text(command, " -T -x -a -o BatchMode=yes -o ConnectTimeout=20 "
+                                "-o ServerAliveInterval=15 -o RemoteCommand=none");
+    shell_quote(command, " -R ", forward);
+    shell_quote(command, " -- ", login->destination);
+}
+
+void login_append_shell(struct buffer *command, const struct login *login, const char *forward)
+{
+    if (login->destination)
+        append_ssh(command, login, forward);
+    buffer_append_text(command, login->destination ? " bash -l -s" : "sh");
+}
+
+void login_append_copy(struct buffer *script, const struct login *login, const char *platforms_dir,
+                       const char *directory)
+{
+    owned(free) char *program =
+        installed_path("waferd-copy-agent", NULL, HELPERDIR "/waferd-copy-agent");
+
+    shell_quote(script, "", program);
+    shell_quote(script, " ", platforms_dir);
+    shell_quote(script, " ", directory ? directory : ".cache/waferd");
+    if (login->destination)
+        append_ssh(script, login, NULL);
+    else
+        buffer_append_text(script, " sh -c");
+}
+
+char *login_socket_path(void)
+{
+    sd_id128_t random = SD_ID128_NULL;
+
+    sd_id128_randomize(&random);
+    return text_format("/tmp/waferd-%016" PRIx64 ".sock", random.qwords[0]);
+}
+
+struct diag login_fault(const char *what, char *output)
+{
+    size_t length = 0;
+    struct diag fault;
+
+    for (size_t i = 0; output[i]; i++)
+        if (!strchr("\r\n", output[i]))
+            output[length++] = output[i];
+        else if (length > 0 && !strchr("\r\n", output[i + 1]))
+            output[length++] = ' ';
+    size_t skipped = length > MESSAGE_BYTES ? length - MESSAGE_BYTES : 0;
+    owned(free) char *text = utf8_escape(output + skipped, length - skipped);
+    diag_fail(&fault, -EIO, "%s: %s", what, *text ? text : "no message");
+    return fault;
+}
+
+char *login_value(const char *output, const char *label)
+{
+    const char *found = strstr(output, label);
+
+    return found ? text_copy_length(found + strlen(label), strcspn(found, "\n") - strlen(label))
+                 : NULL;
+}
