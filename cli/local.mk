@@ -81,7 +81,12 @@ libcli_a_SOURCES = \
   cli/options/personal.c cli/options/personal.h \
   cli/personal/cluster.c cli/personal/cluster.h \
   cli/personal/controller.c cli/personal/controller.h \
+  cli/personal/login.c cli/personal/login.h \
+  cli/personal/moved_home.c cli/personal/moved_home.h \
+  cli/personal/siblings.c cli/personal/siblings.h \
   cli/personal/site_file.c cli/personal/site_file.h \
+  cli/personal/status.c cli/personal/status.h \
+  cli/personal/workstation.c cli/personal/workstation.h \
   cli/options/settings.c cli/options/settings.h \
   cli/options/slurm_time.c cli/options/slurm_time.h \
   cli/slurm/fields.c \

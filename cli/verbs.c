@@ -652,13 +652,13 @@ const struct verb verbs[] = {
       "No controller or privileges are needed. See wafer-replay(1).\n",
       run_replay },
     { NULL, "up", NULL, 0, 0,
-      FLAG_LIST(FLAG_SET, FLAG_SLURM_HOST, FLAG_SLURM_PARTITION, FLAG_SLURM_ACCOUNT,
+      FLAG_LIST(FLAG_ADD_HOST, FLAG_ADOPT, FLAG_SET, FLAG_SLURM_HOST, FLAG_SLURM_PARTITION, FLAG_SLURM_ACCOUNT,
                 FLAG_SLURM_SETUP),
       "start your personal controller",
-      "It runs in the background, with this host's GPUs and a simulated wafer pool. With --slurm,\n"
-      "--set takes a key of the Slurm pool. See wafer-up(1).\n",
+      "It runs in the background, with this host's GPUs and a simulated wafer pool. With --host or\n"
+      "--slurm, --set takes a key of that host or pool. See wafer-up(1).\n",
       run_up },
-    { NULL, "down", NULL, 0, 0, NULL, "stop your personal controller",
+    { NULL, "down", NULL, 0, 0, FLAG_LIST(FLAG_REMOVE_HOST), "stop your personal controller",
       "Running jobs save first, and resume at the next 'wafer up'.\n", run_down },
     { NULL, "dashboard", NULL, 0, 0, NULL, "print a one-time login link for the dashboard", NULL,
       run_dashboard },

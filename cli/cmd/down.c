@@ -1,4 +1,6 @@
-/* down — stops the personal controller, after its running jobs have saved. */
+/* down — stops the personal controller, or removes one of its hosts, after the running jobs have
+ * saved. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/duration.h"
@@ -7,16 +9,38 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/personal/controller.h"
+#include "cli/personal/moved_home.h"
+#include "cli/personal/siblings.h"
 #include "cli/personal/site_file.h"
+#include "cli/personal/status.h"
+#include "cli/personal/workstation.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/view/output.h"
 #include "model/job.h"
 #include "model/message.h"
 
-#define POLL_US (SECOND_US / 10)
+#define POLL_US     (SECOND_US / 10)
+#define ABSENT_US   (5 * SECOND_US) /* an agent that is alive reconnects every second */
+#define REMINDER_US (30 * SECOND_US)
+#define STOP_US     HOUR_US
 
-/* The jobs that have systems. */
-static int list_running(struct connection *connection, Wafer__Response **ret)
+/* The jobs that have systems, on one host or on all. */
+struct running {
+    Wafer__Response *jobs, *systems;
+    size_t count, absent; /* `absent` of them are on a host that has no agent */
+};
+
+static void running_done(struct running *running)
+{
+    response_free(TAKE(running->jobs));
+    response_free(TAKE(running->systems));
+}
+static void running_donep(struct running *running)
+{
+    running_done(running);
+}
+
+static int list_jobs(struct connection *connection, Wafer__Response **ret)
 {
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
@@ -32,16 +56,54 @@ static int list_running(struct connection *connection, Wafer__Response **ret)
     return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_JOBS), ret);
 }
 
-static int confirm(const struct command *command, struct connection *connection)
+/* The job's first system, or NULL if the list does not have it. */
+static const Wafer__System *system_of(const struct running *running, const Wafer__Job *job)
 {
-    owned(response_free) Wafer__Response *list = NULL;
-    int exit = list_running(connection, &list);
-    size_t count = exit ? 0 : list->jobs->n_items;
+    const Wafer__SystemList *list = running->systems->systems;
 
-    if (!count || command_has(command, FLAG_YES))
+    for (size_t i = 0; job->systems && job->systems->n_allocated && i < list->n_items; i++)
+        if (strcmp(list->items[i]->name, job->systems->allocated[0]) == 0)
+            return list->items[i];
+    return NULL;
+}
+
+static bool is_absent(const struct running *running, const Wafer__Job *job)
+{
+    const Wafer__System *system = system_of(running, job);
+
+    return system && !system_is_connected(system);
+}
+
+/* The first `count` items of the list are then those on `host`, or all if that is NULL. */
+static int list_running(struct connection *connection, const char *host, struct running *ret)
+{
+    int exit = list_jobs(connection, &ret->jobs);
+
+    if (exit || (exit = controller_systems(connection, &ret->systems)))
         return exit;
-    owned(free) char *what = text_format(
-        "stops %zu running job%s, to resume at the next 'wafer up'", count, count == 1 ? "" : "s");
+    Wafer__Job **jobs = ret->jobs->jobs->items;
+    for (size_t i = 0; i < ret->jobs->jobs->n_items; i++) {
+        Wafer__Job *job = jobs[i];
+        const Wafer__System *system = system_of(ret, job);
+        if (host && (!system || strcmp(system->host, host) != 0))
+            continue;
+        jobs[i] = jobs[ret->count];
+        jobs[ret->count++] = job;
+        ret->absent += is_absent(ret, job);
+    }
+    return 0;
+}
+
+static int confirm(const struct command *command, struct connection *connection, const char *host)
+{
+    owned(running_done) struct running running = { .count = 0 };
+    int exit = list_running(connection, host, &running);
+
+    if (exit || !running.count || command_has(command, FLAG_YES))
+        return exit;
+    owned(free) char *what = text_format("stops %zu running job%s, to resume %s", running.count,
+                                         running.count == 1 ? "" : "s",
+                                         host ? "on another host" : "at the next 'wafer up'");
     if (!targets_may_ask(command))
         return message_fail(command, EXIT_USAGE, "this %s" HINT "add --yes to confirm", what);
     owned(free) char *question = text_format("%s. Continue", what);
@@ -71,36 +133,114 @@ static int requeue(const struct command *command, struct connection *connection,
     return 0;
 }
 
-static int stop_jobs(const struct command *command, struct connection *connection)
+/* Without its agent, nobody can stop a job, or knows that it has stopped. */
+static int leave_absent(const struct command *command, const struct running *running,
+                        const char *host)
 {
-    for (bool is_first = true;; is_first = false) {
-        owned(response_free) Wafer__Response *list = NULL;
-        int exit = list_running(connection, &list);
-        if (exit || list->jobs->n_items == 0)
+    if (host)
+        return message_fail(command, EXIT_BUSY,
+                            "host %s is not connected, and may still run %zu job%s" HINT
+                            "try again when they have moved, after about 5 minutes; if the host "
+                            "is off, first run 'wafer system rm --dead --hosts %s'",
+                            host, running->count, running->count == 1 ? "" : "s", host);
+    for (size_t i = 0; i < running->count; i++) {
+        const Wafer__Job *job = running->jobs->jobs->items[i];
+        const char *why = system_of(running, job)->reason;
+        message_note(command, "warning: job %" PRIu64 " was not stopped, and may still run: %s",
+                     job->id, why ? why : "its host is not connected");
+    }
+    return 0;
+}
+
+static int requeue_all(const struct command *command, struct connection *connection,
+                       const struct running *running)
+{
+    int exit = 0;
+
+    for (size_t i = 0; !exit && i < running->count; i++) {
+        const Wafer__Job *job = running->jobs->jobs->items[i];
+        if (job->state != WAFER__JOB__STATE__STOPPING && !is_absent(running, job))
+            exit = requeue(command, connection, job);
+    }
+    return exit;
+}
+
+static int stop_jobs(const struct command *command, struct connection *connection, const char *host)
+{
+    int64_t began_us = connection_now_us(), remind_us = began_us;
+
+    for (;; connection_pause(connection, POLL_US)) {
+        owned(running_done) struct running running = { .count = 0 };
+        int64_t now_us = connection_now_us();
+        int exit = list_running(connection, host, &running);
+        if (exit || !running.count || (exit = requeue_all(command, connection, &running)))
             return exit;
-        if (is_first)
-            message_note(command, "waiting for the running jobs to save and stop");
-        for (size_t i = 0; i < list->jobs->n_items; i++)
-            if (list->jobs->items[i]->state != WAFER__JOB__STATE__STOPPING &&
-                (exit = requeue(command, connection, list->jobs->items[i])))
-                return exit;
-        connection_pause(connection, POLL_US);
+        if (running.absent == running.count && now_us - began_us > ABSENT_US)
+            return leave_absent(command, &running, host);
+        uint64_t first = running.jobs->jobs->items[0]->id;
+        if (now_us - began_us > (command->timeout_us ? command->timeout_us : STOP_US))
+            return message_fail(command, EXIT_BUSY,
+                                "job %" PRIu64
+                                " has not stopped, so the controller keeps running" HINT
+                                "see 'wafer explain %" PRIu64 "'",
+                                first, first);
+        if (now_us < remind_us)
+            continue;
+        remind_us = now_us + REMINDER_US;
+        owned(free) char *others =
+            running.count > 1 ? text_format(" and %zu more", running.count - 1) : text_copy("");
+        message_note(command, "waiting for job %" PRIu64 "%s to save and stop", first, others);
     }
 }
 
-static int drain(const struct command *command)
+/* Stop the queues, and the jobs on `host` or on all. */
+static int drain(const struct command *command, const char *host, int64_t *ret_unfinished)
 {
     owned(connection_close) struct connection *connection = NULL;
     int exit = connection_open(command, &connection);
 
-    if (exit || (exit = confirm(command, connection)) ||
+    if (exit || (exit = confirm(command, connection, host)) ||
         (exit = controller_set_queues(connection, true)))
         return exit;
     private_env_clean(command, connection);
-    exit = stop_jobs(command, connection);
+    exit = stop_jobs(command, connection, host);
     if (exit && !connection_is_broken(connection))
         controller_set_queues(connection, false);
-    return exit;
+    return exit ? exit : controller_count_jobs(connection, ret_unfinished);
+}
+
+static int remove_host(const struct command *command, const struct personal *personal,
+                       Wafer__Site *site)
+{
+    Wafer__SshHost *host = NULL;
+    int64_t unfinished;
+    int exit = workstation_find(command, site, command->values[FLAG_REMOVE_HOST], &host);
+
+    if (exit || (exit = drain(command, host->name, &unfinished)) ||
+        (exit = workstation_remove(command, personal, site, host)))
+        return exit;
+    if (!command_has(command, FLAG_QUIET))
+        output_line(command, "%s", "the host was removed; the controller keeps running");
+    return 0;
+}
+
+static int stop_all(const struct command *command, const struct personal *personal,
+                    const Wafer__Site *site)
+{
+    int64_t unfinished = -1;
+    int exit = 0;
+
+    if (controller_responds(site))
+        exit = drain(command, NULL, &unfinished);
+    else
+        message_note(command, "warning: the controller does not respond, so its jobs cannot be "
+                              "stopped; running programs continue");
+    if (exit || (exit = controller_stop(command, site)))
+        return exit;
+    siblings_record_jobs(personal, unfinished);
+    if (!command_has(command, FLAG_QUIET))
+        output_line(command, "%s", "the controller has stopped; 'wafer up' starts it again");
+    return 0;
 }
 
 int run_down(const struct command *command)
@@ -108,18 +248,23 @@ int run_down(const struct command *command)
     owned(personal_done) struct personal personal = { NULL, NULL, NULL };
     owned(site_free) Wafer__Site *site = NULL;
     owned(fd_close) int lock = -1;
+    bool has_host = command_has(command, FLAG_REMOVE_HOST);
     int exit = personal_init(&personal) ? site_file_read(command, &personal, false, &site) : 0;
 
-    if (exit || (site && (exit = controller_lock(command, &personal, &lock))))
+    if (exit || (site && ((exit = controller_lock(command, &personal, &lock)) ||
+                          (exit = moved_home_follow(command, &personal, site)))))
         return exit;
+    if ((!site || !controller_pid(site)) && has_host)
+        return message_fail(command, EXIT_UNREACHABLE,
+                            "--host needs the controller" HINT "run 'wafer up' first");
     if (!site || !controller_pid(site)) {
         message_note(command, "you have no controller running on this host");
         return 0;
     }
-    const struct command own = controller_command(command, site);
-    if ((exit = drain(&own)) || (exit = controller_stop(command, site)))
+    siblings_keep(command, &personal);
+    /* The jobs can be asked to save only through the socket. */
+    if (controller_has_lost_socket(site) && (exit = controller_start(command, &personal, site)))
         return exit;
-    if (!command_has(command, FLAG_QUIET))
-        output_line(command, "%s", "the controller has stopped; 'wafer up' starts it again");
-    return 0;
+    const struct command own = controller_command(command, site);
+    return has_host ? remove_host(&own, &personal, site) : stop_all(&own, &personal, site);
 }

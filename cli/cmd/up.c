@@ -2,74 +2,21 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/duration.h"
 #include "base/hint.h"
 #include "cli/cmd/serve.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/personal/cluster.h"
 #include "cli/personal/controller.h"
+#include "cli/personal/moved_home.h"
+#include "cli/personal/siblings.h"
 #include "cli/personal/site_file.h"
+#include "cli/personal/status.h"
+#include "cli/personal/workstation.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/text/units.h"
 #include "cli/view/page.h"
-#include "io/system.h"
 #include "model/message.h"
-
-#define AGENT_US (2 * MINUTE_US) /* nvidia-smi may take a minute */
-#define POLL_US  5000
-
-static bool has_systems(const Wafer__QueueList *queues)
-{
-    for (size_t i = 0; i < queues->n_items; i++)
-        if (queues->items[i]->systems <= queues->items[i]->down)
-            return false;
-    return true;
-}
-
-/* Wait until every pool has a system, or the agent has exited. The controller records the agent's
- * process before it answers a client, and removes the record when that exits. */
-static int await_systems(const struct command *command, const Wafer__Site *site,
-                         struct connection *connection, Wafer__Response **ret)
-{
-    owned(free) char *record = text_format("%s/wafersim.pid", site->state_dir);
-    int64_t deadline_us = connection_now_us() + AGENT_US;
-
-    for (;; response_free(TAKE(*ret))) {
-        int exit = controller_queues(connection, ret);
-        if (exit || has_systems((*ret)->queues) || !site->n_agent_options)
-            return exit;
-        if (access(record, F_OK) < 0 || connection_now_us() > deadline_us) {
-            controller_print_log(command, site, "wafersim.log");
-            return message_fail(command, EXIT_UNREACHABLE,
-                                "the controller is running, but a pool has no systems" HINT
-                                "check pools and agent_options in its site file");
-        }
-        connection_pause(connection, POLL_US);
-    }
-}
-
-static void print_pools(const struct command *command, const Wafer__Site *site,
-                        const Wafer__QueueList *queues)
-{
-    for (size_t i = 0; i < site->n_pools; i++)
-        for (size_t j = 0; j < queues->n_items; j++) {
-            const Wafer__Pool *pool = site->pools[i];
-            const Wafer__Queue *queue = queues->items[j];
-            if (strcmp(pool->name, queue->name) != 0)
-                continue;
-            owned(free) char *what =
-                pool->slurm ? text_format("Slurm nodes at most, on %s",
-                                          pool->slurm->ssh ? pool->slurm->ssh : "this cluster")
-                : pool->per_gpu
-                    ? text_copy("GPUs of this host")
-                    : text_format("simulated %s systems; programs run on this host's CPUs",
-                                  pool->platform);
-            page_format(command, i ? "" : "pools", "%s%s: %u %s%s", pool->name,
-                        i ? "" : " (default)", queue->systems, what,
-                        queue->stopped ? "; stopped" : "");
-        }
-}
 
 static int print_storage(const struct command *command, const Wafer__Site *site,
                          struct connection *connection)
@@ -94,12 +41,12 @@ static int print_storage(const struct command *command, const Wafer__Site *site,
 
 static int describe(const struct command *command, const struct personal *personal,
                     const Wafer__Site *site, struct connection *connection,
-                    const Wafer__QueueList *queues)
+                    const struct status *status)
 {
     owned(response_free) Wafer__Response *login = NULL;
 
     page_format(command, "controller", "running as process %d", (int)controller_pid(site));
-    print_pools(command, site, queues);
+    status_print(command, site, status);
     int exit = print_storage(command, site, connection);
     page_field(command, "site file", personal->site_file);
     if (exit || !site->http ||
@@ -116,6 +63,8 @@ static void warn_of_other_address(const struct command *command, const Wafer__Si
 {
     bool is_built_in = command->address->level == LEVEL_BUILT_IN;
 
+    if (command->address->level == LEVEL_PERSONAL) /* it was looked up before a move or adoption */
+        return;
     if (is_built_in ? access(SITE_SOCKET, F_OK) == 0
                     : !command->socket_path || strcmp(command->socket_path, site->socket) != 0)
         message_note(command,
@@ -126,34 +75,73 @@ static void warn_of_other_address(const struct command *command, const Wafer__Si
                      site->socket);
 }
 
-static int ensure_running(const struct command *command, const struct personal *personal,
-                          const Wafer__Site *site)
+static int check_flags(const struct command *command)
 {
-    int exit = 0;
+    bool has_slurm = command_has(command, FLAG_SLURM_HOST);
+    bool has_host = command_has(command, FLAG_ADD_HOST);
 
-    if (controller_pid(site) && controller_is_outdated(personal, site) &&
-        !(exit = site_file_check(command, personal->site_file))) {
-        message_note(command, "restarting the controller, because its files have changed");
-        exit = controller_stop(command, site);
-    }
-    return exit ? exit : controller_start(command, personal, site);
+    if (has_slurm && has_host)
+        return message_fail(command, EXIT_USAGE,
+                            "--host cannot be combined with --slurm" HINT
+                            "run 'wafer up' for each");
+    if (!has_slurm &&
+        (command_has(command, FLAG_SLURM_PARTITION) || command_has(command, FLAG_SLURM_ACCOUNT) ||
+         command_has(command, FLAG_SLURM_SETUP)))
+        return message_fail(command, EXIT_USAGE,
+                            "--partition, --account and --setup need --slurm HOST");
+    if (!has_slurm && !has_host && command_has(command, FLAG_SET))
+        return message_fail(command, EXIT_USAGE, "--set needs --slurm HOST or --host HOST");
+    return 0;
+}
+
+static int choose_controller(const struct command *command, struct personal *ret)
+{
+    int exit = controller_locate(command, ret);
+
+    if (exit)
+        return exit;
+    if (command_has(command, FLAG_ADOPT))
+        return siblings_adopt(command, command->values[FLAG_ADOPT], ret);
+    siblings_keep(command, ret);
+    return 0;
+}
+
+/* What --slurm or --host has added. Both are borrowed from the site. */
+struct additions {
+    const Wafer__Pool *cluster;
+    const char *host;
+};
+
+/* Read or generate the site file, and bring it up to date. */
+static int prepare_site(const struct command *command, const struct personal *personal,
+                        Wafer__Site **ret, struct additions *ret_added)
+{
+    int exit = site_file_read(command, personal, true, ret);
+
+    if (exit || (exit = moved_home_follow(command, personal, *ret)) ||
+        (exit = cluster_add(command, *ret, &ret_added->cluster)) ||
+        (exit = workstation_add(command, personal, *ret, &ret_added->host)))
+        return exit;
+    return ret_added->cluster || ret_added->host ? site_file_write(command, personal, *ret) : 0;
 }
 
 int run_up(const struct command *command)
 {
     owned(personal_done) struct personal personal = { NULL, NULL, NULL };
+    owned(status_done) struct status status = { NULL, NULL };
     owned(site_free) Wafer__Site *site = NULL;
-    owned(response_free) Wafer__Response *queues = NULL;
     owned(fd_close) int lock = -1;
-    const char *cluster = NULL;
+    struct additions added = { NULL, NULL };
+    int exit = check_flags(command);
 
-    if (!personal_init(&personal))
-        return message_fail(command, EXIT_CONFIG, "HOME is not set to an absolute path");
-    int exit = controller_lock(command, &personal, &lock);
-    if (exit || (exit = site_file_read(command, &personal, true, &site)) ||
-        (exit = cluster_add(command, site, &cluster)) ||
-        (cluster && (exit = site_file_write(command, &personal, site))) ||
-        (exit = ensure_running(command, &personal, site)))
+    if (exit || (exit = choose_controller(command, &personal)) ||
+        (exit = controller_lock(command, &personal, &lock)))
+        return exit;
+    siblings_report(command, &personal, access(personal.site_file, F_OK) < 0);
+    if ((exit = prepare_site(command, &personal, &site, &added)))
+        return exit;
+    siblings_record_jobs(&personal, -1);
+    if ((exit = controller_start(command, &personal, site)))
         return exit;
 
     const struct command own = controller_command(command, site);
@@ -162,12 +150,14 @@ int run_up(const struct command *command)
         (exit = controller_set_queues(connection, false)))
         return exit;
     close(fd_take(&lock));
-    exit = await_systems(&own, site, connection, &queues);
+    exit = status_await(&own, site, added.host, connection, &status);
     if (!exit && !command_has(command, FLAG_QUIET))
-        exit = describe(&own, &personal, site, connection, queues->queues);
-    if (!exit)
+        exit = describe(&own, &personal, site, connection, &status);
+    if (!exit) {
+        status_warn(command, site, &status);
         private_env_clean(&own, connection);
+    }
     controller_warn_of_logout(command, site);
     warn_of_other_address(command, site);
-    return exit || !cluster ? exit : cluster_check(&own, connection, cluster);
+    return exit || !added.cluster ? exit : cluster_check(&own, connection, added.cluster);
 }

@@ -2,34 +2,32 @@
 
 #include <inttypes.h>
 #include <limits.h>
-#include <netinet/in.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/digest.h"
 #include "base/duration.h"
 #include "base/hint.h"
-#include "base/strings.h"
+#include "batch/gres.h"
 #include "cli/client/submission.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
 #include "cli/personal/controller.h"
-#include "cli/personal/site_file.h"
+#include "cli/personal/login.h"
 #include "cli/view/job_text.h"
 #include "cli/view/output.h"
 #include "gpu/vendor.h"
-#include "io/process.h"
 #include "model/job.h"
 #include "model/message.h"
+#include "model/personal.h"
 
 #define CHECK_US (2 * MINUTE_US)
 #define POLL_US  (SECOND_US / 4)
-enum { SINFO_MS = 60000, SINFO_BYTES = 4 << 20, NODES_MAX = 16, FIRST_PORT = 10000, PORTS = 8000 };
+enum { NODES_MAX = 16 };
 
 /* A login shell finds sinfo where the site's profile puts it, and may print anything itself. */
 static const char probe[] =
-    "bash -lc 'mkdir -p ~/.cache/waferd/output && echo && echo \"waferd-home=$HOME\" && "
-    "sinfo -h -o \"waferd-nodes=%P|%a|%D|%G\"'";
+    "mkdir -p ~/.cache/waferd/output && echo && echo \"waferd-home=$HOME\" && "
+    "sinfo -h -o 'waferd-nodes=%P|%a|%D|%G'";
 
 /* The nodes of one partition that have the same GPUs. */
 struct nodes {
@@ -40,30 +38,17 @@ struct nodes {
 
 static int ask_cluster(const struct command *command, const Wafer__SlurmPool *slurm, char **ret)
 {
-    owned(strings_done) struct strings words = { NULL, 0 };
-    owned(buffer_done) struct buffer output = BUFFER_EMPTY, script = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer script = BUFFER_EMPTY;
 
-    strings_add_all(&words, slurm->ssh ? "ssh" : "sh", NULL);
-    for (size_t i = 0; slurm->ssh && i < slurm->n_ssh_options; i++)
-        strings_add_all(&words, slurm->ssh_options[i], NULL);
-    if (slurm->ssh)
-        strings_add_all(&words, "-T", "-oBatchMode=yes", "-oConnectTimeout=20",
-                        "-oRemoteCommand=none", "--", slurm->ssh, NULL);
-    else
-        strings_add_all(&words, "-c", NULL);
-    buffer_append_text(&script, "env ");
     for (size_t i = 0; i < slurm->n_env; i++) {
         owned(free) char *pair = text_format("%s=%s", slurm->env[i]->key, slurm->env[i]->value);
-        buffer_append_text(&script, "'");
-        for (const char *c = pair; *c; c++)
-            buffer_format(&script, "%c%s", *c, *c == '\'' ? "\\''" : "");
-        buffer_append_text(&script, "' ");
+        buffer_append_text(&script, "export ");
+        login_quote(&script, pair);
+        buffer_append_text(&script, "\n");
     }
     buffer_append_text(&script, probe);
-    strings_add(&words, buffer_text(&script));
-    const struct process_options process = { .arguments = words.items, .input = PROCESS_DEV_NULL };
-    int status = process_run(&process, SINFO_MS, SINFO_BYTES, &output);
-    *ret = buffer_text(&output);
+    owned(free) char *text = buffer_text(&script);
+    int status = login_run(slurm->ssh, slurm->ssh_options, slurm->n_ssh_options, text, ret);
     if (status == 0 && strstr(*ret, "\nwaferd-home="))
         return 0;
     return message_fail(command, EXIT_UNREACHABLE, "cannot run sinfo on %s%s%s%s",
@@ -83,6 +68,18 @@ static unsigned count_gpus(const char *gres)
             total += (unsigned)strtoul(last + 1, NULL, 10);
     }
     return total;
+}
+
+/* "gpu:a100:4(S:0,1),tmp:1T" gives "gpu:a100:4". With the type, a job cannot get another kind of
+ * node in the same partition. A node with several types gives only their total. */
+static char *gres_request(const struct nodes *nodes)
+{
+    for (const char *at = nodes->gres; *at; at += strcspn(at, ","), at += *at == ',') {
+        owned(free) char *entry = text_copy_length(at, strcspn(at, ",("));
+        if (count_gpus(entry) == nodes->gpus)
+            return TAKE(entry);
+    }
+    return text_format("gpu:%u", nodes->gpus);
 }
 
 /* Nodes with GPUs come first, then the default partition, then the larger group. */
@@ -106,8 +103,9 @@ static int choose_nodes(const struct command *command, char *text, const char *w
         struct nodes nodes = { name, line, (unsigned)strtoul(count, NULL, 10), count_gpus(line),
                                strchr(name, '*') != NULL };
         name[strcspn(name, "*")] = '\0';
-        message_note(command, "partition %s has %u nodes with %u GPUs each", name, nodes.count,
-                     nodes.gpus);
+        owned(free) char *request = nodes.gpus ? gres_request(&nodes) : text_copy("no GPUs");
+        message_note(command, "partition %s has %u node%s with %s", name, nodes.count,
+                     nodes.count == 1 ? "" : "s", request);
         if (nodes.count && (!wanted || strcmp(wanted, name) == 0) &&
             (!ret->partition || is_better(&nodes, ret)))
             *ret = nodes;
@@ -118,36 +116,12 @@ static int choose_nodes(const struct command *command, char *text, const char *w
                         wanted ? wanted : "", wanted ? " " : "");
 }
 
-/* A port that is free now, and that other users are unlikely to choose. */
-static unsigned choose_port(const char *state_dir)
-{
-    uint64_t first = hash64(state_dir, strlen(state_dir)) % PORTS;
-
-    for (unsigned i = 0;; i++) {
-        unsigned port = FIRST_PORT + (unsigned)((first + i) % PORTS);
-        owned(fd_close) int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        struct sockaddr_in address = { .sin_family = AF_INET, .sin_port = htons((uint16_t)port) };
-        if (bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0 || i == PORTS)
-            return port;
-    }
-}
-
 /* Through ssh, a relay connects to the loopback address. Otherwise the nodes connect directly. */
 static void set_listener(Wafer__Site *site, Wafer__SlurmPool *slurm)
 {
-    const char *colon = site->remote ? strrchr(site->remote->listen, ':') : NULL;
-    unsigned port = colon ? (unsigned)strtoul(colon + 1, NULL, 10) : choose_port(site->state_dir);
+    unsigned port = login_listen(site, slurm->ssh && !slurm->controller);
     char host[HOST_NAME_MAX + 1] = "";
 
-    if (!site->remote) {
-        site->remote = message_create(&wafer__remote_agents__descriptor);
-        site->remote->hosts_dir = text_format("%s/hosts", site->state_dir);
-    }
-    bool is_relayed = slurm->ssh && !slurm->controller;
-    if (!site->remote->listen || !is_relayed) {
-        free(site->remote->listen);
-        site->remote->listen = text_format("%s:%u", is_relayed ? "127.0.0.1" : "0.0.0.0", port);
-    }
     gethostname(host, sizeof(host) - 1);
     if (!slurm->ssh && !slurm->controller)
         slurm->controller = text_format("%s:%u", host, port);
@@ -189,18 +163,13 @@ static int read_flags(const struct command *command, Wafer__SlurmPool *slurm)
     return exit;
 }
 
-int cluster_add(const struct command *command, Wafer__Site *site, const char **ret_pool)
+int cluster_add(const struct command *command, Wafer__Site *site, const Wafer__Pool **ret_pool)
 {
     owned(free) char *text = NULL;
     struct nodes nodes = { .partition = NULL };
 
     if (!command_has(command, FLAG_SLURM_HOST))
-        return command_has(command, FLAG_SET) || command_has(command, FLAG_SLURM_PARTITION) ||
-                       command_has(command, FLAG_SLURM_ACCOUNT) ||
-                       command_has(command, FLAG_SLURM_SETUP)
-                   ? message_fail(command, EXIT_USAGE,
-                                  "--partition, --account, --setup and --set need --slurm HOST")
-                   : 0;
+        return 0;
     Wafer__Pool *pool = pool_of(site);
     wafer__slurm_pool__free_unpacked(pool->slurm, NULL);
     Wafer__SlurmPool *slurm = pool->slurm = message_create(&wafer__slurm_pool__descriptor);
@@ -218,18 +187,19 @@ int cluster_add(const struct command *command, Wafer__Site *site, const char **r
     if (!slurm->nodes)
         slurm->nodes = nodes.count < NODES_MAX ? nodes.count : NODES_MAX;
     if (!slurm->gres && nodes.gpus)
-        slurm->gres = text_format("gpu:%u", nodes.gpus);
-    message_note(command, "using partition %s%s; --partition chooses another", slurm->partition,
-                 slurm->gres ? "" : ", which has no GPUs");
+        slurm->gres = gres_request(&nodes);
+    message_note(command, "using partition %s%s%s; --partition chooses another", slurm->partition,
+                 slurm->gres ? " with " : ", which has no GPUs", slurm->gres ? slurm->gres : "");
     free(pool->platform);
     pool->platform = text_copy(gpu_vendor.platform_of(nodes.gres));
     set_listener(site, slurm);
     UNSET(site, on_lost_contact); /* a job must not hold nodes for a controller that is gone */
-    *ret_pool = pool->name;
+    *ret_pool = pool;
     return 0;
 }
 
-static int submit_check(struct connection *connection, const char *pool, Wafer__Target *ret)
+/* With one GPU, because a whole node may not be free for days. */
+static int submit_check(struct connection *connection, const Wafer__Pool *pool, Wafer__Target *ret)
 {
     static const char text[] = "{apiVersion: wafer/v1, kind: Job, name: slurm-check, limit: 5m,"
                                " program: {command: [uname, -n]}}";
@@ -244,7 +214,9 @@ static int submit_check(struct connection *connection, const char *pool, Wafer__
                   &errors) < 0)
         abort();
     body.spec = (Wafer__JobSpec *)spec;
-    body.spec->queue = text_copy(pool);
+    body.spec->queue = text_copy(pool->name);
+    if (slurm_gres_gpus(pool->slurm->gres))
+        SET(body.spec->program, gpus_per_system, 1);
     request.body_case = WAFER__REQUEST__BODY_SUBMIT;
     request.submit = &body;
     int exit = connection_call(connection, &request, RESPONSE_HAS_JOBS, &response);
@@ -254,14 +226,38 @@ static int submit_check(struct connection *connection, const char *pool, Wafer__
     return exit;
 }
 
-int cluster_check(const struct command *command, struct connection *connection, const char *pool)
+/* Waiting does not help if the login node refuses forwarding. */
+static int check_forwarding(const struct command *command, struct connection *connection,
+                            const char *pool, Wafer__Target *target)
 {
+    owned(response_free) Wafer__Response *list = NULL;
+    int exit = controller_queues(connection, &list);
+
+    for (size_t i = 0; !exit && i < list->queues->n_items; i++) {
+        const Wafer__Queue *queue = list->queues->items[i];
+        if (strcmp(queue->name, pool) != 0 || !queue->backend_error ||
+            !strstr(queue->backend_error, FORWARDING_REFUSED))
+            continue;
+        submission_cancel(command, target, "the check failed");
+        return message_fail(command, EXIT_WOULD_FAIL,
+                            "the check failed: %s" HINT
+                            "if the nodes can reach this host, add --set controller=HOST:PORT; "
+                            "otherwise run 'wafer up --slurm localhost' on the login node",
+                            queue->backend_error);
+    }
+    return exit;
+}
+
+int cluster_check(const struct command *command, struct connection *connection,
+                  const Wafer__Pool *config)
+{
+    const char *pool = config->name;
     int64_t deadline_us =
         connection_now_us() + (command->timeout_us ? command->timeout_us : CHECK_US);
     Wafer__Target target = WAFER__TARGET__INIT;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
-    int exit = submit_check(connection, pool, &target);
+    int exit = submit_check(connection, config, &target);
 
     body.target = &target;
     request.body_case = WAFER__REQUEST__BODY_SHOW;
@@ -272,7 +268,7 @@ int cluster_check(const struct command *command, struct connection *connection, 
     for (; !exit; connection_pause(connection, POLL_US)) {
         owned(response_free) Wafer__Response *response = NULL;
         exit = connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), &response);
-        if (exit)
+        if (exit || (exit = check_forwarding(command, connection, pool, &target)))
             break;
         const Wafer__Job *job = response->show->job;
         const char *detail = job->detail ? job->detail : job_state_name(job->state);

@@ -7,9 +7,10 @@
 #include "site.pb-c.h"
 
 /* With --slurm, ask the cluster for its partitions, and add or replace the site's Slurm pool.
- * `*ret_pool` borrows its name. */
-int cluster_add(const struct command *command, Wafer__Site *site, const char **ret_pool);
+ * `*ret_pool` borrows it. */
+int cluster_add(const struct command *command, Wafer__Site *site, const Wafer__Pool **ret_pool);
 /* Run one short job in that pool. A job that is still queued at --timeout is no error. */
-int cluster_check(const struct command *command, struct connection *connection, const char *pool);
+int cluster_check(const struct command *command, struct connection *connection,
+                  const Wafer__Pool *config);
 
 #endif

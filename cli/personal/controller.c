@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <signal.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/digest.h"
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
@@ -21,10 +23,12 @@
 #include "io/files.h"
 #include "io/process.h"
 #include "io/system.h"
+#include "model/limits.h"
 #include "net/client.h"
 
 #define PATIENCE_US (5 * MINUTE_US)
 #define START_US    HOUR_US /* after a restore, it first waits for the old leases */
+#define HUNG_US     MINUTE_US
 #define SILENCE_US  (3 * SECOND_US)
 enum { PAUSE_US = 3000, SLOW_PAUSE_US = 100000 };
 enum { ANSWER_MS = 60000, LOG_BYTES = 16 << 20, LOG_LINES = 3 };
@@ -47,18 +51,42 @@ static int prepare_directory(const struct command *command, const char *path)
     return 0;
 }
 
+int controller_locate(const struct command *command, struct personal *ret)
+{
+    const char *name = getenv(PERSONAL_VARIABLE);
+
+    if (personal_init(ret))
+        return 0;
+    if (name && (*name == '.' || strchr(name, '/')))
+        return message_fail(command, EXIT_CONFIG,
+                            PERSONAL_VARIABLE " must not begin with '.' or contain '/'");
+    return message_fail(command, EXIT_CONFIG, "HOME is not set to an absolute path");
+}
+
 int controller_lock(const struct command *command, const struct personal *personal, int *ret_fd)
 {
     owned(free) char *path = text_format("%s/up.lock", personal->state_dir);
+    int64_t began_us = boottime_us();
     int exit = prepare_directory(command, path);
+    bool is_silent = true;
 
     if (exit)
         return exit;
     *ret_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (*ret_fd < 0 || flock(*ret_fd, LOCK_EX) < 0)
-        return message_fail(command, EXIT_CANNOT_CREATE,
-                            "cannot lock %s: %s" HINT "set XDG_STATE_HOME to a local directory",
-                            path, strerror(errno));
+    for (; *ret_fd < 0 || flock(*ret_fd, LOCK_EX | LOCK_NB) < 0; usleep(SLOW_PAUSE_US)) {
+        if (errno != EWOULDBLOCK)
+            return message_fail(command, EXIT_CANNOT_CREATE,
+                                "cannot lock %s: %s" HINT "set XDG_STATE_HOME to a local directory",
+                                path, strerror(errno));
+        int64_t waited_us = boottime_us() - began_us;
+        if (waited_us > (command->timeout_us ? command->timeout_us : START_US))
+            return message_fail(command, EXIT_BUSY,
+                                "another 'wafer up' or 'wafer down' has not finished");
+        if (is_silent && waited_us > SILENCE_US) {
+            is_silent = false;
+            message_note(command, "waiting for another 'wafer up' or 'wafer down'");
+        }
+    }
     return 0;
 }
 
@@ -73,36 +101,44 @@ struct command controller_command(const struct command *command, const Wafer__Si
     return own;
 }
 
-/* The controller holds a lock on this file, and writes it when it starts. */
-static char *lock_path(const Wafer__Site *site)
-{
-    return text_format("%s/lock", site->state_dir);
-}
-
 pid_t controller_pid(const Wafer__Site *site)
 {
-    owned(free) char *path = lock_path(site);
-    owned(fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct flock holder = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
+    pid_t pid = personal_lock_holder(site->state_dir);
 
-    if (fd < 0 || fcntl(fd, F_GETLK, &holder) < 0 || holder.l_type == F_UNLCK)
-        return 0;
-    return holder.l_pid > 0 ? holder.l_pid : 0;
+    return pid > 0 ? pid : 0;
 }
 
-static int64_t changed_ns(const char *path)
+/* The kernel still lists a socket under its path after the file is deleted. A controller that is
+ * starting has not bound it yet. */
+bool controller_has_lost_socket(const Wafer__Site *site)
 {
-    struct stat status;
+    const char *const paths[] = { site->socket, site->agent_socket };
+    owned(free) char *table = text_format("/proc/%d/net/unix", (int)controller_pid(site));
+    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
 
-    return stat(path, &status) == 0 ? timespec_ns(status.st_ctim) : 0;
+    files_read_path(AT_FDCWD, table, LOG_BYTES, &bytes);
+    owned(free) char *bound = buffer_text(&bytes);
+    for (size_t i = 0; i < ELEMENTS(paths); i++) {
+        owned(free) char *entry = text_format(" %s\n", paths[i]);
+        if (strstr(bound, entry) && access(paths[i], F_OK) < 0)
+            return true;
+    }
+    return false;
 }
 
-bool controller_is_outdated(const struct personal *personal, const Wafer__Site *site)
+/* Identifies the executable and the site file. The state directory keeps the text of the last
+ * start. Comparing times would miss a switch to a release that was unpacked earlier. */
+static char *describe_files(const struct personal *personal)
 {
-    owned(free) char *lock = lock_path(site), *program = controller_executable();
+    owned(free) char *program = controller_executable();
+    owned(buffer_done) struct buffer site = BUFFER_EMPTY;
+    struct stat status = { .st_ino = 0 };
 
-    return changed_ns(personal->site_file) > changed_ns(lock) ||
-           changed_ns(program) > changed_ns(lock);
+    stat(program, &status);
+    files_read_path(AT_FDCWD, personal->site_file, LIMIT_POLICY_FILE_BYTES, &site);
+    return text_format("%s %" PRIu64 " %" PRId64 " %016" PRIx64 "\n", program,
+                       (uint64_t)status.st_ino, timespec_ns(status.st_ctim),
+                       hash64(buffer_data(&site), site.length));
 }
 
 void controller_print_log(const struct command *command, const Wafer__Site *site, const char *name)
@@ -175,9 +211,11 @@ static bool prefers_unit(void)
  * outlive a crash of the controller. When systemd stops the unit, the jobs save first. */
 static bool start_unit(char *const *controller, const char *log_path)
 {
-    static const char *const passed[] = { "PATH=",          "HOME=",           "XDG_",
-                                          "SSH_AUTH_SOCK=", "KRB5CCNAME=",     "SLURM_CONF=",
-                                          "WAFER_RUN_",     "LD_LIBRARY_PATH=" };
+    static const char *const passed[] = {
+        "PATH=",       "HOME=",       "XDG_",       "SSH_AUTH_SOCK=",
+        "KRB5CCNAME=", "SLURM_CONF=", "WAFER_RUN_", "LD_LIBRARY_PATH=",
+        "WAFER_UP_"
+    };
     owned(strings_done) struct strings words = { NULL, 0 };
     owned(free) char *client = installed_path("wafer", NULL, BINDIR "/wafer");
 
@@ -200,39 +238,55 @@ static bool start_unit(char *const *controller, const char *log_path)
 
 /* ---- start and stop ---- */
 
-static bool listens(const Wafer__Site *site)
+static int try_socket(const Wafer__Site *site, int64_t timeout_us)
 {
     struct client *client = NULL;
     struct diag diag;
-    int r = client_connect(site->socket, "wafer", NULL, ANSWER_MS, &client, &diag);
+    int r = client_connect(site->socket, "wafer", NULL, (int)(timeout_us / 1000), &client, &diag);
 
     client_free(client);
-    return r == 0 || r == -ETIMEDOUT;
+    return r;
+}
+
+bool controller_responds(const Wafer__Site *site)
+{
+    return try_socket(site, HUNG_US / 2) == 0;
 }
 
 /* `child` is the controller's process if this one has started it, else 0. */
 static int await_socket(const struct command *command, const Wafer__Site *site, pid_t child)
 {
-    int64_t began_us = boottime_us(), waited_us = 0;
+    int64_t began_us = boottime_us(), closed_us = began_us; /* when it last did not listen */
+    int64_t limit_us = command->timeout_us ? command->timeout_us : START_US;
     bool is_silent = true;
 
-    for (; waited_us < START_US; waited_us = boottime_us() - began_us) {
-        if (child ? waitpid(child, NULL, WNOHANG) != 0 : !controller_pid(site))
-            break;
-        if (listens(site))
+    while (child ? waitpid(child, NULL, WNOHANG) == 0 : controller_pid(site) != 0) {
+        int r = try_socket(site, SILENCE_US), pid = (int)controller_pid(site);
+        int64_t now_us = boottime_us();
+        bool is_late = now_us - began_us > limit_us && now_us - began_us > SILENCE_US;
+        if (r == 0)
             return 0;
-        if (is_silent && waited_us > SILENCE_US) {
+        if (r != -ETIMEDOUT)
+            closed_us = now_us;
+        else if (is_late || now_us - closed_us > HUNG_US)
+            return message_fail(command, EXIT_UNREACHABLE,
+                                "the controller (process %d) does not respond" HINT
+                                "run 'kill -9 %d' and then 'wafer up'; programs keep running",
+                                pid, pid);
+        if (is_late)
+            break;
+        if (is_silent && now_us - began_us > SILENCE_US) {
             is_silent = false;
-            message_note(command,
-                         "the controller is still starting, which takes minutes after a restore; "
-                         "see %s/waferd.log",
+            message_note(command, "waiting for the controller, which %s; see %s/waferd.log",
+                         r == -ETIMEDOUT ? "does not respond" : "is still starting",
                          site->state_dir);
         }
         usleep(is_silent ? PAUSE_US : SLOW_PAUSE_US);
     }
     controller_print_log(command, site, "waferd.log");
-    return message_fail(command, EXIT_UNREACHABLE,
-                        "the controller did not start; see %s/waferd.log", site->state_dir);
+    return message_fail(command, EXIT_UNREACHABLE, "the controller %s; see %s/waferd.log",
+                        controller_pid(site) ? "has not started yet" : "did not start",
+                        site->state_dir);
 }
 
 static int open_log(const char *path)
@@ -256,11 +310,9 @@ static void export_gpu_tool(void)
         setenv(GPU_TOOL_SETTING, found, false);
 }
 
-int controller_start(const struct command *command, const struct personal *personal,
-                     const Wafer__Site *site)
+static int start_process(const struct command *command, const struct personal *personal,
+                         const Wafer__Site *site)
 {
-    if (controller_pid(site))
-        return await_socket(command, site, 0);
     owned(free) char *program = controller_executable();
     owned(free) char *log_path = text_format("%s/waferd.log", site->state_dir);
     char *words[] = { program, (char *)"--config", personal->site_file, NULL };
@@ -286,6 +338,30 @@ int controller_start(const struct command *command, const struct personal *perso
     return await_socket(command, site, pid);
 }
 
+int controller_start(const struct command *command, const struct personal *personal,
+                     const Wafer__Site *site)
+{
+    owned(free) char *record = text_format("%s/started", site->state_dir);
+    owned(free) char *before = text_of_file("%s", record), *now = describe_files(personal);
+    int exit;
+
+    if (controller_pid(site)) {
+        const char *why = strcmp(before, now) != 0           ? "its files have changed"
+                          : controller_has_lost_socket(site) ? "its socket was deleted"
+                                                             : NULL;
+        if (!why)
+            return await_socket(command, site, 0);
+        if ((exit = site_file_check(command, personal->site_file)))
+            return exit;
+        message_note(command, "restarting the controller, because %s", why);
+        if ((exit = controller_stop(command, site)))
+            return exit;
+    }
+    files_make_parents(AT_FDCWD, record);
+    files_replace(AT_FDCWD, record, now, strlen(now), &(struct replace_options){ .no_sync = true });
+    return start_process(command, personal, site);
+}
+
 /* Print what the controller has logged, from `offset` on, about Slurm jobs that it has left. */
 static void warn_of_slurm_jobs(const struct command *command, int log, off_t offset)
 {
@@ -305,20 +381,40 @@ int controller_stop(const struct command *command, const Wafer__Site *site)
     owned(free) char *log_path = text_format("%s/waferd.log", site->state_dir);
     owned(fd_close) int log = open(log_path, O_RDONLY | O_CLOEXEC);
     off_t logged = log < 0 ? 0 : lseek(log, 0, SEEK_END);
-    int64_t deadline_us = boottime_us() + PATIENCE_US;
+    int64_t began_us = boottime_us();
     pid_t pid = controller_pid(site);
+    bool is_silent = true;
 
-    if (pid)
+    if (pid) {
         kill(pid, SIGTERM);
-    for (; controller_pid(site); usleep(PAUSE_US))
-        if (boottime_us() > deadline_us)
-            return message_fail(command, EXIT_BUSY, "the controller (process %d) does not stop",
-                                (int)pid);
+        kill(pid, SIGCONT);
+    }
+    for (; controller_pid(site); usleep(is_silent ? PAUSE_US : SLOW_PAUSE_US)) {
+        if (boottime_us() - began_us > PATIENCE_US)
+            return message_fail(command, EXIT_BUSY,
+                                "the controller (process %d) does not stop" HINT
+                                "run 'kill -9 %d'; no job is lost",
+                                (int)pid, (int)pid);
+        if (is_silent && boottime_us() - began_us > SILENCE_US) {
+            is_silent = false;
+            message_note(command, "waiting for the controller to stop; see %s", log_path);
+        }
+    }
     warn_of_slurm_jobs(command, log, logged);
     return 0;
 }
 
-/* ---- queues ---- */
+/* ---- systems and queues ---- */
+
+int controller_systems(struct connection *connection, Wafer__Response **ret)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
+    request.system_list = &body;
+    return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), ret);
+}
 
 int controller_queues(struct connection *connection, Wafer__Response **ret)
 {
@@ -328,6 +424,19 @@ int controller_queues(struct connection *connection, Wafer__Response **ret)
     request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
     request.queue_list = &body;
     return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), ret);
+}
+
+int controller_count_jobs(struct connection *connection, int64_t *ret_unfinished)
+{
+    owned(response_free) Wafer__Response *list = NULL;
+    int exit = controller_queues(connection, &list);
+
+    *ret_unfinished = 0;
+    for (size_t i = 0; !exit && i < list->queues->n_items; i++) {
+        const Wafer__Queue *queue = list->queues->items[i];
+        *ret_unfinished += (int64_t)(queue->pending + queue->held + queue->running);
+    }
+    return exit;
 }
 
 int controller_set_queues(struct connection *connection, bool stopped)

@@ -10,15 +10,19 @@
 
 #define DOWN_REASON "wafer down" /* marks the queues that `wafer up` starts again */
 
+/* Find the user's controller, as personal_init() does. */
+int controller_locate(const struct command *command, struct personal *ret);
 /* Wait for any other `wafer up` or `wafer down`. The lock lasts until `*ret_fd` is closed. */
 int controller_lock(const struct command *command, const struct personal *personal, int *ret_fd);
 /* A copy of `command` that addresses this controller, whatever the settings say. */
 struct command controller_command(const struct command *command, const Wafer__Site *site);
 
 pid_t controller_pid(const Wafer__Site *site); /* 0: it is not running */
-/* Whether the site file or the executable has changed since the controller started. */
-bool controller_is_outdated(const struct personal *personal, const Wafer__Site *site);
-/* Start it in the background unless it runs, and wait until it listens. */
+/* Whether it is running, but one of its sockets has been deleted. */
+bool controller_has_lost_socket(const Wafer__Site *site);
+bool controller_responds(const Wafer__Site *site);
+/* Start it in the background unless it runs, and wait until it listens. Restart it first if it has
+ * lost a socket, or if the site file or the executable has changed since it started. */
 int controller_start(const struct command *command, const struct personal *personal,
                      const Wafer__Site *site);
 /* Stop it and its agent, and wait. It first cancels its unused Slurm jobs. Programs keep running.
@@ -29,7 +33,9 @@ void controller_warn_of_logout(const struct command *command, const Wafer__Site 
 /* Print the last lines of a log in the state directory as errors. */
 void controller_print_log(const struct command *command, const Wafer__Site *site, const char *name);
 
+int controller_systems(struct connection *connection, Wafer__Response **ret);
 int controller_queues(struct connection *connection, Wafer__Response **ret);
+int controller_count_jobs(struct connection *connection, int64_t *ret_unfinished);
 /* Stop the open queues with DOWN_REASON, or start those that have it. */
 int controller_set_queues(struct connection *connection, bool stopped);
 

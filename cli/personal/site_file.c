@@ -78,7 +78,7 @@ static void add_pool(Wafer__Site *site, const char *name, const char *platform, 
 
 /* The state directory, unless its path is too long for a socket. XDG_RUNTIME_DIR would not do,
  * because it is deleted at logout. */
-static char *socket_directory(const char *state_dir)
+char *site_file_socket_directory(const char *state_dir)
 {
     struct sockaddr_un address;
 
@@ -91,7 +91,7 @@ static char *socket_directory(const char *state_dir)
 static Wafer__Site *site_new(const struct command *command, const struct personal *personal)
 {
     Wafer__Site *site = message_create(&wafer__site__descriptor);
-    owned(free) char *sockets = socket_directory(personal->state_dir);
+    owned(free) char *sockets = site_file_socket_directory(personal->state_dir);
     const char *gpus = find_gpus(command);
 
     site->apiversion = text_copy("wafer/v1");

@@ -1,0 +1,80 @@
+#include "cli/personal/login.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/digest.h"
+#include "base/memory.h"
+#include "base/strings.h"
+#include "io/files.h"
+#include "io/process.h"
+#include "model/message.h"
+
+enum { ANSWER_MS = 60000, ANSWER_BYTES = 4 << 20, FIRST_PORT = 10000, PORTS = 8000 };
+
+/* The script travels on standard input, so the account's shell, which may be csh, never sees it. */
+int login_run(const char *destination, char *const *options, size_t option_count,
+              const char *script, char **ret)
+{
+    owned(strings_done) struct strings words = { NULL, 0 };
+    owned(buffer_done) struct buffer output = BUFFER_EMPTY;
+    owned(free) char *text = text_format("{ %s\n} </dev/null\n", script);
+    owned(fd_close) int input = memfd_create("script", MFD_CLOEXEC);
+
+    if (destination) {
+        strings_add_all(&words, "ssh", NULL);
+        for (size_t i = 0; i < option_count; i++)
+            strings_add_all(&words, options[i], NULL);
+        strings_add_all(&words, "-T", "-oBatchMode=yes", "-oConnectTimeout=20",
+                        "-oRemoteCommand=none", "--", destination, NULL);
+    }
+    strings_add_all(&words, "bash", "-l", "-s", NULL);
+    int r = input < 0 ? -errno : files_write_all(input, text, strlen(text));
+    if (r == 0 && lseek(input, 0, SEEK_SET) == 0)
+        r = process_run(&(struct process_options){ .arguments = words.items, .input = input },
+                        ANSWER_MS, ANSWER_BYTES, &output);
+    *ret = buffer_text(&output);
+    return r;
+}
+
+void login_quote(struct buffer *script, const char *text)
+{
+    buffer_append_text(script, "'");
+    for (const char *c = text; *c; c++)
+        buffer_format(script, "%c%s", *c, *c == '\'' ? "\\''" : "");
+    buffer_append_text(script, "'");
+}
+
+/* A port that is free now, and that other users are unlikely to choose. */
+static unsigned choose_port(const char *state_dir)
+{
+    uint64_t first = hash64(state_dir, strlen(state_dir)) % PORTS;
+
+    for (unsigned i = 0;; i++) {
+        unsigned port = FIRST_PORT + (unsigned)((first + i) % PORTS);
+        owned(fd_close) int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        struct sockaddr_in address = { .sin_family = AF_INET, .sin_port = htons((uint16_t)port) };
+        if (bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0 || i == PORTS)
+            return port;
+    }
+}
+
+unsigned login_listen(Wafer__Site *site, bool is_relayed)
+{
+    const char *colon = site->remote ? strrchr(site->remote->listen, ':') : NULL;
+    unsigned port = colon ? (unsigned)strtoul(colon + 1, NULL, 10) : choose_port(site->state_dir);
+
+    if (!site->remote) {
+        site->remote = message_create(&wafer__remote_agents__descriptor);
+        site->remote->hosts_dir = text_format("%s/hosts", site->state_dir);
+    }
+    if (!site->remote->listen || !is_relayed) {
+        free(site->remote->listen);
+        site->remote->listen = text_format("%s:%u", is_relayed ? "127.0.0.1" : "0.0.0.0", port);
+    }
+    return port;
+}

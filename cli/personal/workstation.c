@@ -1,0 +1,317 @@
+#include "cli/personal/workstation.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/utsname.h>
+
+#include "base/digest.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "cli/options/message.h"
+#include "cli/personal/controller.h"
+#include "cli/personal/login.h"
+#include "cli/personal/site_file.h"
+#include "gpu/vendor.h"
+#include "io/system.h"
+#include "model/job_name.h"
+#include "model/message.h"
+#include "model/personal.h"
+
+enum { NAME_BYTES = 48 }; /* the names of its systems are longer */
+
+#define GPUS_LABEL "\nwaferd-gpus=\n" /* the rest of the answer is the list of GPUs */
+
+/* The login shell may print anything itself, so each answer has a label. */
+static const char probe[] =
+    "echo; echo \"waferd-cpu=$(uname -m)\"\n"
+    "echo \"waferd-machine=$(cat /etc/machine-id 2>/dev/null) $(uname -n | cut -d. -f1)\"\n"
+    "[ ! -e \"$w_site\" ] || echo waferd-shares-home=\n"
+    "w_own=${XDG_STATE_HOME:-$HOME/.local/state}/waferd/$(uname -n | cut -d. -f1)\n"
+    "[ ! -S \"$w_own/waferd.sock\" ] || echo waferd-has-controller=\n"
+    "echo waferd-gpus=; w_tool=${" GPU_TOOL_SETTING ":-$w_tool}\n"
+    "! command -v \"$w_tool\" >/dev/null || \"$w_tool\" \"$w_query\" 2>&1; :";
+
+static char *answer_of(const char *text, const char *key)
+{
+    owned(free) char *label = text_format("\nwaferd-%s=", key);
+    const char *found = strstr(text, label);
+
+    if (!found)
+        return NULL;
+    found += strlen(label);
+    return text_copy_length(found, strcspn(found, "\n"));
+}
+
+/* "ada@ws2.example.org" and "ssh://ws2:2222" are ws2. An IPv4 address stays whole. */
+static char *name_of(const char *destination)
+{
+    const char *at = strrchr(destination, '@');
+    const char *host = at                                       ? at + 1
+                       : strncmp(destination, "ssh://", 6) == 0 ? destination + 6
+                                                                : destination;
+    size_t length = strcspn(host, ":/");
+
+    return text_copy_length(host,
+                            strspn(host, "0123456789.") == length ? length : strcspn(host, ".:/"));
+}
+
+static int read_flags(const struct command *command, Wafer__SshHost *host)
+{
+    struct flag_values sets = command_values(command, FLAG_SET);
+    struct bind_errors errors = { .count = 0 };
+    int exit = 0;
+
+    host->ssh = text_copy(command->values[FLAG_ADD_HOST]);
+    host->name = name_of(host->ssh);
+    for (size_t i = 0; !exit && i < sets.count; i++)
+        if (bind_set(&host->base, sets.items[i], &errors) < 0)
+            exit = message_bind(command, "--set", &errors);
+    bind_errors_done(&errors);
+    if (!exit && (!job_name_is_valid(host->name) || strchr(".-", host->name[0]) ||
+                  strlen(host->name) > NAME_BYTES || strcmp(host->name, LOCAL_HOST) == 0))
+        return message_fail(command, EXIT_USAGE,
+                            "--host: '%s' cannot be the name of a host" HINT
+                            "add --set name=NAME, with up to %d letters, digits or . _ -",
+                            host->name, NAME_BYTES);
+    return exit;
+}
+
+static int ask_host(const struct command *command, const struct personal *personal,
+                    const Wafer__SshHost *host, char **ret)
+{
+    owned(buffer_done) struct buffer script = BUFFER_EMPTY;
+
+    buffer_append_text(&script, "w_site=");
+    login_quote(&script, personal->site_file);
+    buffer_format(&script, " w_tool=%s w_query=%s\n%s", gpu_vendor.tool, gpu_vendor.list_query[0],
+                  probe);
+    owned(free) char *text = buffer_text(&script);
+    int status = login_run(host->ssh, host->ssh_options, host->n_ssh_options, text, ret);
+    if (status == 0 && strstr(*ret, GPUS_LABEL))
+        return 0;
+    return message_fail(command, EXIT_UNREACHABLE,
+                        "cannot log in to %s%s%s" HINT "'ssh %s bash' must work without a prompt",
+                        host->ssh, status < 0 ? ": " : "", status < 0 ? strerror(-status) : "",
+                        host->ssh);
+}
+
+/* A digest, because machine-id(5) is confidential. */
+static char *machine_digest(const char *id_and_name)
+{
+    return text_format("m%016" PRIx64, hash64(id_and_name, strlen(id_and_name)));
+}
+
+static char *own_machine(const struct utsname *own)
+{
+    owned(free) char *id = text_of_file("/etc/machine-id");
+    owned(free) char *text = text_format("%.*s %.*s", (int)strcspn(id, "\n"), id,
+                                         (int)strcspn(own->nodename, "."), own->nodename);
+
+    return machine_digest(text);
+}
+
+/* Two agents on one machine would give each of its GPUs to two jobs. */
+static int check_machine(const struct command *command, const Wafer__Site *site,
+                         Wafer__SshHost *host, const char *answer)
+{
+    owned(free) char *cpu = answer_of(answer, "cpu"), *machine = answer_of(answer, "machine");
+    struct utsname own;
+
+    uname(&own);
+    if (!cpu || !machine || strcmp(cpu, own.machine) != 0)
+        return message_fail(command, EXIT_CONFIG,
+                            "%s has the architecture %s, but this Waferd is built for %s",
+                            host->ssh, cpu ? cpu : "unknown", own.machine);
+    if (!host->machine)
+        host->machine = machine_digest(machine);
+    owned(free) char *this_machine = own_machine(&own);
+    const char *twin = strcmp(host->machine, this_machine) == 0 ? LOCAL_HOST : NULL;
+    for (size_t i = 0; i < site->n_ssh_hosts; i++) {
+        const Wafer__SshHost *other = site->ssh_hosts[i];
+        bool is_same_machine = other->machine && strcmp(other->machine, host->machine) == 0;
+        bool is_same_name = strcmp(other->name, host->name) == 0;
+        if (is_same_name && !is_same_machine && strcmp(other->ssh, host->ssh) != 0)
+            return message_fail(command, EXIT_USAGE,
+                                "%s already has the name %s" HINT "add --set name=NAME", other->ssh,
+                                other->name);
+        if (is_same_machine && !is_same_name)
+            twin = other->name;
+    }
+    if (!twin)
+        return 0;
+    return message_fail(command, EXIT_USAGE,
+                        "%s is already in use as host '%s'" HINT
+                        "if it is another machine with the same host name and machine ID, add "
+                        "--set machine=%s",
+                        host->ssh, twin, host->name);
+}
+
+/* The pool of single GPUs, which is added if it is missing. */
+static const Wafer__Pool *gpu_pool(const struct command *command, Wafer__Site *site,
+                                   const char *platform)
+{
+    const char *name = "gpu";
+
+    for (size_t i = 0; i < site->n_pools; i++) {
+        if (site->pools[i]->per_gpu)
+            return site->pools[i];
+        if (strcmp(site->pools[i]->name, name) == 0)
+            name = "workstations";
+    }
+    Wafer__Pool *pool = message_create(&wafer__pool__descriptor);
+    pool->name = text_copy(name);
+    pool->platform = text_copy(platform);
+    SET(pool, per_gpu, true);
+    MESSAGE_APPEND(site, pools, pool);
+    message_note(command, "adding the pool %s; a job gets a GPU with --gpus 1", name);
+    return pool;
+}
+
+static void offer_gpus(const struct command *command, Wafer__Site *site, Wafer__SshHost *host,
+                       const char *list)
+{
+    Wafer__HostFacts *facts = message_create(&wafer__host_facts__descriptor);
+    const char *first = list + strspn(list, "\n");
+
+    gpu_vendor.parse_list(list, facts);
+    bool is_broken = !facts->n_gpus && gpu_vendor.is_driver_error(list);
+    if (facts->n_gpus || is_broken) { /* the agent waits for a broken driver */
+        const char *model = facts->n_gpus && facts->gpus[0]->model ? facts->gpus[0]->model : "";
+        const Wafer__Pool *pool = gpu_pool(command, site, gpu_vendor.platform_of(model));
+        MESSAGE_APPEND(
+            host, agent_options,
+            text_format("--pool=%s=%s:auto:%s-g", pool->name, pool->platform, host->name));
+    }
+    if (!facts->n_gpus && *first)
+        message_note(command, "warning: %s lists no GPU on %s: %.*s", gpu_vendor.tool, host->name,
+                     (int)strcspn(first, "\n"), first);
+    wafer__host_facts__free_unpacked(facts, NULL);
+}
+
+static void offer_cpus(const Wafer__Site *site, Wafer__SshHost *host)
+{
+    for (size_t i = 0; i < site->n_pools; i++)
+        if (strcmp(site->pools[i]->name, "cpu") == 0 && !site->pools[i]->slurm)
+            MESSAGE_APPEND(
+                host, agent_options,
+                text_format("--pool=cpu=%s:auto:%s-c", site->pools[i]->platform, host->name));
+}
+
+static void warn_of_host(const struct command *command, const Wafer__SshHost *host,
+                         const char *answer)
+{
+    if (!strstr(answer, "\nwaferd-shares-home="))
+        message_note(command,
+                     "warning: %s does not share your home directory; a job needs its programs "
+                     "and data at the same paths there, and --snapshot sends its code",
+                     host->name);
+    if (strstr(answer, "\nwaferd-has-controller="))
+        message_note(command,
+                     "warning: %s may have a controller of its own, which uses the same GPUs; run "
+                     "'wafer down' there",
+                     host->name);
+}
+
+static void take_out(Wafer__Site *site, const char *name)
+{
+    size_t kept = 0, count = site->n_ssh_hosts;
+
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(site->ssh_hosts[i]->name, name) == 0)
+            wafer__ssh_host__free_unpacked(site->ssh_hosts[i], NULL);
+        else
+            site->ssh_hosts[kept++] = site->ssh_hosts[i];
+    site->n_ssh_hosts = kept;
+}
+
+static void ssh_host_free(Wafer__SshHost *host)
+{
+    wafer__ssh_host__free_unpacked(host, NULL);
+}
+OWNED_DEFINE(ssh_host_free, Wafer__SshHost *);
+
+int workstation_add(const struct command *command, const struct personal *personal,
+                    Wafer__Site *site, const char **ret_name)
+{
+    if (!command_has(command, FLAG_ADD_HOST))
+        return 0;
+    owned(ssh_host_free) Wafer__SshHost *host = message_create(&wafer__ssh_host__descriptor);
+    owned(free) char *answer = NULL;
+    int exit = read_flags(command, host);
+    if (exit || (exit = ask_host(command, personal, host, &answer)) ||
+        (exit = check_machine(command, site, host, answer)))
+        return exit;
+    if (!host->n_agent_options) {
+        offer_gpus(command, site, host, strstr(answer, GPUS_LABEL) + strlen(GPUS_LABEL));
+        offer_cpus(site, host);
+    }
+    if (!host->n_agent_options)
+        return message_fail(command, EXIT_CONFIG,
+                            "%s has no GPU, and the site file has no pool cpu", host->name);
+    warn_of_host(command, host, answer);
+    login_listen(site, true);
+    *ret_name = host->name;
+    for (size_t i = 0; i < site->n_ssh_hosts; i++)
+        if (strcmp(site->ssh_hosts[i]->name, host->name) == 0) {
+            ssh_host_free(site->ssh_hosts[i]);
+            site->ssh_hosts[i] = TAKE(host);
+            return 0;
+        }
+    Wafer__SshHost *added = TAKE(host);
+    MESSAGE_APPEND(site, ssh_hosts, added);
+    return 0;
+}
+
+int workstation_find(const struct command *command, const Wafer__Site *site, const char *wanted,
+                     Wafer__SshHost **ret)
+{
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < site->n_ssh_hosts; i++) {
+        Wafer__SshHost *host = site->ssh_hosts[i];
+        if (strcmp(host->name, wanted) == 0 || strcmp(host->ssh, wanted) == 0) {
+            *ret = host;
+            return 0;
+        }
+        buffer_format(&names, "%s%s", i ? ", " : "; the added hosts are ", host->name);
+    }
+    owned(free) char *text = buffer_text(&names);
+    return message_fail(command, EXIT_USAGE, "no host '%s' was added with 'wafer up --host'%s",
+                        wanted, text);
+}
+
+/* A host that has never connected has no systems, which is no error here. */
+static int remove_systems(struct connection *connection, char *name)
+{
+    owned(response_free) Wafer__Response *list = NULL, *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__SystemRemoveRequest body = WAFER__SYSTEM_REMOVE_REQUEST__INIT;
+    int exit = controller_systems(connection, &list);
+
+    for (size_t i = 0; !exit && i < list->systems->n_items; i++)
+        if (strcmp(list->systems->items[i]->host, name) == 0)
+            body.n_hosts = 1;
+    if (exit || !body.n_hosts)
+        return exit;
+    body.hosts = &name;
+    body.reason = (char *)DOWN_REASON;
+    request.body_case = WAFER__REQUEST__BODY_SYSTEM_REMOVE;
+    request.system_remove = &body;
+    return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &response);
+}
+
+int workstation_remove(const struct command *command, const struct personal *personal,
+                       Wafer__Site *site, Wafer__SshHost *host)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    owned(free) char *name = text_copy(host->name);
+
+    take_out(site, name);
+    int exit = site_file_write(command, personal, site);
+    if (exit || (exit = controller_stop(command, site)) ||
+        (exit = controller_start(command, personal, site)) ||
+        (exit = connection_open(command, &connection)) ||
+        (exit = controller_set_queues(connection, false)))
+        return exit;
+    return remove_systems(connection, name);
+}
