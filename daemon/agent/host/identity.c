@@ -52,7 +52,7 @@ static char *spool_id(int attempts)
 
 /* A digest, because machine-id(5) is confidential. Machines from one image may share that ID, so
  * the host name counts too. Without the ID, only the spool identifies the machine. */
-static char *machine_id(const char *spool)
+static char *machine_id(const char *spool, bool with_domain)
 {
     owned(free) char *id = read_line(AT_FDCWD, "/etc/machine-id");
     char name[HOST_NAME_MAX + 1] = "", hex[DIGEST_HEX_SIZE];
@@ -60,6 +60,8 @@ static char *machine_id(const char *spool)
     sd_id128_t parsed;
 
     gethostname(name, HOST_NAME_MAX);
+    if (!with_domain)
+        name[strcspn(name, ".")] = '\0';
     owned(free) char *text =
         text_format("waferd %s %s", sd_id128_from_string(id, &parsed) >= 0 ? id : spool, name);
     digest_of(text, strlen(text), &digest);
@@ -72,7 +74,8 @@ Wafer__HostIdentity *identity_read(int attempts)
     Wafer__HostIdentity *identity = message_create(&wafer__host_identity__descriptor);
 
     identity->spool = attempts < 0 ? text_copy("") : spool_id(attempts);
-    identity->machine = machine_id(identity->spool);
+    identity->machine = machine_id(identity->spool, true);
+    identity->short_machine = machine_id(identity->spool, false);
     identity->boot = read_line(AT_FDCWD, "/proc/sys/kernel/random/boot_id");
     return identity;
 }
