@@ -76,6 +76,9 @@ pid_t helper_start(char *const *arguments, char *const *variables, int input, in
 
     strings_add_all(&environment,
                     "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", NULL);
+    /* Only an agent without systemd has it. Some containers find the driver's libraries so. */
+    if (getenv("LD_LIBRARY_PATH"))
+        strings_add(&environment, text_format("LD_LIBRARY_PATH=%s", getenv("LD_LIBRARY_PATH")));
     while (variables && *variables)
         strings_add(&environment, text_copy(*variables++));
     return process_start(&(struct process_options){
