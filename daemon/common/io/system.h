@@ -2,6 +2,7 @@
 #ifndef WAFERD_IO_SYSTEM_H
 #define WAFERD_IO_SYSTEM_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* The text of a small file, or "" if it cannot be read. The caller frees it. */
@@ -11,6 +12,9 @@ uint64_t number_after(const char *text, const char *key);
 
 /* Like du. `skipped` is an entry of `path` that does not count, or "". */
 uint64_t disk_usage_bytes(const char *path, const char *skipped);
+
+/* Whether `path` is on a type of file system that only one machine can mount at a time. */
+bool is_on_local_disk(const char *path);
 
 /* The directory of the running executable. The caller frees it. */
 char *executable_directory(void);
