@@ -4,7 +4,8 @@ Each seed runs one generated program twice, plainly and as a job. Both copies ar
 same places, and a user makes the same edits to both directories. At every restart and at the end,
 the job must see the same files as the plain copy and resume from the same step. It may be better:
 
-- A torn save may be replaced by a complete one. It must be, if the job named its saves and one was stored.
+- A torn save may be replaced by a complete one. It must be, if the job named its saves, one was stored,
+  and the torn one lacks a file or was seen open.
 - On a lost host the plain copy has nothing. The job must get at least what was stored.
 
 The plain copy then continues from the better files. WORK_DIR holds the jobs' scratch directories.
@@ -35,7 +36,9 @@ FAULTS = ["kill", "crash", "stop", "move", "power_cut", "lose_host"]
 STOPS = ["stop", "move", "pause"]  # the program gets SIGTERM
 EDITS = ["delete_newest", "delete_older", "repair", "copy", "add_rows", "edit_input", "delete_log"]
 MARKED = ["checkpoint-{}", "iter{}", "{}"]  # these directories have a framework's marker
-CONVENTIONAL = ["ckpt.pt", "last.ckpt"]
+CONVENTIONAL = ["ckpt.pt", "last.ckpt", "epoch=0-step={}.ckpt", "epoch={epoch}-step={}.ckpt",
+                "epoch_{epoch}_step_{batch}.pt", "ckpt_{day}_{time:06}.pt", "loss={loss:.2f}-step={}.ckpt",
+                "global_step_{}", "epoch_{epoch}_step_{}"]
 PATIENCE_S = 30 * int(os.environ.get("CK_TIMEOUT_MULTIPLIER", "1"))
 
 
@@ -153,18 +156,19 @@ class Trial:
         self.users_files = {"input.pt": b"the user's"} if self.mode in ("existing", "dot") else {}
         self.is_marked = habits.names[0] in MARKED
         needs_pattern = habits.finds == "option" and habits.names[0] not in CONVENTIONAL
-        self.has_pattern = not self.is_marked and (needs_pattern or self.pick.random() < 0.7)
+        self.has_pattern = not self.is_marked and (needs_pattern or self.pick.random() < 0.5)
         self.id, self.process, self.history, self.counts = None, None, [], collections.Counter()
         self.stored_step = 0  # a checkpoint with this save was verified
         self.job = Copy(self.home / "job.sock", lambda: self.show()["state"] in ("SUCCEEDED", "FAILED", "HELD"))
         self.plain = Copy(self.home / "plain.sock", lambda: self.process.poll() is not None)
         self.faults = self.plan()
+        self.has_wrapper = self.pick.random() < 0.3
 
     def plan(self):
         habits, pick, faults = self.habits, self.pick, []
         places = ["step", "within", "within", "after", "after"] + ["between"] * (len(habits.files) > 1)
         places += ["transaction"] * 2 * bool(habits.journal_mode) + ["side"] * bool(habits.sample)
-        awaits = (self.is_marked or self.has_pattern) and pick.random() < 0.75
+        awaits = (self.is_marked or self.has_pattern or habits.names[0] in CONVENTIONAL) and pick.random() < 0.75
         if awaits:
             faults.append({"where": "step", "step": habits.every + 1, "kind": "await_checkpoint"})
         for step in sorted(pick.choices(range(1, habits.steps - 1), k=pick.randint(1, 3))):
@@ -205,7 +209,7 @@ class Trial:
             flags += ["--saves", os.path.join(re.sub("^[^/]*/", "*/", habits.folder), re.sub("{.*}", "*", name))]
         if habits.finds == "option":
             flags += ["--resume-args", "--resume ${WAFER_RESUME_FROM}"]
-        wrapper = ["sh", "-c", '"$@"; exit', "sh"] if self.pick.random() < 0.3 else []
+        wrapper = ["sh", "-c", '"$@"; exit', "sh"] if self.has_wrapper else []
         self.history.append(flags + wrapper)
         self.id = wafer("run", "-q", "--detach", *flags, "--env", f"CONTROL={self.job.address}",
                         "--set", "retry={max: 20, backoff: {first: 0.01s, max: 0.01s}}",
@@ -276,7 +280,7 @@ class Trial:
                 generated.remove(path)
         elif edit == "repair" and newest and saves.step_of(newest[0]):
             for file in self.habits.files:
-                path = Path(saves.folder, file.format(numbers[-1]))
+                path = Path(saves.folder, generated.fill(file, numbers[-1]))
                 Path(f"{path}~").write_bytes(saves.contents(file, 1))
                 os.replace(f"{path}~", path)
         elif edit == "copy" and newest and os.path.isfile(newest[0]):
@@ -290,10 +294,24 @@ class Trial:
         elif edit == "delete_log":
             generated.remove(out / self.habits.log)
 
+    def is_seen_writing(self):
+        """Whether the last scan found the newest save open, as the directory's mark says."""
+        directory = self.job.out.parent if self.mode == "private" else self.job.out
+        try:
+            mark = os.getxattr(directory, "user.waferd.job")
+        except OSError:
+            files = [directory / ".waferd-job", directory.parent / f".waferd-job-{directory.name}"]
+            mark = next(file for file in files if file.exists()).read_bytes()
+        return mark.split()[7] != b"0"
+
     def strike(self, fault):
         kind = fault["kind"]
         self.end_plain(signal.SIGTERM if kind in STOPS else signal.SIGKILL)
         time.sleep(fault["delay_s"])
+        if self.habits.varies and fault["where"] != "within":  # a file counts as closed once a scan has seen that
+            until("the next scan", lambda: not self.is_seen_writing())
+        # A wrapper outlives the program, so a scan may find the file closed before the attempt ends.
+        fault["was_seen"] = self.is_seen_writing() and not self.has_wrapper
         system = self.show()["systems"]["allocated"][0] if kind == "crash" else None
         if kind == "kill":
             os.kill(self.job.at["pid"], signal.SIGKILL)
@@ -372,6 +390,8 @@ class Trial:
         if step is None:
             # Nothing marks a directory whose files are from two saves but have their usual sizes.
             is_hidden = fault["where"] == "between" and "{" not in self.habits.names[0]
+            # Nor a file that is merely smaller.
+            is_hidden |= fault["where"] == "within" and len(self.habits.files) == 1 and not fault["was_seen"]
             assert plain_step is None, f"the job got {self.job.at['path']}; the plain copy loaded step {plain_step}"
             assert fault["kind"] != "lose_host", "the job was given a torn save; a plain copy would start from step 0"
             assert is_hidden or not self.stored_step, f"the save is torn, although step {self.stored_step} was stored"

@@ -7,6 +7,8 @@ answers() { wafer run -q true; }
 begin differential --pool wafer=cs3:256 &&
     PATH=$top_builddir:$PATH python3 -B "$top_srcdir/tests/programs/differential.py" "$dir/spool/work" \
         "${DIFFERENTIAL_SEEDS:-1-36}" >report 2>&1
-ok 'generated programs find the files of a plain restart after crashes, stops, moves and edits'
+passed=$?
 sed 's/^/# /' report
+[ "$passed" = 0 ]
+ok 'generated programs find the files of a plain restart after crashes, stops, moves and edits'
 finish

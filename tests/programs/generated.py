@@ -21,14 +21,24 @@ LINES = ["step {s} loss {l}", "iter {s}: loss {l}, time 9ms", "Epoch {e} | Iter 
          "wafer: step={s} loss={l}", "epoch {e} step {i}/3\n[eval] loss: nan", "{{'loss': '{l}'}}",
          " 10%|#   | {s}/99 [00:01<00:09]"]
 # The files of a save, in the order of writing. The program resumes from the first component of the first.
+# {} is the step; fill() has the other fields.
 LAYOUTS = [["step-{}.pt"], ["model_{:05}.pth"], ["ckpt.pt"], ["last.ckpt"], ["epoch=0-step={}.ckpt"],
            ["state-{}.xyz"], ["snapshot"], ["net{:06}.pt", "ema_{:06}.pt", "opt{:06}.pt"],
            ["checkpoint-{}/model.safetensors", "checkpoint-{}/rng_state.pth", "checkpoint-{}/trainer_state.json"],
            ["step_{}/model.bin", "step_{}/optimizer.bin"], ["iter{}/__0_0.distcp", "iter{}/.metadata"],
            ["{}/default/d/0a", "{}/_CHECKPOINT_METADATA"], ["snap.{}/w.dat", "snap.{}/m.dat"],
-           ["last/model.safetensors", "last/optimizer.bin"]]
+           ["last/model.safetensors", "last/optimizer.bin"],
+           ["epoch={epoch}-step={}.ckpt"], ["epoch_{epoch}_step_{batch}.pt"], ["ckpt_{day}_{time:06}.pt"],
+           ["loss={loss:.2f}-step={}.ckpt"], ["net{epoch}_{batch}.pt", "opt{epoch}_{batch}.pt"],
+           ["global_step_{}/actor/extra_state_rank_0.pt", "global_step_{}/data.pt"],
+           ["epoch_{epoch}_step_{}/" + file for file in ("model/w.safetensors", "optim/0.distcp", "optim/.metadata")]]
 DATABASE, OPEN_FILE, MAPPED_FILE = "study.db", "metrics.h5", "features.npy"
 PAGE = 4096
+
+
+def fill(name, step):
+    return name.format(step, epoch=step // 4, batch=step % 4 * 100, loss=9 / (step + 1),
+                       day=20260301 + step // 6, time=step % 6 * 40000)
 
 
 def remove(path):
@@ -50,7 +60,7 @@ class Habits:
         self.size = pick.choice([300, 5000, 5000, 300_000])
         self.kept = pick.choice([1, 2, 99, 99])
         self.renames = pick.random() < 0.3
-        self.link = pick.choice([None, "relative", "absolute"])
+        self.link = pick.choice([None, "relative", "absolute", "text"])
         self.finds = pick.choice(["option", "option", "number", "time"] + ["link"] * bool(self.link))
         self.line = pick.choice(LINES)
         self.log = pick.choice(["train.log", "runs/events.out.tfevents.17", "metrics.csv"])
@@ -63,6 +73,7 @@ class Habits:
         self.closes_database = pick.random() < 0.5
         self.has_open_file = pick.random() < 0.4
         self.mapping = pick.choice([None, None, "flushed", "unflushed"])
+        self.varies = pick.random() < 0.4  # as compressed saves do
 
 
 class Saves:
@@ -73,29 +84,31 @@ class Saves:
 
     def contents(self, name, step, size=None):
         digest = hashlib.shake_128(f"{self.habits.seed} {name} {step}".encode())
-        return json.dumps([step, digest.hexdigest((size or self.habits.size) // 2)]).encode()
+        percent = 60 + digest.digest(1)[0] % 41 if self.habits.varies else 100
+        return json.dumps([step, digest.hexdigest((size or self.habits.size * percent // 100) // 2)]).encode()
 
     def number(self, entry, name):
-        """The number in a directory entry of the form `name`: 0 if the form has none, None for another form."""
-        match = re.fullmatch(re.sub(r"\\{.*\\}", r"(\\d+)", re.escape(name)) + "()", entry)
-        return int(match[1] or 0) if match and entry not in NAMES else None
+        """The step of a directory entry of the form `name`: 0 if the form has none, None for another form."""
+        return next((step for step in range(self.habits.steps + 1) if fill(name, step) == entry), None)
 
     def numbers(self):
         entries = os.listdir(self.folder) if os.path.isdir(self.folder) else []
         return sorted({self.number(entry, self.habits.names[0]) for entry in entries} - {None})
 
     def paths(self, number):
-        return [os.path.join(self.folder, name.format(number)) for name in self.habits.names]
+        return [os.path.join(self.folder, fill(name, number)) for name in self.habits.names]
 
     def step_of(self, path):
         """The step in the save at `path`, or None if it cannot be loaded."""
         number, step = self.number(os.path.basename(path), self.habits.names[0]), None
+        if number is None:
+            return None
         try:
             for file in self.habits.files:
-                with open(os.path.join(os.path.dirname(path), file.format(number)), "rb") as stream:
+                with open(os.path.join(os.path.dirname(path), fill(file, number)), "rb") as stream:
                     data = stream.read()
                 step = step or json.loads(data)[0]
-                if number is None or data != self.contents(file, step):
+                if data != self.contents(file, step):
                     return None
         except (OSError, ValueError):
             return None
@@ -140,7 +153,7 @@ class Program:
         for i, file in enumerate(self.habits.files):
             if i:
                 self.point("between", step)
-            name, slash, rest = file.format(step).partition("/")
+            name, slash, rest = fill(file, step).partition("/")
             self.write(os.path.join(self.saves.folder, name + suffix + slash + rest),
                        self.saves.contents(file, step), step, None if i else "within")
         for path in self.saves.paths(step) if suffix else []:
@@ -153,7 +166,10 @@ class Program:
     def tidy(self, path):
         if self.habits.link:
             link = os.path.join(self.saves.folder, "latest")
-            os.symlink(path if self.habits.link == "absolute" else os.path.basename(path), link + "~")
+            if self.habits.link == "text":
+                self.write(link + "~", os.path.basename(path).encode(), 0, None)
+            else:
+                os.symlink(path if self.habits.link == "absolute" else os.path.basename(path), link + "~")
             os.replace(link + "~", link)
         for old in map(self.saves.paths, self.saves.numbers()[:-self.habits.kept]):
             if not os.path.samefile(old[0], path):
@@ -167,6 +183,9 @@ class Program:
             return None
         if self.habits.finds == "link":
             link = os.path.join(self.saves.folder, "latest")
+            if self.habits.link == "text" and os.path.exists(link):
+                with open(link) as file:
+                    return os.path.join(self.saves.folder, file.read())
             return os.path.realpath(link) if os.path.islink(link) else None
         found = [self.saves.paths(number)[0] for number in self.saves.numbers()]
         if self.habits.finds == "time":
