@@ -47,7 +47,7 @@ relay   remote net base
 mlflow  vault io model base
 services mlflow slurm remote runtime config async core store vault net notify log batch model base
 standby remote io runtime config store vault log model base
-api     standby services runtime async core policy store vault net log model base
+api     standby services runtime config async core policy store vault net log model base
 doctor  main standby remote io policy runtime config store vault net model base
 http    standby api runtime config async policy log model base
 admin   remote policy config vault model base

@@ -526,6 +526,8 @@ static int receive_named(struct connection *connection, Wafer__Response **ret, s
                (*ret)->id == LOOKUP_ID)
             response_free(TAKE(*ret)); /* it came too late */
     }
+    for (size_t i = 0; r == 0 && i < (*ret)->n_users; i++)
+        user_remember(false, (*ret)->users[i]->id, (*ret)->users[i]->name);
     for (Wafer__Accounts *unknown;
          r == 0 && connection->ssh && (unknown = accounts_unknown(*ret));) {
         look_up(connection, unknown);

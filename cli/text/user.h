@@ -1,4 +1,4 @@
-/* user — names of the people behind user ids: what a remote controller has said, or else what this
+/* user — names of the people behind user ids: what the controller has said, or else what this
  * machine's account database says. */
 #ifndef WAFERD_CLI_USER_H
 #define WAFERD_CLI_USER_H
@@ -21,7 +21,7 @@ bool user_is_remembered(bool is_group, uint32_t id);
 /* Is that group the caller's own, as many systems give each user one? */
 bool user_is_alone_in(gid_t gid);
 
-/* Fill `user` of a job from its uid; the controller stores no names. */
+/* Fill `user` of a job from its uid. */
 void user_fill(Wafer__Job *job);
 
 void user_fill_quota(Wafer__Quota *quota); /* likewise; of a user */

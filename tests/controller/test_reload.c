@@ -56,6 +56,14 @@ static struct settings *settings_of(const char *lines)
     return settings;
 }
 
+static int may_follow(const struct settings *next)
+{
+    owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
+    owned(free) char *text = settings_text(running);
+
+    return settings_may_follow(text, next, &errors);
+}
+
 static void setup(void)
 {
     scratch_make();
@@ -165,7 +173,7 @@ START_TEST(rules_that_are_new_to_the_site_hold_at_once_and_nothing_of_them_waits
                                             scratch);
 
     settings_apply(running, fresh, &report);
-    ck_assert_ptr_nonnull(running->access);
+    ck_assert_ptr_nonnull(running->roles);
     assert_report(applied, "");
 }
 END_TEST
@@ -182,12 +190,11 @@ START_TEST(other_rules_follow_under_a_higher_serial_alone)
         { 2, "internal", -EINVAL },
         { 4, "restricted", 0 },
     };
-    owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
 
     running = settings_with_roles(3, "internal");
     for (size_t i = 0; i < ELEMENTS(next); i++) {
         fresh = settings_with_roles(next[i].serial, next[i].clearance);
-        ck_assert_int_eq(settings_may_follow(running, fresh, &errors), next[i].error);
+        ck_assert_int_eq(may_follow(fresh), next[i].error);
         fresh = settings_free(fresh);
     }
 }
@@ -206,18 +213,16 @@ static struct settings *settings_with_scheduling(unsigned serial, const char *ba
 
 START_TEST(scheduling_changes_at_once_and_under_a_higher_serial_alone)
 {
-    owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
-
     running = settings_with_scheduling(0, NULL);
     ck_assert_int_eq(running->schedule.backfill, SCHEDULE_BACKFILL_EASY);
     fresh = settings_with_scheduling(1, "conservative");
-    ck_assert_int_eq(settings_may_follow(running, fresh, &errors), 0);
+    ck_assert_int_eq(may_follow(fresh), 0);
     settings_apply(running, fresh, &report);
     ck_assert_int_eq(running->schedule.backfill, SCHEDULE_BACKFILL_CONSERVATIVE);
     assert_report("scheduling.yaml: serial 0 -> 1\n", "");
     fresh = settings_free(fresh);
     fresh = settings_with_scheduling(1, "none");
-    ck_assert_int_eq(settings_may_follow(running, fresh, &errors), -EINVAL);
+    ck_assert_int_eq(may_follow(fresh), -EINVAL);
 }
 END_TEST
 
@@ -325,13 +330,11 @@ static struct settings *settings_with_recovery(unsigned serial, const char *rule
 
 START_TEST(recovery_changes_at_once_and_under_a_higher_serial_alone)
 {
-    owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
-
     running = settings_with_roles(3, "internal");
     fresh =
         settings_with_recovery(1, "failures: {system: {action: hold, max: 2, backoff: {max: 1h}}}\n"
                                   "launch: {max: 9}\n");
-    ck_assert_int_eq(settings_may_follow(running, fresh, &errors), 0);
+    ck_assert_int_eq(may_follow(fresh), 0);
     settings_apply(running, fresh, &report);
     assert_report("recovery.yaml: serial 0 -> 1\n", "");
     struct recovery_rules rules = recovery_file_rules(running->recovery);
@@ -342,7 +345,7 @@ START_TEST(recovery_changes_at_once_and_under_a_higher_serial_alone)
     ck_assert_uint_eq(rules.launch.max, 9);
     fresh = settings_free(fresh);
     fresh = settings_with_recovery(1, "launch: {max: 1}\n");
-    ck_assert_int_eq(settings_may_follow(running, fresh, &errors), -EINVAL);
+    ck_assert_int_eq(may_follow(fresh), -EINVAL);
 }
 END_TEST
 

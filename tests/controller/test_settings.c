@@ -224,29 +224,27 @@ struct passwd *getpwnam(const char *name)
     return NULL;
 }
 
-/* `errors[0]` is for a start, `errors[1]` for whoever checks the file. */
-static const struct {
-    int lookup, errors[2];
-} lookups[] = {
-    { 0, { 0, -EINVAL } },
-    { ENOENT, { 0, -EINVAL } },
-    { ECONNREFUSED, { -EAGAIN, -EINVAL } },
-};
+static const int lookups[] = { 0, ENOENT, ECONNREFUSED };
 
-START_TEST(a_start_goes_on_without_a_user_who_is_gone_and_waits_for_an_answer)
+START_TEST(a_missing_user_stops_only_a_check_and_the_reload_that_adds_the_name)
 {
-    struct absent absent = { .lines = BUFFER_EMPTY };
+    char *names[] = { (char *)"other", (char *)"gone" };
 
-    lookup_error = lookups[_i].lookup;
+    lookup_error = lookups[_i];
     write_file("site.yaml", SITE "platforms_dir: %s\n" POOLS "policies_dir: %s\n", scratch,
                scratch);
     write_file("roles.yaml", "apiVersion: wafer/v1\nkind: Roles\nserial: 1\nroles: [{name: a, own: "
                              "[submit]}]\nbindings: [{role: a, users: [gone]}]\n");
-    ck_assert_int_eq(settings_read(path, &settings, &errors, NULL), lookups[_i].errors[1]);
+    ck_assert_int_eq(settings_read(path, &settings, &errors, NULL), -EINVAL);
+    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ false, names, 1 }),
+                     -EINVAL);
     buffer_done(&errors);
-    ck_assert_int_eq(settings_read(path, &settings, &errors, &absent), lookups[_i].errors[0]);
-    ck_assert_int_eq(absent.lines.length > 0, settings != NULL);
-    buffer_done(&absent.lines);
+    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ false, names, 2 }),
+                     0);
+    settings = settings_free(settings);
+    ck_assert_int_eq(settings_read(path, &settings, &errors, &(struct leniency){ true, NULL, 0 }),
+                     0);
+    ck_assert_ptr_nonnull(strstr(settings->warnings, "user \"gone\""));
 }
 END_TEST
 
@@ -282,7 +280,7 @@ int main(void)
     tcase_add_test(tcase, a_secret_is_read_from_a_credential_where_there_are_any);
     tcase_add_test(tcase, all_mistakes_are_told_in_one_run);
     tcase_add_test(tcase, a_site_file_that_is_none_is_refused);
-    tcase_add_loop_test(tcase, a_start_goes_on_without_a_user_who_is_gone_and_waits_for_an_answer,
+    tcase_add_loop_test(tcase, a_missing_user_stops_only_a_check_and_the_reload_that_adds_the_name,
                         0, ELEMENTS(lookups));
     tcase_add_test(tcase, dev_puts_everything_below_its_directory);
     suite_add_tcase(suite, tcase);

@@ -49,3 +49,8 @@ check_PROGRAMS += tests/core/test_governance
 TESTS += tests/core/test_governance
 tests_core_test_governance_SOURCES = $(tests_core_scenario) tests/core/test_governance.c
 tests_core_test_governance_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
+check_PROGRAMS += tests/core/test_users
+TESTS += tests/core/test_users
+tests_core_test_users_SOURCES = $(tests_core_scenario) tests/core/test_users.c
+tests_core_test_users_LDADD = $(CORE_LIBS) $(CHECK_LIBS)

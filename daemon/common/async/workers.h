@@ -23,6 +23,7 @@ enum task_kind {
     TASK_READ,     /* clients read, as much as they like */
     TASK_FILES,    /* a site's files are read again: whoever knows its people may be slow */
     TASK_ACCOUNTS, /* clients look up users; that must not delay a reload */
+    TASK_LOGINS,   /* a new client's account is looked up */
     TASK_SERIES,   /* metric series are written */
     TASK_MLFLOW,   /* requests to MLflow, which may hang */
     TASK_STORE,    /* local agents ask for access to the checkpoint store */

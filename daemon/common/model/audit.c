@@ -102,7 +102,14 @@ void audit_append(struct audit_chain *chain, const Wafer__Record *record, const 
     set_number(entry, "sequence", true, record->sequence);
     set_text(entry, "at", at);
     set_text(entry, "kind", event->kind);
-    set_number(entry, "uid", event->has_uid, event->uid);
+    set_number(entry, "uid", event->has_uid, record->author ? record->author->uid : event->uid);
+    /* An entry must be the same in every export, so records without these have no such keys. */
+    if (record->author)
+        set_text(entry, "user", record->author->name);
+    if (record->n_datasets)
+        json_object_set_new(entry, "datasets", json_array());
+    for (size_t i = 0; i < record->n_datasets; i++)
+        json_array_append_new(json_object_get(entry, "datasets"), json_string(record->datasets[i]));
     set_text(entry, "role", event->role);
     set_number(entry, "job", event->has_job, event->job);
     set_text(entry, "system", event->system);

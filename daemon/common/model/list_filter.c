@@ -2,13 +2,21 @@
 
 #include <string.h>
 
+bool list_has_user(const Wafer__ListRequest *request, uint32_t uid)
+{
+    for (size_t i = 0; i < request->n_uids; i++)
+        if (request->uids[i] == uid)
+            return true;
+    return !request->n_uids;
+}
+
 bool list_shows(const Wafer__ListRequest *request, const Wafer__Job *view)
 {
     bool state_fits = request->n_states == 0;
 
     for (size_t i = 0; i < request->n_states; i++)
         state_fits |= view->has_state && request->states[i] == view->state;
-    return state_fits &&
+    return state_fits && list_has_user(request, view->uid) &&
            (!request->queue || (view->queue && strcmp(request->queue, view->queue) == 0));
 }
 

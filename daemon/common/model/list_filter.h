@@ -10,6 +10,7 @@
 
 /* By state and queue. */
 bool list_shows(const Wafer__ListRequest *request, const Wafer__Job *view);
+bool list_has_user(const Wafer__ListRequest *request, uint32_t uid);
 bool list_matches_labels(const Wafer__ListRequest *request, Wafer__KeyValue *const *labels,
                          size_t count);
 /* The earliest submission time that is selected; 0: any. */

@@ -488,7 +488,7 @@ void access_rights(const struct access *access, const struct subject *subject, i
     ret->count = 0;
     ret->is_site_owner = !subject->role && (!subject->uid || subject->uid == access->site_owner);
     add_bindings(ret, KEY_EVERYONE, now_us);
-    add_bindings(ret, subject->uid, now_us);
+    add_bindings(ret, subject->unix_uid ? subject->unix_uid : subject->uid, now_us);
     if (subject->gid != (gid_t)-1)
         add_bindings(ret, KEY_GID(subject->gid), now_us);
     for (size_t i = 0; i < subject->group_count; i++)

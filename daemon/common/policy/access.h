@@ -26,7 +26,8 @@
 struct access;
 
 struct subject {
-    uid_t uid;
+    uid_t uid;      /* as the owners of objects are numbered */
+    uid_t unix_uid; /* as bindings name the user; 0: the same */
     gid_t gid;
     const gid_t *groups; /* supplementary ones */
     size_t group_count;

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "model/message.h"
+#include "runtime/daemon.h"
 
 #define ENTRY_BYTES (4 << 20) /* a group's entry lists all its members */
 
@@ -70,11 +71,24 @@ static void drop(struct task *task)
     free(lookup);
 }
 
+/* The user database no longer has the accounts of those who have left. */
+static void add_recorded(const struct core *core, Wafer__Account *account)
+{
+    if (account->has_id == (account->name != NULL))
+        return;
+    const Wafer__UserState *user = account->has_id ? core_user_of_number(core, account->id)
+                                                   : core_user_named(core, account->name);
+    if (user)
+        complete(account, core_user_number(user), user->name);
+}
+
 static void finish(struct task *task)
 {
     const struct lookup *lookup = CONTAINER_OF(task, struct lookup, task);
     Wafer__Response response = WAFER__RESPONSE__INIT;
 
+    for (size_t i = 0; i < lookup->accounts->n_users; i++)
+        add_recorded(lookup->daemon->core, lookup->accounts->users[i]);
     response.id = lookup->request;
     response.body_case = WAFER__RESPONSE__BODY_ACCOUNTS;
     response.accounts = lookup->accounts;

@@ -98,7 +98,7 @@ static void begin(struct erasures *erasures, const Wafer__DatasetState *dataset,
     if (dataset->erasure) {
         plan.state = WAFER__ERASURE__STATE__ERASING;
         plan.has_uid = true;
-        plan.uid = dataset->erasure->uid;
+        plan.uid = core_user_uid(daemon->core, dataset->erasure->uid);
         plan.reason = dataset->erasure->reason;
         plan.requested_at = dataset->erasure->requested_at;
     }
@@ -195,17 +195,18 @@ static int add_program(struct daemon *daemon, struct survey *survey, const struc
     static const struct store_past_ops ops = { add_hosts, ignore_hold };
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
     const Wafer__JobState *job = facts->state;
+    uid_t uid = core_user_uid(daemon->core, job->uid);
     int r = 0;
 
     if (spec && spec->program) {
         if (job->epoch > (job->used ? job->used->confined_epochs : 0))
             add_once(survey,
-                     text_format("whatever unconfined jobs of uid %u wrote, as in %s", job->uid,
+                     text_format("whatever unconfined jobs of uid %u wrote, as in %s", uid,
                                  spec->program->workdir ? spec->program->workdir : "~"));
         if (job->used && job->used->confined_epochs > job->used->private_epochs)
             add_once(survey, text_format("whatever uid %u copied from confined jobs, whose hosts "
                                          "did not keep that user's other processes out",
-                                         job->uid));
+                                         uid));
         r = store_history_past(daemon->store, job->id, &ops, &(struct visit){ daemon, survey },
                                diag);
     }

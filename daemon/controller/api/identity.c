@@ -10,19 +10,22 @@
 #include "async/workers.h"
 #include "base/digest.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "runtime/clock_watch.h"
 #include "runtime/daemon.h"
 
 enum { ENTRY_BYTES = 4 << 20 }; /* a group's entry lists all its members */
 
-static void find_groups(struct identity *identity, gid_t primary, char *buffer)
+static void find_groups(struct identity *identity)
 {
+    owned(free) char *buffer = memory_resize(NULL, 1, ENTRY_BYTES);
     int count = 32, room = 0;
 
     while (count > room) {
         room = count;
         identity->groups = memory_resize(identity->groups, (size_t)room, sizeof(gid_t));
-        if (getgrouplist(identity->name, primary, identity->groups, &count) < 0 && count <= room)
+        if (getgrouplist(identity->name, identity->primary, identity->groups, &count) < 0 &&
+            count <= room)
             return;
     }
     identity->group_count = (size_t)count;
@@ -35,7 +38,7 @@ static void find_groups(struct identity *identity, gid_t primary, char *buffer)
     }
 }
 
-struct identity *identity_find(uid_t uid)
+struct identity *identity_find_login(uid_t uid)
 {
     owned(free) char *buffer = memory_resize(NULL, 1, ENTRY_BYTES);
     struct identity *identity = NEW(struct identity);
@@ -44,12 +47,57 @@ struct identity *identity_find(uid_t uid)
 
     identity->uid = uid;
     identity->error = error == ENOENT || error == ESRCH ? 0 : -error;
-    identity->name = found ? text_copy(found->pw_name) : text_format("%u", uid);
-    if (found) {
-        identity->account = hash64(identity->name, strlen(identity->name));
-        find_groups(identity, found->pw_gid, buffer);
-    }
+    identity->name =
+        found ? utf8_repair(found->pw_name, strlen(found->pw_name)) : text_format("%u", uid);
+    if (!found)
+        return identity;
+    identity->account = hash64(found->pw_name, strlen(found->pw_name));
+    identity->home = text_copy(found->pw_dir ? basename(found->pw_dir) : NULL);
+    identity->primary = found->pw_gid;
+    struct group group, *primary = NULL;
+    getgrgid_r(identity->primary, &group, buffer, ENTRY_BYTES, &primary);
+    identity->group = text_copy(primary ? primary->gr_name : NULL);
     return identity;
+}
+
+struct identity *identity_find(uid_t uid)
+{
+    struct identity *identity = identity_find_login(uid);
+
+    if (identity->account)
+        find_groups(identity);
+    return identity;
+}
+
+bool identity_find_user(const char *name, uid_t *ret)
+{
+    owned(free) char *buffer = memory_resize(NULL, 1, ENTRY_BYTES);
+    struct passwd entry, *found = NULL;
+
+    getpwnam_r(name, &entry, buffer, ENTRY_BYTES, &found);
+    if (found)
+        *ret = found->pw_uid;
+    return found;
+}
+
+bool identity_find_group(const char *name, gid_t *ret)
+{
+    owned(free) char *buffer = memory_resize(NULL, 1, ENTRY_BYTES);
+    struct group entry, *found = NULL;
+
+    getgrnam_r(name, &entry, buffer, ENTRY_BYTES, &found);
+    if (found)
+        *ret = found->gr_gid;
+    return found;
+}
+
+bool identity_has_group(gid_t gid)
+{
+    owned(free) char *buffer = memory_resize(NULL, 1, ENTRY_BYTES);
+    struct group entry, *found = NULL;
+
+    getgrgid_r(gid, &entry, buffer, ENTRY_BYTES, &found);
+    return found;
 }
 
 struct identity *identity_free(struct identity *identity)
@@ -60,6 +108,8 @@ struct identity *identity_free(struct identity *identity)
         free(identity->group_names[i]);
     free(identity->group_names);
     free(identity->groups);
+    free(identity->home);
+    free(identity->group);
     free(identity->name);
     free(identity);
     return NULL;
@@ -116,7 +166,7 @@ void identity_attach(struct daemon *daemon, uint64_t client, uid_t uid, Wafer__R
         .task = { .run = run, .finish = finish, .drop = drop, .kind = TASK_ACCOUNTS },
         .daemon = daemon,
         .client = client,
-        .uid = uid,
+        .uid = core_user_uid(daemon->core, uid),
         .message = message,
     };
     workers_add(daemon->workers, &lookup->task);

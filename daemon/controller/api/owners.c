@@ -1,86 +1,359 @@
 #include "api/owners.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "api/identity.h"
+#include "api/session.h"
 #include "async/workers.h"
-#include "base/diag.h"
 #include "base/duration.h"
+#include "base/map.h"
 #include "base/memory.h"
+#include "config/policy_files.h"
+#include "config/policy_names.h"
+#include "config/roles.h"
+#include "log/log.h"
 #include "runtime/daemon.h"
 
-#define INTERVAL_US (5 * SECOND_US)
+#define INTERVAL_US    (5 * SECOND_US)
+#define PATIENCE_US    (2 * SECOND_US) /* of a new client with the directory */
+#define USERS_PER_TURN 64
 
-struct lookups {
-    struct task task; /* first */
-    struct daemon *daemon;
-    uid_t *uids;
-    struct identity **found;
-    size_t count;
+struct uids {
+    uid_t *items;
+    size_t count, capacity;
 };
 
-static void wait_for_next(struct daemon *daemon)
+struct owners {
+    struct daemon *daemon;
+    sd_event_source *timer, *patience;
+    struct uids round; /* the users that later turns look up */
+    bool has_read_history;
+    struct list arrivals; /* oldest first */
+    bool is_slow;         /* the last client's lookup is overdue, so new clients do not wait */
+};
+
+static void add_uid(void *userdata, uid_t uid)
 {
-    sd_event_source_set_time_relative(daemon->owners_timer, INTERVAL_US);
-    sd_event_source_set_enabled(daemon->owners_timer, SD_EVENT_ONESHOT);
+    struct uids *uids = userdata;
+
+    ARRAY_RESERVE(uids->items, uids->count, uids->capacity);
+    uids->items[uids->count++] = uid;
 }
 
-static void run(struct task *task)
+static void start_timer(sd_event_source *timer, int64_t after_us)
 {
-    struct lookups *work = (struct lookups *)task;
-
-    for (size_t i = 0; i < work->count; i++)
-        work->found[i] = identity_find(work->uids[i]);
+    sd_event_source_set_time_relative(timer, (uint64_t)after_us);
+    sd_event_source_set_enabled(timer, SD_EVENT_ONESHOT);
 }
 
-static void drop(struct task *task)
+/* Returns whether that changed anything. */
+static bool tell_login(struct daemon *daemon, const struct identity *identity)
 {
-    struct lookups *work = (struct lookups *)task;
+    const struct login login = { identity->uid, identity->name, identity->home, identity->group };
+    const struct records *records = pipeline_records(&daemon->pipeline);
+    size_t count = records->count;
 
-    for (size_t i = 0; i < work->count; i++)
-        identity_free(work->found[i]);
-    free(work->found);
-    free(work->uids);
-    free(work);
+    if (!identity->account)
+        return false;
+    daemon_step(daemon, &(struct input){ .type = INPUT_LOGIN, .login = &login });
+    return pipeline_records(&daemon->pipeline)->count != count;
 }
 
-static void finish(struct task *task)
+static void follow_names(struct daemon *daemon)
 {
-    const struct lookups *work = (struct lookups *)task;
-    struct daemon *daemon = work->daemon;
+    if (!policy_names_recall(daemon->settings, daemon->core, false))
+        return;
+    log_notice("the users or groups of the policy files have changed");
+    policy_files_install(daemon->settings, daemon->core);
+}
 
-    for (size_t i = 0; i < work->count; i++)
-        if (!work->found[i]->error) /* an outage of the directory stops no job */
-            core_set_groups(daemon->core, work->uids[i], work->found[i]->groups,
-                            work->found[i]->group_count);
+/* ---- new clients ---- */
+
+struct arrival {
+    struct task task; /* first */
+    struct list link;
+    struct owners *owners;
+    uint64_t client;
+    uid_t uid;
+    struct identity *identity;
+};
+
+static void run_arrival(struct task *task)
+{
+    struct arrival *arrival = (struct arrival *)task;
+
+    arrival->identity = identity_find_login(arrival->uid);
+}
+
+static void drop_arrival(struct task *task)
+{
+    identity_free(((struct arrival *)task)->identity);
+    free(task);
+}
+
+static void finish_arrival(struct task *task)
+{
+    struct arrival *arrival = (struct arrival *)task;
+    struct owners *owners = arrival->owners;
+    struct daemon *daemon = owners->daemon;
+
     if (!daemon->stopping) {
-        daemon_step(daemon, &(struct input){ .type = INPUT_TIMER });
-        wait_for_next(daemon);
+        list_remove(&arrival->link);
+        owners->is_slow = false;
+        if (list_is_empty(&owners->arrivals))
+            sd_event_source_set_enabled(owners->patience, SD_EVENT_OFF);
+        else
+            start_timer(owners->patience, PATIENCE_US);
+        if (tell_login(daemon, arrival->identity))
+            follow_names(daemon);
+        sessions_identified(daemon->sessions, arrival->client);
     }
-    drop(task);
+    drop_arrival(task);
+}
+
+static int on_patience(sd_event_source *source, uint64_t now_us, void *userdata)
+{
+    struct owners *owners = userdata;
+
+    owners->is_slow = true;
+    log_write_some(LOG_WARNING, NULL, "the user database does not answer; using recorded names");
+    list_foreach (&owners->arrivals, link)
+        sessions_identified(owners->daemon->sessions,
+                            CONTAINER_OF(link, struct arrival, link)->client);
+    return 0;
+}
+
+void owners_identify(struct owners *owners, uint64_t client, uid_t uid)
+{
+    if (owners->is_slow || !core_tracks_uid(owners->daemon->core, uid)) {
+        sessions_identified(owners->daemon->sessions, client);
+        return;
+    }
+    struct arrival *arrival = NEW(struct arrival);
+    *arrival = (struct arrival){ .task = { .kind = TASK_LOGINS,
+                                           .run = run_arrival,
+                                           .finish = finish_arrival,
+                                           .drop = drop_arrival },
+                                 .owners = owners,
+                                 .client = client,
+                                 .uid = uid };
+    if (list_is_empty(&owners->arrivals))
+        start_timer(owners->patience, PATIENCE_US);
+    list_push_tail(&owners->arrivals, &arrival->link);
+    workers_add(owners->daemon->workers, &arrival->task);
+}
+
+/* ---- a turn ---- */
+
+struct name {
+    bool is_group;
+    char *text;
+    uint32_t number;
+    bool is_missing;           /* `number` is then the last known one */
+    struct identity *identity; /* of a user */
+};
+
+struct turn {
+    struct task task; /* first */
+    struct owners *owners;
+    struct uids uids;
+    size_t cleared_count; /* of the first uids, the groups are needed too */
+    struct identity **found;
+    struct map names; /* by a hash */
+};
+
+static void find_name(struct name *name)
+{
+    /* A missing group whose gid has another name was deleted. Otherwise the directory may be down.
+     */
+    if (name->is_group && !identity_find_group(name->text, &name->number)) {
+        name->is_missing = true;
+        if (identity_has_group(name->number) && !identity_find_group(name->text, &name->number))
+            name->number = ROLES_NOBODY;
+    } else if (!name->is_group && !name->identity) {
+        name->is_missing = !identity_find_user(name->text, &name->number);
+        name->identity = name->is_missing ? NULL : identity_find_login(name->number);
+    }
+}
+
+static void find_names(struct turn *turn)
+{
+    size_t cursor = 0;
+
+    for (struct name *name; (name = map_next(&turn->names, &cursor));)
+        find_name(name);
+}
+
+/* Groups are looked up before and after their members, since an outage may begin or end between. */
+static void run_turn(struct task *task)
+{
+    struct turn *turn = (struct turn *)task;
+
+    find_names(turn);
+    for (size_t i = 0; i < turn->uids.count; i++)
+        turn->found[i] =
+            (i < turn->cleared_count ? identity_find : identity_find_login)(turn->uids.items[i]);
+    if (turn->cleared_count)
+        find_names(turn);
+}
+
+static void drop_turn(struct task *task)
+{
+    struct turn *turn = (struct turn *)task;
+    size_t cursor = 0;
+
+    for (size_t i = 0; i < turn->uids.count; i++)
+        identity_free(turn->found[i]);
+    for (struct name *name; (name = map_next(&turn->names, &cursor));) {
+        identity_free(name->identity);
+        free(name->text);
+        free(name);
+    }
+    map_done(&turn->names);
+    free(turn->found);
+    free(turn->uids.items);
+    free(turn);
+}
+
+static void tell_names(struct daemon *daemon, const struct turn *turn)
+{
+    struct uids missing = { 0 };
+    size_t cursor = 0;
+
+    for (const struct name *name; (name = map_next(&turn->names, &cursor));) {
+        Wafer__PolicyName state = WAFER__POLICY_NAME__INIT;
+        state.is_group = name->is_group;
+        state.name = name->text;
+        state.id = name->number;
+        if (name->identity)
+            tell_login(daemon, name->identity);
+        if (name->is_group || !name->is_missing)
+            daemon_step(daemon,
+                        &(struct input){ .type = INPUT_POLICY_NAME, .policy_name = &state });
+        if (name->is_group && name->is_missing && name->number != ROLES_NOBODY)
+            add_uid(&missing, name->number);
+    }
+    follow_names(daemon);
+    core_set_missing_groups(daemon->core, missing.items, missing.count);
+    free(missing.items);
+}
+
+static void finish_turn(struct task *task)
+{
+    const struct turn *turn = (struct turn *)task;
+    struct daemon *daemon = turn->owners->daemon;
+
+    if (!daemon->stopping) {
+        for (size_t i = 0; i < turn->uids.count; i++)
+            tell_login(daemon, turn->found[i]);
+        tell_names(daemon, turn);
+        for (size_t i = 0; i < turn->cleared_count; i++)
+            if (!turn->found[i]->error)
+                core_set_groups(daemon->core, turn->uids.items[i], turn->found[i]->groups,
+                                turn->found[i]->group_count);
+        daemon_step(daemon, &(struct input){ .type = INPUT_TIMER });
+        start_timer(turn->owners->timer, INTERVAL_US);
+    }
+    drop_turn(task);
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): it is a policy_name_fn */
+static void add_name(void *userdata, bool is_group, const char *text, uint32_t *number)
+{
+    struct map *names = userdata;
+    uint64_t key = hash64(text, strlen(text)) >> 2 << 1 | is_group;
+    const struct name name = { .is_group = is_group, .number = *number };
+
+    if (map_get(names, key))
+        return;
+    struct name *copy = memory_copy(&name, sizeof(name));
+    copy->text = text_copy(text);
+    map_put(names, key, copy);
+}
+
+static bool note_bucket(void *userdata, const Wafer__Job *view)
+{
+    struct owners *owners = userdata;
+
+    if (!core_user(owners->daemon->core, view->uid))
+        add_uid(&owners->round, view->uid);
+    return false;
+}
+
+static int by_uid(const void *a, const void *b)
+{
+    return (*(const uid_t *)a > *(const uid_t *)b) - (*(const uid_t *)a < *(const uid_t *)b);
+}
+
+/* The first round also records the owners of the jobs that earlier releases ran. */
+static void begin_round(struct owners *owners)
+{
+    const struct store_job_query query = { .selects = note_bucket, .userdata = owners };
+    struct uids *round = &owners->round;
+    struct diag diag;
+    size_t kept = 0;
+
+    if (!owners->has_read_history)
+        owners->has_read_history =
+            store_history_jobs(owners->daemon->store, &query, NULL, &diag) >= 0;
+    core_each_uid(owners->daemon->core, add_uid, round);
+    if (round->count)
+        qsort(round->items, round->count, sizeof(uid_t), by_uid);
+    for (size_t i = 0; i < round->count; i++)
+        if (core_tracks_uid(owners->daemon->core, round->items[i]) &&
+            (!kept || round->items[kept - 1] != round->items[i]))
+            round->items[kept++] = round->items[i];
+    round->count = kept;
 }
 
 static int on_timer(sd_event_source *source, uint64_t now_us, void *userdata)
 {
-    struct lookups work = {
-        .task = { .kind = TASK_ACCOUNTS, .run = run, .finish = finish, .drop = drop },
-        .daemon = userdata
-    };
+    struct owners *owners = userdata;
+    struct turn *turn = NEW(struct turn);
 
-    work.uids = core_cleared_owners(work.daemon->core, &work.count);
-    if (!work.uids) {
-        wait_for_next(work.daemon);
-        return 0;
+    turn->task = (struct task){
+        .kind = TASK_ACCOUNTS, .run = run_turn, .finish = finish_turn, .drop = drop_turn
+    };
+    turn->owners = owners;
+    turn->uids.items = core_cleared_owners(owners->daemon->core, &turn->cleared_count);
+    turn->uids.count = turn->uids.capacity = turn->cleared_count;
+    if (!owners->round.count)
+        begin_round(owners);
+    for (int i = 0; i < USERS_PER_TURN && owners->round.count; i++)
+        add_uid(&turn->uids, owners->round.items[--owners->round.count]);
+    policy_names_each(owners->daemon->settings, add_name, &turn->names);
+    turn->found = memory_new((turn->uids.count + 1) * sizeof(struct identity *));
+    if (turn->uids.count || map_count(&turn->names)) {
+        workers_add(owners->daemon->workers, &turn->task);
+    } else {
+        drop_turn(&turn->task);
+        start_timer(owners->timer, INTERVAL_US);
     }
-    work.found = memory_new(work.count * sizeof(struct identity *));
-    workers_add(work.daemon->workers, memory_copy(&work, sizeof(work)));
     return 0;
 }
 
-int owners_start(struct daemon *daemon, struct diag *diag)
+int owners_new(struct daemon *daemon, struct owners **ret, struct diag *diag)
 {
-    int r = sd_event_add_time(daemon->event, &daemon->owners_timer, CLOCK_MONOTONIC, 0, 1000,
-                              on_timer, daemon);
+    struct owners *owners = *ret = NEW(struct owners);
+    int r = sd_event_add_time(daemon->event, &owners->timer, CLOCK_MONOTONIC, 0, 1000, on_timer,
+                              owners);
 
-    return r < 0 ? diag_fail(diag, r, "cannot create the timer for clearances") : 0;
+    owners->daemon = daemon;
+    list_init(&owners->arrivals);
+    if (r >= 0)
+        r = sd_event_add_time(daemon->event, &owners->patience, CLOCK_MONOTONIC, UINT64_MAX, 1000,
+                              on_patience, owners);
+    return r < 0 ? diag_fail(diag, r, "cannot create the timers for the user database") : 0;
+}
+
+struct owners *owners_free(struct owners *owners)
+{
+    if (!owners)
+        return NULL;
+    sd_event_source_disable_unref(owners->timer);
+    sd_event_source_disable_unref(owners->patience);
+    free(owners->round.items);
+    free(owners);
+    return NULL;
 }

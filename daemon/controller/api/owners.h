@@ -1,13 +1,24 @@
-/* owners — looks up the groups of users with classified jobs every few seconds, so that the core
- * notices when one has left a group, or a binding has expired. */
+/* owners — keeps the core up to date with the user database.
+ *
+ * Every few seconds a worker looks up the names in the policy files, the groups of users with
+ * classified jobs, and some of the other users. The account of a new client is looked up before its
+ * first request. A lookup that fails changes nothing, so an outage of the directory stops no job.
+ */
 #ifndef WAFERD_API_OWNERS_H
 #define WAFERD_API_OWNERS_H
+
+#include <stdint.h>
+#include <sys/types.h>
 
 #include "base/diag.h"
 
 struct daemon;
+struct owners;
 
-/* Sets daemon->owners_timer. */
-int owners_start(struct daemon *daemon, struct diag *diag);
+int owners_new(struct daemon *daemon, struct owners **ret, struct diag *diag);
+struct owners *owners_free(struct owners *owners); /* always NULL */
+
+/* Call sessions_identified() once the account is looked up, or the directory has taken too long. */
+void owners_identify(struct owners *owners, uint64_t client, uid_t uid);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "api/facts.h"
 #include "api/identity.h"
+#include "api/owners.h"
 #include "api/results.h"
 #include "api/streams.h"
 #include "base/cleanup.h"
@@ -17,6 +18,7 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "model/limits.h"
+#include "model/message.h"
 #include "model/request.h"
 #include "net/activation.h"
 #include "net/bucket.h"
@@ -56,6 +58,7 @@ struct session {
     unsigned in_flight;     /* requests without their (last) answer */
     bool serial;            /* the last one may be answered at length: nothing more before that */
     bool closing;
+    bool is_identified;          /* its account is known: its requests may be read */
     uint64_t exported;           /* number of the checkpoint whose manifest it had last */
     struct vault_export *export; /* of that checkpoint, between two reads */
 };
@@ -104,7 +107,7 @@ static void session_free(struct session *session)
         sessions->count--;
         link_free(session->connection);
         if (sessions->listener)
-            listener_gone(sessions->listener, session->subject.uid);
+            listener_gone(sessions->listener, session->subject.unix_uid);
     }
     vault_export_free(session->export);
     free((gid_t *)session->subject.groups);
@@ -148,9 +151,38 @@ static void count_refusal(struct session *session)
         bucket_take(&user->refusals, (uint64_t)daemon_mono_us());
 }
 
-static void withheld_freep(Wafer__Response **response)
+/* A response as its reader gets it. */
+struct outgoing {
+    Wafer__Response response; /* borrows all but `users` */
+    Wafer__Response *copy;    /* of the original, if that had to be changed */
+    size_t borrowed_count;    /* of `users` */
+};
+
+static void outgoing_donep(struct outgoing *outgoing)
 {
-    wafer__response__free_unpacked(*response, NULL);
+    for (size_t i = outgoing->borrowed_count; i < outgoing->response.n_users; i++)
+        wafer__account__free_unpacked(outgoing->response.users[i], NULL);
+    free(outgoing->response.users);
+    wafer__response__free_unpacked(outgoing->copy, NULL);
+}
+
+static struct outgoing outgoing_of(const struct session *session, const Wafer__Response *response)
+{
+    struct daemon *daemon = session->sessions->daemon;
+    Wafer__Response *copy = results_withhold(daemon, &session->subject, response);
+    Wafer__Response names = { .n_users = response->n_users };
+
+    if (names.n_users)
+        names.users = memory_copy(response->users, names.n_users * sizeof(Wafer__Account *));
+    core_name_uids(daemon->core, &response->base, &names);
+    if (!copy && names.n_users && core_has_former_users(daemon->core))
+        copy = MESSAGE_COPY(response);
+    if (copy)
+        core_export_uids(daemon->core, &copy->base);
+    struct outgoing outgoing = { copy ? *copy : *response, copy, response->n_users };
+    outgoing.response.users = names.users;
+    outgoing.response.n_users = names.n_users;
+    return outgoing;
 }
 
 void sessions_reply(struct sessions *sessions, uint64_t client, Wafer__Response *response)
@@ -163,10 +195,8 @@ void sessions_reply(struct sessions *sessions, uint64_t client, Wafer__Response 
         answered(session);
     if (response->body_case == WAFER__RESPONSE__BODY_ERROR && response->error->has_event)
         count_refusal(session);
-    owned(withheld_free) Wafer__Response *withheld =
-        results_withhold(sessions->daemon, &session->subject, response);
-    if (withheld)
-        response = withheld;
+    owned(outgoing_done) struct outgoing outgoing = outgoing_of(session, response);
+    response = &outgoing.response;
     if (session->ops) {
         session->ops->on_reply(session->userdata, response);
         return;
@@ -228,10 +258,8 @@ int sessions_send(struct sessions *sessions, uint64_t client, const Wafer__Respo
 
     if (!session || session->closing)
         return -ENOTCONN;
-    owned(withheld_free) Wafer__Response *withheld =
-        results_withhold(sessions->daemon, &session->subject, response);
-    if (withheld)
-        response = withheld;
+    owned(outgoing_done) struct outgoing outgoing = outgoing_of(session, response);
+    response = &outgoing.response;
     if (session->ops)
         return session->ops->on_part(session->userdata, response);
     if (link_queued(session->connection) > LIMIT_OUTPUT_BYTES)
@@ -263,7 +291,7 @@ bool sessions_begin_stream(struct sessions *sessions, uint64_t client, uint64_t 
 
 static bool may_read(const struct session *session)
 {
-    return session->in_flight < REQUESTS_IN_FLIGHT && !session->serial &&
+    return session->is_identified && session->in_flight < REQUESTS_IN_FLIGHT && !session->serial &&
            link_queued(session->connection) <= ANSWERS_QUEUED &&
            session->sessions->daemon->pipeline.record_count <= RECORDS_IN_FLIGHT;
 }
@@ -419,6 +447,7 @@ static void on_request(struct session *session, Wafer__Request *message)
     struct facts_wish wish;
     struct diag diag;
 
+    core_import_uids(daemon->core, &message->base);
     session->in_flight++;
     session->serial |= asked.has_large_reply;
     if ((asked.spec && calendars_settle(asked.spec, &diag) < 0) ||
@@ -522,7 +551,7 @@ static int on_accept(struct listener *listener, void *userdata, int fd, uid_t ui
         .send_frame_bytes = LIMIT_RESPONSE_BYTES,
     };
     struct sessions *sessions = userdata;
-    struct subject subject = { .uid = uid, .gid = gid };
+    struct subject subject = { .uid = uid, .unix_uid = uid, .gid = gid };
     gid_t *groups = NULL;
     int r = peer_groups(fd, &groups, &subject.group_count);
 
@@ -546,7 +575,20 @@ static int on_accept(struct listener *listener, void *userdata, int fd, uid_t ui
     list_init(&session->paused_link);
     map_put(&sessions->by_client, session->client, session);
     sessions->count++;
+    owners_identify(sessions->daemon->owners, session->client, uid);
+    if (!session->is_identified)
+        pause_if_busy(session);
     return 0;
+}
+
+void sessions_identified(struct sessions *sessions, uint64_t client)
+{
+    struct session *session = find(sessions, client);
+
+    if (!session || session->is_identified)
+        return;
+    session->is_identified = true;
+    session->subject.uid = core_user_id(sessions->daemon->core, session->subject.unix_uid);
 }
 
 /* ---- sessions without a socket ---- */

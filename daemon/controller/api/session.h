@@ -60,6 +60,9 @@ int sessions_send(struct sessions *sessions, uint64_t client, const Wafer__Respo
 /* False: it has too many streams, and was told so. */
 bool sessions_begin_stream(struct sessions *sessions, uint64_t client, uint64_t request);
 
+/* The core has the current account of the client's uid, so its requests can be read. */
+void sessions_identified(struct sessions *sessions, uint64_t client);
+
 /* At the end of each turn of the loop: requests that waited for the journal, clients that may be
  * read from again. */
 void sessions_turn(struct sessions *sessions);

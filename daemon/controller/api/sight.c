@@ -129,7 +129,7 @@ bool sight_event(const struct rights *rights, const Wafer__Event *event,
         return rights_permit(rights, WAFER__ROLE__ACTION__show, &party);
     }
     /* Their reasons may name people or court cases. */
-    if (strstr("LEGAL_HOLD_CHANGED ERASURE_STARTED AUDIT_EXPORTED", event->kind))
+    if (strstr("LEGAL_HOLD_CHANGED ERASURE_STARTED AUDIT_EXPORTED USER_CHANGED", event->kind))
         return rights_permit(rights, WAFER__ROLE__ACTION__audit, NULL);
     if (strncmp(event->kind, "PILOT_", strlen("PILOT_")) == 0 ||
         strcmp(event->kind, "SERVICE_CHANGED") == 0)

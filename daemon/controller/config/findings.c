@@ -37,18 +37,6 @@ void findings_add(struct findings *findings, const char *field, const char *form
     va_end(arguments);
 }
 
-void findings_add_absent(struct findings *findings, const char *field, const char *format, ...)
-{
-    struct bind_errors errors = { .count = 0 };
-    const struct bind_report report = { findings->places, &errors };
-    va_list arguments;
-
-    va_start(arguments, format);
-    bind_vrefuse(&report, field, format, arguments);
-    va_end(arguments);
-    add_lines(&findings->absent->lines, &errors, findings->file);
-}
-
 void findings_warn(struct findings *findings, const char *field, const char *text)
 {
     struct bind_errors errors = { .count = 0 };

@@ -7,10 +7,12 @@
 #include "base/buffer.h"
 #include "model/bind/bind.h"
 
-/* Users and groups that files name and that were not found. */
-struct absent {
-    struct buffer lines; /* for each that is gone: "file:line:column: field: text\n" */
-    bool unanswered;     /* whoever knows could not be asked: that is among the findings */
+/* Which errors are only warnings. A start must not fail on a file that worked before, and neither
+ * must a reload because somebody has left. */
+struct leniency {
+    bool is_start; /* any name may be missing, and ambiguous retention periods are ignored */
+    char **names;  /* of users and groups that may be missing */
+    size_t name_count;
 };
 
 struct findings {
@@ -18,8 +20,8 @@ struct findings {
     struct bind_places *places;
     struct bind_errors errors;
     struct buffer *lines;    /* "file:line:column: field: text\n", added when it is done */
-    struct absent *absent;   /* NULL: a name that is gone is among the findings too */
     struct buffer *warnings; /* like `lines`, for what is accepted; may be NULL */
+    const struct leniency *leniency; /* or NULL */
 };
 
 void findings_done(struct findings *findings);
@@ -30,10 +32,6 @@ static inline void findings_donep(struct findings *findings)
 
 __attribute__((format(printf, 3, 4))) void findings_add(struct findings *findings,
                                                         const char *field, const char *format, ...);
-
-/* The same for a name that is gone, which is not among the findings. */
-__attribute__((format(printf, 3, 4))) void
-findings_add_absent(struct findings *findings, const char *field, const char *format, ...);
 
 /* Report something that is accepted but probably not intended. */
 void findings_warn(struct findings *findings, const char *field, const char *text);

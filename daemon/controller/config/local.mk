@@ -8,6 +8,7 @@ libconfig_a_SOURCES = \
   daemon/controller/config/mlflow_settings.c daemon/controller/config/mlflow_settings.h \
   daemon/controller/config/options.c daemon/controller/config/options.h \
   daemon/controller/config/policy_files.c daemon/controller/config/policy_files.h \
+  daemon/controller/config/policy_names.c daemon/controller/config/policy_names.h \
   daemon/controller/config/recovery_file.c daemon/controller/config/recovery_file.h \
   daemon/controller/config/roles.c daemon/controller/config/roles.h \
   daemon/controller/config/scheduling_file.c daemon/controller/config/scheduling_file.h \

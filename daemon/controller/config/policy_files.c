@@ -25,25 +25,23 @@ static const ProtobufCMessage *roles_message(const struct settings *settings)
 
 static void read_roles(struct settings *settings, struct findings *findings)
 {
-    roles_read(findings, &settings->roles, &settings->access);
+    roles_read(findings, &settings->roles);
 }
 
 static void free_roles(struct settings *settings)
 {
     wafer__roles__free_unpacked(settings->roles, NULL);
-    access_free(settings->access);
 }
 
 static void swap_roles(struct settings *a, struct settings *b)
 {
     SWAP(a->roles, b->roles);
-    SWAP(a->access, b->access);
 }
 
 static void install_roles(struct settings *settings, struct core *core)
 {
-    if (settings->access)
-        core_set_access(core, TAKE(settings->access));
+    if (settings->roles)
+        core_set_access(core, access_new(settings->roles));
 }
 
 /* ---- scheduling.yaml ---- */
@@ -289,6 +287,12 @@ const struct policy_file policy_files[] = {
     { "costs.yaml", costs_message, read_costs, free_costs, swap_costs, install_costs },
     { .name = NULL },
 };
+
+void policy_files_install(struct settings *settings, struct core *core)
+{
+    for (const struct policy_file *file = policy_files; file->name; file++)
+        file->install(settings, core);
+}
 
 void policy_files_init(struct settings *settings)
 {

@@ -23,6 +23,8 @@ struct policy_file {
 /* Ends with a row whose name is NULL. */
 extern const struct policy_file policy_files[];
 
+void policy_files_install(struct settings *settings, struct core *core);
+
 /* Set the rules that apply without any file. */
 void policy_files_init(struct settings *settings);
 

@@ -20,21 +20,28 @@ static bool is_not_found(int error)
     return error == 0 || error == ENOENT || error == ESRCH || error == EBADF || error == EPERM;
 }
 
-/* Whether it may stand for nobody. `error` is why it was not found. */
+static bool is_excused(const struct leniency *leniency, const char *name)
+{
+    for (size_t i = 0; leniency && i < leniency->name_count; i++)
+        if (strcmp(leniency->names[i], name) == 0)
+            return true;
+    return leniency && leniency->is_start;
+}
+
+/* Report a name that was not found because of `error`. Returns whether that is only a warning. */
 static bool may_be_absent(struct findings *findings, const char *field, const char *kind,
                           const char *name, int error)
 {
-    static const char gone[] = "not found on this host";
+    owned(free) char *text =
+        text_format("%s \"%.80s\": %s", kind, name,
+                    is_not_found(error) ? "not found on this host" : strerror(error));
+    bool is_warning = is_excused(findings->leniency, name);
 
-    if (findings->absent && is_not_found(error)) {
-        findings_add_absent(findings, field, "%s \"%.80s\": %s", kind, name, gone);
-        return true;
-    }
-    if (findings->absent)
-        findings->absent->unanswered = true;
-    findings_add(findings, field, "%s \"%.80s\": %s", kind, name,
-                 is_not_found(error) ? gone : strerror(error));
-    return false;
+    if (is_warning)
+        findings_warn(findings, field, text);
+    else
+        findings_add(findings, field, "%s", text);
+    return is_warning;
 }
 
 /* Not getpwnam_r(): a group may have any number of members, and the C library finds the room. */
@@ -87,7 +94,7 @@ static void resolve(struct findings *findings, Wafer__Roles *file)
     }
 }
 
-int roles_read(struct findings *findings, Wafer__Roles **ret_file, struct access **ret_access)
+int roles_read(struct findings *findings, Wafer__Roles **ret_file)
 {
     ProtobufCMessage *message = NULL;
     int r = findings_read(findings, &wafer__roles__descriptor, true, &message);
@@ -104,7 +111,6 @@ int roles_read(struct findings *findings, Wafer__Roles **ret_file, struct access
         wafer__roles__free_unpacked(file, NULL);
         return -EINVAL;
     }
-    *ret_access = access_new(file);
     *ret_file = file;
     return 0;
 }

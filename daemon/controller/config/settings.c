@@ -156,7 +156,7 @@ static void warn_of_unread(const char *dir, const char *site_path, struct buffer
 }
 
 static void read_policies(struct settings *settings, const char *dir, struct buffer *errors,
-                          struct absent *absent)
+                          const struct leniency *leniency)
 {
     owned(buffer_done) struct buffer warnings = BUFFER_EMPTY;
 
@@ -164,7 +164,7 @@ static void read_policies(struct settings *settings, const char *dir, struct buf
     for (const struct policy_file *file = policy_files; file->name; file++) {
         owned(free) char *path = text_format("%s/%s", dir, file->name);
         owned(findings_done) struct findings findings = {
-            .file = path, .lines = errors, .absent = absent, .warnings = &warnings
+            .file = path, .lines = errors, .leniency = leniency, .warnings = &warnings
         };
         file->read(settings, &findings);
     }
@@ -365,7 +365,7 @@ struct settings *settings_free(struct settings *settings)
 }
 
 int settings_read(const char *path, struct settings **ret, struct buffer *errors,
-                  struct absent *absent)
+                  const struct leniency *leniency)
 {
     owned(settings_free) struct settings *settings = NEW(struct settings);
     int r = read_site(path, settings, errors);
@@ -400,13 +400,13 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
     }
     policy_files_init(settings);
     if (site->policies_dir)
-        read_policies(settings, site->policies_dir, errors, absent);
+        read_policies(settings, site->policies_dir, errors, leniency);
     if (!errors->length)
         store_settings_check_zone(settings, errors);
     if (site->mlflow && !errors->length)
         mlflow_settings_set(settings, site->mlflow, errors);
     if (errors->length > 0)
-        return absent && absent->unanswered ? -EAGAIN : -EINVAL;
+        return -EINVAL;
     *ret = TAKE(settings);
     return 0;
 }

@@ -22,7 +22,6 @@ struct settings {
     Wafer__Platform **platforms; /* of each pool */
     size_t pool_count;
     Wafer__Roles *roles;           /* NULL: as built in */
-    struct access *access;         /* compiled of them, until the core takes it */
     Wafer__Scheduling *scheduling; /* NULL: there is no such file */
     struct schedule_rules schedule;
     struct preempt_rules preempt;
@@ -52,12 +51,11 @@ struct settings {
 struct settings *settings_free(struct settings *settings); /* always NULL */
 OWNED_DEFINE(settings_free, struct settings *);
 
-/* Read and check a site file, and the platform file of each of its pools. With `absent` users and
- * groups that are gone are no mistakes, but told there, and stand for nobody.
- * -EINVAL  with one line for each mistake in `errors`: "file:line:column: field: text\n"
- * -EAGAIN  likewise, and with `absent`: it could not be found out who is gone */
+/* Read and check a site file, its policy files, and the platform file of each of its pools.
+ * `leniency` may be NULL.
+ * -EINVAL  with one line for each mistake in `errors`: "file:line:column: field: text\n" */
 int settings_read(const char *path, struct settings **ret, struct buffer *errors,
-                  struct absent *absent);
+                  const struct leniency *leniency);
 
 /* Only the policy files of `dir`. There are no pools, so references to pools are not checked. */
 struct settings *settings_read_policies(const char *dir, struct buffer *errors);

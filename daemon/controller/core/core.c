@@ -15,6 +15,7 @@
 #include "core/governance/disposal.h"
 #include "core/governance/tokens.h"
 #include "core/governance/tracking.h"
+#include "core/governance/users.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/deliveries.h"
@@ -167,9 +168,7 @@ struct core *core_free(struct core *core)
     for (size_t i = 0; i < core->level_count; i++)
         quota_level_done(&core->levels[i]);
     free(core->levels);
-    if (core->clock)
-        free(core->clock->boot_id);
-    free(core->clock);
+    wafer__clock_state__free_unpacked(core->clock, NULL);
     wafer__settings_state__free_unpacked(core->settings, NULL);
     free(core->hosts);
     free(core->queues);
@@ -421,6 +420,8 @@ void core_step(struct core *core, const struct input *input, struct records *rec
     case INPUT_CALENDAR: reserved_renewed(core, input); break;
     case INPUT_TRACE: trace_event(core, input); break;
     case INPUT_RELOADED: on_reloaded(core, input); break;
+    case INPUT_LOGIN: users_on_login(core, input->login); break;
+    case INPUT_POLICY_NAME: users_on_policy_name(core, input->policy_name); break;
     case INPUT_SETTINGS: on_settings(core, input->settings); break;
     case INPUT_UNREADABLE:
         on_unreadable(core, input->unreadable.job, input->unreadable.sequence);

@@ -106,6 +106,8 @@ enum input_type {
     INPUT_JOURNAL_ROOM,  /* ... until there is again */
     INPUT_CLOCK,         /* the shell set the cluster clock */
     INPUT_UNREADABLE,    /* at start-up: a record of this job could not be read */
+    INPUT_LOGIN,         /* the user database has this account */
+    INPUT_POLICY_NAME,   /* ... and this uid or gid for a name in a policy file */
     INPUT_SETTINGS,      /* at start-up: what the site's files say */
     INPUT_BATCH,         /* continue a large request, while core_has_batches() */
     INPUT_TRACE,         /* a replay: what happened in the first pool */
@@ -195,6 +197,14 @@ struct tracking_news {
     uid_t uid;
 };
 
+/* An entry of the user database. */
+struct login {
+    uid_t uid;
+    const char *name;
+    const char *home;  /* the last part of its path, or NULL */
+    const char *group; /* the name of the primary group, or NULL */
+};
+
 struct input {
     enum input_type type;
     int64_t time_us, mono_us;
@@ -258,6 +268,8 @@ struct input {
         } disposal;
         const struct tracking_news *tracking;
         const char *settings; /* INPUT_SETTINGS */
+        const struct login *login;
+        const Wafer__PolicyName *policy_name;
     };
 };
 
@@ -497,11 +509,36 @@ const Wafer__TokenState *core_token(const struct core *core, const uint8_t diges
 /* From the next step on, these rules decide. Takes `access`. */
 void core_set_access(struct core *core, struct access *access);
 const struct access *core_access(const struct core *core);
-/* The owners of active jobs that need a clearance; NULL if there are none. The caller frees. */
+/* The uids of the owners of active jobs that need a clearance, or NULL. The caller frees. */
 uid_t *core_cleared_owners(const struct core *core, size_t *ret_count);
 /* A user's groups; none if the uid has no account. The next step holds the jobs that the user may
  * no longer run. */
 void core_set_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count);
+/* The groups of the policy that the user database does not have now. Their members keep their jobs.
+ * Call this before core_set_groups(). */
+void core_set_missing_groups(struct core *core, const gid_t *groups, size_t count);
+
+/* Accounts; see governance/users.h for `id`, `uid` and the numbers that clients see. A result is
+ * borrowed until the next step, and NULL if no account is recorded. */
+bool core_tracks_uid(const struct core *core, uid_t uid);
+const Wafer__UserState *core_user(const struct core *core, uid_t id);
+const Wafer__UserState *core_user_named(const struct core *core, const char *name);
+const Wafer__UserState *core_user_of_number(const struct core *core, uint32_t number);
+uint32_t core_user_number(const Wafer__UserState *user);
+uid_t core_user_id(const struct core *core, uid_t uid);
+uid_t core_user_uid(const struct core *core, uid_t id);
+/* The uids of all recorded accounts, and of all who have jobs or usage. Some may be repeated. */
+void core_each_uid(const struct core *core, void (*each)(void *userdata, uid_t uid), void *userdata);
+/* Convert the `uid` fields of a message for a client, or from one. Neither changes anything unless
+ * there are former users. */
+bool core_has_former_users(const struct core *core);
+void core_export_uids(const struct core *core, ProtobufCMessage *message);
+void core_import_uids(const struct core *core, ProtobufCMessage *message);
+/* Add the names of the ids in `message` to response->users. */
+void core_name_uids(const struct core *core, const ProtobufCMessage *message,
+                    Wafer__Response *response);
+/* The last known uid or gid of a name in a policy file; UINT32_MAX if it is another's by now. */
+bool core_policy_name(const struct core *core, bool is_group, const char *name, uint32_t *ret);
 
 /* labels.yaml and approvals.yaml, or NULL. Both are copied. The next step stops the jobs that no
  * longer comply. */
@@ -522,6 +559,9 @@ void core_set_retention(struct core *core, const Wafer__Retention *file); /* cop
 /* The parts of an ended job to delete now, and when to ask again (INT64_MAX: after a change). */
 unsigned core_deletion_due(const struct core *core, const struct facts *facts, int64_t now_us,
                            int64_t *ret_next_us);
+/* The parts of an ended job that are due at that time under `draft`, but not under the current file. */
+unsigned core_newly_due(struct core *core, Wafer__Retention *draft, const struct facts *facts,
+                        int64_t at_us);
 /* How long ended jobs stay in the history; INT64_MAX: nothing may be trimmed now. */
 int64_t core_history_period_us(const struct core *core);
 /* Whether an ended job may leave the history, unless another object refers to it. */

@@ -30,6 +30,8 @@ libcore_a_SOURCES = \
   daemon/controller/core/governance/tokens.c daemon/controller/core/governance/tokens.h \
   daemon/controller/core/governance/tracking.c daemon/controller/core/governance/tracking.h \
   daemon/controller/core/governance/trimming.c daemon/controller/core/governance/trimming.h \
+  daemon/controller/core/governance/user_numbers.c \
+  daemon/controller/core/governance/users.c daemon/controller/core/governance/users.h \
   daemon/controller/core/job/attempt_state.c \
   daemon/controller/core/job/attempt_end.c \
   daemon/controller/core/job/job_limits.c \

@@ -13,8 +13,11 @@
 
 /* ---- names ---- */
 
-static bool name_job(struct users *users, Wafer__Job *job)
+static bool name_job(struct users *users, const Wafer__Response *response, Wafer__Job *job)
 {
+    for (size_t i = 0; i < response->n_users && !job->user; i++)
+        if (response->users[i]->id == job->uid)
+            job->user = text_copy(response->users[i]->name);
     const struct identity *owner = job->user ? NULL : users_get(users, job->uid);
 
     if (owner)
@@ -42,13 +45,14 @@ bool reply_add_names(struct users *users, Wafer__Response *response)
     bool has_all = true;
 
     switch (response->body_case) {
-    case WAFER__RESPONSE__BODY_JOB: return name_job(users, response->job);
-    case WAFER__RESPONSE__BODY_SHOW: return name_job(users, response->show->job);
-    case WAFER__RESPONSE__BODY_REPORT: return name_job(users, response->report->job);
-    case WAFER__RESPONSE__BODY_EXPLANATION: return name_job(users, response->explanation->job);
+    case WAFER__RESPONSE__BODY_JOB: return name_job(users, response, response->job);
+    case WAFER__RESPONSE__BODY_SHOW: return name_job(users, response, response->show->job);
+    case WAFER__RESPONSE__BODY_REPORT: return name_job(users, response, response->report->job);
+    case WAFER__RESPONSE__BODY_EXPLANATION:
+        return name_job(users, response, response->explanation->job);
     case WAFER__RESPONSE__BODY_JOBS:
         for (size_t i = 0; i < response->jobs->n_items; i++)
-            has_all &= name_job(users, response->jobs->items[i]);
+            has_all &= name_job(users, response, response->jobs->items[i]);
         return has_all;
     case WAFER__RESPONSE__BODY_WHOAMI:
         name_caller(users_get(users, response->whoami->uid), response->whoami);

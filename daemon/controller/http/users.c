@@ -105,7 +105,8 @@ static bool may_connect(const struct identity *identity, const struct stat *sock
 
 int users_subject(struct users *users, const Wafer__TokenState *token, struct subject *ret)
 {
-    const struct entry *entry = entry_of(users, token->token->uid, REFRESH_US);
+    uid_t uid = core_user_uid(users->daemon->core, token->token->uid);
+    const struct entry *entry = entry_of(users, uid, REFRESH_US);
     const struct identity *identity = entry->identity;
     size_t count = 0;
 
@@ -119,7 +120,8 @@ int users_subject(struct users *users, const Wafer__TokenState *token, struct su
     for (size_t i = 0; i < token->n_gids; i++)
         if (is_member(identity, token->gids[i]))
             groups[count++] = token->gids[i];
-    *ret = (struct subject){ .uid = identity->uid,
+    *ret = (struct subject){ .uid = token->token->uid,
+                             .unix_uid = uid,
                              .gid = count ? groups[0] : (gid_t)-1,
                              .groups = groups,
                              .group_count = count,

@@ -453,7 +453,7 @@ static int make_parts(struct daemon *daemon, struct diag *diag)
     if (r >= 0)
         r = gateway_new(daemon, &daemon->gateway, diag);
     if (r >= 0)
-        r = owners_start(daemon, diag);
+        r = owners_new(daemon, &daemon->owners, diag);
     if (r >= 0)
         r = storage_start(daemon, diag);
     if (r >= 0)
@@ -517,11 +517,11 @@ static void finish(struct daemon *daemon)
     daemon->logs = logs_free(daemon->logs);
     daemon->fencer = fencer_free(daemon->fencer);
     daemon->sweeper = sweeper_free(daemon->sweeper);
-    daemon->owners_timer = sd_event_source_disable_unref(daemon->owners_timer);
     daemon->storage_timer = sd_event_source_disable_unref(daemon->storage_timer);
     daemon->webhooks = webhooks_free(daemon->webhooks);
     tracker_stop(daemon->tracker);
     daemon->workers = workers_free(daemon->workers);
+    daemon->owners = owners_free(daemon->owners);
     daemon->gateway = gateway_free(daemon->gateway);
     series_flush(daemon->series);
     if (!daemon->workers) {

@@ -24,7 +24,7 @@ static int check_http(const Wafer__Site *site, const char *option, struct diag *
 static int run_with(int r, struct settings *settings, const struct buffer *errors,
                     const struct options *options)
 {
-    int status = r == -EAGAIN ? EX_TEMPFAIL : EX_CONFIG;
+    int status = EX_CONFIG;
     struct diag diag;
 
     if (r < 0)
@@ -39,27 +39,16 @@ static int run_with(int r, struct settings *settings, const struct buffer *error
     return status;
 }
 
-static void warn_of(struct absent *absent)
-{
-    owned(free) char *text = buffer_text(&absent->lines);
-    char *rest = text;
-
-    for (char *line; (line = strsep(&rest, "\n")) && *line;)
-        log_warning("%s: the entry is ignored", line);
-}
-
-/* A start must not fail because somebody has left since the last one. */
 static int run_site(const struct options *options)
 {
     owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
     struct settings *settings = NULL;
     const char *path =
         options->config_path ? options->config_path : SYSCONFDIR "/waferd/waferd.yaml";
-    struct absent absent = { .lines = BUFFER_EMPTY };
+    const struct leniency leniency = { .is_start = true };
     int r = settings_read(path, &settings, &errors,
-                          options->action == OPTIONS_CHECK_CONFIG ? NULL : &absent);
+                          options->action == OPTIONS_CHECK_CONFIG ? NULL : &leniency);
 
-    warn_of(&absent);
     for (char *rest = settings ? settings->warnings : NULL, *line;
          (line = strsep(&rest, "\n")) && *line;)
         log_warning("%s", line);

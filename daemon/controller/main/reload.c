@@ -14,6 +14,7 @@
 #include "base/utf8.h"
 #include "config/findings.h"
 #include "config/policy_files.h"
+#include "config/policy_names.h"
 #include "config/webhook_settings.h"
 #include "log/log.h"
 #include "model/bind/bind.h"
@@ -123,21 +124,55 @@ static void compare_platforms(const struct comparison *comparison)
 
 /* ---- policies ---- */
 
-int settings_may_follow(const struct settings *running, const struct settings *fresh,
-                        struct buffer *errors)
+/* Append the file without the numbers that its names have today. */
+static void pack_as_written(const ProtobufCMessage *file, struct buffer *packed)
+{
+    ProtobufCMessage *written = policy_as_written(file);
+
+    message_pack(written, packed);
+    protobuf_c_message_free_unpacked(written, NULL);
+}
+
+static void add_digest(struct buffer *text, const struct buffer *packed)
+{
+    struct digest digest;
+    char hex[DIGEST_HEX_SIZE];
+
+    digest_of(buffer_data(packed), packed->length, &digest);
+    digest_hex(&digest, hex);
+    buffer_format(text, " %.16s", hex);
+}
+
+/* As in ", roles.yaml serial 3 0123456789abcdef". */
+static char *policy_text(const char *name, const ProtobufCMessage *file)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
+
+    pack_as_written(file, &packed);
+    buffer_format(&text, ", %s serial %" PRIu64, name, policy_serial(file));
+    add_digest(&text, &packed);
+    return buffer_text(&text);
+}
+
+int settings_may_follow(const char *running, const struct settings *fresh, struct buffer *errors)
 {
     int r = 0;
 
     for (const struct policy_file *file = policy_files; file->name; file++) {
-        const ProtobufCMessage *before = file->message(running), *after = file->message(fresh);
-        if (!before || !after || policy_serial(after) > policy_serial(before) ||
-            message_is_equal(before, after))
+        const ProtobufCMessage *after = file->message(fresh);
+        owned(free) char *mark = text_format(", %s serial ", file->name);
+        const char *before = strstr(running, mark);
+        if (!before || !after)
+            continue;
+        owned(free) char *text = policy_text(file->name, after);
+        uint64_t serial = strtoull(before + strlen(mark), NULL, 10);
+        if (policy_serial(after) > serial || strncmp(before, text, strlen(text)) == 0)
             continue;
         buffer_format(errors,
                       "%s/%s: serial: the policy changed but %" PRIu64
                       " is not above the current serial, %" PRIu64 "; increase it and reload\n",
-                      fresh->site->policies_dir, file->name, policy_serial(after),
-                      policy_serial(before));
+                      fresh->site->policies_dir, file->name, policy_serial(after), serial);
         r = -EINVAL;
     }
     return r;
@@ -269,16 +304,6 @@ static void tell_applied(const struct settings *settings, struct reload_report *
     log_lines(LOG_WARNING, &report->waiting, "; this requires a restart");
 }
 
-static void add_digest(struct buffer *text, const struct buffer *packed)
-{
-    struct digest digest;
-    char hex[DIGEST_HEX_SIZE];
-
-    digest_of(buffer_data(packed), packed->length, &digest);
-    digest_hex(&digest, hex);
-    buffer_format(text, " %.16s", hex);
-}
-
 char *settings_text(const struct settings *settings)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
@@ -291,12 +316,9 @@ char *settings_text(const struct settings *settings)
     add_digest(&text, &packed);
     for (const struct policy_file *file = policy_files; file->name; file++) {
         const ProtobufCMessage *message = file->message(settings);
-        if (!message)
-            continue;
-        buffer_clear(&packed);
-        message_pack(message, &packed);
-        buffer_format(&text, ", %s serial %" PRIu64, file->name, policy_serial(message));
-        add_digest(&text, &packed);
+        owned(free) char *part = message ? policy_text(file->name, message) : NULL;
+        if (part)
+            buffer_append_text(&text, part);
     }
     return buffer_text(&text);
 }
@@ -329,8 +351,8 @@ void daemon_set_policies(struct daemon *daemon)
         core_set_classes(daemon->core, i, settings->pools[i].classes);
     core_set_webhooks(daemon->core, settings->webhooks, settings->webhook_count,
                       settings->notify_allow, settings->notify_allow_count);
-    for (const struct policy_file *file = policy_files; file->name; file++)
-        file->install(settings, daemon->core);
+    policy_names_recall(settings, daemon->core, true);
+    policy_files_install(settings, daemon->core);
 }
 
 /* A credential is given at the start alone: one that is new waits for that. */
@@ -351,6 +373,7 @@ struct reading {
     uid_t uid;
     uint64_t client, request;
     char *path;
+    struct leniency leniency;
     struct settings *fresh; /* NULL: `errors` says why */
     struct buffer errors;
 };
@@ -364,13 +387,16 @@ static void run(struct task *task)
 {
     struct reading *reading = of_task(task);
 
-    settings_read(reading->path, &reading->fresh, &reading->errors, NULL);
+    settings_read(reading->path, &reading->fresh, &reading->errors, &reading->leniency);
 }
 
 static void drop(struct task *task)
 {
     struct reading *reading = of_task(task);
 
+    for (size_t i = 0; i < reading->leniency.name_count; i++)
+        free(reading->leniency.names[i]);
+    free(reading->leniency.names);
     free(reading->path);
     settings_free(reading->fresh);
     buffer_done(&reading->errors);
@@ -442,9 +468,10 @@ static void apply(struct reading *reading)
     struct daemon *daemon = reading->daemon;
     struct reload_report report = { .applied = BUFFER_EMPTY, .waiting = BUFFER_EMPTY };
     struct settings *running = daemon->settings, *fresh = reading->fresh;
+    owned(free) char *before = settings_text(running);
 
     if (!fresh || has_no_secret(fresh, &reading->errors) ||
-        settings_may_follow(running, fresh, &reading->errors) < 0) {
+        settings_may_follow(before, fresh, &reading->errors) < 0) {
         record(daemon, reading->uid, true, &reading->errors);
         daemon->counters.reload_failed = true;
         reply(reading, NULL);
@@ -471,6 +498,15 @@ static void finish(struct task *task)
     drop(task);
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): it is a policy_name_fn */
+static void excuse_name(void *userdata, bool is_group, const char *name, uint32_t *number)
+{
+    struct leniency *leniency = userdata;
+
+    leniency->names = memory_resize(leniency->names, leniency->name_count + 1, sizeof(char *));
+    leniency->names[leniency->name_count++] = text_copy(name);
+}
+
 void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request)
 {
     if (daemon->settings->dev) {
@@ -487,5 +523,6 @@ void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request)
     reading->client = client;
     reading->request = request;
     reading->path = text_copy(daemon->settings->path);
+    policy_names_each(daemon->settings, excuse_name, &reading->leniency);
     workers_add(daemon->workers, &reading->task);
 }

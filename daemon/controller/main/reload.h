@@ -18,11 +18,10 @@ struct reload_report {
 };
 void reload_report_done(struct reload_report *report);
 
-/* Whether `fresh` may follow what runs: rules that differ need a higher serial, or nobody could say
- * by which of two a decision was made.
+/* Whether `fresh` may follow the settings_text() that is `running`. Rules that differ need a higher
+ * serial, so that each decision can be traced to one version.
  * -EINVAL  with a line in `errors` */
-int settings_may_follow(const struct settings *running, const struct settings *fresh,
-                        struct buffer *errors);
+int settings_may_follow(const char *running, const struct settings *fresh, struct buffer *errors);
 
 /* Cannot fail: whatever may be wrong was found by settings_read(). `fresh` gives away what it
  * likes; the caller frees it. */

@@ -61,7 +61,8 @@ struct daemon {
     struct webhooks *webhooks;
     struct sweeper *sweeper;
     struct gateway *gateway; /* NULL: the site has none */
-    sd_event_source *owners_timer, *storage_timer;
+    struct owners *owners;
+    sd_event_source *storage_timer;
     bool vault_is_short; /* its largest holder is stopped; see services/storage.h */
     struct agents *agents;
     struct snapshot_policy *snapshots;

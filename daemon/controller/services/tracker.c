@@ -168,6 +168,7 @@ static int prepare(struct tracker *tracker, const struct tracked *tracked)
         return r;
     if (!delivery->spec)
         return diag_fail(&tracker->diag, -EBADMSG, "the stored job file cannot be read");
+    core_export_uids(daemon->core, &delivery->job->base);
     series_read(daemon->series, tracked->job, &delivery->curve,
                 &tracker->diag); /* else no metrics */
     const char *names[] = { program_variable(delivery->spec, "MLFLOW_EXPERIMENT_NAME"),

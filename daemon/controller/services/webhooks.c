@@ -144,8 +144,10 @@ static int on_body(void *userdata, struct notify_post *post, char **ret, struct 
     notification.id = sending->id;
     notification.at = &at;
     notification.event = sending->delivery->event;
-    notification.job = sending->view;
+    notification.job = MESSAGE_COPY(sending->view);
+    core_export_uids(((struct webhooks *)userdata)->daemon->core, &notification.job->base);
     *ret = bind_json_text(&notification.base, false);
+    wafer__job__free_unpacked(notification.job, NULL);
     return 0;
 }
 

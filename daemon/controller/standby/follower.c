@@ -419,13 +419,12 @@ static bool have_settings_changed(struct follower *self)
 {
     owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
     owned(settings_free) struct settings *fresh = NULL;
-    struct absent absent = { .lines = BUFFER_EMPTY };
+    const struct leniency leniency = { .is_start = true };
 
     if (daemon_mono_us() < self->settings_due_us)
         return false;
     self->settings_due_us = daemon_mono_us() + SETTINGS_US;
-    int r = settings_read(self->settings->path, &fresh, &errors, &absent);
-    buffer_done(&absent.lines);
+    int r = settings_read(self->settings->path, &fresh, &errors, &leniency);
     if (r < 0 || !fresh->site->standby)
         return false;
     json_auto_t *prints = member_settings(fresh);

@@ -107,6 +107,9 @@ static int on_record(void *userdata, Wafer__Record *record, struct diag *diag)
         thin.quota = record->quota;
         thin.dataset = record->dataset;
         thin.approval = record->approval;
+        thin.author = record->author;
+        thin.datasets = record->datasets;
+        thin.n_datasets = record->n_datasets;
         if (record->checkpoint) {
             checkpoint = *record->checkpoint;
             checkpoint.n_shards = 0;

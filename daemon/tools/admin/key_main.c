@@ -145,10 +145,8 @@ static struct settings *read_site(const char *config)
 {
     owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
     owned(settings_free) struct settings *settings = NULL;
-    struct absent absent = { .lines = BUFFER_EMPTY };
-    int r = settings_read(config, &settings, &errors, &absent);
+    int r = settings_read(config, &settings, &errors, &(struct leniency){ .is_start = true });
 
-    buffer_done(&absent.lines);
     if (r < 0) {
         fwrite(buffer_data(&errors), 1, errors.length, stderr);
         return NULL;

@@ -54,7 +54,6 @@ static int run_site(const char *path, const struct action *action)
 {
     owned(buffer_done) struct buffer errors = BUFFER_EMPTY;
     owned(settings_free) struct settings *settings = NULL;
-    struct absent absent = { .lines = BUFFER_EMPTY }; /* of no matter here */
 
     if (access(path, F_OK) < 0) {
         printf("configuration file %s does not exist: to check 'waferd --dev DIR', run 'wafer "
@@ -62,8 +61,7 @@ static int run_site(const char *path, const struct action *action)
                path);
         return EX_CONFIG;
     }
-    int r = settings_read(path, &settings, &errors, &absent);
-    buffer_done(&absent.lines);
+    int r = settings_read(path, &settings, &errors, &(struct leniency){ .is_start = true });
     if (r < 0) {
         fwrite(buffer_data(&errors), 1, errors.length, stdout);
         return EX_CONFIG;

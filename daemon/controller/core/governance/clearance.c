@@ -6,12 +6,13 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "core/governance/lineage.h"
+#include "core/governance/users.h"
 #include "model/job.h"
 #include "policy/access.h"
 
 struct job_owner {
-    gid_t *groups;
-    size_t count, capacity;
+    struct gids groups;
+    struct gids doubted; /* missing groups that it may still be a member of */
     bool had_account, is_deleted;
 };
 
@@ -24,17 +25,27 @@ static struct job_owner *owner_of(struct core *core, uid_t uid)
     return owner;
 }
 
-static void add_groups(struct job_owner *owner, const gid_t *groups, size_t count)
+static bool has_group(const struct gids *groups, gid_t gid)
+{
+    for (size_t i = 0; i < groups->count; i++)
+        if (groups->items[i] == gid)
+            return true;
+    return false;
+}
+
+static void add_groups(struct gids *to, const gid_t *groups, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        size_t at = 0;
-        while (at < owner->count && owner->groups[at] != groups[i])
-            at++;
-        if (at < owner->count)
+        if (has_group(to, groups[i]))
             continue;
-        ARRAY_RESERVE(owner->groups, owner->count, owner->capacity);
-        owner->groups[owner->count++] = groups[i];
+        ARRAY_RESERVE(to->items, to->count, to->capacity);
+        to->items[to->count++] = groups[i];
     }
+}
+
+static void gids_donep(struct gids *gids)
+{
+    free(gids->items);
 }
 
 bool clearance_applies(const struct core *core, const struct job *job)
@@ -52,10 +63,18 @@ bool clearance_is_lost(const struct core *core, const struct job *job)
     const struct job_owner *owner = map_get(&core->governance.owners, job->state.uid);
     struct rights rights;
 
-    if (!owner || !owner->count || !clearance_applies(core, job))
+    if (user_is_replaced(core, job->state.uid))
+        return !job_state_is_terminal(job->state.state);
+    if (!owner || !owner->groups.count || !clearance_applies(core, job))
         return false;
-    const struct subject subject = { job->state.uid, owner->groups[0], owner->groups, owner->count,
-                                     NULL };
+    owned(gids_done) struct gids groups = { 0 };
+    add_groups(&groups, owner->groups.items, owner->groups.count);
+    add_groups(&groups, owner->doubted.items, owner->doubted.count);
+    const struct subject subject = { .uid = job->state.uid,
+                                     .unix_uid = core_user_uid(core, job->state.uid),
+                                     .gid = groups.items[0],
+                                     .groups = groups.items,
+                                     .group_count = groups.count };
     struct object object = job_object(core, job);
     /* Data that was raised above the clearance at submission has its own pending reason. */
     if (job->state.data && job->state.data->clearance < object.level)
@@ -69,18 +88,21 @@ bool clearance_update_groups(const struct core *core, struct subject *subject)
 {
     const struct job_owner *owner = map_get(&core->governance.owners, subject->uid);
 
-    if (owner && owner->count)
-        *subject = (struct subject){ subject->uid, owner->groups[0], owner->groups, owner->count,
-                                     subject->role };
-    return !owner || !owner->is_deleted;
+    subject->unix_uid = core_user_uid(core, subject->uid);
+    if (owner && owner->groups.count) {
+        subject->gid = owner->groups.items[0];
+        subject->groups = owner->groups.items;
+        subject->group_count = owner->groups.count;
+    }
+    return !user_is_replaced(core, subject->uid) && (!owner || !owner->is_deleted);
 }
 
 void clearance_note_caller(struct core *core, const struct subject *caller)
 {
     struct job_owner *owner = owner_of(core, caller->uid);
 
-    add_groups(owner, &caller->gid, 1);
-    add_groups(owner, caller->groups, caller->group_count);
+    add_groups(&owner->groups, &caller->gid, 1);
+    add_groups(&owner->groups, caller->groups, caller->group_count);
 }
 
 uid_t *core_cleared_owners(const struct core *core, size_t *ret_count)
@@ -95,7 +117,7 @@ uid_t *core_cleared_owners(const struct core *core, size_t *ret_count)
             continue;
         map_put(&seen, job->state.uid, &seen);
         ARRAY_RESERVE(uids, *ret_count, capacity);
-        uids[(*ret_count)++] = job->state.uid;
+        uids[(*ret_count)++] = core_user_uid(core, job->state.uid);
     }
     cursor = 0;
     for (const Wafer__TokenState *state; (state = map_next(&core->tokens, &cursor));) {
@@ -103,21 +125,37 @@ uid_t *core_cleared_owners(const struct core *core, size_t *ret_count)
             continue;
         map_put(&seen, state->token->uid, &seen);
         ARRAY_RESERVE(uids, *ret_count, capacity);
-        uids[(*ret_count)++] = state->token->uid;
+        uids[(*ret_count)++] = core_user_uid(core, state->token->uid);
     }
     map_done(&seen);
     return uids;
 }
 
+void core_set_missing_groups(struct core *core, const gid_t *groups, size_t count)
+{
+    core->governance.missing_groups.count = 0;
+    add_groups(&core->governance.missing_groups, groups, count);
+}
+
 void core_set_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count)
 {
-    struct job_owner *owner = owner_of(core, uid);
+    struct job_owner *owner = owner_of(core, core_user_id(core, uid));
+    const struct gids *missing = &core->governance.missing_groups;
+    struct gids doubted = { 0 };
 
-    owner->is_deleted = owner->had_account && !count;
+    /* After a restart, it is not known who was a member. */
+    for (size_t i = 0; i < missing->count; i++)
+        if (!owner->groups.count || has_group(&owner->groups, missing->items[i]) ||
+            has_group(&owner->doubted, missing->items[i]))
+            add_groups(&doubted, &missing->items[i], 1);
+    free(owner->doubted.items);
+    owner->doubted = doubted;
+    /* An account that vanishes together with its groups points to an outage. */
+    owner->is_deleted = owner->had_account && !count && !doubted.count;
     owner->had_account |= count > 0;
     if (count)
-        owner->count = 0;
-    add_groups(owner, groups, count);
+        owner->groups.count = 0;
+    add_groups(&owner->groups, groups, count);
     core->governance.review_owners = true;
 }
 
@@ -126,8 +164,10 @@ void clearance_free(struct core *core)
     size_t cursor = 0;
 
     for (struct job_owner *owner; (owner = map_next(&core->governance.owners, &cursor));) {
-        free(owner->groups);
+        free(owner->groups.items);
+        free(owner->doubted.items);
         free(owner);
     }
     map_done(&core->governance.owners);
+    free(core->governance.missing_groups.items);
 }

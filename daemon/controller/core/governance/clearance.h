@@ -8,7 +8,7 @@
 #include "core/state/state.h"
 
 bool clearance_applies(const struct core *core, const struct job *job);
-/* False while the owner's groups are unknown. */
+/* False while the owner's groups are unknown. True for any job of an account that was replaced. */
 bool clearance_is_lost(const struct core *core, const struct job *job);
 void clearance_note_caller(struct core *core, const struct subject *caller);
 /* Replace its groups with the current ones, if known. False: the account was deleted. */

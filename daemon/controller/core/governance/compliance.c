@@ -11,6 +11,7 @@
 #include "core/governance/clearance.h"
 #include "core/governance/datasets.h"
 #include "core/governance/lineage.h"
+#include "core/governance/users.h"
 #include "core/job/attempts.h"
 #include "core/placement/schedule.h"
 #include "model/confinement.h"
@@ -270,7 +271,10 @@ static void review_job(struct core *core, struct job *job, bool requeue)
     const struct pool *pool = job_pool(core, job);
 
     if (clearance_is_lost(core, job)) {
-        hold(core, job, (char *)"its owner is no longer cleared for its data");
+        hold(core, job,
+             user_is_replaced(core, job->state.uid)
+                 ? (char *)"its owner's uid now belongs to another account"
+                 : (char *)"its owner is no longer cleared for its data");
     } else if (job_has_systems(job)) {
         owned(free) char *why = stop_reason(core, job);
         if (why)
@@ -332,6 +336,7 @@ void governance_free(struct core *core)
 {
     datasets_free(core);
     clearance_free(core);
+    users_table_free(core);
     approvals_free(core);
     wafer__labels__free_unpacked(core->governance.labels, NULL);
     wafer__approvals__free_unpacked(core->governance.approval_rules, NULL);

@@ -3,6 +3,7 @@
 #define WAFERD_CORE_GOVERNANCE_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "base/map.h"
 #include "governance.pb-c.h"
@@ -17,6 +18,17 @@ struct recorded_export {
     uint64_t client, checkpoint;
 };
 
+/* See users.h. */
+struct users_table {
+    struct map by_alias, policy_names; /* durable */
+    struct map by_id, by_uid;          /* the second has only current accounts */
+};
+
+struct gids {
+    gid_t *items;
+    size_t count, capacity;
+};
+
 struct governance {
     /* Policy files; NULL if the site has none. */
     Wafer__Labels *labels;
@@ -27,6 +39,7 @@ struct governance {
     struct map datasets;      /* by the hash of the name */
     struct map approvals;     /* by id */
     Wafer__LegalHolds *holds; /* NULL before the first */
+    struct users_table users;
 
     /* Derived. */
     struct map subjects; /* id of a job or array, or 0 for datasets -> its newest approval */
@@ -41,7 +54,8 @@ struct governance {
     size_t noted_count, noted_capacity;
     bool review_all, review_owners;
 
-    struct map owners; /* live, by uid: clearance.h */
+    struct map owners; /* live, by id: clearance.h */
+    struct gids missing_groups;
 };
 
 #endif

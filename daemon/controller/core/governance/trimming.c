@@ -44,6 +44,25 @@ bool core_may_trim(const struct core *core, const struct facts *facts, int64_t n
     return !is_needed;
 }
 
+static unsigned parts_due(const struct core *core, const struct facts *facts, int64_t at_us)
+{
+    int64_t next_us;
+
+    return core_may_trim(core, facts, at_us) ? DATA_ALL & ~facts->deleted
+                                             : core_deletion_due(core, facts, at_us, &next_us);
+}
+
+unsigned core_newly_due(struct core *core, Wafer__Retention *draft, const struct facts *facts,
+                        int64_t at_us)
+{
+    Wafer__Retention *current = core->governance.retention;
+
+    core->governance.retention = draft;
+    unsigned parts = parts_due(core, facts, at_us);
+    core->governance.retention = current;
+    return parts & ~parts_due(core, facts, at_us);
+}
+
 static void each_reference(const Wafer__JobState *job, const Wafer__JobSpec *spec, core_job_fn each,
                            void *userdata)
 {

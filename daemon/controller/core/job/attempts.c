@@ -210,7 +210,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     if (job->state.has_array_id && job->spec->message->program)
         SET(&start, array_id, job->state.array_id);
     if (job->spec->message->program)
-        SET(&start, uid, job->state.uid);
+        SET(&start, uid, core_user_uid(core, job->state.uid));
     const Wafer__UsedState *used = job_used(&job->state);
     if (used->previous_step)
         SET(&start, previous_step, used->previous_step);

@@ -340,7 +340,8 @@ bool core_attempt_on(const struct core *core, const char *name, struct hosted_at
         .systems = (uint32_t)job->state.n_systems,
         .is_leader = system->agent == gang_leader(core, job),
         .has_started = job->state.has_started_us,
-        .is_served = job_pool(core, job) && pool_serves(job_pool(core, job), job->state.uid),
+        .is_served = job_pool(core, job) &&
+                     pool_serves(job_pool(core, job), core_user_uid(core, job->state.uid)),
         .takes_checkpoints = takes_checkpoints(job),
         .has_saved = checkpoint_advances(job, job->state.resume_step),
         .grace_us = job_grace_us(job),

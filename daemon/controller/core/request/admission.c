@@ -86,7 +86,7 @@ static bool check_pool(struct request *request, const struct candidate *job)
 static bool is_served(struct request *request, const struct candidate *job, const char *field,
                       const struct pool *pool)
 {
-    if (!pool || pool_serves(pool, job->party.uid))
+    if (!pool || pool_serves(pool, core_user_uid(request->core, job->party.uid)))
         return true;
     refuse(request, job->id, "E_DENIED", EXIT_DENIED, field,
            text_format("pool %s serves only the users that it lists" HINT

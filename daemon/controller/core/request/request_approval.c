@@ -152,15 +152,18 @@ static const char *person_refusal(const struct request *request, const Wafer__Ap
                                   Wafer__Approval__Decision__Kind kind)
 {
     const Wafer__Approvals *rules = request->core->governance.approval_rules;
+    uid_t caller = core_user_uid(request->core, request->uid);
 
-    if (kind == DECISION(grant) && is_same_person(rules, request->uid, approval->uid))
+    if (kind == DECISION(grant) &&
+        is_same_person(rules, caller, core_user_uid(request->core, approval->uid)))
         return "you cannot approve your own request";
     if (!is_approver(request, approval))
         return "none of your roles may decide it";
     if (kind != DECISION(grant) || approval->state != APPROVAL(PENDING))
         return NULL;
     for (size_t i = 0; i < approval->n_decisions; i++)
-        if (is_same_person(rules, request->uid, approval->decisions[i]->uid))
+        if (is_same_person(rules, caller,
+                           core_user_uid(request->core, approval->decisions[i]->uid)))
             return "you have already granted it, and it needs another person";
     return NULL;
 }

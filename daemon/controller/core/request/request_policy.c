@@ -172,9 +172,11 @@ static bool find_object(struct request *request, uid_t uid, struct object *ret,
 void on_policy_explain(struct request *request)
 {
     const Wafer__PolicyExplainRequest *asked = request->message->policy_explain;
-    const struct subject other = {
-        .uid = asked->uid, .gid = (gid_t)-1, .groups = asked->gids, .group_count = asked->n_gids
-    };
+    const struct subject other = { .uid = asked->uid,
+                                   .unix_uid = core_user_uid(request->core, asked->uid),
+                                   .gid = (gid_t)-1,
+                                   .groups = asked->gids,
+                                   .group_count = asked->n_gids };
     const struct subject *subject = asked->has_uid ? &other : &request->input->request.subject;
     struct core *core = request->core;
     struct data_label label = { 0 };
@@ -199,7 +201,7 @@ void on_policy_explain(struct request *request)
     report->lines = rights_explain(&rights, asked->action, about, &report->n_lines);
     report->summary = text_format("%s: %s by uid %u on %s%s (roles serial %" PRIu64 ")",
                                   report->ok ? "allowed" : "denied", action_name(asked->action),
-                                  (unsigned)subject->uid, about ? text : "the site",
+                                  core_user_uid(core, subject->uid), about ? text : "the site",
                                   about ? " data" : "", access_file(core->access)->serial);
     effect_reply(core, request->input, response);
 }

@@ -366,7 +366,7 @@ static void add_all(struct listing *listing)
     for (size_t i = 0; i < core->quota_rule_count; i++) {
         const struct quota_rule *rule = &core->quota_rules[i];
         if (!rule->every)
-            add_limited(listing, rule->kind, rule->uid, rule->name);
+            add_limited(listing, rule->kind, core_user_id(core, rule->uid), rule->name);
     }
     for (size_t i = 0; i < core->level_count; i++) {
         const Wafer__QuotaState *state = &core->levels[i].state;

@@ -117,7 +117,8 @@ static bool is_listed(struct request *request, const struct job *job)
 
     if ((job->state.uid != request->uid && !asked->all_users) || !permits(request, job))
         return false;
-    if (asked->queue && strcmp(job_queue(job), asked->queue) != 0)
+    if (!list_has_user(asked, job->state.uid) ||
+        (asked->queue && strcmp(job_queue(job), asked->queue) != 0))
         return false;
     if ((asked->has_before && job->state.id >= asked->before) ||
         job->state.submitted_us < list_since_us(asked, request->core->now_us) ||
@@ -185,6 +186,8 @@ static void answer_rows(struct request *request, const struct listed *listed)
             else
                 view_withhold(row, object.level);
         }
+        core_name_uids(request->core, &row->base, response);
+        core_export_uids(request->core, &row->base);
         message_pack_delimited(&row->base, &jobs);
         wafer__job__free_unpacked(row, NULL);
     }

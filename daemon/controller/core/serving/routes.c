@@ -18,8 +18,11 @@ static bool admits(const struct core *core, const struct service *service,
         state->sha256.len != DIGEST_BYTES)
         return false;
     const struct object object = service_object(core, service);
-    struct subject subject = { state->token->uid, state->gids[0], state->gids, state->n_gids,
-                               state->token->role };
+    struct subject subject = { .uid = state->token->uid,
+                               .gid = state->gids[0],
+                               .groups = state->gids,
+                               .group_count = state->n_gids,
+                               .role = state->token->role };
     struct rights rights;
 
     if (!clearance_update_groups(core, &subject))

@@ -11,6 +11,7 @@
 #include "core/governance/datasets.h"
 #include "core/governance/disposal.h"
 #include "core/governance/tokens.h"
+#include "core/governance/users.h"
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
 #include "core/placement/reserved.h"
@@ -108,6 +109,10 @@ static int apply(struct core *core, const Wafer__Record *record, struct diag *di
         token_remove(core, record->removed_tokens[i]);
     if (record->token)
         token_add(core, record->token);
+    for (size_t i = 0; i < record->n_users; i++)
+        user_change(core, record->users[i]);
+    if (record->policy_name)
+        policy_name_change(core, record->policy_name);
     if (record->holds)
         holds_change(core, record->holds);
     pilots_apply(core, record);
@@ -196,6 +201,16 @@ static void restart_age(struct core *core, Wafer__JobState *next)
     next->used = (Wafer__UsedState *)message_copy_into(&core->records->arena, &used.base);
 }
 
+/* For the audit log, which outlives the job's state. */
+static void name_datasets(struct core *core, Wafer__Record *record)
+{
+    const Wafer__JobData *data = record->job_state->data;
+
+    record->datasets = arena_take(&core->records->arena, (data->n_sources + 1) * sizeof(char *));
+    for (size_t i = 0; i < data->n_sources; i++)
+        record->datasets[record->n_datasets++] = data->sources[i]->name;
+}
+
 void core_record(struct core *core, Wafer__Record *draft)
 {
     struct records *records = core->records;
@@ -206,13 +221,17 @@ void core_record(struct core *core, Wafer__Record *draft)
         retention_mark(core, draft);
     draft->sequence = core->sequence + 1;
     draft->time_us = core->now_us;
-    if (draft->has_uid)
+    if (draft->has_uid) {
         draft->role = (char *)core->asking_role;
+        draft->author = (Wafer__UserState *)core_user(core, draft->uid);
+    }
 
     /* The copy is made first: applying may free what the draft borrows. */
     Wafer__Record *record = (Wafer__Record *)message_copy_into(&records->arena, &draft->base);
     if (record->job_state)
         restart_age(core, record->job_state);
+    if (record->kind == WAFER__RECORD_KIND__JOB_SUBMITTED && record->job_state->data)
+        name_datasets(core, record);
 
     statistics_note(core, record);
     int r = core_apply(core, record, &diag);

@@ -8,6 +8,7 @@
 #include "core/governance/datasets.h"
 #include "core/governance/disposal.h"
 #include "core/governance/tokens.h"
+#include "core/governance/users.h"
 #include "core/placement/reserved.h"
 #include "core/state/changes.h"
 #include "core/state/state.h"
@@ -97,6 +98,12 @@ int core_save(const struct core *core, core_emit_fn emit, void *userdata)
     cursor = 0;
     for (Wafer__TokenState *token; (token = map_next(&core->tokens, &cursor));)
         EMIT(token, token);
+    cursor = 0;
+    for (Wafer__UserState *user; (user = map_next(&core->governance.users.by_alias, &cursor));)
+        EMIT(user, user);
+    cursor = 0;
+    for (Wafer__PolicyName *name; (name = map_next(&core->governance.users.policy_names, &cursor));)
+        EMIT(policy_name, name);
     for (size_t i = 0; i < core->pilots.count; i++)
         EMIT(pilot, core->pilots.items[i]);
     for (size_t i = 0; i < core->services.count; i++)
@@ -197,6 +204,10 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
         dataset_change(core, item->dataset);
     if (item->token)
         token_add(core, item->token);
+    if (item->user)
+        user_change(core, item->user);
+    if (item->policy_name)
+        policy_name_change(core, item->policy_name);
     if (item->holds)
         holds_change(core, item->holds);
     if (item->pilot)

@@ -366,7 +366,8 @@ void accounts_compute_shares(struct core *core, const char *pool)
             scores[count] = (struct score_account){
                 .project = project_number(accounts, scores, count, &projects),
                 .project_shares = shares_of(core, account->project, false, 0),
-                .user_shares = shares_of(core, account->project, true, account->uid),
+                .user_shares =
+                    shares_of(core, account->project, true, core_user_uid(core, account->uid)),
                 .usage_us = decayed_usage(core, account)
             };
             count++;

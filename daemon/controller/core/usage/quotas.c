@@ -58,7 +58,7 @@ static struct quota_limits limits_by_rules(const struct core *core, enum quota_k
 
     for (size_t i = 0; i < core->quota_rule_count; i++) {
         const struct quota_rule *rule = &core->quota_rules[i];
-        if (names(rule, kind, uid, name))
+        if (names(rule, kind, core_user_uid(core, uid), name))
             return rule->limits;
         if (rule->kind == kind && rule->every)
             found = rule;
@@ -83,7 +83,7 @@ static struct quota_limits find_limits(const struct core *core, enum quota_kind 
 bool quota_has_rule(const struct core *core, enum quota_kind kind, uid_t uid, const char *name)
 {
     for (size_t i = 0; i < core->quota_rule_count; i++)
-        if (names(&core->quota_rules[i], kind, uid, name))
+        if (names(&core->quota_rules[i], kind, core_user_uid(core, uid), name))
             return true;
     return false;
 }
