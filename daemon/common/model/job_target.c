@@ -1,6 +1,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "base/number.h"
 #include "model/job.h"
 #include "model/job_name.h"
@@ -93,14 +95,15 @@ int checkpoint_target_parse(const char *text, uint64_t *ret_job, uint64_t *ret_s
 
 struct array {
     uint64_t first, last, count, parallel;
+    bool is_unordered;
 };
 
-/* Slurm's syntax, in ascending order: 1,3,8-15:2%4. `indices` may be NULL. */
-static int scan_array(const char *p, struct array *array, uint32_t *indices)
+/* Slurm's syntax: 1,3,8-15:2%4. `indices` may be NULL, and gets them in the order of the text. */
+static int scan_ranges(const char *p, struct array *array, uint32_t *indices)
 {
     for (;; p += 1 + strspn(p + 1, " ")) {
         uint64_t first = 0, step = 1;
-        p = scan(p, array->count ? array->last + 1 : 0, UINT32_MAX - 1, &first);
+        p = scan(p, 0, UINT32_MAX - 1, &first);
         uint64_t last = first;
         if (p && *p == '-') {
             p = scan(p + 1, first, UINT32_MAX - 1, &last);
@@ -114,6 +117,7 @@ static int scan_array(const char *p, struct array *array, uint32_t *indices)
             return -EINVAL;
         for (uint64_t i = 0; indices && i < count; i++)
             *indices++ = (uint32_t)(first + i * step);
+        array->is_unordered |= array->count && first <= array->last;
         if (!array->count)
             array->first = first;
         array->last = first + (count - 1) * step;
@@ -124,6 +128,33 @@ static int scan_array(const char *p, struct array *array, uint32_t *indices)
     if (*p == '%')
         p = scan(p + 1, 1, UINT32_MAX, &array->parallel);
     return p && !*p ? 0 : -EINVAL;
+}
+
+static int ascending(const void *a, const void *b)
+{
+    uint32_t left = *(const uint32_t *)a, right = *(const uint32_t *)b;
+
+    return (left > right) - (left < right);
+}
+
+/* The same, with the indices in ascending order. An index may appear only once. */
+static int scan_array(const char *text, struct array *array, uint32_t *indices)
+{
+    int r = scan_ranges(text, array, indices);
+
+    if (r < 0 || !array->is_unordered)
+        return r;
+    owned(free) uint32_t *sorted = memory_new(array->count * sizeof(*sorted));
+    scan_ranges(text, &(struct array){ .count = 0 }, sorted);
+    qsort(sorted, array->count, sizeof(*sorted), ascending);
+    for (size_t i = 1; i < array->count; i++)
+        if (sorted[i] == sorted[i - 1])
+            return -EINVAL;
+    array->first = sorted[0];
+    array->last = sorted[array->count - 1];
+    if (indices)
+        memcpy(indices, sorted, array->count * sizeof(*sorted));
+    return 0;
 }
 
 int job_array_parse(const char *text, uint32_t *ret_first, uint32_t *ret_last,
