@@ -34,6 +34,8 @@ int run_import(const struct command *command)
     } else if (command_is_json(command)) {
         output_document(command, &spec->base);
         spec_print_notes(command, &notes, true);
+        for (size_t i = 0; i < notes.n_ignored; i++)
+            message_note(command, "ignored %s", notes.ignored[i]);
     } else {
         owned(free) char *text = bind_yaml_text(&spec->base);
         output_line(command, "# Source: %s", import_format_name(notes.format));
@@ -42,6 +44,8 @@ int run_import(const struct command *command)
                         units_grouped(job_parameters(spec->workload->model)).text);
         print_comments(command, "Assumed", notes.assumed, notes.n_assumed);
         print_comments(command, "Not translated", notes.skipped, notes.n_skipped);
+        print_comments(command, "Ignored, as they do not affect the estimate", notes.ignored,
+                       notes.n_ignored);
         printf("%s", text);
         if (!command->out.is_terminal) /* where nobody sees the comments */
             spec_print_notes(command, &notes, false);

@@ -34,6 +34,8 @@ static char *imported(const char *text, const char *set, uint64_t *ret_parameter
     *ret_parameters = spec && spec->workload ? job_parameters(spec->workload->model) : 0;
     for (size_t i = 0; i < notes.n_assumed; i++)
         buffer_format(&result, "assumed %s\n", notes.assumed[i]);
+    for (size_t i = 0; i < notes.n_ignored; i++)
+        buffer_format(&result, "ignored %s\n", notes.ignored[i]);
     for (size_t i = 0; i < notes.n_skipped; i++)
         buffer_format(&result, "skipped %s\n", notes.skipped[i]);
     for (size_t i = 0; i < errors.count; i++)
@@ -170,6 +172,14 @@ static const struct {
       "filter_size: 256, vocab_size: 10, max_position_embeddings: 8, "
       "position_embedding_type: lerned}}}}",
       NULL, "skipped position_embedding_type" },
+    { "{trainer: {init: {model: {hidden_size: 64, num_heads: 4, num_hidden_layers: 2, "
+      "filter_size: 256, vocab_size: 10, max_position_embeddings: 8, dropout_rate: 0.1}, "
+      "schedulers: [a], autorestart: {max_num_restarts: 5, min_num_csx: 2}, backend: "
+      "{cluster_config: {num_csx: 4, job_priority: p1, job_labels: [team=nlp, 'a b'], "
+      "mount_dirs: [/x]}}}}}",
+      NULL,
+      "priority=p1|labels.team=nlp|retry.max=5|min=2\n|skipped job_labels: 'a b'|ignored "
+      "init.model: dropout_rate\n|ignored init: schedulers\n|cluster_config: mount_dirs\n" },
     { "#!/bin/sh\n#SBATCH -N 1\n", NULL, "error|no commands" },
     { "#SBATCH -N 1\n#SBATCH hetjob\na\n", NULL, "error|heterogeneous" },
     { "{model_type: mamba, hidden_size: 768, state_size: 16}", NULL, "unknown architecture" },

@@ -30,6 +30,9 @@ void import_notes_done(struct import_notes *notes)
         free(notes->assumed[--notes->n_assumed]);
     while (notes->n_skipped)
         free(notes->skipped[--notes->n_skipped]);
+    while (notes->n_ignored)
+        free(notes->ignored[--notes->n_ignored]);
+    free(TAKE(notes->ignored));
     free(TAKE(notes->assumed));
     free(TAKE(notes->skipped));
     strings_done(&notes->sbatch.options);

@@ -29,9 +29,10 @@ void sbatch_call_read_environment(struct sbatch_call *call, char *const *variabl
 struct import_notes {
     enum import_format format;
     struct sbatch_call sbatch; /* the caller may fill it in first */
-    size_t n_assumed, n_skipped;
+    size_t n_assumed, n_skipped, n_ignored;
     char **assumed; /* "KEY=VALUE (reason)", for each default that no assignment replaced */
     char **skipped; /* what could not be translated */
+    char **ignored; /* the other keys that were not read, which do not change an estimate */
 };
 
 void import_notes_done(struct import_notes *notes);

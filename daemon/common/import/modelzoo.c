@@ -5,7 +5,11 @@
 #include <string.h>
 
 #include "base/keyword.h"
+#include "base/utf8.h"
 #include "import/draft.h"
+#include "model/job_name.h"
+#include "model/limits.h"
+#include "model/message.h"
 
 #define HIDDEN "hidden_size d_model"
 
@@ -126,8 +130,10 @@ static void read_optimizer(struct draft *draft, const struct node *init)
     const struct node *section = draft_find(draft, init, "optimizer");
     const char *type = draft_text(draft, section, "optimizer_type");
 
-    if (!*type && section && section->kind == NODE_MAPPING && section->count == 1)
+    if (!*type && section && section->kind == NODE_MAPPING && section->count == 1) {
         type = section->items[0]->key;
+        MESSAGE_APPEND(draft, seen, section->items[0]);
+    }
     draft_set_name(draft, "workload.optimizer", keyword_equal(type, "adamw") ? "adamw" : type);
 }
 
@@ -165,9 +171,87 @@ static void read_run(struct draft *draft, const struct node *init, const struct 
         draft_skip(draft, "num_epochs: the size of the data is not known; set workload.steps");
 }
 
+/* Each label is KEY=VALUE. */
+static void read_labels(struct draft *draft, const struct node *labels)
+{
+    if (labels && labels->kind != NODE_SEQUENCE) {
+        draft_skip(draft, "job_labels: expected a list of KEY=VALUE");
+        return;
+    }
+    for (size_t i = 0; labels && i < labels->count; i++) {
+        const char *label = labels->items[i]->text ? labels->items[i]->text : "";
+        size_t length = strcspn(label, "=");
+        owned(free) char *key = text_format("labels.%.*s", (int)length, label);
+        if (label[length] && length && length <= LIMIT_NAME_BYTES &&
+            strspn(label, NAME_CHARACTERS) == length && strcspn(label, ".") >= length)
+            draft_set_text(draft, key, label + length + 1);
+        else
+            draft_skip(draft, "job_labels: '%.60s'; add it with --label", label);
+    }
+}
+
+/* ModelZoo's p1 to p3 mean what they do here, and both count restarts without progress. */
+static void read_scheduling(struct draft *draft, const struct node *init)
+{
+    const struct node *cluster = draft_find(draft, init, "backend.cluster_config runconfig");
+    const struct node *restart = draft_find(draft, init, "autorestart");
+    const char *priority = draft_text(draft, cluster, "job_priority");
+    uint64_t restarts = draft_number(draft, restart, "max_num_restarts");
+    uint64_t least = draft_size(draft, restart, "min_num_csx");
+
+    if (keyword_in(priority, "p1 p2 p3"))
+        draft_set_text(draft, "priority", priority);
+    else if (*priority)
+        draft_skip(draft, "job_priority: '%.60s' is not p1, p2 or p3", priority);
+    read_labels(draft, draft_find(draft, cluster, "job_labels"));
+    if (draft_find(draft, restart, "max_num_restarts"))
+        draft_set(draft, "retry.max=%" PRIu64, restarts);
+    if (restarts && draft_size(draft, cluster, "num_csx") > least &&
+        !draft_is_overridden(draft, "systems.count"))
+        copy_number(draft, "systems.min", least ? least : 1, "");
+}
+
+static bool was_read(const struct draft *draft, const struct node *node)
+{
+    for (size_t i = 0; i < draft->n_seen; i++)
+        if (draft->seen[i] == node)
+            return true;
+    return false;
+}
+
+static bool has_read_item(const struct draft *draft, const struct node *node)
+{
+    for (size_t i = 0; node->kind == NODE_MAPPING && i < node->count; i++)
+        if (was_read(draft, node->items[i]) || has_read_item(draft, node->items[i]))
+            return true;
+    return false;
+}
+
+/* Add one note for each section, with its keys that were not read. `path` is "" or ends in ".". */
+static void note_ignored(struct draft *draft, const struct node *section, const char *path)
+{
+    owned(buffer_done) struct buffer keys = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < section->count; i++) {
+        const struct node *node = section->items[i];
+        bool is_read = was_read(draft, node);
+        if (node->kind == NODE_MAPPING && (is_read || has_read_item(draft, node))) {
+            owned(free) char *inner = text_format("%s%.60s.", path, node->key);
+            note_ignored(draft, node, inner);
+        } else if (!is_read && !node_is_null(node)) {
+            buffer_format(&keys, "%s%.60s", keys.length ? ", " : "", node->key);
+        }
+    }
+    owned(free) char *list = buffer_text(&keys);
+    owned(free) char *note =
+        text_format("%.*s%s%s", *path ? (int)strlen(path) - 1 : 0, path, *path ? ": " : "", list);
+    if (*list)
+        MESSAGE_APPEND(draft->notes, ignored, utf8_escape(note, strlen(note)));
+}
+
 static void note_unmodelled(struct draft *draft, const struct node *init)
 {
-    const struct node *callbacks = draft_find(draft, init, "callbacks");
+    const struct node *callbacks = node_find(init, "callbacks"); /* they are not translated */
     bool has_lora = draft_find(draft, init, "model.lora_params");
 
     for (size_t i = 0; callbacks && i < callbacks->count; i++)
@@ -204,5 +288,7 @@ void modelzoo_read(struct draft *draft, const struct node *root)
     read_precision(draft, init);
     read_optimizer(draft, init);
     read_run(draft, init, input);
+    read_scheduling(draft, init);
     note_unmodelled(draft, init);
+    note_ignored(draft, trainer ? trainer : root, "");
 }
