@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "import/cell.h"
 #include "import/csv_table.h"
+#include "model/message.h"
 #include "model/pilot.h"
 
 enum { BEST_RANK = 100 };
@@ -19,9 +20,14 @@ static const struct {
     size_t has_offset, offset;
     const char *aliases; /* best first, in lower case and without punctuation */
 } fields[FIELDS] = {
-    [FIELD_RUN] = { "run", 0, 0, "runname name runid id" },
+    [FIELD_RUN] = { "run", 0, 0, "runname name runid id seed" },
     [FIELD_STATUS] = { "status", 0, 0, "state" },
+    [FIELD_STEP] = { "global_step", 0, 0,
+                     "trainerglobalstep trainglobalstep step iteration iter epoch" },
+    [FIELD_START] = { "start_time", 0, 0, "" },
+    [FIELD_END] = { "end_time", 0, 0, "" },
     [FIELD_DATASET] = { "dataset", 0, 0, "" },
+    [FIELD_DRILL] = { "drill", 0, 0, "" },
     [FIELD_CURRENCY] = { "currency", 0, 0, "" },
     [FIELD_QUALITY] = { NUMBER(quality), "" },
     [FIELD_DURATION] = { NUMBER(duration_s), "duration runtimes runtime elapsed" },
@@ -33,8 +39,11 @@ static const struct {
     [FIELD_ERROR_RATE] = { NUMBER(error_rate), "" },
     [FIELD_COST] = { NUMBER(cost), "" },
     [FIELD_SYSTEMS] = { NUMBER(systems), "nodes" },
-    [FIELD_STEPS] = { NUMBER(steps), "" },
-    [FIELD_BATCH] = { NUMBER(batch), "globalbatchsize" },
+    [FIELD_STEPS] = { NUMBER(steps), "maxsteps" },
+    [FIELD_BATCH] = { NUMBER(batch), "globalbatchsize batchsize" },
+    [FIELD_STEPS_TO_TARGET] = { NUMBER(steps_to_target), "" },
+    [FIELD_RESTARTS] = { NUMBER(restarts), "" },
+    [FIELD_RECOVERY] = { NUMBER(recovery_s), "" },
 };
 
 /* ---- names ---- */
@@ -93,7 +102,7 @@ int fields_map(struct import *import, const char *assignment, struct diag *diag)
                      assignment);
 }
 
-unsigned fields_rank(const struct import *import, enum baseline_field field, const char *name)
+static unsigned rank_of(const struct import *import, enum baseline_field field, const char *name)
 {
     if (import->mapped[field])
         return is_same_name(import->mapped[field], name);
@@ -108,7 +117,27 @@ unsigned fields_rank(const struct import *import, enum baseline_field field, con
     return position ? BEST_RANK - position : 0;
 }
 
+/* W&B begins its own columns with "_", and mlflow.search_runs() adds the other prefixes. A name
+ * without a prefix is the better one. */
+unsigned fields_rank(const struct import *import, enum baseline_field field, const char *name)
+{
+    static const char *const prefixes[] = { "metrics.", "params.", "tags.mlflow.", "tags." };
+    unsigned rank = rank_of(import, field, name);
+
+    if (rank)
+        return 2 * rank - (*name == '_');
+    for (size_t i = 0; i < ELEMENTS(prefixes) && !rank; i++)
+        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+            rank = rank_of(import, field, name + strlen(prefixes[i]));
+    return rank ? 2 * rank - 1 : 0;
+}
+
 /* ---- values ---- */
+
+static bool is_duration(enum baseline_field field)
+{
+    return field == FIELD_DURATION || field == FIELD_TIME_TO_TARGET || field == FIELD_RECOVERY;
+}
 
 /* Convert `value` from the unit that `text` names. False: the field has no such unit. */
 static bool apply_unit(enum baseline_field field, const char *text, double *value)
@@ -127,7 +156,7 @@ static bool apply_unit(enum baseline_field field, const char *text, double *valu
     };
 
     for (size_t i = 0; i < ELEMENTS(units); i++)
-        if (units[i].field == (field == FIELD_TIME_TO_TARGET ? FIELD_DURATION : field) &&
+        if (units[i].field == (is_duration(field) ? FIELD_DURATION : field) &&
             position_in(units[i].names, text)) {
             *value = *value * units[i].times / units[i].per;
             return true;
@@ -161,7 +190,7 @@ static int set_number(const struct import *import, enum baseline_field field, co
         rest = skip_currency(rest, import->currency);
     } else if (rest && apply_unit(field, rest + cell_space(rest), &value)) {
         rest = "";
-    } else if (rest && *rest == ':' && (field == FIELD_DURATION || field == FIELD_TIME_TO_TARGET)) {
+    } else if (rest && *rest == ':' && is_duration(field)) {
         rest = read_clock(rest, mark, &value);
     }
     if (!rest || *rest)
@@ -183,6 +212,27 @@ static int set_status(const char *text, Wafer__BaselineRun *run, struct diag *di
     return 0;
 }
 
+static int set_drill(const char *text, Wafer__BaselineRun *run, struct diag *diag)
+{
+    if (position_in("crash", text))
+        SET(run, drill, RUN_KIND(crash_drill));
+    else if (position_in("fallback", text))
+        SET(run, drill, RUN_KIND(fallback_drill));
+    else
+        return diag_fail(diag, -EINVAL, "drill: '%.60s' must be crash, fallback or empty", text);
+    return 0;
+}
+
+bool fields_is_unfinished(const char *status)
+{
+    return position_in("running scheduled pending", status);
+}
+
+bool fields_meets_target(const struct import *import, double quality)
+{
+    return import->sign * (quality - import->target) <= 0;
+}
+
 int fields_set(const struct import *import, enum baseline_field field, const char *text, char mark,
                Wafer__BaselineRun *run, struct diag *diag)
 {
@@ -192,11 +242,20 @@ int fields_set(const struct import *import, enum baseline_field field, const cha
     }
     if (!*text || position_in("n/a na #n/a nan null none -", text))
         return 0;
+    /* Hugging Face and DeepSpeed log these for a setting that they derive. */
+    if ((field == FIELD_STEPS || field == FIELD_BATCH) && position_in("-1 auto", text))
+        return 0;
     switch (field) {
+    case FIELD_STEP:
+    case FIELD_START:
+    case FIELD_END: return 0;
+    case FIELD_DRILL: return set_drill(text, run, diag);
     case FIELD_RUN:
+        free(run->run);
         run->run = text_copy_length(text, utf8_cut(text, LIMIT_BASELINE_TEXT));
         return 0;
     case FIELD_DATASET:
+        free(run->dataset);
         run->dataset = text_copy_length(text, utf8_cut(text, LIMIT_BASELINE_TEXT));
         return 0;
     case FIELD_STATUS: return set_status(text, run, diag);

@@ -11,7 +11,11 @@
 enum baseline_field {
     FIELD_RUN,
     FIELD_STATUS,
+    FIELD_STEP, /* this and the next two are only read from CSV files, by sheet.c */
+    FIELD_START,
+    FIELD_END,
     FIELD_DATASET,
+    FIELD_DRILL,
     FIELD_CURRENCY,
     FIELD_QUALITY, /* this and the following are numbers */
     FIELD_DURATION,
@@ -24,6 +28,9 @@ enum baseline_field {
     FIELD_SYSTEMS,
     FIELD_STEPS,
     FIELD_BATCH,
+    FIELD_STEPS_TO_TARGET,
+    FIELD_RESTARTS,
+    FIELD_RECOVERY,
     FIELDS,
 };
 
@@ -43,6 +50,9 @@ unsigned fields_rank(const struct import *import, enum baseline_field field, con
  */
 int fields_set(const struct import *import, enum baseline_field field, const char *text, char mark,
                Wafer__BaselineRun *run, struct diag *diag);
+/* Whether a run with this status has not ended, and must be left out. */
+bool fields_is_unfinished(const char *status);
+bool fields_meets_target(const struct import *import, double quality);
 
 Wafer__Baseline *baseline_new(const char *source);
 void baseline_free(Wafer__Baseline *baseline);

@@ -1,4 +1,6 @@
-/* sheet — reads runs from a CSV file with a header row, as any spreadsheet may have saved it. */
+/* sheet — reads runs from a CSV file with a header row, as any spreadsheet may have saved it.
+ *
+ * A row is one run, unless it is part of a history: the rows of one run, with a step in each. */
 #ifndef WAFERD_BASELINE_SHEET_H
 #define WAFERD_BASELINE_SHEET_H
 

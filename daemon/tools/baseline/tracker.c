@@ -134,9 +134,7 @@ static int find_crossing(struct tracker *tracker, const char *run, const char *m
             return r;
         const json_t *points = json_object_get(reply, "metrics");
         for (size_t i = 0; i < json_array_size(points); i++, count++)
-            if (tracker->import->sign *
-                    (number_of(json_array_get(points, i), "value") - tracker->import->target) <=
-                0)
+            if (fields_meets_target(tracker->import, number_of(json_array_get(points, i), "value")))
                 first_ms = fmin(first_ms, number_of(json_array_get(points, i), "timestamp"));
         if (!*text_of(reply, "next_page_token")) {
             *ret_ms = count > 1 ? first_ms : NAN;
@@ -219,7 +217,7 @@ static int add_run(struct tracker *tracker, const json_t *found, Wafer__Baseline
     const char *name = text_of(info, *text_of(info, "run_name") ? "run_name" : "run_id");
     const char *status = text_of(info, "status");
 
-    if (strcmp(status, "RUNNING") == 0 || strcmp(status, "SCHEDULED") == 0) {
+    if (fields_is_unfinished(status)) {
         baseline_add_ignored(baseline, "unfinished run", name);
         return 0;
     }
