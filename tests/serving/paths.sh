@@ -33,6 +33,17 @@ is_unknown /load_lora_adapter /responses/other /files /../invocations /models/..
     json '.upgrade == null' && passes /completions && json '.keys | length == 1' && ! out_has "$OPENAI_API_KEY"
 ok "other paths and methods, a protocol upgrade and the caller's token do not reach the server"
 
+browser() { curl -s --noproxy '*' -o /dev/null -D "$folder/out" -H 'Origin: http://localhost:5173' "$@" "$url/chat/completions"; }
+header() { grep -qi "^$1" "$folder/out"; }
+browser -X OPTIONS -H 'Access-Control-Request-Method: POST' -H 'Access-Control-Request-Headers: authorization,x-stainless-os' &&
+    header 'HTTP/1.1 204' && header 'access-control-allow-origin: \*' && header 'access-control-allow-headers: authorization,x-stainless-os' &&
+    browser -d '{}' && header 'HTTP/1.1 401' && header 'access-control-allow-origin: \*' &&
+    browser -d '{}' -H "Authorization: Bearer $OPENAI_API_KEY" && header 'HTTP/1.1 200' && header 'access-control-allow-origin: \*'
+ok "a browser's preflight needs no token, and its request still does"
+
+grep -q 'sni str(wafer-replica)' "$folder"/state/gateway/*.server
+ok 'the gateway names the replica in SNI, as HAProxy 3.3 and later need'
+
 printf '{"image": "%03000000d"}' 0 >large && call 200 /chat/completions --data-binary @large && json '.size == 3000013' &&
     call 200 /chat/completions --data-binary @large -H 'Transfer-Encoding: chunked' && json '.size == 3000013'
 ok 'a large body passes'

@@ -11,6 +11,7 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 
@@ -223,6 +224,9 @@ static void set_variables(char **arguments)
     server.port = (uint16_t)strtoul(arguments[PORT], NULL, 10);
     server.socket_path = text_format("%.*sserver.sock",
                                      (int)(basename(endpoint_path) - endpoint_path), endpoint_path);
+    if (strlen(server.socket_path) >= sizeof(((struct sockaddr_un *)NULL)->sun_path))
+        warnx("warning: $WAFER_SERVE_SOCKET is too long for a socket; use $WAFER_PORT, or give the "
+              "agent a shorter spool directory");
     if (!server.port)
         errx(EX_OSERR, "none of the agent's --ports is free for the server");
     if (getentropy(&random, sizeof(random)) < 0)

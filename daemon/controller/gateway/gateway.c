@@ -12,7 +12,6 @@
 #include "config/http_settings.h"
 #include "gateway/haproxy.h"
 #include "log/log.h"
-#include "net/address.h"
 
 #define INTERVAL_US (SECOND_US / 5)
 #define RETRY_US    (2 * SECOND_US)
@@ -66,15 +65,14 @@ static int open_log(struct gateway *self)
 {
     owned(free) char *path = text_format("%s/log", self->haproxy.dir);
     owned(fd_close) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    struct sockaddr_un address;
 
-    if (strpbrk(path, " '\"\\,;#()*?[") || address_unix(path, &address, NULL) < 0)
+    if (strpbrk(path, " '\"\\,;#()*?["))
         return diag_fail(&self->diag, -EINVAL,
-                         "HAProxy cannot use %s: choose a short path without spaces or punctuation",
+                         "HAProxy cannot use %s: choose a path without spaces or punctuation",
                          self->haproxy.dir);
     mkdir(self->haproxy.dir, 0700);
     unlink(path);
-    if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof(address)) < 0 ||
+    if (fd < 0 || haproxy_use_socket(&self->haproxy, "log", fd, true) < 0 ||
         sd_event_add_io(self->daemon->event, &self->log, fd, EPOLLIN, on_log, self) < 0)
         return diag_fail(&self->diag, -EIO, "cannot listen on %s: %s", path, strerror(errno));
     fd_take(&fd);
@@ -185,8 +183,9 @@ int gateway_new(struct daemon *daemon, struct gateway **ret, struct diag *diag)
     self->task = (struct task){ .kind = TASK_GATEWAY, .run = run, .finish = finish, .drop = drop };
     self->daemon = daemon;
     self->stage = RESTING;
-    self->haproxy.dir = text_format("%s/gateway", state_dir ? state_dir : settings->state_dir);
     self->haproxy.starts = !site || site->start;
+    haproxy_set_dir(&self->haproxy,
+                    text_format("%s/gateway", state_dir ? state_dir : settings->state_dir));
     if (site)
         configure(self, site);
     core_set_gateway(daemon->core, site ? self->url : "http://127.0.0.1");

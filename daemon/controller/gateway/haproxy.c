@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 
 #include "base/cleanup.h"
@@ -14,7 +15,7 @@
 #include "base/memory.h"
 #include "io/files.h"
 #include "io/process.h"
-#include "net/address.h"
+#include "io/system.h"
 
 enum { FILE_BYTES = 16 << 20, TIMEOUT_S = 10, RELOAD_WAITS = 25 };
 
@@ -89,18 +90,35 @@ static void remove_unused_files(const struct haproxy *self, const char *config)
 
 /* ---- the process ---- */
 
+/* HAProxy accepts socket paths of 97 bytes. If it is started here, it runs in the directory. */
+void haproxy_set_dir(struct haproxy *self, char *dir)
+{
+    self->dir = dir;
+    self->own_dir = self->starts && strlen(dir) + strlen("/master") > 97 ? "/proc/self/cwd" : dir;
+}
+
+int haproxy_use_socket(const struct haproxy *self, const char *name, int fd, bool binds)
+{
+    owned(fd_close) int dir = open(self->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+
+    if (dir < 0)
+        return -1;
+    (void)snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s", dir, name);
+    return binds ? bind(fd, (struct sockaddr *)&address, sizeof(address))
+                 : connect(fd, (struct sockaddr *)&address, sizeof(address));
+}
+
 static int connect_to(const struct haproxy *self, const char *name)
 {
-    owned(free) char *path = text_format("%s/%s", self->dir, name);
     owned(fd_close) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const struct timeval timeout = { .tv_sec = TIMEOUT_S };
-    struct sockaddr_un address;
 
-    if (fd < 0 || address_unix(path, &address, NULL) < 0)
+    if (fd < 0)
         return -1;
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-    return connect(fd, (struct sockaddr *)&address, sizeof(address)) < 0 ? -1 : fd_take(&fd);
+    return haproxy_use_socket(self, name, fd, false) < 0 ? -1 : fd_take(&fd);
 }
 
 /* False: HAProxy is not running. */
@@ -120,13 +138,42 @@ void haproxy_stop(const struct haproxy *self)
         kill(self->child, SIGTERM);
 }
 
+/* The first line of `haproxy -v` is like "HAProxy version 2.4.22-0ubuntu0.22.04.3 2023/12/04". */
+static int check_version(char *program, struct diag *diag)
+{
+    owned(buffer_done) struct buffer output = BUFFER_EMPTY;
+    char *words[] = { program, (char *)"-v", NULL }, *end;
+
+    process_run(&(struct process_options){ .arguments = words,
+                                           .input = PROCESS_DEV_NULL,
+                                           .errors = PROCESS_DEV_NULL,
+                                           .group = PROCESS_OWN_GROUP },
+                TIMEOUT_S * 1000, 256, &output);
+    owned(free) char *text = buffer_text(&output);
+    const char *version = strstr(text, "Proxy version ");
+    if (!version)
+        return 0; /* starting it gives the better error */
+    long major = strtol(version + strlen("Proxy version "), &end, 10);
+    long minor = *end == '.' ? strtol(end + 1, NULL, 10) : 0;
+    if (major > 2 || (major == 2 && minor >= 6))
+        return 0;
+    return diag_fail(diag, -EIO,
+                     "%s is HAProxy %ld.%ld, but 2.6 or later is required; put a newer one "
+                     "first in the controller's PATH",
+                     program, major, minor);
+}
+
 static int start(struct haproxy *self, struct diag *diag)
 {
+    const char *user_path = getenv("PATH");
+    owned(free) char *path =
+        text_format("%s:/usr/local/sbin:/usr/sbin", user_path ? user_path : "/usr/bin");
+    owned(free) char *program = executable_find(path, "haproxy");
     owned(free) char *config = text_format("%s/haproxy.cfg", self->dir);
-    owned(free) char *master = text_format("%s/master", self->dir);
+    owned(free) char *master = text_format("%s/master", self->own_dir);
     owned(free) char *log = text_format("%s/haproxy.log", self->dir);
-    char *words[] = { (char *)"haproxy", (char *)"-W", (char *)"-f", config,
-                      (char *)"-S",      master,       NULL };
+    char *words[] = { program, (char *)"-W", (char *)"-C", self->dir, (char *)"-f",
+                      config,  (char *)"-S", master,       NULL };
     char *environment[] = { NULL };
 
     if (self->child && waitpid(self->child, NULL, WNOHANG) == 0)
@@ -135,8 +182,11 @@ static int start(struct haproxy *self, struct diag *diag)
         self->child = 0;
         return diag_fail(diag, -EIO, "HAProxy has exited; see %s", log);
     }
-    if (access("/usr/sbin/haproxy", X_OK) == 0)
-        words[0] = (char *)"/usr/sbin/haproxy";
+    if (!program)
+        return diag_fail(diag, -EIO,
+                         "haproxy is not in the controller's PATH; install HAProxy 2.6 or later");
+    if (check_version(program, diag) < 0)
+        return -EIO;
     owned(fd_close) int output = open(log, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (output < 0)
         return diag_fail(diag, -EIO, "cannot write %s: %s", log, strerror(errno));
@@ -149,8 +199,7 @@ static int start(struct haproxy *self, struct diag *diag)
         .group = PROCESS_OWN_SESSION,
     });
     if (pid < 0)
-        return diag_fail(diag, -EIO, "cannot start haproxy: %s; install HAProxy 2.6 or later",
-                         strerror(-pid));
+        return diag_fail(diag, -EIO, "cannot start %s: %s", program, strerror(-pid));
     self->child = pid;
     return -EAGAIN;
 }
@@ -191,14 +240,15 @@ static int load_map(struct haproxy *self, const char *map, struct diag *diag)
 {
     if (!*map || (self->loaded_map && strcmp(self->loaded_map, map) == 0))
         return 0;
-    owned(free) char *prepared = ask(self, "prepare map %s/access.map\n", self->dir);
+    owned(free) char *prepared = ask(self, "prepare map %s/access.map\n", self->own_dir);
     const char *colon = strchr(prepared, ':');
     long version = colon ? strtol(colon + 1, NULL, 10) : 0;
     owned(free) char *added =
-        ask(self, "add map @%ld %s/access.map <<\n%s\n", version, self->dir, map);
+        ask(self, "add map @%ld %s/access.map <<\n%s\n", version, self->own_dir, map);
     owned(free) char *committed =
-        version && *added == '\n' ? ask(self, "commit map @%ld %s/access.map\n", version, self->dir)
-                                  : NULL;
+        version && *added == '\n'
+            ? ask(self, "commit map @%ld %s/access.map\n", version, self->own_dir)
+            : NULL;
     if (!committed || *committed != '\n')
         return diag_fail(diag, -EIO, "HAProxy did not accept the tokens");
     free(self->loaded_map);
@@ -213,7 +263,7 @@ static int add_server(const struct haproxy *self, const char *service, const cha
     owned(free) char *server = haproxy_server(self, name, replica);
 
     for (size_t i = 0; i < ELEMENTS(stores); i++) {
-        owned(free) char *file = text_format("ssl %s %s/%s.pem", stores[i], self->dir, name);
+        owned(free) char *file = text_format("ssl %s %s/%s.pem", stores[i], self->own_dir, name);
         owned(free) char *loaded = ask(self, "show %s\n", file);
         if (strstr(loaded, "Serial:")) /* HAProxy 2.6 crashes if these are replaced twice */
             continue;
@@ -259,7 +309,7 @@ static void remove_servers(const struct haproxy *self, const char *config, const
             free(ask(self,
                      "disable server %s/%s; del server %s/%s; del ssl cert %s/%s.pem; "
                      "del ssl ca-file %s/%s.pem\n",
-                     backend, name, backend, name, self->dir, name, self->dir, name));
+                     backend, name, backend, name, self->own_dir, name, self->own_dir, name));
 }
 
 int haproxy_sync(struct haproxy *self, struct gateway_routes *routes, struct diag *diag)

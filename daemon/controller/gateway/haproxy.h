@@ -13,11 +13,18 @@
 
 struct haproxy {
     char *dir, *listen, *tls_pem;
-    bool starts; /* this process starts HAProxy */
+    const char *own_dir; /* `dir` as HAProxy names it */
+    bool starts;         /* this process starts HAProxy */
     pid_t child;
     char *loaded_map;
     unsigned reload_waits;
 };
+
+/* Set `dir`, which is taken over, and `own_dir`. `starts` must be set first. */
+void haproxy_set_dir(struct haproxy *self, char *dir);
+/* Bind or connect `fd` to a socket in `dir`, whose path may be too long for an address. Returns
+ * the result of that call, with errno. */
+int haproxy_use_socket(const struct haproxy *self, const char *name, int fd, bool binds);
 
 /* Sets `is_up` in the replicas. -EAGAIN: HAProxy is starting or reloading */
 int haproxy_sync(struct haproxy *self, struct gateway_routes *routes, struct diag *diag);

@@ -34,6 +34,20 @@ static const struct {
     { 504, "timeout", "The replica did not answer in time." },
 };
 
+/* A browser's preflight request has no token. Any origin may call, because a browser never adds a
+ * bearer token by itself, as it does a cookie. */
+static void add_cors(struct buffer *text)
+{
+    buffer_append_text(
+        text, "  http-request return status 204 hdr Access-Control-Allow-Methods 'GET, POST' "
+              "hdr Access-Control-Allow-Headers '%[req.fhdr(access-control-request-headers)]' "
+              "hdr Access-Control-Max-Age 600 "
+              "if METH_OPTIONS { req.hdr(access-control-request-method) -m found }\n"
+              "  http-after-response set-header Access-Control-Allow-Origin *\n"
+              "  http-after-response set-header Access-Control-Expose-Headers *\n"
+              "  http-after-response del-header Access-Control-Allow-Credentials\n");
+}
+
 void haproxy_add_frontend(const struct haproxy *self, const struct gateway_routes *routes,
                           struct buffer *text)
 {
@@ -54,7 +68,7 @@ void haproxy_add_frontend(const struct haproxy *self, const struct gateway_route
                   "  timeout queue 5m\n"
                   "  timeout client 10m\n"
                   "  timeout server 10m\n",
-                  self->dir, self->dir, BUFFER_BYTES);
+                  self->own_dir, self->own_dir, BUFFER_BYTES);
     for (size_t i = 0; i < ELEMENTS(errors); i++)
         buffer_format(text,
                       "  http-error status %d content-type application/json string "
@@ -82,7 +96,7 @@ void haproxy_add_frontend(const struct haproxy *self, const struct gateway_route
                   "  default_backend unknown\n"
                   "frontend in\n"
                   "  bind %s",
-                  self->dir, self->dir, self->dir, self->listen);
+                  self->own_dir, self->own_dir, self->own_dir, self->listen);
     if (self->tls_pem)
         buffer_format(text, " ssl crt '%s'", self->tls_pem);
     buffer_append_text(text, "\n  maxconn 4000\n"
@@ -91,6 +105,7 @@ void haproxy_add_frontend(const struct haproxy *self, const struct gateway_route
                              "  acl inference path_reg '^/[^/]+/v1/(" POST_PATHS "|models)$'\n"
                              "  acl model path_reg '^/[^/]+/v1/" MODEL_PATH "$'\n"
                              "  default_backend unknown\n");
+    add_cors(text);
     for (size_t i = 0; i < routes->count; i++) {
         const char *name = routes->items[i].name;
         buffer_format(text,
@@ -111,11 +126,11 @@ static void add_admission(const struct haproxy *self, const char *service, struc
                   "  http-request set-var(txn.key) http_auth_bearer,sha2(256),hex,lower\n"
                   "  http-request deny deny_status 401 unless { "
                   "'str(%s:),concat(,txn.key),map_str_int(%s/access.map,0),sub(txn.now)' gt 0 }\n",
-                  service, service, self->dir);
+                  service, service, self->own_dir);
     for (size_t i = 0; i < ELEMENTS(limits); i++)
         buffer_format(text,
                       "  http-request set-var(txn.%s) 'str(%s:%s),map_str_int(%s/access.map,0)'\n",
-                      limits[i], service, limits[i], self->dir);
+                      limits[i], service, limits[i], self->own_dir);
     buffer_format(text,
                   "  http-request deny deny_status 413 if { req.body_size,sub(txn.body) gt 0 }\n"
                   "  http-request deny deny_status 429 if { queue(r_%s),sub(txn.queue) ge 0 }\n"
@@ -137,7 +152,6 @@ static void add_resend(const struct haproxy *self, struct buffer *text)
                   "  retry-on conn-failure 502\n"
                   "  timeout server 2d\n"
                   "  http-response set-var(txn.queue_ms) res.hdr(wafer-queue-ms)\n"
-                  "  http-response del-header wafer-queue-ms\n"
                   "  http-response set-var-fmt(txn.resends) %%rc\n"
                   "  http-response return status 502 content-type application/json string "
                   "'{\"error\":{\"message\":\"A server died with this request, and so did the "
@@ -146,7 +160,7 @@ static void add_resend(const struct haproxy *self, struct buffer *text)
                   "if { status 502 503 } { var(txn.resends) -m end 1 }\n"
                   "  server admitted 'unix@%s/in'\n"
                   "  server again 'unix@%s/again'\n",
-                  self->dir, self->dir);
+                  self->own_dir, self->own_dir);
 }
 
 void haproxy_add_backends(const struct haproxy *self, const char *service, struct buffer *text)
@@ -165,17 +179,19 @@ void haproxy_add_backends(const struct haproxy *self, const char *service, struc
         "  http-request set-timeout server 'str(%s:timeout),map_str_int(%s/access.map,0)'\n"
         "  http-request replace-path ^/[^/]+(/.*) \\1\n"
         "  http-response set-header wafer-queue-ms %%Tw\n",
-        service, service, self->dir);
+        service, service, self->own_dir);
 }
 
-/* In HAProxy 2.6, a server that is added at run time keeps no idle connections by default. */
+/* In HAProxy 2.6, a server that is added at run time keeps no idle connections by default. From
+ * 3.3 on, the default SNI is the request's host, which the replica's certificate does not name. */
 char *haproxy_server(const struct haproxy *self, const char *name,
                      const struct gateway_replica *replica)
 {
-    return text_format("%s:%" PRIu32 " ssl verify required ca-file %s/%s.pem crt %s/%s.pem "
+    return text_format("%s:%" PRIu32 " ssl verify required sni str(wafer-replica) "
+                       "ca-file %s/%s.pem crt %s/%s.pem "
                        "pool-max-conn 1024 pool-purge-delay 60s "
                        "check check-ssl inter 5s fastinter 200ms downinter 200ms rise 1 fall 2 "
                        "observe layer4 error-limit 1 on-error mark-down maxconn %" PRIu32 "%s",
-                       replica->address, replica->port, self->dir, name, self->dir, name,
+                       replica->address, replica->port, self->own_dir, name, self->own_dir, name,
                        replica->slots, replica->is_standby ? " backup" : "");
 }
