@@ -1,6 +1,7 @@
 /* `wafer serve up`, `ls`, `show`, `rollback` and `down`. */
 #include "cli/cmd/serve.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -21,6 +22,7 @@
 #include "cli/text/user.h"
 #include "cli/view/output.h"
 #include "cli/view/page.h"
+#include "io/files.h"
 #include "model/bind/bind.h"
 #include "model/message.h"
 
@@ -254,6 +256,11 @@ static void print_page(const struct command *command, const Wafer__Service *serv
                 "%" PRIu64 " in the last minute (%.1f/s), %" PRIu64 " errors, %" PRIu64
                 " overloaded",
                 traffic->requests, traffic->requests_per_s, traffic->errors, traffic->overloaded);
+    if (traffic->queued || traffic->overloaded)
+        page_format(command, "",
+                    "all slots were busy, and %" PRIu64 " requests waited; if the server can batch "
+                    "more than %" PRIu32 ", raise --slots",
+                    traffic->queued, service->slots);
     if (traffic->latency_ms) {
         page_format(command, "Queue wait", "%s ms (p50 / p99)",
                     percentiles_text(traffic->queue_ms).text);
@@ -657,6 +664,31 @@ static int update_service(const struct command *command, const struct model *mod
     return send_up(command, &body);
 }
 
+/* Servers that batch by themselves get vLLM's default batch, so that the gateway does not limit
+ * them. Others may size their memory by $WAFER_SLOTS, also inside a script, and keep a few. */
+static uint32_t default_slots(const struct command *command)
+{
+    static const char *const batching[] = { "vllm", "sglang", "trtllm-serve", "lmdeploy",
+                                            "text-generation-launcher" };
+    enum { FEW = 4, MANY = 256, SCRIPT_BYTES = 64 << 10 };
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    struct stat status;
+
+    for (size_t i = 1; i < command->target_count; i++) {
+        const char *word = command->targets[i];
+        owned(buffer_done) struct buffer script = BUFFER_EMPTY;
+        buffer_format(&text, "%s\n", word);
+        if (stat(word, &status) == 0 && S_ISREG(status.st_mode) &&
+            files_read_path(AT_FDCWD, word, SCRIPT_BYTES, &script) >= 0 && script.length)
+            buffer_append(&text, buffer_data(&script), script.length);
+    }
+    owned(free) char *all = buffer_text(&text);
+    for (size_t i = 0; i < ELEMENTS(batching) && !strstr(all, "WAFER_SLOTS"); i++)
+        if (strstr(all, batching[i]))
+            return MANY;
+    return FEW;
+}
+
 /* A command line that says what to run defines the whole service. */
 int run_serve_up(const struct command *command)
 {
@@ -665,7 +697,7 @@ int run_serve_up(const struct command *command)
     bool has_command = command->target_count > 1;
 
     body.replicas = 1;
-    body.slots = 4;
+    body.slots = default_slots(command);
     body.ready_timeout_us = 30 * MINUTE_US;
     if (noun_check_columns(command, &service_noun) || read_service_flags(command, &body))
         return EXIT_USAGE;

@@ -26,4 +26,7 @@ static inline Wafer__Percentiles *percentiles_new(double *values, size_t count)
     return result;
 }
 
+/* A request that waited this long in the gateway found all slots busy. Less may be scheduling. */
+enum { QUEUED_MS = 20 };
+
 #endif

@@ -22,7 +22,7 @@ struct service {
     struct service_counters counters;
     struct traffic_second {
         int64_t second;
-        uint32_t requests[RESULTS];
+        uint32_t requests[RESULTS], queued;
     } seconds[TRAFFIC_SECONDS];
     struct traffic_sample {
         int64_t mono_us;

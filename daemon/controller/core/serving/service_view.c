@@ -18,6 +18,7 @@ void core_count_request(struct core *core, const char *name, enum request_result
     if (slot->second != second)
         *slot = (struct traffic_second){ .second = second };
     slot->requests[result]++;
+    slot->queued += queue_us / 1000 >= QUEUED_MS;
     uint64_t count = service->counters.requests[result]++;
     if (result != RESULT_OK)
         return;
@@ -62,7 +63,9 @@ static Wafer__Service__Traffic *traffic_view(const struct service *service, int6
             view->requests += slot->requests[j];
         view->errors += slot->requests[RESULT_ERROR];
         view->overloaded += slot->requests[RESULT_OVERLOADED];
+        view->queued += slot->queued;
     }
+    view->has_queued = true;
     view->requests_per_s = (double)view->requests / TRAFFIC_SECONDS;
     view->queue_ms = recent(service, mono_us, 0);
     view->latency_ms = recent(service, mono_us, 1);
