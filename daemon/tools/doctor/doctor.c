@@ -440,6 +440,53 @@ static void check_agents(struct doctor *doctor, struct client *client)
     wafer__response__free_unpacked(response, NULL);
 }
 
+/* All services if `name` is NULL. Returns NULL after any error. */
+static Wafer__Response *list_services(struct client *client, char *name)
+{
+    Wafer__ServiceListRequest body = WAFER__SERVICE_LIST_REQUEST__INIT;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__Response *response = NULL;
+    struct diag diag;
+
+    request.body_case = WAFER__REQUEST__BODY_SERVICE_LIST;
+    request.service_list = &body;
+    body.name = name;
+    if (client_send(client, &request, &diag) < 0 ||
+        client_receive(client, ANSWER_MS, &response, &diag) < 0)
+        return NULL;
+    if (response->body_case != WAFER__RESPONSE__BODY_SERVICES)
+        wafer__response__free_unpacked(TAKE(response), NULL);
+    return response;
+}
+
+static bool runs_vllm_on_port(const Wafer__Service *service)
+{
+    const Wafer__Program *program = service->definition ? service->definition->spec->program : NULL;
+    bool is_vllm = false, has_port = false;
+
+    for (size_t i = 0; program && i < program->n_command; i++) {
+        is_vllm |= strstr(program->command[i], "vllm") != NULL;
+        has_port |= strstr(program->command[i], "WAFER_PORT") != NULL;
+    }
+    return is_vllm && has_port;
+}
+
+/* Release 0.3.0 started such replicas. They keep running, but a new one is refused. */
+static void check_vllm_services(struct doctor *doctor, struct client *client)
+{
+    Wafer__Response *all = list_services(client, NULL);
+
+    for (size_t i = 0; all && i < all->services->n_items; i++) {
+        char *name = all->services->items[i]->name;
+        Wafer__Response *one = list_services(client, name);
+        if (one && one->services->n_items && runs_vllm_on_port(one->services->items[0]))
+            find(doctor, "serving", WARN, "run 'wafer serve up' with --uds '$WAFER_SERVE_SOCKET'",
+                 "service %s runs vLLM on a TCP port, so its next replica will be refused", name);
+        wafer__response__free_unpacked(one, NULL);
+    }
+    wafer__response__free_unpacked(all, NULL);
+}
+
 /* Check that a controller responds, is the installed version, and can reach its Slurm clusters. */
 static void check_socket(struct doctor *doctor, const struct store_check *state)
 {
@@ -458,10 +505,12 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
              "%s is installed, and %s is running", DAEMON_PROGRAM, program);
         check_slurm(doctor, client);
         check_agents(doctor, client);
+        check_vllm_services(doctor, client);
         client_free(client);
     } else if (state->holder > 0) {
         find(doctor, "socket", FAIL,
-             by_place(doctor, "check the controller's log: journalctl -u waferd, or waferd.log in the "
+             by_place(doctor,
+                      "check the controller's log: journalctl -u waferd, or waferd.log in the "
                       "state directory after 'wafer up'",
                       "check the controller's standard error"),
              "process %d holds the state lock but does not respond: %s; after a restore it first "
