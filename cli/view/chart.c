@@ -2,7 +2,9 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/svg.h"
 
@@ -126,6 +128,19 @@ static void draw_tick_label(struct buffer *svg, double x, double y, double value
     svg_label(svg, "tick", x, y, text, sizeof(text));
 }
 
+static void draw_category(struct buffer *svg, const struct chart *chart, size_t index, double x)
+{
+    const char *label = chart->categories[index], *second = strchr(label, '\n');
+    owned(free) char *first = text_copy_length(label, strcspn(label, "\n"));
+    size_t room = 80 / chart->category_count;
+
+    svg_label(svg, "tick", x, BOTTOM + 17, first, room);
+    if (second)
+        svg_label(svg, "tick", x, BOTTOM + 31, second + 1, room);
+    if (chart->gaps && chart->gaps[index])
+        svg_label(svg, "gap", x, BOTTOM - 8, chart->gaps[index], room);
+}
+
 static void draw_axes(struct buffer *svg, const struct chart *chart, const struct scale *x,
                       const struct scale *y)
 {
@@ -143,10 +158,10 @@ static void draw_axes(struct buffer *svg, const struct chart *chart, const struc
     for (size_t i = 0; i < x->tick_count; i++)
         draw_tick_label(svg, pixel(x, x->ticks[i]), BOTTOM + 17, x->ticks[i]);
     for (size_t i = 0; i < chart->category_count; i++)
-        svg_label(svg, "tick", pixel(x, (double)i), BOTTOM + 17, chart->categories[i],
-                  76 / chart->category_count);
+        draw_category(svg, chart, i, pixel(x, (double)i));
     if (chart->x.title)
-        svg_label(svg, "axis", (LEFT + RIGHT) / 2.0, BOTTOM + 37, chart->x.title, 80);
+        svg_label(svg, "axis", (LEFT + RIGHT) / 2.0, BOTTOM + (chart->category_count ? 46 : 37),
+                  chart->x.title, 80);
     buffer_append_text(svg, "<g transform=\"rotate(-90)\">\n");
     if (chart->y.title)
         svg_label(svg, "axis", -(TOP + BOTTOM) / 2.0, 20, chart->y.title, 44);

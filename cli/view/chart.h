@@ -36,10 +36,12 @@ struct chart_axis {
 struct chart {
     const char *title;
     struct chart_axis x, y;
-    const char *const *categories; /* labels for x = 0, 1, 2 and so on; required for bars */
+    const char *const
+        *categories; /* labels for x = 0, 1, 2 and so on, of up to two lines; required for bars */
     size_t category_count;
     const struct chart_series *series; /* the position of a series decides its colour */
     size_t series_count;
+    const char *const *gaps;          /* NULL, or for each category why it has no value, or NULL */
     const struct chart_range *ranges; /* NULL, or one for each series */
 };
 

@@ -202,6 +202,7 @@ char *estimate_table_svg(const Wafer__PlatformComparison *comparison, bool is_sw
     owned(free) struct chart_range *ranges = memory_new((2 * count + 1) * sizeof(*ranges));
     owned(free) struct chart_series *all = memory_new((2 * count + 1) * sizeof(*all));
     owned(free) char **labels = memory_new((2 * count + 1) * sizeof(*labels));
+    owned(free) const char **gaps = memory_new((2 * count + 1) * sizeof(*gaps));
     char *titles[2];
     struct chart charts[2];
     owned(buffer_done) struct buffer svg = BUFFER_EMPTY;
@@ -221,8 +222,10 @@ char *estimate_table_svg(const Wafer__PlatformComparison *comparison, bool is_sw
                 y[i] = NAN;
             low[i] = y[i] * (double)row->time_min_s / fmax((double)row->time_s, 1);
             high[i] = y[i] * (double)row->time_max_s / fmax((double)row->time_s, 1);
-            names[i] = is_sweep ? text_format("%s%s", mark, row->platform)
-                                : text_format("%s%u %s", mark, row->systems, row->platform);
+            gaps[c * count + i] = !row->fits ? "cannot run" : is_unpriced ? "no price" : NULL;
+            names[i] = is_sweep ? text_format("%s%s", row->platform, *mark ? "*" : "")
+                                : text_format("%s\nx %u%s", row->platform, row->systems,
+                                              *mark && !gaps[c * count + i] ? " *" : "");
             if (is_sweep && starts_platform(comparison, i))
                 series[used++] =
                     (struct chart_series){ is_unpriced ? NULL : names[i],
@@ -232,11 +235,12 @@ char *estimate_table_svg(const Wafer__PlatformComparison *comparison, bool is_sw
             if (series[used - 1].count++ == 0)
                 ranges[c * count + used - 1] = (struct chart_range){ low + i, high + i };
         }
-        titles[c] = text_format("%s: %s and its range (" ESTIMATE_MARK_LEGEND ")", comparison->name,
-                                results[c]);
+        titles[c] = text_format("%.30s: %s and its range (* rests on assumed constants)",
+                                comparison->name, results[c]);
         charts[c] = (struct chart){
             .title = titles[c],
-            .x = { .title = is_sweep ? "systems" : "systems and platform", .is_log = is_sweep },
+            .x = { .title = is_sweep ? "systems" : "platform and number of systems",
+                   .is_log = is_sweep },
             .y = { .title = c && count ? comparison->rows[0]->currency : "hours",
                    .is_log = is_sweep && !c,
                    .from_zero = true },
@@ -244,6 +248,7 @@ char *estimate_table_svg(const Wafer__PlatformComparison *comparison, bool is_sw
             .category_count = is_sweep ? 0 : count,
             .series = series,
             .series_count = used,
+            .gaps = gaps + c * count,
             .ranges = ranges + c * count,
         };
     }

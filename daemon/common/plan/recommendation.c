@@ -316,6 +316,18 @@ static void append_choice(struct buffer *text, const struct comparison_request *
     append_late(text, comparison, choice.best);
 }
 
+/* Say why the cheapest row was passed over for a dearer one. */
+static void append_unchecked(struct buffer *text, const struct comparison_request *request,
+                             struct choice choice)
+{
+    if (choice.best && cost_of(choice.cheapest) < cost_of(choice.best) &&
+        doubt_of(request, choice.cheapest) > doubt_of(request, choice.best))
+        buffer_format(text,
+                      ". %s is estimated to cost less, but its speed has not been checked against "
+                      "a measurement",
+                      choice.cheapest->platform);
+}
+
 /* Whether --price left a single platform to rank, although others could run the job. */
 static bool has_one_price(const struct comparison_request *request)
 {
@@ -380,6 +392,7 @@ void recommendation_add(const struct comparison_request *request,
         comparison->recommended = text_copy(winner->platform);
         SET(comparison, recommended_systems, winner->systems);
         append_choice(&text, request, comparison, choice);
+        append_unchecked(&text, request, choice);
         if (!choice.best || (request->kind == COMPARISON_SWEEP &&
                              (double)quick->time_s * 1.5 < (double)winner->time_s)) {
             buffer_append_text(&text, ". The fastest is ");
