@@ -127,6 +127,7 @@ libcli_a_SOURCES = \
   cli/text/units.c cli/text/units.h \
   cli/text/user.c cli/text/user.h \
   cli/verbs.c \
+  cli/view/bench_plot.c cli/view/bench_plot.h \
   cli/view/chart.c cli/view/chart.h \
   cli/view/data_text.c cli/view/data_text.h \
   cli/view/document.c cli/view/document.h \
@@ -146,7 +147,9 @@ libcli_a_SOURCES = \
   cli/view/output.c cli/view/output.h \
   cli/view/page.c cli/view/page.h \
   cli/view/pilot_charts.c \
+  cli/view/pilot_numbers.c cli/view/pilot_numbers.h \
   cli/view/pilot_page.c cli/view/pilot_page.h \
+  cli/view/pilot_serving.c \
   cli/view/progress.c cli/view/progress.h \
   cli/view/sweep_text.c cli/view/sweep_text.h \
   cli/view/top_frame.c cli/view/top_frame.h

@@ -1,7 +1,7 @@
 # examples — job files of published training runs, and a receiver of notifications
 examplesdir = $(docdir)/examples
 dist_examples_DATA = \
-  examples/baseline.csv examples/trial.csv examples/trial.yaml \
+  examples/baseline.csv examples/trial.csv examples/trial.yaml examples/inference.yaml \
   examples/btlm-3b.yaml \
   examples/cerebras-gpt-1.3b.yaml \
   examples/cerebras-gpt-111m.yaml \

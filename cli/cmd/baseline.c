@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/decimal.h"
+#include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/helper.h"
 #include "cli/cmd/pilot.h"
@@ -53,6 +54,8 @@ static int read_runs(const struct command *command, const Wafer__Pilot *pilot, c
         MESSAGE_APPEND(all, runs, MESSAGE_COPY(more->runs[i]));
     for (size_t i = 0; i < more->n_ignored; i++)
         MESSAGE_APPEND(all, ignored, text_copy(more->ignored[i]));
+    for (size_t i = 0; i < more->n_notes; i++)
+        MESSAGE_APPEND(all, notes, text_copy(more->notes[i]));
     owned(free) char *first = all->source;
     all->source = text_format("%s, %s", first, more->source);
     wafer__baseline__free_unpacked(more, NULL);
@@ -84,6 +87,8 @@ static int check(const struct command *command, const Wafer__Pilot *pilot,
     struct bind_errors errors = { .count = 0 };
     size_t untimed = 0;
 
+    for (size_t i = 0; i < baseline->n_notes && i < IGNORED_SHOWN; i++)
+        message_note(command, "%s", baseline->notes[i]);
     for (size_t i = 0; i < baseline->n_ignored && i < IGNORED_SHOWN; i++)
         message_note(command, "ignored %s", baseline->ignored[i]);
     if (baseline->n_ignored > IGNORED_SHOWN)
@@ -93,8 +98,8 @@ static int check(const struct command *command, const Wafer__Pilot *pilot,
     bind_errors_done(&errors);
     for (size_t i = 0; i < baseline->n_runs; i++) {
         const Wafer__BaselineRun *run = baseline->runs[i];
-        untimed += !run->failed && !run->has_time_to_target_s && !run->has_duration_s &&
-                   !run->has_step_latency_ms &&
+        untimed += !run->failed && !run->has_drill && !run->has_time_to_target_s &&
+                   !run->has_duration_s && !run->has_step_latency_ms &&
                    !(run->has_tokens_per_s && pilot->setting->has_tokens_per_step);
     }
     if (!exit && untimed)
@@ -124,7 +129,9 @@ static int store(struct connection **connection, Wafer__Pilot *pilot, bool is_ca
     request.body_case = WAFER__REQUEST__BODY_PILOT_IMPORT;
     request.pilot_import = &body;
     body.name = pilot->name;
-    body.baseline = is_candidate ? pilot->imported_candidate : pilot->imported;
+    Wafer__Baseline runs = *(is_candidate ? pilot->imported_candidate : pilot->imported);
+    runs.n_notes = 0;
+    body.baseline = &runs;
     body.has_candidate = body.candidate = is_candidate;
     return connection_call_again(connection, &request, PILOTS, &response);
 }
@@ -152,6 +159,11 @@ int run_baseline_import(const struct command *command)
     if (exit)
         return exit;
     Wafer__Pilot *pilot = response->pilots->items[0];
+    if (!pilot_trains(pilot->spec))
+        return message_fail(command, EXIT_DATA,
+                            "pilot %s compares only serving, so it takes no runs" HINT
+                            "use 'wafer serve bench --pilot'",
+                            pilot->name);
     bool is_candidate = arm == RUN_KIND(candidate);
     Wafer__Baseline **runs = is_candidate ? &pilot->imported_candidate : &pilot->imported;
     wafer__baseline__free_unpacked(TAKE(*runs), NULL); /* in this copy only */

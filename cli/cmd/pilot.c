@@ -58,8 +58,19 @@ static const char *arm_to_import(const Wafer__Pilot *pilot)
     return pilot->spec->baseline->platform && !pilot->imported ? "baseline" : NULL;
 }
 
+/* The first arm of a pilot of only serving that is still to be measured, or NULL. */
+static const char *arm_to_measure(const Wafer__Pilot *pilot)
+{
+    for (Wafer__PilotRun__Kind arm = RUN_KIND(candidate); arm <= RUN_KIND(baseline); arm++)
+        if (!pilot_trains(pilot->spec) && !pilot_benchmark_counts(pilot, arm))
+            return pilot_kind_name(arm);
+    return NULL;
+}
+
 const char *pilot_next_verb(const Wafer__Pilot *pilot)
 {
+    if (!pilot_trains(pilot->spec))
+        return arm_to_measure(pilot) ? "bench" : "report";
     if (arm_to_import(pilot))
         return "import";
     return pilot->n_runs < pilot_job_count(pilot) ? "run" : "report";
@@ -154,7 +165,10 @@ static void print_arm(const struct command *command, const Wafer__Pilot *pilot,
     const Wafer__Baseline *imported = pilot_imported(pilot, kind);
     const char *name = pilot_kind_name(kind);
 
-    if (imported)
+    if (!pilot_trains(pilot->spec))
+        page_format(command, name, "%s, %s", arm->pool,
+                    pilot_benchmark_counts(pilot, kind) ? "measured" : "not measured yet");
+    else if (imported)
         page_format(command, name, "%zu runs from %s", imported->n_runs, imported->source);
     else if (arm->platform)
         page_format(command, name, "%s, not imported yet", arm->platform);
@@ -179,7 +193,8 @@ static void print_page(const struct command *command, const Wafer__Pilot *pilot)
     page_field(command, "owner", user_name(pilot->uid));
     print_arm(command, pilot, RUN_KIND(candidate), spec->candidate);
     print_arm(command, pilot, RUN_KIND(baseline), spec->baseline);
-    page_field(command, "progress", progress);
+    if (pilot_trains(spec))
+        page_field(command, "progress", progress);
     page_field(command, "end", units_time(spec->end->us, command->utc).text);
     if (pilot->reason)
         page_field(command, "reason", pilot->reason);
@@ -198,8 +213,13 @@ void pilot_print_result(const struct command *command, const Wafer__Pilot *pilot
 {
     const char *arm = strcmp(next_verb, "import") == 0 ? arm_to_import(pilot) : NULL;
 
-    if (!noun_print_item(command, &pilot_noun, &pilot->base, false) &&
-        !command_has(command, FLAG_QUIET))
+    if (noun_print_item(command, &pilot_noun, &pilot->base, false) ||
+        command_has(command, FLAG_QUIET))
+        return;
+    if (strcmp(next_verb, "bench") == 0)
+        output_line(command, "pilot %s: %s; next: wafer serve bench URL --pilot %s --arm %s",
+                    pilot->name, news, pilot->name, arm_to_measure(pilot));
+    else
         output_line(command, "pilot %s: %s; next: wafer pilot %s %s%s%s", pilot->name, news,
                     next_verb, pilot->name, arm ? " FILE --arm " : "", arm ? arm : "");
 }

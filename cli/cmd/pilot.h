@@ -17,7 +17,7 @@ int pilot_fetch(const struct command *command, struct connection **connection,
 /* Read --arm. *arm keeps its value if the flag is absent. */
 int pilot_read_arm(const struct command *command, Wafer__PilotRun__Kind *arm);
 
-/* The verb of `wafer pilot` that continues this pilot. */
+/* The verb of `wafer pilot` that continues this pilot, or "bench" of `wafer serve`. */
 const char *pilot_next_verb(const Wafer__Pilot *pilot);
 
 extern const struct noun pilot_noun;

@@ -7,8 +7,9 @@
 #include "cli/options/run.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/spec.h"
+#include "evaluation/serving.h"
 #include "evaluation/statistics.h"
-#include "evaluation/values.h"
+#include "evaluation/verdict.h"
 #include "model/bind/bind_tree.h"
 #include "model/job.h"
 #include "model/job_name.h"
@@ -112,18 +113,30 @@ static char *pool_assignment(const struct node *root, const char *arm)
     return text_format("%s.pool=%s", arm, job_name_is_valid(platform->text) ? platform->text : arm);
 }
 
-/* A pilot without a pool submits no jobs, so it may omit the keys that limit them. */
+enum { DEFAULTS_MAX = 6 };
+
+/* A pilot without a pool submits no jobs, so it may omit the keys that limit them. One that
+ * compares only serving also has no quality and thresholds; see pilot_trains(). */
 static size_t add_defaults(const struct node *root, const char **sets)
 {
     static const char *const defaults[][2] = { { "runs", "runs=1" },
                                                { "budget", "budget=0 EUR" },
                                                { "end", "end=now+365days" } };
+    bool only_serves =
+        child(root, "serving") && !child(root, "quality") && !child(root, "thresholds");
+    bool is_external =
+        child(child(root, "candidate"), "platform") && child(child(root, "baseline"), "platform");
     size_t count = 0;
 
     for (size_t i = 0; i < ELEMENTS(defaults); i++)
-        if (child(child(root, "candidate"), "platform") &&
-            child(child(root, "baseline"), "platform") && !child(root, defaults[i][0]))
+        if ((only_serves || is_external) && !child(root, defaults[i][0]))
             sets[count++] = defaults[i][1];
+    if (!only_serves)
+        return count;
+    sets[count++] = "quality={target: 0, margin: 0}";
+    sets[count++] = "thresholds={time_ratio: 0, cost_ratio: 0, error_rate: 0}";
+    if (!child(child(root, "serving"), "cost_ratio"))
+        sets[count++] = "serving.cost_ratio=1";
     return count;
 }
 
@@ -132,7 +145,7 @@ static int parse(const struct command *command, struct pilot_file *file)
     struct flag_values own = command_values(command, FLAG_SET);
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     owned(free) const char **sets =
-        memory_new((own.count + ELEMENTS(job_head) + 9) * sizeof(char *));
+        memory_new((own.count + ELEMENTS(job_head) + DEFAULTS_MAX + 6) * sizeof(char *));
     ProtobufCMessage *message = NULL;
     int exit = spec_read_text(command, command->targets[0], &text);
 
@@ -162,6 +175,9 @@ static int parse(const struct command *command, struct pilot_file *file)
                        text.length, LIMIT_PILOT_BYTES, sets, &message, &file->places,
                        &file->errors) < 0) {
         message_bind(command, command->targets[0], &file->errors);
+        if (child(root, "serving") && child(root, "thresholds") && !child(root, "quality"))
+            message_note(command, "to compare only serving, remove thresholds, and set "
+                                  "serving.latency_ratio and serving.cost_ratio instead");
         return EXIT_DATA;
     }
     file->spec = (Wafer__PilotSpec *)message;
@@ -175,7 +191,7 @@ static int complete(const struct command *command, struct pilot_file *file)
     Wafer__PilotSpec *spec = file->spec;
     int exit = 0;
 
-    if (has_only_head(spec->job) && (spec->job_file || pilot_has_pool(spec)))
+    if (has_only_head(spec->job) && (spec->job_file || pilot_runs_jobs(spec)))
         wafer__job_spec__free_unpacked(TAKE(spec->job), NULL);
     if (spec->job && spec->job_file)
         bind_refuse(&report, "job_file", "set only one of job and job_file");
@@ -205,7 +221,17 @@ static void warn(const struct command *command, const Wafer__Pilot *pilot,
         message_note(command,
                      "warning: the data is unclassified, so the verdict will be INVALID; set "
                      "data.class in the job, or have its inputs registered before the first run");
-    if (pilot->spec->runs < needed && !pilot->spec->candidate->platform)
+    else if (!pilot_is_classified(pilot))
+        message_note(command, "warning: the data is unclassified, so the verdict will be at best "
+                              "CONDITIONAL; set job.data.class");
+    for (Wafer__PilotRun__Kind arm = RUN_KIND(candidate); arm <= RUN_KIND(baseline); arm++)
+        if (pilot->spec->serving && pilot->spec->serving->cost_ratio &&
+            !serving_has_price(pilot, arm))
+            message_note(command,
+                         "warning: the %s has no price, so the verdict will be at best EXTEND; "
+                         "give it per_million_tokens, or a compute rate in costs",
+                         pilot_kind_name(arm));
+    if (pilot->spec->runs < needed && pilot_submits(pilot, RUN_KIND(candidate)))
         message_note(
             command,
             "warning: this pilot cannot pass; with error_rate %g it needs at least %u runs", limit,

@@ -14,10 +14,11 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/table.h"
-#include "cli/view/chart.h"
+#include "cli/view/bench_plot.h"
 #include "cli/view/output.h"
+#include "model/pilot.h"
 
-enum { RATE_MAX = 100000, ROUNDS_MAX = 32 };
+enum { RATE_MAX = 100000 };
 
 static void result_freep(ProtobufCMessage **result)
 {
@@ -78,12 +79,36 @@ static int run_load(const struct command *command, const char *const words[stati
     return exit;
 }
 
+/* Warn of what makes a round measure something other than the server at the requested load. */
+static void warn_of_rounds(const struct command *command, const Wafer__ServeBench *bench)
+{
+    const Wafer__ServeBench__Round *cut = NULL, *queued = NULL;
+
+    for (size_t i = 0; i < bench->n_rounds; i++) {
+        cut = !cut && bench->rounds[i]->short_answers ? bench->rounds[i] : cut;
+        queued = !queued && bench->rounds[i]->queued ? bench->rounds[i] : queued;
+    }
+    if (cut)
+        message_note(command,
+                     "warning: the answers had %.0f of the %.0f requested tokens, so they do not "
+                     "count as meeting the limits; make the server obey ignore_eos, or request "
+                     "fewer tokens",
+                     cut->tokens_out, cut->tokens_requested);
+    if (queued)
+        message_note(
+            command,
+            "warning: all slots were busy, so %" PRIu64 " of %" PRIu64 " requests waited "
+            "in the gateway; if the server can batch more, raise --slots of 'wafer serve up'",
+            queued->queued, queued->requests);
+}
+
 static void print_rounds(const struct command *command, const Wafer__ServeBench *bench)
 {
     static const struct column columns[] = {
-        { "RATE", 0, 0, true },   { "SENT", 0, 0, true }, { "FAILED", 0, 0, true },
-        { "IN SLO", 0, 0, true }, { "OPEN", 0, 0, true }, { "TOK/S", 0, 0, true },
-        { "TTFT", 0, 0, true },   { "TPOT", 0, 0, true }, { "LATENCY", 0, 0, true },
+        { "RATE", 0, 0, true },    { "SENT", 0, 0, true }, { "FAILED", 0, 0, true },
+        { "IN SLO", 0, 0, true },  { "OPEN", 0, 0, true }, { "LENGTH", 0, 0, true },
+        { "TOK/S", 0, 0, true },   { "TTFT", 0, 0, true }, { "TPOT", 0, 0, true },
+        { "LATENCY", 0, 0, true },
     };
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
     const char *error = NULL;
@@ -96,6 +121,9 @@ static void print_rounds(const struct command *command, const Wafer__ServeBench 
         table_format(table, STYLE_NONE, "%.1f%%",
                      100 * (double)round->within_limits / (double)round->requests);
         table_format(table, STYLE_NONE, "%.1f", round->concurrency);
+        table_format(table, round->short_answers ? STYLE_BAD : STYLE_NONE,
+                     round->has_tokens_out ? "%.0f/%.0f" : "-", round->tokens_out,
+                     round->tokens_requested);
         table_format(table, STYLE_NONE, "%.0f", round->tokens_per_s);
         table_cell(table, STYLE_NONE, percentiles_text(round->ttft_ms).text);
         table_cell(table, STYLE_NONE, percentiles_text(round->tpot_ms).text);
@@ -103,7 +131,7 @@ static void print_rounds(const struct command *command, const Wafer__ServeBench 
         error = error ? error : round->first_error;
     }
     table_print(table, !command_has(command, FLAG_NO_HEADER));
-    output_line(command, "Times are p50 / p99 in ms.%s",
+    output_line(command, "Times are p50 / p99 in ms. LENGTH is tokens delivered/requested.%s",
                 bench->simulated ? " The replicas are simulated." : "");
     if (error)
         output_line(command, "First failure: %s", error);
@@ -111,40 +139,12 @@ static void print_rounds(const struct command *command, const Wafer__ServeBench 
         output_line(command, "Peak load: %.4g requests/s", bench->peak_rate);
 }
 
-static int plot(const struct command *command, const Wafer__ServeBench *bench)
+static int plot(const struct command *command, const Wafer__ServeBench *bench,
+                const struct load_shape *shape)
 {
-    double rate[ROUNDS_MAX], open[ROUNDS_MAX], p50[ROUNDS_MAX], p99[ROUNDS_MAX], tokens[ROUNDS_MAX];
-    size_t count = bench->n_rounds < ROUNDS_MAX ? bench->n_rounds : ROUNDS_MAX;
-    bool streams = !command_has(command, FLAG_NO_STREAM), has_rate = bench->rounds[0]->has_rate;
-    owned(buffer_done) struct buffer svg = BUFFER_EMPTY;
-
-    for (size_t i = 0; i < count; i++) {
-        const Wafer__ServeBench__Round *round = bench->rounds[i];
-        const Wafer__Percentiles *ms = streams ? round->ttft_ms : round->latency_ms;
-        rate[i] = has_rate ? round->rate : round->concurrency;
-        open[i] = round->concurrency;
-        tokens[i] = round->tokens_per_s;
-        p50[i] = ms ? ms->p50 : HUGE_VAL;
-        p99[i] = ms ? ms->p99 : HUGE_VAL;
-    }
-    const struct chart_series series[] = { { "p50", CHART_POINTS, rate, p50, count },
-                                           { "p99", CHART_POINTS, rate, p99, count },
-                                           { NULL, CHART_POINTS, open, tokens, count } };
-    const struct chart charts[] = {
-        { .title = bench->simulated ? "Latency of simulated replicas" : "Latency",
-          .x = { has_rate ? "requests/s" : "open requests", false, true },
-          .y = { streams ? "ms to the first token" : "ms", false, true },
-          .series = series,
-          .series_count = 2 },
-        { .title = "Throughput",
-          .x = { "open requests", false, true },
-          .y = { "tokens/s", false, true },
-          .series = series + 2,
-          .series_count = 1 },
-    };
-    chart_svg(charts, ELEMENTS(charts), &svg);
+    owned(free) char *svg = bench_plot_svg(bench, shape->ttft_s * 1000, shape->tpot_s * 1000);
     owned(fclose) FILE *file = fopen(command->values[FLAG_PLOT], "we");
-    if (!file || fwrite(buffer_data(&svg), svg.length, 1, file) != 1 || fflush(file) != 0)
+    if (!file || fputs(svg, file) < 0 || fflush(file) != 0)
         return message_fail(command, EXIT_CANNOT_CREATE, "cannot write %s: %s",
                             command->values[FLAG_PLOT], strerror(errno));
     return 0;
@@ -158,15 +158,14 @@ static bool is_same_file(const char *input, const char *output)
            a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
-static int measure(const struct command *command, ProtobufCMessage **ret)
+static int measure(const struct command *command, struct load_shape *shape, ProtobufCMessage **ret)
 {
     const char *trace = command->values[FLAG_TRACE], *rate_text = command->values[FLAG_RATE];
     bool finds_peak = command_has(command, FLAG_PEAK);
     int64_t duration_us = trace ? DURATION_MAX_US : 30 * SECOND_US;
-    struct load_shape shape;
     char *end = NULL;
     double rate = rate_text ? strtod(rate_text, &end) : finds_peak;
-    int exit = load_shape_read(command, &shape);
+    int exit = load_shape_read(command, shape);
 
     if (!exit)
         exit = command_duration(command, FLAG_DURATION, &duration_us);
@@ -177,19 +176,21 @@ static int measure(const struct command *command, ProtobufCMessage **ret)
     if (end && ((*end && strcmp(end, "/s") != 0) || !(rate > 0 && rate <= RATE_MAX)))
         return message_fail(command, EXIT_USAGE, "--rate must be a number above 0, up to %d",
                             RATE_MAX);
-    if ((rate > 0) + (trace != NULL) + (shape.clients > 0) != 1)
+    if ((rate > 0) + (trace != NULL) + (shape->clients > 0) != 1)
         return message_fail(command, EXIT_USAGE,
                             "specify one of --rate, --clients, --trace and --peak");
-    owned(free) char *numbers =
-        text_format("%g %" PRIu64 " %g %g %g %g %g", rate, shape.clients, (double)duration_us / 1e6,
-                    shape.tokens_in, shape.tokens_out, shape.ttft_s, shape.tpot_s);
+    owned(free) char *numbers = text_format("%g %" PRIu64 " %g %g %g %g %g", rate, shape->clients,
+                                            (double)duration_us / 1e6, shape->tokens_in,
+                                            shape->tokens_out, shape->ttft_s, shape->tpot_s);
     owned(free) char *options = text_format("%s %s %s", finds_peak ? "peak" : "",
                                             command_has(command, FLAG_NO_STREAM) ? "" : "stream",
-                                            is_url(command->targets[0]) ? "" : "ignore_eos");
+                                            is_url(command->targets[0]) ? "external" : "");
     exit = run_load(command, (const char *[]){ numbers, trace ? trace : "", options },
                     &wafer__serve_bench__descriptor, ret);
     if (!exit && !output_document(command, *ret))
         print_rounds(command, (Wafer__ServeBench *)*ret);
+    if (!exit)
+        warn_of_rounds(command, (Wafer__ServeBench *)*ret);
     return exit;
 }
 
@@ -203,7 +204,25 @@ static char *source_name(const char *target)
     return text_format("%.*s%.*s", (int)(host - target), target, (int)strcspn(rest, "?#"), rest);
 }
 
-static int measure_for_pilot(const struct command *command, ProtobufCMessage **ret)
+static void tell_if_uncounted(const struct command *command, const Wafer__Pilot *pilot,
+                              const char *source)
+{
+    for (Wafer__PilotRun__Kind arm = RUN_KIND(candidate); arm <= RUN_KIND(baseline); arm++) {
+        const char *own = arm == RUN_KIND(candidate) ? pilot->candidate_serving_source
+                                                     : pilot->baseline_serving_source;
+        if (own && strcmp(own, source) == 0 && !pilot_benchmark_counts(pilot, arm))
+            message_note(command,
+                         "warning: this benchmark does not count for the %s, because %s; it may be "
+                         "repeated",
+                         pilot_kind_name(arm),
+                         pilot_benchmark_is_short(pilot, arm)
+                             ? "its answers are too short"
+                             : "its pool lacks 'hardware: true' in waferd.yaml");
+    }
+}
+
+static int measure_for_pilot(const struct command *command, struct load_shape *shape,
+                             ProtobufCMessage **ret)
 {
     owned(connection_close) struct connection *connection = NULL;
     owned(response_free) Wafer__Response *found = NULL, *stored = NULL;
@@ -239,7 +258,7 @@ static int measure_for_pilot(const struct command *command, ProtobufCMessage **r
     fixed.values[FLAG_SLO] = slo;
     fixed.values[FLAG_DURATION] = duration;
     fixed.values[FLAG_TOKENS] = limits->tokens;
-    exit = measure(&fixed, ret);
+    exit = measure(&fixed, shape, ret);
     if (exit || !*ret)
         return exit;
     request.body_case = WAFER__REQUEST__BODY_PILOT_BENCH;
@@ -252,21 +271,25 @@ static int measure_for_pilot(const struct command *command, ProtobufCMessage **r
     if (body.round->failed == body.round->requests) /* such as with a wrong key or model */
         return message_fail(command, EXIT_WOULD_FAIL,
                             "no request succeeded, so the pilot records nothing");
-    return connection_ask(command, &request, PILOTS, &stored);
+    exit = connection_ask(command, &request, PILOTS, &stored);
+    if (!exit && stored->pilots->n_items)
+        tell_if_uncounted(command, stored->pilots->items[0], source);
+    return exit;
 }
 
 int run_serve_bench(const struct command *command)
 {
     owned(result_free) ProtobufCMessage *result = NULL;
+    struct load_shape shape = { .clients = 0 };
 
     if (command_has(command, FLAG_ARM) && !command_has(command, FLAG_FOR_PILOT))
         return message_fail(command, EXIT_USAGE, "--arm requires --pilot");
-    int exit = command_has(command, FLAG_FOR_PILOT) ? measure_for_pilot(command, &result)
-                                                    : measure(command, &result);
+    int exit = command_has(command, FLAG_FOR_PILOT) ? measure_for_pilot(command, &shape, &result)
+                                                    : measure(command, &shape, &result);
     const Wafer__ServeBench *bench = (Wafer__ServeBench *)result;
 
     if (!exit && bench && command_has(command, FLAG_PLOT))
-        exit = plot(command, bench);
+        exit = plot(command, bench, &shape);
     if (exit || !bench)
         return exit;
     return (bench->has_peak_rate ? bench->peak_rate <= 0 : bench->rounds[0]->failed > 0)

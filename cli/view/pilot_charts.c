@@ -135,6 +135,56 @@ void pilot_chart_times(struct document *document, const Wafer__PilotReport *repo
     finish(document, &plot);
 }
 
+void pilot_chart_run_length(struct document *document, const Wafer__PilotReport *report)
+{
+    const struct time_axis time = time_axis_of(report);
+    const char *const parts[] = { "steps", "outside steps" };
+    struct plot plot = { .chart = { .title = "Where the time of a whole run goes",
+                                    .y = { .title = time.title },
+                                    .categories = parts,
+                                    .category_count = ELEMENTS(parts) } };
+
+    for (unsigned kind = 0; kind < ARMS; kind++) {
+        const Wafer__ArmResult *arm = kind ? report->baseline : report->candidate;
+        add_series(&plot, pool_of(report, kind), CHART_BARS);
+        if (!arm->has_outside_steps_share)
+            continue;
+        add_point(&plot, 0,
+                  VALUE(arm->mean, steps) * VALUE(arm->mean, step_latency_ms) / 1000 / time.unit_s);
+        add_point(&plot, 1, VALUE(arm->mean, outside_steps_s) / time.unit_s);
+    }
+    plot.series[0].count *= plot.series[1].count > 0; /* a missing bar would look like zero */
+    finish(document, &plot);
+}
+
+void pilot_chart_serving(struct document *document, const Wafer__PilotReport *report)
+{
+    const Wafer__PilotSpec *spec = report->pilot->spec;
+    double rate = UNITS(spec->serving->rate);
+    double most = 1.5 * fmax(rate, VALUE(report->serving, break_even_rate)), highest = 0;
+    struct plot plot = { .chart = { .title = "Cost per month by load, with the measured systems",
+                                    .x = { .title = "requests/s around the clock" },
+                                    .y = { .title = spec->budget->currency, .from_zero = true } } };
+
+    if (!report->serving->candidate->has_cost_per_million_tokens ||
+        !report->serving->baseline->has_cost_per_million_tokens)
+        return;
+    for (unsigned kind = 0; kind < ARMS; kind++) {
+        double cost =
+            (kind ? report->serving->baseline : report->serving->candidate)->cost_per_month;
+        bool is_per_token = (kind ? spec->baseline : spec->candidate)->per_million_tokens;
+        double last = is_per_token ? cost * most / rate : cost;
+        add_series(&plot, pool_of(report, kind), CHART_LINE);
+        add_point(&plot, 0, is_per_token ? 0 : cost);
+        add_point(&plot, most, last);
+        highest = fmax(highest, last);
+    }
+    add_series(&plot, "measured rate", CHART_DASHED);
+    add_point(&plot, rate, 0);
+    add_point(&plot, rate, highest);
+    finish(document, &plot);
+}
+
 void pilot_chart_recovery(struct document *document, const Wafer__PilotReport *report)
 {
     const struct time_axis time = time_axis_of(report);

@@ -1,11 +1,11 @@
 #include "cli/view/pilot_page.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "cli/text/units.h"
 #include "cli/text/user.h"
 #include "cli/view/output.h"
+#include "cli/view/pilot_numbers.h"
 #include "evaluation/checks.h"
 #include "evaluation/costs.h"
 #include "evaluation/verdict.h"
@@ -21,54 +21,6 @@ static const struct {
                                STYLE_ACTIVE },
     [VERDICT(APPROVE)] = { "APPROVE", "All checks passed.", STYLE_GOOD },
 };
-
-static const char *const results[] = { "PASS", "FAIL", "UNDECIDED", "not tested" };
-
-/* ---- numbers ---- */
-
-enum unit { WHOLE, PLAIN, RATIO, LOSS, MONEY, PERCENT, SECONDS };
-
-static struct unit_text fixed(double value, int decimals, const char *suffix)
-{
-    struct unit_text out = { "n/a" };
-
-    if (value != 0 && (fabs(value) < pow(10, -decimals) || fabs(value) > 1e15))
-        (void)snprintf(out.text, sizeof(out.text), "%.2g%s", value, suffix);
-    else if (!isnan(value))
-        (void)snprintf(out.text, sizeof(out.text), "%.*f%s", decimals, value, suffix);
-    return out;
-}
-
-static struct unit_text number(double value, enum unit unit)
-{
-    switch (unit) {
-    case WHOLE:
-        return value >= 1 && value < 1e15 ? units_grouped((uint64_t)llround(value))
-                                          : fixed(value, 0, "");
-    case PLAIN: return fixed(value, 1, "");
-    case RATIO: return fixed(value, 3, "");
-    case LOSS: return fixed(value, 4, "");
-    case MONEY: return fixed(value, 2, "");
-    case PERCENT: return fixed(value * 100, 1, "%");
-    case SECONDS: break;
-    }
-    if (value >= 2 * 3600)
-        return fixed(value / 3600, 2, " h");
-    return value >= 120 ? fixed(value / 60, 1, " min") : fixed(value, 1, " s");
-}
-
-static void number_cell(struct document *document, double value, enum unit unit)
-{
-    document_cell(document, STYLE_NONE, number(value, unit).text);
-}
-
-static void pair_row(struct document *document, enum style style, const char *name,
-                     double candidate, double baseline, enum unit unit)
-{
-    document_cell(document, style, name);
-    document_cell(document, style, number(candidate, unit).text);
-    document_cell(document, style, number(baseline, unit).text);
-}
 
 /* ---- sections ---- */
 
@@ -100,12 +52,75 @@ static void print_comparison(struct document *document, const Wafer__PilotReport
             own > other ? "more" : "less", spec->baseline->pool);
 }
 
-static void print_decision(struct document *document, const Wafer__PilotReport *report)
+static void print_projection(struct document *document, const Wafer__PilotCheck *check,
+                             const char *subject)
+{
+    bool holds = check->estimate <= check->limit;
+
+    if (!check->has_long_run_estimate)
+        return;
+    owned(free) char *end =
+        check->has_changes_at_steps
+            ? text_format("would %s from about %s steps", holds ? "be exceeded" : "hold",
+                          number(check->changes_at_steps, WHOLE).text)
+            : text_format("would still %s", holds ? "hold" : "be exceeded");
+    document_line(document, STYLE_NONE,
+                  "In longer runs, the %s ratio would go from %.2f towards %.2f, and its limit of "
+                  "%g %s.",
+                  subject, check->estimate, check->long_run_estimate, check->limit, end);
+}
+
+static void print_run_length(struct document *document, const Wafer__PilotReport *report)
 {
     const Wafer__PilotSpec *spec = report->pilot->spec;
     const Wafer__ArmResult *own = report->candidate, *other = report->baseline;
 
-    if (report->checks[CHECK_TIME]->result == RESULT(NOT_TESTED))
+    if (report->checks[CHECK_TIME]->result == RESULT(NOT_TESTED) || !own->reached ||
+        !other->reached)
+        return;
+    if (own->has_outside_steps_share || other->has_outside_steps_share)
+        document_line(
+            document, STYLE_NONE,
+            "Of a run of %s steps, %s spends %s and %s spends %s outside its steps, as "
+            "in compiling, loading and saving.",
+            number(known_or(VALUE(own->mean, steps), VALUE(other->mean, steps)), WHOLE).text,
+            spec->candidate->pool, number(VALUE(own, outside_steps_share), PERCENT).text,
+            spec->baseline->pool, number(VALUE(other, outside_steps_share), PERCENT).text);
+    print_projection(document, report->checks[CHECK_TIME], "time");
+    print_projection(document, report->checks[CHECK_COST], "cost");
+    if (report->has_changes_at_steps)
+        document_line(document, STYLE_ACTIVE,
+                      "The verdict could change for runs of about %s steps or more. This estimate "
+                      "assumes that start-up takes no longer in a long run.",
+                      number(report->changes_at_steps, WHOLE).text);
+    else if (!report->checks[CHECK_TIME]->has_long_run_estimate)
+        document_line(document, STYLE_FAINT,
+                      "The effect of longer runs is unknown. It needs the steps, duration_s and "
+                      "step_latency_ms of each run.");
+}
+
+static void print_data_class(struct document *document, const Wafer__Pilot *pilot)
+{
+    bool is_external = pilot->spec->candidate->platform;
+
+    if (!pilot_is_classified(pilot))
+        document_line(document, STYLE_NONE, "Data class: none was stated.");
+    else /* an older controller does not send the class */
+        document_line(document, STYLE_NONE, "Data class: %s.%s",
+                      pilot->data_class ? pilot->data_class : "that of the job",
+                      is_external
+                          ? " The candidate is outside this site, so Waferd has not checked "
+                            "that it may hold such data."
+                          : "");
+}
+
+static void print_decision(struct document *document, const Wafer__PilotReport *report)
+{
+    const Wafer__PilotSpec *spec = report->pilot->spec;
+    const Wafer__ArmResult *own = report->candidate, *other = report->baseline;
+    bool trains = pilot_trains(spec), is_valid = report->verdict != VERDICT(INVALID);
+
+    if (trains && report->checks[CHECK_TIME]->result == RESULT(NOT_TESTED))
         document_line(
             document, STYLE_BAD,
             "SIMULATED: the program did not run on the hardware that is compared, so time "
@@ -120,13 +135,18 @@ static void print_decision(struct document *document, const Wafer__PilotReport *
         document_line(document, STYLE_NONE, "%s", spec->question);
     if (report->job_summary)
         document_line(document, STYLE_NONE, "%s", report->job_summary);
+    print_data_class(document, report->pilot);
     document_heading(document, "Decision");
     document_line(document, verdicts[report->verdict].style, "Verdict: %s. %s",
                   verdicts[report->verdict].name, verdicts[report->verdict].meaning);
     document_list(document, report->reasons, report->n_reasons);
-    if (report->verdict != VERDICT(INVALID) && own->has_compared_cost && other->has_compared_cost)
+    if (is_valid && own->has_compared_cost && other->has_compared_cost)
         print_comparison(document, report);
-    for (size_t i = 0; report->verdict != VERDICT(INVALID) && i < report->n_warnings; i++)
+    if (is_valid && trains)
+        print_run_length(document, report);
+    if (is_valid && report->serving)
+        pilot_serving_print_summary(document, report);
+    for (size_t i = 0; is_valid && i < report->n_warnings; i++)
         document_line(document, STYLE_ACTIVE, "Warning: %s", report->warnings[i]);
     document_line(document, STYLE_BOLD, "Next step: %s", report->next_step);
 }
@@ -149,7 +169,6 @@ static void print_checks(struct document *document, const Wafer__PilotReport *re
         [CHECK_CRASH] = { "recovery from a crash", SECONDS },
         [CHECK_FALLBACK] = { "recovery by fallback", SECONDS },
     };
-    static const enum style styles[] = { STYLE_GOOD, STYLE_BAD, STYLE_ACTIVE, STYLE_ACTIVE };
 
     document_heading(document, "Checks");
     document_table(document, columns, ELEMENTS(columns));
@@ -160,7 +179,7 @@ static void print_checks(struct document *document, const Wafer__PilotReport *re
         number_cell(document, VALUE(check, lower), rows[i].unit);
         number_cell(document, VALUE(check, upper), rows[i].unit);
         number_cell(document, VALUE(check, limit), rows[i].unit);
-        document_cell(document, styles[check->result], results[check->result]);
+        result_cell(document, check->result);
     }
     document_table_end(document);
     document_line(document, STYLE_FAINT,
@@ -189,6 +208,7 @@ static void print_arms(struct document *document, const Wafer__PilotReport *repo
     pair_row(document, STYLE_NONE, name, VALUE(own->mean, field), VALUE(other->mean, field), unit)
     ROW("systems per run", systems, WHOLE);
     ROW("time to target", time_to_target_s, SECONDS);
+    ROW("time outside steps", outside_steps_s, SECONDS);
     if (own->mean->has_compile_s) {
         ROW("compile time", compile_s, SECONDS);
         ROW("load time", load_s, SECONDS);
@@ -224,6 +244,7 @@ static void print_arms(struct document *document, const Wafer__PilotReport *repo
     if (report->checks[CHECK_TIME]->result == RESULT(NOT_TESTED))
         return;
     pilot_chart_times(document, report);
+    pilot_chart_run_length(document, report);
     if (report->pilot->n_runs) /* imported runs have no curves */
         pilot_chart_quality(document, report);
 }
@@ -326,65 +347,6 @@ static void print_recovery(struct document *document, const Wafer__PilotReport *
         pilot_chart_recovery(document, report);
 }
 
-static double share_within_limits(const Wafer__ServeBench__Round *round)
-{
-    return round->requests ? (double)round->within_limits / (double)round->requests : (double)NAN;
-}
-
-static double p99_of(const Wafer__Percentiles *ms)
-{
-    return ms ? ms->p99 : (double)NAN;
-}
-
-static void print_serving(struct document *document, const Wafer__Pilot *pilot)
-{
-    const Wafer__PilotServing *limits = pilot->spec->serving;
-    const Wafer__ServeBench__Round *own = pilot->candidate_serving,
-                                   *other = pilot->baseline_serving;
-    const char *pool = pilot->spec->candidate->pool;
-    const struct column columns[] = { { "MEASURE", 0, 0, false },
-                                      { pool, 0, 0, true },
-                                      { pilot->spec->baseline->pool, 0, 0, true } };
-
-    document_heading(document, "Serving");
-    document_line(document, STYLE_NONE,
-                  "At %g requests/s, 99%% of requests must get the first token (TTFT) within %g ms "
-                  "and each later token (TPOT) within %g ms on average.",
-                  UNITS(limits->rate), (double)limits->ttft->us / 1000,
-                  (double)limits->tpot->us / 1000);
-    if (own || other) {
-        document_table(document, columns, ELEMENTS(columns));
-#define ROW(name, own_value, other_value, unit)                                                    \
-    pair_row(document, STYLE_NONE, name, own ? (double)(own_value) : (double)NAN,                  \
-             other ? (double)(other_value) : (double)NAN, unit)
-        ROW("requests", own->requests, other->requests, WHOLE);
-        ROW("failed requests", own->failed, other->failed, WHOLE);
-        ROW("within the limits", share_within_limits(own), share_within_limits(other), PERCENT);
-        ROW("TTFT, p99 (ms)", p99_of(own->ttft_ms), p99_of(other->ttft_ms), PLAIN);
-        ROW("TPOT, p99 (ms)", p99_of(own->tpot_ms), p99_of(other->tpot_ms), PLAIN);
-        ROW("output tokens per second", own->tokens_per_s, other->tokens_per_s, WHOLE);
-#undef ROW
-        document_table_end(document);
-    }
-    if (pilot->candidate_serving_source)
-        document_line(document, STYLE_FAINT, "The candidate was measured at %s.",
-                      pilot->candidate_serving_source);
-    if (pilot->baseline_serving_source)
-        document_line(document, STYLE_FAINT, "The baseline was measured at %s.",
-                      pilot->baseline_serving_source);
-    if (!own || pilot->serving_untested)
-        document_line(document, STYLE_ACTIVE,
-                      "Pool %s has not been measured on real hardware. Run: wafer serve bench "
-                      "SERVICE|URL --pilot %s --arm candidate",
-                      pool, pilot->name);
-    else if (pilot_serving_is_slow(own))
-        document_line(document, STYLE_BAD, "Pool %s misses the limits.", pool);
-    else
-        document_line(document, STYLE_GOOD, "Pool %s meets the limits.", pool);
-    if (pilot->serving_simulated)
-        document_line(document, STYLE_ACTIVE, "A benchmark ran on simulated replicas.");
-}
-
 static void print_runs(struct document *document, const Wafer__PilotReport *report)
 {
     static const struct column columns[] = {
@@ -403,7 +365,7 @@ static void print_runs(struct document *document, const Wafer__PilotReport *repo
         const char *note = run->time_estimated ? "time estimated" : run->detail;
         document_cell(document, STYLE_NONE, run->values->run);
         document_cell(document, STYLE_NONE, pilot_kind_name(run->kind));
-        document_cell(document, STYLE_NONE, fixed(VALUE(run, seed), 0, "").text);
+        document_cell(document, STYLE_NONE, run->has_seed ? units_digits(run->seed).text : "n/a");
         document_cell(document, is_fine ? STYLE_NONE : STYLE_BAD, outcomes[run->outcome]);
         number_cell(document, VALUE(run->values, time_to_target_s), SECONDS);
         number_cell(document, VALUE(run->values, quality), LOSS);
@@ -422,7 +384,7 @@ static void print_record(struct document *document, const Wafer__PilotReport *re
     document_line(document, STYLE_NONE, "Registered by %s at %s, with digest %.16s.",
                   user_name(pilot->uid), units_time(pilot->created_at->us, utc).text,
                   pilot->digest);
-    if (report->generated_at && pilot_has_pool(pilot->spec))
+    if (report->generated_at && pilot_runs_jobs(pilot->spec))
         document_line(document, STYLE_NONE, "At %s the pilot is %s and has spent %s of %s %s.",
                       units_time(report->generated_at->us, utc).text,
                       pilot_state_name(pilot->state), number(UNITS(pilot->spent), MONEY).text,
@@ -450,17 +412,8 @@ static void print_record(struct document *document, const Wafer__PilotReport *re
     }
 }
 
-void pilot_page_print(struct document *document, const Wafer__PilotReport *report)
+static void print_training(struct document *document, const Wafer__PilotReport *report)
 {
-    const Wafer__Pilot *pilot = report->pilot;
-    owned(free) char *title =
-        text_format("Pilot %s: %s (%s) against %s (%s)", pilot->name, pilot->spec->candidate->pool,
-                    pilot->imported_candidate ? "imported" : pilot->setting->candidate->platform,
-                    pilot->spec->baseline->pool,
-                    pilot->imported ? "imported" : pilot->setting->baseline->platform);
-
-    document_begin(document, title);
-    print_decision(document, report);
     print_checks(document, report);
     print_arms(document, report);
     if (report->checks[CHECK_COST]->result != RESULT(NOT_TESTED)) {
@@ -468,9 +421,34 @@ void pilot_page_print(struct document *document, const Wafer__PilotReport *repor
         print_break_even(document, report);
     }
     print_recovery(document, report);
-    if (pilot->spec->serving)
-        print_serving(document, pilot);
-    print_runs(document, report);
+}
+
+/* "cs3 (imported)" or "wafer (cs3)". The caller frees it. */
+static char *arm_title(const char *name, const char *platform, bool is_imported)
+{
+    const char *detail = is_imported ? "imported" : platform;
+
+    return strcmp(name, detail) == 0 ? text_copy(name) : text_format("%s (%s)", name, detail);
+}
+
+void pilot_page_print(struct document *document, const Wafer__PilotReport *report)
+{
+    const Wafer__Pilot *pilot = report->pilot;
+    owned(free) char *own =
+        arm_title(pilot->spec->candidate->pool, pilot->setting->candidate->platform,
+                  pilot->imported_candidate);
+    owned(free) char *other =
+        arm_title(pilot->spec->baseline->pool, pilot->setting->baseline->platform, pilot->imported);
+    owned(free) char *title = text_format("Pilot %s: %s against %s", pilot->name, own, other);
+
+    document_begin(document, title);
+    print_decision(document, report);
+    if (pilot_trains(pilot->spec))
+        print_training(document, report);
+    if (report->serving)
+        pilot_serving_print(document, report);
+    if (pilot_trains(pilot->spec))
+        print_runs(document, report);
     print_record(document, report);
     document_end(document);
 }

@@ -9,12 +9,20 @@ void pilot_page_print(struct document *document, const Wafer__PilotReport *repor
 void pilot_page_print_plain(const Wafer__PilotReport *report);
 void baseline_page_print(const struct command *command, const Wafer__Baseline *baseline);
 
+/* ---- pilot_serving.c: the report must have a serving part ---- */
+
+/* The sentences for the decision. */
+void pilot_serving_print_summary(struct document *document, const Wafer__PilotReport *report);
+void pilot_serving_print(struct document *document, const Wafer__PilotReport *report);
+
 /* ---- pilot_charts.c: each adds nothing if it has no data ---- */
 
 void pilot_chart_quality(struct document *document, const Wafer__PilotReport *report);
 void pilot_chart_times(struct document *document, const Wafer__PilotReport *report);
+void pilot_chart_run_length(struct document *document, const Wafer__PilotReport *report);
 void pilot_chart_recovery(struct document *document, const Wafer__PilotReport *report);
 void pilot_chart_costs(struct document *document, const Wafer__PilotReport *report);
 void pilot_chart_break_even(struct document *document, const Wafer__PilotReport *report);
+void pilot_chart_serving(struct document *document, const Wafer__PilotReport *report);
 
 #endif

@@ -71,6 +71,27 @@ ok 'a log that ends between two training loops is a failed run'
 run 0 pilot import logs "$gpus" --arm baseline && reports logs '.verdict == "INVALID" and (.reasons[0] | test("30000 steps"))'
 ok 'imported arms must have the same workload'
 
+free=$(for category in porting data_movement storage networking monitoring support supply_path; do
+    printf '{category: %s, per_run: 1 EUR},' "$category"
+done)
+drills() { printf 'run,quality,drill\nkilled,2.25,crash\nmoved,%s,fallback\n' "$1" >"$folder/drills.csv"; }
+priced() { pilot=$1 && shift && new "$pilot" "candidate.costs=[$free]" "baseline.costs=[$free]" "$@" &&
+    run 0 pilot import "$pilot" "$gpus" --arm baseline; }
+with_drills() { drills "$2" && run 0 pilot import "$1" "$trial" "$folder/drills.csv" --arm candidate; }
+priced met && run 0 pilot import met "$trial" --arm candidate &&
+    reports met '.reasons | length == 2 and (.[0] | test("restarts=1")) and (.[1] | test("drill=fallback"))' &&
+    with_drills met 2.25 && reports met '.verdict == "APPROVE" and .candidate.runs == 5 and .pilot.data_class == "internal"' &&
+    with_drills met 3 && reports met '.verdict == "REJECT" and (.reasons[0] | test("fallback drill .moved"))' &&
+    run 65 pilot import met "$folder/drills.csv" --arm candidate && err_has 'only drills' &&
+    sed '1s/$/,restarts/; 2s/$/,1/' "$trial" >"$folder/resumed.csv" && run 0 pilot import met "$folder/resumed.csv" --arm candidate &&
+    reports met '.checks[4].result == "PASS" and .runs[0].restarts == 1'
+ok 'each condition of an external candidate can be met'
+
+priced open 'job={project: trials}' && with_drills open 2.25 &&
+    reports open '.verdict == "CONDITIONAL" and (.reasons | length == 1 and (.[0] | test("unclassified")))' &&
+    run 0 pilot report open && out_has 'Data class: none' && run 0 pilot report met && out_has 'Data class: internal'
+ok 'a report states the data class, and a missing one is a condition'
+
 example=$modelled
 new mixed runs=2 candidate.pool=trial candidate.platform=cs3 && completes mixed && run 2 baseline import mixed "$gpus" &&
     run 0 pilot import mixed "$trial" --arm candidate && run 2 pilot import mixed "$trial" --arm candidate &&

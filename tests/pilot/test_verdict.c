@@ -76,6 +76,11 @@ static Wafer__PilotReport *evaluate(unsigned runs, const char *set)
     return evaluate_with(runs ? NULL : set, runs, set);
 }
 
+/* A benchmark as release 0.4.0 stored it: 150 answers, without their length. */
+#define OLD_BENCH(within, tokens_per_s)                                                            \
+    "candidate_serving={requests: 150, failed: 0, within_limits: " #within                         \
+    ", tokens_per_s: " #tokens_per_s ", concurrency: 1, latency_ms: {p50: 90, p99: 99}}"
+
 #define IMPORT(keys)                                                                               \
     "imported={source: s, runs: [{quality: 2.401, " keys "}, {quality: 2.402, " keys "}]}"
 
@@ -241,6 +246,99 @@ START_TEST(extend_proposes_a_follow_up)
 }
 END_TEST
 
+static const struct {
+    const char *bench;
+    Wafer__PilotReport__Verdict verdict;
+} old_benches[] = {
+    { OLD_BENCH(150, 5000), VERDICT(APPROVE) },
+    { OLD_BENCH(150, 30), VERDICT(EXTEND) }, /* 6 of 1,000 tokens */
+    { OLD_BENCH(10, 30), VERDICT(REJECT) },
+};
+
+START_TEST(a_stored_benchmark_keeps_its_verdict_unless_it_passed_with_short_answers)
+{
+    owned(pilot_report_free) Wafer__PilotReport *stored = evaluate(0, old_benches[_i].bench);
+
+    stored->pilot->spec->serving = parse(&wafer__pilot_serving__descriptor,
+                                         "{rate: 5, ttft: 2s, tpot: 1s, tokens: 16/1000}", NULL);
+    owned(pilot_report_free) Wafer__PilotReport *report = pilot_report_new(stored->pilot);
+    for (size_t i = 0; i < stored->n_runs; i++)
+        MESSAGE_APPEND(report, runs, MESSAGE_COPY(stored->runs[i]));
+    pilot_report_finish(report);
+    ck_assert_int_eq(report->verdict, old_benches[_i].verdict);
+}
+END_TEST
+
+/* Both arms are imported, with five runs of 100 steps. `keys` describe each run of an arm. */
+static Wafer__PilotReport *evaluate_trial(const char *candidate_keys, const char *baseline_keys)
+{
+    Wafer__Pilot *pilot = parse(&wafer__pilot__descriptor, pilot_text, NULL);
+
+    for (int arm = 0; arm < 2; arm++) {
+        Wafer__Baseline *runs = parse(&wafer__baseline__descriptor, "{source: s}", NULL);
+        for (int i = 0; i < 5; i++) {
+            owned(free) char *text = text_format("{quality: 2.40%d, steps: 100, %s}", i,
+                                                 arm ? baseline_keys : candidate_keys);
+            MESSAGE_APPEND(runs, runs, parse(&wafer__baseline_run__descriptor, text, NULL));
+        }
+        *(arm ? &pilot->imported : &pilot->imported_candidate) = runs;
+    }
+    Wafer__PilotReport *report = pilot_report_new(pilot);
+    wafer__pilot__free_unpacked(pilot, NULL);
+    pilot_report_finish(report);
+    return report;
+}
+
+#define SLOW_START "duration_s: 2000, time_to_target_s: 2000, step_latency_ms: 4000"
+#define SLOW_STEPS "duration_s: 1000, time_to_target_s: 1000, step_latency_ms: 8000"
+
+/* 1600 + 4 n = 0.8 (200 + 8 n) at n = 600. */
+START_TEST(a_short_trial_names_the_run_length_that_would_change_its_verdict)
+{
+    owned(pilot_report_free) Wafer__PilotReport *report = evaluate_trial(SLOW_START, SLOW_STEPS);
+
+    ck_assert_int_eq(report->verdict, VERDICT(REJECT));
+    assert_close(VALUE(report->candidate, outside_steps_share), 0.8);
+    assert_close(VALUE(report->baseline, outside_steps_share), 0.2);
+    assert_close(VALUE(report->checks[CHECK_TIME], long_run_estimate), 0.5);
+    assert_close(VALUE(report->checks[CHECK_TIME], changes_at_steps), 600);
+    assert_close(VALUE(report, changes_at_steps), 600);
+    ck_assert_ptr_nonnull(strstr(report->next_step, "600 steps"));
+    ck_assert_ptr_nonnull(strstr(report->warnings[0], "due to start-up"));
+}
+END_TEST
+
+START_TEST(a_pass_that_rests_on_start_up_says_so)
+{
+    owned(pilot_report_free) Wafer__PilotReport *report = evaluate_trial(SLOW_STEPS, SLOW_START);
+
+    ck_assert_int_eq(report->verdict, VERDICT(CONDITIONAL));
+    assert_close(VALUE(report, changes_at_steps), 230); /* 200 + 8 n = 0.8 (1600 + 4 n) at 225 */
+}
+END_TEST
+
+START_TEST(time_between_training_loops_grows_with_the_run)
+{
+    owned(pilot_report_free) Wafer__PilotReport *report =
+        evaluate_trial(SLOW_START ", between_loops_s: 800", SLOW_STEPS);
+    owned(pilot_report_free) Wafer__PilotReport *unknown =
+        evaluate_trial("time_to_target_s: 2000, step_latency_ms: 4000", SLOW_STEPS);
+
+    assert_close(VALUE(report->checks[CHECK_TIME], long_run_estimate), 1.5);
+    ck_assert(!report->has_changes_at_steps);
+    ck_assert(!unknown->candidate->has_outside_steps_share && !unknown->has_changes_at_steps);
+}
+END_TEST
+
+START_TEST(a_quote_per_token_prices_imported_runs)
+{
+    owned(pilot_report_free) Wafer__PilotReport *report =
+        evaluate_trial("duration_s: 2000, time_to_target_s: 500", SLOW_STEPS);
+
+    assert_close(VALUE(report->break_even[2], cost), 25);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("verdict");
@@ -255,6 +353,13 @@ int main(void)
     tcase_add_test(tcase, the_registered_baseline_size_is_not_suggested);
     tcase_add_loop_test(tcase, a_program_on_a_simulated_pool_has_no_time_or_cost, 0, 2);
     tcase_add_test(tcase, extend_proposes_a_follow_up);
+    tcase_add_loop_test(tcase,
+                        a_stored_benchmark_keeps_its_verdict_unless_it_passed_with_short_answers, 0,
+                        ELEMENTS(old_benches));
+    tcase_add_test(tcase, a_short_trial_names_the_run_length_that_would_change_its_verdict);
+    tcase_add_test(tcase, a_pass_that_rests_on_start_up_says_so);
+    tcase_add_test(tcase, time_between_training_loops_grows_with_the_run);
+    tcase_add_test(tcase, a_quote_per_token_prices_imported_runs);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

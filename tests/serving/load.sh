@@ -24,8 +24,12 @@ echo 0,4,4 >own.csv && run 64 serve bench chat --trace own.csv --plot ./own.csv 
 ok 'a plot does not replace the trace'
 run 0 -o json serve bench chat --peak --rate 200 --duration 0.2s --tokens 8/32 --slo ttft=1m,tpot=1m --plot peak.svg &&
     json '.peak_rate as $peak | any(.rounds[]; .rate == $peak and .failed * 100 <= .requests) and
-        any(.rounds[]; .rate <= 1.1 * $peak and .failed > 0)' && grep -q simulated peak.svg
+        any(.rounds[]; .rate <= 1.1 * $peak and .failed > 0)' && grep -q simulated peak.svg &&
+    grep -q 'missed the limits' peak.svg && grep -q 'peak: ' peak.svg
 ok 'the peak is within 10% of a rate that overloads the service'
+run 0 serve bench chat --clients 8 --duration 0.1s --tokens 8/64 && err_has 'all slots were busy' &&
+    run 0 serve show chat && out_has 'all slots were busy'
+ok 'bench and show say that requests waited for a slot'
 
 sed 's/^runs: .*/&\nserving: {rate: 5, ttft: 1ms, tpot: 1ms, duration: 0.2s, tokens: 4000\/2}/' "$top_srcdir/examples/pilot.yaml" >pilot.yaml
 reports() { wafer pilot report example | tr -s ' \n' ' ' | grep -q "$1"; }
@@ -43,7 +47,14 @@ ok 'a benchmark of a URL fills either arm once'
 up -- python3 server.py real && touch break-streams && run 1 -o json serve bench chat --clients 1 --duration 0.1s &&
     json '.rounds[0] | .failed == .requests and .within_limits == 0'
 ok 'an error event after status 200 is a failure'
-rm -f break-streams && up
+rm -f break-streams
+run 0 pilot new pilot.yaml --set name=real && run 0 serve bench chat --pilot real && err_has 'does not count for the candidate'
+ok 'a benchmark that will not count says so'
+echo 'exec python3 server.py real # in place of vllm serve' >batching.sh && up -- sh batching.sh && has '.slots == 256' &&
+    echo '# --max-num-seqs $WAFER_SLOTS' >>batching.sh && up -- sh batching.sh && has '.slots == 4'
+ok 'a server that batches by itself gets 256 slots'
+up -- python3 server.py real vllm --port '$WAFER_PORT' && wafer doctor "$folder" | grep -q 'service chat runs vLLM on a TCP port'
+ok 'doctor names a service that runs vLLM on a port'
 
 cat >in.jsonl <<'END'
 {"custom_id": "a", "method": "POST", "url": "/v1/chat/completions", "body": {"messages": []}}

@@ -60,6 +60,7 @@ static Wafer__ArmResult *summarise(const struct arm *arm, const Wafer__PilotRepo
     struct moments tokens = { 0 }, latency = { 0 }, memory = { 0 }, errors = { 0 };
     struct moments cores = { 0 }, gpus = { 0 }, host_memory = { 0 };
     struct moments compile = { 0 }, load = { 0 }, checkpoint = { 0 };
+    struct moments outside = { 0 }, duration = { 0 };
 
     for (size_t i = 0; i < report->n_runs; i++) {
         const Wafer__BaselineRun *run = report->runs[i]->values;
@@ -75,6 +76,8 @@ static Wafer__ArmResult *summarise(const struct arm *arm, const Wafer__PilotRepo
         add_known(&compile, VALUE(run, compile_s));
         add_known(&load, VALUE(run, load_s));
         add_known(&checkpoint, VALUE(run, checkpoint_s));
+        add_known(&outside, VALUE(run, outside_steps_s));
+        add_known(&duration, run->has_outside_steps_s ? run->duration_s : NAN);
     }
     PUT(&mean, time_to_target_s, arm->mean.time_s);
     PUT(&mean, quality, moments_mean(&arm->quality));
@@ -91,6 +94,9 @@ static Wafer__ArmResult *summarise(const struct arm *arm, const Wafer__PilotRepo
     PUT(&mean, compile_s, moments_mean(&compile));
     PUT(&mean, load_s, moments_mean(&load));
     PUT(&mean, checkpoint_s, moments_mean(&checkpoint));
+    PUT(&mean, outside_steps_s, moments_mean(&outside));
+    PUT(&result, outside_steps_share,
+        arm->is_untimed ? NAN : moments_mean(&outside) / moments_mean(&duration));
     result.runs = arm->runs;
     result.reached = arm->outcomes[OUTCOME(REACHED)];
     result.mean = &mean;

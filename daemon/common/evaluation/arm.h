@@ -24,7 +24,10 @@ struct arm {
     size_t effort_count;
     struct effort mean;
     struct moments quality, steps, steps_to_target, log_time;
-    struct moments log_cost; /* filled by costs_add() */
+    double stepping_s; /* the part of mean.time_s that grows with the run; see run_length.h */
+    /* Filled by costs_add(). */
+    struct moments log_cost;
+    double stepping_cost; /* the cost of stepping_s */
 };
 
 /* Whether the job is a real program and not a modelled workload. */

@@ -132,7 +132,7 @@ static const Wafer__RunResult *first_run(const Wafer__PilotReport *report,
                                          Wafer__PilotRun__Kind kind)
 {
     for (size_t i = 0; i < report->n_runs; i++)
-        if (report->runs[i]->kind == kind)
+        if (report->runs[i]->kind == kind && report->runs[i]->has_job)
             return report->runs[i];
     return NULL;
 }
@@ -162,8 +162,8 @@ static char *drill_failure(const Wafer__RunResult *drill, const Wafer__PilotQual
     double worst_quality = reference + sign * UNITS(quality->margin);
 
     if (drill->outcome == OUTCOME(FAILED))
-        return text_format("failed after it was killed (%s)",
-                           drill->detail ? drill->detail : "n/a");
+        return drill->detail ? text_format("failed after it was killed (%s)", drill->detail)
+                             : text_copy("failed after it was killed");
     if (!(VALUE(drill, resumed_step) > 0))
         return text_copy("restarted without loading its checkpoint");
     if (sign * (drill->values->quality - worst_quality) > 0)
@@ -173,6 +173,77 @@ static char *drill_failure(const Wafer__RunResult *drill, const Wafer__PilotQual
         return text_format("took %.1f s to recover, and the limit is %g s", drill->recovery_s,
                            limit_s);
     return NULL;
+}
+
+/* The imported run that stands for a drill: a row that is marked as one, or else a candidate run
+ * that resumed from a checkpoint. NULL if there is none. */
+static const Wafer__RunResult *imported_drill(const Wafer__PilotReport *report,
+                                              Wafer__PilotRun__Kind kind)
+{
+    const Wafer__RunResult *found = NULL;
+
+    for (size_t i = 0; i < report->n_runs; i++) {
+        const Wafer__RunResult *run = report->runs[i];
+        bool has_resumed = run->kind == RUN_KIND(candidate) && run->restarts &&
+                           run_has_finished(run) && VALUE(run, resumed_step) != 0;
+        if (run->kind == kind)
+            return run;
+        if (!found && has_resumed && kind == RUN_KIND(crash_drill))
+            found = run;
+    }
+    return found;
+}
+
+static double undisturbed_quality(const Wafer__PilotReport *report)
+{
+    struct moments quality = { 0 };
+
+    for (size_t i = 0; i < report->n_runs; i++) {
+        const Wafer__RunResult *run = report->runs[i];
+        if (run->kind == RUN_KIND(candidate) && run_has_finished(run) && !run->restarts)
+            moments_add(&quality, VALUE(run->values, quality));
+    }
+    return moments_mean(&quality);
+}
+
+/* Waferd cannot interrupt a run elsewhere, so the user does. Its seed is unknown, so only a row
+ * that is marked as a drill can fail the pilot. */
+static void check_imported_drill(Wafer__PilotReport *report, const struct arm *candidate,
+                                 Wafer__PilotCheck *check, Wafer__PilotRun__Kind kind,
+                                 const char *word)
+{
+    const Wafer__RunResult *found = imported_drill(report, kind);
+    double reference = known_or(undisturbed_quality(report), moments_mean(&candidate->quality));
+    double limit_s = VALUE(check, limit);
+
+    if (!found) {
+        check_set_untested(
+            check, text_copy(kind == RUN_KIND(crash_drill)
+                                 ? "The crash drill is not tested. Interrupt one candidate run, "
+                                   "resume it from its checkpoint, and import its joined log, or "
+                                   "its row with restarts=1."
+                                 : "The fallback drill is not tested. Finish one candidate run on "
+                                   "the baseline from its checkpoint, and import its row with "
+                                   "drill=fallback."));
+        return;
+    }
+    Wafer__RunResult drill = *found;
+    PUT(&drill, resumed_step, known_or(VALUE(found, resumed_step), 1)); /* a row does not say */
+    PUT(check, estimate, VALUE(&drill, recovery_s));
+    owned(free) char *failure =
+        drill_failure(&drill, report->pilot->spec->quality, reference, limit_s);
+    bool lacks_time = !isnan(limit_s) && !drill.has_recovery_s;
+    check->result = failure && drill.kind == kind               ? RESULT(FAIL)
+                    : failure || lacks_time || isnan(reference) ? RESULT(NOT_TESTED)
+                                                                : RESULT(PASS);
+    check->text = text_format("The %s drill (%s) %s.%s", word, drill.values->run,
+                              failure            ? failure
+                              : lacks_time       ? "has no recovery_s to compare with the limit"
+                              : isnan(reference) ? "has no quality to compare"
+                                                 : "resumed and ended within the quality margin",
+                              check->result == RESULT(NOT_TESTED)
+                                  ? " Import a run that shows this, with the column drill."
+                                  : "");
 }
 
 /* A drill has the seed of the first candidate run, so it should end with that run's quality. */
@@ -192,11 +263,7 @@ static void check_drill(Wafer__PilotReport *report, const struct arm *candidate,
     const char *doubt = drill_doubt(drill, reference, limit_s);
 
     if (!pilot_submits(report->pilot, kind)) {
-        check_set_untested(check,
-                           text_format("The %s drill is not tested, because it needs %s.", word,
-                                       kind == RUN_KIND(crash_drill)
-                                           ? "a candidate that runs in a pool of this site"
-                                           : "both arms in pools of this site"));
+        check_imported_drill(report, candidate, check, kind, word);
         return;
     }
     if (doubt) {

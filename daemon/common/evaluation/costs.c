@@ -7,7 +7,6 @@
 #include "model/message.h"
 
 enum {
-    MONTH_HOURS = 730,
     COMPUTE = WAFER__COST_RATE__CATEGORY__compute,
     IDLE = WAFER__COST_RATE__CATEGORY__idle,
 };
@@ -126,6 +125,29 @@ static struct tariff tariff_of(const Wafer__Pilot *pilot, const struct arm *arm)
     return tariff;
 }
 
+double costs_serving_per_hour(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind kind)
+{
+    bool is_baseline = kind == RUN_KIND(baseline);
+    Wafer__PilotSetting__Pool pool =
+        *(is_baseline ? pilot->setting->baseline : pilot->setting->candidate);
+    const struct arm arm = { .spec = is_baseline ? pilot->spec->baseline : pilot->spec->candidate,
+                             .pool = &pool,
+                             .mean.billed = NAN };
+
+    pool.has_power_price = false;
+    if (pool.price_assumed || arm.spec->platform)
+        pool.price_micro = 0;
+    struct tariff tariff = tariff_of(pilot, &arm);
+    double sum = tariff.rates[COMPUTE].is_known ? 0 : NAN;
+    for (int i = 0; i < COST_CATEGORIES; i++) {
+        const struct rate *rate = &tariff.rates[i];
+        if (rate->is_known)
+            sum += rate->per_hour + rate->fixed_per_hour / known_or(tariff.utilisation, 1);
+        free(rate->note);
+    }
+    return sum > 0 ? sum : NAN;
+}
+
 /* ---- sums over sets of categories, which are bit masks ---- */
 
 static unsigned known_categories(const struct tariff *tariff)
@@ -174,6 +196,14 @@ static double line_of(const struct tariff *tariff, const struct arm *arm, int ca
 static void add_totals(const struct tariff *tariff, unsigned compared, struct arm *arm,
                        Wafer__ArmResult *result)
 {
+    struct effort longer = arm->mean;
+    double growth = 1 + arm->stepping_s / arm->mean.time_s;
+
+    longer.system_hours *= growth;
+    longer.billed *= growth;
+    arm->stepping_cost =
+        isnan(growth) ? NAN
+                      : cost_of(tariff, &longer, compared) - cost_of(tariff, &arm->mean, compared);
     PUT(result, utilisation, tariff->utilisation);
     PUT(result, total_cost, cost_of(tariff, &arm->mean, (1U << COST_CATEGORIES) - 1));
     PUT(result, compared_cost, cost_of(tariff, &arm->mean, compared));
@@ -201,13 +231,32 @@ static void add_break_even(Wafer__PilotReport *report, const char *against, doub
     MESSAGE_APPEND(report, break_even, MESSAGE_COPY(&point));
 }
 
+/* An imported run may have only times, and then its steps are taken as evenly spread. */
+static double steps_to_target(const Wafer__PilotReport *report)
+{
+    struct moments steps = { 0 };
+
+    for (size_t i = 0; i < report->n_runs; i++) {
+        const Wafer__RunResult *run = report->runs[i];
+        double share = VALUE(run->values, time_to_target_s) / VALUE(run->values, duration_s);
+        if (run->kind == RUN_KIND(candidate) && run->outcome == OUTCOME(REACHED))
+            moments_add(&steps,
+                        known_or(VALUE(run, steps_to_target), share * VALUE(run->values, steps)));
+    }
+    return moments_mean(&steps);
+}
+
 static void add_quote(Wafer__PilotReport *report, const Wafer__CostQuote *quote,
                       const struct arm *candidate, const struct arm *baseline, struct split own)
 {
     const Wafer__PilotSpec *spec = report->pilot->spec;
-    double tokens =
-        moments_mean(&candidate->steps_to_target) * VALUE(report->pilot->setting, tokens_per_step);
+    double tokens = steps_to_target(report) * VALUE(report->pilot->setting, tokens_per_step);
 
+    if (quote->per_million_tokens && isnan(tokens) && candidate->effort_count)
+        ADD_WARNING(report, "The quote %s is per token, so it needs %s.", quote->name,
+                    report->pilot->setting->has_tokens_per_step
+                        ? "the steps and duration_s of the candidate's runs"
+                        : "tokens_per_step in the pilot file");
     add_break_even(report, quote->name,
                    price(spec, quote->per_run, 1) +
                        price(spec, quote->per_system_hour, baseline->mean.system_hours) +
@@ -311,8 +360,8 @@ static double percent_below_all(double ratio)
 
 /* Returns whether the baseline would beat the candidate at this size. */
 static bool warn_of_size(Wafer__PilotReport *report, const struct tariff *tariff,
-                         const struct arm *baseline, unsigned compared, double systems,
-                         double time_ratio, const char *method)
+                         const struct arm *candidate, const struct arm *baseline, unsigned compared,
+                         double systems, double time_ratio, const char *method)
 {
     struct effort effort = baseline->mean;
     if (isnan(effort.time_s))
@@ -329,29 +378,35 @@ static bool warn_of_size(Wafer__PilotReport *report, const struct tariff *tariff
                                     ? text_format("Pool %s is", baseline->spec->pool)
                                     : text_format("With baseline.systems=%.0f, pool %s would be",
                                                   systems, baseline->spec->pool);
-    MESSAGE_APPEND(report, warnings,
-                   text_format("%s both faster and cheaper than "
-                               "pool %s: %.2g%% of its time and %.2g%% of its cost (%s).",
-                               subject, report->pilot->spec->candidate->pool,
-                               percent_below_all(time), percent_below_all(cost), method));
+    bool is_start_up = baseline->stepping_s * time_ratio >= candidate->stepping_s ||
+                       baseline->stepping_cost * growth >= candidate->stepping_cost;
+    ADD_WARNING(
+        report,
+        "%s both faster and cheaper than pool %s: %.2g%% of its time and %.2g%% of its "
+        "cost (%s).%s",
+        subject, candidate->spec->pool, percent_below_all(time), percent_below_all(cost), method,
+        is_start_up ? " That is due to start-up time, and would not hold for long runs." : "");
     return true;
 }
 
 static void warn_of_sizes(Wafer__PilotReport *report, const struct tariff *tariff,
-                          const struct arm *baseline, unsigned compared)
+                          const struct arm *candidate, const struct arm *baseline,
+                          unsigned compared)
 {
     const Wafer__PilotSetting *setting = report->pilot->setting;
     double systems = round(report->baseline->mean->systems);
     size_t modelled = systems == baseline->pool->systems ? setting->n_baseline_sizes : 0;
-    bool found = warn_of_size(report, tariff, baseline, compared, systems, 1, "as measured");
+    bool found =
+        warn_of_size(report, tariff, candidate, baseline, compared, systems, 1, "as measured");
 
     for (size_t i = 0; i < modelled && !found; i++)
-        found =
-            warn_of_size(report, tariff, baseline, compared, setting->baseline_sizes[i]->systems,
-                         setting->baseline_sizes[i]->time_ratio, "by the performance model");
+        found = warn_of_size(report, tariff, candidate, baseline, compared,
+                             setting->baseline_sizes[i]->systems,
+                             setting->baseline_sizes[i]->time_ratio, "by the performance model");
     for (int doublings = 1; !modelled && doublings <= 3 && !found; doublings++)
-        found = warn_of_size(report, tariff, baseline, compared, ldexp(systems, doublings),
-                             pow(1.8, -doublings), "if twice the systems are 1.8 times as fast");
+        found =
+            warn_of_size(report, tariff, candidate, baseline, compared, ldexp(systems, doublings),
+                         pow(1.8, -doublings), "if twice the systems are 1.8 times as fast");
 }
 
 void costs_add(Wafer__PilotReport *report, struct arm *candidate, struct arm *baseline)
@@ -381,7 +436,7 @@ void costs_add(Wafer__PilotReport *report, struct arm *candidate, struct arm *ba
     PUT(report->candidate, planned_cost, planned * VALUE(report->candidate, compared_cost));
     PUT(report->baseline, planned_cost, planned * rival);
     PUT(report->candidate, break_even_per_hour, break_even_price(own, candidate, compared, rival));
-    warn_of_sizes(report, &other, baseline, compared);
+    warn_of_sizes(report, &other, candidate, baseline, compared);
     warn_of_bases(report, &own.rates[COMPUTE], &other.rates[COMPUTE]);
     warn_of_rate(report, &own, candidate, VALUE(report->candidate, price_per_hour));
     warn_of_rate(report, &other, baseline, VALUE(report->baseline, price_per_hour));

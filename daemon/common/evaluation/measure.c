@@ -8,6 +8,15 @@
 
 enum { PLOT_POINTS = 40 };
 
+/* Needs a measured duration. Steps that take longer than the whole run contradict it. */
+static void add_outside_steps(Wafer__BaselineRun *run)
+{
+    double duration_s = VALUE(run, duration_s);
+    double steps_s = VALUE(run, steps) * VALUE(run, step_latency_ms) / 1000;
+
+    PUT(run, outside_steps_s, steps_s <= 1.05 * duration_s ? fmax(duration_s - steps_s, 0) : NAN);
+}
+
 static Wafer__RunResult *result_new(Wafer__PilotRun__Kind kind, const Wafer__BaselineRun *values)
 {
     Wafer__RunResult *result = NEW(Wafer__RunResult);
@@ -198,6 +207,7 @@ Wafer__RunResult *measure_job(const Wafer__Pilot *pilot, const Wafer__PilotRun *
         PUT(result->values, duration_s, run_time_s(report, job->ended_at->us));
     if (job->result && job->result->final_step)
         PUT(result->values, steps, (double)job->result->final_step);
+    add_outside_steps(result->values);
     if (run->has_killed_attempt)
         measure_recovery(run, report, series, result);
     result->deviation = placement_deviation(pilot, run, report);
@@ -224,8 +234,14 @@ static char *row_deviation(const Wafer__PilotSetting *setting, const Wafer__Base
 Wafer__RunResult *measure_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm,
                                    const Wafer__BaselineRun *row, double share, double steps)
 {
-    Wafer__RunResult *result = result_new(arm, row);
+    Wafer__RunResult *result = result_new(row->has_drill ? row->drill : arm, row);
 
+    if (row->has_restarts)
+        SET(result, restarts, (uint32_t)fmin(row->restarts, UINT32_MAX));
+    PUT(result, resumed_step, VALUE(row, resumed_step));
+    PUT(result, recovery_s, VALUE(row, recovery_s));
+    PUT(result, steps_to_target, VALUE(row, steps_to_target));
+    add_outside_steps(result->values);
     result->deviation = row_deviation(pilot->setting, row);
     if (row->failed) {
         result->outcome = OUTCOME(FAILED);

@@ -6,6 +6,7 @@
 #include <math.h>
 
 #include "base/memory.h"
+#include "model/message.h"
 #include "model/pilot.h"
 #include "pilot_report.pb-c.h"
 
@@ -18,6 +19,9 @@
 #define OUTCOME(name) WAFER__RUN_RESULT__OUTCOME__##name
 #define RESULT(name)  WAFER__PILOT_CHECK__RESULT__##name
 #define VERDICT(name) WAFER__PILOT_REPORT__VERDICT__##name
+
+#define ADD_REASON(report, ...)  MESSAGE_APPEND(report, reasons, text_format(__VA_ARGS__))
+#define ADD_WARNING(report, ...) MESSAGE_APPEND(report, warnings, text_format(__VA_ARGS__))
 
 static inline double known_or(double value, double otherwise)
 {

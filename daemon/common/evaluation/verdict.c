@@ -1,13 +1,15 @@
 #include "evaluation/verdict.h"
 
+#include <string.h>
+
 #include "base/buffer.h"
 #include "evaluation/checks.h"
 #include "evaluation/costs.h"
 #include "evaluation/measure.h"
+#include "evaluation/run_length.h"
+#include "evaluation/serving.h"
 #include "model/job.h"
 #include "model/message.h"
-
-#define ADD_REASON(report, ...) MESSAGE_APPEND(report, reasons, text_format(__VA_ARGS__))
 
 /* A program's arguments are left out, because they may be private. */
 static char *summary_of(const Wafer__JobSpec *job)
@@ -39,6 +41,7 @@ Wafer__PilotReport *pilot_report_new(const Wafer__Pilot *pilot)
         (pilot->setting->candidate->simulated && pilot_submits(pilot, RUN_KIND(candidate))) ||
         (pilot->setting->baseline->simulated && (pilot_submits(pilot, RUN_KIND(baseline)) ||
                                                  pilot_submits(pilot, RUN_KIND(fallback_drill))));
+    report->simulated |= !pilot_trains(pilot->spec) && pilot->serving_simulated;
     report->pilot = MESSAGE_COPY(pilot);
     report->job_summary = pilot->spec->job ? summary_of(pilot->spec->job) : NULL;
     /* A report gets passed around, and the job holds its owner's environment. */
@@ -53,10 +56,16 @@ void pilot_report_free(Wafer__PilotReport *report)
 
 const char *pilot_quality_caveat(const Wafer__PilotReport *report)
 {
-    if (!report->simulated || pilot_runs_program(report->pilot))
+    if (!report->simulated || !pilot_trains(report->pilot->spec) ||
+        pilot_runs_program(report->pilot))
         return NULL;
     return "A modelled eval_loss ignores the seed and the platform, so it is no evidence of "
            "quality. Only a real program can test that.";
+}
+
+bool pilot_is_classified(const Wafer__Pilot *pilot)
+{
+    return pilot_runs_jobs(pilot->spec) ? pilot->setting->classified : pilot->data_class != NULL;
 }
 
 /* Simulated runs hardly vary, so their bounds are far narrower than the model's error. */
@@ -124,7 +133,7 @@ static bool find_invalid(Wafer__PilotReport *report, const struct arm *baseline)
                    "The data is unclassified: the job has no data.class, and its inputs are "
                    "not registered datasets.");
     find_unequal_workload(report);
-    if (bad == (pilot->imported ? pilot->imported->n_runs : pilot->spec->runs))
+    if (bad == (pilot->imported ? baseline->runs : pilot->spec->runs))
         ADD_REASON(report,
                    "No baseline run reached the target, so there is nothing to compare with.");
     return report->n_reasons > 0;
@@ -155,18 +164,15 @@ static bool find_checks(Wafer__PilotReport *report, Wafer__PilotCheck__Result re
     return report->n_reasons > 0;
 }
 
-bool pilot_serving_is_slow(const Wafer__ServeBench__Round *round)
+/* Several checks may lack the same benchmark, which is one reason. */
+static bool find_serving(Wafer__PilotReport *report, Wafer__PilotCheck__Result result)
 {
-    return round->within_limits * 100 < round->requests * 99;
-}
-
-static bool find_slow_serving(Wafer__PilotReport *report)
-{
-    const Wafer__ServeBench__Round *round = report->pilot->candidate_serving;
-
-    if (round && !report->pilot->serving_untested && pilot_serving_is_slow(round))
-        ADD_REASON(report, "Only %.1f%% of requests met the latency limits; 99%% must.",
-                   100 * (double)round->within_limits / (double)round->requests);
+    for (size_t i = 0; report->serving && i < report->serving->n_checks; i++) {
+        const Wafer__PilotCheck *check = report->serving->checks[i];
+        const char *last = report->n_reasons ? report->reasons[report->n_reasons - 1] : "";
+        if (check->result == result && strcmp(check->text, last) != 0)
+            ADD_REASON(report, "%s", check->text);
+    }
     return report->n_reasons > 0;
 }
 
@@ -198,8 +204,8 @@ static void find_ignored_seed(Wafer__PilotReport *report, const struct arm *cand
                    report->pilot->spec->quality->name ? "result" : "loss");
 }
 
-static bool find_conditions(Wafer__PilotReport *report, const struct arm *candidate,
-                            const struct arm *baseline)
+static void find_training_conditions(Wafer__PilotReport *report, const struct arm *candidate,
+                                     const struct arm *baseline)
 {
     owned(buffer_done) struct buffer unknown = BUFFER_EMPTY;
     bool is_estimated = false;
@@ -212,12 +218,11 @@ static bool find_conditions(Wafer__PilotReport *report, const struct arm *candid
         is_estimated |= report->runs[i]->time_estimated;
     owned(free) char *categories = buffer_text(&unknown);
 
-    if (report->simulated)
-        ADD_REASON(report, "The systems are simulated. Repeat the pilot on real hardware.");
-    else if (report->pilot->serving_simulated)
-        ADD_REASON(report, "The latency of serving was measured on simulated replicas.");
     if (*categories)
-        ADD_REASON(report, "These costs are unknown: %s. Add them to costs.yaml.", categories);
+        ADD_REASON(report,
+                   "These costs are unknown: %s. Add them for %s and %s to costs.yaml, or to the "
+                   "arms of a new pilot.",
+                   categories, candidate->spec->pool, baseline->spec->pool);
     for (size_t i = 0; i < report->n_runs; i++)
         if (report->runs[i]->kind == RUN_KIND(baseline) && report->runs[i]->interrupted)
             ADD_REASON(report,
@@ -229,8 +234,23 @@ static bool find_conditions(Wafer__PilotReport *report, const struct arm *candid
         if (report->checks[i]->result == RESULT(NOT_TESTED))
             ADD_REASON(report, "%s", report->checks[i]->text);
     if (isnan(moments_mean(&baseline->steps)) || isnan(moments_mean(&candidate->steps)))
-        ADD_REASON(report, "Some runs have no step count, so the workloads may be unequal.");
+        ADD_REASON(report,
+                   "Some runs have no step count, so the workloads may be unequal. Import steps.");
     find_ignored_seed(report, candidate);
+}
+
+static bool find_conditions(Wafer__PilotReport *report, const struct arm *candidate,
+                            const struct arm *baseline)
+{
+    if (report->simulated)
+        ADD_REASON(report, "The systems are simulated. Repeat the pilot on real hardware.");
+    if (!pilot_is_classified(report->pilot))
+        ADD_REASON(report, "The data is unclassified, so nobody has checked that it may go to the "
+                           "candidate. Register the pilot again with job.data.class.");
+    if (report->serving)
+        serving_add_conditions(report);
+    if (pilot_trains(report->pilot->spec))
+        find_training_conditions(report, candidate, baseline);
     return report->n_reasons > 0;
 }
 
@@ -257,10 +277,57 @@ static char *follow_up(const Wafer__PilotReport *report)
         pilot_first_seed(spec) + spec->runs);
 }
 
+/* An external arm is not a pool. */
+static const char *pool_word(const struct arm *arm)
+{
+    return arm->spec->platform ? "" : "pool ";
+}
+
+static void reject(Wafer__PilotReport *report, const struct arm *baseline)
+{
+    const char *place = baseline->spec->platform ? "on " : "in pool ";
+
+    report->verdict = VERDICT(REJECT);
+    report->next_step =
+        report->has_changes_at_steps
+            ? text_format("Keep runs of this length %s%s. If your real runs have more than about "
+                          "%.0f steps, register a pilot of that length before you decide.",
+                          place, baseline->spec->pool, report->changes_at_steps)
+            : text_format("Keep this workload %s%s.", place, baseline->spec->pool);
+}
+
+static void approve(Wafer__PilotReport *report, const struct arm *candidate,
+                    const struct arm *baseline)
+{
+    bool has_conditions = find_conditions(report, candidate, baseline);
+
+    report->verdict = has_conditions ? VERDICT(CONDITIONAL) : VERDICT(APPROVE);
+    report->next_step =
+        text_format("%s this workload to %s%s.",
+                    has_conditions ? "Resolve these conditions before moving" : "Move",
+                    pool_word(candidate), candidate->spec->pool);
+}
+
+static void await_serving(Wafer__PilotReport *report)
+{
+    report->verdict = VERDICT(EXTEND);
+    report->next_step = serving_next_step(report);
+}
+
+static void decide_serving(Wafer__PilotReport *report, const struct arm *candidate,
+                           const struct arm *baseline)
+{
+    if (find_serving(report, RESULT(FAIL)))
+        reject(report, baseline);
+    else if (find_serving(report, RESULT(UNDECIDED)))
+        await_serving(report);
+    else
+        approve(report, candidate, baseline);
+}
+
 static void decide(Wafer__PilotReport *report, const struct arm *candidate,
                    const struct arm *baseline)
 {
-    const char *pool = candidate->spec->pool;
     /* Runs that were cut short inflate the candidate's time and cost, which is no reason to reject.
      */
     bool is_cut =
@@ -274,19 +341,18 @@ static void decide(Wafer__PilotReport *report, const struct arm *candidate,
         report->next_step = report->pilot->state == WAFER__PILOT__STATE__OPEN
                                 ? text_format("Finish the pilot: wafer pilot run %s", report->name)
                                 : follow_up(report);
+    } else if (find_serving(report, RESULT(FAIL))) {
+        find_checks(report, RESULT(FAIL), is_cut ? CHECK_QUALITY : 0);
+        report->has_changes_at_steps = false;
+        reject(report, baseline);
     } else if (lacks_import(candidate) || lacks_import(baseline)) {
         const char *arm = (lacks_import(candidate) ? candidate : baseline)->name;
         ADD_REASON(report, "The runs of the %s have not been imported.", arm);
-        find_slow_serving(report);
-        report->verdict = report->n_reasons > 1 ? VERDICT(REJECT) : VERDICT(EXTEND);
+        report->verdict = VERDICT(EXTEND);
         report->next_step =
-            report->n_reasons > 1
-                ? text_format("Keep this workload on %s.", baseline->spec->pool)
-                : text_format("Run: wafer pilot import %s FILE --arm %s", report->name, arm);
-    } else if (find_checks(report, RESULT(FAIL), is_cut ? CHECK_QUALITY : 0) ||
-               find_slow_serving(report)) {
-        report->verdict = VERDICT(REJECT);
-        report->next_step = text_format("Keep this workload in pool %s.", baseline->spec->pool);
+            text_format("Run: wafer pilot import %s FILE --arm %s", report->name, arm);
+    } else if (find_checks(report, RESULT(FAIL), is_cut ? CHECK_QUALITY : 0)) {
+        reject(report, baseline);
     } else if (report->checks[CHECK_TIME]->result == RESULT(NOT_TESTED)) {
         ADD_REASON(report, "%s", report->checks[CHECK_TIME]->text);
         ADD_REASON(report, "%s", report->checks[CHECK_COST]->text);
@@ -296,24 +362,14 @@ static void decide(Wafer__PilotReport *report, const struct arm *candidate,
             "Register a new pilot. Run it in pools with 'hardware: true' in waferd.yaml, or import "
             "runs from real systems: wafer pilot import PILOT FILE --arm %s",
             (candidate->is_untimed ? candidate : baseline)->name);
-    } else if (report->pilot->spec->serving &&
-               (!report->pilot->candidate_serving || report->pilot->serving_untested)) {
-        ADD_REASON(report, "The latency of serving has not been measured on the hardware of %s.",
-                   pool);
-        report->verdict = VERDICT(EXTEND);
-        report->next_step = text_format(
-            "Run: wafer serve bench SERVICE|URL --pilot %s --arm candidate", report->name);
+    } else if (find_serving(report, RESULT(UNDECIDED))) {
+        await_serving(report);
     } else if (find_missing(report, candidate, baseline) ||
                find_checks(report, RESULT(UNDECIDED), 0)) {
         report->verdict = VERDICT(EXTEND);
         report->next_step = follow_up(report);
-    } else if (find_conditions(report, candidate, baseline)) {
-        report->verdict = VERDICT(CONDITIONAL);
-        report->next_step =
-            text_format("Resolve these conditions before moving this workload to pool %s.", pool);
     } else {
-        report->verdict = VERDICT(APPROVE);
-        report->next_step = text_format("Move this workload to pool %s.", pool);
+        approve(report, candidate, baseline);
     }
 }
 
@@ -331,7 +387,7 @@ static void add_imported(Wafer__PilotReport *report, Wafer__PilotRun__Kind kind)
     wafer__arm_result__free_unpacked(arm_init(&other, report, other_kind), NULL);
     for (size_t i = 0; rows && i < rows->n_runs; i++) {
         double share = VALUE(rows->runs[i], time_to_target_s) / VALUE(rows->runs[i], duration_s);
-        if (isfinite(share))
+        if (isfinite(share) && !rows->runs[i]->has_drill)
             moments_add(&shares, share);
     }
     double steps = moments_mean(&other.steps);
@@ -350,15 +406,23 @@ void pilot_report_finish(Wafer__PilotReport *report)
     owned(arm_done) struct arm candidate = { .efforts = NULL };
     owned(arm_done) struct arm baseline = { .efforts = NULL };
 
+    if (report->pilot->spec->serving)
+        serving_add(report);
     add_imported(report, RUN_KIND(candidate));
     add_imported(report, RUN_KIND(baseline));
     report->candidate = arm_init(&candidate, report, RUN_KIND(candidate));
     report->baseline = arm_init(&baseline, report, RUN_KIND(baseline));
+    if (!pilot_trains(report->pilot->spec)) {
+        decide_serving(report, &candidate, &baseline);
+        return;
+    }
+    run_length_split(report, &candidate, &baseline);
     costs_add(report, &candidate, &baseline);
     checks_add(report, &candidate, &baseline);
     if (report->simulated && !pilot_runs_program(report->pilot))
         report->bounds_caveat = bounds_caveat(report);
     if (pilot_quality_caveat(report))
         check_set_untested(report->checks[CHECK_QUALITY], text_copy(pilot_quality_caveat(report)));
+    run_length_project(report, &candidate, &baseline);
     decide(report, &candidate, &baseline);
 }

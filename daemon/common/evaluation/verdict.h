@@ -15,7 +15,8 @@ OWNED_DEFINE(pilot_report_free, Wafer__PilotReport *);
 /* Why the quality check proves nothing, or NULL. */
 const char *pilot_quality_caveat(const Wafer__PilotReport *report);
 
-/* Whether fewer than 99% of a benchmark's requests met the latency limits. */
-bool pilot_serving_is_slow(const Wafer__ServeBench__Round *round);
+/* Whether the data has a class. Without one, a pilot that runs jobs is INVALID, and any other is at
+ * best CONDITIONAL. */
+bool pilot_is_classified(const Wafer__Pilot *pilot);
 
 #endif

@@ -1,6 +1,7 @@
 #include "model/pilot.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -44,15 +45,57 @@ const Wafer__Baseline *pilot_imported(const Wafer__Pilot *pilot, Wafer__PilotRun
     return arm == RUN_KIND(candidate) ? pilot->imported_candidate : pilot->imported;
 }
 
-bool pilot_has_pool(const Wafer__PilotSpec *spec)
+const Wafer__ServeBench__Round *pilot_benchmark(const Wafer__Pilot *pilot,
+                                                Wafer__PilotRun__Kind arm)
 {
-    return !spec->candidate->platform || !spec->baseline->platform;
+    return arm == RUN_KIND(candidate) ? pilot->candidate_serving : pilot->baseline_serving;
+}
+
+/* Release 0.4.0 stored no length, but the throughput gives an estimate of it. A benchmark that
+ * missed its limits even so keeps that result. */
+bool pilot_benchmark_is_short(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    const Wafer__ServeBench__Round *round = pilot_benchmark(pilot, arm);
+    const Wafer__PilotServing *serving = pilot->spec->serving;
+
+    if (!round || round->has_short_answers || !round->latency_ms || !serving)
+        return round && round->short_answers;
+    if (round->within_limits * 100 < round->requests * 99)
+        return false;
+    const char *out = serving->tokens ? strpbrk(serving->tokens, "/,:") : "/128";
+    double elapsed_s = (serving->duration ? (double)serving->duration->us / 1e6 : 30) +
+                       round->latency_ms->p99 / 1000;
+    double requested = out ? strtod(out + 1, NULL) * (double)(round->requests - round->failed) : 0;
+    return round->tokens_per_s * elapsed_s < requested / 2;
+}
+
+bool pilot_benchmark_counts(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    bool is_untested =
+        arm == RUN_KIND(candidate) ? pilot->serving_untested : pilot->baseline_serving_untested;
+
+    return pilot_benchmark(pilot, arm) && !is_untested && !pilot_benchmark_is_short(pilot, arm);
+}
+
+/* Older clients need `quality` and `thresholds` in every pilot, so their absence is all zeros. */
+bool pilot_trains(const Wafer__PilotSpec *spec)
+{
+    return !spec->serving || spec->quality->margin->micro || spec->quality->target->micro ||
+           spec->thresholds->time_ratio->micro || spec->thresholds->cost_ratio->micro ||
+           spec->thresholds->error_rate->micro;
+}
+
+bool pilot_runs_jobs(const Wafer__PilotSpec *spec)
+{
+    return pilot_trains(spec) && (!spec->candidate->platform || !spec->baseline->platform);
 }
 
 bool pilot_submits(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind kind)
 {
     bool has_baseline_pool = !pilot->spec->baseline->platform;
 
+    if (!pilot_trains(pilot->spec))
+        return false;
     if (kind == RUN_KIND(baseline))
         return has_baseline_pool && !pilot->imported;
     if (kind == RUN_KIND(fallback_drill) && !has_baseline_pool)

@@ -18,6 +18,9 @@
 /* A price below this share of a system's cost of ownership is probably that of one device. */
 #define ONE_DEVICE_PRICE_SHARE 0.75
 
+/* Answers with less than this share of the requested tokens are not the requested work. */
+#define FULL_ANSWER_SHARE 0.9
+
 #define COST_CATEGORIES     (WAFER__COST_RATE__CATEGORY__supply_path + 1)
 #define PILOT_SEED_VARIABLE "WAFER_SEED"
 #define RUN_KIND(name)      WAFER__PILOT_RUN__KIND__##name
@@ -35,8 +38,19 @@ bool pilot_target_is_met(const Wafer__PilotQuality *quality, double value);
 
 /* `arm` is candidate or baseline. NULL: it has no imported runs. */
 const Wafer__Baseline *pilot_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
-/* Whether either arm is a pool of this site. Otherwise the pilot needs no job and no budget. */
-bool pilot_has_pool(const Wafer__PilotSpec *spec);
+/* The benchmark of an arm, or NULL. */
+const Wafer__ServeBench__Round *pilot_benchmark(const Wafer__Pilot *pilot,
+                                                Wafer__PilotRun__Kind arm);
+/* Whether the arm has a benchmark whose answers were much shorter than requested. */
+bool pilot_benchmark_is_short(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
+/* Whether it has one that counts: of full answers, and not from a real server in a simulated pool.
+ * Only a benchmark that does not count may be replaced. */
+bool pilot_benchmark_counts(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
+
+/* Whether the pilot compares training runs. Otherwise it compares only serving. */
+bool pilot_trains(const Wafer__PilotSpec *spec);
+/* Whether it trains in a pool of this site. Otherwise it needs no job and no budget. */
+bool pilot_runs_jobs(const Wafer__PilotSpec *spec);
 /* Whether the pilot submits jobs of this kind. Drills need a candidate that runs here. */
 bool pilot_submits(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind kind);
 /* The number of jobs, including the drills. */

@@ -87,6 +87,20 @@ void pilot_costs_check(const struct bind_report *report, const Wafer__Costs *cos
 
 /* ---- the definition ---- */
 
+static void check_token_price(const struct bind_report *report, const char *path,
+                              const Wafer__PilotSpec *spec, const Wafer__TokenPrice *price)
+{
+    Wafer__Money *const amounts[] = { price->input, price->output, price->all };
+    owned(free) char *field = text_format("%s.per_million_tokens", path);
+
+    if (!spec->serving)
+        bind_refuse(report, field, "is a price of serving; for training, use quotes");
+    else if (!price->all && !(price->input && price->output))
+        bind_refuse(report, field, "requires one amount, or both input and output");
+    else if (check_amounts(report, field, amounts, ELEMENTS(amounts), spec->budget->currency))
+        bind_refuse(report, field, "the price must be greater than 0");
+}
+
 static void check_arm(const struct bind_report *report, const char *path,
                       const Wafer__PilotSpec *spec, const Wafer__PilotArm *arm)
 {
@@ -99,8 +113,14 @@ static void check_arm(const struct bind_report *report, const char *path,
     if (arm->platform && !(job_name_is_valid(arm->platform) && job_name_is_valid(arm->pool)))
         bind_refuse(report, path, "platform must be a name such as cs3");
     check_pool_costs(report, path, &costs, spec->budget->currency);
+    if (arm->per_million_tokens)
+        check_token_price(report, path, spec, arm->per_million_tokens);
     for (size_t i = 0; i < arm->n_costs; i++)
-        if (arm->costs[i]->once && !spec->planned_runs)
+        if ((arm->costs[i]->once || arm->costs[i]->per_run) && !pilot_trains(spec))
+            bind_refuse(report, path,
+                        "per_run and once apply to training; use per_system_hour, "
+                        "per_system_month or per_million_tokens");
+        else if (arm->costs[i]->once && !spec->planned_runs)
             bind_refuse(report, path, "a one-time cost requires planned_runs");
 }
 
@@ -122,7 +142,7 @@ static void check_job(const struct bind_report *report, const Wafer__PilotSpec *
     };
     struct bind_errors errors = { .count = 0 };
 
-    if (!pilot_has_pool(spec) && !job->program && !job->workload)
+    if (!pilot_runs_jobs(spec) && !job->program && !job->workload)
         return; /* it never runs, and can only name a project and data */
     job_spec_check(job, NULL, &errors);
     for (size_t i = 0; i < errors.count; i++) {
@@ -163,20 +183,26 @@ static void check_metric(const struct bind_report *report, const Wafer__PilotSpe
 
 static void check_numbers(const struct bind_report *report, const Wafer__PilotSpec *spec)
 {
+    const Wafer__PilotServing *serving = spec->serving;
+    bool trains = pilot_trains(spec);
     const struct {
         const char *field;
-        int64_t value;
+        const Wafer__Decimal *value; /* NULL: it does not apply */
     } positive[] = {
-        { "quality.margin", spec->quality->margin->micro },
-        { "thresholds.time_ratio", spec->thresholds->time_ratio->micro },
-        { "thresholds.cost_ratio", spec->thresholds->cost_ratio->micro },
-        { "thresholds.error_rate", spec->thresholds->error_rate->micro },
-        { "budget", spec->budget->micro + !pilot_has_pool(spec) },
+        { "quality.margin", trains ? spec->quality->margin : NULL },
+        { "thresholds.time_ratio", trains ? spec->thresholds->time_ratio : NULL },
+        { "thresholds.cost_ratio", trains ? spec->thresholds->cost_ratio : NULL },
+        { "thresholds.error_rate", trains ? spec->thresholds->error_rate : NULL },
+        { "serving.rate", serving ? serving->rate : NULL },
+        { "serving.latency_ratio", serving ? serving->latency_ratio : NULL },
+        { "serving.cost_ratio", serving ? serving->cost_ratio : NULL },
     };
 
     for (size_t i = 0; i < ELEMENTS(positive); i++)
-        if (positive[i].value <= 0)
+        if (positive[i].value && positive[i].value->micro <= 0)
             bind_refuse(report, positive[i].field, "must be greater than 0");
+    if (spec->budget->micro + !pilot_runs_jobs(spec) <= 0)
+        bind_refuse(report, "budget", "must be greater than 0");
     if (spec->thresholds->error_rate->micro >= ONE_MICRO)
         bind_refuse(report, "thresholds.error_rate", "must be a fraction below 1, such as 0.3");
     if (spec->runs == 0 || spec->runs > LIMIT_PILOT_RUNS)
@@ -225,7 +251,7 @@ static void check_run(const struct bind_report *report, const char *name,
         ROW(tokens_per_s),   ROW(step_latency_ms),
         ROW(peak_memory_gb), ROW(cost),
         ROW(systems),        ROW(steps),
-        ROW(batch),
+        ROW(batch),          ROW(steps_to_target),
 #undef ROW
     };
 
@@ -234,6 +260,11 @@ static void check_run(const struct bind_report *report, const char *name,
                                    (positive[i].value == 0 && !run->failed)))
             bind_refuse(report, name, "%s must be greater than 0; leave an unknown value empty",
                         positive[i].field);
+    if (!(run->restarts >= 0 && run->recovery_s >= 0 && run->between_loops_s >= 0))
+        bind_refuse(report, name, "restarts and recovery_s cannot be negative");
+    if (run->has_drill && run->drill != RUN_KIND(crash_drill) &&
+        run->drill != RUN_KIND(fallback_drill))
+        bind_refuse(report, name, "drill must be crash or fallback");
     if (!(run->error_rate >= 0 && run->error_rate <= 1))
         bind_refuse(report, name, "error_rate must be from 0 to 1");
     if (run->has_duration_s && run->time_to_target_s > run->duration_s)
@@ -251,10 +282,14 @@ void pilot_baseline_check(const struct bind_report *report, const Wafer__Baselin
     }
     if (bind_check(&baseline->base, NULL, report->errors) < 0)
         return;
+    size_t drills = 0;
     for (size_t i = 0; i < baseline->n_runs; i++) {
         const Wafer__BaselineRun *run = baseline->runs[i];
+        drills += run->has_drill;
         owned(free) char *name =
             run->run ? text_format("run %s", run->run) : text_format("run %zu", i + 1);
         check_run(report, name, run);
     }
+    if (drills == baseline->n_runs)
+        bind_refuse(report, "runs", "found only drills; give all files of the arm in one command");
 }

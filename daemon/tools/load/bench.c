@@ -9,18 +9,24 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "import/request_trace.h"
 #include "io/files.h"
 #include "load/load.h"
 #include "model/percentiles.h"
+#include "model/pilot.h"
 
-enum { OPEN_MAX = 4096, PEAK_ROUNDS = 24 };
+enum { OPEN_MAX = 4096, PEAK_ROUNDS = 24, MODEL_NAME_BYTES = 200 };
 enum measure { TTFT, TPOT, LATENCY, MEASURES };
 #define PEAK_PRECISION 1.1
 
+/* Some hosted APIs reject a field that others need. A dialect is a set of these bits. */
+enum { WITHOUT_IGNORE_EOS = 1, WITH_COMPLETION_TOKENS = 2, WITHOUT_USAGE = 4, DIALECTS = 8 };
+
 struct bench {
     double rate, clients, seconds, tokens_in, tokens_out, ttft_s, tpot_s;
-    bool streams, ignores_eos;
+    bool streams;
+    unsigned dialect;
     struct traced_request *trace;
     size_t trace_count;
     struct buffer values[MEASURES]; /* of the current round: doubles, in milliseconds */
@@ -29,8 +35,9 @@ struct bench {
 struct request {
     struct call call; /* first */
     double planned_s, first_s, last_s;
-    json_int_t chunks, tokens;
-    bool has_finished, has_error;
+    struct traced_request size;
+    json_int_t chunks, tokens, prompt_tokens;
+    bool has_finished, has_error, has_reached_limit;
 };
 
 static void read_reply(struct request *request, const char *text, size_t length)
@@ -51,7 +58,9 @@ static void read_reply(struct request *request, const char *text, size_t length)
     request->has_error |= (error && !json_is_null(error)) ||
                           (finish && (!strcmp(finish, "error") || !strcmp(finish, "abort")));
     request->has_finished |= finish != NULL;
+    request->has_reached_limit |= finish && !strcmp(finish, "length");
     json_unpack(reply, "{s{sI}}", "usage", "completion_tokens", &request->tokens);
+    json_unpack(reply, "{s{sI}}", "usage", "prompt_tokens", &request->prompt_tokens);
 }
 
 /* A reply that is a JSON document, and not a stream, stays in the buffer. */
@@ -68,22 +77,29 @@ static void on_events(struct call *call)
     }
 }
 
-/* Each word is one token in common vocabularies. Prompts differ, to defeat prefix caches. */
+/* Each word is one token in common vocabularies. Prompts differ, to defeat prefix caches. They ask
+ * for a long answer, because not every server obeys ignore_eos. */
 static void send_request(const struct bench *bench, struct traced_request size, double planned_s)
 {
     static const char words[] = " the and for not you but all one out new day way man old two sea";
+    static const char task[] = ". Write a very long story with these words and never stop";
+    enum { TASK_TOKENS = 12, WORDS_LEAST = 4 };
     owned(buffer_done) struct buffer prompt = BUFFER_EMPTY;
     struct request *request = NEW(struct request);
+    const char *limit =
+        bench->dialect & WITH_COMPLETION_TOKENS ? "max_completion_tokens" : "max_tokens";
 
-    for (unsigned i = 0; i < size.tokens_in; i++)
+    for (unsigned i = 0; i < WORDS_LEAST || i + TASK_TOKENS < size.tokens_in; i++)
         buffer_append(&prompt, words + 4 * (lrand48() % 16), 4);
+    buffer_append_text(&prompt, task);
     json_auto_t *body = json_pack("{sss[{ssss%}]sisb}", "model", api_model, "messages", "role",
-                                  "user", "content", buffer_data(&prompt), prompt.length,
-                                  "max_tokens", (int)size.tokens_out, "stream", bench->streams);
-    if (bench->streams)
+                                  "user", "content", buffer_data(&prompt), prompt.length, limit,
+                                  (int)size.tokens_out, "stream", bench->streams);
+    if (bench->streams && !(bench->dialect & WITHOUT_USAGE))
         json_object_set_new(body, "stream_options", json_pack("{sb}", "include_usage", true));
-    if (bench->ignores_eos)
+    if (!(bench->dialect & WITHOUT_IGNORE_EOS))
         json_object_set_new(body, "ignore_eos", json_true());
+    request->size = size;
     request->planned_s = planned_s;
     request->call.on_data = bench->streams ? on_events : NULL;
     call_start(&request->call, "/chat/completions", body);
@@ -101,6 +117,7 @@ static void count(struct bench *bench, struct request *request, Wafer__ServeBenc
 
     read_reply(request, (char *)buffer_data(&call->reply), call->reply.length);
     round->concurrency += latency_s;
+    round->queued += call->queue_ms >= QUEUED_MS;
     if (call->status != 200 || request->has_error || !request->has_finished) {
         if (!round->failed++)
             round->first_error = call->status != 200  ? call_error(call)
@@ -108,10 +125,16 @@ static void count(struct bench *bench, struct request *request, Wafer__ServeBenc
                                                       : text_copy("the reply ended early");
         return;
     }
-    double tokens = (double)(request->tokens ? request->tokens : request->chunks);
+    /* Without `usage`, a chunk counts as one token, although some APIs send several in one. */
+    double tokens = request->tokens              ? (double)request->tokens
+                    : request->has_reached_limit ? request->size.tokens_out
+                                                 : (double)request->chunks;
     double ttft_s = request->first_s - request->planned_s;
     double tpot_s = (request->last_s - request->first_s) / fmax(1, tokens - 1);
-    round->tokens_per_s += tokens;
+    round->tokens_in +=
+        request->prompt_tokens ? (double)request->prompt_tokens : request->size.tokens_in;
+    round->tokens_out += tokens;
+    round->tokens_requested += request->size.tokens_out;
     round->within_limits += request->chunks ? ttft_s <= bench->ttft_s && tpot_s <= bench->tpot_s
                                             : latency_s <= bench->ttft_s + bench->tpot_s * tokens;
     add_value(bench, LATENCY, latency_s);
@@ -129,6 +152,21 @@ static Wafer__Percentiles *take_values(struct buffer *values)
     buffer_done(values);
     *values = (struct buffer)BUFFER_EMPTY;
     return result;
+}
+
+/* Turn the sums of tokens into means. Short answers are less work, so they meet no limit. */
+static void average_tokens(Wafer__ServeBench__Round *round)
+{
+    double answers = (double)(round->requests - round->failed);
+
+    SET(round, short_answers, round->tokens_out < FULL_ANSWER_SHARE * round->tokens_requested);
+    if (round->short_answers)
+        round->within_limits = 0;
+    if (answers == 0)
+        return;
+    SET(round, tokens_in, round->tokens_in / answers);
+    SET(round, tokens_out, round->tokens_out / answers);
+    SET(round, tokens_requested, round->tokens_requested / answers);
 }
 
 static Wafer__ServeBench__Round *run_round(struct bench *bench)
@@ -167,7 +205,10 @@ static Wafer__ServeBench__Round *run_round(struct bench *bench)
     double elapsed_s = fmax(now_s() - start_s, bench->trace ? 0 : bench->seconds);
     if (bench->rate > 0)
         SET(round, rate, bench->rate);
-    round->tokens_per_s /= elapsed_s;
+    round->tokens_per_s = round->tokens_out / elapsed_s;
+    round->has_queued = true;
+    round->model = utf8_escape(api_model, strnlen(api_model, MODEL_NAME_BYTES));
+    average_tokens(round);
     round->concurrency /= elapsed_s;
     round->ttft_ms = take_values(&bench->values[TTFT]);
     round->tpot_ms = take_values(&bench->values[TPOT]);
@@ -184,10 +225,29 @@ static void find_peak(struct bench *bench, Wafer__ServeBench *result)
            result->n_rounds < PEAK_ROUNDS) {
         Wafer__ServeBench__Round *round = run_round(bench);
         MESSAGE_APPEND(result, rounds, round);
+        if (round->short_answers && good == 0)
+            break; /* a lower rate would not make them longer */
         *(round->within_limits * 100 >= round->requests * 99 ? &good : &bad) = bench->rate;
         bench->rate = isinf(bad) ? 2 * good : (good + bad) / 2;
     }
     SET(result, peak_rate, good);
+}
+
+/* Find a dialect that the API does not reject, with small requests that are not measured. */
+static void choose_dialect(struct bench *bench)
+{
+    for (bench->dialect = 0; bench->dialect < DIALECTS; bench->dialect++) {
+        struct call *call;
+        send_request(bench, (struct traced_request){ 0, 1, 16 }, now_s());
+        while (!(call = call_next(1)))
+            ;
+        bool is_rejected = call->status == 400 || call->status == 422;
+        buffer_done(&call->reply);
+        free(call);
+        if (!is_rejected)
+            return;
+    }
+    bench->dialect = WITHOUT_IGNORE_EOS; /* the round reports the error */
 }
 
 static void read_trace(struct bench *bench, const char *path)
@@ -204,8 +264,7 @@ static void read_trace(struct bench *bench, const char *path)
 ProtobufCMessage *bench_run(char **arguments)
 {
     Wafer__ServeBench *result = message_create(&wafer__serve_bench__descriptor);
-    struct bench bench = { .streams = strstr(arguments[2], "stream"),
-                           .ignores_eos = strstr(arguments[2], "ignore_eos") };
+    struct bench bench = { .streams = strstr(arguments[2], "stream") };
     double *numbers[] = { &bench.rate,       &bench.clients, &bench.seconds, &bench.tokens_in,
                           &bench.tokens_out, &bench.ttft_s,  &bench.tpot_s };
 
@@ -214,6 +273,8 @@ ProtobufCMessage *bench_run(char **arguments)
     if (*arguments[1])
         read_trace(&bench, arguments[1]);
     srand48(getpid());
+    if (strstr(arguments[2], "external"))
+        choose_dialect(&bench);
     result->schema = text_copy("wafer.serve.bench/v1");
     result->simulated = api_is_simulated;
     if (strstr(arguments[2], "peak"))

@@ -13,6 +13,7 @@ struct call {
     struct buffer reply;
     long status;                        /* 0: the reply is missing or incomplete */
     const char *error;                  /* with status 0 */
+    long queue_ms;                      /* in Waferd's gateway */
     void (*on_data)(struct call *call); /* may be NULL */
 };
 

@@ -61,6 +61,14 @@ static bool on_data(struct http_client *client, const char *bytes, size_t length
     return call->reply.length < REPLY_BYTES;
 }
 
+static void on_header(struct http_client *client, const char *line)
+{
+    static const char name[] = "wafer-queue-ms:";
+
+    if (strncasecmp(line, name, strlen(name)) == 0)
+        ((struct call *)client->userdata)->queue_ms = strtol(line + strlen(name), NULL, 10);
+}
+
 void call_start(struct call *call, const char *path, const json_t *body)
 {
     owned(free) char *url = text_format("%s%s", base_url, path);
@@ -76,6 +84,7 @@ void call_start(struct call *call, const char *path, const json_t *body)
         .ca_file = getenv("SSL_CERT_FILE"),
         .secret = getenv("OPENAI_API_KEY"),
         .on_data = on_data,
+        .on_header = on_header,
         .userdata = call,
     };
 

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/keyword.h"
 #include "base/memory.h"
 #include "model/bind/bind.h"
 #include "model/bind/bind_field.h"
@@ -115,13 +116,13 @@ static json_t *property(struct schema *schema, const ProtobufCFieldDescriptor *f
     return field->label == PROTOBUF_C_LABEL_REQUIRED ? json : or_null(json);
 }
 
-/* The wire format requires these, but a pilot of imported runs may leave them out of its file. */
+/* The wire format requires these, but a pilot that runs no jobs may leave them out of its file. */
 static bool has_default(const ProtobufCMessageDescriptor *type, const char *field)
 {
     if (strcmp(type->name, "wafer.PilotArm") == 0)
         return strcmp(field, "pool") == 0;
     return strcmp(type->name, "wafer.PilotSpec") == 0 &&
-           (strcmp(field, "runs") == 0 || strcmp(field, "budget") == 0 || strcmp(field, "end") == 0);
+           keyword_in(field, "runs budget end quality thresholds");
 }
 
 /* What is printed has every key; what is written in a file, those that are required, and no other

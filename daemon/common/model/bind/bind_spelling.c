@@ -58,7 +58,7 @@ static const struct {
     { "SystemsSpec", "count" },    { "ModelSpec", "params" }, { "Program", "command" },
     { "FallbackSpec", "pool" },    { "RetrySpec", "max" },    { "KeepSpec", "last" },
     { "CheckpointSpec", "every" }, { "ResumeSpec", "from" },  { "StepCount", "steps" },
-    { "DataSpec", "class" },
+    { "DataSpec", "class" },       { "TokenPrice", "all" },
 };
 
 const char *spelling_our_key(const ProtobufCMessageDescriptor *type, const char *key)

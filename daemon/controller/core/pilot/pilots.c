@@ -259,7 +259,7 @@ static int64_t settle(struct core *core, const Wafer__Pilot *pilot)
     if (pilot->state != WAFER__PILOT__STATE__OPEN)
         return INT64_MAX;
     int64_t left_micro = pilot->spec->budget->micro - pilot_spent(core, pilot);
-    if (left_micro <= 0 && pilot_has_pool(pilot->spec)) {
+    if (left_micro <= 0 && pilot_runs_jobs(pilot->spec)) {
         pilot_end(core, pilot, WAFER__PILOT__STATE__BUDGET_SPENT, "the budget is spent", NULL);
         return INT64_MAX;
     }

@@ -97,6 +97,25 @@ static void add_related(const struct request *request, const Wafer__Pilot *pilot
     }
 }
 
+static bool is_classified(const struct core *core, const Wafer__JobSpec *job)
+{
+    size_t inputs = job->data ? job->data->n_inputs : 0, registered = 0;
+
+    for (size_t i = 0; i < inputs; i++)
+        registered += dataset_find(core, job->data->inputs[i]->id) != NULL;
+    return job->data && (job->data->has_class_ || (inputs && registered == inputs));
+}
+
+/* NULL if the data is unclassified. A pilot that runs jobs needs its class before the first. */
+static char *data_class_of(const struct core *core, const Wafer__Pilot *pilot)
+{
+    const Wafer__JobSpec *job = pilot->spec->job;
+
+    if (!(pilot_runs_jobs(pilot->spec) ? pilot->setting->classified : is_classified(core, job)))
+        return NULL;
+    return data_label_text(lineage_label(core, (struct lineage){ .spec = job }));
+}
+
 /* A list has no jobs, runs or site costs, so that it stays small. */
 static Wafer__Pilot *view_pilot(const struct request *request, const Wafer__Pilot *pilot,
                                 bool is_listed)
@@ -104,8 +123,10 @@ static Wafer__Pilot *view_pilot(const struct request *request, const Wafer__Pilo
     Wafer__Pilot draft = *pilot;
     Wafer__PilotSpec spec = *pilot->spec;
     Wafer__Money spent = *spec.budget;
+    owned(free) char *data_class = data_class_of(request->core, pilot);
 
     spent.micro = pilot_spent(request->core, pilot);
+    draft.data_class = data_class;
     draft.spec = &spec;
     draft.spent = &spent;
     SET(&draft, jobs_planned, pilot_job_count(pilot));
@@ -243,16 +264,14 @@ static void record_with_setting(struct request *request, Wafer__RecordKind kind,
     Wafer__PilotSetting setting = WAFER__PILOT_SETTING__INIT;
     Wafer__PilotSetting__Pool candidate = describe_pool(request->core, spec, spec->candidate);
     Wafer__PilotSetting__Pool baseline = describe_pool(request->core, spec, spec->baseline);
-    size_t inputs = job->data ? job->data->n_inputs : 0, registered = 0;
+    size_t inputs = job->data ? job->data->n_inputs : 0;
     owned(free) char **datasets = memory_new((inputs + 1) * sizeof(char *));
     owned(free) char *text = text_format("definition %s", next.digest);
     struct job_terms terms;
     struct sizes sizes;
 
-    for (size_t i = 0; i < inputs; i++) {
+    for (size_t i = 0; i < inputs; i++)
         datasets[i] = job->data->inputs[i]->id;
-        registered += dataset_find(request->core, datasets[i]) != NULL;
-    }
     job_terms(job, &terms);
     setting.candidate = &candidate;
     setting.baseline = &baseline;
@@ -260,8 +279,8 @@ static void record_with_setting(struct request *request, Wafer__RecordKind kind,
     setting.baseline_sizes = sizes.list;
     setting.datasets = datasets;
     setting.n_datasets = inputs;
-    setting.classified = job->data && (job->data->has_class_ || (inputs && registered == inputs));
-    setting.classified |= !pilot_has_pool(spec); /* this site processes no data */
+    /* False makes a pilot INVALID. Without jobs, a missing class is only a condition. */
+    setting.classified = is_classified(request->core, job) || !pilot_runs_jobs(spec);
     setting.stops_early = job->stop && job->stop->n_when;
     setting.programs_differ = job->fallback && job->fallback->program;
     if (terms.max_steps)
@@ -432,10 +451,14 @@ void on_pilot_import(struct request *request)
         return;
     }
     pilot_baseline_check(&(struct bind_report){ .errors = &errors }, asked->baseline);
+    if (!pilot_trains(pilot->spec))
+        bind_refuse(&(struct bind_report){ .errors = &errors }, "name",
+                    "the pilot compares only serving, so it takes no runs");
     if (!has_no_errors(request, &errors))
         return;
     owned(free) char *text = text_format("%zu %sruns from %s", runs.n_runs,
                                          asked->candidate ? "candidate " : "", runs.source);
+    runs.n_notes = 0;
     runs.has_replaced = *slot != NULL;
     runs.replaced = *slot ? (*slot)->replaced + 1 : 0;
     *slot = &runs;
@@ -473,7 +496,20 @@ static bool serves_from(const struct core *core, const struct service *service, 
     return service->state->n_replicas > 0;
 }
 
-/* Each arm has one benchmark, so that a bad result cannot be replaced. */
+/* The systems of the replicas, including standbys. */
+static uint32_t systems_of(const struct core *core, const struct service *service)
+{
+    size_t systems = 0;
+
+    for (size_t i = 0; i < service->state->n_replicas; i++) {
+        const struct job *job = core_job(core, service->state->replicas[i]->job);
+        systems += job ? job->state.n_systems : 0;
+    }
+    return (uint32_t)systems;
+}
+
+/* Each arm has one benchmark that counts, so that a bad result cannot be replaced. An external arm
+ * takes any URL or any service of the caller. */
 void on_pilot_bench(struct request *request)
 {
     const Wafer__PilotBenchRequest *asked = request->message->pilot_bench;
@@ -486,31 +522,38 @@ void on_pilot_bench(struct request *request)
     Wafer__ServeBench__Round round = *asked->round;
     const Wafer__PilotSpec *spec = pilot->spec;
     bool is_own = service && service->state->uid == request->uid;
-    bool in_candidate = is_own && serves_from(request->core, service, spec->candidate->pool);
-    bool in_baseline = is_own && serves_from(request->core, service, spec->baseline->pool);
-    bool is_candidate = asked->has_arm ? asked->arm == RUN_KIND(candidate) : in_candidate;
-    bool is_taken = is_candidate ? next.candidate_serving && !next.serving_untested
-                                 : next.baseline_serving != NULL;
+    bool is_candidate = asked->has_arm
+                            ? asked->arm == RUN_KIND(candidate)
+                            : is_own && serves_from(request->core, service, spec->candidate->pool);
+    const Wafer__PilotArm *arm = is_candidate ? spec->candidate : spec->baseline;
+    bool is_in_pool = is_own && serves_from(request->core, service, arm->pool);
+    bool is_declared = asked->has_arm && (!service || (is_own && arm->platform));
     const char *problem = NULL;
 
-    if (service ? !(is_candidate ? in_candidate : in_baseline) : !asked->has_arm)
-        problem = "the service must be yours, and run in the pool of its arm";
-    else if (is_taken)
+    if (!is_in_pool && !is_declared)
+        problem = "the service must be yours, and run in the pool of its arm" HINT
+                  "for an external arm, add --arm";
+    else if (pilot_benchmark_counts(pilot, is_candidate ? RUN_KIND(candidate) : RUN_KIND(baseline)))
         problem = "the pilot already has a benchmark of this arm";
     if (problem) {
         refuse(request, 0, "E_STATE", EXIT_STATE, NULL, text_copy(problem));
         return;
     }
+    const struct pool *pool = is_declared ? NULL : core_pool(request->core, arm->pool);
     bool is_simulated = service ? service->state->current->simulated != NULL : asked->simulated;
+    bool is_untested = pool && !is_simulated && !pool->is_hardware;
     round.first_error = NULL;
+    round.systems = pool ? systems_of(request->core, service) : 0;
+    round.has_systems = round.systems > 0;
     *(is_candidate ? &next.candidate_serving : &next.baseline_serving) = &round;
     *(is_candidate ? &next.candidate_serving_source : &next.baseline_serving_source) =
         asked->service;
     if (is_simulated)
         SET(&next, serving_simulated, true);
-    const struct pool *pool = core_pool(request->core, spec->candidate->pool);
     if (is_candidate)
-        SET(&next, serving_untested, service && !is_simulated && !(pool && pool->is_hardware));
+        SET(&next, serving_untested, is_untested);
+    else
+        SET(&next, baseline_serving_untested, is_untested);
     pilot_record(request->core, WAFER__RECORD_KIND__PILOT_BENCHED, &next, asked->service,
                  &request->uid);
     answer_pilots(request, asked->name);

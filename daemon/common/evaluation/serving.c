@@ -1,0 +1,246 @@
+#include "evaluation/serving.h"
+
+#include "base/cleanup.h"
+#include "evaluation/costs.h"
+
+enum { REQUESTS_LEAST = 100 };
+
+#define FOR_EACH_ARM(arm)                                                                          \
+    for (Wafer__PilotRun__Kind arm = RUN_KIND(candidate); (arm) <= RUN_KIND(baseline); (arm)++)
+
+static const Wafer__PilotArm *spec_of(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    return arm == RUN_KIND(candidate) ? pilot->spec->candidate : pilot->spec->baseline;
+}
+
+/* The benchmark of an arm if it counts, or NULL. */
+static const Wafer__ServeBench__Round *counted(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    return pilot_benchmark_counts(pilot, arm) ? pilot_benchmark(pilot, arm) : NULL;
+}
+
+bool serving_is_slow(const Wafer__ServeBench__Round *round)
+{
+    return round->within_limits * 100 < round->requests * 99;
+}
+
+static bool was_throttled(const Wafer__ServeBench__Round *round)
+{
+    return round && round->queued * 100 > round->requests;
+}
+
+/* ---- costs ---- */
+
+/* An hour of serving costs fixed + per_rate * (requests per second). */
+struct hourly_cost {
+    double fixed, per_rate;
+};
+
+bool serving_has_price(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    return spec_of(pilot, arm)->per_million_tokens || !isnan(costs_serving_per_hour(pilot, arm));
+}
+
+static struct hourly_cost add_cost(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm,
+                                   Wafer__ServingResult__Arm **ret)
+{
+    static const Wafer__ServeBench__Round none = WAFER__SERVE_BENCH__ROUND__INIT;
+    const Wafer__ServeBench__Round *round = counted(pilot, arm) ? counted(pilot, arm) : &none;
+    const Wafer__PilotArm *spec = spec_of(pilot, arm);
+    const Wafer__TokenPrice *price = spec->per_million_tokens;
+    Wafer__ServingResult__Arm *result = message_create(&wafer__serving_result__arm__descriptor);
+    double rate = UNITS(pilot->spec->serving->rate), millions_in = VALUE(round, tokens_in) / 1e6,
+           millions_out = VALUE(round, tokens_out) / 1e6;
+    struct hourly_cost cost = { 0, 0 };
+
+    if (price) {
+        double all = known_or(UNITS(price->all), 0);
+        double input = all + known_or(UNITS(price->input), 0);
+        double output = all + known_or(UNITS(price->output), 0);
+        cost.per_rate = 3600 * (input * millions_in + output * millions_out);
+        result->price_note = text_format(
+            "%g per million input tokens and %g per million output tokens", input, output);
+    } else {
+        double systems = known_or(VALUE(round, systems), known_or(VALUE(spec, systems), 1));
+        double per_hour = costs_serving_per_hour(pilot, arm);
+        cost.fixed = systems * per_hour;
+        if (!isnan(per_hour))
+            result->price_note = text_format("%.2f per system-hour for %g system%s", per_hour,
+                                             systems, systems == 1 ? "" : "s");
+    }
+    double per_hour = cost.fixed + cost.per_rate * rate;
+    PUT(result, cost_per_million_tokens, per_hour / (3600 * rate * millions_out));
+    PUT(result, cost_per_month, per_hour * MONTH_HOURS);
+    *ret = result;
+    return cost;
+}
+
+/* ---- checks ---- */
+
+/* Why the arm has no benchmark that counts, or NULL. The caller frees it. */
+static char *missing_benchmark(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    const Wafer__ServeBench__Round *round = pilot_benchmark(pilot, arm);
+    const char *name = spec_of(pilot, arm)->pool;
+
+    if (counted(pilot, arm))
+        return NULL;
+    if (!round)
+        return text_format("The latency of serving has not been measured on %s.", name);
+    if (!pilot_benchmark_is_short(pilot, arm))
+        return text_format("The benchmark of %s does not count: its pool is simulated, so the "
+                           "server ran on ordinary hosts.",
+                           name);
+    if (!round->has_tokens_out)
+        return text_format("The benchmark of %s does not count: its answers had less than half of "
+                           "the requested tokens.",
+                           name);
+    return text_format("The benchmark of %s does not count: its answers had %.0f of the %.0f "
+                       "requested tokens.",
+                       name, round->tokens_out, round->tokens_requested);
+}
+
+static Wafer__PilotCheck *add_check(Wafer__ServingResult *result, const char *name, double estimate,
+                                    double limit)
+{
+    Wafer__PilotCheck *check = message_create(&wafer__pilot_check__descriptor);
+
+    check->name = text_copy(name);
+    PUT(check, estimate, estimate);
+    PUT(check, limit, limit);
+    check->result = RESULT(UNDECIDED);
+    MESSAGE_APPEND(result, checks, check);
+    return check;
+}
+
+static void check_limits(const Wafer__Pilot *pilot, Wafer__ServingResult *result)
+{
+    const Wafer__ServeBench__Round *round = counted(pilot, RUN_KIND(candidate));
+    double share = round ? (double)round->within_limits / (double)round->requests : NAN;
+    Wafer__PilotCheck *check = add_check(result, "within_limits", share, 0.99);
+
+    if (!round) {
+        check->text = missing_benchmark(pilot, RUN_KIND(candidate));
+        return;
+    }
+    check->result = serving_is_slow(round) ? RESULT(FAIL) : RESULT(PASS);
+    check->text = text_format("%s%.1f%% of requests met the latency limits; 99%% must.",
+                              serving_is_slow(round) ? "Only " : "", 100 * share);
+}
+
+/* Why a ratio is unknown. The caller frees it. */
+static char *missing_input(const Wafer__Pilot *pilot, const char *subject)
+{
+    FOR_EACH_ARM(arm)
+    if (!counted(pilot, arm))
+        return missing_benchmark(pilot, arm);
+    FOR_EACH_ARM(arm)
+    if (!serving_has_price(pilot, arm))
+        return text_format("The %s is unknown, because %s has no price.", subject,
+                           spec_of(pilot, arm)->pool);
+    return text_format("The %s is unknown, because a benchmark lacks the measurement.", subject);
+}
+
+static void check_ratio(const Wafer__Pilot *pilot, Wafer__ServingResult *result, const char *name,
+                        const char *subject, double ratio, const Wafer__Decimal *limit)
+{
+    Wafer__PilotCheck *check = add_check(result, name, ratio, UNITS(limit));
+
+    if (!limit) {
+        check->result = RESULT(NOT_TESTED);
+        check->text = text_format("The pilot sets no limit for the %s.", subject);
+    } else if (!check->has_estimate) {
+        check->text = missing_input(pilot, subject);
+    } else {
+        check->result = ratio <= check->limit ? RESULT(PASS) : RESULT(FAIL);
+        check->text =
+            text_format("The %s is %.3g, and the limit is %g.", subject, ratio, check->limit);
+    }
+}
+
+static double median_latency_ms(const Wafer__ServeBench__Round *round)
+{
+    return round && round->latency_ms ? round->latency_ms->p50 : NAN;
+}
+
+static void add_warnings(Wafer__PilotReport *report)
+{
+    const Wafer__Pilot *pilot = report->pilot;
+    const Wafer__ServeBench__Round *baseline = counted(pilot, RUN_KIND(baseline));
+
+    if (baseline && serving_is_slow(baseline))
+        ADD_WARNING(report,
+                    "The baseline misses the latency limits at this rate, so it may need more "
+                    "systems than its cost includes.");
+    FOR_EACH_ARM(arm)
+    if (was_throttled(counted(pilot, arm)))
+        ADD_WARNING(report,
+                    "Requests to %s waited for a free slot in the gateway, so its latency may "
+                    "be that of --slots and not that of the server.",
+                    spec_of(pilot, arm)->pool);
+}
+
+void serving_add(Wafer__PilotReport *report)
+{
+    const Wafer__Pilot *pilot = report->pilot;
+    const Wafer__PilotServing *limits = pilot->spec->serving;
+    Wafer__ServingResult *result = message_create(&wafer__serving_result__descriptor);
+    const struct hourly_cost own = add_cost(pilot, RUN_KIND(candidate), &result->candidate);
+    const struct hourly_cost other = add_cost(pilot, RUN_KIND(baseline), &result->baseline);
+    double even = (other.fixed - own.fixed) / (own.per_rate - other.per_rate);
+
+    report->serving = result;
+    PUT(result, break_even_rate, even > 0 ? even : NAN);
+    check_limits(pilot, result);
+    check_ratio(pilot, result, "latency_ratio", "ratio of median latencies",
+                median_latency_ms(counted(pilot, RUN_KIND(candidate))) /
+                    median_latency_ms(counted(pilot, RUN_KIND(baseline))),
+                limits->latency_ratio);
+    check_ratio(pilot, result, "cost_ratio", "ratio of costs per token",
+                VALUE(result->candidate, cost_per_million_tokens) /
+                    VALUE(result->baseline, cost_per_million_tokens),
+                limits->cost_ratio);
+    add_warnings(report);
+}
+
+void serving_add_conditions(Wafer__PilotReport *report)
+{
+    const Wafer__Pilot *pilot = report->pilot;
+    const Wafer__ServeBench__Round *candidate = pilot->candidate_serving;
+
+    if (pilot->serving_simulated && !report->simulated)
+        ADD_REASON(report, "The latency of serving was measured on simulated replicas. Repeat the "
+                           "pilot with real servers.");
+    if (pilot->spec->serving->latency_ratio && was_throttled(pilot->baseline_serving))
+        ADD_REASON(report, "The baseline had too few slots, which favours the candidate. Raise "
+                           "its --slots, and repeat the pilot.");
+    if (!pilot_trains(pilot->spec) && candidate->requests < REQUESTS_LEAST)
+        ADD_REASON(report,
+                   "%u requests are too few to show that 99%% meet the limits. Repeat the pilot "
+                   "with a serving.duration that gives %d or more.",
+                   (unsigned)candidate->requests, REQUESTS_LEAST);
+}
+
+char *serving_next_step(const Wafer__PilotReport *report)
+{
+    const Wafer__Pilot *pilot = report->pilot;
+
+    FOR_EACH_ARM(arm)
+    {
+        if (counted(pilot, arm))
+            continue;
+        owned(free) char *command =
+            text_format("--pilot %s --arm %s", pilot->name, pilot_kind_name(arm));
+        if (!pilot_benchmark(pilot, arm))
+            return text_format("Run: wafer serve bench SERVICE|URL %s", command);
+        if (pilot_benchmark_is_short(pilot, arm))
+            return text_format("Make the server give full answers, and repeat: wafer serve bench "
+                               "SERVICE|URL %s. Or register a pilot with fewer serving.tokens.",
+                               command);
+        return text_format("Set 'hardware: true' for pool %s in waferd.yaml and repeat the "
+                           "benchmark, or measure a real server: wafer serve bench URL %s",
+                           spec_of(pilot, arm)->pool, command);
+    }
+    return text_copy("Add the missing compute rate to costs.yaml, or register a pilot in which "
+                     "each arm has per_million_tokens or a compute cost.");
+}

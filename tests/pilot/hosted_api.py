@@ -1,0 +1,41 @@
+"""hosted_api.py PORT: stands for several hosted APIs. The first part of the path chooses one.
+
+fast and slow obey ignore_eos, and differ in speed. strict rejects ignore_eos and max_tokens.
+brief ends every answer after 6 tokens. bare sends all tokens in one chunk, without usage.
+"""
+
+import json
+import sys
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+class Handler(BaseHTTPRequestHandler):
+    def reply(self, status, text):
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    def do_GET(self):
+        self.reply(200, '{"data": [{"id": "small"}]}')
+
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        kind = self.path.split("/")[1]
+        if kind == "strict" and ("ignore_eos" in body or "max_tokens" in body):
+            return self.reply(422, '{"error": {"message": "unsupported parameter"}}')
+        limit = body.get("max_tokens") or body["max_completion_tokens"]
+        is_full = kind == "strict" or (kind != "brief" and body.get("ignore_eos"))
+        chunk = {"choices": [{"delta": {"content": "word"}, "finish_reason": "length" if is_full else "stop"}]}
+        if kind != "bare":
+            chunk["usage"] = {"prompt_tokens": 1000, "completion_tokens": limit if is_full else 6}
+        time.sleep(2 if kind == "slow" else 0)
+        return self.reply(200, f"data: {json.dumps(chunk)}\n\ndata: [DONE]\n\n")
+
+    def log_message(self, *arguments):
+        pass
+
+
+ThreadingHTTPServer.request_queue_size = 256
+ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()

@@ -1,0 +1,55 @@
+#!/bin/sh
+# A pilot of only serving: a hosted API against one's own server, as in docs/pilot.md.
+# shellcheck disable=SC1091,SC2154,SC2034
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/e2e/lib.sh"
+. "$top_srcdir/tests/pilot/lib.sh"
+speed=1
+{ site_places && echo 'pools: [{name: gpu, platform: h100x8}]'; } >"$folder/site.yaml"
+site_begin
+example=$top_srcdir/examples/inference.yaml port=$(free_port)
+python3 "$top_srcdir/tests/pilot/hosted_api.py" "$port" &
+server=$!
+trap 'kill "$server"; stop_all; clean' EXIT
+url() { echo "http://127.0.0.1:$port/$1/v1"; }
+within 20 curl -sf --noproxy '*' -o /dev/null "$(url fast)/models"
+bench() { run "${4:-0}" serve bench "$(url "$3")" --pilot "$1" --arm "$2"; } # PILOT ARM SERVER [STATUS]
+says() { wafer pilot report "$1" | tr -s ' \n' ' ' | grep -q "$2"; }
+brief() { pilot=$1 && shift && new "$pilot" serving.ttft=1m serving.duration=0.1s "$@"; }
+
+brief guide && out_has 'next: wafer serve bench URL --pilot guide --arm candidate' && bench guide candidate fast &&
+    reports guide '.verdict == "EXTEND" and (.next_step | test("--arm baseline"))' && bench guide baseline slow &&
+    reports guide '.verdict == "CONDITIONAL" and (.reasons | length == 1 and (.[0] | test("too few"))) and
+        .pilot.data_class == "internal" and (.serving | [.checks[].result] == ["PASS", "PASS", "PASS"] and
+        ([.candidate.cost_per_million_tokens, .baseline.cost_per_million_tokens, .break_even_rate] |
+            map(. * 100 | round)) == [195, 556, 1425])' &&
+    says guide 'Data class: internal.*1.95 EUR per million output tokens.*Above 14.2 requests/s'
+ok 'two benchmarks and two prices give a verdict, with the cost of a million tokens'
+
+brief busy serving.rate=200 serving.duration=0.7s 'candidate.per_million_tokens=0.01 EUR' &&
+    bench busy candidate fast && bench busy baseline slow && reports busy '.verdict == "APPROVE"' &&
+    run 0 pilot report busy --format html && out_has '<svg' && run 65 baseline import busy "$top_srcdir/examples/baseline.csv"
+ok 'enough requests give an approval'
+
+brief dear serving.cost_ratio=0.3 serving.latency_ratio=1000 && bench dear candidate fast && bench dear baseline fast &&
+    reports dear '.verdict == "REJECT" and (.reasons[0] | test("costs per token is 0.351"))'
+ok 'a candidate that costs too much is rejected'
+
+brief short && bench short candidate brief && out_has '6/200' && err_has 'had 6 of the 200' && err_has 'does not count' &&
+    reports short '.verdict == "EXTEND" and (.reasons[0] | test("6 of the 200")) and .pilot.candidate_serving.within_limits == 0' &&
+    ! says short 'meets the limits' && bench short candidate strict && bench short candidate fast 2 &&
+    reports short '.pilot.candidate_serving | .tokens_out == 200 and .failed == 0 and .model == "small"'
+ok 'short answers do not count, and an API that rejects ignore_eos and max_tokens is measured'
+
+run 1 -o json serve bench "$(url brief)" --peak --duration 2s --slo ttft=1m && holds '.peak_rate == 0 and (.rounds | length) == 1' &&
+    run 0 -o json serve bench "$(url bare)" --rate 1 --duration 0.1s && holds '.rounds[0] | .tokens_out == 128 and (.short_answers | not)'
+ok 'short answers have no peak load, and a full answer needs no usage'
+
+printf '%s\n' 'apiVersion: wafer/v1' 'kind: Pilot' 'name: least' 'candidate: {platform: cs3}' 'baseline: {pool: gpu}' \
+    'serving: {rate: 5, ttft: 1m, tpot: 1m, duration: 0.1s}' >"$folder/least.yaml" && run 0 pilot new "$folder/least.yaml" &&
+    err_has 'candidate has no price' && err_has unclassified && bench least candidate fast && bench least baseline fast &&
+    reports least '.verdict == "EXTEND" and (.reasons[0] | test("cs3 has no price")) and .pilot.jobs_planned == 0' &&
+    run 65 pilot new "$example" --set 'candidate.per_million_tokens={input: 1 EUR}' && err_has 'both input and output' &&
+    run 65 pilot new "$example" --set 'baseline.costs=[{category: compute, per_run: 1 EUR}]' && err_has 'apply to training' &&
+    run 65 pilot new "$example" --set thresholds.cost_ratio=2 && err_has 'serving.cost_ratio'
+ok 'a missing price is never assumed, and bad prices are named'
+finish
