@@ -43,9 +43,9 @@ static struct commands *commands_of(struct slurm_transport *transport)
     return CONTAINER_OF(transport, struct commands, transport);
 }
 
-static struct login login_of(const Wafer__SlurmPool *config)
+static struct ssh_login login_of(const Wafer__SlurmPool *config)
 {
-    return (struct login){ config->ssh, config->ssh_options, config->n_ssh_options };
+    return (struct ssh_login){ config->ssh, config->ssh_options, config->n_ssh_options };
 }
 
 static void run(struct shell *shell, struct buffer *script, shell_done_fn *done, void *userdata)
@@ -151,7 +151,7 @@ static void open_session(struct commands *self, struct buffer *script)
 {
     const Wafer__SlurmPool *config = self->transport.config;
     owned(buffer_done) struct buffer command = BUFFER_EMPTY;
-    const struct login login = login_of(config);
+    const struct ssh_login login = login_of(config);
 
     /* By default sshd forwards only from the login node itself, hence the relay. */
     owned(free) char *socket = login_socket_path();
@@ -217,7 +217,7 @@ static void on_copied(void *userdata, int status, char *output)
 static void copy_agent(struct commands *self)
 {
     const Wafer__SlurmPool *config = self->transport.config;
-    const struct login login = login_of(config);
+    const struct ssh_login login = login_of(config);
     struct buffer script = BUFFER_EMPTY;
 
     login_append_copy(&script, &login, config->platforms_dir, config->agent_dir);

@@ -14,7 +14,7 @@
 enum { MESSAGE_BYTES = 280 };
 
 /* ssh uses the first value of an option, so the user's options override these. */
-static void append_ssh(struct buffer *command, const struct login *login, const char *forward)
+static void append_ssh(struct buffer *command, const struct ssh_login *login, const char *forward)
 {
     buffer_append_text(command, " ssh");
     for (size_t i = 0; i < login->option_count; i++)
@@ -25,15 +25,15 @@ static void append_ssh(struct buffer *command, const struct login *login, const 
     shell_quote(command, " -- ", login->destination);
 }
 
-void login_append_shell(struct buffer *command, const struct login *login, const char *forward)
+void login_append_shell(struct buffer *command, const struct ssh_login *login, const char *forward)
 {
     if (login->destination)
         append_ssh(command, login, forward);
     buffer_append_text(command, login->destination ? " bash -l -s" : "sh");
 }
 
-void login_append_copy(struct buffer *script, const struct login *login, const char *platforms_dir,
-                       const char *directory)
+void login_append_copy(struct buffer *script, const struct ssh_login *login,
+                       const char *platforms_dir, const char *directory)
 {
     owned(free) char *program =
         installed_path("waferd-copy-agent", NULL, HELPERDIR "/waferd-copy-agent");

@@ -6,7 +6,7 @@
 #include "base/buffer.h"
 #include "base/diag.h"
 
-struct login {
+struct ssh_login {
     const char *destination; /* NULL: this machine */
     char *const *options;    /* of ssh */
     size_t option_count;
@@ -14,11 +14,11 @@ struct login {
 
 /* Append a command that starts a shell there. If `forward` is not NULL, it is the argument of
  * ssh -R. */
-void login_append_shell(struct buffer *command, const struct login *login, const char *forward);
+void login_append_shell(struct buffer *command, const struct ssh_login *login, const char *forward);
 /* Append a command that copies the agent below `directory` (NULL: the default), unless it is there.
  * The command prints waferd-agent=PATH. */
-void login_append_copy(struct buffer *script, const struct login *login, const char *platforms_dir,
-                       const char *directory);
+void login_append_copy(struct buffer *script, const struct ssh_login *login,
+                       const char *platforms_dir, const char *directory);
 /* An unused path for a forwarded socket. The caller frees it. */
 char *login_socket_path(void);
 

@@ -75,9 +75,9 @@ static const char agent_script_end[] = " >agent.log 2>&1 3<&- &\n"
                                        "{ read -r <&3; kill $w_pid; } >/dev/null 2>&1 &\n"
                                        "wait $w_pid; kill $!; tail -n 2 agent.log";
 
-static struct login login_of(const Wafer__SshHost *config)
+static struct ssh_login login_of(const Wafer__SshHost *config)
 {
-    return (struct login){ config->ssh, config->ssh_options, config->n_ssh_options };
+    return (struct ssh_login){ config->ssh, config->ssh_options, config->n_ssh_options };
 }
 
 static void enter(struct ssh_host *host, enum stage stage)
@@ -142,7 +142,7 @@ static void on_prepared(void *userdata, int status, char *output)
 static void prepare(struct ssh_host *host)
 {
     const Wafer__SshHost *config = host->config;
-    const struct login login = login_of(config);
+    const struct ssh_login login = login_of(config);
     owned(buffer_done) struct buffer command = BUFFER_EMPTY, script = BUFFER_EMPTY;
     owned(free) char *socket = login_socket_path();
     owned(free) char *forward =
@@ -178,7 +178,7 @@ static void on_copied(void *userdata, int status, char *output)
 
 static void connect_host(struct ssh_host *host)
 {
-    const struct login login = login_of(host->config);
+    const struct ssh_login login = login_of(host->config);
     owned(buffer_done) struct buffer script = BUFFER_EMPTY;
 
     unlink(host->error_path);
