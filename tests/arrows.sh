@@ -43,9 +43,9 @@ step    spool remote io net batch gpu model base
 replica model base
 load    import io model base
 gateway runtime config async core net io log base
-relay   remote net base
+relay   remote net model base
 mlflow  vault io model base
-services mlflow slurm remote runtime config async core store vault net notify log batch model base
+services mlflow slurm remote runtime config async core store vault net notify log batch gpu model base
 standby remote io runtime config store vault log model base
 api     standby services runtime config async core policy store vault net log model base
 doctor  main standby remote io policy runtime config store vault net model base
@@ -57,7 +57,7 @@ cli/options io cli/text model base
 cli/view    evaluation plan cli/options cli/text model base
 cli/client  cli/view cli/options cli/text net model base
 cli/spec    import plan archive io cli/client cli/view cli/options cli/text net gpu model base
-cli/personal io cli/client cli/view cli/options cli/text net gpu model base
+cli/personal batch io cli/client cli/view cli/options cli/text net gpu model base
 cli/cmd     cli/personal evaluation import plan policy archive io cli/spec cli/client cli/view cli/options cli/text net gpu model base
 cli/slurm   cli/cmd cli/spec import io cli/client cli/view cli/options cli/text batch model base
 cli         cli/slurm cli/cmd cli/client cli/view cli/options cli/text net batch model base
