@@ -16,6 +16,7 @@
 #include "io/process.h"
 #include "io/system.h"
 #include "model/message.h"
+#include "model/url.h"
 
 enum { GPU_TOOL_MS = 60000, OUTPUT_BYTES = 4 << 20, STORAGE_MAX_MIB = 1 << 20 };
 
@@ -103,6 +104,7 @@ static Wafer__Site *site_new(const struct command *command, const struct persona
     site->policies_dir = text_copy(personal->config_dir);
     site->http = message_create(&wafer__http_settings__descriptor);
     site->http->listen = text_copy("127.0.0.1:0");
+    MESSAGE_APPEND(site, notify_allow, text_copy(ANY_URL));
     SET(site, single_user, true);
     SET(site, on_lost_contact, WAFER__PROGRAM__LOST_CONTACT__continue);
     /* The first pool is the default, so a job without flags gets a GPU of its own. */

@@ -186,7 +186,7 @@ bool url_is_within(const struct url *url, const struct url *allowed)
 bool url_is_allowed(const struct url *url, const struct url *allowed, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (url_is_within(url, &allowed[i]))
+        if (!allowed[i].host[0] || url_is_within(url, &allowed[i]))
             return true;
     return false;
 }

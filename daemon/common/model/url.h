@@ -16,6 +16,7 @@
 #include "base/diag.h"
 
 #define URL_HOST_SIZE 256
+#define ANY_URL       "*" /* in notify_allow */
 
 struct url {
     bool is_https;
@@ -30,7 +31,7 @@ int url_parse(const char *text, struct url *ret, struct diag *diag);
 /* Same scheme, host and port, and a path that is that of `allowed` or below it. */
 bool url_is_within(const struct url *url, const struct url *allowed);
 
-/* Within one of `allowed`? */
+/* Whether it is within one of `allowed`. An entry without a host allows every URL. */
 bool url_is_allowed(const struct url *url, const struct url *allowed, size_t count);
 
 /* "https://host:port", the port where it is not the usual one; the caller frees. */

@@ -106,6 +106,8 @@ void webhook_settings_check(struct findings *findings, const Wafer__Site *site)
         owned(free) char *field = text_format("notify_allow[%zu]", i);
         struct url url;
         struct diag diag;
+        if (strcmp(site->notify_allow[i], ANY_URL) == 0)
+            continue;
         if (url_parse(site->notify_allow[i], &url, &diag) < 0)
             findings_add(findings, field, "%s", diag.text);
         else if (strchr(url.path, '?'))
@@ -133,7 +135,8 @@ void webhook_settings_read(struct settings *settings, struct findings *findings)
     settings->notify_allow_count = site->n_notify_allow;
     settings->notify_allow = memory_new(site->n_notify_allow * sizeof(*settings->notify_allow));
     for (size_t i = 0; i < site->n_notify_allow; i++)
-        url_parse(site->notify_allow[i], &settings->notify_allow[i], NULL);
+        if (strcmp(site->notify_allow[i], ANY_URL) != 0)
+            url_parse(site->notify_allow[i], &settings->notify_allow[i], NULL);
 }
 
 void webhook_settings_free(struct settings *settings)
