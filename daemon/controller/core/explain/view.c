@@ -360,7 +360,7 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
         view->reason = reason_new(core, job, brief);
     if (state->has_cause)
         SET(view, cause, state->cause);
-    if (job_has_systems(job))
+    if (job_has_systems(job) && !gang_leader(core, job)->refusal)
         view->detail = fencing_text(core, job);
     if (!view->detail && job_has_systems(job))
         view->detail = host_silence_text(core, gang_leader(core, job));
@@ -481,14 +481,13 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     if (state->has_drained_us)
         view->drained_at = view_time(state->drained_us);
     view->group = view_group(system->group);
-    char *silence = host_silence_text(core, system->agent);
-    if (silence && state->state == WAFER__SYSTEM__STATE__UP) {
+    bool is_up = state->state == WAFER__SYSTEM__STATE__UP;
+    if (is_up ? !host_answers(system->agent) : system->agent->refusal != NULL) {
         free(view->reason);
-        view->reason = silence;
-        view->silent_since = view_time(host_contact_us(core, system->agent));
-    } else {
-        free(silence);
+        view->reason = host_absence_text(core, system->agent);
     }
+    if (is_up && !host_answers(system->agent))
+        view->silent_since = view_time(host_contact_us(core, system->agent));
     if (state->slow_permille)
         SET(view, slow, state->slow_permille / 1000.0);
     SET(view, quarantined, state->has_quarantined && state->quarantined);
