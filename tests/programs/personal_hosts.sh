@@ -1,0 +1,74 @@
+#!/bin/sh
+# `wafer up --host`: an ordinary user adds a machine that has only sshd. Her uid differs there, and her home is not shared.
+# shellcheck disable=SC1091,SC2154,SC2016,SC2034 # the libraries have the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+. "$top_srcdir/tests/peers/sshd.sh"
+needs 'OpenSSH (scripts/install-deps ssh)' sshd_is_installed
+if grep -q '__[at]san_init' "$top_builddir/wafer"; then echo '1..0 # SKIP a copied agent has no sanitizer' && exit; fi
+. "$top_srcdir/tests/peers/machine.sh"
+machine_new one 61235 && machine_new two 61236 && sshd_prepare "$folder/ssh"
+ada=$folder/one/home/ada far=$folder/two/home/ada
+mkdir "$ada/.ssh" "$ada/code" && cp "$folder/ssh/key" "$ada/.ssh/id_ed25519"
+printf '%s\n' 'Host two alias' 'HostName 192.168.77.2' 'Host self' 'HostName 192.168.77.1' 'Host *' 'StrictHostKeyChecking accept-new' \
+    'LogLevel error' 'ConnectTimeout 5' 'ServerAliveInterval 2' >"$ada/.ssh/config"
+cat >"$ada/code/task" <<'END'
+#!/bin/sh
+model=$WAFER_CKPT_DIR/model
+[ -z "$WAFER_RESUME_FROM" ] || { echo "resumed on $(hostname) from $(cat "$model")" && exit; }
+hostname >"$model" && wafer ckpt announce "$model" --step 5
+until [ -e ~/go ]; do sleep 0.1; done
+END
+chmod +x "$ada/code/task" && chown -R 61235:61235 "$ada"
+
+start_sshd() { as_root "$1" "$(command -v sshd)" -f "$folder/ssh/sshd_config" -E "$folder/ssh/log" -o PidFile=none ${2:+-o "$2"}; }
+connect() {
+    as_root one ip link del eth 2>/dev/null
+    as_root two ip link del eth 2>/dev/null
+    ip link add eth netns "$(machine_init one)" type veth peer name eth netns "$(machine_init two)" &&
+        as_root one sh -c 'ip address add 192.168.77.1/24 dev eth && ip link set eth up' &&
+        as_root two sh -c 'ip address add 192.168.77.2/24 dev eth && ip link set eth up'
+}
+boot_two() { machine_boot two two && as_root two umount -R /opt/waferd && connect && start_sshd two "$@"; }
+on_two() { run 0 run -q --gpus 1 --set 'systems={count: 1, names: [two-g1]}' "$@"; }
+sweep() { wafer run -d --name "$1" --gpus 1 --array 1-4 --snapshot sh code/task 2>>"$folder/err" | grep -o '^[0-9]*'; }
+four_have_saved() { for task in 1 2 3 4; do has_verified "${1}_$task" 5 || return; done; }
+resumed_count() { for task in 1 2 3 4; do wafer logs "${1}_$task"; done | grep -c "resumed on one from two"; }
+agents_on_two() { [ "$(as_root two pgrep -cf '[l]ib/wafersim')" = "$1" ]; }
+site=$ada/.config/waferd/one/waferd.yaml
+
+machine_boot one one && start_sshd one && boot_two AllowTcpForwarding=no && run 69 up --host two && err_has AllowTcpForwarding &&
+    run 0 down --host two && ! grep -q two "$site"
+ok 'up names the setting of sshd that refuses forwarding, and the host can be removed'
+
+boot_two && run 0 up --host two && out_has '4 GPUs: 2 of this host, 2 of two' && out_has 'two: connected' &&
+    err_has 'does not share your home' && run 0 run -q --queue cpu --set 'systems={count: 1, names: [two-c1]}' hostname && out_has two
+ok 'one command adds the GPUs and CPUs of a host'
+
+run 64 up --host self && err_has "already in use as host 'local'" &&
+    run 64 up --host alias && err_has "already in use as host 'two'" && run 64 up --host 'a b' && run 64 up --host two --slurm two &&
+    run 69 up --host 192.168.77.3 && err_has 'must work without a prompt' && run 64 down --host three && err_has 'the added hosts are two'
+ok 'up refuses a machine that is in use already, or that it cannot reach'
+
+variables='LR=0.25 TOKEN=0123456789 XDG_CACHE_HOME=/nowhere' &&
+    on_two --secret TOKEN sh -c 'echo "$(hostname) $(id -u) $LR ${#TOKEN} [$XDG_CACHE_HOME]"' && out_has 'two 61236 0.25 10 []' && variables=
+ok "a job there runs under the user's account, with her variables and secrets"
+
+printf 'lease: 10s\nprogram_lease: 10s\n' >>"$site" && run 0 up && out_has 'two: connected' && agents_on_two 1 &&
+    id=$(sweep cut) && within 60 four_have_saved "$id" && as_root two ip link set eth down && touch "$ada/go" &&
+    run 0 wait --timeout "$((120 * slowness))s" cut && same "$(resumed_count "$id")" 2
+ok 'a sweep uses both hosts; one is cut off, and its tasks resume on the other'
+
+run 0 down && run 0 up && out_has 'two: not connected' && out_has '2 unavailable' && run 0 run --gpus 1 true &&
+    run 0 doctor && out_has 'host two has no agent'
+ok 'a host that is off does not block the other'
+
+connect && run 0 up && out_has 'two: connected' && on_two true && agents_on_two 1 && same "$(as_root two pgrep -cf '[c]ode/task')" 0 &&
+    boot_two &&
+    run 0 up && on_two true && machine_boot one one && connect && run 0 up && out_has 'two: connected' && on_two true && agents_on_two 1
+ok 'the host returns after a cut, and after a reboot of either machine'
+
+rm "$ada/go" && id=$(sweep removed) && within 60 four_have_saved "$id" && run 64 down --host two && err_has 'stops 2 running jobs' &&
+    run 0 down --host two --yes && touch "$ada/go" && ends 0 removed && same "$(resumed_count "$id")" 2 &&
+    run 0 system ls && ! out_has two && within 30 agents_on_two 0
+ok 'down --host moves the jobs of a host, and removes it'
+finish
