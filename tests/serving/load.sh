@@ -53,7 +53,7 @@ ok 'a benchmark that will not count says so'
 echo 'exec python3 server.py real # in place of vllm serve' >batching.sh && up -- sh batching.sh && has '.slots == 256' &&
     echo '# --max-num-seqs $WAFER_SLOTS' >>batching.sh && up -- sh batching.sh && has '.slots == 4'
 ok 'a server that batches by itself gets 256 slots'
-up -- python3 server.py real vllm --port '$WAFER_PORT' && wafer doctor "$folder" | grep -q 'service chat runs vLLM on a TCP port'
+up -- python3 server.py real vllm --port '$WAFER_PORT' && wafer doctor "$dir" | grep -q 'service chat runs vLLM on a TCP port'
 ok 'doctor names a service that runs vLLM on a port'
 
 cat >in.jsonl <<'END'
