@@ -123,7 +123,7 @@ ends 78 'roles.yaml:5:.* user "left-last-year": not found' \
     'a user who is gone is a mistake in the rules' --check-config --config "$dir/left.yaml"
 start left
 ok 'and does not prevent a start'
-grep -q 'warning: .*roles.yaml:5:.* group "left-too": .*: the entry is ignored' "$dir/out"
+grep -q 'warning: .*roles.yaml:5:.* group "left-too": not found' "$dir/out"
 ok 'which warns'
 stop TERM
 
