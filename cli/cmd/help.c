@@ -17,6 +17,7 @@ static const struct {
                  "7_3       task 3 of array 7\n"
                  "7.2       attempt 2 of job 7\n"
                  "NAME      the newest job or array with that name\n"
+                 "NAME*     in --after and rerun, all of your jobs that match\n"
                  "7@3000    the checkpoint of job 7 at step 3000\n"
                  "-         read arguments from standard input, one per line\n" },
     { "formats",
@@ -149,29 +150,30 @@ static void print_overview(const struct command *command)
     static const struct {
         const char *example, *summary;
     } examples[] = {
+        { "wafer up", "start your personal controller" },
         { "wafer run python train.py", "run a program and follow its output" },
         { "wafer submit job.yaml", "queue a job from a job file" },
         { "wafer ls", "list active jobs" },
         { "wafer show 7", "show the state and progress of job 7" },
         { "wafer logs -f 7", "follow its log" },
         { "wafer explain 7", "show why it is pending, held or failed" },
+        { "wafer wait 7", "wait until it has ended" },
         { "wafer cancel 7", "stop it" },
+        { "wafer rerun 7", "submit it again, from the start" },
         { "wafer resume 7", "continue it from its newest checkpoint" },
         { "wafer ckpt export 7 DIR", "copy its checkpoint to a directory" },
         { "wafer plan job.yaml", "estimate memory, time and cost" },
+        { "wafer top", "watch the GPUs and the jobs" },
         { "wafer system ls", "list the systems" },
+        { "wafer down", "stop your controller; its jobs resume at the next up" },
     };
 
     fputs(TITLE, stdout);
     for (size_t i = 0; i < ELEMENTS(examples); i++)
         print_entry(command, examples[i].example, examples[i].summary);
-    printf("\ncommand groups");
-    for (size_t i = 0; i < groups_count; i++)
-        printf("%s%s", i % ((groups_count + 1) / 2) ? " " : "\n  ", groups[i].name);
-    printf("\n\n");
+    printf("\n");
     print_entry(command, "wafer COMMAND -h", "describe a command or a group");
     print_entry(command, "wafer help --all", "list all commands, global flags and topics");
-    print_entry(command, "wafer up", "start your personal controller");
 }
 
 static void print_everything(const struct command *command)
