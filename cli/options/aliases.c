@@ -105,6 +105,11 @@ const struct flag_alias *alias_find_flag(const struct verb *verb, const char *sp
     return NULL;
 }
 
+bool alias_is_removal(const char *name)
+{
+    return is_listed(name, "rm remove delete clean clear purge");
+}
+
 const char *alias_find_command(const char *name)
 {
     for (size_t i = 0; i < ELEMENTS(commands); i++)

@@ -15,5 +15,7 @@ const struct flag_alias *alias_find_flag(const struct verb *verb, const char *sp
 
 /* Our command line for another tool's command, without "wafer"; or NULL. */
 const char *alias_find_command(const char *name);
+/* Other tools use this command both to stop a job and to forget one. */
+bool alias_is_removal(const char *name);
 
 #endif

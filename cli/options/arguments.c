@@ -52,11 +52,11 @@ static const char *verb_called(const char *group, const char *name)
     static const struct {
         const char *name, *verb;
     } others[] = {
-        { "list", "ls" },        { "jobs", "ls" },     { "status", "ls" },     { "squeue", "ls" },
-        { "qstat", "ls" },       { "srun", "run" },    { "sbatch", "submit" }, { "qsub", "submit" },
-        { "create", "submit" },  { "create", "new" },  { "add", "new" },       { "kill", "cancel" },
-        { "stop", "cancel" },    { "rm", "cancel" },   { "delete", "cancel" }, { "delete", "rm" },
-        { "scancel", "cancel" }, { "qdel", "cancel" }, { "info", "show" },     { "get", "show" },
+        { "list", "ls" },       { "jobs", "ls" },    { "status", "ls" },      { "squeue", "ls" },
+        { "qstat", "ls" },      { "srun", "run" },   { "sbatch", "submit" },  { "qsub", "submit" },
+        { "create", "submit" }, { "create", "new" }, { "add", "new" },        { "kill", "cancel" },
+        { "stop", "cancel" },   { "delete", "rm" },  { "scancel", "cancel" }, { "qdel", "cancel" },
+        { "info", "show" },     { "get", "show" },
     };
 
     for (size_t i = 0; i < ELEMENTS(others); i++)
@@ -77,6 +77,9 @@ char *verb_suggest(const struct group *group, const char *name)
     for (size_t i = 0; !group && i < groups_count; i++)
         names[count++] = groups[i].name;
 
+    if (!group && alias_is_removal(name))
+        return text_copy("'wafer cancel' stops an active job, and 'wafer data delete' removes the "
+                         "checkpoints and logs of an ended one");
     const char *nearest = verb_called(group_name, name);
     if (!nearest)
         nearest = bind_nearest(name, names);

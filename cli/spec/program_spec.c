@@ -267,6 +267,10 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         for (size_t i = 0; i < words.count; i++)
             append(&program->command, &program->n_command, text_copy(words.items[i]));
     }
+    if (command_runs_program(command) && strcmp(command->targets[0], "-") == 0)
+        return message_fail(command, EXIT_USAGE,
+                            "'-' is not a program" HINT "to submit each line of a file, run "
+                            "xargs -d '\\n' -n 1 wafer run -d <FILE");
     int exit = apply_flags(command, program);
     if (!exit && !command->ssh_host)
         exit = inherit(command, program);

@@ -256,8 +256,9 @@ static void refuse_missing(const struct reading *reading, const ProtobufCFieldDe
     if (!wants)
         wants = scalar_wanted(field);
 
-    refuse(reading, &missing, parent->key_at.line ? parent->key_at : parent->at, "is required (%s)",
-           wants);
+    struct mark at = parent->key_at.line ? parent->key_at : parent->at;
+    owned(free) char *key = path_format(&missing);
+    bind_errors_add(reading->errors, at.line, at.column, key, "is required (%s)", wants);
 }
 
 static int read_message(const struct reading *reading, const struct node *node,

@@ -380,8 +380,9 @@ char *delivery_refusal(const struct core *core, const Wafer__JobSpec *spec,
         if (url_is_allowed(&url, core->config.notify_allow, core->config.notify_allow_count))
             return NULL;
         owned(free) char *origin = url_origin(&url);
-        return text_format(
-            "this URL on %s is not allowed; ask an operator to add it to notify_allow", origin);
+        return text_format("this URL on %s is not allowed; add it to notify_allow in the site file "
+                           "(waferd.yaml), and reload",
+                           origin);
     }
     if (find_webhook(core, target))
         return NULL;

@@ -409,7 +409,7 @@ static void advise_ended(struct advising *advising)
             text_format("wafer resume %s", label_of(advising).text));
     else
         add(advising, text_copy("restart from step 0, as a new job"),
-            text_format("wafer resume %s", label_of(advising).text));
+            text_format("wafer rerun %s", label_of(advising).text));
 }
 
 void advise(const struct request *request, const struct job *job, const struct facts *facts,
