@@ -6,6 +6,7 @@ libcli_a_SOURCES = \
   cli/client/connection.c cli/client/connection.h \
   cli/client/follow.c cli/client/follow.h \
   cli/client/helper.c cli/client/helper.h \
+  cli/client/job_names.c cli/client/job_names.h \
   cli/client/list_pages.c cli/client/list_pages.h \
   cli/client/list_poll.c cli/client/list_poll.h \
   cli/client/list_watch.c cli/client/list_watch.h \

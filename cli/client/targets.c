@@ -9,6 +9,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
+#include "cli/client/job_names.h"
 #include "cli/options/message.h"
 #include "model/job.h"
 #include "model/message.h"
@@ -27,7 +28,7 @@ static int parse(const struct command *command, const char *text, Wafer__Target 
         return message_fail(command, EXIT_USAGE,
                             "'%s' is an attempt, which only 'wafer logs' accepts; specify the job",
                             text);
-    return 0;
+    return ret->name ? job_names_warn(command, ret->name) : 0;
 }
 
 /* ---- words ---------------------------------------------------------------------------------- */
@@ -132,12 +133,13 @@ int reference_resolve(const struct command *command, char **text)
 
     if (!name || job_target_parse(name, &target) < 0 || !target.name)
         return 0;
-    int exit = connection_open(command, &connection);
-    if (exit || (exit = target_show(connection, &target, &response)))
+    int exit = job_names_warn(command, name);
+    if (exit || (exit = connection_open(command, &connection)) ||
+        (exit = target_show(connection, &target, &response)))
         return exit;
     const Wafer__Job *job = response->show->job;
     owned(free) char *given = TAKE(*text);
-    *text = text_format("%" PRIu64 "%s", job->has_array_id ? job->array_id : job->id, given + strlen(name));
+    *text = text_format("%" PRIu64 "%s", job_names_id(job), given + strlen(name));
     return 0;
 }
 

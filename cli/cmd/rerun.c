@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hint.h"
+#include "cli/client/job_names.h"
 #include "cli/client/sweep.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
@@ -155,13 +156,37 @@ static int rerun_target(const struct command *command, Wafer__Target *target)
     return submit_again(command, response->show, index, job->array_id);
 }
 
+/* The matching jobs and arrays that have failed, or all with --all, oldest first. */
+static int read_pattern(const struct command *command, struct targets *ret)
+{
+    Wafer__JobList *jobs = message_create(&wafer__job_list__descriptor);
+    int exit = job_names_select(command, command->targets[0], jobs);
+
+    ret->items = memory_new((jobs->n_items + 1) * sizeof(*ret->items));
+    for (size_t i = jobs->n_items; i-- > 0;) {
+        Wafer__Target target = WAFER__TARGET__INIT;
+        SET(&target, job, job_names_id(jobs->items[i]));
+        if (is_repeated(command, jobs->items[i]) &&
+            !(ret->count && ret->items[ret->count - 1].job == target.job))
+            ret->items[ret->count++] = target;
+    }
+    wafer__job_list__free_unpacked(jobs, NULL);
+    if (!exit && !ret->count)
+        return message_fail(command, EXIT_NOTHING_MATCHED,
+                            "no job that matches '%s' has failed" HINT "--all repeats every job",
+                            command->targets[0]);
+    return exit ? exit : targets_confirm(command, ret->count);
+}
+
 int run_rerun(const struct command *command)
 {
     owned(targets_done) struct targets targets = { .count = 0 };
     struct command jobs = *command;
 
     jobs.target_count -= command->after_dashes;
-    int exit = targets_read(&jobs, &targets);
+    int exit = jobs.target_count == 1 && job_names_is_pattern(jobs.targets[0])
+                   ? read_pattern(&jobs, &targets)
+                   : targets_read(&jobs, &targets);
     if (!exit && targets.count > 1 &&
         (command_has(command, FLAG_WAIT) || command_has(command, FLAG_FOLLOW_JOB) ||
          command_has(command, FLAG_KEY)))

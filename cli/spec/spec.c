@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,19 +13,21 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
+#include "cli/client/job_names.h"
 #include "cli/client/targets.h"
+#include "cli/options/command.h"
+#include "cli/options/message.h"
 #include "cli/options/slurm_time.h"
 #include "cli/spec/batch_spec.h"
 #include "cli/spec/gpu_request.h"
 #include "cli/spec/model_files.h"
 #include "cli/spec/program_spec.h"
-#include "cli/options/command.h"
-#include "cli/options/message.h"
 #include "cli/text/user.h"
 #include "io/files.h"
 #include "model/bind/bind_spelling.h"
 #include "model/job.h"
 #include "model/limits.h"
+#include "model/message.h"
 #include "model/relative_time.h"
 
 #define WRITER_TIMEOUT_MS 1000 /* of a pipe that is given as a job file */
@@ -126,6 +129,37 @@ static int set_systems(const struct command *command, char **ret_count, char **r
     return 0;
 }
 
+/* A dependency that is already met adds nothing, and a job may have only a few. */
+static bool is_met(const char *kind, const Wafer__Job *job)
+{
+    return strcmp(kind, "afterany") == 0
+               ? job_state_is_terminal(job->state)
+               : strcmp(kind, "afterok") == 0 && job->state == WAFER__JOB__STATE__SUCCEEDED;
+}
+
+/* `job` is an ID, a name, or a pattern for all of the user's jobs with such a name. */
+static int add_dependency(const struct command *command, const char *kind, const char *job,
+                          struct buffer *list)
+{
+    if (!job_names_is_pattern(job)) {
+        buffer_format(list, "{%s: %s},", kind, job);
+        return 0;
+    }
+    Wafer__JobList *jobs = message_create(&wafer__job_list__descriptor);
+    int exit = job_names_select(command, job, jobs);
+    uint64_t previous = 0;
+
+    for (size_t i = 0; !exit && i < jobs->n_items; i++) {
+        uint64_t id = job_names_id(jobs->items[i]);
+        if (id == previous || is_met(kind, jobs->items[i]))
+            continue;
+        buffer_format(list, "{%s: %" PRIu64 "},", kind, id);
+        previous = id;
+    }
+    wafer__job_list__free_unpacked(jobs, NULL);
+    return exit;
+}
+
 static int add_after(const struct command *command, const char *text, struct buffer *list)
 {
     for (const char *p = text; *p;) {
@@ -138,9 +172,13 @@ static int add_after(const struct command *command, const char *text, struct buf
                 "--after: invalid dependency '%.*s'; use KIND:ID, such as afterok:7", (int)length,
                 p);
         bool is_start = strncmp(p, "after:", 6) == 0; /* Slurm's name for afterstart */
-        for (const char *id = p + kind; *id == ':'; id += 1 + strcspn(id + 1, ":,"))
-            buffer_format(list, "{%.*s%s: %.*s},", (int)kind, p, is_start ? "start" : "",
-                          (int)strcspn(id + 1, ":,"), id + 1);
+        owned(free) char *name = text_format("%.*s%s", (int)kind, p, is_start ? "start" : "");
+        for (const char *id = p + kind; *id == ':'; id += 1 + strcspn(id + 1, ":,")) {
+            owned(free) char *job = text_copy_length(id + 1, strcspn(id + 1, ":,"));
+            int exit = add_dependency(command, name, job, list);
+            if (exit)
+                return exit;
+        }
         p += length + (p[length] == ',');
     }
     return 0;
@@ -221,6 +259,17 @@ static char *flag_assignment(const struct command *command, enum flag_id flag)
     return buffer_text(&text);
 }
 
+/* `wafer run` has no job file that could give the count beside another key of `systems`. */
+static bool needs_system_count(const struct command *command)
+{
+    struct flag_values sets = command_values(command, FLAG_SET);
+
+    for (size_t i = 0; command_runs_program(command) && i < sets.count; i++)
+        if (strncmp(sets.items[i], "systems.", strlen("systems.")) == 0)
+            return !command_has(command, FLAG_SYSTEMS);
+    return false;
+}
+
 static int sets_make(const struct command *command, struct sets *ret)
 {
     struct flag_values sets = command_values(command, FLAG_SET);
@@ -237,6 +286,8 @@ static int sets_make(const struct command *command, struct sets *ret)
     ret->made[SET_DATA] =
         list_assignment("data.inputs", command_values(command, FLAG_DATA), "{id: ", "}");
     int exit = set_systems(command, &ret->made[SET_SYSTEMS], &ret->made[SET_SYSTEMS_MIN]);
+    if (needs_system_count(command))
+        ret->made[SET_SYSTEMS] = text_copy("systems.count=1");
     if (!exit)
         exit = set_after(command, &ret->made[SET_AFTER]);
     if (exit)

@@ -1,0 +1,89 @@
+#include "cli/client/job_names.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/hint.h"
+#include "base/memory.h"
+#include "cli/client/list_pages.h"
+#include "cli/client/targets.h"
+#include "cli/options/message.h"
+#include "cli/options/run.h"
+#include "model/message.h"
+
+static void jobs_freep(Wafer__JobList **jobs)
+{
+    wafer__job_list__free_unpacked(*jobs, NULL);
+}
+
+bool job_names_is_pattern(const char *text)
+{
+    return strchr(text, '*');
+}
+
+static int list_named(struct connection *connection, const char *pattern, bool with_ended,
+                      Wafer__JobList *ret)
+{
+    const struct job_filter filter = { .name = pattern, .limit = UINT64_MAX };
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
+
+    body.has_ended = body.ended = with_ended;
+    request.body_case = WAFER__REQUEST__BODY_LIST;
+    request.list = &body;
+    return list_pages_complete(connection, &request, &filter, UINT64_MAX, ret);
+}
+
+int job_names_select(const struct command *command, const char *pattern, Wafer__JobList *ret)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    int exit = connection_open(command, &connection);
+
+    if (!exit)
+        exit = list_named(connection, pattern, true, ret);
+    if (!exit && !ret->n_items)
+        exit = message_fail(command, EXIT_NOTHING_MATCHED, "no job of yours matches '%s'", pattern);
+    return exit;
+}
+
+/* How this command would take all jobs of the name. */
+static char *advice(const struct command *command, const char *name)
+{
+    if (verb_has(command->verb, FLAG_NAMED))
+        return text_format("use --name %s for all of them", name);
+    if (command_has(command, FLAG_AFTER) || command->verb->run == run_rerun)
+        return text_format("write '%s*' for all of them", name);
+    return text_format("'wafer ls --name %s' lists them", name);
+}
+
+int job_names_warn(const struct command *command, const char *name)
+{
+    owned(jobs_free) Wafer__JobList *active = message_create(&wafer__job_list__descriptor);
+    owned(connection_close) struct connection *connection = NULL;
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Target target = WAFER__TARGET__INIT;
+    size_t others = 0;
+    int exit = connection_open(command, &connection);
+
+    if (exit || connection_is_legacy(connection))
+        return exit;
+    exit = list_named(connection, name, false, active);
+    if (exit || !active->n_items)
+        return exit;
+    target.name = (char *)name;
+    if ((exit = target_show(connection, &target, &response)))
+        return exit;
+    uint64_t meant = job_names_id(response->show->job), previous = meant;
+    for (size_t i = 0; i < active->n_items; i++) {
+        uint64_t id = job_names_id(active->items[i]);
+        others += id != meant && id != previous;
+        previous = id;
+    }
+    owned(free) char *text = advice(command, name);
+    if (others)
+        message_note(command,
+                     "warning: '%s' means only its newest job, %" PRIu64
+                     ", but %zu more with that name %s active; %s",
+                     name, meant, others, others == 1 ? "is" : "are", text);
+    return 0;
+}

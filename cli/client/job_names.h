@@ -1,0 +1,26 @@
+/* job_names — names that several of the user's jobs have.
+ *
+ * A *name* means the newest job or array with that name. A *pattern*, such as sweep*, means all of
+ * them. Functions return 0, or an exit code after a message. */
+#ifndef WAFERD_CLI_JOB_NAMES_H
+#define WAFERD_CLI_JOB_NAMES_H
+
+#include "api.pb-c.h"
+#include "cli/client/connection.h"
+
+bool job_names_is_pattern(const char *text);
+
+/* The user's jobs and tasks that match, active or ended, newest first. It is an error if there is
+ * none. `ret` is an empty list. */
+int job_names_select(const struct command *command, const char *pattern, Wafer__JobList *ret);
+
+/* Warn if active jobs have this name besides the one that it means. */
+int job_names_warn(const struct command *command, const char *name);
+
+/* The ID that means the job, or its whole array. */
+static inline uint64_t job_names_id(const Wafer__Job *job)
+{
+    return job->has_array_id ? job->array_id : job->id;
+}
+
+#endif
