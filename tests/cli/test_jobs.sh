@@ -236,7 +236,9 @@ run elements wait 10
 exits 1 && err_has "array 10 a: 1 failed (10_1)" && printf 'job 10_0: SUCCEEDED\njob 10_1: FAILED\njob 10_2: SUCCEEDED\n' | out_is
 ok "wait for an array waits for all of it"
 
-cat >"$folder/named" <<'END'
+# A name is first looked up among the active jobs, for a warning.
+printf -- '--- list\njobs: {schema: x}\n--- close\n' >"$folder/namesakes"
+cat "$folder/namesakes" - >"$folder/named" <<'END'
 --- watch
 more: true
 job: {id: 7, name: gpt, state: RUNNING}
@@ -371,7 +373,8 @@ run nothing hold 7 --reason "$(printf 'f\374r')"
 exits 64 && echo "wafer: hold: reason: not UTF-8" | err_is
 ok "a text that is not UTF-8 is the caller's fault"
 
-run change requeue sweep_2
+cat "$folder/namesakes" "$folder/change" >"$folder/change-named"
+run change-named requeue sweep_2
 exits 0 && asked "name: sweep_2"
 ok "a target may be a name"
 
@@ -430,7 +433,7 @@ exits 0 && printf 'step 1\nstep 2\n' | out_is && asked "tail: 5" &&
     echo "wafer: logs: 70 bytes were missed: the output was read too slowly" | err_is
 ok "logs prints the bytes, and tells what was missed on stderr"
 
-cat "$folder/settle" "$folder/logs" >"$folder/logs-f"
+cat "$folder/namesakes" "$folder/settle" "$folder/logs" >"$folder/logs-f"
 printf -- '--- watch\njob: {id: 7, state: TIMEOUT}\n' >>"$folder/logs-f"
 run logs-f logs -f gpt
 exits 4 && printf 'step 1\nstep 2\n' | out_is && asked "follow: true" && [ "$(grep -c 'name: gpt' "$FAKE_REQUESTS")" -eq 1 ] &&
