@@ -414,28 +414,95 @@ static void check_agent(struct doctor *doctor, const Wafer__System *system)
              "the agent on %s is version %s%s", system->host, system->agent_version, missing);
 }
 
-/* Name each connected agent that is of another version or lacks a capability. */
+static bool has_agent(const Wafer__System *system)
+{
+    return !system->silent_since &&
+           (system->agent_version || system->state == WAFER__SYSTEM__STATE__UP);
+}
+
+static bool any_has_agent(const Wafer__SystemList *list)
+{
+    for (size_t i = 0; i < list->n_items; i++)
+        if (has_agent(list->items[i]))
+            return true;
+    return false;
+}
+
+/* After a restart of the controller, the agents need a second to return. NULL: no answer. */
+static Wafer__Response *list_systems(struct client *client)
+{
+    enum { TRIES = 30, PAUSE_US = 100000 };
+
+    for (int tries = 1;; tries++, usleep(PAUSE_US)) {
+        Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
+        Wafer__Request request = WAFER__REQUEST__INIT;
+        Wafer__Response *response = NULL;
+        struct diag diag;
+        request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
+        request.system_list = &body;
+        if (client_send(client, &request, &diag) < 0 ||
+            client_receive(client, ANSWER_MS, &response, &diag) < 0)
+            return NULL;
+        bool is_list = response->body_case == WAFER__RESPONSE__BODY_SYSTEMS;
+        if (is_list &&
+            (tries == TRIES || !response->systems->n_items || any_has_agent(response->systems)))
+            return response;
+        wafer__response__free_unpacked(response, NULL);
+        if (!is_list)
+            return NULL;
+    }
+}
+
+/* Name a pool whose connected systems are all drained or down, as with a broken GPU driver. */
+static void check_pool(struct doctor *doctor, const Wafer__SystemList *list, const char *pool)
+{
+    const char *why = NULL;
+
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__System *system = list->items[i];
+        if (strcmp(system->pool, pool) != 0 || !has_agent(system))
+            continue;
+        if (system->state == WAFER__SYSTEM__STATE__UP && !system->drained)
+            return;
+        why = system->drained ? system->drain_reason : system->reason;
+        why = why ? why : "its systems are drained or down";
+    }
+    if (why)
+        find(doctor, "pools", WARN, "see 'wafer system ls'", "no job can start in pool %s: %s", pool,
+             why);
+}
+
+/* Name each host that has no agent, or whose agent is of another version or lacks a capability. */
 static void check_agents(struct doctor *doctor, struct client *client)
 {
-    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__Response *response = NULL;
-    struct diag diag;
+    const struct settings *settings = doctor->place->settings;
+    const char *remedy = settings && settings->site && settings->site->n_agent_options
+                             ? "run 'wafer up', which says why"
+                             : "start its agent, or see that agent's log";
+    Wafer__Response *response = list_systems(client);
 
-    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
-    request.system_list = &body;
-    if (client_send(client, &request, &diag) < 0 ||
-        client_receive(client, ANSWER_MS, &response, &diag) < 0)
+    if (!response)
         return;
-    for (size_t i = 0;
-         response->body_case == WAFER__RESPONSE__BODY_SYSTEMS && i < response->systems->n_items;
-         i++) {
-        Wafer__System **systems = response->systems->items;
-        size_t first = 0;
-        while (strcmp(systems[first]->host, systems[i]->host) != 0)
-            first++;
-        if (first == i && systems[i]->agent_version)
-            check_agent(doctor, systems[i]);
+    const Wafer__SystemList *list = response->systems;
+    bool is_idle = !any_has_agent(list);
+    if (is_idle)
+        find(doctor, "agents", list->n_items ? FAIL : WARN,
+             list->n_items ? NULL : "start an agent; see wafer-agent(8)",
+             "no agent is connected, so no job can start");
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__System *system = list->items[i];
+        size_t of_host = 0, of_pool = 0;
+        while (strcmp(list->items[of_host]->host, system->host) != 0)
+            of_host++;
+        while (strcmp(list->items[of_pool]->pool, system->pool) != 0)
+            of_pool++;
+        if (of_host == i && system->agent_version)
+            check_agent(doctor, system);
+        else if (of_host == i && !has_agent(system))
+            find(doctor, "agents", is_idle ? FAIL : WARN, remedy, "host %s has no agent: %s",
+                 system->host, system->reason ? system->reason : "it is not connected");
+        if (of_pool == i)
+            check_pool(doctor, list, system->pool);
     }
     wafer__response__free_unpacked(response, NULL);
 }
