@@ -278,12 +278,29 @@ void job_list_add(struct job_list *list, const Wafer__Job *job, const Wafer__Tim
     add_row(list, job, now);
 }
 
+/* In a sweep, the arguments and the run time matter more than these columns. */
+static void favour_arguments(struct job_list *list)
+{
+    for (size_t i = 0; i < list->column_count; i++) {
+        const char *title = list->columns[i].title;
+        if (strcmp(title, "SYS") == 0 || strcmp(title, "REASON") == 0)
+            list->columns[i].drop = 3;
+        for (size_t row = 0; strcmp(title, "PHASE") == 0 && row < list->count; row++)
+            table_replace(list->table, row, i, NULL);
+    }
+}
+
 void job_list_print_table(struct job_list *list)
 {
+    bool has_arguments = false;
+
     for (size_t i = 0; i < list->count; i++) {
         owned(free) char *arguments = commands_difference(&list->commands, i);
         table_replace(list->table, i, list->column_count - ARGUMENTS_FROM_END, arguments);
+        has_arguments |= arguments && *arguments;
     }
+    if (has_arguments && list->command->format != FORMAT_WIDE)
+        favour_arguments(list);
     if (list->count)
         table_print(list->table, !command_has(list->command, FLAG_NO_HEADER));
 }
