@@ -54,7 +54,7 @@ admin   remote policy config vault model base
 main    remote gateway standby http api services runtime config async core store vault net log model base
 cli/text    model base
 cli/options io cli/text model base
-cli/view    evaluation plan cli/options cli/text model base
+cli/view    evaluation plan cli/options cli/text gpu model base
 cli/client  cli/view cli/options cli/text net model base
 cli/spec    import plan archive io cli/client cli/view cli/options cli/text net gpu model base
 cli/personal batch io cli/client cli/view cli/options cli/text net gpu model base

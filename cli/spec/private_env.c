@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/spec/private_env_cleanup.h"
+#include "gpu/devices.h"
 #include "io/files.h"
 #include "model/limits.h"
 #include "model/program.h"
@@ -22,26 +23,11 @@
 
 /* These describe the submitting shell, host or job, so ALL leaves them out. */
 static const char *const local_variables[] = {
-    "_",
-    "PWD",
-    "OLDPWD",
-    "SHLVL",
-    "HOSTNAME",
-    "TMPDIR",
-    "XDG_RUNTIME_DIR",
-    "*_VISIBLE_DEVICES",
-    "WAFER_*",
-    "SLURM_*",
-    "RANK",
-    "LOCAL_RANK",
-    "GROUP_RANK",
-    "NODE_RANK",
-    "WORLD_SIZE",
-    "LOCAL_WORLD_SIZE",
-    "MASTER_ADDR",
-    "MASTER_PORT",
-    "PET_*",
-    "TORCHELASTIC_*",
+    "_",           "PWD",        "OLDPWD",           "SHLVL",
+    "HOSTNAME",    "TMPDIR",     "XDG_RUNTIME_DIR",  "WAFER_*",
+    "SLURM_*",     "RANK",       "LOCAL_RANK",       "GROUP_RANK",
+    "NODE_RANK",   "WORLD_SIZE", "LOCAL_WORLD_SIZE", "MASTER_ADDR",
+    "MASTER_PORT", "PET_*",      "TORCHELASTIC_*",
 };
 
 /* Atomically, with mode 0600. Without `replace`, an existing file stays as it is. */
@@ -170,6 +156,9 @@ static void add_all(struct buffer *entries)
     for (char **variable = environ; *variable; variable++) {
         owned(free) char *name = text_copy_length(*variable, strcspn(*variable, "="));
         bool is_local = strcmp(name, "MLFLOW_RUN_ID") == 0 && getenv("WAFER_JOB_ID");
+        /* Inside a job, the devices are that job's, and not the user's choice. */
+        is_local |= (getenv("WAFER_JOB_ID") || getenv("SLURM_JOB_ID")) &&
+                    fnmatch(DEVICE_PATTERN, name, 0) == 0;
         is_local |= private_env_matches(name, local_variables, ELEMENTS(local_variables));
         if (!is_local && *name && strchr(*variable, '='))
             buffer_append(entries, *variable, strlen(*variable) + 1);

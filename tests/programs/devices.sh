@@ -72,6 +72,13 @@ ok "four systems form a batch script's node with four GPUs"
 printf '#!/bin/sh\n#SBATCH -N 1 --gpus=9\ntrue\n' >job.sh && run 65 submit --queue gpu job.sh && err_has 'queue gpu have 8'
 ok 'such a node has at most the GPUs of one host'
 
+run 0 run --gpus 1 CUDA_VISIBLE_DEVICES=7 true && has_event "$(last_job)" 'sets CUDA_VISIBLE_DEVICES itself' &&
+    run 0 run --gpus 1 --env CUDA_VISIBLE_DEVICES=7 true && has_event "$(last_job)" 'is ignored, because the job holds GPU' &&
+    (export CUDA_VISIBLE_DEVICES=7 HIP_VISIBLE_DEVICES=1 && run 0 run sh -c 'echo "[$HIP_VISIBLE_DEVICES]"') && out_has '[]' &&
+    has_event "$(last_job)" 'is ignored' && (export CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6 && run 0 run true) &&
+    ! has_event "$(last_job)" VISIBLE
+ok "a job's own choice of GPUs causes a warning, unless it includes the GPUs that the job holds"
+
 program busy <<'END'
 python3 -c 'import time
 held = b"x" * (60 << 20)

@@ -13,7 +13,9 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "exec/files/workdir.h"
+#include "exec/gpu_variables.h"
 #include "exec/supervisor.h"
+#include "gpu/devices.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/limits.h"
@@ -286,7 +288,7 @@ static void set_systems(const struct attempt *attempt, uint32_t rank, struct str
     for (size_t i = 0; i < attempt->launch->n_systems; i++)
         for (size_t j = 0; j < attempt->launch->systems[i]->n_env; j++) {
             const Wafer__KeyValue *variable = attempt->launch->systems[i]->env[j];
-            bool is_list = fnmatch("*_VISIBLE_DEVICES", variable->key, 0) == 0;
+            bool is_list = fnmatch(DEVICE_PATTERN, variable->key, 0) == 0;
             const char *before = is_list ? environment_get(&own, variable->key) : NULL;
             if (before && strcmp(before, variable->value) != 0)
                 set(&own, "%s=%s,%s", variable->key, before, variable->value);
@@ -390,7 +392,8 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
             set(&job, PILOT_SEED_VARIABLE "=%s", program->env[i]->value);
     set_defaults(attempt, ret_variables);
     for (size_t i = 0; i < exported->count; i++)
-        set(ret_variables, "%s", exported->items[i]);
+        if (!gpu_variables_drop(attempt->launch, exported->items[i]))
+            set(ret_variables, "%s", exported->items[i]);
     for (size_t i = 0; i < program->n_env; i++) {
         owned(free) char *value = expand(&job, program->env[i]->value);
         set(ret_variables, "%s=%s", program->env[i]->key, value);

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "exec/code.h"
+#include "exec/gpu_variables.h"
 #include "exec/isolation/redirect.h"
 #include "exec/serving.h"
 #include "exec/strays.h"
@@ -148,6 +149,7 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
         (facts->restored_pool && strcmp(facts->restored_pool, attempt->launch->pool) != 0);
     if (r == 0 && diag->text[0] && is_new_place)
         job_log_note(output, "%s", diag->text);
+    gpu_variables_warn(attempt, &exported, output);
     if (attempt->first_rank == 0 && !output->code)
         code_record(attempt, output);
     strays_link(attempt);

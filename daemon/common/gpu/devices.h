@@ -8,6 +8,8 @@
 
 /* Those of all vendors, which Slurm sets for a job. The list ends with NULL. */
 extern const char *const device_variables[];
+/* Most variables of this kind match it, including those that Waferd does not know. */
+#define DEVICE_PATTERN "*_VISIBLE_DEVICES"
 
 /* Whether `list` has only indices and UUIDs of whole GPUs, and at least one. */
 bool devices_are_valid(const char *list);

@@ -131,6 +131,16 @@ static const char *platform_of(const char *description)
     return "h100x8";
 }
 
+static const char *short_model(const char *model)
+{
+    static const char *const brands[] = { "NVIDIA ", "GeForce " };
+
+    for (size_t i = 0; i < ELEMENTS(brands); i++)
+        if (strncmp(model, brands[i], strlen(brands[i])) == 0)
+            model += strlen(brands[i]);
+    return model;
+}
+
 const struct gpu_vendor gpu_vendor = {
     .name = "NVIDIA",
     .variable = "CUDA_VISIBLE_DEVICES",
@@ -157,4 +167,5 @@ const struct gpu_vendor gpu_vendor = {
     .compute_loader = (const char *const[]){ "nvidia-modprobe", "-u", "-c", "0", NULL },
 
     .platform_of = platform_of,
+    .short_model = short_model,
 };

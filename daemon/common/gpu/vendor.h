@@ -45,6 +45,8 @@ struct gpu_vendor {
     /* The platform for a description such as "NVIDIA A100" or "gpu:a100:4". It is never NULL, and
      * affects only estimates and costs. */
     const char *(*platform_of)(const char *description);
+    /* The part of a model's name that tells it from the others, such as "RTX 4090". */
+    const char *(*short_model)(const char *model);
 };
 
 /* The only vendor whose GPUs are detected. */

@@ -1,0 +1,90 @@
+#include "exec/gpu_variables.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "exec/environment.h"
+#include "gpu/devices.h"
+#include "gpu/vendor.h"
+#include "model/program_resources.h"
+#include "spool/gpus.h"
+
+/* The value of the first variable of the job's systems whose name matches, or NULL. */
+static const char *pool_value(const Wafer__RunLaunch *launch, const char *pattern)
+{
+    for (size_t i = 0; i < launch->n_systems; i++)
+        for (size_t j = 0; j < launch->systems[i]->n_env; j++)
+            if (fnmatch(pattern, launch->systems[i]->env[j]->key, 0) == 0)
+                return launch->systems[i]->env[j]->value;
+    return NULL;
+}
+
+bool gpu_variables_drop(const Wafer__RunLaunch *launch, const char *entry)
+{
+    owned(free) char *name = text_copy_length(entry, strcspn(entry, "="));
+    const char *assigned =
+        fnmatch(DEVICE_PATTERN, name, 0) == 0 ? pool_value(launch, DEVICE_PATTERN) : NULL;
+
+    return assigned && *assigned;
+}
+
+/* Whether `text` assigns a literal list other than `held`, outside a comment. A list that is
+ * computed, as from $LOCAL_RANK, may be right. */
+static bool assigns_other_list(const char *text, const char *held)
+{
+    owned(free) char *key = text_format("%s=", gpu_vendor.variable);
+
+    for (const char *found = text; (found = strstr(found, key)); found++) {
+        const char *line = memrchr(text, '\n', (size_t)(found - text));
+        const char *value = found + strlen(key);
+        line = line ? line + 1 : text;
+        value += strspn(value, "\"'");
+        owned(free) char *list = text_copy_length(value, strcspn(value, "\"'; \t\r\n"));
+        if (line[strspn(line, " \t")] != '#' && devices_are_valid(list) && strcmp(list, held) != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Whether a list that the user chose allows the GPUs that the job holds. */
+static bool allows(const char *list, const Wafer__RunLaunch *launch, const char *held)
+{
+    bool has_all = launch->systems[0]->gpu != NULL;
+
+    for (size_t i = 0; has_all && i < launch->n_systems; i++)
+        has_all = launch->systems[i]->gpu && devices_include(list, launch->systems[i]->gpu);
+    return has_all || strcmp(list, held) == 0;
+}
+
+void gpu_variables_warn(const struct attempt *attempt, const struct strings *exported,
+                        struct job_log *output)
+{
+    const Wafer__RunLaunch *launch = attempt->launch;
+    const Wafer__Program *program = attempt->spec->program;
+    const char *name = gpu_vendor.variable;
+
+    if (!pool_value(launch, name))
+        return;
+    owned(free) char *held = gpus_visible(launch, 0, launch->n_systems);
+    owned(free) char *holds = *held ? text_format("GPU %s", held) : text_copy("no GPU");
+    const char *chosen = program_variable(program, name);
+    bool overrides = program->script && assigns_other_list(program->script, held);
+
+    for (size_t i = 0; i < program->n_command; i++)
+        overrides |= assigns_other_list(program->command[i], held);
+    if (!chosen && *held) /* a shell's value says nothing about a job without GPUs */
+        chosen = environment_get(exported, name);
+    if (overrides)
+        job_log_warn(output,
+                     "the command sets %s itself, but the job holds %s, so it may use the GPU of "
+                     "another job; remove the assignment",
+                     name, holds);
+    else if (chosen && !allows(chosen, launch, held))
+        job_log_warn(output,
+                     "your %s is ignored, because the job holds %s; to choose a GPU, add "
+                     "--set 'systems={count: 1, names: [NAME]}' with a name from 'wafer system ls'",
+                     name, holds);
+}

@@ -1,0 +1,16 @@
+/* gpu_variables — conflicts between the GPUs that a job holds and its own *_VISIBLE_DEVICES. */
+#ifndef WAFERD_EXEC_GPU_VARIABLES_H
+#define WAFERD_EXEC_GPU_VARIABLES_H
+
+#include "base/strings.h"
+#include "exec/job_log.h"
+#include "spool/attempt.h"
+
+/* Whether to drop `entry`, a NAME=VALUE of the submitter's environment. Where the pool assigns
+ * devices, every such variable is dropped, because one vendor's runtime may read several. */
+bool gpu_variables_drop(const Wafer__RunLaunch *launch, const char *entry);
+/* Warn if the job's choice of GPUs is overridden, or if its command overrides the pool's. */
+void gpu_variables_warn(const struct attempt *attempt, const struct strings *exported,
+                        struct job_log *output);
+
+#endif
