@@ -2,17 +2,21 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 
 #include "base/hint.h"
 #include "base/keyword.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "http/calls.h"
 #include "http/files.h"
 #include "http/metrics.h"
 #include "http/openapi.h"
 #include "http/reply.h"
 #include "io/credential.h"
+#include "io/files.h"
+#include "io/system.h"
 #include "log/log.h"
 #include "model/message.h"
 
@@ -185,9 +189,35 @@ static char *host_of(const union http_address *address)
     return text_copy(inet_ntop(AF_INET, &address->v4.sin_addr, text, sizeof(text)));
 }
 
-static int start_server(struct http *http, struct diag *diag)
+/* With port 0, a personal controller prefers the port that it had before, so that bookmarks and
+ * ssh tunnels survive a restart. The port has the same place in both kinds of address. */
+static int listen_again(struct http *http, union http_address *address, struct diag *diag)
 {
     static const struct server_ops ops = { wants_body, on_request, call_free };
+    const struct settings *settings = http->daemon->settings;
+    bool remembers = settings->site && settings->single_user && address->v4.sin_port == 0;
+    owned(free) char *path = text_format("%s/http.port", settings->state_dir);
+    owned(free) char *before = remembers ? text_of_file("%s", path) : text_copy("");
+    uint64_t port;
+
+    if (number_parse_whole(before, UINT16_MAX, &port) == 0 && port) {
+        address->v4.sin_port = htons((uint16_t)port);
+        if (server_new(http->daemon->event, address, http->cert, http->key, &ops, http,
+                       &http->server, diag) == 0)
+            return 0;
+        log_notice("cannot use port %s again: %s", before, diag->text);
+        address->v4.sin_port = 0;
+    }
+    int r = server_new(http->daemon->event, address, http->cert, http->key, &ops, http,
+                       &http->server, diag);
+    owned(free) char *text = text_format("%u", ntohs(address->v4.sin_port));
+    if (r == 0 && remembers) /* a failure only changes the port at the next start */
+        files_replace(AT_FDCWD, path, text, strlen(text), NULL);
+    return r;
+}
+
+static int start_server(struct http *http, struct diag *diag)
+{
     const Wafer__HttpSettings *settings = http->settings;
     union http_address address = { .v6 = { 0 } };
     int r = http_address_parse(settings->listen, &address, diag);
@@ -197,12 +227,10 @@ static int start_server(struct http *http, struct diag *diag)
     if (r >= 0)
         r = read_pem(settings->tls_key, &http->key, diag);
     if (r >= 0)
-        r = server_new(http->daemon->event, &address, http->cert, http->key, &ops, http,
-                       &http->server, diag);
+        r = listen_again(http, &address, diag);
     if (r < 0)
         return r;
     http->own_host = host_of(&address);
-    /* The port has the same place in both kinds of address. */
     owned(free) char *own =
         text_format("%s://%s:%u", scheme_of(http), http->own_host, ntohs(address.v4.sin_port));
     log_notice("serving HTTP at %s", own);

@@ -18,6 +18,7 @@
 #include "log/log.h"
 #include "main/reload.h"
 #include "model/job.h"
+#include "model/message.h"
 #include "runtime/daemon.h"
 #include "services/calendars.h"
 #include "services/checkpoint_task.h"
@@ -35,6 +36,8 @@
 static void reply(struct daemon *daemon, const struct effect *effect)
 {
     history_complete(daemon, effect);
+    if (effect->response->body_case == WAFER__RESPONSE__BODY_WHOAMI)
+        SET(effect->response->whoami, personal, daemon->settings->site && daemon->settings->single_user);
     sessions_reply(daemon->sessions, effect->client, effect->response);
 }
 
