@@ -4,7 +4,8 @@
 set -u
 
 top=${top_srcdir:-$(cd "$(dirname "$0")/.." && pwd)}
-number=0
+# shellcheck source=tests/tap.sh
+. "$top/tests/tap.sh"
 
 # What each folder may include beside itself, the schema and, unless it is pure, io.
 # A subfolder without a row counts as its parent.
@@ -154,14 +155,9 @@ offences() {
         }'
 }
 
-ok() { # ok STATUS NAME
-    number=$((number + 1))
-    if [ "$1" -eq 0 ]; then echo "ok $number - $2"; else echo "not ok $number - $2"; fi
-}
-
 found=$(offences "$top")
 [ -z "$found" ]
-ok $? 'every include follows an arrow, and each mechanism has one copy'
+ok 'every include follows an arrow, and each mechanism has one copy'
 [ -z "$found" ] || echo "$found" | sed 's/^/# /'
 
 # unlisted TREE: the C files that no makefile names. They would be neither compiled nor distributed.
@@ -174,7 +170,7 @@ copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
 found=$(unlisted "$top")
 [ -z "$found" ]
-ok $? 'a makefile lists every source file'
+ok 'a makefile lists every source file'
 [ -z "$found" ] || echo "$found" | sed 's/^/# /'
 
 # A check that finds nothing may be blind: each kind of offence, planted in a copy, is found.
@@ -184,7 +180,7 @@ planted() { # planted FILE LINE NAME
     cp "$copy/$1" "$copy/before"
     echo "$2" >>"$copy/$1"
     [ "$(offences "$copy" "$1" | grep -c "^$1")" -eq 1 ]
-    ok $? "$3"
+    ok "$3"
     mv "$copy/before" "$copy/$1"
 }
 planted daemon/controller/core/core.c '#include "store/store.h"' 'an include that points up is found'
@@ -215,5 +211,5 @@ planted cli/main.c 'n = read(fd, buffer_reserve(ret, 4096), 4096);' 'a second re
 planted cli/main.c 'while ((n = read(fd, bytes, sizeof(bytes))) > 0)' 'a second read loop is found'
 touch "$copy/cli/forgotten.c"
 [ "$(unlisted "$copy")" = cli/forgotten.c ]
-ok $? 'a file that no makefile lists is found'
+ok 'a file that no makefile lists is found'
 echo "1..$number"
