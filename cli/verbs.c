@@ -457,7 +457,8 @@ const struct verb verbs[] = {
       "store a checkpoint, from inside a running program",
       "PATH is a file or directory. The command returns once the program may overwrite it.\n",
       run_ckpt_announce },
-    { "ckpt", "prune", "ID", 1, 1, FLAG_LIST(FLAG_DRY_RUN, FLAG_PRUNE_ALL),
+    { "ckpt", "prune", "[ID...]", 0, ANY_NUMBER,
+      FLAG_LIST(FILTER_FLAGS, FLAG_NAMED, FLAG_DRY_RUN, FLAG_PRUNE_ALL),
       "delete unpinned checkpoints not retained by checkpoint.keep", NULL, run_ckpt_prune },
     { "system", "ls", NULL, 0, 0, FLAG_LIST(FLAG_FIRST, FLAG_SORT, FLAG_WATCH), "list systems",
       NULL, run_system_ls },
@@ -528,7 +529,7 @@ const struct verb verbs[] = {
       run_data_erase },
     { "data", "certificate", "DATASET", 1, 1, NULL, "show the certificate of an erasure",
       "Save it with -o json, and check it with 'wafer audit verify'.\n", run_data_erase },
-    { "data", "delete", "ID...", 1, ANY_NUMBER, FLAG_LIST(FLAG_REASON),
+    { "data", "delete", "[ID...]", 0, ANY_NUMBER, FLAG_LIST(FILTER_FLAGS, FLAG_NAMED, FLAG_REASON),
       "delete the checkpoints and logs of ended jobs", NULL, run_data_delete },
     { "data", "hold", "DATASET|ID", 1, 1, FLAG_LIST(FLAG_REASON),
       "prevent deletion with a legal hold", NULL, run_data_hold },
@@ -652,10 +653,11 @@ const struct verb verbs[] = {
       "No controller or privileges are needed. See wafer-replay(1).\n",
       run_replay },
     { NULL, "up", NULL, 0, 0,
-      FLAG_LIST(FLAG_ADD_HOST, FLAG_ADOPT, FLAG_SET, FLAG_SLURM_HOST, FLAG_SLURM_PARTITION, FLAG_SLURM_ACCOUNT,
-                FLAG_SLURM_SETUP),
+      FLAG_LIST(FLAG_ADD_HOST, FLAG_ADOPT, FLAG_SET, FLAG_SLURM_HOST, FLAG_SLURM_PARTITION,
+                FLAG_SLURM_ACCOUNT, FLAG_SLURM_SETUP),
       "start your personal controller",
-      "It runs in the background, with this host's GPUs and a simulated wafer pool. With --host or\n"
+      "It runs in the background, with this host's GPUs and a simulated wafer pool. With --host "
+      "or\n"
       "--slurm, --set takes a key of that host or pool. See wafer-up(1).\n",
       run_up },
     { NULL, "down", NULL, 0, 0, FLAG_LIST(FLAG_REMOVE_HOST), "stop your personal controller",
