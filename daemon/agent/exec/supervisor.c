@@ -110,7 +110,7 @@ void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *d
     if (is_unstored && self->cause == WAFER__CAUSE__FINISHED && has_private_files(self) &&
         self->attempt->first_rank == 0)
         self->cause = WAFER__CAUSE__NO_CAUSE;
-    if (is_unstored && self->outputs.tree.is_users)
+    if (is_unstored && self->outputs.tree.is_users && !self->backup.skipped_round)
         job_log_warn(&self->output, "the latest files are only in the output directory, because "
                                     "they could not be backed up");
     supervisor_kill(self, cause, detail);

@@ -1,4 +1,4 @@
-/* The queue of snapshots. The newest is copied into the cache while the oldest is uploaded. An
+/* The queue of snapshots. The newest is captured (files/cache.h) while the oldest is uploaded. An
  * upload begins when the one before it is verified, because it may name that one's pieces. */
 #include <errno.h>
 #include <inttypes.h>
@@ -135,9 +135,28 @@ static void on_captured(struct supervisor *self, struct checkpoint *snapshot)
         if (self->stage != STAGE_RUN)
             job_files_mark(outputs, &outputs->mark, true);
     }
-    if (snapshot->is_awaited && snapshot->is_cached && !self->attempt->launch->start->gang)
+    if (snapshot->is_awaited && snapshot->capture.has_copied_all &&
+        !self->attempt->launch->start->gang)
         announce_answer(self, NULL);
     self->is_urgent = true;
+}
+
+/* A file that the program rewrites in place is copied first only if its upload cannot begin at
+ * once, or if an earlier upload was too slow. An announced save is always copied, because the
+ * program may then overwrite it. */
+static void plan_capture(const struct supervisor *self, struct checkpoint *snapshot)
+{
+    const struct backup *backup = &self->backup;
+    const Wafer__IndexedSave *save = snapshot->index.header->save;
+    bool is_announced = snapshot->has_new_save && save->certainty == SAVE_ANNOUNCED;
+    bool is_late = backup->count > 1 || backup->was_overtaken || supervisor_is_cut_off(self);
+
+    snapshot->capture.copies = is_announced ? COPY_ALL : is_late ? COPY_REWRITTEN : COPY_CHEAP;
+    /* On NFS, nothing else protects a save that is deleted before it is read. */
+    snapshot->capture.is_numbered = save && save->number != UNNUMBERED &&
+                                    !(backup->was_overtaken && tree_is_on_nfs(snapshot->tree));
+    snapshot->capture.is_strict = backup->stale_count < STRICT_TRIES && !snapshot->is_awaited &&
+                                  !self->attempt->launch->start->gang;
 }
 
 void backup_add(struct supervisor *self, struct checkpoint *snapshot)
@@ -152,8 +171,7 @@ void backup_add(struct supervisor *self, struct checkpoint *snapshot)
         on_captured(self, snapshot);
         return;
     }
-    snapshot->is_strict = backup->stale_count < STRICT_TRIES && !snapshot->is_awaited &&
-                          !self->attempt->launch->start->gang;
+    plan_capture(self, snapshot);
     checkpoint_select(snapshot, job_files_base(&self->outputs));
     worker_start(&backup->capture, self->wake, checkpoint_capture, snapshot);
 }
@@ -189,6 +207,7 @@ static void report(struct supervisor *self, Wafer__CheckpointReport__Kind kind, 
     if (self->attempt->first_rank > 0)
         return;
     report->kind = kind;
+    report->has_may_skip = report->may_skip = self->backup.queue[0]->may_skip;
     free(report->detail);
     report->detail = text_copy(detail);
     self->backup.report = report;
@@ -235,13 +254,26 @@ void backup_on_verified(struct supervisor *self)
     end_upload(self, NULL);
 }
 
+static void warn_of_skip(struct supervisor *self, const char *why)
+{
+    if (!self->backup.skipped_round)
+        job_log_warn(&self->output,
+                     "backups are skipped while they cannot be stored, and the job's files are "
+                     "only in its output directory: %s",
+                     why);
+    self->backup.skipped_round = self->backup.queue[0]->round;
+}
+
 void backup_on_failed(struct supervisor *self, int error, const char *why)
 {
     const Wafer__CheckpointSpec *spec = self->attempt->spec->checkpoint;
     struct backup *backup = &self->backup;
     const struct checkpoint *snapshot = backup->queue[0];
+    bool is_skipped = why && snapshot->may_skip && error != -ESTALE;
 
-    if (why)
+    if (is_skipped)
+        warn_of_skip(self, why);
+    else if (why)
         job_log_note(&self->output, "cannot store checkpoint %" PRIu64 "@%" PRIu64 ": %s",
                      snapshot->report->job, snapshot->report->step, why);
     if (snapshot->stage != REPORTED) /* file names stay out of the journal */
@@ -253,7 +285,7 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
         backup->save_step = save ? save->step : 0;
     }
     gang_on_failure(self, why);
-    end_upload(self, why);
+    end_upload(self, is_skipped ? NULL : why);
     if (why && spec && spec->on_error == WAFER__CHECKPOINT_SPEC__ON_ERROR__fail)
         supervisor_kill(self, WAFER__CAUSE__CHECKPOINT_UNWRITABLE, CANNOT_STORE);
 }
@@ -262,8 +294,11 @@ void backup_on_verdict(struct supervisor *self, const Wafer__CheckpointAck *ack)
 {
     struct backup *backup = &self->backup;
 
-    if (!backup->count || backup->queue[0]->stage != REPORTED ||
-        ack->step != backup->queue[0]->report->step)
+    if (!backup->count || ack->step != backup->queue[0]->report->step)
+        return;
+    if (ack->skip_reason && !backup->queue[0]->skip_reason)
+        backup->queue[0]->skip_reason = text_copy(ack->skip_reason);
+    if (backup->queue[0]->skip_reason || backup->queue[0]->stage != REPORTED)
         return;
     if (ack->committed) {
         backup_on_verified(self);
@@ -306,6 +341,7 @@ static void begin_upload(struct supervisor *self, struct checkpoint *snapshot)
     const Wafer__Fence *fence = self->attempt->launch->start->fence;
 
     snapshot->stage = UPLOADING;
+    self->outputs.store.may_skip = snapshot->may_skip;
     snapshot->base = job_files_base(&self->outputs);
     snapshot->first_piece = (struct piece){ .term = fence->term,
                                             .epoch = fence->epoch,
@@ -315,7 +351,7 @@ static void begin_upload(struct supervisor *self, struct checkpoint *snapshot)
     worker_start(&self->backup.transfer, self->wake, checkpoint_upload, snapshot);
 }
 
-/* Under checkpoint.on_error: pause, the program waits while the vault refuses writes. */
+/* The program is paused while a write that may not be skipped is being repeated. */
 static void follow_failures(struct supervisor *self)
 {
     owned(free) char *why = transfer_failure(&self->outputs.store);
@@ -343,9 +379,15 @@ void backup_tick(struct supervisor *self)
     }
     if (worker_collect(&backup->transfer)) {
         backup->queue[0]->stage = UPLOADED;
+        backup->was_overtaken |= backup->queue[0]->was_overtaken;
         self->is_urgent = true;
-        if (backup->transfer.error < 0)
+        if (backup->transfer.error < 0 && !backup->queue[0]->skip_reason)
             backup_on_failed(self, backup->transfer.error, backup->transfer.diag.text);
+    }
+    if (backup->count && backup->queue[0]->stage >= UPLOADED && backup->queue[0]->skip_reason) {
+        self->outputs.may_share = false; /* the controller may have deleted earlier checkpoints */
+        backup->was_refused = true;
+        backup_on_failed(self, -EDQUOT, backup->queue[0]->skip_reason);
     }
     follow_failures(self);
     struct checkpoint *first = backup->count ? backup->queue[0] : NULL;

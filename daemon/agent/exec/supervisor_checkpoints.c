@@ -340,8 +340,10 @@ static void store_at_end(struct supervisor *self)
      */
     bool is_recheck = in_gang && backup->is_complete && backup->final_count == 1 &&
                       (self->attempt->link || self->attempt->output_dir);
+    bool is_skipped = backup->final_count > 0 && backup->skipped_round == backup->round;
 
-    if ((backup->is_complete && !is_recheck) || backup->final_count == FINAL_TRIES) {
+    if ((backup->is_complete && !is_recheck) || backup->final_count == FINAL_TRIES ||
+        (is_skipped && !backup->must_repeat)) {
         supervisor_finish(self);
         return;
     }

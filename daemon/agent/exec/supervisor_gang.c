@@ -58,13 +58,14 @@ void gang_complete_report(const struct supervisor *self, Wafer__CheckpointReport
 /* A host answers once the program may overwrite its files. */
 static void collect(struct supervisor *self, struct checkpoint *snapshot)
 {
-    bool has_all = true, has_changed = false;
+    bool has_all = true, has_changed = false, is_skipped = false;
     const char *error = NULL;
 
     for (uint32_t i = 1; i < member_count(self); i++) {
         const Wafer__GangNote__Part *part = part_of(self, i);
         has_all &= part != NULL;
         has_changed |= part && part->changed;
+        is_skipped |= part && part->skipped;
         error = part && part->error ? part->error : error;
     }
     if (snapshot->is_unchanged && has_changed) {
@@ -74,10 +75,10 @@ static void collect(struct supervisor *self, struct checkpoint *snapshot)
     if (snapshot->stage == CAPTURING || snapshot->stage == REPORTED)
         return;
     if (error && snapshot->stage != UPLOADING)
-        backup_on_failed(self, -ESTALE, error);
+        backup_on_failed(self, is_skipped ? -EIO : -ESTALE, error);
     else if (has_all && snapshot->is_unchanged)
         backup_on_verified(self);
-    else if (has_all && !error && snapshot->is_awaited && snapshot->is_cached)
+    else if (has_all && !error && snapshot->is_awaited && snapshot->capture.has_copied_all)
         announce_answer(self, NULL);
 }
 
@@ -260,12 +261,15 @@ static Wafer__GangNote__Part *describe_part(const struct supervisor *self,
     Wafer__GangNote__Part part = WAFER__GANG_NOTE__PART__INIT;
     Wafer__ShardState shard, *shards[] = { &shard };
     bool is_safe = snapshot && snapshot->stage > CAPTURING &&
-                   (snapshot->is_cached || snapshot->stage == UPLOADED || self->stage != STAGE_RUN);
+                   (snapshot->capture.has_copied_all || snapshot->stage == UPLOADED ||
+                    self->stage != STAGE_RUN);
 
     if (!is_safe && !self->gang.error)
         return NULL;
     part.member = self->outputs.tree.member;
     part.error = self->gang.error;
+    part.has_skipped = part.skipped =
+        part.error && self->backup.skipped_round == self->backup.round;
     SET(&part, round, self->backup.round);
     SET(&part, changed, snapshot && !snapshot->is_unchanged);
     if (snapshot && snapshot->stage == UPLOADED) {

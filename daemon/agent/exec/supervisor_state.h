@@ -40,6 +40,8 @@ struct backup {
     unsigned final_count;
     bool has_saved, has_progressed, has_omitted, has_changing, has_guessed, has_tried_last_save;
     bool was_refused, must_repeat;
+    bool was_overtaken;     /* see struct checkpoint */
+    uint64_t skipped_round; /* the last that was skipped; 0: none */
     bool is_complete; /* the vault has everything that the program left */
 };
 

@@ -58,6 +58,11 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
     progress->fence = launch->start->fence;
     progress->time_us = launch_time_us(launch);
     progress->times = times;
+    /* The private files of a program that has ended leave the disk once they are stored. */
+    if (self->outputs.room_bytes && (self->stage <= STAGE_RUN || self->outputs.store.may_skip)) {
+        SET(progress, room_bytes, self->outputs.room_bytes);
+        SET(progress, room_device, self->outputs.room_device);
+    }
     if (self->usage.started_us)
         progress->use = (Wafer__ResourceUse *)&self->usage.use;
     progress->phase = self->stage < STAGE_RUN    ? WAFER__JOB__PHASE__LOAD

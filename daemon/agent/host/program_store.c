@@ -12,6 +12,7 @@
 #include "model/message.h"
 #include "net/channel.h"
 #include "vault/pieces.h"
+#include "vault/reserve.h"
 
 #define KIND(name) WAFER__STORE_REQUEST__KIND__##name
 
@@ -21,6 +22,7 @@ struct store_task {
     struct hosted *attempt;
     Wafer__StoreRequest *request;
     int stream, channel;
+    uint64_t needed_bytes; /* for the rest of the upload and the programs' next saves */
 };
 
 static int from_supervisor(void *stream, void *bytes, size_t length)
@@ -46,9 +48,10 @@ static int serve_write(struct store_task *task, struct vault *vault, struct diag
 
     if (request->kind == KIND(PIECE_WRITE) && request->piece) {
         struct piece piece = piece_from_message(request->piece);
-        return piece.term == place.term && piece.epoch == place.epoch && piece.member == member
-                   ? vault_piece_write(vault, place.job, &piece, &io, diag)
-                   : -EPERM;
+        if (piece.term != place.term || piece.epoch != place.epoch || piece.member != member)
+            return -EPERM;
+        int r = vault_check_room(vault, place.job, &piece, task->needed_bytes, diag);
+        return r < 0 ? r : vault_piece_write(vault, place.job, &piece, &io, diag);
     }
     if (request->bytes > INDEX_BYTES_MAX)
         return -EINVAL;
@@ -110,6 +113,19 @@ static void done(struct task *base)
     hosted_advance(task->attempt);
 }
 
+/* The space that this host's programs need for their next saves on the vault's file system. */
+static uint64_t programs_room_bytes(const struct programs *programs)
+{
+    uint64_t bytes = 0;
+
+    list_foreach (&programs->attempts, link) {
+        const struct hosted *each = CONTAINER_OF(link, struct hosted, link);
+        if (!each->last && each->room_device == programs->vault_device)
+            bytes += each->room_bytes;
+    }
+    return bytes;
+}
+
 void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, int fds[2])
 {
     struct store_task *task = NEW(struct store_task);
@@ -119,6 +135,8 @@ void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, in
                                  .request = request,
                                  .stream = fd_take(&fds[0]),
                                  .channel = fd_take(&fds[1]) };
+    uint64_t room_bytes = programs_room_bytes(attempt->programs);
+    task->needed_bytes = room_bytes ? room_bytes + request->left_bytes : 0;
     list_push_tail(&attempt->store_tasks, &task->link);
     workers_add(attempt->programs->transfer_workers, &task->task);
 }

@@ -17,6 +17,7 @@
 #include "log/log.h"
 #include "net/channel.h"
 #include "spool/processes.h"
+#include "vault/reserve.h"
 
 #define TICK_US       100000
 #define DEAF_US       (40 * SECOND_US) /* after a kill order, until the guard takes over */
@@ -205,6 +206,10 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
         if (attempt->killed_us && status->progress &&
             status->progress->phase == WAFER__JOB__PHASE__CHECKPOINT)
             attempt->killed_us = boottime_us(); /* the processes are gone; it stores their files */
+        if (status->progress) {
+            attempt->room_bytes = status->progress->room_bytes & (INT64_MAX >> 12);
+            attempt->room_device = status->progress->room_device;
+        }
         attempt->log_is_dirty = true;
         programs->ops->on_status(programs->userdata, attempt->launch->start->job, status);
         if (status->checkpoint)
@@ -383,6 +388,7 @@ int programs_new(sd_event *event, const struct programs_config *config, struct v
     programs->gpu_uses = memory_new((config->system_count + 1) * sizeof(*programs->gpu_uses));
     programs->created_us = boottime_us();
     list_init(&programs->attempts);
+    vault_room(vault, &programs->vault_device, &(uint64_t){ 0 });
     int r = sd_event_add_time_relative(event, &programs->timer, CLOCK_BOOTTIME, TICK_US, 1000,
                                        on_tick, programs);
     if (r >= 0 && config->spool)

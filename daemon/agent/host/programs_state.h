@@ -20,6 +20,7 @@ struct programs {
     sd_event *event;
     sd_event_source *timer;
     struct vault *vault;
+    uint64_t vault_device;               /* 0: it is on another host */
     struct vault_log_writer *log_writer; /* belongs to the log thread */
     struct workers *transfer_workers, *log_workers;
     int directory, lease;      /* attempts/ and the lease file */
@@ -54,6 +55,7 @@ struct hosted { /* one attempt */
     bool awaits_gpu_check; /* wafer-run may still find that another process fills its GPUs */
 
     struct list store_tasks;
+    uint64_t room_bytes, room_device; /* as in Progress */
     uint64_t reported_step; /* of the last checkpoint report that was passed on */
     Wafer__CheckpointReport__Kind reported_kind;
     Wafer__CheckpointAck *verdict; /* the last one */

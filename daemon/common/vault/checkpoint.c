@@ -10,6 +10,7 @@
 #include "model/message.h"
 #include "vault/directory.h"
 #include "vault/inside.h"
+#include "vault/reserve.h"
 
 enum { NAME_SIZE = 80, BLOCK_BYTES = 256 << 10, DELETE_TRIES = 100 };
 
@@ -229,7 +230,10 @@ int vault_shard_write(struct vault *vault, const struct vault_place *place, uint
     if (length > (uint64_t)VAULT_SHARD_BYTES_MAX)
         return fail(diag, -EFBIG, place, name, "%zu bytes exceed the maximum of %" PRId64, length,
                     VAULT_SHARD_BYTES_MAX);
-    int r = place_open(vault, place, true, &opened, diag);
+    int r = vault_check_reserve(vault, place->job, length, &(int64_t){ -1 });
+    if (r < 0 && r != -EBUSY) /* a modelled job cannot wait to be listed */
+        return fail(diag, r, place, name, "%s", vault_reason(r));
+    r = place_open(vault, place, true, &opened, diag);
     if (r < 0)
         return r;
     digest_of(bytes, length, ret_digest);

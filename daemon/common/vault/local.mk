@@ -22,6 +22,7 @@ libvault_a_SOURCES = \
   daemon/common/vault/piece_directory.c \
   daemon/common/vault/piece_store.h \
   daemon/common/vault/pieces.c daemon/common/vault/pieces.h \
+  daemon/common/vault/originals.c daemon/common/vault/originals.h \
   daemon/common/vault/purge.c daemon/common/vault/purge.h \
   daemon/common/vault/remote.c \
   daemon/common/vault/reserve.c daemon/common/vault/reserve.h \

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/buffer.h"
 #include "base/memory.h"
@@ -11,6 +12,7 @@
 #include "model/file_index.h"
 #include "vault/directory.h"
 #include "vault/inside.h"
+#include "vault/pieces.h"
 
 #define ADMITTED_FILE "admitted"
 enum { RESERVE_MIN_BYTES = 8 << 20, RESERVE_FRACTION = 40, HOLDING_FRACTION = 6 };
@@ -53,35 +55,65 @@ int64_t vault_job_bytes(struct vault *vault, uint64_t job)
     return folder_bytes(vault->checkpoints, job) + folder_bytes(vault->logs, job);
 }
 
-/* Each id has a newline before and after it. */
-int vault_admit(struct vault *vault, const uint64_t *jobs, size_t count)
+bool vault_room(struct vault *vault, uint64_t *ret_device, uint64_t *ret_room_bytes)
+{
+    struct stat status;
+    uint64_t total;
+
+    if (fstat(vault->checkpoints, &status) < 0)
+        return false;
+    *ret_device = status.st_dev;
+    return space_room(vault->checkpoints, SPACE_CHECKPOINT, ret_room_bytes, &total);
+}
+
+int vault_check_room(struct vault *vault, uint64_t job, const struct piece *piece,
+                     uint64_t needed_bytes, struct diag *diag)
+{
+    const struct vault_place place = { job, piece->step, piece->term, piece->epoch };
+    Wafer__PieceAccess *access = NULL;
+
+    if (!needed_bytes || space_check(vault->checkpoints, SPACE_CHECKPOINT, needed_bytes) == 0)
+        return 0;
+    int r = vault_piece_locate(vault, &place, piece, (struct piece_use){ .writes = true }, &access,
+                               diag);
+    if (r == 0 && !access)
+        r = diag_fail(diag, -ENOSPC,
+                      "no space left on the disk for a backup and the program's "
+                      "next two saves");
+    wafer__piece_access__free_unpacked(access, NULL);
+    return r;
+}
+
+/* Each id has a newline before and after it. That of a refused job begins with a minus sign. */
+int vault_admit(struct vault *vault, const uint64_t *jobs, const bool *is_refused, size_t count)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    if (!count)
+    if (!is_refused)
         return file_remove(vault->root, ADMITTED_FILE);
     buffer_append_text(&text, "\n");
     for (size_t i = 0; i < count; i++)
-        buffer_format(&text, "%" PRIu64 "\n", jobs[i]);
+        buffer_format(&text, "%s%" PRIu64 "\n", is_refused[i] ? "-" : "", jobs[i]);
     return file_write(vault->root, ADMITTED_FILE, SPACE_METADATA, buffer_data(&text), text.length,
                       true);
 }
 
-static bool is_admitted(const struct vault *vault, uint64_t job)
+static bool has_line(const struct buffer *text, const char *sign, uint64_t job)
 {
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-    owned(free) char *line = text_format("\n%" PRIu64 "\n", job);
+    owned(free) char *line = text_format("\n%s%" PRIu64 "\n", sign, job);
 
-    return files_read_path(vault->root, ADMITTED_FILE, ADMITTED_BYTES_MAX, &text) == 0 &&
-           text.length && memmem(buffer_data(&text), text.length, line, strlen(line));
+    return memmem(buffer_data(text), text->length, line, strlen(line));
 }
 
 int vault_check_reserve(struct vault *vault, uint64_t job, uint64_t bytes, int64_t *held_bytes)
 {
+    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
     int64_t limit = limit_of(vault, false, bytes);
 
-    if (limit == INT64_MAX || is_admitted(vault, job))
+    if (limit == INT64_MAX)
         return 0;
+    if (files_read_path(vault->root, ADMITTED_FILE, ADMITTED_BYTES_MAX, &list) == 0 && list.length)
+        return has_line(&list, "", job) ? 0 : has_line(&list, "-", job) ? -EUSERS : -EBUSY;
     if (*held_bytes < 0)
         *held_bytes = vault_job_bytes(vault, job);
     return *held_bytes <= limit ? 0 : -ENOSPC;

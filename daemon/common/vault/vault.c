@@ -15,6 +15,7 @@ const char *vault_reason(int error)
     switch (error) {
     case -ENOSPC:
         return "no space left in the vault (or a file size limit was reached): free some space";
+    case -EUSERS: return "this user holds the most in the vault, which is nearly full";
     case -EPIPE: return "the files changed, or the job ended, during the copy";
     case -ENOTCONN: return "the controller cannot be reached";
     case -ENOKEY:

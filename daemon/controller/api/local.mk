@@ -17,5 +17,6 @@ libapi_a_SOURCES = \
   daemon/controller/api/snapshot_read.c daemon/controller/api/snapshot_read.h \
   daemon/controller/api/snapshot_write.c daemon/controller/api/snapshot_write.h \
   daemon/controller/api/streams.c daemon/controller/api/streams.h \
+  daemon/controller/api/reclaimer.c daemon/controller/api/reclaimer.h \
   daemon/controller/api/sweeper.c daemon/controller/api/sweeper.h \
   daemon/controller/api/trimmer.c daemon/controller/api/trimmer.h

@@ -5,6 +5,7 @@
 
 #include "api/erasures.h"
 #include "api/facts.h"
+#include "api/reclaimer.h"
 #include "api/trimmer.h"
 #include "async/workers.h"
 #include "base/duration.h"
@@ -31,6 +32,7 @@ struct sweeper {
     sd_event_source *timer;
     struct erasures *erasures;
     struct trimmer *trimmer;
+    struct reclaimer *reclaimer;
     struct map reminders, deletions;       /* by job */
     int64_t earliest_us, reviewed_mono_us; /* of the reminders */
     uint64_t *ready;                       /* jobs to examine now */
@@ -264,6 +266,11 @@ int sweeper_new(struct daemon *daemon, struct sweeper **ret, struct diag *diag)
 
     if (r < 0)
         return diag_fail(diag, r, "cannot create the retention timer");
+    r = reclaimer_new(daemon, &sweeper->reclaimer, diag);
+    if (r < 0) {
+        sd_event_source_disable_unref(sweeper->timer);
+        return r;
+    }
     /* Create the key now, so that the first backup has it. Jobs can run without it. */
     if (store_signer(daemon->settings->state_dir, &signer, diag) < 0)
         log_error("%s", diag->text);
@@ -287,6 +294,7 @@ struct sweeper *sweeper_free(struct sweeper *sweeper)
     map_done(&sweeper->deletions);
     erasures_free(sweeper->erasures);
     trimmer_free(sweeper->trimmer);
+    reclaimer_free(sweeper->reclaimer);
     sd_event_source_disable_unref(sweeper->timer);
     free(sweeper->ready);
     free(sweeper);

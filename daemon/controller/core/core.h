@@ -84,6 +84,7 @@ struct core_config {
     const char *store_zone;  /* of the checkpoint store; NULL: there is none; "": the first zone */
     const char *mlflow_zone; /* outlives the core; NULL: the site has no MLflow server */
     bool requires_quality_target; /* to register a model */
+    bool is_personal;             /* a site with single_user; its owner is `operator_uid` */
 };
 
 struct core *core_new(const struct core_config *config);
@@ -258,9 +259,11 @@ struct input {
             const char *text;     /* one thing that has changed, or what is wrong */
             const char *settings; /* what the files say now; NULL: refused */
         } reloaded;
-        struct {                               /* one of five: */
+        struct {                               /* one of these: */
             const struct facts *due;           /* delete what is due of this job */
             const struct facts *expired;       /* delete the rest of a job that may be trimmed */
+            const struct facts *reclaimed;     /* delete what core_may_reclaim() allows */
+            uint64_t spare;                    /* delete this checkpoint of an active job */
             const Wafer__HistoryTrim *trim;
             const Wafer__Erasure *certificate; /* an erasure is complete */
             uint64_t job;                      /* these parts of the job have left the vault */
@@ -400,11 +403,27 @@ struct core_storage {
 };
 /* Replaces all totals. Takes `items` and their strings. */
 void core_set_storage(struct core *core, struct core_storage *items, size_t count);
-/* Stop the user who holds the most, if that is over `limit_bytes`; see vault/reserve.h. `bytes` has
+/* Find the user who holds the most, if that is over `limit_bytes`; see vault/reserve.h. `bytes` has
  * what each of the running `jobs` occupies in the vault. Returns true if there is such a user, and
- * then leaves only the other users' jobs in `jobs`. */
-bool core_limit_largest_holder(struct core *core, int64_t limit_bytes, uint64_t *jobs,
-                               const int64_t *bytes, size_t *count, uid_t *ret_uid);
+ * then flags that user's jobs in `ret_is_refused`. */
+bool core_limit_largest_holder(struct core *core, int64_t limit_bytes, const uint64_t *jobs,
+                               const int64_t *bytes, size_t count, bool *ret_is_refused,
+                               uid_t *ret_uid);
+
+/* For the vault of a personal site; see api/reclaimer.h. */
+struct core_space {
+    int64_t used_bytes, limit_bytes; /* of the owner's quota; 0: no limit */
+    int64_t room_bytes;              /* that running programs need for their saves on `device` */
+};
+struct core_space core_space(const struct core *core, uint64_t device);
+/* These two return the number of a checkpoint that may be deleted, or 0. The first is never a job's
+ * newest. The second has at least `least_bytes`, and its job runs with an output directory. */
+uint64_t core_older_checkpoint(const struct core *core);
+uint64_t core_largest_backup(const struct core *core, int64_t least_bytes);
+/* Whether this ended job may lose checkpoints, provided that its output directory has the files. */
+bool core_may_reclaim(const struct core *core, const struct facts *facts);
+/* The quota is exceeded and nothing more can be freed. */
+void core_set_vault_full(struct core *core, bool is_full);
 
 /* Of a replay with groups: the next of which the entry, which runs, has systems, and how many it
  * has there. Start with *cursor = 0; false: there is no further one. */

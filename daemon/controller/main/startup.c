@@ -70,10 +70,11 @@ static struct core *new_core(const struct settings *settings)
         .batch_tasks = BATCH_TASKS,
         .schedule = settings->schedule,
         .preempt = settings->preempt,
+        .is_personal = settings->site && settings->single_user,
         .store_zone = store_settings_zone(settings),
         .mlflow_zone = settings->mlflow ? settings->mlflow->zone : NULL,
-        .requires_quality_target =
-            settings->site && settings->site->mlflow && settings->site->mlflow->require_quality_target,
+        .requires_quality_target = settings->site && settings->site->mlflow &&
+                                   settings->site->mlflow->require_quality_target,
         .webhooks = settings->webhooks,
         .webhook_count = settings->webhook_count,
         .notify_allow = settings->notify_allow,

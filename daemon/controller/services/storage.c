@@ -55,8 +55,8 @@ struct check {
     int64_t limit_bytes;
     uint64_t *jobs;
     int64_t *bytes;
+    bool *is_refused; /* NULL unless the vault is short of space */
     size_t count;
-    bool has_released; /* a holder; its unfinished uploads then get time to be deleted */
 };
 
 static void drop(struct task *task)
@@ -65,6 +65,7 @@ static void drop(struct task *task)
 
     free(check->jobs);
     free(check->bytes);
+    free(check->is_refused);
     free(check);
 }
 
@@ -80,8 +81,7 @@ static void wait_for_next(struct task *task)
     const struct check *check = (struct check *)task;
     struct daemon *daemon = check->daemon;
 
-    sd_event_source_set_time_relative(daemon->storage_timer,
-                                      (check->has_released ? 5 : 1) * SECOND_US);
+    sd_event_source_set_time_relative(daemon->storage_timer, SECOND_US);
     sd_event_source_set_enabled(daemon->storage_timer, SD_EVENT_ONESHOT);
     drop(task);
 }
@@ -90,7 +90,7 @@ static void admit_jobs(struct task *task)
 {
     const struct check *check = (struct check *)task;
 
-    vault_admit(check->daemon->vault, check->jobs, check->count);
+    vault_admit(check->daemon->vault, check->jobs, check->is_refused, check->count);
 }
 
 static void decide(struct task *task)
@@ -100,12 +100,15 @@ static void decide(struct task *task)
     bool was_short = daemon->vault_is_short;
     uid_t uid;
 
-    daemon->vault_is_short = core_limit_largest_holder(
-        daemon->core, check->limit_bytes, check->jobs, check->bytes, &check->count, &uid);
+    owned(free) bool *is_refused = memory_new(check->count + 1);
+    daemon->vault_is_short =
+        core_limit_largest_holder(daemon->core, check->limit_bytes, check->jobs, check->bytes,
+                                  check->count, is_refused, &uid);
+    if (daemon->vault_is_short)
+        check->is_refused = TAKE(is_refused);
     if (daemon->vault_is_short && !was_short)
-        log_warning("the vault is nearly full; uid %u holds the most, and its jobs are stopped",
+        log_warning("the vault is nearly full; uid %u holds the most, and may not store more",
                     (unsigned)uid);
-    check->has_released = was_short && !daemon->vault_is_short;
     if (daemon->vault_is_short || was_short)
         start_step(check, admit_jobs, wait_for_next);
     else
@@ -158,6 +161,6 @@ int storage_start(struct daemon *daemon, struct diag *diag)
     int r = sd_event_add_time(daemon->event, &daemon->storage_timer, CLOCK_MONOTONIC, 0, 1000,
                               on_timer, daemon);
 
-    vault_admit(daemon->vault, NULL, 0); /* the list of an earlier process */
+    vault_admit(daemon->vault, NULL, NULL, 0); /* the list of an earlier process */
     return r < 0 ? diag_fail(diag, r, "cannot create the timer for the vault's space") : 0;
 }

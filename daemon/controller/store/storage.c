@@ -1,5 +1,7 @@
 #include "store/storage.h"
 
+#include <errno.h>
+
 #include "model/view.h"
 #include "store/database.h"
 #include "store/inside.h"
@@ -8,13 +10,8 @@ static void checkpoint_bytes(sqlite3_context *context, int count, sqlite3_value 
 {
     Wafer__CheckpointState *checkpoint = wafer__checkpoint_state__unpack(
         NULL, (size_t)sqlite3_value_bytes(values[0]), sqlite3_value_blob(values[0]));
-    bool counts = checkpoint && (checkpoint->state == WAFER__CHECKPOINT__STATE__VERIFIED ||
-                                 checkpoint->state == WAFER__CHECKPOINT__STATE__CORRUPT);
 
-    sqlite3_result_int64(context, !counts ? 0
-                                  : checkpoint->has_charged_bytes
-                                      ? checkpoint->charged_bytes
-                                      : view_checkpoint_bytes(checkpoint));
+    sqlite3_result_int64(context, checkpoint ? view_charged_bytes(checkpoint) : 0);
     wafer__checkpoint_state__free_unpacked(checkpoint, NULL);
 }
 
@@ -71,4 +68,23 @@ int store_storage(struct store *store,
         each(userdata, (uid_t)sqlite3_column_int64(rows, 0),
              (const char *)sqlite3_column_text(rows, 1), sqlite3_column_int64(rows, 2));
     return r;
+}
+
+int store_stored_next(struct store *store, uint64_t id, uint64_t *ret_id)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *rows = NULL;
+    struct diag diag;
+    int r = database_prepare(
+        store->reader,
+        "SELECT job FROM checkpoint WHERE job >= ?1 AND bytes > 0 ORDER BY job LIMIT 1", &rows,
+        &diag);
+
+    if (r < 0)
+        return r;
+    database_bind(rows, 1, id);
+    r = database_next(store->reader, rows, &diag);
+    if (r <= 0)
+        return r < 0 ? r : -ENOENT;
+    *ret_id = (uint64_t)sqlite3_column_int64(rows, 0);
+    return 0;
 }

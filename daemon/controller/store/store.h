@@ -235,8 +235,11 @@ int store_storage(struct store *store,
                   void (*each)(void *userdata, uid_t uid, const char *project, int64_t bytes),
                   void *userdata, struct diag *diag);
 
-/* Bring view->checkpoint up to date. A job has ended for good, its checkpoints have not: they are
- * verified, found corrupt or removed later. */
+/* The lowest id from `id` on of a job whose checkpoints take space. -ENOENT */
+int store_stored_next(struct store *store, uint64_t id, uint64_t *ret_id);
+
+/* Bring view->checkpoint and view->stored_bytes up to date. A job has ended for good, its
+ * checkpoints have not: they are verified, found corrupt or removed later. */
 int store_history_refresh(struct store *store, Wafer__Job *view, struct diag *diag);
 
 /* Checkpoints of a job by rising step, also of a live one. */

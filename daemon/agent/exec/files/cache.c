@@ -4,8 +4,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -18,6 +20,8 @@
 #define MARGIN_BYTES (UINT64_C(16) << 20)
 #define SLICE_BYTES  (UINT64_C(1) << 20)
 #define TICK_NS      INT64_C(11000000)
+#define SMALL_COPIES_BYTES (UINT64_C(16) << 20) /* of one capture */
+enum { HELD_MAX = 256 };                        /* descriptors of one capture */
 
 static char *cache_path(const struct tree *tree, const struct indexed_file *file)
 {
@@ -115,20 +119,18 @@ static bool is_in_transaction(const struct tree *tree, const struct indexed_file
     return start.length > 0 && buffer_data(&start)[0] != 0;
 }
 
-static int copy_in(const struct tree *tree, const struct tree *source,
-                   const struct indexed_file *file)
+static int copy_in(const struct tree *tree, const struct tree *source, int from,
+                   const struct indexed_file *file, bool only_reflink)
 {
     owned(free) char *path = cache_path(tree, file);
-    owned(fd_close) int from = tree_open(source, file->path);
-
-    if (from < 0)
-        return -ESTALE;
     owned(fd_close) int to = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     uint64_t slice = tree->superseded_ns ? SLICE_BYTES : file->bytes;
     int r = to < 0 ? -ENOSPC : 0;
 
-    await_next_tick(tree, file);
-    for (uint64_t done = 0; r == 0 && done < file->bytes; done += slice) {
+    if (r == 0 && only_reflink &&
+        (ioctl(to, FICLONE, from) < 0 || ftruncate(to, (off_t)file->bytes) < 0))
+        r = -EOPNOTSUPP;
+    for (uint64_t done = 0; r == 0 && !only_reflink && done < file->bytes; done += slice) {
         uint64_t end = file->bytes - done < slice ? file->bytes : done + slice;
         if (file_is_superseded(tree, file))
             r = -ESTALE;
@@ -160,41 +162,132 @@ static bool is_in_memory(const char *path)
     return statfs(path, &system) == 0 && system.f_type == TMPFS_MAGIC;
 }
 
+/* NFS, SMB and FUSE keep a deleted file in its directory while it is open. The program could then
+ * not remove its previous save. */
+static bool may_hold(int fd)
+{
+    static const uint32_t types[] = { NFS_SUPER_MAGIC, 0xff534d42 /* CIFS */, 0xfe534d42 /* SMB2 */,
+                                      0x65735546 /* FUSE */ };
+    struct statfs system;
+
+    if (fstatfs(fd, &system) < 0)
+        return false;
+    for (size_t i = 0; i < ELEMENTS(types); i++)
+        if ((uint32_t)system.f_type == types[i])
+            return false;
+    return true;
+}
+
+/* Whether `bytes` fit at `path` twice, because the vault may be on the same disk. */
+static bool has_room(const char *path, uint64_t bytes, uint64_t room_bytes)
+{
+    struct statvfs system;
+
+    return statvfs(path, &system) < 0 || !system.f_blocks ||
+           (uint64_t)system.f_bavail * system.f_frsize >= 2 * bytes + room_bytes + MARGIN_BYTES;
+}
+
+static bool may_copy(const struct tree *tree, uint64_t bytes, uint64_t room_bytes)
+{
+    struct stat scratch, root;
+    bool is_other_disk = stat(tree->scratch, &scratch) == 0 && stat(tree->root, &root) == 0 &&
+                         scratch.st_dev != root.st_dev;
+
+    if (tree->scratch_limit_bytes &&
+        disk_usage_bytes(tree->scratch, "") + bytes > tree->scratch_limit_bytes)
+        return false;
+    if (is_in_memory(tree->scratch) && !is_in_memory(tree->root))
+        return false; /* the copies would count towards the job's memory limit */
+    return has_room(tree->scratch, bytes, is_other_disk ? 0 : room_bytes);
+}
+
+/* `smaller_bytes` is the size of the capture's files that come before this one. */
+static bool wants_copy(const struct capture *capture, const struct indexed_file *file,
+                       uint64_t smaller_bytes)
+{
+    bool has_new_name = capture->is_numbered && file->flags & PART_OF_SAVE;
+
+    return capture->copies == COPY_ALL || (capture->copies == COPY_REWRITTEN && !has_new_name) ||
+           file->flags & (FILE_OPEN | FILE_APPENDED) ||
+           (file->bytes < SMALL_FILE_BYTES && smaller_bytes < SMALL_COPIES_BYTES);
+}
+
+enum protection { COPY = 1 << 0, REFLINK = 1 << 1, HOLD = 1 << 2 };
+
+/* Use the first of `ways` that works. Returns 1 for a copy, and 0 otherwise. -ESTALE */
+static int protect(const struct tree *tree, const struct tree *source,
+                   const struct indexed_file *file, unsigned ways, struct capture *capture)
+{
+    owned(fd_close) int fd = tree_open(source, file->path);
+
+    if (fd < 0)
+        return -ESTALE;
+    await_next_tick(tree, file);
+    int r = ways & (COPY | REFLINK) ? copy_in(tree, source, fd, file, !(ways & COPY)) : -ENOSPC;
+    if (r == 0 || r == -ESTALE)
+        return r == 0 ? 1 : r;
+    if (!file_is_unchanged(fd, file))
+        return -ESTALE;
+    if (ways & HOLD && may_hold(fd) && !map_get(&capture->held, file->version))
+        map_put(&capture->held, file->version, (void *)(intptr_t)(fd_take(&fd) + 1));
+    return 0;
+}
+
 int cache_fill(const struct tree *tree, const struct tree *external, struct indexed_file **files,
-               size_t count, bool is_strict, struct diag *diag)
+               size_t count, struct capture *capture, struct diag *diag)
 {
     owned(free) char *directory = cache_directory(tree);
-    struct statvfs system;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, copied_bytes = 0;
     size_t missing = 0;
 
     for (size_t i = 0; i < count; i++) {
         owned(fd_close) int fd = cache_open(tree, files[i]);
-        if (fd >= 0)
-            continue;
-        bytes += files[i]->bytes;
-        files[missing++] = files[i];
+        if (fd < 0)
+            files[missing++] = files[i];
     }
+    capture->has_copied_all = true;
     if (missing == 0)
         return 0;
-    if (tree->scratch_limit_bytes &&
-        disk_usage_bytes(tree->scratch, "") + bytes > tree->scratch_limit_bytes)
-        return -ENOSPC;
-    if (is_in_memory(tree->scratch) && !is_in_memory(tree->root))
-        return -ENOSPC; /* the copies would count towards the job's memory limit */
-    mkdir(directory, 0700);
-    if (statvfs(directory, &system) == 0 && system.f_blocks &&
-        (uint64_t)system.f_bavail * system.f_frsize < 2 * bytes + MARGIN_BYTES)
-        return -ENOSPC;
     qsort(files, missing, sizeof(void *), compare_sizes); /* small files change soonest */
-    for (size_t i = 0; i < missing; i++) {
-        int r = copy_in(tree, files[i]->flags & FILE_EXTERNAL ? external : tree, files[i]);
+    for (size_t i = 0; i < missing; bytes += files[i++]->bytes)
+        copied_bytes += wants_copy(capture, files[i], bytes) ? files[i]->bytes : 0;
+    /* A reflink or a descriptor takes space too, once the program has deleted the file. */
+    unsigned allowed = (may_copy(tree, copied_bytes, capture->room_bytes) ? COPY : 0) |
+                       (may_copy(tree, bytes, capture->room_bytes) ? REFLINK : 0) |
+                       (has_room(tree->root, bytes / 2, capture->room_bytes) ? HOLD : 0);
+    if (allowed & COPY)
+        mkdir(directory, 0700);
+    bytes = 0;
+    for (size_t i = 0; i < missing; bytes += files[i++]->bytes) {
+        const struct indexed_file *file = files[i];
+        unsigned ways = (wants_copy(capture, file, bytes) ? COPY : 0) |
+                        (missing - i <= HELD_MAX ? REFLINK | HOLD : 0);
+        int r = protect(tree, file->flags & FILE_EXTERNAL ? external : tree, file, ways & allowed,
+                        capture);
         bool is_needed =
-            files[i]->flags & PART_OF_SAVE || (is_strict && !(files[i]->flags & FILE_OPEN));
-        if (r == -ENOSPC || (r < 0 && is_needed))
-            return diag_fail(diag, r, "%s changed while it was being copied", files[i]->path);
+            file->flags & PART_OF_SAVE || (capture->is_strict && !(file->flags & FILE_OPEN));
+        if (r < 0 && is_needed)
+            return diag_fail(diag, r, "%s changed while it was being copied", file->path);
+        capture->has_copied_all &= r != 0;
     }
     return 0;
+}
+
+int capture_open(const struct capture *capture, const struct indexed_file *file)
+{
+    int fd = (int)(intptr_t)map_get(&capture->held, file->version) - 1;
+
+    return fd < 0 ? -ENOENT : fcntl(fd, F_DUPFD_CLOEXEC, 0);
+}
+
+void capture_release(struct capture *capture)
+{
+    size_t cursor = 0;
+
+    for (void *held; (held = map_next(&capture->held, &cursor));)
+        close((int)(intptr_t)held - 1);
+    map_done(&capture->held);
+    capture->held = (struct map)MAP_EMPTY;
 }
 
 void cache_prune(const struct tree *tree, const struct map *needed)

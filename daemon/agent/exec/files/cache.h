@@ -1,19 +1,37 @@
 /* cache — copies of a job's files in its scratch directory, by version.
  *
- * A copy lets the program overwrite a save while it is being uploaded, and lets a restart on the
- * same host fetch nothing. The cache holds the pending uploads and the resume point. It always
- * leaves room for another save of the same size. */
+ * A capture protects files from the program until they are uploaded. An open descriptor protects a
+ * file that is only renamed or deleted, and costs no write. A copy also protects one that is
+ * overwritten. The cache keeps the copies of pending uploads and of the resume point. Neither a
+ * copy nor a descriptor may take the space of the program's next two saves. */
 #ifndef WAFERD_EXEC_FILES_CACHE_H
 #define WAFERD_EXEC_FILES_CACHE_H
 
 #include "base/map.h"
 #include "exec/files/tree.h"
 
-/* Copy these files, which are reordered. `external` is the tree of those with FILE_EXTERNAL.
- * -ESTALE: one has changed since the scan; unless `is_strict`, only parts of the save count
- * -ENOSPC: there is no room, so the files must be uploaded from where they are */
+struct capture {
+    enum {
+        COPY_ALL,
+        COPY_REWRITTEN, /* as the next, and files that are not part of a numbered save */
+        COPY_CHEAP,     /* open files and logs, some small files, and all that can be reflinked */
+    } copies;
+    bool is_strict;      /* every closed file must be as it was scanned, not only the save */
+    bool is_numbered;    /* the save has a new name each time */
+    uint64_t room_bytes; /* that the program needs */
+    struct map held;     /* result: descriptors plus 1, by version */
+    bool has_copied_all; /* result */
+};
+
+/* Capture these files, which are reordered. `external` is the tree of those with FILE_EXTERNAL.
+ * Without room, they are left to be uploaded from where they are.
+ * -ESTALE: one has changed since the scan */
 int cache_fill(const struct tree *tree, const struct tree *external, struct indexed_file **files,
-               size_t count, bool is_strict, struct diag *diag);
+               size_t count, struct capture *capture, struct diag *diag);
+/* A new descriptor for a file that the capture holds open, or negative. */
+int capture_open(const struct capture *capture, const struct indexed_file *file);
+void capture_release(struct capture *capture);
+
 int cache_open(const struct tree *tree, const struct indexed_file *file); /* or negative */
 /* Delete every version that is not a key of `needed`. */
 void cache_prune(const struct tree *tree, const struct map *needed);

@@ -97,6 +97,8 @@ struct checkpoint *checkpoint_free(struct checkpoint *snapshot)
     index_donep(&snapshot->index);
     wafer__checkpoint_report__free_unpacked(snapshot->report, NULL);
     free((char *)snapshot->external.root);
+    capture_release(&snapshot->capture);
+    free(snapshot->skip_reason);
     free(snapshot->changing);
     free(snapshot->unstored);
     free(snapshot->versions);
@@ -121,9 +123,7 @@ void checkpoint_select(struct checkpoint *snapshot, const struct file_index *bas
 int checkpoint_capture(void *userdata, struct diag *diag)
 {
     struct checkpoint *snapshot = userdata;
-    int r = cache_fill(snapshot->tree, &snapshot->external, snapshot->unstored,
-                       snapshot->unstored_count, snapshot->is_strict, diag);
 
-    snapshot->is_cached = r == 0;
-    return r == -ENOSPC ? 0 : r;
+    return cache_fill(snapshot->tree, &snapshot->external, snapshot->unstored,
+                      snapshot->unstored_count, &snapshot->capture, diag);
 }

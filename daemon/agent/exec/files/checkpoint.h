@@ -4,6 +4,7 @@
 #ifndef WAFERD_EXEC_FILES_CHECKPOINT_H
 #define WAFERD_EXEC_FILES_CHECKPOINT_H
 
+#include "exec/files/cache.h"
 #include "exec/files/transfer.h"
 #include "exec/files/tree.h"
 
@@ -19,20 +20,23 @@ struct checkpoint {
     bool has_new_save, is_final;
     bool is_unchanged; /* so it is uploaded only if another host has changes */
     bool is_awaited;   /* by `wafer ckpt announce` */
+    bool may_skip;     /* see job_files_may_skip() */
+    char *_Atomic skip_reason; /* the controller has refused it, which ends the upload; or NULL */
     uint64_t round;    /* counts the attempt's snapshots */
     Wafer__CheckpointReport *report;
 
     uint64_t *versions; /* of all its files */
     size_t version_count;
-    struct indexed_file **unstored; /* what the capture copies */
+    struct indexed_file **unstored; /* what the capture protects */
     size_t unstored_count;
-    bool is_strict, is_cached;
+    struct capture capture;
 
     struct transfer *store;
     const struct file_index *base; /* whose pieces it may name; NULL: none */
     struct piece first_piece;
     /* The results of the upload. */
-    char *changing; /* a file that changed while it was read, or NULL */
+    char *changing;     /* an open file that changed while it was read, or NULL */
+    bool was_overtaken; /* the program rewrote a closed file before it was read */
     struct digest index_digest;
     uint64_t index_bytes, file_bytes, piece_bytes, new_bytes;
 };

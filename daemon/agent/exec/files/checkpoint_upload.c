@@ -13,6 +13,7 @@ struct chunk { /* the source of one extent */
     struct indexed_file *file;
     size_t number;
     bool is_lost;
+    uint64_t left_bytes; /* of this chunk and all later ones */
 };
 
 struct upload {
@@ -84,7 +85,7 @@ static void plan_class(struct upload *upload, enum size_class size)
                 batch_bytes = file->extents[i].bytes;
             }
             ARRAY_RESERVE(upload->chunks, upload->count, upload->capacity);
-            upload->chunks[upload->count++] = (struct chunk){ file, i, false };
+            upload->chunks[upload->count++] = (struct chunk){ .file = file, .number = i };
         }
     }
 }
@@ -99,6 +100,8 @@ static bool read_chunk(const struct checkpoint *snapshot, const struct chunk *ch
     if (!is_cached && (file_is_volatile(file) || file_is_superseded(snapshot->tree, file)))
         return false;
     if (!is_cached)
+        fd = capture_open(&snapshot->capture, file);
+    if (fd < 0)
         fd = tree_open(is_external ? &snapshot->external : snapshot->tree, file->path);
     return fd >= 0 &&
            files_read_exactly(fd, (int64_t)chunk->number * PIECE_BYTES_MAX, bytes,
@@ -117,6 +120,8 @@ static int send_batch(void *userdata, size_t batch, struct buffer *room, struct 
     uint8_t *bytes = buffer_reserve(room, PIECE_BYTES_MAX);
     size_t offset = 0;
 
+    if (snapshot->skip_reason)
+        return diag_fail(diag, -EDQUOT, "%s", snapshot->skip_reason);
     for (struct chunk *chunk = first; chunk < end; chunk++) {
         struct extent *extent = &chunk->file->extents[chunk->number];
         chunk->is_lost = snapshot->store->is_closed || !read_chunk(snapshot, chunk, bytes + offset);
@@ -147,7 +152,8 @@ static int send_batch(void *userdata, size_t batch, struct buffer *room, struct 
     }
     pthread_mutex_unlock(&upload->lock);
     map_done(&packed);
-    return piece.bytes ? transfer_put_piece(snapshot->store, &piece, bytes, diag) : 0;
+    return piece.bytes ? transfer_put_piece(snapshot->store, &piece, bytes, first->left_bytes, diag)
+                       : 0;
 }
 
 /* The length of the path without the suffix of a SQLite journal. */
@@ -186,6 +192,7 @@ static int drop_lost(struct upload *upload, struct diag *diag)
         struct indexed_file *file = upload->chunks[i].file;
         if (!upload->chunks[i].is_lost)
             continue;
+        snapshot->was_overtaken |= !(file->flags & FILE_OPEN);
         if (file->flags & PART_OF_SAVE && (snapshot->has_new_save || !snapshot->is_final))
             return diag_fail(diag, -ESTALE, "%s changed while it was being copied", file->path);
         if (file->flags & PART_OF_SAVE)
@@ -242,7 +249,12 @@ int checkpoint_upload(void *userdata, struct diag *diag)
     for (enum size_class size = 0; size < SIZE_CLASSES; size++)
         plan_class(&upload, size);
     begin_batch(&upload);
+    for (uint64_t i = upload.count, bytes = 0; i-- > 0;) {
+        struct chunk *chunk = &upload.chunks[i];
+        chunk->left_bytes = bytes += chunk->file->extents[chunk->number].bytes;
+    }
     int r = parallel_for_each(upload.batch_count - 1, send_batch, &upload, diag);
+    capture_release(&snapshot->capture);
     if (r == 0)
         r = drop_lost(&upload, diag);
     map_done(&upload.known);

@@ -58,11 +58,51 @@ const char *job_files_announced(const struct job_files *outputs)
     return save && save->certainty == SAVE_ANNOUNCED ? save->path : NULL;
 }
 
+bool job_files_may_skip(const struct job_files *outputs, const struct file_index *index)
+{
+    const Wafer__CheckpointSpec *spec = outputs->attempt->spec->checkpoint;
+    const struct tree *tree = &outputs->tree;
+
+    if (!tree->is_users || path_is_within(tree->root, tree->scratch) ||
+        (spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue))
+        return false;
+    index_foreach (index, file)
+        if (path_is_within(file->path, PRIVATE_PREFIX))
+            return false;
+    return true;
+}
+
+/* The largest save so far predicts the next ones. Without a known save, the largest file does. */
+static void measure_room(struct job_files *outputs)
+{
+    const struct listing *listing = &outputs->saves.listing;
+    uint64_t bytes = outputs->room_bytes / 2;
+    const char *largest = NULL;
+    struct stat status;
+
+    for (size_t i = 0; i < listing->count; i++)
+        if (listing->items[i].bytes > bytes) {
+            bytes = listing->items[i].bytes;
+            largest = listing->items[i].path;
+        }
+    index_foreach (&outputs->tree.files, file)
+        if (listing->count == 0 && file->bytes > bytes) {
+            bytes = file->bytes;
+            largest = file->path;
+        }
+    owned(free) char *path = largest ? tree_path(&outputs->tree, largest) : NULL;
+    if (path && lstat(path, &status) == 0) {
+        outputs->room_device = status.st_dev;
+        outputs->room_bytes = 2 * bytes;
+    }
+}
+
 void job_files_scan_as(struct job_files *outputs, bool is_full, const char *announced)
 {
     tree_scan(&outputs->tree, is_full);
     format_list(&outputs->saves.format, &outputs->tree, &outputs->tree.files, announced,
                 &outputs->saves.listing);
+    measure_room(outputs);
 }
 
 void job_files_scan(struct job_files *outputs, bool is_full)
@@ -295,6 +335,8 @@ struct checkpoint *job_files_checkpoint(struct job_files *outputs, const struct 
     Wafer__IndexHeader *header = snapshot->index.header;
     snapshot->tree = &outputs->tree;
     snapshot->store = &outputs->store;
+    snapshot->may_skip = job_files_may_skip(outputs, &snapshot->index);
+    snapshot->capture.room_bytes = outputs->room_bytes;
     free(header->directory);
     header->directory = text_copy(outputs->tree.root);
     free(TAKE(header->result));

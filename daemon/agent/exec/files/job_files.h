@@ -22,6 +22,8 @@ struct job_files {
     bool has_private_files;    /* the private directory is that of the last attempt */
     bool is_shared;            /* with another job */
     bool has_dropped;          /* checkpoint.keep has left out a save */
+    /* The free space that the program's next two saves need, and their file system. */
+    _Atomic uint64_t room_bytes, room_device;
 };
 
 /* Takes `globs`, the expanded checkpoint.saves. */
@@ -35,6 +37,10 @@ bool job_files_mark(const struct job_files *outputs, struct mark *mark, bool at_
 bool job_files_were_here(const struct job_files *outputs);
 /* Whether the last attempt that stored files, or a later one, has used the directory of `path`. */
 bool job_files_are_current(const struct job_files *outputs, const char *path);
+
+/* Whether a failed backup of `index` is skipped: its files outlast the job in the user's own
+ * directory, and checkpoint.on_error does not ask to pause or fail. */
+bool job_files_may_skip(const struct job_files *outputs, const struct file_index *index);
 
 /* The path of the resume point if the program announces its saves, or NULL. */
 const char *job_files_announced(const struct job_files *outputs);

@@ -415,7 +415,9 @@ static void cache_resume_point(struct job_files *outputs)
         if ((file->flags & (PART_OF_SAVE | FILE_BORROWED)) == PART_OF_SAVE && file->bytes &&
             !index_find_version(job_files_base(outputs), file))
             files[count++] = file;
-    cache_fill(&outputs->tree, &outputs->tree, files, count, false, NULL);
+    struct capture capture = { .copies = COPY_ALL, .room_bytes = outputs->room_bytes };
+    cache_fill(&outputs->tree, &outputs->tree, files, count, &capture, NULL);
+    capture_release(&capture);
 }
 
 int resume_prepare(void *resumption, struct diag *diag)

@@ -147,8 +147,9 @@ static int call_agent(struct transfer *store, Wafer__StoreRequest__Kind kind, st
 
     call->request.kind = kind;
     while ((r = call_once(store, call, diag)) < 0 && !store->is_closed) {
-        bool may_pass = call->bytes ? r != -EPERM && r != -EEXIST && r != -EINVAL
-                                    : r == -EAGAIN && boottime_us() < until_us;
+        bool may_pass = call->bytes
+                            ? !store->may_skip && r != -EPERM && r != -EEXIST && r != -EINVAL
+                            : r == -EAGAIN && boottime_us() < until_us;
         bool is_slow = (r == -EBUSY || r == -ETIMEDOUT) && boottime_us() < busy_until_us;
         bool is_failure = r != -ENOTCONN && !is_slow;
         if (is_failure && !(may_pass && store->is_patient))
@@ -166,12 +167,14 @@ static int call_agent(struct transfer *store, Wafer__StoreRequest__Kind kind, st
 }
 
 int transfer_put_piece(struct transfer *store, const struct piece *piece, const void *bytes,
-                       struct diag *diag)
+                       uint64_t left_bytes, struct diag *diag)
 {
     struct call call = { WAFER__STORE_REQUEST__INIT, .bytes = bytes, .length = piece->bytes };
     Wafer__Piece message = piece_message(piece);
 
     call.request.piece = &message;
+    call.request.has_left_bytes = true;
+    call.request.left_bytes = left_bytes;
     return call_agent(store, KIND(PIECE_WRITE), &call, diag);
 }
 

@@ -15,7 +15,8 @@
 struct transfer {
     pthread_mutex_t lock;
     int agent;              /* borrowed; -1: not connected */
-    atomic_bool is_patient; /* a failed write is repeated until it succeeds */
+    atomic_bool is_patient; /* a failed write is repeated until it succeeds ... */
+    atomic_bool may_skip;   /* ... unless the files being written have another lasting home */
     atomic_bool is_closed;
     unsigned failing_count; /* of such writes */
     struct diag failure;
@@ -27,8 +28,10 @@ void transfer_connect(struct transfer *store, int agent);
 /* Why writes are being repeated, which the caller frees, or NULL. */
 char *transfer_failure(struct transfer *store);
 
+/* `left_bytes` is the size of this piece and all later ones, so that an upload that does not fit
+ * is refused at its first piece. */
 int transfer_put_piece(struct transfer *store, const struct piece *piece, const void *bytes,
-                       struct diag *diag);
+                       uint64_t left_bytes, struct diag *diag);
 int transfer_put_index(struct transfer *store, uint64_t step, const struct buffer *packed,
                        struct diag *diag);
 /* These read the checkpoint that the attempt resumes from, and replace the contents of `ret`. */

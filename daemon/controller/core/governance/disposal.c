@@ -11,6 +11,7 @@
 #include "core/governance/trimming.h"
 #include "core/job/checkpoints.h"
 #include "core/job/retention.h"
+#include "core/usage/reclaim.h"
 
 /* ---- legal holds ---- */
 
@@ -274,6 +275,10 @@ void disposal_input(struct core *core, const struct input *input)
         erasure_record(core, input->disposal.certificate);
     else if (input->disposal.expired)
         trimming_delete_data(core, input->disposal.expired);
+    else if (input->disposal.reclaimed)
+        reclaim_ended(core, input->disposal.reclaimed);
+    else if (input->disposal.spare)
+        reclaim_checkpoint(core, input->disposal.spare);
     else if (input->disposal.trim)
         trimming_record(core, input->disposal.trim);
     else if (input->disposal.due)

@@ -18,6 +18,7 @@
 #include "core/job/origins.h"
 #include "core/job/retention.h"
 #include "core/state/state.h"
+#include "core/usage/storage.h"
 #include "model/given_up.h"
 #include "model/message.h"
 
@@ -486,6 +487,22 @@ static void acknowledge(struct core *core, struct host *host, uint64_t id,
     effect_agent(core, host, &message);
 }
 
+/* The upload has begun already. Its pieces are deleted when the host reports its end. */
+static void skip(struct core *core, struct checkpoint *checkpoint, const char *why)
+{
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    Wafer__CheckpointAck ack = WAFER__CHECKPOINT_ACK__INIT;
+
+    job_progress_change(checkpoint->job)->skipped_checkpoint = checkpoint->state.number;
+    ack.job = checkpoint->state.job;
+    ack.fence = checkpoint->state.fence;
+    ack.step = checkpoint->state.step;
+    SET(&ack, refused, true);
+    ack.skip_reason = (char *)why;
+    message.checkpoint_ack = &ack;
+    effect_agent(core, gang_leader(core, checkpoint->job), &message);
+}
+
 static struct checkpoint *begun(struct core *core, struct job *job,
                                 const Wafer__CheckpointReport *report)
 {
@@ -510,7 +527,28 @@ static struct checkpoint *begun(struct core *core, struct job *job,
     state.last_save = &save;
     owned(free) char *text = text_format("step %llu started", (unsigned long long)report->step);
     record_checkpoint(core, &next, &state, text, NULL);
-    return core_checkpoint(core, next.number);
+    struct checkpoint *checkpoint = core_checkpoint(core, next.number);
+    owned(free) char *skip_reason = report->may_skip ? storage_skip_reason(core, job) : NULL;
+    if (skip_reason)
+        skip(core, checkpoint, skip_reason);
+    core->pass_wanted |= !report->may_skip && !storage_stops(job); /* meters_enforce() */
+    job_progress_change(job)->may_skip = report->may_skip;
+    job_progress_change(job)->needs_vault = !report->may_skip;
+    return checkpoint;
+}
+
+static void failed(struct core *core, struct checkpoint *checkpoint, const char *why)
+{
+    struct job *job = checkpoint->job;
+
+    /* Of many in a row the first says it all. */
+    if (!job_progress(job)->save_failed)
+        deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
+    job_progress_change(job)->save_failed = true;
+    change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE, why, NULL);
+    /* Otherwise the upload may go on, here or on another host. */
+    if (job_progress(job)->may_skip && !gang_has_several(core, job))
+        checkpoint_drop_incomplete(core, job);
 }
 
 static bool shards_are_sane(const Wafer__CheckpointReport *report)
@@ -602,22 +640,21 @@ void checkpoint_reported(struct core *core, struct host *host,
     case WAFER__CHECKPOINT_REPORT__KIND__FAILED:
         if (is_new)
             checkpoint = begun(core, job, report);
-        if (live && checkpoint && is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING)) {
-            /* Of many in a row the first says it all. */
-            if (!job_progress(job)->save_failed)
-                deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
-            job_progress_change(job)->save_failed = true;
-            change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE, report->detail,
-                         NULL);
-        }
+        if (live && checkpoint && is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING))
+            failed(core, checkpoint, report->detail);
         answer(core, host, job, live, checkpoint, report);
         break;
     case WAFER__CHECKPOINT_REPORT__KIND__WRITTEN:
         if (is_new)
             checkpoint = begun(core, job, report);
-        if (live && checkpoint && shards_are_sane(report) &&
-            (is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING) ||
-             is_in(checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE))) {
+        if (live && checkpoint &&
+            checkpoint->state.number == job_progress(job)->skipped_checkpoint) {
+            if (is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING))
+                failed(core, checkpoint, "it exceeds a storage limit");
+            answer(core, host, job, live, checkpoint, report);
+        } else if (live && checkpoint && shards_are_sane(report) &&
+                   (is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING) ||
+                    is_in(checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE))) {
             job_progress_change(job)->save_failed = false;
             written(core, checkpoint, report);
         } else if (!checkpoint || (!is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING) &&

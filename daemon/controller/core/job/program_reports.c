@@ -69,6 +69,8 @@ static uint64_t excess(uint64_t a, uint64_t b)
 
 void program_reported(struct core *core, struct job *job, const Wafer__Progress *report)
 {
+    job_progress_change(job)->room_bytes = report->room_bytes & (INT64_MAX >> 12);
+    job_progress_change(job)->room_device = report->room_device;
     if (report->use)
         job_progress_change(job)->use = *report->use;
     if (report->metrics) {

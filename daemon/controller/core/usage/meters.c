@@ -341,8 +341,7 @@ char *meter_text(const struct core *core, const struct quota *quota)
 
     if (quota->meter.spent == METER_STORAGE) {
         owned(free) char *used = storage_text(core, quota);
-        bool is_short = storage_shortage_limit(core, quota->kind, quota->uid);
-        return text_format("%s are used%s", used, is_short ? ": this user " LARGEST_HOLDER : "");
+        return text_format("%s are used", used);
     }
     if (quota->meter.spent == METER_BUDGET)
         return meter_budget_text(core, quota);
@@ -438,8 +437,9 @@ static const struct quota *overrun_by(const struct core *core, const struct job 
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
         const struct quota *quota = job_quota(job, kind);
         if (quota && quota->meter.spent &&
-            (quota->meter.spent == METER_STORAGE || quota->meter.hours_left_us <= 0 ||
-             attempt_price(core, job)))
+            ((quota->meter.spent == METER_STORAGE && storage_stops(job)) ||
+             quota->meter.hours_left_us <= 0 ||
+             (quota->meter.hard_left_micro <= 0 && attempt_price(core, job))))
             return quota;
     }
     return NULL;
@@ -455,8 +455,7 @@ static void enforce_on(struct core *core, const struct host *host)
         if (!quota)
             continue;
         owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
-        owned(free) char *text = storage_shortage_limit(core, quota->kind, quota->uid)
-            ? text_format("%s " LARGEST_HOLDER, whose) :
+        owned(free) char *text =
             text_format("%s reached its %s", whose,
                         quota->meter.spent == METER_BUDGET    ? "hard budget"
                         : quota->meter.spent == METER_STORAGE ? "storage quota"

@@ -1,6 +1,5 @@
 #include "core/usage/quotas.h"
 
-#include "core/usage/storage.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -74,9 +73,6 @@ static struct quota_limits find_limits(const struct core *core, enum quota_kind 
 
     if (set)
         quota_limits_take(&limits, set);
-    int64_t shortage_bytes = storage_shortage_limit(core, kind, uid);
-    if (shortage_bytes && (!limits.storage_bytes || shortage_bytes < limits.storage_bytes))
-        limits.storage_bytes = shortage_bytes;
     return limits;
 }
 
@@ -617,8 +613,8 @@ static bool is_same_limits(const struct quota_limits *a, const struct quota_limi
            a->limit_max_us == b->limit_max_us && a->limit_default_us == b->limit_default_us &&
            a->system_us == b->system_us && a->system_days == b->system_days &&
            a->warn_micro == b->warn_micro && a->budget_micro == b->budget_micro &&
-           a->budget_days == b->budget_days && !a->currency == !b->currency &&
-           (!a->currency || strcmp(a->currency, b->currency) == 0);
+           a->storage_bytes == b->storage_bytes && a->budget_days == b->budget_days &&
+           !a->currency == !b->currency && (!a->currency || strcmp(a->currency, b->currency) == 0);
 }
 
 static bool is_same_rule(const struct quota_rule *a, const struct quota_rule *b)

@@ -12,16 +12,12 @@
 #include "policy/data_rules.h"
 
 #define MIB (INT64_C(1) << 20)
-
-int64_t storage_shortage_limit(const struct core *core, enum quota_kind kind, uid_t uid)
-{
-    return kind == QUOTA_USER && uid == core->shortage.uid ? core->shortage.limit_bytes : 0;
-}
+#define FREE_STORAGE                                                                               \
+    "free storage with 'wafer ckpt prune --all ID', or list large files in .gitignore"
 
 int64_t storage_used(const struct core *core, const struct quota *quota)
 {
-    int64_t bytes =
-        storage_shortage_limit(core, quota->kind, quota->uid) ? core->shortage.unsettled_bytes : 0;
+    int64_t bytes = 0;
 
     for (size_t i = 0; i < core->storage_count; i++) {
         const struct core_storage *item = &core->storage[i];
@@ -33,9 +29,64 @@ int64_t storage_used(const struct core *core, const struct quota *quota)
     return bytes;
 }
 
+/* The owner's quota on a personal site limits only backups that may be skipped. */
+static bool is_enforced(const struct core *core, const struct quota *quota)
+{
+    return quota->limits.storage_bytes && !(core->config.is_personal && quota->kind == QUOTA_USER);
+}
+
 bool storage_is_spent(const struct core *core, const struct quota *quota)
 {
-    return quota->limits.storage_bytes && storage_used(core, quota) >= quota->limits.storage_bytes;
+    return is_enforced(core, quota) && storage_used(core, quota) >= quota->limits.storage_bytes;
+}
+
+void storage_personal(const struct core *core, int64_t *ret_used_bytes, int64_t *ret_limit_bytes)
+{
+    const struct quota owner = { .kind = QUOTA_USER, .uid = core->config.operator_uid };
+    struct quota_limits limits[QUOTA_KINDS];
+
+    quotas_limits(core, &(struct quota_party){ .uid = owner.uid }, limits);
+    *ret_used_bytes = storage_used(core, &owner);
+    *ret_limit_bytes = limits[QUOTA_USER].storage_bytes;
+}
+
+void core_set_vault_full(struct core *core, bool is_full)
+{
+    core->shortage.is_full = is_full;
+}
+
+bool storage_stops(const struct job *job)
+{
+    const Wafer__CheckpointSpec *spec = job->spec->message->checkpoint;
+
+    return !job->spec->message->program || !spec || !spec->output_dir ||
+           (spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue) ||
+           job_progress(job)->needs_vault;
+}
+
+/* The first backup after a reclaimed one is always refused. That tells the host that the pieces
+ * which it would share are gone. */
+char *storage_skip_reason(const struct core *core, struct job *job)
+{
+    int64_t reclaimed_bytes = job_progress(job)->reclaimed_bytes, used_bytes, limit_bytes;
+
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
+        const struct quota *quota = job_quota(job, kind);
+        owned(free) char *used =
+            quota && storage_is_spent(core, quota) ? storage_text(core, quota) : NULL;
+        if (used)
+            return text_format("%s are used; see 'wafer quota show'", used);
+    }
+    if (!core->config.is_personal)
+        return NULL;
+    storage_personal(core, &used_bytes, &limit_bytes);
+    bool is_over = limit_bytes && used_bytes + reclaimed_bytes > limit_bytes;
+    if (is_over && (core->shortage.is_full || reclaimed_bytes))
+        return text_copy("the vault is at its limit; run 'wafer ckpt prune --all ID', or raise "
+                         "'storage' in scheduling.yaml");
+    job_progress_change(job)->reclaimed_bytes = 0;
+    bool host_knows = !reclaimed_bytes || job_progress(job)->skipped_checkpoint;
+    return host_knows ? NULL : text_copy("the vault had to delete the job's last checkpoint");
 }
 
 bool storage_left(const struct core *core, const struct job *job, uint64_t *ret_bytes)
@@ -44,7 +95,7 @@ bool storage_left(const struct core *core, const struct job *job, uint64_t *ret_
 
     for (int kind = 0; kind < QUOTA_KINDS; kind++) {
         const struct quota *quota = job->account->quotas[kind];
-        if (quota && quota->limits.storage_bytes &&
+        if (quota && is_enforced(core, quota) &&
             quota->limits.storage_bytes - storage_used(core, quota) < least)
             least = quota->limits.storage_bytes - storage_used(core, quota);
     }
@@ -67,21 +118,20 @@ char *storage_refusal(const struct core *core, const struct quota_party *party, 
 {
     struct quota_limits limits[QUOTA_KINDS];
 
+    if (core->shortage.has_holder && core->shortage.uid == party->uid)
+        return text_copy("the snapshot does not fit: this user holds the most in the vault, which "
+                         "is nearly full" HINT FREE_STORAGE);
     quotas_limits(core, party, limits);
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
         const struct quota quota = {
             .kind = kind, .uid = party->uid, .name = (char *)party->project, .limits = limits[kind]
         };
-        if (!quota.limits.storage_bytes ||
+        if (!is_enforced(core, &quota) ||
             storage_used(core, &quota) + bytes <= quota.limits.storage_bytes)
             continue;
         owned(free) char *whose = quota_subject(kind, party), *used = storage_text(core, &quota);
-        return text_format("the snapshot does not fit: %s has used %s%s" HINT
-                           "free storage with 'wafer ckpt prune --all ID', or list large files in "
-                           ".gitignore",
-                           whose, used,
-                           storage_shortage_limit(core, kind, party->uid) ? " and " LARGEST_HOLDER
-                                                                          : "");
+        return text_format("the snapshot does not fit: %s has used %s" HINT FREE_STORAGE, whose,
+                           used);
     }
     return NULL;
 }
@@ -109,7 +159,7 @@ void core_set_storage(struct core *core, struct core_storage *items, size_t coun
 
 struct holder {
     uid_t uid;
-    int64_t charged_bytes, unsettled_bytes;
+    int64_t bytes;
 };
 
 static struct holder *holder_of(struct map *holders, uid_t uid)
@@ -124,11 +174,6 @@ static struct holder *holder_of(struct map *holders, uid_t uid)
     return holder;
 }
 
-static int64_t held_bytes(const struct holder *holder)
-{
-    return holder->charged_bytes + holder->unsettled_bytes;
-}
-
 /* The part of a running job's files that the totals already include. */
 static int64_t charged_bytes(struct job *job)
 {
@@ -138,9 +183,7 @@ static int64_t charged_bytes(struct job *job)
     int64_t bytes = has_snapshot ? job_used(&job->state)->snapshot_bytes : 0;
 
     for (size_t i = 0; i < count; i++)
-        if (states[i]->state == WAFER__CHECKPOINT__STATE__VERIFIED)
-            bytes += states[i]->has_charged_bytes ? states[i]->charged_bytes
-                                                  : view_checkpoint_bytes(states[i]);
+        bytes += view_charged_bytes(states[i]);
     return bytes;
 }
 
@@ -152,50 +195,35 @@ static struct holder largest_holder(const struct core *core, const uint64_t *job
     size_t cursor = 0;
 
     for (size_t i = 0; i < core->storage_count; i++)
-        holder_of(&holders, core->storage[i].uid)->charged_bytes += core->storage[i].bytes;
+        holder_of(&holders, core->storage[i].uid)->bytes += core->storage[i].bytes;
     for (size_t i = 0; i < count; i++) {
         struct job *job = core_job(core, jobs[i]);
         int64_t unsettled = job ? bytes[i] - charged_bytes(job) : 0;
         if (unsettled > 0)
-            holder_of(&holders, job->state.uid)->unsettled_bytes += unsettled;
+            holder_of(&holders, job->state.uid)->bytes += unsettled;
     }
     for (struct holder *each; (each = map_next(&holders, &cursor)); free(each))
-        if (held_bytes(each) > held_bytes(&largest))
+        if (each->bytes > largest.bytes)
             largest = *each;
     map_done(&holders);
     return largest;
 }
 
-bool core_limit_largest_holder(struct core *core, int64_t limit_bytes, uint64_t *jobs,
-                               const int64_t *bytes, size_t *count, uid_t *ret_uid)
+bool core_limit_largest_holder(struct core *core, int64_t limit_bytes, const uint64_t *jobs,
+                               const int64_t *bytes, size_t count, bool *ret_is_refused,
+                               uid_t *ret_uid)
 {
-    struct shortage *shortage = &core->shortage;
-    const struct holder largest = limit_bytes == INT64_MAX
-                                      ? (struct holder){ .uid = 0 }
-                                      : largest_holder(core, jobs, bytes, *count);
-    /* The upload of a job that has just stopped is no longer measured, but not yet deleted. So one
-     * holder is released before the next is chosen. */
-    bool is_another = shortage->limit_bytes && shortage->uid != largest.uid;
-    bool is_excessive = held_bytes(&largest) > limit_bytes && !is_another;
-    bool is_unchanged = is_excessive ? shortage->limit_bytes && shortage->uid == largest.uid &&
-                                           held_bytes(&largest) >= shortage->limit_bytes
-                                     : !shortage->limit_bytes;
-    size_t others = 0;
+    const struct holder largest = limit_bytes == INT64_MAX || core->config.is_personal
+                                      ? (struct holder){ .bytes = 0 }
+                                      : largest_holder(core, jobs, bytes, count);
 
-    shortage->unsettled_bytes = largest.unsettled_bytes;
-    if (!is_unchanged) {
-        shortage->uid = largest.uid;
-        shortage->limit_bytes = is_excessive ? limit_bytes / MIB * MIB : 0;
-        quotas_renew(core);
-    }
-    for (size_t i = 0; is_excessive && i < *count; i++) {
+    core->shortage.has_holder = largest.bytes > limit_bytes;
+    core->shortage.uid = *ret_uid = largest.uid;
+    for (size_t i = 0; i < count; i++) {
         const struct job *job = core_job(core, jobs[i]);
-        if (job && job->state.uid != largest.uid)
-            jobs[others++] = jobs[i];
+        ret_is_refused[i] = !job || job->state.uid == largest.uid;
     }
-    *count = others;
-    *ret_uid = largest.uid;
-    return is_excessive;
+    return core->shortage.has_holder;
 }
 
 /* ---- the checkpoint store ---- */

@@ -1,17 +1,19 @@
 /* storage — the bytes of checkpoints, logs and code snapshots that count against a quota.
  *
  * The core does not hold the checkpoints of ended jobs, so the controller reads the totals from
- * history and passes them to core_set_storage(). meters.c enforces the limit. While the vault is
- * nearly full, its largest holder gets a quota that it has already exceeded. */
+ * history and passes them to core_set_storage(). At the limit, meters.c starts no job. A running
+ * job whose files are in its output directory loses only its backups; other jobs are stopped. */
 #ifndef WAFERD_CORE_STORAGE_H
 #define WAFERD_CORE_STORAGE_H
 
 #include "core/state/state.h"
 
-#define LARGEST_HOLDER "holds the most in the vault, which is nearly full"
-
-/* The quota of the largest holder. 0 for everybody else. */
-int64_t storage_shortage_limit(const struct core *core, enum quota_kind kind, uid_t uid);
+/* Whether a spent quota stops this running job. */
+bool storage_stops(const struct job *job);
+/* Why the job must skip the backup that it begins now, or NULL. The caller frees it. */
+char *storage_skip_reason(const struct core *core, struct job *job);
+/* Of the owner of a personal site. A limit of 0 means none. */
+void storage_personal(const struct core *core, int64_t *ret_used_bytes, int64_t *ret_limit_bytes);
 /* Why a snapshot of `bytes` does not fit in the party's quotas, or NULL. The caller frees it. */
 char *storage_refusal(const struct core *core, const struct quota_party *party, int64_t bytes);
 /* Of a user or project; 0 for a queue. */
