@@ -1,5 +1,5 @@
 #!/bin/sh
-# programs.sh [jobs|restart|checkpoint|restic|outputs|watch]...: real programs beside Slurm, torchrun, cp and restic, one JSON figure per line.
+# programs.sh [jobs|restart|checkpoint|restic|written|training|outputs|watch]...: real programs beside Slurm, torchrun, cp and restic, one JSON figure per line.
 # A comparison is left out if its peer is missing: scripts/install-deps slurm torch bench, and WAFERD_TORCH_PYTHON.
 # shellcheck disable=SC1091,SC2016
 set -eu
@@ -17,6 +17,7 @@ trap 'exit 130' INT TERM
 now() { date +%s.%N; }
 calc() { awk "BEGIN { printf \"%.4g\n\", $1 }"; }
 median() { sort -g | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
+of_pairs() { awk "{ print $1 }" pairs | median; }
 seconds() { began=$(now) && "$@" >/dev/null && calc "$(now) - $began"; }
 await() { timeout 600 sh -c "until $1; do sleep 0.02; done" 2>/dev/null; }
 figure() { jq -cn --arg name "$1" --argjson value "$2" --arg note "$3" --arg unit "${4:-x}" '{$name, $value, $unit, limit: null, $note}'; }
@@ -111,9 +112,54 @@ bench_restic() {
         wafer data delete -q --yes "$id" >/dev/null
     done
     rm weights
-    of_pairs() { awk "{ print $1 }" pairs | median; }
     figure store_vs_restic "$(of_pairs '$1 / $2')" "2 GiB until verified: $(of_pairs '$2') s, restic $(of_pairs '$1') s; median of 3 pairs"
     figure export_vs_restic "$(of_pairs '$3 / $4')" "2 GiB: $(of_pairs '$4') s, restic $(of_pairs '$3') s; median of 3 pairs"
+}
+
+# What the supervisor, the agent and the controller have written to files. The kernel counts a page when it becomes dirty.
+written_bytes() { for pid in "$(cat supervisor)" "$(cut -d' ' -f1 dev/wafersim.pid)" $daemon; do cat "/proc/$pid/io"; done | awk '/^write_bytes/ { sum += $2 } END { printf "%.0f", sum }'; }
+
+# The program keeps running, so its save has to be protected from it.
+bench_written() {
+    rm -rf large out supervisor go
+    id=$(wafer run -q --detach --output-dir out sh -c 'echo $PPID >supervisor; until [ -e go ]; do sleep 0.1; done
+        head -c 2G /dev/urandom >out/step-1.pt; exec sleep 999')
+    await '[ -s supervisor ]' && before=$(written_bytes) && touch go && await "wafer ckpt ls $id | grep -q VERIFIED"
+    figure written_vs_save "$(calc "($(written_bytes) - $before) / 2^31")" 'bytes that Waferd writes to back up a new save of 2 GiB, divided by its size'
+    wafer cancel -q --now "$id" >/dev/null && await "wafer data delete -q --yes $id >/dev/null" && rm -r out
+}
+
+# A fixed amount of work on one core, in five parts. Each is followed by a save of 256 MiB, and the last two are kept.
+# The times run from the command to its exit, so Waferd's includes the start and the last backup.
+bench_training() {
+    cat >train.py <<'END'
+import hashlib, os, sys, time
+block, weights = bytes(1 << 20), bytearray(os.urandom(256 << 20))
+if sys.argv[1] == "calibrate":
+    began = time.process_time()
+    for _ in range(1000):
+        hashlib.md5(block)
+    sys.exit(print(int(1000 / (time.process_time() - began))))
+for step in range(1, 51):
+    for _ in range(int(sys.argv[1])):
+        hashlib.md5(block)
+    print("step", step, "loss", 1 / step, flush=True)
+    if step % 10 == 0:
+        weights[::4096] = os.urandom(len(weights) // 4096)
+        with open(f"out/step-{step}.pt", "wb") as file:
+            file.write(weights)
+        if step > 20:
+            os.remove(f"out/step-{step - 20}.pt")
+END
+    work=$(python3 train.py calibrate) && : >pairs
+    for _ in $(seq "${TRAINING_PAIRS:-3}"); do
+        rm -rf out && mkdir out && sync && plain=$(seconds python3 train.py "$work")
+        rm -rf out && mkdir out && sync && ours=$(seconds wafer run -q --name training --output-dir out python3 train.py "$work")
+        wafer ckpt ls training | grep -q '@50.*VERIFIED'
+        echo "$plain $ours" >>pairs && await 'wafer data delete -q --yes training >/dev/null'
+    done
+    rm -r out
+    figure training_vs_plain "$(of_pairs '$1 / $2')" "five saves of 256 MiB: $(of_pairs '$2') s, plain $(of_pairs '$1') s; median of $(wc -l <pairs) pairs"
 }
 
 vault_bytes() { du -sb "dev/vault/ckpt/$id" | cut -f1; }
@@ -152,5 +198,5 @@ bench_watch() {
 }
 
 await 'wafer run -q true'
-[ $# -gt 0 ] || set -- jobs restart checkpoint restic outputs watch
+[ $# -gt 0 ] || set -- jobs restart checkpoint restic written training outputs watch
 for part; do "bench_$part"; done

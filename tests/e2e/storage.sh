@@ -34,7 +34,7 @@ if [ -n "${WAFER_TEST_MOUNTS-}" ] && mkdir "$disk" && mount -t tmpfs -o size=32m
     fill() { ! cat /dev/zero >>"$disk/other" 2>/dev/null; }
     is_refused() { ! wafer submit --hold "$folder/short.yaml" >/dev/null 2>"$folder/err" && err_has 'disk is full'; }
     has_no_files() { [ ! -e "$dir/vault/ckpt/$1" ]; }
-    begin disk/site && run 0 submit "$folder/greedy.yaml" && within 60 has_event 1 'holds the most in the vault' &&
+    begin disk/site && run 0 submit "$folder/greedy.yaml" && within 60 is 1 .state SUSPENDED &&
         [ -s "$dir/reserve" ] && run 0 submit --hold "$folder/short.yaml"
     ok 'checkpoints stop before they take the space of the journal'
     fill && within 60 is_refused && fill && run 0 ls && run 0 cancel --now 1 && within 20 is 1 .state CANCELLED &&

@@ -48,6 +48,12 @@ ok 'a retention period also waits for that task'
 cd .. && as 5001 0 run -q --detach --wait sh -c 'yes $(seq -s, 300) | head -c 1200K' && within 30 holds_mib 5001 1 &&
     run 0 quota set user:5001 --reset && holds_mib 5001 1
 ok 'logs count, and quota show lists a user who has no jobs'
+run 0 quota set user:5002 --set storage=2M && id=$(as 5002 0 run -q --detach --output-dir quota sh -c '. ./helpers; for i in 1 2; do
+    head -c 3M /dev/urandom >quota/step-$i.pt; wafer ckpt announce quota/step-$i.pt --step $i || exit; await go.$i; done' && cat "$folder/out") &&
+    within 30 holds_mib 5002 3 && as 5002 0 run -q --detach true && waiting=$(cat "$folder/out") && is "$waiting" .reason.code QuotaUser &&
+    touch go.1 go.2 && ends 0 "$id" && is "$id" .attempt 1 && logged "$id" 'backups are skipped.*of 2M of storage' && holds_mib 5002 3 &&
+    run 0 quota set user:5002 --reset && ends 0 "$waiting"
+ok "at an operator's quota no job starts, and a running job with an output directory loses only its backups"
 
 program saver <<'END'
 await "$1"
@@ -55,9 +61,12 @@ for i in $(seq "$2"); do head -c 1M /dev/urandom >$D/part$i; done
 END
 as 5002 0 run -q --detach ./saver go 15 && other=$(cat "$folder/out") &&
     as 5001 0 run -q --detach --set checkpoint.grace=10m ./saver helpers 160 && greedy=$(cat "$folder/out") &&
-    within 60 has_event "$greedy" 'user .* holds the most in the vault' && touch go && ends 0 "$other" && exported "$other" kept &&
+    within 60 is "$greedy" .state SUSPENDED && within 30 grep -qx -e "-$greedy" "$folder/vault/admitted" && touch go && ends 0 "$other" && exported "$other" kept &&
     [ -s kept/part15 ] && ! has_event "$other" SUSPENDED
-ok 'a user who fills the vault is stopped and named, and the job of another user continues'
+ok 'the job that fills the vault is suspended, and the job of another user continues'
+as 5001 0 run --output-dir own sh -c 'head -c 2M /dev/urandom >own/model.pt' && err_has 'directory: this user holds the most' &&
+    (cd code && as 5001 75 run --snapshot true) && err_has 'holds the most' && is "$greedy" .attempt 1
+ok 'its user can still run jobs, but cannot store more'
 run 0 cancel --yes --now "$greedy" && within 60 is "$greedy" .state CANCELLED && within 30 test ! -e "$folder/vault/admitted" &&
     as 5001 0 run ./saver helpers 1 && [ "$(du -sm "$folder/vault" | cut -f1)" -lt 30 ]
 ok 'its unfinished upload is removed, and the user can run jobs again'

@@ -57,7 +57,7 @@ class Habits:
         self.folder = pick.choice(["", "", "checkpoints", pick.choice(NAMES) + "/saves"])
         self.every = pick.choice([1, 2, 3])
         self.steps = self.every * pick.randint(4, 6) + pick.randint(0, 1)
-        self.size = pick.choice([300, 5000, 5000, 300_000])
+        self.size = max(pick.choice([300, 5000, 5000, 300_000]), int(os.environ.get("GENERATED_BYTES", "0")))
         self.kept = pick.choice([1, 2, 99, 99])
         self.renames = pick.random() < 0.3
         self.link = pick.choice([None, "relative", "absolute", "text"])
