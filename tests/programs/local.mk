@@ -3,7 +3,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/pro
   tests/programs/torch_hosts.sh tests/programs/remote.sh tests/programs/governance.sh tests/programs/cases.sh \
   tests/programs/checkpoints.sh tests/programs/run.sh tests/programs/encryption.sh tests/programs/moves.sh \
   tests/programs/series.sh tests/programs/provenance.sh tests/programs/differential.sh \
-  tests/programs/outputs.sh tests/programs/stops.sh tests/programs/progress.sh tests/programs/late.sh \
+  tests/programs/outputs.sh tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
   tests/programs/personal.sh tests/programs/portable.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \

@@ -1,0 +1,25 @@
+#!/bin/sh
+# Jobs that a loop has submitted under one name.
+# shellcheck disable=SC1091,SC2154 # lib.sh has the variables
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+
+site_with '' && older=$(start --name sweep sh -c 'until [ -e go ]; do sleep 0.1; done; exit 1') &&
+    newest=$(start --name sweep true) && run 0 wait --timeout "$patience" sweep &&
+    err_has "'sweep' means only its newest job, $newest, but 1 more with that name is active; use --name sweep" &&
+    run 0 logs sweep && err_has "'wafer ls --name sweep' lists them"
+ok 'a name says so if it leaves out an active job'
+
+run 0 run -d --after afterok:sweep true && err_has "write 'sweep*' for all of them" && ends 0 "$(last_job)" &&
+    last=$(start --after 'afterok:sweep*' true) && is "$last" .reason.code Dependency &&
+    run 0 show --spec "$last" && out_has "$older" && run 2 run -d --after 'afterok:other*' true && err_has 'no job of yours'
+ok 'a dependency on a pattern waits for all jobs that match'
+
+run 2 rerun 'sweep*' && err_has 'has failed' && run 0 cancel --now "$older" && within 30 is "$older" .state CANCELLED &&
+    run 0 show sweep && ! err_has warning && run 0 rerun -q --hold 'sweep*' && same "$(wc -l <"$folder/out")" 1 &&
+    run 0 show --spec "$(cat "$folder/out")" && out_has 'exit 1' &&
+    run 64 rerun --all 'sweep*' && err_has 'this affects 3 jobs'
+ok 'rerun repeats the jobs of a pattern that did not succeed'
+
+run 0 run --set systems.names=s2 true && run 64 run - && err_has xargs && run 64 clean && err_has "'wafer data delete'"
+ok 'common slips work, or name the right command'
+finish
