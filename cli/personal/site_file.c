@@ -147,7 +147,7 @@ static int write_policies(const struct command *command, const struct personal *
         text_format("%sbindings:\n  - {role: admin, uids: [%u]}\n", roles, (unsigned)geteuid());
     owned(free) char *quota_path = text_format("%s/scheduling.yaml", personal->config_dir);
     owned(free) char *quota_text =
-        text_format("# No job starts while the stored checkpoints and logs exceed `storage`.\n"
+        text_format("# The vault frees itself to stay within `storage`. See STORAGE in wafer-up(1).\n"
                     "# After a change, increase `serial` and run `wafer policy reload`.\n"
                     "apiVersion: wafer/v1\nkind: Scheduling\nserial: 1\nquotas:\n"
                     "  - {every: user, storage: %" PRIu64 "M}\n",
