@@ -4,6 +4,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/pro
   tests/programs/checkpoints.sh tests/programs/run.sh tests/programs/encryption.sh tests/programs/moves.sh \
   tests/programs/series.sh tests/programs/provenance.sh tests/programs/differential.sh \
   tests/programs/outputs.sh tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
+  tests/programs/personal_hosts.sh tests/programs/personal_repair.sh \
   tests/programs/personal.sh tests/programs/portable.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
@@ -12,4 +13,5 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/pro
 EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/programs/differential.py \
   tests/programs/differential_disk.py \
   tests/programs/generated.py tests/programs/s3_proxy.py tests/peers/nvidia-smi tests/peers/broken_host.c \
+  tests/peers/machine.sh tests/peers/without_syscall.py \
   tests/peers/minio.sh tests/service/isolation.sh tests/bench/personal.sh
