@@ -60,15 +60,45 @@ __attribute__((format(printf, 2, 3))) static void set(struct strings *variables,
     *slot = text;
 }
 
-static int secret_read(const char *path, struct strings *ret, struct diag *diag)
+/* The controller's copy of a private file, if this host has no such file of its own. */
+static const Wafer__OwnerFile *sent_file(const struct attempt *attempt, const char *path)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+
+    for (size_t i = 0; i < start->n_owner_files; i++)
+        if (strcmp(start->owner_files[i]->path, path) == 0 && access(path, R_OK) < 0)
+            return start->owner_files[i];
+    return NULL;
+}
+
+static int read_owner_file(const struct attempt *attempt, const char *path, size_t limit,
+                           struct buffer *ret)
+{
+    const Wafer__OwnerFile *file = sent_file(attempt, path);
+
+    if (!file)
+        return files_read_path(AT_FDCWD, path, limit, ret);
+    if (file->content.len)
+        buffer_append(ret, file->content.data, file->content.len);
+    return 0;
+}
+
+/* Such a variable is wrong on a host that does not share the home directory. */
+static bool describes_account(const char *entry)
+{
+    return fnmatch("@(HOME|USER|LOGNAME|SHELL|XDG_*)=*", entry, FNM_EXTMATCH) == 0;
+}
+
+static int secret_read(const struct attempt *attempt, const char *path, struct strings *ret,
+                       struct diag *diag)
 {
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
     struct stat status;
-    int r = files_read_path(AT_FDCWD, path, LIMIT_SECRET_BYTES, &value);
+    int r = read_owner_file(attempt, path, LIMIT_SECRET_BYTES, &value);
 
     if (r < 0)
         return diag_fail(diag, r, "cannot read the secret %s: %s", path, strerror(-r));
-    if (stat(path, &status) < 0 || status.st_mode & S_IRWXO)
+    if (!sent_file(attempt, path) && (stat(path, &status) < 0 || status.st_mode & S_IRWXO))
         return diag_fail(diag, -EPERM, "other users can access the secret %s; use chmod 600", path);
     while (value.length > 0 && strchr("\r\n", buffer_data(&value)[value.length - 1]))
         value.length--;
@@ -86,7 +116,7 @@ static void read_submitted(const struct attempt *attempt, struct buffer *ret, st
                       : start->approved  ? "the job needed an approval"
                                          : NULL;
 
-    if (path && !why && files_read_path(AT_FDCWD, path, PROGRAM_ENV_FILE_BYTES, ret) < 0) {
+    if (path && !why && read_owner_file(attempt, path, PROGRAM_ENV_FILE_BYTES, ret) < 0) {
         buffer_clear(ret);
         why = "this host cannot read their file in your home directory";
     }
@@ -100,7 +130,7 @@ int exports_read(const struct attempt *attempt, struct strings *ret, struct diag
     const Wafer__Program *program = attempt->spec->program;
     owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
     int r = program->env_file
-                ? files_read_path(AT_FDCWD, program->env_file, PROGRAM_ENV_FILE_BYTES, &bytes)
+                ? read_owner_file(attempt, program->env_file, PROGRAM_ENV_FILE_BYTES, &bytes)
                 : 0;
 
     if (r < 0)
@@ -114,8 +144,11 @@ int exports_read(const struct attempt *attempt, struct strings *ret, struct diag
         read_submitted(attempt, &bytes, diag);
     buffer_append(&bytes, "", 1);
     const char *entries = (const char *)buffer_data(&bytes);
+    const char *path = program->env_file ? program->env_file
+                                         : program_variable(program, ENVIRONMENT_FILE_VARIABLE);
+    bool was_sent = path && sent_file(attempt, path);
     for (size_t at = 0; at < bytes.length; at += strlen(entries + at) + 1)
-        if (strchr(entries + at, '='))
+        if (strchr(entries + at, '=') && !(was_sent && describes_account(entries + at)))
             set(ret, "%s", entries + at);
     return 0;
 }
@@ -130,7 +163,7 @@ int secrets_read(const struct attempt *attempt, struct strings *ret, struct diag
             program->secrets_dir
                 ? text_format("%s/%s", program->secrets_dir, program->secrets[i])
                 : text_format("%s/.config/waferd/secrets/%s", attempt->home, program->secrets[i]);
-        r = secret_read(path, ret, diag);
+        r = secret_read(attempt, path, ret, diag);
     }
     owned(strings_done) struct strings exported = { NULL, 0 };
     if (r == 0)
