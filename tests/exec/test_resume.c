@@ -207,13 +207,16 @@ START_TEST(a_smaller_save_counts_as_soon_as_any_other)
     add_file(&files, (char[]){ "step-20.pkl 60 20" }, false);
     format_list(&saves.format, &files, &files, NULL, &saves.listing);
     saves_watch(&saves, &moment);
-    ck_assert_uint_eq(saves_being_written(&saves, 1), 0);
+    uint64_t id = save_id(saves.listing.items);
+    ck_assert_uint_eq(saves_being_written(&saves, 0, 1000), 0);
+    ck_assert_uint_eq(saves_being_written(&saves, id, 1000), id); /* its writer may be dying */
+    ck_assert_uint_eq(saves_being_written(&saves, id, 300000), 0);
     saves.is_on_nfs = true;
-    ck_assert_uint_eq(saves_being_written(&saves, 1), save_id(saves.listing.items));
+    ck_assert_uint_eq(saves_being_written(&saves, 0, 300000), id);
     ck_assert_ptr_null(saves_find(&saves, WRITERS_RUNNING, &moment));
     moment.now_us += 2100000;
     ck_assert_ptr_eq(saves_find(&saves, WRITERS_RUNNING, &moment), saves.listing.items);
-    ck_assert_uint_eq(saves_being_written(&saves, 1), 0);
+    ck_assert_uint_eq(saves_being_written(&saves, id, moment.now_us), 0);
     listing_donep(&saves.listing);
     format_done(&saves.format);
 }

@@ -189,6 +189,15 @@ static void warn_of_limits(struct supervisor *self)
     }
 }
 
+static void mark_open_save(struct supervisor *self)
+{
+    struct mark *mark = &self->outputs.mark;
+    uint64_t open_save = saves_being_written(&self->outputs.saves, mark->open_save, boottime_us());
+
+    self->backup.scanner.must_mark |= open_save != mark->open_save;
+    mark->open_save = open_save;
+}
+
 static void on_scanned(struct supervisor *self)
 {
     struct job_files *outputs = &self->outputs;
@@ -200,9 +209,7 @@ static void on_scanned(struct supervisor *self)
     supervisor_read_output(self); /* what is pending is no progress after the save */
     struct moment moment = moment_of(self);
     saves_watch(&outputs->saves, &moment);
-    uint64_t open_save = saves_being_written(&outputs->saves, outputs->mark.open_save);
-    self->backup.scanner.must_mark |= open_save != outputs->mark.open_save;
-    outputs->mark.open_save = open_save;
+    mark_open_save(self);
     if (listing->data_bytes > self->backup.data_bytes) /* a growing save is no hang */
         self->blocked_us = moment.now_us;
     self->backup.data_bytes = listing->data_bytes;
@@ -274,6 +281,8 @@ static void watch(struct supervisor *self)
 
     if (is_fresh)
         on_scanned(self);
+    else if (self->outputs.mark.open_save && scanner_is_current(scanner))
+        mark_open_save(self);
     if (!scanner->worker.is_busy && self->progress.has_step)
         resumption_remove_alias(self);
     /* Without a change, a save settles by time or by the program's next step. */

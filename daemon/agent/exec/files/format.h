@@ -109,6 +109,5 @@ bool format_proves(const struct format *format, const struct save *save);
 /* A path that programs use before a rename, and one with an extension such as .pt. */
 bool format_is_temporary(struct format *format, const char *path);
 bool format_is_weights(struct format *format, const char *path);
-#define format_number name_last_number
 
 #endif

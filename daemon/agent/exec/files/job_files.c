@@ -243,7 +243,7 @@ static bool is_next_directory(const struct file_index *files, const struct index
     return file->flags & FILE_DIRECTORY && !(file->flags & PART_OF_SAVE) &&
            file->modified_ns >= save->modified_ns &&
            paths_are_of_one_series(file->path, save->path) &&
-           format_number(basename(file->path)) > format_number(basename(save->path));
+           paths_compare_numbers(file->path, save->path) > 0;
 }
 
 static void flag_incomplete(struct job_files *outputs, struct file_index *files,
@@ -261,7 +261,7 @@ static void flag_incomplete(struct job_files *outputs, struct file_index *files,
         bool is_skipped = writers == WRITERS_RUNNING && save;
         /* A stored save with a later number was given up, so it must not stand in for this one. */
         bool is_left_out =
-            is_skipped && each->series == save->series && each->number > save->number;
+            is_skipped && each->series == save->series && save_compare(each, save) > 0;
         if (saves_is_new(saves, each))
             flag_later(files, each, point_ns, is_skipped ? FILE_SKIPPED : FILE_LATER,
                        is_left_out ? IN_TREE : 0);
@@ -290,10 +290,11 @@ static void apply_keep(struct job_files *outputs, struct file_index *files,
 
     if (!spec || !spec->keep || !spec->keep->has_last || !point || point->certainty < SAVE_NAMED)
         return;
+    struct save newest = save_of_point(point);
     for (size_t i = 0; i < listing->count; i++) {
         const struct save *each = &listing->items[i];
         if (each->modified_ns > point->modified_ns || each->number == UNNUMBERED ||
-            each->number >= point->number || !paths_are_of_one_series(each->path, point->path) ||
+            save_compare(each, &newest) >= 0 || !paths_are_of_one_series(each->path, point->path) ||
             ++count <= spec->keep->last)
             continue;
         flag_save(files, each, 0, IN_TREE);

@@ -10,6 +10,7 @@
 #define FILE_QUIET_US      (2 * SECOND_US)
 #define DIRECTORY_QUIET_US (5 * SECOND_US)
 #define PARTIAL_QUIET_US   (30 * SECOND_US) /* between two files of one save */
+#define DYING_US           200000
 #define LAST_SAVE_US       MINUTE_US
 
 static const Wafer__IndexedSave *resume_point_of(const struct saves *saves)
@@ -74,15 +75,19 @@ void saves_watch(struct saves *saves, const struct moment *moment)
 
 /* ---- completeness ---- */
 
-/* A scan does not see the open files of other hosts. */
-uint64_t saves_being_written(const struct saves *saves, uint64_t before)
+/* A process that is killed closes its files a moment before its death is reported. A scan does not
+ * see the open files of other hosts. */
+uint64_t saves_being_written(const struct saves *saves, uint64_t before, int64_t now_us)
 {
     const struct save *newest = next_new(saves, NULL);
     bool is_blind = saves->is_on_nfs || saves->may_be_shared;
 
     if (!newest)
-        return before;
-    return saves->watched.is_open || (is_blind && !saves->watched.is_ready) ? save_id(newest) : 0;
+        return saves->closed_ns ? 0 : before;
+    bool has_just_closed = before == save_id(newest) && now_us - saves->watched.since_us < DYING_US;
+    return saves->watched.is_open || has_just_closed || (is_blind && !saves->watched.is_ready)
+               ? save_id(newest)
+               : 0;
 }
 
 static enum shortfall shortfall_of(const struct saves *saves, const struct save *save)

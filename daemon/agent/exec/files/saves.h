@@ -47,8 +47,8 @@ struct saves {
 void saves_watch(struct saves *saves, const struct moment *moment);
 
 /* The save_id() of the newest save if the program may still be writing it, or else 0. `before` is
- * the result if the program has not begun a save. */
-uint64_t saves_being_written(const struct saves *saves, uint64_t before);
+ * the last result, which may be that of an earlier attempt. */
+uint64_t saves_being_written(const struct saves *saves, uint64_t before, int64_t now_us);
 
 /* Whether the program has written it since the resume point. */
 bool saves_is_new(const struct saves *saves, const struct save *save);
