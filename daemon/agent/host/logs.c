@@ -12,10 +12,12 @@
 
 #include "base/map.h"
 #include "base/memory.h"
+#include "io/clock.h"
 #include "log/log.h"
 #include "model/message.h"
 
 enum { RETRY_US = 250000, NOTE_WIDTH = 100, NOTE_BYTES = 640 * NOTE_WIDTH };
+enum { SYNCED_AFTER_US = 1000000 }; /* a simulation may end thousands of shorter jobs a second */
 
 /* Of one epoch of a job: `waiting`, then `lost_bytes` that nobody has any more. */
 struct stream {
@@ -27,6 +29,7 @@ struct stream {
     uint64_t offset; /* where `waiting` begins in the log */
     struct buffer waiting;
     uint64_t lost_bytes;
+    int64_t began_us;
     bool writing; /* by the task that is under way */
     bool failing; /* the last one failed: wait for the timer */
     bool ended;   /* goes when nothing waits */
@@ -63,7 +66,22 @@ struct log_task {
     struct diag diag;
 };
 
+struct sync_task {
+    struct task task;
+    struct vault_log_writer *writer;
+    uint64_t job;
+    uint32_t attempt;
+};
+
 /* --- on the thread --- */
+
+static void run_sync(struct task *base)
+{
+    const struct sync_task *task = CONTAINER_OF(base, struct sync_task, task);
+    struct diag diag;
+
+    vault_log_sync(task->writer, task->job, task->attempt, &diag); /* there is no other copy */
+}
 
 /* Lines that fill exactly `length` bytes, the first of them saying what is missing. */
 static void note_fill(char *bytes, size_t length, uint64_t lost_bytes)
@@ -176,6 +194,25 @@ static void write_due(struct logs *logs)
     workers_add(logs->workers, &task->task);
 }
 
+static void free_sync(struct task *base)
+{
+    free(CONTAINER_OF(base, struct sync_task, task));
+}
+
+/* All text of an ended attempt is written. */
+static void stream_close(struct stream *stream)
+{
+    if (boottime_us() - stream->began_us > SYNCED_AFTER_US) {
+        struct sync_task *task = NEW(struct sync_task);
+        *task = (struct sync_task){ .task = { .run = run_sync, .finish = free_sync },
+                                    .writer = stream->logs->writer,
+                                    .job = stream->job,
+                                    .attempt = stream->attempt };
+        workers_add(stream->logs->workers, &task->task);
+    }
+    stream_free(stream);
+}
+
 /* Its text is due, unless some of it is being written already. */
 static void stream_write(struct stream *stream)
 {
@@ -183,7 +220,7 @@ static void stream_write(struct stream *stream)
         return;
     if (stream->waiting.length == 0 && stream->lost_bytes == 0) {
         if (stream->ended)
-            stream_free(stream);
+            stream_close(stream);
         return;
     }
     list_remove(&stream->due_link);
@@ -338,6 +375,7 @@ static struct stream *stream_new(struct logs *logs, uint64_t job, uint64_t epoch
     stream->epoch = epoch;
     stream->attempt = attempt;
     stream->offset = offset;
+    stream->began_us = boottime_us();
     list_init(&stream->due_link);
     list_push_tail(&logs->streams, &stream->link);
     map_put(&logs->by_job, job, stream);

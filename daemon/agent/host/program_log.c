@@ -16,6 +16,7 @@ struct log_task {
     struct vault_log_text text;
     uint8_t *bytes;
     bool has_more;
+    bool syncs; /* in place of copying */
     struct diag diag;
 };
 
@@ -27,6 +28,11 @@ static void run(struct task *base)
     struct vault_log_text *text = &task->text;
     bool is_shared = attempt->launch->start->gang != NULL;
 
+    if (task->syncs) {
+        text->error =
+            vault_log_sync(attempt->programs->log_writer, text->job, text->attempt, &task->diag);
+        return;
+    }
     if (attempt->log_is_adopted && !is_shared) {
         int r = vault_log_length(vault, text->job, text->attempt, &text->offset, &task->diag);
         text->error = r == -ENOENT ? 0 : r;
@@ -83,9 +89,10 @@ static void done(struct task *base)
     struct hosted *attempt = task->attempt;
 
     attempt->log_is_unreachable = task->text.error == -ENOTCONN;
+    attempt->log_is_synced = task->syncs && task->text.error == 0;
     if (task->text.error < 0)
         on_failed(attempt, task);
-    else
+    else if (!task->syncs)
         on_written(attempt, task);
     free(task->bytes);
     free(task);
@@ -96,14 +103,20 @@ static void done(struct task *base)
 void hosted_ship_log(struct hosted *attempt)
 {
     const Wafer__StartJob *start = attempt->launch->start;
+    /* The end waits for this, and the spool's copy is deleted afterwards. As a task of its own, a
+     * sync follows the last lines of other attempts that have ended, and covers those too. */
+    bool syncs = !attempt->log_is_dirty && attempt->last && attempt->log_offset > 0 &&
+                 !attempt->log_is_synced && !attempt->log_retry_us;
 
-    if (!attempt->log_is_dirty || attempt->log_is_busy || boottime_us() < attempt->log_retry_us)
+    if (!(attempt->log_is_dirty || syncs) || attempt->log_is_busy ||
+        boottime_us() < attempt->log_retry_us)
         return;
     struct log_task *task = NEW(struct log_task);
+    task->syncs = syncs;
     task->task.run = run;
     task->task.finish = done;
     task->attempt = attempt;
-    task->bytes = memory_resize(NULL, 1, CHUNK_BYTES);
+    task->bytes = syncs ? NULL : memory_resize(NULL, 1, CHUNK_BYTES);
     task->text = (struct vault_log_text){ .job = start->job,
                                           .epoch = start->fence->epoch,
                                           .attempt = start->attempt,

@@ -56,7 +56,7 @@ struct hosted { /* one attempt */
 
     struct list store_tasks;
     uint64_t room_bytes, room_device; /* as in Progress */
-    uint64_t reported_step; /* of the last checkpoint report that was passed on */
+    uint64_t reported_step;           /* of the last checkpoint report that was passed on */
     Wafer__CheckpointReport__Kind reported_kind;
     Wafer__CheckpointAck *verdict; /* the last one */
 
@@ -69,7 +69,7 @@ struct hosted { /* one attempt */
 
     uint64_t log_offset;       /* up to here the log is in the vault */
     Wafer__LogShare log_share; /* of a job on several hosts */
-    bool log_is_busy, log_is_dirty;
+    bool log_is_busy, log_is_dirty, log_is_synced;
     bool log_is_adopted;     /* the vault must say what log_offset is */
     bool log_is_unreachable; /* the controller is away */
     int64_t log_retry_us;    /* the vault failed; 0: it did not */

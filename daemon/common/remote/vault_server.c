@@ -86,6 +86,8 @@ static int use_log(struct vault_server *server, Wafer__VaultRequest *request,
     reply->share = TAKE(request->share);
     if (request->kind == KIND(LOG_MERGE) && reply->share)
         return vault_log_merge(server->vault, &text, reply->share, diag);
+    if (request->sync)
+        return vault_log_sync(server->log_writer, text.job, text.attempt, diag);
     reply->has_length = true;
     return vault_log_length(server->vault, text.job, text.attempt, &reply->length, diag);
 }

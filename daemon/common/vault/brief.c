@@ -28,7 +28,7 @@ static const char WORD[] = "log ", CUT_WORD[] = "cut ";
 struct brief_file {
     uint64_t thousand;
     int fd;
-    uint64_t bytes;
+    uint64_t bytes, synced_bytes;
 };
 
 struct vault_log_writer {
@@ -303,10 +303,34 @@ struct vault_log_writer *vault_log_writer_new(struct vault *vault)
     return writer;
 }
 
-/* Nobody comes back to it: that is when its lines are made to last. */
-static void file_close(struct brief_file *file)
+/* The first sync also covers the directories that lead to the file. */
+static int file_sync(struct vault *vault, struct brief_file *file)
 {
-    fdatasync(file->fd);
+    owned(fd_close) int thousand = -1;
+
+    if (file->synced_bytes == file->bytes)
+        return 0;
+    int r = fdatasync(file->fd) < 0 ? -errno : 0;
+    if (r == 0 && !file->synced_bytes)
+        r = thousand_open(vault, file->thousand, false, &thousand);
+    if (r == 0 && !file->synced_bytes)
+        r = directory_sync_upwards(thousand, 2);
+    if (r == 0)
+        file->synced_bytes = file->bytes;
+    return r;
+}
+
+int brief_sync(struct vault_log_writer *writer, uint64_t job)
+{
+    for (size_t i = 0; i < writer->count; i++)
+        if (writer->files[i].thousand == job / JOBS_A_DIRECTORY)
+            return file_sync(writer->vault, &writer->files[i]);
+    return 0;
+}
+
+static void file_close(struct vault *vault, struct brief_file *file)
+{
+    file_sync(vault, file);
     fd_closep(&file->fd);
 }
 
@@ -314,7 +338,7 @@ struct vault_log_writer *vault_log_writer_free(struct vault_log_writer *writer)
 {
     if (writer) {
         for (size_t i = 0; i < writer->count; i++)
-            file_close(&writer->files[i]);
+            file_close(writer->vault, &writer->files[i]);
         free(writer);
     }
     return NULL;
@@ -374,7 +398,7 @@ static int file_of(struct vault_log_writer *writer, uint64_t thousand, size_t le
     } else {
         if (!file)
             file = &writer->files[writer->next++ % FILES_OPEN];
-        file_close(file);
+        file_close(writer->vault, file);
     }
     *file = begun;
     *ret = file;

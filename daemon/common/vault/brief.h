@@ -21,6 +21,8 @@
 /* Up to so many texts that share a file, in one write. 0 or a negative errno, without a sentence;
  * after a failure nothing of them is there. */
 int brief_append(struct vault_log_writer *writer, const struct vault_log_text *texts, size_t count);
+/* Sync this writer's file for the job, unless it is unchanged since the last sync. */
+int brief_sync(struct vault_log_writer *writer, uint64_t job);
 bool brief_shares_file(const struct vault_log_text *a, const struct vault_log_text *b);
 
 /* Adds what there is to `ret`. -ENOENT: nothing */

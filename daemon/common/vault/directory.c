@@ -52,6 +52,16 @@ int directory_sync(int directory)
     return fsync(directory) < 0 ? -errno : 0;
 }
 
+int directory_sync_upwards(int directory, unsigned levels)
+{
+    owned(fd_close) int parent = -1;
+    int r = directory_sync(directory);
+
+    if (r == 0 && levels > 0)
+        r = directory_open(directory, "..", &parent);
+    return r < 0 || levels == 0 ? r : directory_sync_upwards(parent, levels - 1);
+}
+
 int directory_remove(int parent, const char *name)
 {
     return unlinkat(parent, name, AT_REMOVEDIR) < 0 && errno != ENOENT ? -errno : 0;

@@ -23,6 +23,7 @@ int directory_open(int parent, const char *name, int *ret_fd);
 /* Make it if need be; a new one is durable after directory_sync() of its parent. */
 int directory_make(int parent, const char *name, int *ret_fd);
 int directory_sync(int directory);
+int directory_sync_upwards(int directory, unsigned levels); /* and so many of its parents */
 /* -ENOTEMPTY; what is not there is removed */
 int directory_remove(int parent, const char *name);
 /* Read entries from the start, with a descriptor of its own. */

@@ -13,7 +13,7 @@ struct vault {
     const struct piece_store_ops *pieces;
     const Wafer__CheckpointStore *store; /* in the controller */
     uint64_t site_id;                    /* in the controller */
-    char *key_path; /* NULL in an agent */
+    char *key_path;                      /* NULL in an agent */
 };
 
 /* The cause of a failure in words that say what would help. */
@@ -52,6 +52,7 @@ int remote_shard_read(struct vault *vault, const struct vault_place *place, uint
                       struct diag *diag);
 int remote_log_write(struct vault *vault, const struct vault_log_text *text, Wafer__LogShare *share,
                      struct diag *diag);
+int remote_log_sync(struct vault *vault, uint64_t job, uint32_t attempt, struct diag *diag);
 int remote_log_length(struct vault *vault, uint64_t job, uint32_t attempt, uint64_t *ret,
                       struct diag *diag);
 

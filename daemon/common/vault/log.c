@@ -484,3 +484,25 @@ int vault_log_write(struct vault_log_writer *writer, struct vault_log_text *text
     }
     return first_error;
 }
+
+int vault_log_sync(struct vault_log_writer *writer, uint64_t job, uint32_t attempt,
+                   struct diag *diag)
+{
+    owned(segments_done) struct segments segments = SEGMENTS_OF(job, attempt);
+    owned(content_close) struct content last = { .fd = -1 };
+    struct vault *vault = brief_vault(writer);
+
+    if (vault->call)
+        return remote_log_sync(vault, job, attempt, diag);
+    int r = directories_open(vault, &segments, false);
+    if (r == 0)
+        r = segments_list(&segments);
+    if (r == -ENOENT || (r == 0 && segments.count == 0)) {
+        r = brief_sync(writer, job);
+    } else if (r == 0) { /* the earlier segments were synced when they were full */
+        r = segment_open(&segments, segments.firsts[segments.count - 1], O_RDONLY, &last);
+        if (r == 0)
+            r = fdatasync(last.fd) < 0 ? -errno : directory_sync_upwards(segments.directory, 2);
+    }
+    return r < 0 ? fail(diag, r, &segments, "cannot be synced: %s", vault_reason(r)) : 0;
+}

@@ -203,6 +203,19 @@ int remote_log_write(struct vault *vault, const struct vault_log_text *text, Waf
     return r;
 }
 
+/* A controller of release 0.4.0 ignores `sync`. */
+int remote_log_sync(struct vault *vault, uint64_t job, uint32_t attempt, struct diag *diag)
+{
+    Wafer__VaultRequest request =
+        remote_request(KIND(LOG_LENGTH), &(struct vault_place){ .job = job }, 0);
+    owned(reply_free) Wafer__VaultReply *reply = NULL;
+
+    request.attempt = attempt;
+    request.has_sync = request.sync = true;
+    int r = ask(vault, &request, NULL, &reply, diag);
+    return r == -ENOENT ? 0 : r;
+}
+
 int remote_log_length(struct vault *vault, uint64_t job, uint32_t attempt, uint64_t *ret,
                       struct diag *diag)
 {

@@ -172,6 +172,10 @@ struct vault_log_text {
  * error. */
 int vault_log_write(struct vault_log_writer *writer, struct vault_log_text *texts, size_t count,
                     struct diag *diag);
+/* Make an attempt's log durable. `writer` wrote its brief pieces, if it has any. One sync covers
+ * all brief logs of a file. A log that does not exist is no error. */
+int vault_log_sync(struct vault_log_writer *writer, uint64_t job, uint32_t attempt,
+                   struct diag *diag);
 /* Append one host's lines to a log that it shares with others; callers take turns. `text->offset`
  * counts only this host's bytes. Afterwards `share->own_bytes` is where its next text must begin;
  * text at another offset is not appended. */

@@ -1,6 +1,7 @@
 #include "services/series.h"
 
 #include <errno.h>
+#include <pthread.h>
 
 #include "async/workers.h"
 #include "base/duration.h"
@@ -19,6 +20,7 @@ struct entry {
     struct curve curve;
     int64_t due_mono_us; /* INT64_MAX: nothing is unwritten */
     bool is_running;
+    bool is_durable; /* write_now() has had all its samples */
 };
 
 struct series {
@@ -27,7 +29,8 @@ struct series {
     struct series_file *on_loop, *on_worker; /* NULL: see `open_fault` */
     struct diag open_fault, write_fault;
     sd_event_source *timer;
-    struct map entries; /* by job */
+    struct map entries;   /* by job */
+    pthread_mutex_t lock; /* of the file and of the items of `batch`, while the task is queued */
     Wafer__Samples **batch;
     size_t batch_count, batch_capacity;
     int write_error;
@@ -54,9 +57,30 @@ static void write_batch(struct task *task)
 {
     struct series *series = (struct series *)task;
 
+    pthread_mutex_lock(&series->lock);
     if (series->on_worker)
         series->write_error = series_file_write(series->on_worker, series->batch,
                                                 series->batch_count, &series->write_fault);
+    pthread_mutex_unlock(&series->lock);
+}
+
+/* This blocks the loop for one sync. A queued batch must not write an older version afterwards. */
+static void write_now(struct series *series, struct entry *entry)
+{
+    owned(free) Wafer__Samples *samples = curve_samples(&entry->curve, entry->job);
+    struct diag diag;
+
+    pthread_mutex_lock(&series->lock);
+    int r = series_file_write(series->on_loop, &samples, 1, &diag);
+    for (size_t i = 0; i < series->batch_count; i++)
+        if (series->batch[i]->job == entry->job) {
+            free(series->batch[i]);
+            series->batch[i] = curve_samples(&entry->curve, entry->job);
+        }
+    pthread_mutex_unlock(&series->lock);
+    if (r == 0) /* otherwise the next batch tries again, and logs the error */
+        entry->due_mono_us = INT64_MAX;
+    entry->is_durable = true;
 }
 
 /* After a failure, a running job is written again with its next samples. */
@@ -133,8 +157,17 @@ static void add(struct series *series, const Wafer__Samples *samples)
     if (entry->due_mono_us == INT64_MAX)
         entry->due_mono_us = daemon_mono_us() + (int64_t)entry->curve.count * POINT_WAIT_US;
     entry->is_running = true;
+    entry->is_durable = false;
     curve_add_all(&entry->curve, samples);
     tracker_on_samples(series->daemon->tracker, samples->job);
+}
+
+static void on_end(struct series *series, const Wafer__AttemptEnd *end)
+{
+    struct entry *entry = end && end->exit ? map_get(&series->entries, end->job) : NULL;
+
+    if (entry && !entry->is_durable && series->on_loop)
+        write_now(series, entry);
 }
 
 void series_on_agent(struct series *series, const char *host, const Wafer__ToController *message)
@@ -149,6 +182,9 @@ void series_on_agent(struct series *series, const char *host, const Wafer__ToCon
         if (is_current)
             add(series, samples);
     }
+    on_end(series, message->ended);
+    for (size_t i = 0; message->report && i < message->report->n_ended; i++)
+        on_end(series, message->report->ended[i]);
 }
 
 void series_on_record(struct series *series, const Wafer__Record *record)
@@ -173,6 +209,7 @@ int series_new(struct daemon *daemon, struct series **ret, struct diag *diag)
     if (r < 0)
         return diag_fail(diag, r, "cannot create the timer for metric series");
     series->daemon = daemon;
+    pthread_mutex_init(&series->lock, NULL);
     series->task = (struct task){
         .kind = TASK_SERIES, .run = write_batch, .finish = finish_batch, .drop = finish_batch
     };

@@ -1,7 +1,8 @@
 /* series — collects the metric samples of running jobs, and writes them behind to metrics.db.
  *
- * A series is written soon after its attempt ends, at least once a minute before that, and at
- * shutdown. If the file is unusable, jobs still run and only active jobs have a series. */
+ * A program's series is durable before the core learns that its attempt has ended. A modelled job's
+ * is written just afterwards. Each is also written at least once a minute, and at shutdown. If the
+ * file is unusable, jobs still run and only active jobs have a series. */
 #ifndef WAFERD_SERVICES_SERIES_H
 #define WAFERD_SERVICES_SERIES_H
 

@@ -28,7 +28,7 @@ int series_file_open(const char *dir, struct series_file **ret, struct diag *dia
     int r = database_open(path, &file->database, diag);
     if (r >= 0)
         r = database_run(file->database,
-                         "PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=256;"
+                         "PRAGMA wal_autocheckpoint=256;"
                          "PRAGMA cache_size=-512; CREATE TABLE IF NOT EXISTS series"
                          " (job INTEGER PRIMARY KEY, samples BLOB) STRICT",
                          diag);
@@ -100,10 +100,9 @@ int series_file_write(struct series_file *file, Wafer__Samples *const *series, s
 int series_file_delete(const char *dir, uint64_t job, struct diag *diag)
 {
     owned(series_file_close) struct series_file *file = NULL;
-    owned(free) char *sql =
-        text_format("PRAGMA synchronous=FULL; REPLACE INTO series VALUES (%" PRIu64 ", NULL);"
-                    "PRAGMA wal_checkpoint(TRUNCATE)",
-                    job);
+    owned(free) char *sql = text_format("REPLACE INTO series VALUES (%" PRIu64 ", NULL);"
+                                        "PRAGMA wal_checkpoint(TRUNCATE)",
+                                        job);
     int r = series_file_open(dir, &file, diag);
 
     return file ? database_run(file->database, sql, diag) : r;

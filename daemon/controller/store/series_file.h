@@ -21,7 +21,7 @@ OWNED_DEFINE(series_file_close, struct series_file *);
 
 /* Adds nothing to `ret` if the job has no series. */
 int series_file_read(struct series_file *file, uint64_t job, struct curve *ret, struct diag *diag);
-/* Replace these series in one transaction. A deleted series stays deleted. */
+/* Replace these series in one durable transaction. A deleted series stays deleted. */
 int series_file_write(struct series_file *file, Wafer__Samples *const *series, size_t count,
                       struct diag *diag);
 
