@@ -1,0 +1,56 @@
+#!/bin/sh
+# A power cut on a loop device loses no acknowledged job, verified checkpoint, or log or curve of an ended job.
+# shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; jobs expand their own
+if [ "${1-}" != inside ]; then
+    if [ "$(id -u)" -eq 0 ] && unshare --mount --pid --fork true 2>/dev/null && losetup -f >/dev/null 2>&1; then
+        exec unshare --mount "$0" inside
+    fi
+    echo '1..0 # SKIP requires root, namespaces and a loop device'
+    exit 0
+fi
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+needs 'a host without an installed controller' test ! -e /run/waferd/waferd.sock
+needs mkfs.ext4 mkfs.ext4 -V
+unset WAFER_SOCKET XDG_RUNTIME_DIR
+export XDG_STATE_HOME="$folder/disk/state"
+
+# The machine is a PID namespace with a new boot ID. With this interval, ext4 commits only what is synced.
+power_on() {
+    rm -f "$folder/is_up" && cat /proc/sys/kernel/random/uuid >"$folder/boot" &&
+        mount -o loop,commit=600 "$folder/image" "$folder/disk" || return
+    unshare --pid --fork --kill-child --mount-proc sh -c 'mount --bind "$0/boot" /proc/sys/kernel/random/boot_id &&
+        "$1" up && touch "$0/is_up" && sleep 999; exit' "$folder" "$top_builddir/wafer" >>"$folder/up.log" 2>&1 </dev/null &
+    machine=$!
+    within 60 test -e "$folder/is_up"
+}
+is_detached() { [ -z "$(losetup -j "$folder/image")" ]; }
+power_off() { kill -9 "$machine" && umount -l "$folder/disk" && within 20 is_detached; }
+# EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH drops every write that has not reached the device.
+cut_power() {
+    python3 -c 'import fcntl, os, struct, sys
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack("I", 2))' "$folder/disk" && power_off && power_on
+}
+trap 'power_off; clean' EXIT
+mkdir "$folder/disk" && truncate -s 2G "$folder/image" && mkfs.ext4 -q -J size=16 "$folder/image" && power_on || exit 99
+
+program saves <<'END'
+[ -z "$WAFER_RESUME_FROM" ] || exec cmp weights "$WAFER_RESUME_FROM"
+cp weights "$D/step-10.pt" && echo wafer: step=11 && sleep 999
+END
+head -c 2000000 /dev/urandom >weights
+lines_of() { wafer logs --stream out "$1" | wc -l; }
+
+saver=$(start ./saves) && within 30 has_verified "$saver" 10 && held=$(start --begin 2100-01-01T00:00:00Z true) &&
+    run 0 run -q sh -c 'seq 3000; echo accuracy 0.93' && long=$(last_job) && cut_power &&
+    is "$held" .state PENDING && is "$long" .state SUCCEEDED && same "$(lines_of "$long")" 3001
+ok 'acknowledged jobs and a long log survive'
+ends 0 "$saver" && is "$saver" .attempt 2
+ok 'a job resumes from its verified checkpoint'
+
+# Each cut comes at once after the end, so that no later sync can cover for a missing one.
+short=$(start sh -c 'echo Traceback >&2; exit 3') && ends 1 "$short" && cut_power && is "$short" .state FAILED && logged "$short" Traceback
+ok 'the short log of a failed job survives'
+curve=$(start sh -c 'for i in 1 2 3; do echo "wafer: step=$i loss=0.${i}25"; done') && ends 0 "$curve" && cut_power &&
+    run 0 -o json metrics "$curve" && out_has 0.125 && out_has 0.325
+ok 'a curve survives'
+finish
