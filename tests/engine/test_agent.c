@@ -240,7 +240,7 @@ START_TEST(a_registration_says_everything)
     world_start(&world, 8, 1, spec, "s2"); /* refused */
     world_fault(&world, "s5", WAFER__FAULT_KIND__CRASH, 0);
     while (!world_newest_checkpoint(&world, 7))
-        world_run(&world, MINUTE_US);
+        world_run(&world, SECOND_US); /* the job must not end meanwhile */
     agent_set_speed(world.agent, 599.5);
     agent_on_link(world.agent, world.now_us, &world.effects);
     ck_assert_int_eq(world.effects.items[0].type, AGENT_SEND);

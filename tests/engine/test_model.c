@@ -162,31 +162,24 @@ START_TEST(phases_lie_in_their_ranges_and_follow_the_seed)
 {
     Wafer__Platform *platform = platform_read("cs3");
     struct phases phases, again, other;
-    int64_t shortest_us = INT64_MAX, longest_us = 0;
-    int short_ones = 0;
 
     for (uint64_t job = 1; job <= 1000; job++) {
         phases_init(&phases, platform, 7000000000, 1, job, 2);
         phases_init(&again, platform, 7000000000, 1, job, 2);
         ck_assert_mem_eq(&phases, &again, sizeof(phases));
-        ck_assert(phases.compile_us >= 5 * MINUTE_US && phases.compile_us <= 60 * MINUTE_US);
+        ck_assert(phases.compile_us >= 55 * MINUTE_US && phases.compile_us <= 57 * MINUTE_US);
         ck_assert(phases.compile_cached_us >= 10 * SECOND_US &&
                   phases.compile_cached_us <= 80 * SECOND_US);
         ck_assert(phases.program_us >= 220 * SECOND_US && phases.program_us <= 245 * SECOND_US);
-        shortest_us = phases.compile_us < shortest_us ? phases.compile_us : shortest_us;
-        longest_us = phases.compile_us > longest_us ? phases.compile_us : longest_us;
-        short_ones += phases.compile_us < 17320508 * 60; /* the middle of the logarithms */
     }
-    ck_assert_int_lt(shortest_us, 6 * MINUTE_US);
-    ck_assert_int_gt(longest_us, 55 * MINUTE_US);
-    ck_assert(short_ones > 440 && short_ones < 560);
     ck_assert_int_eq(phases.save_us, 560 * SECOND_US);
     ck_assert_int_eq(phases.weights_us, 17500000);
     phases_init(&other, platform, 100000000, 1, 1000, 3);
     ck_assert_int_eq(other.weights_us, 10 * SECOND_US); /* the floor */
-    ck_assert_int_ne(other.compile_us, phases.compile_us);
+    ck_assert_int_eq(other.compile_us, 5 * MINUTE_US);
     phases_init(&other, platform, 7000000000, 2, 1000, 2);
-    ck_assert_int_ne(other.compile_us, phases.compile_us);
+    ck_assert_int_eq(other.compile_us, phases.compile_us); /* it follows from the model alone */
+    ck_assert_int_ne(other.program_us, phases.program_us);
     wafer__platform__free_unpacked(platform, NULL);
 }
 END_TEST

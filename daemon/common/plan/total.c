@@ -14,11 +14,15 @@ static double uniform_mean_s(const Wafer__PhaseRange *range)
     return (seconds(range->min) + seconds(range->max)) / 2;
 }
 
-static double log_uniform_mean_s(const Wafer__PhaseRange *range)
+/* The sizes follow the sources of the CS-2 and CS-3 files: 57 minutes for 7B, less for less. */
+double total_compile_s(const Wafer__Platform *platform, double parameters)
 {
-    double min = seconds(range->min), max = seconds(range->max);
+    static const double small = 1e8, large = 8e9;
+    const Wafer__PhaseRange *range = platform->phases->compile;
+    double min = fmax(seconds(range->min), 1e-6), max = fmax(seconds(range->max), min);
+    double part = log(fmin(fmax(parameters, small), large) / small) / log(large / small);
 
-    return max > min && min > 0 ? (max - min) / log(max / min) : max;
+    return min * pow(max / min, part);
 }
 
 /* `auto` is Young's interval. */
@@ -50,7 +54,8 @@ struct total_time total_time(const struct setup *setup, double step_s)
         fmax(seconds(phases->weights_floor), decimal_or(phases->weights_s_per_1e9, 0) * billions);
     struct total_time t = { .steps_s = (double)setup->steps * step_s };
 
-    t.startup_s = log_uniform_mean_s(phases->compile) + load_s + seconds(phases->cleanup);
+    t.startup_s = total_compile_s(setup->machine.platform, setup->model.parameters) + load_s +
+                  seconds(phases->cleanup);
     if (quality && quality->every)
         t.evaluation_s = t.steps_s * decimal_or(phases->evaluate_fraction, 0);
     double work_s = t.steps_s + t.evaluation_s, lag_s = save_s - stall_s;

@@ -10,6 +10,10 @@ struct total_time {
     double failures; /* the expected number */
 };
 
+/* A first compilation, in a plan and in a simulation. It rises log-linearly over the platform's
+ * range, from its minimum for 100M parameters to its maximum for 8B. */
+double total_compile_s(const Wafer__Platform *platform, double parameters);
+
 struct total_time total_time(const struct setup *setup, double step_s);
 
 /* With the best split; INFINITY if the job cannot run. */

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/random.h"
+#include "plan/total.h"
 
 static const double PHASE_MAX_US = 3.6e12; /* 1000 hours, whatever a file says */
 
@@ -16,13 +17,6 @@ static int64_t uniform_us(const Wafer__PhaseRange *range, struct random *random)
     double min = (double)range->min->us, max = (double)range->max->us;
 
     return whole_us(min + (max - min) * random_unit(random));
-}
-
-static int64_t log_uniform_us(const Wafer__PhaseRange *range, struct random *random)
-{
-    double min = fmax((double)range->min->us, 1), max = fmax((double)range->max->us, min);
-
-    return whole_us(min * exp(log(max / min) * random_unit(random)));
 }
 
 static double for_size_us(const Wafer__Decimal *s_per_1e9, uint64_t parameters)
@@ -42,7 +36,7 @@ void phases_init(struct phases *phases, const Wafer__Platform *platform, uint64_
     struct random random;
 
     random_init(&random, random_mix(random_mix(seed) ^ job) ^ epoch);
-    phases->compile_us = log_uniform_us(file->compile, &random);
+    phases->compile_us = whole_us(1e6 * total_compile_s(platform, (double)parameters));
     phases->compile_cached_us = uniform_us(file->compile_cached, &random);
     phases->start_us = uniform_us(file->start, &random);
     phases->program_us = uniform_us(file->program, &random);

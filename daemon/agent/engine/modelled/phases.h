@@ -1,5 +1,6 @@
-/* phases — how long each phase of one attempt takes beside its steps, drawn from the ranges of the
- * platform file; the same seed, job and epoch give the same times. */
+/* phases — how long each phase of one attempt takes beside its steps. A first compilation, loading
+ * and saving follow from the model's size. The others are drawn from the ranges of the platform
+ * file, and the same seed, job and epoch give the same times. */
 #ifndef WAFERD_ENGINE_PHASES_H
 #define WAFERD_ENGINE_PHASES_H
 
