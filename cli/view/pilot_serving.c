@@ -40,14 +40,17 @@ void pilot_serving_print_summary(struct document *document, const Wafer__PilotRe
                       number(round(p50_of(pilot_benchmark(pilot, arm)->latency_ms)), WHOLE).text,
                       cost->has_cost_per_million_tokens ? price : "");
     }
-    if (!result->has_break_even_rate)
-        return;
     bool is_per_token = pilot->spec->candidate->per_million_tokens;
-    document_line(document, STYLE_NONE,
-                  "Above %.3g requests/s around the clock, %s would be the cheaper one, if it can "
-                  "serve that rate.",
-                  result->break_even_rate,
-                  name_of(pilot, is_per_token ? RUN_KIND(baseline) : RUN_KIND(candidate)));
+    if (result->has_break_even_rate)
+        document_line(
+            document, STYLE_NONE,
+            "Above %.3g requests/s around the clock, %s would be the cheaper one, if it can "
+            "serve that rate.",
+            result->break_even_rate,
+            name_of(pilot, is_per_token ? RUN_KIND(baseline) : RUN_KIND(candidate)));
+    if (pilot_benchmark_counts(pilot, RUN_KIND(candidate)))
+        document_line(document, STYLE_NONE,
+                      "Costs include the prompts. The quality of the answers is not compared.");
 }
 
 static void print_checks(struct document *document, const Wafer__PilotReport *report)
@@ -75,7 +78,7 @@ static void print_checks(struct document *document, const Wafer__PilotReport *re
     document_table_end(document);
     document_line(document, STYLE_FAINT,
                   "Ratios are %s / %s. Each arm has one benchmark, so there are no confidence "
-                  "bounds. The quality of the answers is not compared.",
+                  "bounds.",
                   name_of(report->pilot, RUN_KIND(candidate)),
                   name_of(report->pilot, RUN_KIND(baseline)));
 }
