@@ -59,7 +59,10 @@ list-tests:
 	@printf '%s\n' $(TESTS)
 fuzzers: $(BUILT_SOURCES)
 	$(MAKE) $(AM_MAKEFLAGS) $(fuzz_programs)
-.PHONY: list-tests fuzzers
+# The benchmarks and `make ettr`, which no test runs.
+extra-programs: $(BUILT_SOURCES)
+	$(MAKE) $(AM_MAKEFLAGS) $(EXTRA_PROGRAMS)
+.PHONY: list-tests fuzzers extra-programs
 
 # What all tests and simulated worlds reach: figures, which nothing stands or falls with. In a build of its own,
 # below this one; quicker with -j, as most tests wait.

@@ -1,6 +1,6 @@
 /* ettr — which part of its time a job trains on, whatever happens to its systems.
  *
- *     ettr [--seeds N] FOLDER PLATFORMS JOB_FILE
+ *     ettr [--seeds N] [--only TEXT] FOLDER PLATFORMS JOB_FILE
  *
  * The effective training time ratio in its strict form: steps that are in a checkpoint, times what
  * a step takes on systems that are well, over all the time since the job was handed in. 54 days
@@ -46,9 +46,11 @@ static const struct {
     { 3.09, 0, FEW, "Llama 3, with four spares" },
 };
 
+static const char *only; /* if set, only the rows whose name has this text */
+
 struct sums {
     double ettr, worst, ideal, ratio_worst;
-    double every_us, failures, waited_us;
+    double failures, waited_us, ideal_waited_us;
 };
 
 static Wafer__Platform *read_platform(const char *folder, const char *name)
@@ -95,7 +97,7 @@ static void run(const Wafer__Platform *platform, const Wafer__JobSpec *spec, uns
     struct outcome outcome;
     struct rate rate;
     struct diag diag;
-    int64_t every_us = 0;
+    int64_t ideal_waited_us = 0;
 
     if (workload_read(spec, &workload, &diag) < 0)
         give_up("%s", diag.text);
@@ -110,11 +112,11 @@ static void run(const Wafer__Platform *platform, const Wafer__JobSpec *spec, uns
                 outcome.detail);
     const struct figures figures =
         figures_of(platform, &workload, &rate, systems, spec->systems->count);
-    double ideal = ideal_ettr(&figures, &strikes, TOTAL_US, &every_us);
+    double ideal = ideal_ettr(&figures, &strikes, TOTAL_US, &ideal_waited_us);
     double ettr = (double)rate_time_us(&rate, outcome.committed_steps) / (double)TOTAL_US;
     sums->ettr += ettr;
     sums->ideal += ideal;
-    sums->every_us += (double)every_us;
+    sums->ideal_waited_us += (double)ideal_waited_us;
     sums->worst = fmin(sums->worst, ettr);
     sums->ratio_worst = fmin(sums->ratio_worst, ettr / ideal);
     sums->failures += outcome.attempts - 1;
@@ -129,9 +131,12 @@ static bool table(const Wafer__Platform *platform, const Wafer__JobSpec *spec, u
     bool good = true;
 
     printf("%s: %s\n", platform->name, platform->title ? platform->title : "");
-    printf("            MTBF    ETTR  worst  %s  ideal  of ideal  worst  restarts  waited\n",
+    printf("            MTBF    ETTR  worst  %s  ideal  of ideal  worst  restarts  waited  ideal "
+           "waited\n",
            has_goals ? " goal" : "     ");
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        if (only && !strstr(rows[i].who, only))
+            continue;
         struct sums sums = { .worst = 1, .ratio_worst = 1 };
         for (unsigned seed = 1; seed <= seeds; seed++)
             run(platform, spec, rows[i].systems, seed, (int64_t)(rows[i].hours * (double)HOUR_US),
@@ -141,9 +146,11 @@ static bool table(const Wafer__Platform *platform, const Wafer__JobSpec *spec, u
             snprintf(goal, sizeof(goal), "%5.3f", rows[i].goal);
         double mean = sums.ettr / seeds, ratio = sums.ettr / sums.ideal;
         bool reached = ratio >= OF_IDEAL && (!has_goals || mean >= rows[i].goal);
-        printf("  %11.2f h    %6.4f  %5.3f  %s  %5.3f    %6.4f  %5.3f  %8.0f  %4.1f h  %s%s\n",
+        printf("  %11.2f h    %6.4f  %5.3f  %s  %5.3f    %6.4f  %5.3f  %8.0f  %4.1f h  %10.1f h  "
+               "%s%s\n",
                rows[i].hours, mean, sums.worst, goal, sums.ideal / seeds, ratio, sums.ratio_worst,
-               sums.failures / seeds, sums.waited_us / seeds / (double)HOUR_US, rows[i].who,
+               sums.failures / seeds, sums.waited_us / seeds / (double)HOUR_US,
+               sums.ideal_waited_us / seeds / (double)HOUR_US, rows[i].who,
                reached ? "" : ": MISSED");
         fflush(stdout);
         good &= reached;
@@ -154,16 +161,19 @@ static bool table(const Wafer__Platform *platform, const Wafer__JobSpec *spec, u
 int main(int argc, char **argv)
 {
     static const struct option options[] = { { "seeds", required_argument, NULL, 's' },
+                                             { "only", required_argument, NULL, 'o' },
                                              { NULL, 0, NULL, 0 } };
     struct job_request request;
     unsigned seeds = 10;
 
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
-        if (option != 's' || (seeds = (unsigned)strtoul(optarg, NULL, 10)) == 0)
+        if (option == 'o')
+            only = optarg;
+        else if (option != 's' || (seeds = (unsigned)strtoul(optarg, NULL, 10)) == 0)
             return EX_USAGE;
     }
     if (argc - optind != 3) {
-        fprintf(stderr, "usage: ettr [--seeds N] FOLDER PLATFORMS JOB_FILE\n");
+        fprintf(stderr, "usage: ettr [--seeds N] [--only TEXT] FOLDER PLATFORMS JOB_FILE\n");
         return EX_USAGE;
     }
     job_request_init(&request, argv[optind + 2]);

@@ -21,6 +21,7 @@ struct run {
     double saved_at_us;   /* ... and when it is; INFINITY: there is none */
     double since_save_us; /* of steps */
     double slow, slow_end_us;
+    double waited_us;
     double granted_us;                 /* it has its systems */
     double back_us[IDEAL_SYSTEMS_MAX]; /* when each can be used again */
 };
@@ -95,6 +96,7 @@ static void restart(struct run *run, double at_us)
     run->since_save_us = 0;
     run->saved_at_us = INFINITY;
     run->granted_us = work_us(run, run->figures->gang, at_us);
+    run->waited_us += run->granted_us - at_us;
     if (work_us(run, run->figures->gang + 1, at_us) <= run->granted_us)
         run->slow_end_us = 0; /* there are others than the slow one */
     run->from_us = run->granted_us + (double)run->figures->restart_us;
@@ -175,7 +177,7 @@ static void hit(struct run *run, const struct strike *strike)
 }
 
 static double ettr_at(const struct figures *figures, const struct strikes *strikes,
-                      int64_t total_us, double every_us)
+                      int64_t total_us, double every_us, double *ret_waited_us)
 {
     struct run run = { .figures = figures,
                        .every_us = every_us,
@@ -189,21 +191,22 @@ static double ettr_at(const struct figures *figures, const struct strikes *strik
         hit(&run, &strikes->items[i]);
     }
     advance(&run, (double)total_us);
+    *ret_waited_us = run.waited_us;
     return run.safe_us / (double)total_us;
 }
 
 double ideal_ettr(const struct figures *figures, const struct strikes *strikes, int64_t total_us,
-                  int64_t *ret_every_us)
+                  int64_t *ret_waited_us)
 {
     double best = 0;
 
     /* One checkpoint after the other. */
     for (double every_us = fmax((double)figures->lag_us, 1e6); every_us < 8 * 3600e6;
          every_us *= 1.05) {
-        double ettr = ettr_at(figures, strikes, total_us, every_us);
+        double waited_us, ettr = ettr_at(figures, strikes, total_us, every_us, &waited_us);
         if (ettr > best) {
             best = ettr;
-            *ret_every_us = (int64_t)every_us;
+            *ret_waited_us = (int64_t)waited_us;
         }
     }
     return best;

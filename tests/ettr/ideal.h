@@ -21,8 +21,9 @@ struct figures {        /* of a platform and a job */
     int64_t cleanup_us; /* of a run that is told to stop */
 };
 
-/* The part of `total_us` that went into steps that stayed; `ret_every_us`: at this interval. */
+/* The part of `total_us` that went into steps that stayed; `ret_waited_us`: the time without
+ * systems. */
 double ideal_ettr(const struct figures *figures, const struct strikes *strikes, int64_t total_us,
-                  int64_t *ret_every_us);
+                  int64_t *ret_waited_us);
 
 #endif

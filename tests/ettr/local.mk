@@ -8,7 +8,7 @@ tests_ettr_ettr_SOURCES = \
   tests/ettr/site.c tests/ettr/site.h \
   tests/ettr/strikes.c tests/ettr/strikes.h
 tests_ettr_ettr_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/tests/bench -I$(top_srcdir)/tests/dst
-tests_ettr_ettr_LDADD = libsim.a libcore.a libscheduler.a libpolicy.a $(ENGINE_LIBS) -lm
+tests_ettr_ettr_LDADD = libsim.a libio.a libcore.a libscheduler.a libpolicy.a $(ENGINE_LIBS) -lm
 EXTRA_DIST += tests/ettr/asynchronous.yaml tests/ettr/job.yaml
 
 # 54 days at each of five rates of failures, and with few spares, on two platforms. For more runs of each: make ettr SEEDS=100
