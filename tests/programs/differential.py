@@ -39,6 +39,7 @@ MARKED = ["checkpoint-{}", "iter{}", "{}"]  # these directories have a framework
 CONVENTIONAL = ["ckpt.pt", "last.ckpt", "epoch=0-step={}.ckpt", "epoch={epoch}-step={}.ckpt",
                 "epoch_{epoch}_step_{batch}.pt", "ckpt_{day}_{time:06}.pt", "loss={loss:.2f}-step={}.ckpt",
                 "global_step_{}", "epoch_{epoch}_step_{}"]
+GUESSED = ["state-{}.xyz", "snapshot", "snap.{}", "net{:06}.pt", "net{epoch}_{batch}.pt"]
 PATIENCE_S = 30 * int(os.environ.get("CK_TIMEOUT_MULTIPLIER", "1"))
 
 
@@ -308,7 +309,9 @@ class Trial:
         kind = fault["kind"]
         self.end_plain(signal.SIGTERM if kind in STOPS else signal.SIGKILL)
         time.sleep(fault["delay_s"])
-        if self.habits.varies and fault["where"] != "within":  # a file counts as closed once a scan has seen that
+        # A file counts as closed once a scan has seen that. A guess may be a side file that stays open.
+        is_known = Saves(self.habits, self.job.out).numbers() and (self.has_pattern or self.habits.names[0] not in GUESSED)
+        if self.habits.varies and is_known and fault["where"] != "within":
             until("the next scan", lambda: not self.is_seen_writing())
         # A wrapper outlives the program, so a scan may find the file closed before the attempt ends.
         fault["was_seen"] = self.is_seen_writing() and not self.has_wrapper
