@@ -187,8 +187,7 @@ START_TEST(what_became_of_those_that_a_job_waits_for)
 {
     Wafer__Dependency after[5];
     Wafer__Dependency *all[] = { &after[0], &after[1], &after[2], &after[3], &after[4] };
-    Wafer__JobSpec spec = WAFER__JOB_SPEC__INIT;
-    struct facts_wish wish = { .after = &spec };
+    struct facts_wish wish = { .after = NULL };
     struct facts_held held;
     struct diag diag;
 
@@ -199,8 +198,8 @@ START_TEST(what_became_of_those_that_a_job_waits_for)
     after[2].afterany = (char *)"7_2";
     after[3].afterok = (char *)"99";
     after[4].afterok = (char *)"7_9";
-    spec.after = all;
-    spec.n_after = ELEMENTS(after);
+    wish.after = all;
+    wish.after_count = ELEMENTS(after);
     end_job(3, 1000, "one", 0, 0);
     Wafer__Record *record = record_submitted(++sequence, 7, "array");
     record->has_array_count = true;
@@ -259,14 +258,13 @@ static struct core *core_with_job(void)
 START_TEST(of_an_array_only_who_has_left_memory_is_waited_for)
 {
     Wafer__Dependency after = WAFER__DEPENDENCY__INIT, *all = &after;
-    Wafer__JobSpec spec = WAFER__JOB_SPEC__INIT;
-    struct facts_wish wish = { .after = &spec };
+    struct facts_wish wish = { .after = NULL };
     struct pipeline pipeline = { .jobs = MAP_EMPTY };
     struct core *core = core_with_job();
 
     after.afterany = (char *)"7";
-    spec.after = &all;
-    spec.n_after = 1;
+    wish.after = &all;
+    wish.after_count = 1;
     Wafer__Record *record = record_submitted(++sequence, 7, "array");
     record->has_array_count = true;
     record->array_count = 2;
@@ -287,13 +285,12 @@ START_TEST(what_is_over_is_not_looked_at_without_end)
     enum { ELEMENTS_ENDED = LIMIT_ARRAY_ELEMENTS / 50 };
     Wafer__Dependency after = WAFER__DEPENDENCY__INIT;
     Wafer__Dependency *all[LIMIT_DEPENDENCIES];
-    Wafer__JobSpec spec = WAFER__JOB_SPEC__INIT;
-    struct facts_wish wish = { .after = &spec };
+    struct facts_wish wish = { .after = NULL };
     struct facts_held held;
     struct diag diag;
 
     after.afterany = (char *)"7";
-    spec.after = all;
+    wish.after = all;
     for (size_t i = 0; i < LIMIT_DEPENDENCIES; i++)
         all[i] = &after;
     Wafer__Record *record = record_submitted(++sequence, 7, "array");
@@ -304,11 +301,11 @@ START_TEST(what_is_over_is_not_looked_at_without_end)
         store_queue(store, batch_of(record_ended(++sequence, 7 + i, 1000, "array")));
     take_until(store, sequence);
 
-    spec.n_after = 51;
+    wish.after_count = 51;
     ck_assert_int_eq(facts_find(store, &wish, &held, &diag), 0);
     ck_assert_uint_eq(held.facts.after_count, 51 * ELEMENTS_ENDED);
     facts_done(&held);
-    spec.n_after = 52;
+    wish.after_count = 52;
     ck_assert_int_eq(facts_find(store, &wish, &held, &diag), -E2BIG);
 }
 END_TEST

@@ -202,7 +202,7 @@ static const struct {
     { { "fallback={pool: 'a b'}" },
       "fallback.pool: \"a b\" is not a valid name; use 1 to 63 characters from A-Z a-z 0-9 . _ -, "
       "including a letter or digit\n" },
-    { { "after=[{}]" }, "after[0]: requires afterok, afterany, afternotok, afterstart or singleton\n" },
+    { { "after=[{}]" }, "after[0]: requires afterok, afterany, afternotok, afterstart, aftercorr or singleton\n" },
     { { "after=[{afterok: 3}, {afterok: 3, afterany: 4}]" },
       "after[1]: has several dependency types; use one entry for each\n" },
     { { "after=[{afterok: a}]" }, NULL },

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/duration.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "model/job.h"
@@ -151,7 +152,7 @@ static void check_dependency(const struct bind_report *report, const Wafer__Depe
                              size_t i)
 {
     const char *const texts[] = { after->afterok, after->afterany, after->afternotok,
-                                  after->afterstart };
+                                  after->afterstart, after->aftercorr };
     owned(free) char *field = text_format("after[%zu]", i);
     Wafer__Target target;
     const char *named = NULL;
@@ -165,7 +166,9 @@ static void check_dependency(const struct bind_report *report, const Wafer__Depe
     if (count != 1)
         bind_refuse(report, field,
                     count ? "has several dependency types; use one entry for each"
-                          : "requires afterok, afterany, afternotok, afterstart or singleton");
+                          : "requires afterok, afterany, afternotok, afterstart, aftercorr or singleton");
+    else if (after->delay && (!after->afterstart || after->delay->us < 0 || after->delay->us > 366 * DAY_US))
+        bind_refuse(report, field, "delay needs afterstart, and may be at most 366 days");
     /* A file may have a job's name, which the client replaces before the controller checks it. */
     else if (named && (job_target_parse(named, &target) < 0 || target.has_attempt ||
                        !(target.has_job || report->places)))

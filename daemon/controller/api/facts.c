@@ -72,7 +72,8 @@ static const char *after_text(const Wafer__Dependency *after)
     return after->afterok      ? after->afterok
            : after->afterany   ? after->afterany
            : after->afternotok ? after->afternotok
-                               : after->afterstart;
+           : after->afterstart ? after->afterstart
+                               : after->aftercorr;
 }
 
 /* Both ends check specs, but this one comes before the core has. */
@@ -83,17 +84,24 @@ static bool after_target(const Wafer__Dependency *after, Wafer__Target *ret)
     return text && job_target_parse(text, ret) == 0 && ret->has_job;
 }
 
-static const Wafer__JobSpec *after_wanted(const struct core *core, const Wafer__Request *request,
-                                          uid_t uid)
+/* The dependencies of a new job or of an update, if history may know any of their jobs. */
+static void wish_after(const struct core *core, const Wafer__Request *request,
+                       struct facts_wish *wish)
 {
     const Wafer__JobSpec *spec = request_properties(request).spec;
+    const Wafer__UpdateRequest__After *update =
+        request->body_case == WAFER__REQUEST__BODY_UPDATE ? request->update->after : NULL;
+    Wafer__Dependency *const *after = spec ? spec->after : update ? update->items : NULL;
+    size_t count = spec ? spec->n_after : update ? update->n_items : 0;
     Wafer__Target target;
 
-    for (size_t i = 0; spec && i < spec->n_after && i < LIMIT_DEPENDENCIES; i++)
-        if (after_target(spec->after[i], &target) &&
-            (!core_knows(core, &target, uid) || is_whole_array(core, &target)))
-            return spec;
-    return NULL;
+    count = count < LIMIT_DEPENDENCIES ? count : LIMIT_DEPENDENCIES;
+    for (size_t i = 0; i < count; i++)
+        if (after_target(after[i], &target) &&
+            (!core_knows(core, &target, wish->uid) || is_whole_array(core, &target))) {
+            wish->after = after;
+            wish->after_count = count;
+        }
 }
 
 bool facts_wanted(const struct core *core, const Wafer__Request *request, uid_t uid,
@@ -109,7 +117,7 @@ bool facts_wanted(const struct core *core, const Wafer__Request *request, uid_t 
         /* That one job, though others of its array may be here. */
         (checkpoint_target(request, &ret->target) && !core_object(core, ret->target.job, &object));
     ret->times = request->body_case == WAFER__REQUEST__BODY_RESUME && request->resume->plan;
-    ret->after = after_wanted(core, request, uid);
+    wish_after(core, request, ret);
     return ret->has_target || ret->after;
 }
 
@@ -214,9 +222,9 @@ uint64_t facts_mark(const struct core *core, struct store *store, const struct p
 
     if (wish->has_target && find_job(store, &wish->target, wish->uid, &first) >= 0)
         mark = pipeline_mark_of(pipeline, first);
-    for (size_t i = 0; wish->after && i < wish->after->n_after && i < LIMIT_DEPENDENCIES; i++) {
+    for (size_t i = 0; i < wish->after_count; i++) {
         Wafer__Target target;
-        if (!after_target(wish->after->after[i], &target) ||
+        if (!after_target(wish->after[i], &target) ||
             after_range(store, &target, &first, &count) < 0)
             continue;
         for (uint64_t job = first; job < first + count; job++) {
@@ -328,21 +336,21 @@ static void add_outcome(void *userdata, const Wafer__Job *view, const Wafer__Job
         .job = state->id,
         .object = { .owner = state->uid, .project = held->projects[at], .level = view->class_ },
         .state = state->state,
-        .started = state->has_first_started_us
+        .started = state->has_first_started_us,
     };
     held->after_count++;
 }
 
-static int find_after(struct store *store, const Wafer__JobSpec *spec, struct facts_held *held,
+static int find_after(struct store *store, const struct facts_wish *wish, struct facts_held *held,
                       struct diag *diag)
 {
     struct outcomes outcomes = { .held = held };
     uint64_t first, count;
     int r = 0;
 
-    for (size_t i = 0; i < spec->n_after && i < LIMIT_DEPENDENCIES && r >= 0; i++) {
+    for (size_t i = 0; i < wish->after_count && r >= 0; i++) {
         Wafer__Target target;
-        if (!after_target(spec->after[i], &target) || target.job > INT64_MAX)
+        if (!after_target(wish->after[i], &target) || target.job > INT64_MAX)
             continue;
         if (held->after_count > AFTER_ENOUGH)
             return diag_fail(diag, -E2BIG,
@@ -372,7 +380,7 @@ int facts_find(struct store *store, const struct facts_wish *wish, struct facts_
     *ret = (struct facts_held){ .checkpoint_count = 0 };
     int r = wish->has_target ? find_target(store, wish, ret, diag) : 0;
     if (r >= 0 && wish->after)
-        r = find_after(store, wish->after, ret, diag);
+        r = find_after(store, wish, ret, diag);
     if (r < 0)
         facts_done(ret);
     return r;

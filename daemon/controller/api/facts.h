@@ -12,7 +12,8 @@
 struct facts_wish {
     bool has_target;
     Wafer__Target target;        /* a job */
-    const Wafer__JobSpec *after; /* NULL, or all that this spec waits for */
+    Wafer__Dependency *const *after; /* NULL, or all that the job will wait for */
+    size_t after_count;
     uid_t uid;                   /* who asks: a name is one of his */
     bool times;                  /* and how long it took */
 };

@@ -1,3 +1,4 @@
+#include "core/job/dependencies.h"
 #include "core/explain/forecast.h"
 
 #include <stdlib.h>
@@ -277,37 +278,46 @@ static int64_t array_settled_us(const struct core *core, const struct array *arr
     return *last_us;
 }
 
+static int64_t dependency_settled_us(const struct core *core, const Wafer__DependencyState *state)
+{
+    const struct array *array = state->array ? map_get(&core->arrays, state->job) : NULL;
+    const struct job *other = state->array ? NULL : core_job(core, state->job);
+
+    if (state->status == WAFER__JOB__AFTER__STATUS__MET)
+        return core->now_us;
+    if (state->status == WAFER__JOB__AFTER__STATUS__NEVER || (!array && !other))
+        return INT64_MAX;
+    int64_t us = other ? settled_us(core, other, state->kind) : array_settled_us(core, array, state);
+    return us > INT64_MAX - state->delay_us ? INT64_MAX : us + state->delay_us;
+}
+
+/* The latest of the job's dependencies. Of those with `any`, the earliest counts. */
 static int64_t others_settled_us(const struct core *core, const struct job *job)
 {
-    int64_t last_us = core->now_us;
+    int64_t last_us = core->now_us, any_us = INT64_MAX;
+    bool has_any = false;
 
     for (size_t i = 0; i < job->state.n_after; i++) {
-        const Wafer__DependencyState *state = job->state.after[i];
-        if (state->status == WAFER__JOB__AFTER__STATUS__MET)
-            continue;
-        const struct array *array = state->array ? map_get(&core->arrays, state->job) : NULL;
-        const struct job *other = state->array ? NULL : core_job(core, state->job);
-        if (state->status == WAFER__JOB__AFTER__STATUS__NEVER || (!array && !other))
-            return INT64_MAX;
-        if (other)
-            last_us = no_earlier_us(last_us, settled_us(core, other, state->kind));
-        if (array)
-            last_us = no_earlier_us(last_us, array_settled_us(core, array, state));
+        int64_t us = dependency_settled_us(core, job->state.after[i]);
+        has_any |= job->state.after[i]->any;
+        if (!job->state.after[i]->any)
+            last_us = no_earlier_us(last_us, us);
+        else if (us < any_us)
+            any_us = us;
     }
-    return last_us;
+    return has_any ? no_earlier_us(last_us, any_us) : last_us;
 }
 
 /* From when on neither a time nor other jobs keep it; what it takes of arrays and quotas is left
  * out. */
 static int64_t let_go_us(const struct core *core, const struct job *job)
 {
-    const struct job_terms *terms = &job->spec->terms;
     const struct pool *pool = job_pool(core, job);
 
     if (pool->stopped || !pool_accepts_job(pool, job) || job_lacks_approval(core, job) ||
         reserved_is_missing(core, job))
         return INT64_MAX;
-    int64_t us = no_earlier_us(others_settled_us(core, job), terms->begin_us);
+    int64_t us = no_earlier_us(others_settled_us(core, job), job_begin_us(job));
     return no_earlier_us(us, job_not_before_us(core, job));
 }
 

@@ -69,14 +69,14 @@ static char *dependency_line(const struct pending *pending, const Wafer__Explana
 
 static bool is_before_begin(const struct pending *pending)
 {
-    return pending->job->spec->terms.begin_us > pending->core->now_us;
+    return job_begin_us(pending->job) > pending->core->now_us;
 }
 
 static char *begin_detail(const struct pending *pending, uint64_t *ret_blocker)
 {
     char text[TIMESTAMP_TEXT_SIZE];
 
-    timestamp_format(pending->job->spec->terms.begin_us, text);
+    timestamp_format(job_begin_us(pending->job), text);
     return text_format("begins at %s", text);
 }
 
@@ -84,9 +84,9 @@ static char *begin_line(const struct pending *pending, const Wafer__Explanation 
 {
     char text[TIMESTAMP_TEXT_SIZE];
 
-    if (pending->job->spec->terms.begin_us == INT64_MIN)
+    if (job_begin_us(pending->job) == INT64_MIN)
         return NULL;
-    timestamp_format(pending->job->spec->terms.begin_us, text);
+    timestamp_format(job_begin_us(pending->job), text);
     return text_format("begin (%s)", text);
 }
 

@@ -188,15 +188,56 @@ void dependencies_tell(struct core *core, const struct job *job)
 
 static bool is_equal(const Wafer__DependencyState *a, const Wafer__DependencyState *b)
 {
-    return a->job == b->job && a->status == b->status && a->unsuccessful == b->unsuccessful;
+    return a->job == b->job && a->array == b->array && a->status == b->status && a->unsuccessful == b->unsuccessful;
+}
+
+const Wafer__DependencyState *dependencies_unmet(Wafer__DependencyState *const *states, size_t count)
+{
+    const Wafer__DependencyState *alternative = NULL;
+    bool has_other = false;
+
+    for (size_t i = 0; i < count; i++) {
+        if (states[i]->status == NEVER && !states[i]->any)
+            return states[i];
+        if (states[i]->status == NEVER)
+            alternative = states[i];
+        else
+            has_other |= states[i]->any;
+    }
+    return has_other ? NULL : alternative;
 }
 
 const Wafer__DependencyState *dependency_unmet(const struct job *job)
 {
+    return dependencies_unmet(job->state.after, job->state.n_after);
+}
+
+void dependencies_conclude(const struct core *core, Wafer__DependencyState **states, size_t count)
+{
+    bool has_alternative = false;
+
+    for (size_t i = 0; i < count; i++) {
+        if (states[i]->status != MET)
+            continue;
+        has_alternative |= states[i]->any;
+        if (states[i]->delay_us && !states[i]->has_not_before_us)
+            SET(states[i], not_before_us, core->now_us + states[i]->delay_us);
+    }
+    for (size_t i = 0; has_alternative && i < count; i++)
+        if (states[i]->any && states[i]->status != MET) {
+            states[i]->status = MET;
+            UNSET(states[i], delay_us);
+        }
+}
+
+int64_t job_begin_us(const struct job *job)
+{
+    int64_t us = job->spec->terms.begin_us;
+
     for (size_t i = 0; i < job->state.n_after; i++)
-        if (job->state.after[i]->status == NEVER)
-            return job->state.after[i];
-    return NULL;
+        if (job->state.after[i]->has_not_before_us && job->state.after[i]->not_before_us > us)
+            us = job->state.after[i]->not_before_us;
+    return us;
 }
 
 static void end_unmet(struct core *core, struct job *job)
@@ -211,13 +252,16 @@ static void end_unmet(struct core *core, struct job *job)
 void dependencies_end(struct core *core, struct job *job)
 {
     if (!job->array) {
-        end_unmet(core, job);
+        if (dependency_unmet(job))
+            end_unmet(core, job);
         return;
     }
     struct array *array = job->array;
     list_foreach_safe (&array->elements, link) {
         bool is_last = link_next == &array->elements; /* the array goes with it */
-        end_unmet(core, CONTAINER_OF(link, struct job, array_link));
+        struct job *element = CONTAINER_OF(link, struct job, array_link);
+        if (dependency_unmet(element))
+            end_unmet(core, element);
         if (is_last)
             break;
     }
@@ -229,26 +273,22 @@ static char *settled_text(const struct job *job, Wafer__DependencyState *const *
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
     for (size_t i = 0; i < job->state.n_after; i++)
-        if (states[i]->status != job->state.after[i]->status)
+        if (states[i]->status != job->state.after[i]->status && states[i]->status != WAITING)
             buffer_format(&text, "%s%s %llu is %s", text.length ? ", " : "",
                           kind_name(states[i]->kind), (unsigned long long)states[i]->job,
                           states[i]->status == MET ? "met" : "unsatisfiable");
     return text.length ? buffer_text(&text) : NULL;
 }
 
-/* `states`: what its dependencies are now. It ends if one of them is never met. */
-static void change(struct core *core, struct job *job, Wafer__DependencyState **states)
+void dependencies_change(struct core *core, struct job *job, Wafer__DependencyState **states)
 {
     Wafer__JobState next = job->state;
     Wafer__Record record = WAFER__RECORD__INIT;
-    const Wafer__DependencyState *never = NULL;
     bool changed = false;
 
-    for (size_t i = 0; i < next.n_after; i++) {
+    dependencies_conclude(core, states, next.n_after);
+    for (size_t i = 0; i < next.n_after; i++)
         changed |= !is_equal(states[i], job->state.after[i]);
-        if (states[i]->status == NEVER)
-            never = states[i];
-    }
     if (!changed)
         return;
     next.after = states;
@@ -260,12 +300,9 @@ static void change(struct core *core, struct job *job, Wafer__DependencyState **
     SET(&record, job, next.id);
     core_record(core, &record);
     effect_changed(core, job);
-    if (never)
-        end_unmet(core, job);
 }
 
-/* Copies on the caller's account. */
-static Wafer__DependencyState **copies_of(const Wafer__JobState *state)
+Wafer__DependencyState **dependencies_copy(const Wafer__JobState *state)
 {
     Wafer__DependencyState **copies = memory_new((state->n_after + 1) * sizeof(*copies));
 
@@ -320,7 +357,7 @@ static void renew_singleton(const struct core *core, const struct job *job,
 static void hear(struct core *core, struct job *job, struct predecessor *last)
 {
     size_t count = job->state.n_after;
-    Wafer__DependencyState **states = copies_of(&job->state);
+    Wafer__DependencyState **states = dependencies_copy(&job->state);
 
     for (size_t i = 0; i < count; i++) {
         Wafer__DependencyState *state = states[i];
@@ -336,8 +373,10 @@ static void hear(struct core *core, struct job *job, struct predecessor *last)
         if (state->singleton && state->status == MET)
             renew_singleton(core, job, last, state);
     }
-    change(core, job, states);
+    dependencies_change(core, job, states);
     dependencies_free(states, count);
+    if (dependency_unmet(job))
+        end_unmet(core, job);
 }
 
 struct listeners {
@@ -407,11 +446,12 @@ static bool is_lost(const struct core *core, const Wafer__DependencyState *open)
 
 Wafer__DependencyState **dependencies_released(const struct core *core, const struct job *job)
 {
-    Wafer__DependencyState **states = copies_of(&job->state);
+    Wafer__DependencyState **states = dependencies_copy(&job->state);
 
     for (size_t i = 0; i < job->state.n_after; i++)
         if (states[i]->status == WAITING && is_lost(core, states[i]))
             states[i]->status = MET;
+    dependencies_conclude(core, states, job->state.n_after);
     return states;
 }
 

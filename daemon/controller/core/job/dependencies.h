@@ -43,7 +43,17 @@ const Wafer__DependencyState *dependency_open(const struct job *job);
 uint64_t dependency_blocker(const struct core *core, const Wafer__DependencyState *open);
 /* One that never will be; NULL: none. */
 const Wafer__DependencyState *dependency_unmet(const struct job *job);
-/* End a job that was handed in although it has one, and the other elements of its array. */
+const Wafer__DependencyState *dependencies_unmet(Wafer__DependencyState *const *states, size_t count);
+/* Draw what follows from the dependencies that are met: a delay starts, and one of those with `any`
+ * meets the others. */
+void dependencies_conclude(const struct core *core, Wafer__DependencyState **states, size_t count);
+/* The job's begin time, or the end of a dependency's delay if that is later. */
+int64_t job_begin_us(const struct job *job);
+/* Free the copies with dependencies_free(). */
+Wafer__DependencyState **dependencies_copy(const Wafer__JobState *state);
+/* Record `states` as the job's dependencies, unless they are unchanged. It does not end the job. */
+void dependencies_change(struct core *core, struct job *job, Wafer__DependencyState **states);
+/* End a new job, or those tasks of its array, whose dependencies can never be met. */
 void dependencies_end(struct core *core, struct job *job);
 /* "job 7 has not succeeded"; the caller frees. */
 char *dependency_text(const Wafer__DependencyState *dependency);

@@ -3,6 +3,7 @@
 
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/job/dependencies.h"
 #include "core/cluster/cluster_time.h"
 #include "core/cluster/health.h"
 #include "core/job/attempts_inside.h"
@@ -115,8 +116,8 @@ void job_timer_set(struct core *core, struct job *job)
             due_us = earlier(due_us, job_not_before_us(core, job));
         if (late_is_storing(core, job))
             due_us = earlier(due_us, job_progress(job)->storing_until_us);
-        if (job->spec->terms.begin_us > core->now_us)
-            due_us = earlier(due_us, job->spec->terms.begin_us);
+        if (job_begin_us(job) > core->now_us)
+            due_us = earlier(due_us, job_begin_us(job));
         if (schedule_keeps_place_us(job) > core->now_us)
             due_us = earlier(due_us, schedule_keeps_place_us(job));
         break;

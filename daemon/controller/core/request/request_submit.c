@@ -162,6 +162,7 @@ void submission_make(struct request *request, const struct submission *submissio
     job->spec->checked |= submission->checked;
     effect_changed(core, job);
     owned(free) char *warning = submission_warning(core, job);
+    dependencies_pair(request, job, true);
     bool is_over = dependency_unmet(job); /* it does not see the end of this step */
     if (is_over)
         answer_view(request, view_job(core, job));
@@ -169,7 +170,7 @@ void submission_make(struct request *request, const struct submission *submissio
         answer_job(request, job);
     if (warning)
         effect_warn(core, warning);
-    if (is_over)
+    if (job->state.n_after)
         dependencies_end(core, job);
 }
 
@@ -496,7 +497,7 @@ static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
     };
 
     if (!admit(request, &admission) ||
-        !dependencies_read(request, spec, &submission->after, &submission->after_count))
+        !dependencies_read(request, spec, 0, &submission->after, &submission->after_count))
         return false;
     if (submission->awaited_job) {
         Wafer__DependencyState *after = NEW(Wafer__DependencyState);

@@ -7,6 +7,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "core/job/dependencies.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
 #include "model/relative_time.h"
@@ -22,11 +23,12 @@ static const struct {
 } fields[] = {
     { "limit", true },    { "priority", true }, { "labels", true }, { "title", true },
     { "deadline", true }, { "systems", false }, { "begin", false }, { "reservation", false },
+    { "queue", false }, { "array", true }, { "program.env.SLURM_JOB_NAME", true },
 };
 
 #define FIELDS_TEXT                                                                                \
-    "you can change limit, priority, labels, title and deadline; if pending, also systems, "       \
-    "begin and reservation"
+    "you can change limit, priority, labels, title, deadline and the % of array; if pending, also " \
+    "systems, begin, reservation and queue"
 
 /* NULL: no such field may change. */
 static const bool *find_field(const char *key)
@@ -47,6 +49,8 @@ struct change {
     ProtobufCBinaryData packed;
     char *text; /* what becomes of what */
     struct job_terms terms;
+    Wafer__DependencyState **after; /* if the request replaces the dependencies */
+    size_t after_count;
     bool other_count, other_limit, other_priority;
 };
 
@@ -56,6 +60,7 @@ static void change_donep(struct change *change)
         wafer__job_spec__free_unpacked(change->spec, NULL);
     free(change->packed.data);
     free(change->text);
+    dependencies_free(change->after, change->after_count);
     *change = (struct change){ .spec = NULL };
 }
 
@@ -140,6 +145,9 @@ static char *change_text(const Wafer__JobSpec *before, const Wafer__UpdateReques
                       (int)utf8_cut(was, TOLD_BYTES), was);
         buffer_done(&former.text);
     }
+    if (asked->after)
+        buffer_format(&text, "%safter: %zu dependencies (was %zu)", text.length ? ", " : "",
+                      asked->after->n_items, before->n_after);
     return buffer_text(&text);
 }
 
@@ -151,6 +159,78 @@ static bool sets_count(const Wafer__UpdateRequest *asked)
             strncmp(asked->set[i], "systems.count=", strlen("systems.count=")) == 0)
             return true;
     return false;
+}
+
+/* Of an array only the limit on its running tasks may change, and only for all of them. */
+static bool array_may_change(struct request *request, const struct job *job, const char *after)
+{
+    const char *before = job->spec->message->array;
+    size_t length = before ? strcspn(before, "%") : 0;
+
+    if (before && after ? strcmp(before, after) == 0 : before == after)
+        return true;
+    if (!before || !after || strcspn(after, "%") != length || strncmp(before, after, length) != 0)
+        return refuse_field(request, job, "array",
+                            text_copy("only the limit after % can be changed, not the tasks"));
+    return array_target(request, request->message->update->target) ||
+           refuse_field(request, job, "array", text_copy("the limit is that of the whole array" HINT
+                                                         "specify the array, not one task"));
+}
+
+static uint32_t pool_system_gpus(const struct pool *pool)
+{
+    if (pool->gpus || !pool->figures || pool->figures->target != WAFER__PLATFORM__TARGET__gpu)
+        return pool->gpus;
+    return pool->figures->hardware ? pool->figures->hardware->devices : 1;
+}
+
+/* A job's number of systems and its GPUs were worked out for the systems of its queue. Another
+ * queue must have the same kind. An unknown queue is left to admit(). */
+static bool queue_may_change(struct request *request, const struct job *job, const char *queue)
+{
+    const struct pool *from = job_pool(request->core, job), *to = queue ? core_pool(request->core, queue) : NULL;
+
+    if (queue && strcmp(queue, job->spec->terms.queue) == 0)
+        return true;
+    if (!queue)
+        return refuse_field(request, job, "queue", text_copy("needs the name of a queue"));
+    if (job->state.attempt || job_is_moved(job))
+        return refuse_field(request, job, "queue",
+                            text_copy("cannot be changed once the job has started" HINT
+                                      "use 'wafer resume --queue'"));
+    if (from && to && pool_system_gpus(from) != pool_system_gpus(to))
+        return refuse_field(request, job, "queue",
+                            text_format("a system of %s has %u GPUs, but one of %s has %u" HINT
+                                        "cancel the job and submit it again",
+                                        from->name, pool_system_gpus(from), to->name, pool_system_gpus(to)));
+    return true;
+}
+
+static void replace_after(Wafer__JobSpec *spec, const Wafer__UpdateRequest__After *after)
+{
+    while (spec->n_after > 0)
+        wafer__dependency__free_unpacked(spec->after[--spec->n_after], NULL);
+    free(TAKE(spec->after));
+    for (size_t i = 0; i < after->n_items && i <= LIMIT_DEPENDENCIES; i++)
+        MESSAGE_APPEND(spec, after, MESSAGE_COPY(after->items[i]));
+}
+
+/* An update never ends the job, so a dependency that cannot be met is refused. */
+static bool read_after(struct request *request, const struct job *job, struct change *change)
+{
+    bool is_whole = array_target(request, request->message->update->target);
+
+    if (job->spec->terms.init_from && dependency_open(job))
+        return refuse_field(request, job, "after",
+                            text_copy("cannot be changed while the job may be waiting for the checkpoint of resume.init_from"));
+    if (!dependencies_read(request, change->spec, job->state.id, &change->after, &change->after_count))
+        return false;
+    const Wafer__DependencyState *unmet = dependencies_unmet(change->after, change->after_count);
+    owned(free) char *text = unmet ? dependency_text(unmet) : NULL;
+    if (unmet)
+        return refuse_field(request, job, "after", text_format("%s, and never will", text));
+    return !dependencies_lead_to(request->core, change->after, change->after_count, job, is_whole) ||
+           refuse_field(request, job, "after", text_copy("is circular: the job would wait for itself"));
 }
 
 static bool change_make(struct request *request, const struct job *job, struct change *ret)
@@ -167,6 +247,8 @@ static bool change_make(struct request *request, const struct job *job, struct c
         if (bind_set(&change.spec->base, asked->set[i], &errors) < 0)
             good =
                 refuse_field(request, job, errors.items[0].field, text_copy(errors.items[0].text));
+    if (asked->after)
+        replace_after(change.spec, asked->after);
     time_resolve(change.spec->begin, request->core->now_us);
     time_resolve(change.spec->deadline, request->core->now_us);
     bool begins_in_zone = change.spec->begin && change.spec->begin->zone;
@@ -174,11 +256,12 @@ static bool change_make(struct request *request, const struct job *job, struct c
         good = refuse_field(
             request, job, begins_in_zone ? "begin" : "deadline",
             text_copy("an update cannot use a time zone name; write the offset, such as +01:00"));
-    /* What decides where it may run, and who may make such a job, does not change. */
     if (good && job_spec_check(change.spec, NULL, &errors) < 0)
         good = refuse_field(request, job, errors.items[0].field, text_copy(errors.items[0].text));
     bind_errors_done(&errors);
-    if (!good)
+    if (!good || !array_may_change(request, job, change.spec->array) ||
+        !queue_may_change(request, job, change.spec->queue) ||
+        (asked->after && !read_after(request, job, &change)))
         return false;
     const struct quota_party party = job_party(request->core, job);
     if (!change.spec->limit && quotas_default_limit_us(request->core, &party) &&
@@ -219,7 +302,14 @@ static bool may_change(struct request *request, const struct job *job, struct ch
     for (size_t i = 0; i < asked->n_set; i++)
         if (!key_may_change(request, job, asked->set[i]))
             return false;
+    if (asked->after && job_has_systems(job))
+        return refuse_field(request, job, "after",
+                            text_format("cannot be changed while job %s is %s", job_label(&job->state).text,
+                                        job_state_name(job->state.state)));
     if (!change_prepare(request, job, change))
+        return false;
+    bool has_other_queue = strcmp(change->terms.queue, job->spec->terms.queue) != 0;
+    if (has_other_queue && !queue_may_change(request, job, change->terms.queue))
         return false;
     if (change->other_limit && !limit_is_ahead(request, job, change->terms.limit_us))
         return false;
@@ -228,6 +318,7 @@ static bool may_change(struct request *request, const struct job *job, struct ch
         .whole_array = job->array && array_target(request, asked->target),
         .spec = change->spec,
         .terms = &change->terms,
+        .queue = has_other_queue ? change->terms.queue : NULL,
         .systems = change->other_count ? 0 : job->state.systems_count,
     };
     return admit(request, &admission);
@@ -251,6 +342,10 @@ static void update(struct request *request, struct job *job, const struct change
     /* What `resume --systems` said gives way to what the spec says now. */
     if (change->other_count)
         UNSET(&next, systems_count);
+    if (change->after) {
+        next.after = change->after;
+        next.n_after = change->after_count;
+    }
     if (may_go_on(job, change)) {
         SET(&next, cause, WAFER__CAUSE__REQUEUED);
         next.detail = change->text;
@@ -330,10 +425,10 @@ void on_update(struct request *request)
 
     if (!job)
         return;
-    if (asked->n_set < 1 || asked->n_set > ASSIGNMENTS_MAX) {
+    if ((asked->n_set < 1 && !asked->after) || asked->n_set > ASSIGNMENTS_MAX) {
         refuse_field(request, job, "set",
-                     text_format("%zu assignments given, expected 1 to %d; " FIELDS_TEXT,
-                                 asked->n_set, ASSIGNMENTS_MAX));
+                     text_format("%zu assignments given, expected 1 to %d; %s",
+                                 asked->n_set, ASSIGNMENTS_MAX, FIELDS_TEXT));
         return;
     }
     if (!is_as_seen(request, job, array != NULL))
@@ -342,5 +437,7 @@ void on_update(struct request *request)
         return;
     if (!array)
         update(request, job, &change);
+    if (asked->after)
+        dependencies_pair(request, job, array != NULL);
     answer_job(request, job);
 }

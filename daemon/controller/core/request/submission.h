@@ -61,8 +61,14 @@ bool nothing_to_do(struct request *request, const struct job_terms *terms,
 
 /* What a new job waits for, by its spec: states that are the caller's, with dependencies_free(). A
  * refusal was answered where it returns false. */
-bool dependencies_read(struct request *request, const Wafer__JobSpec *spec,
+bool dependencies_read(struct request *request, const Wafer__JobSpec *spec, uint64_t own_id /* 0: a new job */,
                        Wafer__DependencyState ***ret, size_t *ret_count);
+/* aftercorr: make an array's task wait only for the task with its index. As in Slurm, it waits for
+ * the whole other array if that has no such task. */
+void dependencies_pair(struct request *request, struct job *job, bool with_whole_array);
+/* Whether a job with these dependencies would wait for `job`, directly or through others. */
+bool dependencies_lead_to(const struct core *core, Wafer__DependencyState *const *states,
+                          size_t count, const struct job *job, bool with_whole_array);
 
 /* job_data_new(), with the clearance of the caller. The caller frees. */
 Wafer__JobData *submission_data(const struct request *request, const Wafer__JobSpec *spec,
