@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/diag.h"
@@ -160,4 +161,13 @@ int tasks_wrap_batch(const struct attempt *attempt, unsigned port, struct string
     batch_directory = text_copy(directory);
     strings_add(arguments, TAKE(directory));
     return 0;
+}
+
+/* srun numbers its steps by appending one byte to this file. */
+uint32_t tasks_step_count(void)
+{
+    owned(free) char *path = batch_directory ? text_format("%s/steps", batch_directory) : NULL;
+    struct stat file;
+
+    return path && stat(path, &file) == 0 ? (uint32_t)file.st_size : 0;
 }

@@ -25,4 +25,7 @@ void tasks_stop_batch(Wafer__Cause cause, bool is_requeue);
 /* The signal of `scancel --signal`. The ranks of a program count as its tasks. */
 void tasks_signal(const struct ranks *ranks, Wafer__SignalJob *signal);
 
+/* How many steps the batch script has started with srun on this host. */
+uint32_t tasks_step_count(void);
+
 #endif

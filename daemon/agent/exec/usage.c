@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "exec/isolation/helpers.h"
 #include "exec/job_log.h"
+#include "exec/tasks.h"
 #include "gpu/devices.h"
 #include "io/system.h"
 #include "model/message.h"
@@ -128,6 +129,8 @@ static void sample(struct usage *usage, int64_t now_us)
         free(family.pids);
     }
     use->run_ms = (uint64_t)(now_us - usage->started_us) / 1000;
+    if (tasks_step_count() > use->srun_steps)
+        SET(use, srun_steps, tasks_step_count());
     use->cpu_ms = larger(use->cpu_ms, cpu_ms);
     use->peak_memory_bytes =
         larger(use->peak_memory_bytes, larger(memory_bytes, (uint64_t)reaped.ru_maxrss << 10));

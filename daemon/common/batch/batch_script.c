@@ -1,6 +1,14 @@
 #include "batch/batch_script.h"
 
+#include <string.h>
+
 #include "model/program_resources.h"
+
+bool batch_system_has_name(const Wafer__System *system, const char *name)
+{
+    return strcmp(system->name, name) == 0 || (system->host && strcmp(system->host, name) == 0) ||
+           (system->hostname && strcmp(system->hostname, name) == 0);
+}
 
 const char *batch_given_name(const Wafer__JobSpec *spec)
 {

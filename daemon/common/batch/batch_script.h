@@ -7,12 +7,13 @@
 
 #include "base/duration.h"
 #include "job.pb-c.h"
+#include "view.pb-c.h"
 
 #define BATCH_KILL_WAIT_US (30 * SECOND_US) /* from SIGTERM to SIGKILL, as Slurm's default */
 
-/* The release of Slurm whose output the commands imitate. Clients expect two words. */
+/* The release of Slurm whose output the commands imitate. Clients parse "slurm NUMBER". */
 #define SLURM_RELEASE "22.05.8"
-#define SLURM_VERSION "slurm-waferd " SLURM_RELEASE
+#define SLURM_VERSION "slurm " SLURM_RELEASE
 /* If this is set, wafer's links run the real command of Slurm that follows them in PATH. */
 #define REAL_SLURM_VARIABLE "WAFER_REAL_SLURM"
 
@@ -20,6 +21,13 @@
 #define BATCH_VARIABLE          "WAFER_BATCH_DIR"
 #define BATCH_DATA_VARIABLE     "WAFER_BATCH_DATA"     /* the job declares its data */
 #define BATCH_SNAPSHOT_VARIABLE "WAFER_BATCH_SNAPSHOT" /* it runs in a copy of its directory */
+
+/* The start of the script that srun and salloc submit. Different file names keep the two streams
+ * apart in the log. */
+#define ALLOCATION_SCRIPT "#!/bin/sh\n#SBATCH -o /dev/null -e /dev/./null\n"
+
+/* Whether Slurm's commands take `name` for this system: its own, its node's or its host's. */
+bool batch_system_has_name(const Wafer__System *system, const char *name);
 
 /* The name as it was given to sbatch, which may be any text. For other jobs it is spec->name. */
 const char *batch_given_name(const Wafer__JobSpec *spec);

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "batch/batch_script.h"
+#include "core/placement/capable.h"
 #include "core/state/state.h"
 #include "model/message.h"
 #include "model/program_resources.h"
@@ -37,12 +38,12 @@ bool job_table_selects(const Wafer__JobTableRequest *asked, uid_t caller,
     return has_owner && has_state && (!target || is_named(target, state));
 }
 
-/* Users connect to the nodes that squeue lists, so a node has its host's name if that is unique. */
-static const char *node_name(const struct system *system)
+static void add_name(char ***names, size_t *count, const char *name)
 {
-    const struct list *hosted = &system->agent->hosted;
-
-    return hosted->next == hosted->previous ? system->state.host : system->state.name;
+    if (*count && is_among(name, *names, *count))
+        return;
+    *names = memory_resize(*names, *count + 1, sizeof(char *));
+    (*names)[(*count)++] = text_copy(name);
 }
 
 static void add_hosts(const struct core *core, const Wafer__JobState *state, Wafer__JobRow *row)
@@ -55,9 +56,8 @@ static void add_hosts(const struct core *core, const Wafer__JobState *state, Waf
         const struct system *system = core_system(core, numbers[i]);
         if (!system)
             continue;
-        MESSAGE_APPEND(row, node_names, text_copy(node_name(system)));
-        if (!row->n_hosts || !is_among(system->state.host, row->hosts, row->n_hosts))
-            MESSAGE_APPEND(row, hosts, text_copy(system->state.host));
+        add_name(&row->node_names, &row->n_node_names, system_node_name(core, system));
+        add_name(&row->hosts, &row->n_hosts, system_hostname(system));
     }
 }
 
@@ -103,23 +103,54 @@ static void add_files(const Wafer__Program *program, Wafer__JobRow__Details *det
         return;
     details->output = text_copy(program->batch->output ? program->batch->output : "");
     details->error = text_copy(program->batch->error);
+    details->input = text_copy(program->batch->input);
+    for (size_t i = 0; i < program->n_env; i++)
+        if (strncmp(program->env[i]->key, "SLURM_", strlen("SLURM_")) == 0)
+            MESSAGE_APPEND(details, variables, MESSAGE_COPY(program->env[i]));
 }
 
-static Wafer__JobRow__Details *details_new(const struct job_source *job, uint32_t systems)
+static void add_request(const struct core *core, const Wafer__JobSpec *spec,
+                        Wafer__JobRow__Details *details)
+{
+    const Wafer__Program *program = spec->program;
+
+    details->title = text_copy(spec->title);
+    details->reservation = text_copy(spec->reservation);
+    if (spec->begin)
+        SET(details, begin_us, spec->begin->us);
+    if (spec->deadline)
+        SET(details, deadline_us, spec->deadline->us);
+    if (spec->retry && spec->retry->has_max && spec->retry->max == 0)
+        SET(details, no_requeue, true);
+    for (size_t i = 0; spec->systems && i < spec->systems->n_names; i++) {
+        const struct system *system = core_system_ever_named(core, spec->systems->names[i]);
+        add_name(&details->required_nodes, &details->n_required_nodes,
+                 system ? system_node_name(core, system) : spec->systems->names[i]);
+    }
+    if (!program || !program->batch)
+        return;
+    SET(details, exclusive, program->batch->exclusive);
+    SET(details, is_allocation,
+        program->script &&
+            strncmp(program->script, ALLOCATION_SCRIPT, strlen(ALLOCATION_SCRIPT)) == 0);
+}
+
+static Wafer__JobRow__Details *details_new(const struct core *core, const struct job_source *job,
+                                           uint32_t systems)
 {
     Wafer__JobRow__Details *details = message_create(&wafer__job_row__details__descriptor);
     const Wafer__Program *program = job->spec ? job->spec->program : NULL;
-    const Wafer__ResourceUse *use = job_used(job->state)->use;
+    const Wafer__ResourceUse *use = job->view->use ? job->view->use : job_used(job->state)->use;
 
     SET(details, attempt, job->state->attempt);
     details->use = use ? MESSAGE_COPY(use) : NULL;
     for (size_t i = 0; i < job->state->n_after; i++)
         if (job->state->after[i]->status == WAFER__JOB__AFTER__STATUS__WAITING)
             MESSAGE_APPEND(details, after, MESSAGE_COPY(job->state->after[i]));
-    if (job->spec) {
-        details->title = text_copy(job->spec->title);
-        details->reservation = text_copy(job->spec->reservation);
-    }
+    if (job_used(job->state)->has_eligible_us)
+        SET(details, eligible_us, job_used(job->state)->eligible_us);
+    if (job->spec)
+        add_request(core, job->spec, details);
     if (!program)
         return details;
     struct node_request node = program_node_request(program, systems);
@@ -170,6 +201,6 @@ Wafer__JobRow *core_job_row(const struct core *core, const Wafer__JobTableReques
     add_outcome(state, row);
     add_hosts(core, state, row);
     if (asked->with_details)
-        row->details = details_new(job, systems);
+        row->details = details_new(core, job, systems);
     return row;
 }

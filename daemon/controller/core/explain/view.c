@@ -10,6 +10,7 @@
 #include "core/explain/forecast.h"
 #include "core/governance/approvals.h"
 #include "core/governance/lineage.h"
+#include "core/job/dependencies.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/fallback.h"
@@ -241,16 +242,6 @@ static Wafer__Job__Cost *cost_new(const struct core *core, const struct job *job
     return cost;
 }
 
-static Wafer__ResourceUse *use_new(const struct job *job)
-{
-    const Wafer__ResourceUse *past = job_used(&job->state)->use, *live = &job_progress(job)->use;
-    Wafer__ResourceUse sum = WAFER__RESOURCE_USE__INIT;
-
-    resource_use_add_attempt(&sum, past);
-    resource_use_add_attempt(&sum, job_has_systems(job) ? live : NULL);
-    return past || sum.run_ms ? MESSAGE_COPY(&sum) : NULL;
-}
-
 static void view_spec(Wafer__Job *view, const Wafer__JobSpec *spec)
 {
     view->title = text_copy(spec->title);
@@ -294,8 +285,8 @@ static void view_conditions(const struct job *job, Wafer__Job *view)
 {
     const struct job_terms *terms = &job->spec->terms;
 
-    if (terms->begin_us != INT64_MIN)
-        view->begin_at = view_time(terms->begin_us);
+    if (job_begin_us(job) != INT64_MIN)
+        view->begin_at = view_time(job_begin_us(job));
     if (terms->deadline_us != INT64_MAX)
         view->deadline_at = view_time(terms->deadline_us);
     view->n_after = job->state.n_after;
@@ -419,7 +410,7 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     view->platform = text_copy(pool ? pool->platform : NULL);
     view->cost = cost_new(core, job);
     view->saves = saves_new(job);
-    view->use = use_new(job);
+    view->use = resource_use_of_job(job);
     view_rollbacks(state->divergence, view);
     SET(view, lineage, state->lineage);
     if (state->has_resumed_from)
@@ -497,6 +488,8 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     }
     SET(view, unchecked, state->has_unchecked_us);
     SET(view, spare, system->is_spare);
+    view->hostname = text_copy(system_hostname(system));
+    view->node = text_copy(system_node_name(core, system));
     capable_describe(system->agent, view);
     if (system->job)
         SET(view, job, system->job->state.id);

@@ -140,3 +140,15 @@ void capable_describe(const struct host *agent, Wafer__System *view)
         if (agent->lacks & CAPABILITY_BIT(i))
             MESSAGE_APPEND(view, missing_capabilities, text_copy(capability_name(i)));
 }
+
+const char *system_hostname(const struct system *system)
+{
+    return system->state.host;
+}
+
+const char *system_node_name(const struct core *core, const struct system *system)
+{
+    const struct list *hosted = &system->agent->hosted;
+
+    return hosted->next == hosted->previous ? system->state.host : system->state.name;
+}

@@ -22,4 +22,8 @@ bool capable_pool_excludes_owner(const struct core *core, const struct pool *poo
 /* Add the agent's version, its missing capabilities and the errors in its settings. */
 void capable_describe(const struct host *agent, Wafer__System *view);
 
+const char *system_hostname(const struct system *system);
+/* The name in Slurm's commands: that of the host, if the system is its only one. */
+const char *system_node_name(const struct core *core, const struct system *system);
+
 #endif

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "core/request/request.h"
+#include "core/usage/resource_use.h"
 #include "model/message.h"
 
 enum { PAGE_ROWS = 20000, PAGE_BYTES = LIMIT_RESPONSE_BYTES / 4, FILTER_VALUES = 1000 };
@@ -78,6 +79,8 @@ static Wafer__JobRow *row_of(struct request *request, const struct job *job)
     const struct job_source source = { &job->state, view, job->spec->message,
                                        may(request, WAFER__ROLE__ACTION__read, job) };
 
+    if (asked->with_details)
+        view->use = resource_use_of_job(job);
     if (asked->with_estimates)
         view_add_start(request->core, job, view);
     Wafer__JobRow *row = core_job_row(request->core, asked, &source);

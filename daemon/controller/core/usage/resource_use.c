@@ -1,5 +1,6 @@
 #include "core/usage/resource_use.h"
 
+#include "core/state/state.h"
 #include "model/message.h"
 
 /* The weights apply to the mean GPU utilisation. */
@@ -14,6 +15,8 @@ static void add(Wafer__ResourceUse *sum, double weight, const Wafer__ResourceUse
     if (part->has_peak_gpu_memory_bytes &&
         part->peak_gpu_memory_bytes >= sum->peak_gpu_memory_bytes)
         SET(sum, peak_gpu_memory_bytes, part->peak_gpu_memory_bytes);
+    if (part->has_srun_steps)
+        SET(sum, srun_steps, sum->srun_steps + part->srun_steps);
     if (part->has_log_bytes)
         SET(sum, log_bytes, sum->log_bytes + part->log_bytes);
     if (!sum->has_gpu_percent)
@@ -39,4 +42,14 @@ void resource_use_add_host(Wafer__ResourceUse *sum, uint64_t count, const Wafer_
     add(sum, (double)count, part, 1);
     if (part->run_ms > sum->run_ms)
         sum->run_ms = part->run_ms;
+}
+
+Wafer__ResourceUse *resource_use_of_job(const struct job *job)
+{
+    const Wafer__ResourceUse *past = job_used(&job->state)->use, *live = &job_progress(job)->use;
+    Wafer__ResourceUse sum = WAFER__RESOURCE_USE__INIT;
+
+    resource_use_add_attempt(&sum, past);
+    resource_use_add_attempt(&sum, job_has_systems(job) ? live : NULL);
+    return past || sum.run_ms ? MESSAGE_COPY(&sum) : NULL;
 }
