@@ -21,6 +21,7 @@
 #include "cli/spec/batch_spec.h"
 #include "cli/spec/gpu_request.h"
 #include "cli/spec/model_files.h"
+#include "cli/spec/node_choice.h"
 #include "cli/spec/program_spec.h"
 #include "cli/text/user.h"
 #include "io/files.h"
@@ -347,7 +348,7 @@ static int resolve_dependencies(const struct command *command, Wafer__JobSpec *s
     for (size_t i = 0; i < spec->n_after; i++) {
         Wafer__Dependency *after = spec->after[i];
         char **jobs[] = { &after->afterok, &after->afterany, &after->afternotok,
-                          &after->afterstart };
+                          &after->afterstart, &after->aftercorr };
         for (size_t j = 0; !exit && j < ELEMENTS(jobs); j++)
             exit = reference_resolve(command, jobs[j]);
     }
@@ -400,16 +401,21 @@ int spec_translate(const struct command *command, Wafer__JobSpec **ret, struct i
 }
 
 /* Frees the spec after an error. */
-static int complete(const struct command *command, Wafer__JobSpec **ret)
+static int complete(const struct command *command, const struct import_notes *notes,
+                    Wafer__JobSpec **ret)
 {
+    owned(node_choice_done) struct node_choice nodes = { .systems = NULL };
     int exit;
 
     if ((exit = resolve_dependencies(command, *ret)) || (exit = batch_spec_complete(command, *ret)) ||
+        (exit = node_choice_read(command, &notes->sbatch, *ret, &nodes)) ||
         (exit = gpu_request_resolve(command, *ret)) ||
         (exit = program_spec_complete(command, *ret)) || (exit = resolve_times(command, *ret)))
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     else
         fill_defaults(command, *ret);
+    if (!exit && (exit = node_choice_apply(command, &nodes, *ret)))
+        wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     return exit;
 }
 
@@ -435,7 +441,7 @@ int spec_read_with_notes(const struct command *command, Wafer__JobSpec **ret,
 {
     int exit = spec_translate(command, ret, notes);
 
-    return exit ? exit : complete(command, ret);
+    return exit ? exit : complete(command, notes, ret);
 }
 
 int spec_read_script(const struct command *command, const char *name, const struct buffer *text,
@@ -450,7 +456,7 @@ int spec_read_script(const struct command *command, const char *name, const stru
                              notes, &errors) < 0)
         exit = message_bind(command, name, &errors);
     bind_errors_done(&errors);
-    return exit ? exit : complete(command, ret);
+    return exit ? exit : complete(command, notes, ret);
 }
 
 void spec_print_notes(const struct command *command, const struct import_notes *notes,

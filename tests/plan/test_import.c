@@ -166,7 +166,7 @@ static const struct {
     { "#!/bin/sh\n#SBATCH --begin=teatime\na\n", NULL, "error|line 2: --begin" },
     { "#SBATCH --nt=2\na\n", NULL, "error|--nt=2" },
     { "#SBATCH -d singleton,after:5:6_1\na\n", NULL, "!error" },
-    { "#SBATCH -d afterok:5?afterok:6\na\n", NULL, "error|-d afterok:5?" },
+    { "#SBATCH -d afterok:5?after:6,after:7\na\n", NULL, "error|-d afterok:5?" },
     { "#SBATCH -d afterok:5\na\n", "after=[{afterok: 1}]", "!error" },
     { "{trainer: {init: {model: {hidden_size: 64, num_heads: 4, num_hidden_layers: 2, "
       "filter_size: 256, vocab_size: 10, max_position_embeddings: 8, "

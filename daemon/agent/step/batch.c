@@ -65,8 +65,8 @@ static void add_link(const char *directory, const char *name, const char *target
 
 static void add_commands(const char *directory)
 {
-    static const char *const names[] = { "sacct",   "sacctmgr", "salloc", "sbatch",
-                                         "scancel", "scontrol", "sinfo",  "squeue" };
+    static const char *const names[] = { "sacct",    "sacctmgr", "salloc", "sbatch", "scancel",
+                                         "scontrol", "seff",     "sinfo",  "squeue", "sstat" };
     owned(free) char *own = executable_directory(), *step = text_format("%s/wafer-step", own);
     owned(free) char *client = own_client();
     owned(free) char *cli = executable_find(variable_text("PATH"), "wafer");
@@ -234,6 +234,8 @@ static void start_script(struct batch *self, char **command)
         setsid();
         dup2(ends[0][1], STDOUT_FILENO);
         dup2(ends[count - 1][1], STDERR_FILENO);
+        if (options->input)
+            dup2(pattern_open_input(options->input), STDIN_FILENO);
         variables_set("SLURM_TASK_PID", "%d", getpid());
         signals_execute(with_commands_after_profile(command));
     }

@@ -11,6 +11,7 @@ wafer_step_SOURCES = \
   daemon/agent/step/srun_options.c daemon/agent/step/srun_placement.c \
   daemon/agent/step/stop.c daemon/agent/step/stop.h \
   daemon/agent/step/task.c daemon/agent/step/task.h \
+  daemon/agent/step/terminal.c daemon/agent/step/terminal.h \
   daemon/agent/step/variables.c daemon/agent/step/variables.h \
   daemon/agent/step/wire.c daemon/agent/step/wire.h
 wafer_step_LDADD = libremote.a libspool.a libgpu.a libnet.a libio.a libbatch.a libmodel.a libproto.a libbase.a \

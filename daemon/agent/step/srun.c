@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/digest.h"
 #include "base/duration.h"
+#include "base/number.h"
 #include "io/files.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -17,6 +18,7 @@
 #include "step/allocation.h"
 #include "step/commands.h"
 #include "step/signals.h"
+#include "step/terminal.h"
 #include "step/variables.h"
 #include "step/wire.h"
 
@@ -24,6 +26,7 @@ struct remote_task {
     struct wire wire;           /* its fd is -1 once the task has ended */
     uint32_t rank, node, local; /* `node` counts within the step */
     unsigned unacknowledged;
+    int input; /* STDIN_FILENO, which it may share, a file of its own, or -1 at the end */
     int files[2];
     struct buffer lines[2]; /* not yet complete */
 };
@@ -35,7 +38,6 @@ struct srun {
     struct remote_task *tasks;
     uint32_t alive;
     int exit;
-    bool has_input;
     int64_t terminate_us, kill_us; /* INT64_MAX: never */
 };
 
@@ -77,8 +79,12 @@ static void describe_step(const struct srun *self)
     }
     unsetenv("SLURM_TASK_PID");
     variables_set("SLURM_STEP_ID SLURM_STEPID", "%u", step->id);
-    variables_set("SLURM_NTASKS SLURM_NPROCS SLURM_STEP_NUM_TASKS", "%u", step->task_count);
-    variables_set("SLURM_NNODES SLURM_STEP_NUM_NODES", "%u", step->node_count);
+    variables_set("SLURM_STEP_NUM_TASKS", "%u", step->task_count);
+    variables_set("SLURM_STEP_NUM_NODES", "%u", step->node_count);
+    if (!self->options.keeps_job_size) {
+        variables_set("SLURM_NTASKS SLURM_NPROCS", "%u", step->task_count);
+        variables_set("SLURM_NNODES", "%u", step->node_count);
+    }
     variables_set_names("SLURM_STEP_NODELIST", step->nodes, step->node_count);
     variables_set_counts("SLURM_TASKS_PER_NODE SLURM_STEP_TASKS_PER_NODE", step->nodes,
                          step->node_count, 0);
@@ -143,6 +149,28 @@ static char *task_directory(const struct srun *self)
     return TAKE(path);
 }
 
+/* --input is all, none, the number of the one task that reads, or a pattern of file names. */
+static int open_input(const struct srun *self, const struct remote_task *task)
+{
+    const char *input = self->options.has_terminal ? "0" : self->options.input;
+    uint64_t rank;
+
+    if (!input || strcasecmp(input, "all") == 0)
+        return STDIN_FILENO;
+    if (number_parse_whole(input, self->step.task_count - 1, &rank) == 0)
+        return rank == task->rank ? STDIN_FILENO : -1;
+    return strcasecmp(input, "none") == 0 ? -1 : pattern_open_input(input);
+}
+
+/* No bytes mean the end of the input. */
+static void send_input(struct remote_task *task, uint8_t *bytes, ssize_t count)
+{
+    WIRE_SEND(&task->wire, .has_data = true, .data = { count > 0 ? (size_t)count : 0, bytes });
+    task->unacknowledged++;
+    if (count <= 0)
+        task->input = -1;
+}
+
 static void start_task(struct srun *self, struct remote_task *task)
 {
     const Wafer__Allocation__Node *node = self->step.nodes[task->node];
@@ -151,6 +179,7 @@ static void start_task(struct srun *self, struct remote_task *task)
     struct diag diag;
 
     describe_task(self, task);
+    task->input = open_input(self, task);
     task->files[0] =
         options->patterns[0] ? pattern_open(options->patterns[0], options->appends) : STDOUT_FILENO;
     task->files[1] = options->patterns[1]   ? pattern_open(options->patterns[1], options->appends)
@@ -166,7 +195,15 @@ static void start_task(struct srun *self, struct remote_task *task)
     SET(start, node, node->index);
     add_environment(self, start);
     choose_gpus(self, task, start);
-    WIRE_SEND(&task->wire, .start = start);
+    Wafer__TaskFrame size = WAFER__TASK_FRAME__INIT;
+    if (options->has_terminal && task->rank == 0) {
+        SET(start, terminal, true);
+        terminal_read_size(&size);
+    }
+    WIRE_SEND(&task->wire, .start = start, .has_rows = size.has_rows, .rows = size.rows,
+              .has_columns = size.has_columns, .columns = size.columns);
+    if (task->input < 0)
+        send_input(task, NULL, 0);
     protobuf_c_message_free_unpacked(&start->base, NULL);
     self->alive++;
 }
@@ -231,6 +268,8 @@ static void on_task_ended(struct srun *self, struct remote_task *task,
     print_lines(self, task, 1, true);
     close(fd_take(&task->wire.fd));
     self->alive--;
+    if (task->rank == 0)
+        terminal_restore();
     if (WIFSIGNALED(status))
         warnx("error: %s: task %u: %s", node, task->rank,
               frame ? strsignal(WTERMSIG(status)) : "the connection was lost");
@@ -258,37 +297,53 @@ static void on_frame(struct srun *self, struct remote_task *task)
     }
 }
 
-static void broadcast_input(struct srun *self)
+/* Standard input goes to all tasks that share it. */
+static void forward_input(struct srun *self, int fd)
 {
     uint8_t bytes[TASK_DATA_BYTES];
-    ssize_t count = read(STDIN_FILENO, bytes, sizeof(bytes));
+    ssize_t count = read(fd, bytes, sizeof(bytes));
 
-    self->has_input = count > 0;
-    for (uint32_t i = 0; i < self->step.task_count; i++) {
-        WIRE_SEND(&self->tasks[i].wire, .has_data = true,
-                  .data = { count > 0 ? (size_t)count : 0, bytes });
-        self->tasks[i].unacknowledged++;
-    }
+    for (uint32_t i = 0; i < self->step.task_count; i++)
+        if (self->tasks[i].input == fd)
+            send_input(&self->tasks[i], bytes, count);
+}
+
+static void forward_terminal_size(struct srun *self)
+{
+    Wafer__TaskFrame size = WAFER__TASK_FRAME__INIT;
+
+    if (self->options.has_terminal && terminal_read_size(&size))
+        WIRE_SEND(&self->tasks[0].wire, .has_rows = true, .rows = size.rows, .has_columns = true,
+                  .columns = size.columns);
 }
 
 static void turn(struct srun *self, int signals)
 {
     uint32_t count = self->step.task_count;
     owned(free) struct pollfd *fds = memory_new((count + 2) * sizeof(*fds));
-    bool may_read = self->has_input;
+    bool has_reader = false, may_read = true;
 
     for (uint32_t i = 0; i < count; i++) {
-        fds[i] = (struct pollfd){ .fd = self->tasks[i].wire.fd, .events = POLLIN };
-        may_read &= fds[i].fd < 0 || self->tasks[i].unacknowledged < TASK_WINDOW;
+        struct remote_task *task = &self->tasks[i];
+        fds[i] = (struct pollfd){ .fd = task->wire.fd, .events = POLLIN };
+        while (task->wire.fd >= 0 && task->input > STDIN_FILENO &&
+               task->unacknowledged < TASK_WINDOW)
+            forward_input(self, task->input);
+        if (task->wire.fd >= 0 && task->input == STDIN_FILENO) {
+            has_reader = true;
+            may_read &= task->unacknowledged < TASK_WINDOW;
+        }
     }
-    fds[count] = (struct pollfd){ .fd = may_read ? STDIN_FILENO : -1, .events = POLLIN };
+    fds[count] =
+        (struct pollfd){ .fd = has_reader && may_read ? STDIN_FILENO : -1, .events = POLLIN };
     fds[count + 1] = (struct pollfd){ .fd = signals, .events = POLLIN };
     poll(fds, count + 2, 1000);
     for (uint32_t i = 0; i < count; i++)
         if (fds[i].revents)
             on_frame(self, &self->tasks[i]);
     if (fds[count].revents)
-        broadcast_input(self);
+        forward_input(self, STDIN_FILENO);
+    forward_terminal_size(self);
     bool is_direct = false;
     int signal = signals_read(signals, &is_direct);
     signal_tasks(self, is_direct ? 0 : signal);
@@ -303,17 +358,22 @@ static void turn(struct srun *self, int signals)
 
 int srun_main(int argc, char **argv)
 {
-    static struct srun self = { .has_input = true,
-                                .terminate_us = INT64_MAX,
-                                .kill_us = INT64_MAX };
+    static struct srun self = { .terminate_us = INT64_MAX, .kill_us = INT64_MAX };
 
     srun_parse(argc, argv, &self.options);
+    if (self.options.has_terminal && !isatty(STDIN_FILENO)) {
+        warnx("warning: --pty has no effect, because standard input is not a terminal");
+        self.options.has_terminal = false;
+    }
+    self.options.is_unbuffered |= self.options.has_terminal;
     if (self.options.directory && chdir(self.options.directory) < 0)
         err(EXIT_FAILURE, "error: cannot enter %s", self.options.directory);
     self.allocation = allocation_read_file("allocation", &wafer__allocation__descriptor);
     srun_place(&self.options, self.allocation, &self.step);
     int signals = signals_open();
     start_tasks(&self);
+    if (self.options.has_terminal)
+        terminal_make_raw();
     if (self.options.limit_us)
         self.terminate_us = boottime_us() + self.options.limit_us;
     while (self.alive > 0)

@@ -11,9 +11,10 @@ struct srun_options { /* 0 or NULL: not given */
     uint32_t nodes, tasks, tasks_per_node, cpus_per_task, relative, wait_s;
     uint32_t gpus, gpus_per_node, gpus_per_task, tasks_per_gpu;
     int64_t limit_us;
-    const char *nodelist, *exclude, *directory, *export, *patterns[2];
+    const char *nodelist, *exclude, *directory, *export, *input, *patterns[2];
     bool has_relative, labels, is_unbuffered, kills_on_bad_exit, overlaps, appends, is_cyclic,
-        shares_gpus;
+        shares_gpus, has_terminal, keeps_job_size, is_immediate;
+    uint32_t immediate_s;
     char **command;
     size_t word_count;
 };

@@ -71,7 +71,12 @@ static bool apply(struct srun_options *options, enum srun_id id, const char *val
     case SRUN_LABEL: options->labels = true; break;
     case SRUN_UNBUFFERED: options->is_unbuffered = true; break;
     case SRUN_OVERLAP: options->overlaps = true; break;
-    case SRUN_PTY: return false;
+    case SRUN_PTY: options->has_terminal = true; break;
+    case SRUN_INPUT: options->input = value; break;
+    case SRUN_PRESERVE_ENV: options->keeps_job_size = true; break;
+    case SRUN_IMMEDIATE:
+        options->is_immediate = true;
+        return !*value || read_number(value, 0, &options->immediate_s);
     default: break;
     }
     return true;
@@ -96,6 +101,10 @@ void srun_parse(int argc, char **argv, struct srun_options *ret)
     while ((r = srun_option_next(&cursor, &option, &value, &diag)) > 0) {
         if (option->id == SRUN_VERSION) /* Open MPI looks for Slurm with this */
             exit(puts(SLURM_VERSION) < 0);
+        if (option->id == SRUN_HELP)
+            exit(printf("Usage: srun [OPTION...] COMMAND [ARGUMENT...]\n"
+                        "Waferd's srun, inside a job. See wafer-batch(7). Options:\n%s",
+                        srun_options_text()) < 0);
         if (!apply(ret, option->id, value ? value : ""))
             errx(EXIT_FAILURE, "error: --%s%s%s is invalid, or not supported in a Waferd job",
                  option->name, value ? "=" : "", value ? value : "");

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/duration.h"
+#include "io/clock.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "step/allocation.h"
@@ -166,7 +168,10 @@ void srun_place(const struct srun_options *options, const Wafer__Allocation *all
     if (options->has_relative && options->nodelist)
         errx(EXIT_FAILURE, "error: --relative cannot be used with --nodelist");
     set_size(&self, ret);
+    int64_t deadline_us = boottime_us() + options->immediate_s * SECOND_US;
     for (unsigned tries = 1; !try_placement(&self, ret); tries++) {
+        if (options->is_immediate && boottime_us() >= deadline_us)
+            errx(EXIT_FAILURE, "error: Unable to create step: other steps hold the job's CPUs");
         if (tries == 200)
             warnx("waiting for other steps of this job to end; use --overlap to run beside them");
         poll(NULL, 0, 40 + getpid() % 20);

@@ -121,7 +121,8 @@ static const char *pattern_value(char letter)
     }
 }
 
-int pattern_open(const char *pattern, bool appends)
+/* `has_job_id` becomes true if the name has the job's ID. */
+static char *pattern_expand(const char *pattern, bool *has_job_id)
 {
     struct buffer name = BUFFER_EMPTY;
 
@@ -140,11 +141,28 @@ int pattern_open(const char *pattern, bool appends)
         buffer_append_text(&name, value);
         if (*letter == 'J' && getenv("SLURM_STEP_ID"))
             buffer_format(&name, ".%s", variable_text("SLURM_STEP_ID"));
-        /* A Slurm job may have had the same id, and its output must not be lost. */
-        appends |= strchr("AJj", *letter) != NULL;
+        *has_job_id |= strchr("AJj", *letter) != NULL;
         c = letter;
     }
-    owned(free) char *path = buffer_text(&name);
+    return buffer_text(&name);
+}
+
+int pattern_open_input(const char *pattern)
+{
+    bool unused = false;
+    owned(free) char *path = pattern_expand(pattern, &unused);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0)
+        err(EXIT_FAILURE, "error: cannot read the input file %s", path);
+    return fd;
+}
+
+int pattern_open(const char *pattern, bool appends)
+{
+    /* A Slurm job may have had the same id, and its output must not be lost. */
+    owned(free) char *path = pattern_expand(pattern, &appends);
+
     appends |= variable_number("SLURM_RESTART_COUNT") > 0;
     files_make_parents(AT_FDCWD, path);
     int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | (appends ? 0 : O_TRUNC), 0666);

@@ -26,5 +26,7 @@ void variables_select_gpus(uint32_t first, uint32_t count);
 
 /* Open the file of an --output pattern, as sbatch(1) describes them. Returns -1 after a message. */
 int pattern_open(const char *pattern, bool appends);
+/* The same for --input. A file that cannot be read ends the process. */
+int pattern_open_input(const char *pattern);
 
 #endif

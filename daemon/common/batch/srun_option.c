@@ -4,8 +4,10 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/buffer.h"
+
 /* clang-format off */
-const struct srun_option srun_option_table[] = {
+static const struct srun_option options[] = {
     { "nodes",             'N', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NODES },
     { "ntasks",            'n', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TASKS },
     { "tasks",             0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_TASKS },
@@ -27,6 +29,8 @@ const struct srun_option srun_option_table[] = {
     { "oversubscribe",     's', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_OVERLAP },
     { "overcommit",        'O', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_OVERLAP },
     { "version",           'V', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_VERSION },
+    { "help",              'h', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_HELP },
+    { "usage",             0,   SRUN_FLAG,           SRUN_OF_JOB,  SRUN_HELP },
     { "account",           'A', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "partition",         'p', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "qos",               'q', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
@@ -42,12 +46,28 @@ const struct srun_option srun_option_table[] = {
     { "mem-per-gpu",       0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "gres-flags",        0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "network",           0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "reservation",       0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "mail-type",         0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "mail-user",         0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "licenses",          'L', SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "wckey",             0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "tmp",               0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "ntasks-per-core",   0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "ntasks-per-socket", 0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "cores-per-socket",  0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "sockets-per-node",  0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "cpu-freq",          0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "gpu-freq",          0,   SRUN_VALUE,          SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "nice",              0,   SRUN_OPTIONAL_VALUE, SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "exclusive",         0,   SRUN_OPTIONAL_VALUE, SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "quiet",             'Q', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "verbose",           'v', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "jobid",             0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_JOB_ID },
     { "pty",               0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_PTY },
     { "relative",          'r', SRUN_VALUE,          SRUN_OF_STEP, SRUN_RELATIVE },
+    { "immediate",         'I', SRUN_OPTIONAL_VALUE, SRUN_OF_STEP, SRUN_IMMEDIATE },
+    { "preserve-env",      'E', SRUN_FLAG,           SRUN_OF_STEP, SRUN_PRESERVE_ENV },
+    { "input",             'i', SRUN_VALUE,          SRUN_OF_STEP, SRUN_INPUT },
     { "output",            'o', SRUN_VALUE,          SRUN_OF_STEP, SRUN_OUTPUT },
     { "error",             'e', SRUN_VALUE,          SRUN_OF_STEP, SRUN_ERROR },
     { "open-mode",         0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_OPEN_MODE },
@@ -69,7 +89,7 @@ const struct srun_option srun_option_table[] = {
 
 static const struct srun_option *find_letter(char letter)
 {
-    for (const struct srun_option *each = srun_option_table; each->name; each++)
+    for (const struct srun_option *each = options; each->name; each++)
         if (each->letter == letter)
             return each;
     return NULL;
@@ -81,7 +101,7 @@ static const struct srun_option *find_name(const char *name, size_t length)
     const struct srun_option *found = NULL;
     size_t count = 0;
 
-    for (const struct srun_option *each = srun_option_table; each->name; each++) {
+    for (const struct srun_option *each = options; each->name; each++) {
         if (strncmp(each->name, name, length) != 0)
             continue;
         if (!each->name[length])
@@ -127,4 +147,20 @@ int srun_option_next(struct srun_cursor *cursor, const struct srun_option **ret_
     *ret_option = option;
     *ret_value = value;
     return 1;
+}
+
+char *srun_options_text(void)
+{
+    static const char *const values[] = {
+        [SRUN_FLAG] = "", [SRUN_VALUE] = "=VALUE", [SRUN_OPTIONAL_VALUE] = "[=VALUE]"
+    };
+    struct buffer text = BUFFER_EMPTY;
+
+    for (const struct srun_option *each = options; each->name; each++) {
+        if (each->letter)
+            buffer_format(&text, "  -%c,", each->letter);
+        buffer_format(&text, "%s --%s%s\n", each->letter ? "" : "     ", each->name,
+                      values[each->form]);
+    }
+    return buffer_text(&text);
 }

@@ -21,6 +21,9 @@ enum srun_id {
     SRUN_GPUS_PER_NODE,
     SRUN_GPUS_PER_TASK,
     SRUN_GRES,
+    SRUN_HELP,
+    SRUN_IMMEDIATE,
+    SRUN_INPUT,
     SRUN_JOB_ID,
     SRUN_KILL_ON_BAD_EXIT,
     SRUN_LABEL,
@@ -30,6 +33,7 @@ enum srun_id {
     SRUN_OPEN_MODE,
     SRUN_OUTPUT,
     SRUN_OVERLAP,
+    SRUN_PRESERVE_ENV,
     SRUN_PTY,
     SRUN_RELATIVE,
     SRUN_TASKS,
@@ -49,8 +53,6 @@ struct srun_option {
     enum srun_id id;
 };
 
-extern const struct srun_option srun_option_table[]; /* the last row has no name */
-
 struct srun_cursor {
     char **words;        /* the next word; the list ends with NULL */
     const char *letters; /* the unread rest of a word such as -lN2, or NULL */
@@ -63,5 +65,8 @@ struct srun_cursor {
  * -EINVAL  its value is missing, or it takes none */
 int srun_option_next(struct srun_cursor *cursor, const struct srun_option **ret_option,
                      const char **ret_value, struct diag *diag);
+
+/* The options, one in each line, for --help. The caller frees the text. */
+char *srun_options_text(void);
 
 #endif

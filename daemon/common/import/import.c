@@ -36,6 +36,8 @@ void import_notes_done(struct import_notes *notes)
     free(TAKE(notes->assumed));
     free(TAKE(notes->skipped));
     strings_done(&notes->sbatch.options);
+    free(notes->sbatch.nodelist);
+    free(notes->sbatch.exclude);
 }
 
 /* `root` is NULL if the text is not YAML. */

@@ -16,12 +16,16 @@ struct sbatch_call {
     char *(*resolve_time)(const char *text); /* Slurm's local forms as RFC 3339, or NULL */
     struct strings options;                  /* a name with its dashes, then its value */
     const char *wrapped, *partition;
+    char *nodelist, *exclude; /* of the script or the command line; NULL: none */
+    bool has_nodelist_option; /* on the command line */
     bool holds, waits, only_tests, is_parsable, is_quiet, shows_help, shows_version;
 };
 
 /* Take one word of options from the front of `words`, and its value. Returns 1, or 0 at the first
  * operand. -EINVAL: the option is not supported, or lacks its value. */
 int sbatch_call_take(struct sbatch_call *call, char ***words, struct diag *diag);
+/* The options that work, or those that are `ignored`, one in each line. The caller frees it. */
+char *sbatch_options_text(bool ignored);
 /* Add the options that variables such as SBATCH_PARTITION give. */
 void sbatch_call_read_environment(struct sbatch_call *call, char *const *variables);
 

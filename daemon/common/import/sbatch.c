@@ -6,10 +6,12 @@
 #include <string.h>
 
 #include "base/buffer.h"
+#include "base/hostlist.h"
 #include "base/keyword.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/size.h"
+#include "batch/lists.h"
 #include "import/draft.h"
 #include "model/job.h"
 
@@ -17,7 +19,7 @@ enum { OPTIONS_MAX = 1000 };
 
 struct script {
     struct draft *draft;
-    uint64_t nodes, nodes_min, gpus_per_node;
+    uint64_t nodes, nodes_min, listed_nodes, gpus_per_node;
     unsigned line, option_count; /* line 0: the command line */
 };
 
@@ -156,7 +158,7 @@ static bool as_gres(struct script *script, const char *key, const char *value)
 
     for (char *rest = copy, *each; (each = strsep(&rest, ","));)
         if (!pattern_in(each, "gpu gpu:* gres/gpu*"))
-            draft_skip(script->draft, "%s--gres=%.100s: a job gets whole systems",
+            draft_skip(script->draft, "%s--gres=%.100s: only GPUs are counted",
                        place_of(script).text, each);
         else if (!read_count(script, NULL, each, &script->gpus_per_node))
             script->gpus_per_node = 1;
@@ -237,28 +239,45 @@ static bool as_default(struct script *script, const char *key, const char *value
     return true;
 }
 
-/* A list of singleton and KIND:ID[:ID...]. */
 static bool as_dependency(struct script *script, const char *key, const char *value)
 {
-    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
-    owned(free) char *copy = text_copy(value);
+    owned(free) char *list = slurm_dependencies_translate(value);
 
-    for (char *rest = copy, *ids; *value && (ids = strsep(&rest, ","));) {
-        const char *kind = strsep(&ids, ":");
-        if (!ids && strcmp(kind, "singleton") == 0)
-            buffer_append_text(&list, "{singleton: true},");
-        else if (!ids || !pattern_in(kind, "after afterok afterany afternotok"))
-            return false;
-        for (char *id; (id = strsep(&ids, ":"));) {
-            if (!*id || id[strspn(id, "0123456789_")])
-                return false;
-            buffer_format(&list, "{%s: '%s'},", pattern_in(kind, "after") ? "afterstart" : kind,
-                          id);
-        }
+    if (list)
+        draft_set(script->draft, "%s=%s", key, list);
+    return list;
+}
+
+static bool as_array(struct script *script, const char *key, const char *value)
+{
+    owned(free) char *sorted = slurm_array_sort(value);
+
+    return sorted && as_text(script, key, sorted);
+}
+
+/* The caller of the importer finds out which of these nodes exist. */
+static bool as_node_names(struct script *script, const char *key, const char *value)
+{
+    struct sbatch_call *call = &script->draft->notes->sbatch;
+    owned(strings_done) struct strings names = { NULL, 0 };
+    bool is_required = strcmp(key, "nodelist") == 0;
+    char **list = is_required ? &call->nodelist : &call->exclude;
+
+    if (strchr(value, '/') || hostlist_expand(value, &names, NULL) < 0)
+        return false;
+    free(*list);
+    *list = names.count ? text_copy(value) : NULL;
+    if (is_required) {
+        call->has_nodelist_option = !script->line;
+        script->listed_nodes = names.count;
     }
-    owned(free) char *text = buffer_text(&list);
-    draft_set(script->draft, "%s=[%s]", key, text);
     return true;
+}
+
+static bool as_input(struct script *script, const char *key, const char *value)
+{
+    remove_sets(script->draft, key);
+    return keyword_in(value, "none /dev/null") || as_text(script, key, value);
 }
 
 static void set_mode(struct sbatch_call *call, const char *mode)
@@ -304,9 +323,11 @@ static const struct option {
     { "time", "t", as_time, "limit" },
     { "begin", "b", as_moment, "begin" },
     { "deadline", "", as_moment, "deadline" },
-    { "array", "a", as_text, "array" },
+    { "array", "a", as_array, "array" },
     { "chdir workdir", "D", as_text, "program.workdir" },
     { "nodes", "N", as_nodes, "systems.count" },
+    { "nodelist", "w", as_node_names, "nodelist" },
+    { "exclude", "x", as_node_names, "exclude" },
     { "ntasks tasks", "n", as_count, "SLURM_NTASKS" },
     { "ntasks-per-node tasks-per-node", "", as_count, "SLURM_NTASKS_PER_NODE" },
     { "ntasks-per-gpu", "", as_count, "SLURM_NTASKS_PER_GPU" },
@@ -321,6 +342,7 @@ static const struct option {
     { "mem", "", as_memory, "SLURM_MEM_PER_NODE" },
     { "mem-per-cpu", "", as_memory, "SLURM_MEM_PER_CPU" },
     { "mem-per-gpu", "", as_memory, "SLURM_MEM_PER_GPU" },
+    { "input", "i", as_input, "program.batch.input" },
     { "output", "o", as_text, "program.batch.output" },
     { "error", "e", as_text, "program.batch.error" },
     { "open-mode", "", as_open_mode, "program.batch.append" },
@@ -344,10 +366,9 @@ static const struct option {
     { "tmp hint mincpus threads-per-core cores-per-socket sockets-per-node ntasks-per-core "
       "ntasks-per-socket "
       "core-spec extra-node-info mem-bind gres-flags cpu-freq gpu-freq",
-      "BS", NULL, "a job gets whole systems" },
+      "BS", NULL, "tasks are not bound to cores, and nodes are not chosen by these" },
     { "qos priority nice", "q", NULL, "use --priority" },
     { "mail-type mail-user", "", NULL, "set notify" },
-    { "nodelist exclude", "wx", NULL, "set systems.names" },
     { "time-min wckey profile acctg-freq kill-on-invalid-dep get-user-env no-kill", "k", NULL,
       "it has no effect here" },
 };
@@ -447,6 +468,24 @@ int sbatch_call_take(struct sbatch_call *call, char ***words, struct diag *diag)
         break;
     }
     return 1;
+}
+
+char *sbatch_options_text(bool ignored)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    for (const struct option *option = options; option < options + ELEMENTS(options); option++) {
+        owned(free) char *names = text_copy(ignored == !option->translate ? option->names : NULL);
+        /* Only in a row with one letter does that letter belong to the first name. */
+        char letter = strlen(option->letters) == 1 && option->translate ? *option->letters : '\0';
+        for (char *rest = names, *name; (name = strsep(&rest, " ")); letter = '\0') {
+            if (letter)
+                buffer_format(&text, "  -%c,", letter);
+            buffer_format(&text, "%s --%s%s\n", letter ? "" : "     ", name,
+                          pattern_in(name, FLAG_NAMES) ? "" : "=VALUE");
+        }
+    }
+    return buffer_text(&text);
 }
 
 void sbatch_call_read_environment(struct sbatch_call *call, char *const *variables)
@@ -568,5 +607,7 @@ void sbatch_read(struct draft *draft, const char *text, const char *path)
     script.line = 0;
     for (size_t i = 0; i < given->count; i += 2)
         read_option(&script, given->items[i], given->items[i + 1]);
+    if (!script.nodes && script.listed_nodes > 1) /* as in Slurm, the job gets each of them */
+        script.nodes = script.nodes_min = script.listed_nodes;
     set_nodes(&script);
 }

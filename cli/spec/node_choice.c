@@ -1,0 +1,138 @@
+#include "cli/spec/node_choice.h"
+
+#include <string.h>
+
+#include "base/hint.h"
+#include "base/hostlist.h"
+#include "batch/batch_script.h"
+#include "cli/options/message.h"
+#include "model/limits.h"
+#include "model/message.h"
+
+void node_choice_donep(struct node_choice *choice)
+{
+    response_free(choice->systems);
+    strings_done(&choice->required);
+    strings_done(&choice->excluded);
+}
+
+static bool is_among(const Wafer__System *system, const struct strings *names)
+{
+    for (size_t i = 0; i < names->count; i++)
+        if (batch_system_has_name(system, names->items[i]))
+            return true;
+    return false;
+}
+
+/* Add the names of `list` that exist to `ret`. Returns the others as a list, or NULL. */
+static char *read_names(const Wafer__SystemList *systems, const char *list, struct strings *ret)
+{
+    owned(strings_done) struct strings names = { NULL, 0 }, unknown = { NULL, 0 };
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    hostlist_expand(list ? list : "", &names, NULL); /* the importer has checked it */
+    for (size_t i = 0; i < names.count; i++) {
+        size_t at = 0;
+        while (at < systems->n_items && !batch_system_has_name(systems->items[at], names.items[i]))
+            at++;
+        strings_add_all(at < systems->n_items ? ret : &unknown, names.items[i], NULL);
+    }
+    hostlist_format(unknown.items, unknown.count, &text);
+    return unknown.count ? buffer_text(&text) : NULL;
+}
+
+/* NULL if the systems of `names` are in several queues. */
+static const char *only_queue(const Wafer__SystemList *systems, const struct strings *names)
+{
+    const char *queue = NULL;
+
+    for (size_t i = 0; i < systems->n_items; i++) {
+        const Wafer__System *system = systems->items[i];
+        if (!system->pool || !is_among(system, names))
+            continue;
+        if (queue && strcmp(queue, system->pool) != 0)
+            return NULL;
+        queue = system->pool;
+    }
+    return queue;
+}
+
+int node_choice_read(const struct command *command, const struct sbatch_call *call,
+                     Wafer__JobSpec *spec, struct node_choice *ret)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
+
+    if ((!call->nodelist && !call->exclude) || (spec->systems && spec->systems->n_names))
+        return 0;
+    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
+    request.system_list = &body;
+    int exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &ret->systems);
+    if (exit)
+        return exit;
+    const Wafer__SystemList *systems = ret->systems->systems;
+    owned(free) char *missing = read_names(systems, call->nodelist, &ret->required);
+    owned(free) char *absent = read_names(systems, call->exclude, &ret->excluded);
+    if (missing && (call->has_nodelist_option || ret->required.count))
+        return message_fail(
+            command, EXIT_DATA,
+            "--nodelist: Invalid node name %.200s" HINT "'sinfo -N' lists the nodes", missing);
+    if (missing)
+        message_note(command, "not translated: --nodelist=%.200s: there is no such node here",
+                     missing);
+    if (absent)
+        message_note(command, "--exclude=%.200s: there is no such node here", absent);
+    if (!spec->queue)
+        spec->queue = text_copy(only_queue(systems, &ret->required));
+    return 0;
+}
+
+static int set_default_queue(const struct command *command, Wafer__JobSpec *spec)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
+    request.queue_list = &body;
+    int exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), &response);
+    if (!exit)
+        spec->queue = text_copy(response->queues->n_items ? response->queues->items[0]->name : "");
+    return exit;
+}
+
+int node_choice_apply(const struct command *command, const struct node_choice *choice,
+                      Wafer__JobSpec *spec)
+{
+    owned(strings_done) struct strings allowed = { NULL, 0 };
+    bool excludes = false;
+    int exit;
+
+    if (!choice->required.count && !choice->excluded.count)
+        return 0;
+    if (!spec->queue && (exit = set_default_queue(command, spec)))
+        return exit;
+    for (size_t i = 0; i < choice->systems->systems->n_items; i++) {
+        const Wafer__System *system = choice->systems->systems->items[i];
+        if (!system->pool || strcmp(system->pool, spec->queue) != 0)
+            continue;
+        if (is_among(system, &choice->excluded))
+            excludes = true;
+        else if (!choice->required.count || is_among(system, &choice->required))
+            strings_add_all(&allowed, system->name, NULL);
+    }
+    if (!choice->required.count && !excludes)
+        return 0;
+    if (!spec->systems) {
+        spec->systems = message_create(&wafer__systems_spec__descriptor);
+        spec->systems->count = 1;
+    }
+    if (allowed.count < spec->systems->count || allowed.count > LIMIT_SYSTEMS)
+        return message_fail(command, EXIT_DATA,
+                            "--nodelist and --exclude leave %zu systems of queue %s, but this job "
+                            "needs %u to %d" HINT "a job runs only on the nodes of --nodelist",
+                            allowed.count, spec->queue, spec->systems->count, LIMIT_SYSTEMS);
+    for (size_t i = 0; i < allowed.count; i++)
+        MESSAGE_APPEND(spec->systems, names, text_copy(allowed.items[i]));
+    return 0;
+}

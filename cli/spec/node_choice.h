@@ -1,0 +1,24 @@
+/* node_choice — --nodelist and --exclude of a batch script, which become systems.names.
+ *
+ * A script from another site names nodes that do not exist here. Those get a note, except for a
+ * --nodelist on the command line. The functions return 0, or an exit status after a message. */
+#ifndef WAFERD_CLI_SPEC_NODE_CHOICE_H
+#define WAFERD_CLI_SPEC_NODE_CHOICE_H
+
+#include "cli/client/connection.h"
+#include "import/import.h"
+
+struct node_choice { /* starts zeroed */
+    Wafer__Response *systems;
+    struct strings required, excluded; /* the names that exist */
+};
+
+/* If all required nodes are in one queue, it becomes that of a job that names none. */
+int node_choice_read(const struct command *command, const struct sbatch_call *call,
+                     Wafer__JobSpec *spec, struct node_choice *ret);
+/* Call it once the job has its queue and its size. */
+int node_choice_apply(const struct command *command, const struct node_choice *choice,
+                      Wafer__JobSpec *spec);
+void node_choice_donep(struct node_choice *choice);
+
+#endif
