@@ -90,17 +90,30 @@ libcli_a_SOURCES = \
   cli/personal/workstation.c cli/personal/workstation.h \
   cli/options/settings.c cli/options/settings.h \
   cli/options/slurm_time.c cli/options/slurm_time.h \
+  cli/slurm/allocation.c \
+  cli/slurm/allocation.h \
+  cli/slurm/changes.c \
+  cli/slurm/changes.h \
+  cli/slurm/constant_fields.c \
   cli/slurm/fields.c \
   cli/slurm/fields.h \
+  cli/slurm/job_fields.c \
   cli/slurm/layout.c \
   cli/slurm/layout.h \
+  cli/slurm/node_fields.c \
+  cli/slurm/node_fields.h \
   cli/slurm/nodes.c \
   cli/slurm/nodes.h \
+  cli/slurm/report.c \
+  cli/slurm/report.h \
   cli/slurm/sacct.c \
+  cli/slurm/sacctmgr.c \
+  cli/slurm/salloc.c \
   cli/slurm/sbatch.c \
   cli/slurm/sbatch.h \
   cli/slurm/scancel.c \
   cli/slurm/scontrol.c \
+  cli/slurm/seff.c \
   cli/slurm/selection.c \
   cli/slurm/selection.h \
   cli/slurm/sinfo.c \
@@ -108,7 +121,9 @@ libcli_a_SOURCES = \
   cli/slurm/slurm.h \
   cli/slurm/squeue.c \
   cli/slurm/srun.c \
+  cli/slurm/sstat.c \
   cli/slurm/states.c \
+  cli/slurm/usage_fields.c \
   cli/slurm/states.h \
   cli/spec/approved_code.c cli/spec/approved_code.h \
   cli/spec/batch_spec.c cli/spec/batch_spec.h \
@@ -117,6 +132,7 @@ libcli_a_SOURCES = \
   cli/spec/model_files.c cli/spec/model_files.h \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
+  cli/spec/node_choice.c cli/spec/node_choice.h \
   cli/spec/program_spec.c cli/spec/program_spec.h \
   cli/spec/snapshot.c cli/spec/snapshot.h \
   cli/spec/source_search.c cli/spec/source_search.h \
@@ -162,9 +178,9 @@ wafer_SOURCES = cli/main.c
 wafer_LDADD = $(CLI_LIBS)
 
 # Slurm's commands, in a directory that `wafer slurm-path` prints and that is in no PATH by default.
-slurm_commands = sacct sacctmgr salloc sbatch scancel scontrol sinfo squeue srun
-all-local: slurm-bin/srun
-slurm-bin/srun: | wafer$(EXEEXT)
+slurm_commands = sacct sacctmgr salloc sbatch scancel scontrol seff sinfo squeue srun sstat
+all-local: slurm-bin/sstat
+slurm-bin/sstat: | wafer$(EXEEXT)
 	$(AM_V_GEN)$(MKDIR_P) slurm-bin && for name in $(slurm_commands); do ln -sf ../wafer$(EXEEXT) slurm-bin/$$name; done
 CLEANFILES += $(slurm_commands:%=slurm-bin/%)
 install-data-local: install-slurm-commands

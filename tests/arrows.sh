@@ -57,7 +57,7 @@ cli/text    model base
 cli/options io cli/text model base
 cli/view    evaluation plan cli/options cli/text gpu model base
 cli/client  cli/view cli/options cli/text net model base
-cli/spec    import plan archive io cli/client cli/view cli/options cli/text net gpu model base
+cli/spec    import plan archive io cli/client cli/view cli/options cli/text net gpu batch model base
 cli/personal batch io cli/client cli/view cli/options cli/text net gpu model base
 cli/cmd     cli/personal evaluation import plan policy archive io cli/spec cli/client cli/view cli/options cli/text net gpu model base
 cli/slurm   cli/cmd cli/spec import io cli/client cli/view cli/options cli/text batch model base

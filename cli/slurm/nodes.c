@@ -1,5 +1,6 @@
 #include "cli/slurm/nodes.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/hostlist.h"
@@ -20,71 +21,186 @@ int partitions_read(struct selection *selection, struct partitions *ret)
     ret->items = ret->response->queues->items;
     ret->count = ret->response->queues->n_items;
     ret->usual = command_setting(selection->command, SETTING_QUEUE)->value;
+    for (size_t i = 0; !ret->usual && i < ret->count; i++)
+        if (ret->items[i]->is_cpu) /* where a script goes that requests no GPU */
+            ret->usual = ret->items[i]->name;
     if (!ret->usual)
         ret->usual = ret->count ? ret->items[0]->name : "";
     return 0;
 }
 
+static bool is_in(const Wafer__System *system, const Wafer__Queue *partition)
+{
+    return system->pool && strcmp(system->pool, partition->name) == 0;
+}
+
 bool node_is_in(const struct node *node, const Wafer__Queue *partition)
 {
-    return node->system->pool && strcmp(node->system->pool, partition->name) == 0;
+    for (size_t i = 0; i < node->count; i++)
+        if (is_in(node->systems[i], partition))
+            return true;
+    return false;
 }
 
-static bool is_drained(const Wafer__System *system)
+/* ---- the status of a node ---- */
+
+static uint32_t system_gpus(const struct partitions *partitions, const Wafer__System *system)
 {
-    return system->drained || system->quarantined;
+    for (size_t i = 0; i < partitions->count; i++)
+        if (is_in(system, partitions->items[i]))
+            return partitions->items[i]->gpus;
+    return 0;
 }
 
-const char *node_state(const struct node *node, bool is_long)
+/* Returns false if the system takes jobs. */
+static bool read_outage(const Wafer__System *system, struct node_status *status)
 {
-    const Wafer__System *system = node->system;
-
-    if (system->state != WAFER__SYSTEM__STATE__UP)
-        return "down";
-    if (is_drained(system) && system->busy)
-        return is_long ? "draining" : "drng";
-    if (is_drained(system))
-        return is_long ? "drained" : "drain";
-    return !system->busy ? "idle" : is_long ? "allocated" : "alloc";
+    if (system->drained) {
+        status->reason = system->drain_reason ? system->drain_reason : "drained";
+        status->since = system->drained_at;
+    } else if (system->state != WAFER__SYSTEM__STATE__UP) {
+        status->reason = system->reason ? system->reason : "down";
+        status->since = system->since;
+    } else if (system->quarantined) {
+        status->reason = system->quarantine_reason ? system->quarantine_reason : "quarantined";
+        status->since = NULL;
+    }
+    return system->drained || system->state != WAFER__SYSTEM__STATE__UP || system->quarantined;
 }
 
-struct outage node_outage(const struct node *node)
+/* A node that has its system's name is only a part of its host, so the host's size is not its own.
+ */
+static void read_size(const Wafer__SystemList *list, const struct node *node, bool is_busy,
+                      struct node_status *status)
 {
-    const Wafer__System *system = node->system;
+    const Wafer__System *first = node->systems[0];
+    bool is_host = first->host &&
+                   (strcmp(node->name, first->name) != 0 || strcmp(first->host, first->name) == 0);
 
-    if (system->drained)
-        return (struct outage){ system->drain_reason ? system->drain_reason : "drained",
-                                system->drained_at };
-    if (system->state != WAFER__SYSTEM__STATE__UP)
-        return (struct outage){ system->reason ? system->reason : "down", system->since };
-    if (system->quarantined)
-        return (struct outage){ system->quarantine_reason ? system->quarantine_reason
-                                                          : "quarantined",
-                                NULL };
-    return (struct outage){ NULL, NULL };
+    status->load = is_host ? first->host_load : NULL;
+    status->cpus = status->load && status->load->cpus ? status->load->cpus : 1;
+    status->memory_mib =
+        status->load && status->load->memory_bytes ? status->load->memory_bytes >> 20 : 1;
+    status->cpus_allocated = is_busy ? status->cpus : 0;
+    for (size_t i = 0; is_host && i < list->n_hosts; i++) {
+        const Wafer__HostResources *host = list->hosts[i];
+        if (strcmp(host->name, first->host) != 0)
+            continue;
+        status->cpus = host->cpus;
+        status->cpus_allocated =
+            host->cpus_allocated < host->cpus ? host->cpus_allocated : host->cpus;
+        status->memory_mib = host->memory_bytes >> 20;
+        status->memory_allocated_mib = host->memory_allocated_bytes >> 20;
+    }
+}
+
+static void name_state(struct node_status *status, bool is_full)
+{
+    static const char *const names[][2] = { { "down", "down" },     { "draining", "drng" },
+                                            { "drained", "drain" }, { "allocated", "alloc" },
+                                            { "mixed", "mix" },     { "idle", "idle" } };
+    size_t at = status->is_down  ? 0
+                : status->reason ? 2 - status->is_used
+                : is_full        ? 3
+                                 : 5 - status->is_used;
+
+    status->state = names[at][0];
+    status->short_state = names[at][1];
+}
+
+struct node_status node_status(const struct selection *selection,
+                               const struct partitions *partitions, const struct node *node,
+                               const Wafer__Queue *partition)
+{
+    const Wafer__System *first = node->systems[0];
+    struct node_status status = { .is_down = true, .is_drained = true };
+    bool takes_jobs = false, is_busy = true;
+
+    for (size_t i = 0; i < node->count; i++) {
+        const Wafer__System *system = node->systems[i];
+        status.is_used |= system->busy;
+        if (partition && !is_in(system, partition))
+            continue;
+        bool is_usable = !read_outage(system, &status);
+        takes_jobs |= is_usable;
+        is_busy &= system->busy || !is_usable;
+        status.is_down &= system->state != WAFER__SYSTEM__STATE__UP;
+        status.is_drained &= system->drained || system->quarantined;
+        status.gpus += system_gpus(partitions, system);
+        status.gpus_allocated += system->busy ? system_gpus(partitions, system) : 0;
+    }
+    if (takes_jobs) {
+        status.reason = NULL;
+        status.since = NULL;
+    }
+    status.hostname = first->hostname ? first->hostname : first->host ? first->host : node->name;
+    read_size(selection->systems->systems, node, is_busy && status.is_used, &status);
+    name_state(&status, status.is_used && (is_busy || status.cpus_allocated == status.cpus));
+    return status;
+}
+
+void node_format_load(const struct node_status *status, struct buffer *out)
+{
+    if (status->load && status->load->has_load)
+        buffer_format(out, "%.2f", status->load->load);
+    else
+        buffer_append_text(out, "N/A");
+}
+
+void node_format_free_memory(const struct node_status *status, struct buffer *out)
+{
+    const Wafer__HostLoad *load = status->load;
+
+    if (load && load->has_memory_used_bytes)
+        buffer_format(out, "%" PRId64, (load->memory_bytes - load->memory_used_bytes) >> 20);
+    else
+        buffer_append_text(out, "N/A");
 }
 
 /* ---- scontrol show partition ---- */
 
-static void print_partition(const struct selection *selection, const Wafer__Queue *queue,
-                            bool is_usual, const char *newline, struct buffer *out)
+static void print_limit(const char *key, bool is_set, int64_t seconds, const char *none,
+                        struct buffer *out)
+{
+    buffer_format(out, "%s=%s", key, is_set ? "" : none);
+    if (is_set)
+        slurm_format_duration(seconds, AS_SCONTROL, out);
+}
+
+static void print_partition(const struct selection *selection, const struct partitions *partitions,
+                            const Wafer__Queue *queue, const char *newline, struct buffer *out)
 {
     owned(strings_done) struct strings names = { NULL, 0 };
+    owned(free) char *most = text_format("%u", queue->systems_max);
+    uint32_t cpus = 0, gpus = 0;
+    int64_t memory_mib = 0;
 
-    for (size_t i = 0; i < selection->node_count; i++)
-        if (node_is_in(&selection->nodes[i], queue))
-            strings_add(&names, text_copy(selection->nodes[i].name));
-    buffer_format(out, "PartitionName=%s%sDefault=%s%sDefaultTime=", queue->name, newline,
-                  is_usual ? "YES" : "NO", newline);
-    if (queue->has_limit_default_s)
-        slurm_format_duration(queue->limit_default_s, AS_SCONTROL, out);
-    buffer_format(out, "%s MaxTime=", queue->has_limit_default_s ? "" : "NONE");
-    if (queue->has_limit_max_s)
-        slurm_format_duration(queue->limit_max_s, AS_SCONTROL, out);
-    buffer_format(out, "%s%sNodes=", queue->has_limit_max_s ? "" : "UNLIMITED", newline);
+    for (size_t i = 0; i < selection->node_count; i++) {
+        if (!node_is_in(&selection->nodes[i], queue))
+            continue;
+        struct node_status status = node_status(selection, partitions, &selection->nodes[i], queue);
+        strings_add(&names, text_copy(selection->nodes[i].name));
+        cpus += status.cpus;
+        gpus += status.gpus;
+        memory_mib += status.memory_mib;
+    }
+    buffer_format(out, "PartitionName=%s%sAllocNodes=ALL Default=%s QoS=N/A%s", queue->name,
+                  newline, strcmp(queue->name, partitions->usual) == 0 ? "YES" : "NO", newline);
+    print_limit("DefaultTime", queue->has_limit_default_s, queue->limit_default_s, "NONE", out);
+    buffer_format(out, " Hidden=NO%sMaxNodes=%s ", newline,
+                  queue->has_systems_max ? most : "UNLIMITED");
+    print_limit("MaxTime", queue->has_limit_max_s, queue->limit_max_s, "UNLIMITED", out);
+    buffer_format(out, " MinNodes=0%sNodes=", newline);
     hostlist_format(names.items, names.count, out);
-    buffer_format(out, "%sState=%s TotalNodes=%zu\n", newline, queue->stopped ? "DOWN" : "UP",
-                  names.count);
+    buffer_format(out, "%sRootOnly=NO ReqResv=NO OverSubscribe=NO", newline);
+    buffer_format(out, "%sState=%s TotalCPUs=%u TotalNodes=%zu", newline,
+                  queue->stopped ? "DOWN" : "UP", cpus, names.count);
+    buffer_format(out, "%sDefMemPerNode=UNLIMITED MaxMemPerNode=UNLIMITED", newline);
+    buffer_format(out, "%sTRES=cpu=%u,mem=%" PRId64 "M,node=%zu,billing=%u", newline, cpus,
+                  memory_mib, names.count, cpus);
+    if (gpus)
+        buffer_format(out, ",gres/gpu=%u", gpus);
+    buffer_append_text(out, "\n");
 }
 
 int nodes_print_partitions(struct selection *selection, const char *name, bool is_one_line)
@@ -98,8 +214,7 @@ int nodes_print_partitions(struct selection *selection, const char *name, bool i
         const Wafer__Queue *queue = partitions.items[i];
         if (name && strcmp(name, queue->name) != 0)
             continue;
-        print_partition(selection, queue, strcmp(queue->name, partitions.usual) == 0,
-                        is_one_line ? " " : "\n   ", &out);
+        print_partition(selection, &partitions, queue, is_one_line ? " " : "\n   ", &out);
         buffer_append_text(&out, is_one_line ? "" : "\n");
     }
     if (name && out.length == 0)
@@ -110,28 +225,57 @@ int nodes_print_partitions(struct selection *selection, const char *name, bool i
 
 /* ---- scontrol show node ---- */
 
-/* The CPUs and memory are left out, because the controller does not know them. */
-static void print_node(const struct node *node, const Wafer__Queue *partition, const char *newline,
+static void print_tres(uint32_t cpus, int64_t memory_mib, bool has_billing, uint32_t gpus,
                        struct buffer *out)
 {
-    const Wafer__System *system = node->system;
-    const char *state = system->state != WAFER__SYSTEM__STATE__UP ? "DOWN"
-                        : system->busy                            ? "ALLOCATED"
-                                                                  : "IDLE";
-    const struct outage outage = node_outage(node);
-    owned(free) char *gres = text_format("gpu:%u", partition->gpus),
-                     *tres = text_format("gres/gpu=%u", partition->gpus);
+    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
+
+    if (cpus)
+        buffer_format(&list, ",cpu=%u", cpus);
+    if (memory_mib)
+        buffer_format(&list, ",mem=%" PRId64 "M", memory_mib);
+    if (has_billing)
+        buffer_format(&list, ",billing=%u", cpus);
+    if (gpus)
+        buffer_format(&list, ",gres/gpu=%u", gpus);
+    owned(free) char *text = buffer_text(&list);
+    buffer_append_text(out, text + (*text == ','));
+}
+
+static void print_node(const struct selection *selection, const struct partitions *partitions,
+                       const struct node *node, const char *newline, struct buffer *out)
+{
+    const struct node_status status = node_status(selection, partitions, node, NULL);
+    const char *state = status.is_down                           ? "DOWN"
+                        : !status.is_used                        ? "IDLE"
+                        : strcmp(status.short_state, "mix") == 0 ? "MIXED"
+                                                                 : "ALLOCATED";
+    owned(free) char *gres = text_format("gpu:%u", status.gpus);
     owned(buffer_done) struct buffer reason = BUFFER_EMPTY;
 
-    buffer_format(out, "NodeName=%s%sGres=%s", node->name, newline,
-                  partition->gpus ? gres : "(null)");
-    buffer_format(out, "%sNodeHostName=%s", newline, system->host ? system->host : node->name);
-    buffer_format(out, "%sState=%s%s", newline, state, is_drained(system) ? "+DRAIN" : "");
-    buffer_format(out, "%sPartitions=%s", newline, partition->name);
-    buffer_format(out, "%sCfgTRES=%s%sAllocTRES=%s", newline, partition->gpus ? tres : "", newline,
-                  partition->gpus && system->busy ? tres : "");
-    if (outage.reason) {
-        buffer_format(&reason, "Reason=%s", outage.reason);
+    buffer_format(out, "NodeName=%s CoresPerSocket=1%sCPUAlloc=%u CPUEfctv=%u CPUTot=%u CPULoad=",
+                  node->name, newline, status.cpus_allocated, status.cpus, status.cpus);
+    node_format_load(&status, out);
+    buffer_format(out, "%sAvailableFeatures=(null)%sActiveFeatures=(null)%sGres=%s", newline,
+                  newline, newline, status.gpus ? gres : "(null)");
+    buffer_format(out, "%sNodeAddr=%s NodeHostName=%s Version=" SLURM_RELEASE, newline,
+                  status.hostname, status.hostname);
+    buffer_format(out, "%sRealMemory=%" PRId64 " AllocMem=%" PRId64 " FreeMem=", newline,
+                  status.memory_mib, status.memory_allocated_mib);
+    node_format_free_memory(&status, out);
+    buffer_format(
+        out, " Sockets=%u Boards=1%sState=%s%s ThreadsPerCore=1 TmpDisk=0 Weight=1%sPartitions",
+        status.cpus, newline, state, status.is_drained ? "+DRAIN" : "", newline);
+    for (size_t i = 0, count = 0; i < partitions->count; i++)
+        if (node_is_in(node, partitions->items[i]))
+            buffer_format(out, "%c%s", count++ ? ',' : '=', partitions->items[i]->name);
+    buffer_format(out, "%sCfgTRES=", newline);
+    print_tres(status.cpus, status.memory_mib, true, status.gpus, out);
+    buffer_format(out, "%sAllocTRES=", newline);
+    print_tres(status.cpus_allocated, status.memory_allocated_mib, false, status.gpus_allocated,
+               out);
+    if (status.reason) {
+        buffer_format(&reason, "Reason=%s", status.reason);
         cell_escape(&reason, NULL);
         buffer_append_text(out, newline);
         cell_append(&reason, 0, false, "", out);
@@ -146,14 +290,10 @@ int nodes_print(struct selection *selection, const char *list, bool is_one_line)
     if ((list && selection_add(selection, BY_NODE, list)) ||
         partitions_read(selection, &partitions) || selection_fetch_nodes(selection))
         return EXIT_FAILURE;
-    for (size_t i = 0; i < selection->node_count; i++)
-        for (size_t j = 0; j < partitions.count; j++) {
-            if (!node_is_in(&selection->nodes[i], partitions.items[j]))
-                continue;
-            print_node(&selection->nodes[i], partitions.items[j], is_one_line ? " " : "\n   ",
-                       &out);
-            buffer_append_text(&out, is_one_line ? "\n" : "\n\n");
-        }
+    for (size_t i = 0; i < selection->node_count; i++) {
+        print_node(selection, &partitions, &selection->nodes[i], is_one_line ? " " : "\n   ", &out);
+        buffer_append_text(&out, is_one_line ? "\n" : "\n\n");
+    }
     lines_flush(&out);
     return 0;
 }

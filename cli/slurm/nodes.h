@@ -2,6 +2,7 @@
 #ifndef WAFERD_CLI_SLURM_NODES_H
 #define WAFERD_CLI_SLURM_NODES_H
 
+#include "base/buffer.h"
 #include "cli/slurm/selection.h"
 
 struct partitions { /* starts zeroed */
@@ -19,14 +20,26 @@ static inline void partitions_donep(struct partitions *partitions)
 }
 
 bool node_is_in(const struct node *node, const Wafer__Queue *partition);
-const char *node_state(const struct node *node, bool is_long); /* as sinfo spells it */
 
-struct outage {
+/* A node's state and size. Where Waferd does not know the CPUs and memory, both are 1, as in Slurm
+ * for a node whose size is not configured. TorchX then requests no memory. */
+struct node_status {
+    const char *state, *short_state; /* as sinfo spells them */
+    bool is_down, is_drained, is_used;
     const char *reason;       /* NULL: the node takes jobs */
-    const Wafer__Time *since; /* may be NULL */
+    const Wafer__Time *since; /* of the reason; may be NULL */
+    uint32_t cpus, cpus_allocated, gpus, gpus_allocated;
+    int64_t memory_mib, memory_allocated_mib;
+    const char *hostname;
+    const Wafer__HostLoad *load; /* NULL: unknown */
 };
 
-struct outage node_outage(const struct node *node);
+/* With a `partition`, only its systems count for the GPUs and for whether the node takes jobs. */
+struct node_status node_status(const struct selection *selection,
+                               const struct partitions *partitions, const struct node *node,
+                               const Wafer__Queue *partition);
+void node_format_load(const struct node_status *status, struct buffer *out);
+void node_format_free_memory(const struct node_status *status, struct buffer *out);
 
 /* Print `scontrol show partition` and `show node`. `name` and `list` may be NULL. */
 int nodes_print_partitions(struct selection *selection, const char *name, bool is_one_line);

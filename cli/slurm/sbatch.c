@@ -91,7 +91,7 @@ static int read_script(const struct command *command, const char *wrapped, char 
     return 0;
 }
 
-static int test_job(const struct command *command, Wafer__JobSpec *spec)
+int sbatch_test(const struct command *command, Wafer__JobSpec *spec)
 {
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -136,6 +136,19 @@ static int submit(struct command *command, const struct sbatch_call *call, Wafer
     return call->waits ? wait_for(command, &connection, id) : 0;
 }
 
+int sbatch_print_help(const struct command *command, const struct sbatch_call *call,
+                      const char *operands, const char *own_options)
+{
+    owned(free) char *options = sbatch_options_text(false), *ignored = sbatch_options_text(true);
+
+    if (call->shows_version)
+        return puts(SLURM_VERSION) < 0;
+    printf("Usage: %s [OPTION...] %s\nWaferd's %s. See wafer-slurm(1) and wafer-batch(7).\n\n"
+           "Options:\n%s%s\nOptions that are ignored with a note:\n%s",
+           command->slurm_name, operands, command->slurm_name, options, own_options, ignored);
+    return 0;
+}
+
 int sbatch_run(struct command *command, int argc, char **argv)
 {
     owned(import_notes_done) struct import_notes notes = { .n_assumed = 0 };
@@ -151,17 +164,13 @@ int sbatch_run(struct command *command, int argc, char **argv)
         continue;
     if (r < 0)
         return slurm_fail(command, "%s", diag.text);
-    if (call->shows_help || call->shows_version) {
-        puts(call->shows_version ? SLURM_VERSION
-                                 : "Usage: sbatch [OPTION...] [SCRIPT [ARGUMENT...]]\n"
-                                   "Waferd's sbatch. wafer-batch(7) lists the options.");
-        return 0;
-    }
+    if (call->shows_help || call->shows_version)
+        return sbatch_print_help(command, call, "[SCRIPT [ARGUMENT...]]", "");
     int exit = read_script(command, call->wrapped, words, &script);
     if (!exit)
         exit = sbatch_describe(command, &script, &notes, &spec);
     if (!exit)
-        exit = call->only_tests ? test_job(command, spec) : submit(command, call, spec);
+        exit = call->only_tests ? sbatch_test(command, spec) : submit(command, call, spec);
     wafer__job_spec__free_unpacked(spec, NULL);
     buffer_done(&script.text);
     return exit;

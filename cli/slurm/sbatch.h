@@ -17,5 +17,10 @@ struct script {
  * exit status after a message. */
 int sbatch_describe(struct command *command, const struct script *script,
                     struct import_notes *notes, Wafer__JobSpec **ret);
+/* --test-only */
+int sbatch_test(const struct command *command, Wafer__JobSpec *spec);
+/* --help or --version. `own_options` are lines that follow the options of sbatch. */
+int sbatch_print_help(const struct command *command, const struct sbatch_call *call,
+                      const char *operands, const char *own_options);
 
 #endif

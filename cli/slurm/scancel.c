@@ -16,7 +16,9 @@ static const struct option options[] = {
     { "name", required_argument, NULL, 'n' },
     { "nodelist", required_argument, NULL, 'w' },
     { "partition", required_argument, NULL, 'p' },
+    { "qos", required_argument, NULL, 'q' },
     { "quiet", no_argument, NULL, 'Q' },
+    { "reservation", required_argument, NULL, 'R' },
     { "signal", required_argument, NULL, 's' },
     { "state", required_argument, NULL, 't' },
     { "user", required_argument, NULL, 'u' },
@@ -47,11 +49,13 @@ static int apply(void *userdata, int id, const char *value)
 {
     struct scancel *self = userdata;
 
-    self->has_filter |= id == OPTION_ME || (id < OPTION_IGNORED && strchr("Anptuw", id));
+    self->has_filter |= id == OPTION_ME || (id < OPTION_IGNORED && strchr("AnpqRtuw", id));
     switch (id) {
     case 'A': return selection_add(&self->jobs, BY_ACCOUNT, value);
     case 'n': return selection_add(&self->jobs, BY_NAME, value);
     case 'p': return selection_add(&self->jobs, BY_PARTITION, value);
+    case 'q': return selection_add(&self->jobs, BY_QOS, value);
+    case 'R': return selection_add(&self->jobs, BY_RESERVATION, value);
     case 't': return selection_add(&self->jobs, BY_STATE, value);
     case 'u': return selection_add(&self->jobs, BY_USER, value);
     case 'w': return selection_add(&self->jobs, BY_NODE, value);

@@ -5,7 +5,7 @@
 #include "base/duration.h"
 #include "base/hostlist.h"
 #include "base/keyword.h"
-#include "cli/options/slurm_time.h"
+#include "cli/slurm/changes.h"
 #include "cli/slurm/fields.h"
 #include "cli/slurm/layout.h"
 #include "cli/slurm/nodes.h"
@@ -20,64 +20,71 @@ struct scontrol {
 
 /* ---- show ---- */
 
-/* A key that starts with a space starts a new line. The fields are those of squeue --Format. */
-static const char *const job_keys[][2] = {
-    { "JobName", "Name" },
-    { " UserId", "UserName" },
-    { " Priority", "PriorityLong" },
-    { "Account", "Account" },
-    { "QOS", "QOS" },
-    { " JobState", "State" },
-    { "Reason", "Reason" },
-    { "Dependency", "Dependency" },
-    { " Restarts", "RestartCnt" },
-    { "ExitCode", "exit_code" },
-    { " RunTime", "TimeUsed" },
-    { "TimeLimit", "TimeLimit" },
-    { " SubmitTime", "SubmitTime" },
-    { " StartTime", "StartTime" },
-    { "EndTime", "EndTime" },
-    { " Partition", "Partition" },
-    { " NodeList", "NodeList" },
-    { " BatchHost", "BatchHost" },
-    { " NumNodes", "NumNodes" },
-    { "NumCPUs", "NumCPUs" },
-    { "NumTasks", "NumTasks" },
-    { " TRES", "tres-alloc" },
-    { " MinMemoryNode", "MinMemory" },
-    { " Command", "Command" },
-    { " WorkDir", "WorkDir" },
-    { " Comment", "Comment" },
-    { " StdErr", "StdErr" },
-    { " StdOut", "StdOut" },
+/* A name in braces is a field of squeue --Format. */
+static const char *const job_lines[] = {
+    "UserId={UserName}({UserID}) GroupId={GroupName}({GroupID}) MCS_label=N/A",
+    "Priority={PriorityLong} Nice={Nice} Account={Account} QOS={QOS}",
+    "JobState={State} Reason={Reason} Dependency={Dependency}",
+    "Requeue={Requeue} Restarts={RestartCnt} BatchFlag={BatchFlag} Reboot=0 ExitCode={exit_code}",
+    "RunTime={TimeUsed} TimeLimit={TimeLimit} TimeMin=N/A",
+    "SubmitTime={SubmitTime} EligibleTime={EligibleTime}",
+    "AccrueTime={AccrueTime}",
+    "StartTime={StartTime} EndTime={EndTime} Deadline={Deadline}",
+    "Partition={Partition} AllocNode:Sid={AllocNodes}:{AllocSID}",
+    "ReqNodeList={ReqNodes} ExcNodeList=(null)",
+    "NodeList={NodeList}",
+    "BatchHost={BatchHost}",
+    "NumNodes={NumNodes} NumCPUs={NumCPUs} NumTasks={NumTasks} CPUs/Task={cpus-per-task}",
+    "TRES={tres-alloc}",
+    "Socks/Node=* NtasksPerN:B:S:C={NTPerNode}:0:*:* CoreSpec=*",
+    "MinCPUsNode={MinCPUs} MinMemoryNode={MinMemory} MinTmpDiskNode=0",
+    "Features=(null) DelayBoot=00:00:00",
+    "OverSubscribe={OverSubscribe} Contiguous=0 Licenses=(null) Network=(null)",
+    "Command={Command}",
+    "WorkDir={WorkDir}",
+    "Comment={Comment}",
+    "StdErr={StdErr}",
+    "StdIn={StdIn}",
+    "StdOut={StdOut}",
 };
 
-static void append_pair(const struct job_line *line, const char *key, const char *field,
-                        struct buffer *out)
+static void append_fields(const struct job_line *line, const char *text, struct buffer *out)
 {
     owned(buffer_done) struct buffer cell = BUFFER_EMPTY;
 
-    field_of_squeue(field)->print(line, &cell);
-    cell_escape(&cell, NULL);
-    buffer_format(out, "%s=", key);
-    cell_append(&cell, 0, false, "", out);
-    if (strcmp(key, "UserId") == 0)
-        buffer_format(out, "(%u)", line->rows[0]->uid);
+    for (const char *brace; (brace = strchr(text, '{')); text = strchr(brace, '}') + 1) {
+        owned(free) char *name = text_copy_length(brace + 1, strcspn(brace + 1, "}"));
+        buffer_append(out, text, (size_t)(brace - text));
+        field_print(field_of_squeue(name), line, &cell);
+        cell_escape(&cell, NULL);
+        cell_append(&cell, 0, false, "", out);
+    }
+    buffer_append_text(out, text);
 }
 
 static void print_job(const struct scontrol *self, const struct job_line *line)
 {
     owned(buffer_done) struct buffer out = BUFFER_EMPTY;
+    const Wafer__JobRow *row = line->rows[0];
+    const char *newline = self->is_one_line ? " " : "\n   ";
 
-    append_pair(line, "JobId", "JobID", &out);
-    if (line->rows[0]->has_array_id) {
-        append_pair(line, " ArrayJobId", "ArrayJobID", &out);
-        append_pair(line, " ArrayTaskId", "ArrayTaskID", &out);
+    append_fields(line, "JobId={JobID}", &out);
+    if (row->has_array_id)
+        append_fields(line, " ArrayJobId={ArrayJobID} ArrayTaskId={ArrayTaskID}", &out);
+    if (row->array_limit)
+        buffer_format(&out, " ArrayTaskThrottle=%u", row->array_limit);
+    append_fields(line, " JobName={Name}", &out);
+    for (size_t i = 0; i < ELEMENTS(job_lines); i++) {
+        buffer_append_text(&out, newline);
+        append_fields(line, job_lines[i], &out);
     }
-    for (size_t i = 0; i < ELEMENTS(job_keys); i++) {
-        bool starts_line = job_keys[i][0][0] == ' ';
-        buffer_append_text(&out, starts_line && !self->is_one_line ? "\n   " : " ");
-        append_pair(line, job_keys[i][0] + starts_line, job_keys[i][1], &out);
+    if (job_details(row)->reservation) {
+        buffer_append_text(&out, newline);
+        append_fields(line, "Reservation={Reservation}", &out);
+    }
+    if (job_details(row)->node_gpus) {
+        buffer_append_text(&out, newline);
+        append_fields(line, "TresPerNode={tres-per-node}", &out);
     }
     buffer_append_text(&out, self->is_one_line ? "\n" : "\n\n");
     lines_flush(&out);
@@ -237,140 +244,6 @@ static int write_script(struct scontrol *self, char **words)
     return 0;
 }
 
-/* ---- changes ---- */
-
-static int change_job(struct scontrol *self, const char *verb, Wafer__Target *target)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__HoldRequest hold = WAFER__HOLD_REQUEST__INIT;
-    Wafer__ReleaseRequest release = WAFER__RELEASE_REQUEST__INIT;
-    Wafer__RequeueRequest requeue = WAFER__REQUEUE_REQUEST__INIT;
-
-    hold.target = release.target = requeue.target = target;
-    hold.has_requeue = hold.requeue = keyword_equal(verb, "requeuehold");
-    if (keyword_equal(verb, "release")) {
-        request.body_case = WAFER__REQUEST__BODY_RELEASE;
-        request.release = &release;
-    } else if (keyword_equal(verb, "requeue")) {
-        request.body_case = WAFER__REQUEST__BODY_REQUEUE;
-        request.requeue = &requeue;
-    } else {
-        request.body_case = WAFER__REQUEST__BODY_HOLD;
-        request.hold = &hold;
-    }
-    return selection_change(&self->jobs, &request, false);
-}
-
-static int change_jobs(struct scontrol *self, const char *verb, char **ids)
-{
-    int exit = *ids ? 0 : slurm_fail(self->jobs.command, "%s needs a job id", verb);
-
-    for (; !exit && *ids; ids++)
-        exit = selection_add(&self->jobs, BY_JOB, strchr(*ids, '=') ? strchr(*ids, '=') + 1 : *ids);
-    for (size_t i = 0; !exit && i < self->jobs.request->n_jobs; i++)
-        exit = change_job(self, verb, self->jobs.request->jobs[i]);
-    return exit;
-}
-
-/* A bare number is minutes. */
-static char *duration_of(const char *value)
-{
-    return text_format("%s%s", value, value[strspn(value, "0123456789")] ? "" : ":00");
-}
-
-/* The value of an assignment is YAML, so the text is quoted. */
-static char *title_of(const char *comment)
-{
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-
-    buffer_append_text(&text, "title='");
-    for (; *comment; comment++)
-        buffer_format(&text, *comment == '\'' ? "%c'" : "%c", *comment);
-    buffer_append_text(&text, "'");
-    return buffer_text(&text);
-}
-
-/* The assignment of `wafer update`, or NULL. */
-static char *assignment_of(const char *key, const char *value)
-{
-    owned(free) char *time = slurm_time_resolve(value), *duration = duration_of(value);
-
-    if (keyword_equal(key, "timelimit"))
-        return text_format("limit=%s", duration);
-    if (keyword_equal(key, "comment"))
-        return title_of(value);
-    if (keyword_in(key, "starttime deadline") && time)
-        return text_format("%s=%s", keyword_equal(key, "deadline") ? "deadline" : "begin", time);
-    return NULL;
-}
-
-/* `change` is "+10" or "-1:00:00". */
-static int add_relative_limit(struct selection *jobs, const char *change, struct strings *sets)
-{
-    owned(free) char *duration = duration_of(change + 1);
-    struct diag diag;
-    int64_t us;
-
-    if (duration_parse(duration, &us, &diag) < 0)
-        return slurm_fail(jobs->command, "TimeLimit: %s", diag.text);
-    if (selection_fetch(jobs))
-        return EXIT_FAILURE;
-    if (jobs->count != 1 || !jobs->rows[0]->has_limit_s)
-        return slurm_fail(jobs->command, "TimeLimit=%s needs one active job that has a time limit",
-                          change);
-    int64_t limit_s = jobs->rows[0]->limit_s + (*change == '+' ? us : -us) / SECOND_US;
-    if (limit_s <= 0)
-        return slurm_fail(jobs->command, "TimeLimit=%s leaves the job no time", change);
-    strings_add(sets, text_format("limit=%" PRId64 "s", limit_s));
-    return 0;
-}
-
-/* The signed value of TimeLimit=+10 or TimeLimit+=10, or NULL for any other word. */
-static char *relative_limit(const char *word)
-{
-    size_t length = strlen("TimeLimit");
-
-    if (strncasecmp(word, "TimeLimit", length) != 0)
-        return NULL;
-    const char *sign = word + length + (word[length] == '=');
-    if (*sign != '+' && *sign != '-')
-        return NULL;
-    return text_format("%c%s", *sign, sign + 1 + (sign[1] == '='));
-}
-
-static int update_job(struct scontrol *self, char **words)
-{
-    owned(strings_done) struct strings sets = { NULL, 0 };
-    owned(free) char *change = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__UpdateRequest body = WAFER__UPDATE_REQUEST__INIT;
-
-    for (; *words; words++) {
-        if (!change && (change = relative_limit(*words)))
-            continue;
-        char *value = *words;
-        const char *key = strsep(&value, "=");
-        char *set = value ? assignment_of(key, value) : NULL;
-        if (set)
-            strings_add(&sets, set);
-        else if (!value || !keyword_in(key, "job jobid"))
-            return slurm_fail(self->jobs.command, "updating %s%s%s is not supported", key,
-                              value ? "=" : "", value ? value : "");
-        else if (selection_add(&self->jobs, BY_JOB, value))
-            return EXIT_FAILURE;
-    }
-    if (self->jobs.request->n_jobs != 1 || (!sets.count && !change))
-        return slurm_fail(self->jobs.command, "update needs one JobId, and a value to change");
-    if (change && add_relative_limit(&self->jobs, change, &sets))
-        return EXIT_FAILURE;
-    body.target = self->jobs.request->jobs[0];
-    body.set = sets.items;
-    body.n_set = sets.count;
-    request.body_case = WAFER__REQUEST__BODY_UPDATE;
-    request.update = &body;
-    return selection_change(&self->jobs, &request, false);
-}
-
 static int apply(void *userdata, int id, const char *value)
 {
     struct scontrol *self = userdata;
@@ -384,9 +257,9 @@ static int run_verb(struct scontrol *self, const char *verb, char **words)
     if (keyword_equal(verb, "show"))
         return show(self, words);
     if (keyword_in(verb, "hold uhold release requeue requeuehold"))
-        return change_jobs(self, verb, words);
+        return changes_apply(&self->jobs, verb, words);
     if (keyword_equal(verb, "update"))
-        return update_job(self, words);
+        return changes_update(&self->jobs, words);
     if (keyword_equal(verb, "ping"))
         return ping(self);
     if (keyword_equal(verb, "write"))

@@ -26,10 +26,14 @@ void selection_done(struct selection *selection)
     wafer__job_table_request__free_unpacked(selection->request, NULL);
     strings_done(&selection->users);
     strings_done(&selection->hosts);
+    strings_done(&selection->reservations);
+    strings_done(&selection->steps);
     for (size_t i = 0; i < selection->count; i++)
         wafer__job_row__free_unpacked(selection->rows[i], NULL);
     free(selection->rows);
     response_free(selection->systems);
+    for (size_t i = 0; i < selection->node_count; i++)
+        free(selection->nodes[i].systems);
     free(selection->nodes);
 }
 
@@ -44,12 +48,31 @@ static int add_job(struct selection *selection, const char *id)
     /* The id of an array's first task also names the whole array, but a task means itself. */
     bool is_own_task = own && array && index && strcmp(id, own) == 0;
     owned(free) char *text = is_own_task ? text_format("%s_%s", array, index) : text_copy(id);
-    if (strchr(text, '.'))
+    char *step = strchr(text, '.');
+    if (step && !selection->allows_steps)
         return slurm_fail(selection->command, "job steps such as %s are not supported", text);
+    if (step)
+        *step++ = '\0';
     if (job_target_parse(text, &target) < 0 || !target.has_job)
         return slurm_fail(selection->command, "Invalid job id %s", text);
     MESSAGE_APPEND(selection->request, jobs, MESSAGE_COPY(&target));
+    strings_add(&selection->steps, text_copy(step ? step : ""));
     return 0;
+}
+
+bool selection_has_step(const struct selection *selection, const Wafer__JobRow *row,
+                        const char *step)
+{
+    for (size_t i = 0; i < selection->steps.count; i++) {
+        const Wafer__Target *target = selection->request->jobs[i];
+        const char *wanted = selection->steps.items[i];
+        bool is_of_array = row->has_array_id && row->array_id == target->job;
+        bool is_meant = target->has_index ? is_of_array && row->array_index == target->index
+                                          : is_of_array || row->id == target->job;
+        if (is_meant && (!*wanted || (step && strcmp(wanted, step) == 0)))
+            return true;
+    }
+    return selection->steps.count == 0;
 }
 
 /* The tasks of an array are written like hosts, as in 7_[1-5,8%2]. */
@@ -97,6 +120,9 @@ int selection_add(struct selection *selection, enum filter filter, const char *l
                    : 0;
     if (filter == BY_NAME && strchr(list, ',')) /* a name may have commas of its own */
         MESSAGE_APPEND(request, names, text_copy(list));
+    if (filter == BY_RESERVATION)
+        SET(request, with_details, true);
+    selection->has_qos |= filter == BY_QOS;
     for (char *rest = copy, *value; (value = strsep(&rest, ","));) {
         if (!*value)
             continue;
@@ -108,6 +134,10 @@ int selection_add(struct selection *selection, enum filter filter, const char *l
             MESSAGE_APPEND(request, queues, text_copy(value));
         else if (filter == BY_ACCOUNT)
             MESSAGE_APPEND(request, projects, text_copy(value));
+        else if (filter == BY_RESERVATION)
+            strings_add(&selection->reservations, text_copy(value));
+        else if (filter == BY_QOS)
+            selection->has_normal_qos |= strcasecmp(value, "normal") == 0;
         else if (add_state(selection, value))
             return EXIT_FAILURE;
     }
@@ -184,18 +214,35 @@ static void request_states(struct selection *selection)
             request->states[request->n_states++] = state;
 }
 
-static bool has_name(const Wafer__System *system, const char *name)
+static bool has_system(const Wafer__SystemList *systems, const char *name)
 {
-    return strcmp(system->name, name) == 0 || (system->host && strcmp(system->host, name) == 0);
+    for (size_t i = 0; i < systems->n_items; i++)
+        if (batch_system_has_name(systems->items[i], name))
+            return true;
+    return false;
 }
 
-static size_t count_named(const Wafer__SystemList *systems, const char *name, size_t most)
+/* The systems of a node are listed near each other, so the search starts at the end. */
+static void add_to_node(struct selection *selection, const Wafer__System *system)
 {
-    size_t count = 0;
+    const char *name = system->node ? system->node : system->name;
+    size_t at = selection->node_count;
 
-    for (size_t i = 0; i < systems->n_items && count < most; i++)
-        count += has_name(systems->items[i], name);
-    return count;
+    while (at > 0 && strcmp(selection->nodes[at - 1].name, name) != 0)
+        at--;
+    struct node *node = &selection->nodes[at ? at - 1 : selection->node_count++];
+    node->name = name;
+    node->systems = memory_resize(node->systems, node->count + 1, sizeof(*node->systems));
+    node->systems[node->count++] = system;
+}
+
+static bool is_wanted(const struct node *node, const struct strings *wanted)
+{
+    for (size_t i = 0; i < wanted->count; i++)
+        for (size_t j = 0; j < node->count; j++)
+            if (batch_system_has_name(node->systems[j], wanted->items[i]))
+                return true;
+    return wanted->count == 0;
 }
 
 int selection_fetch_nodes(struct selection *selection)
@@ -210,26 +257,30 @@ int selection_fetch_nodes(struct selection *selection)
         return EXIT_FAILURE;
     const Wafer__SystemList *systems = selection->systems->systems;
     for (size_t i = 0; i < wanted->count; i++)
-        if (!count_named(systems, wanted->items[i], 1))
+        if (!has_system(systems, wanted->items[i]))
             return slurm_fail(selection->command, "Invalid node name %s", wanted->items[i]);
     selection->nodes = memory_new((systems->n_items + 1) * sizeof(*selection->nodes));
-    for (size_t i = 0; i < systems->n_items; i++) {
-        const Wafer__System *system = systems->items[i];
-        bool is_wanted = wanted->count == 0;
-        for (size_t j = 0; j < wanted->count && !is_wanted; j++)
-            is_wanted = has_name(system, wanted->items[j]);
-        bool is_alone = system->host && count_named(systems, system->host, 2) == 1;
-        if (is_wanted)
-            selection->nodes[selection->node_count++] =
-                (struct node){ is_alone ? system->host : system->name, system };
-    }
+    for (size_t i = 0; i < systems->n_items; i++)
+        add_to_node(selection, systems->items[i]);
+    size_t kept = 0;
+    for (size_t i = 0; i < selection->node_count; i++)
+        if (is_wanted(&selection->nodes[i], wanted))
+            selection->nodes[kept++] = selection->nodes[i];
+        else
+            free(selection->nodes[i].systems);
+    selection->node_count = kept;
     return 0;
 }
 
 static bool is_selected(const struct selection *selection, const Wafer__JobRow *row)
 {
-    bool has_node = selection->hosts.count == 0;
+    const char *reservation = row->details ? row->details->reservation : NULL;
+    bool has_node = selection->hosts.count == 0, is_reserved = selection->reservations.count == 0;
 
+    for (size_t i = 0; reservation && i < selection->reservations.count; i++)
+        is_reserved |= strcmp(selection->reservations.items[i], reservation) == 0;
+    if (!is_reserved || (selection->has_qos && !selection->has_normal_qos))
+        return false;
     for (size_t i = 0; i < selection->node_count; i++)
         for (size_t j = 0; j < row->n_node_names; j++)
             has_node |= strcmp(selection->nodes[i].name, row->node_names[j]) == 0;

@@ -1,65 +1,30 @@
+#include <limits.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/cleanup.h"
-#include "base/hostlist.h"
 #include "base/keyword.h"
 #include "base/memory.h"
-#include "cli/slurm/fields.h"
 #include "cli/slurm/layout.h"
-#include "cli/slurm/nodes.h"
+#include "cli/slurm/node_fields.h"
 #include "cli/slurm/slurm.h"
 
-enum { GRES_USED = 256 };
+#define ALL_FORMAT                                                                                 \
+    "%a|%b|%c|%d|%e|%f|%g|%h|%l|%m|%n|%o|%p|%r|%s|%t|%u|%v|%w|%z|%A |%B |%C |%D |%E |%F |%G |%H |" \
+    "%I |%L |%M |%N |%O |%P |%R |%S |%T |%U |%V |%X |%Y |%Z "
 
-struct node_group { /* one line */
-    const Wafer__Queue *queue;
-    const struct node *first; /* NULL: the queue has no systems */
+struct node_group {
+    struct node_line line;
+    size_t partition, position; /* in the controller's order */
     char *key;
-    struct strings names;
-    unsigned busy, idle;
-};
-
-/* The controller does not know the CPUs and memory of a host. 1 is what Slurm shows for a node
- * whose size is not configured, and TorchX then requests no memory. */
-static const struct node_field {
-    int letter; /* or GRES_USED, which has none */
-    const char *name, *heading, *constant;
-} fields[] = {
-    { 'P', "Partition", "PARTITION", NULL },
-    { 'R', "PartitionName", "PARTITION", NULL },
-    { 'a', "Available", "AVAIL", NULL },
-    { 'l', "Time", "TIMELIMIT", NULL },
-    { 'L', "DefaultTime", "DEFAULTTIME", NULL },
-    { 'D', "Nodes", "NODES", NULL },
-    { 't', "StateCompact", "STATE", NULL },
-    { 'T', "StateLong", "STATE", NULL },
-    { 'N', "NodeList", "NODELIST", NULL },
-    { 'n', "NodeHost", "HOSTNAMES", NULL },
-    { 'G', "Gres", "GRES", NULL },
-    { GRES_USED, "GresUsed", "GRES_USED", NULL },
-    { 'F', "NodeAIOT", "NODES(A/I/O/T)", NULL },
-    { 'A', "NodeAI", "NODES(A/I)", NULL },
-    { 'E', "Reason", "REASON", NULL },
-    { 'H', "TimeStamp", "TIMESTAMP", NULL },
-    { 's', "Size", "JOB_SIZE", NULL },
-    { 'u', "User", "USER", "Unknown" },
-    { 'U', "UserLong", "USER", "Unknown" },
-    { 'r', "Root", "ROOT", "no" },
-    { 'h', "OverSubscribe", "OVERSUBSCRIBE", "NO" },
-    { 'g', "Groups", "GROUPS", "all" },
-    { 'w', "Weight", "WEIGHT", "1" },
-    { 'd', "Disk", "TMP_DISK", "0" },
-    { 'z', "SocketCoreThread", "S:C:T", "1:1:1" },
-    { 'c', "CPUs", "CPUS", "1" },
-    { 'm', "Memory", "MEMORY", "1" },
-    { 'f', "Features", "AVAIL_FEATURES", "(null)" },
 };
 
 struct sinfo {
     struct selection selection; /* for the partitions, the nodes and the connection */
-    const char *format, *states;
+    const char *format, *states, *order;
     bool has_names, has_no_header, is_by_node, is_summary, is_long, lists_reasons;
+    bool lists_down, lists_up; /* only those */
+    bool is_by_partition;      /* otherwise a node in several partitions counts as a whole */
     struct partitions partitions;
     struct layout layout;
     struct node_group *groups;
@@ -68,83 +33,38 @@ struct sinfo {
 
 static const struct node_field *field_of(const struct layout_column *column)
 {
-    for (size_t i = 0; i < ELEMENTS(fields); i++)
-        if (column->name ? strcasecmp(column->name, fields[i].name) == 0
-                         : column->letter == fields[i].letter)
-            return &fields[i];
-    return NULL;
+    return node_field_find(column->letter, column->name);
 }
 
-static void print_limit(bool is_set, int64_t seconds, const char *none, struct buffer *out)
+static void count_node(struct node_line *line, const struct node *node,
+                       const struct node_status *status)
 {
-    if (is_set)
-        slurm_format_duration(seconds, AS_SQUEUE, out);
-    else
-        buffer_append_text(out, none);
+    for (size_t i = 0; node->count > 1 && i < line->names.count; i++)
+        if (strcmp(line->names.items[i], node->name) == 0)
+            return;
+    strings_add(&line->names, text_copy(node->name));
+    line->nodes.total++;
+    line->nodes.allocated += status->is_used;
+    line->nodes.idle += !status->is_used && !status->reason;
+    line->cpus.total += status->cpus;
+    line->cpus.allocated += status->cpus_allocated;
+    line->cpus.idle += status->reason ? 0 : status->cpus - status->cpus_allocated;
 }
 
-static void print_gpus(const Wafer__Queue *queue, bool is_counted, struct buffer *out)
+/* Nodes share a line if it would show the same for each of them. `node` may be NULL. */
+static void add_node(struct sinfo *self, size_t partition, const struct node *node,
+                     const struct node_status *status)
 {
-    if (queue->gpus)
-        buffer_format(out, "gpu:%u", is_counted ? queue->gpus : 0);
-    else
-        buffer_append_text(out, "(null)");
-}
-
-static void print_field(const struct sinfo *self, const struct node_group *group,
-                        const struct node_field *field, struct buffer *out)
-{
-    const Wafer__Queue *queue = group->queue;
-    const struct node *node = group->first;
-    const struct outage outage = node ? node_outage(node) : (struct outage){ NULL, NULL };
-    bool is_usual = field->letter == 'P' && strcmp(queue->name, self->partitions.usual) == 0;
-
-    switch (field->letter) {
-    case 'P':
-    case 'R': buffer_format(out, "%s%s", queue->name, is_usual ? "*" : ""); break;
-    case 'a': buffer_append_text(out, queue->stopped ? "down" : "up"); break;
-    case 'l': print_limit(queue->has_limit_max_s, queue->limit_max_s, "infinite", out); break;
-    case 'L': print_limit(queue->has_limit_default_s, queue->limit_default_s, "n/a", out); break;
-    case 'D': buffer_format(out, "%zu", group->names.count); break;
-    case 't':
-    case 'T': buffer_append_text(out, node ? node_state(node, field->letter == 'T') : "n/a"); break;
-    case 'N': hostlist_format(group->names.items, group->names.count, out); break;
-    case 'n':
-        buffer_append_text(out, node && node->system->host ? node->system->host : "n/a");
-        break;
-    case 'G': print_gpus(queue, true, out); break;
-    case GRES_USED: print_gpus(queue, node && node->system->busy, out); break;
-    case 'A': buffer_format(out, "%u/%u", group->busy, group->idle); break;
-    case 'F':
-        buffer_format(out, "%u/%u/%zu/%zu", group->busy, group->idle,
-                      group->names.count - group->busy - group->idle, group->names.count);
-        break;
-    case 'E': buffer_append_text(out, outage.reason ? outage.reason : "none"); break;
-    case 'H':
-        if (outage.since)
-            slurm_format_time(outage.since->us, out);
-        else
-            buffer_append_text(out, "Unknown");
-        break;
-    case 's':
-        if (queue->has_systems_max)
-            buffer_format(out, "1-%u", queue->systems_max);
-        else
-            buffer_append_text(out, "1-infinite");
-        break;
-    default: buffer_append_text(out, field->constant);
-    }
-}
-
-/* Nodes share a line if it would show the same for each of them. */
-static void add_node(struct sinfo *self, const Wafer__Queue *queue, const struct node *node)
-{
-    struct node_group alone = { .queue = queue, .first = node };
+    const Wafer__Queue *queue = self->partitions.items[partition];
+    struct node_group alone = { .line = { queue, strcmp(queue->name, self->partitions.usual) == 0,
+                                          *status },
+                                .partition = partition,
+                                .position = self->count };
     owned(buffer_done) struct buffer key = BUFFER_EMPTY;
     size_t at = self->is_by_node ? self->count : 0;
 
     for (size_t i = 0; i < self->layout.count; i++) {
-        print_field(self, &alone, field_of(&self->layout.columns[i]), &key);
+        node_field_print(field_of(&self->layout.columns[i]), &alone.line, &key);
         buffer_append_text(&key, "\n");
     }
     alone.key = buffer_text(&key);
@@ -156,11 +76,8 @@ static void add_node(struct sinfo *self, const Wafer__Queue *queue, const struct
     } else {
         free(alone.key);
     }
-    if (!node)
-        return;
-    strings_add(&self->groups[at].names, text_copy(node->name));
-    self->groups[at].busy += node->system->busy;
-    self->groups[at].idle += strcmp(node_state(node, false), "idle") == 0;
+    if (node)
+        count_node(&self->groups[at].line, node, status);
 }
 
 static bool is_wanted(const char *name, char *const *wanted, size_t count)
@@ -171,8 +88,21 @@ static bool is_wanted(const char *name, char *const *wanted, size_t count)
     return count == 0;
 }
 
-static void add_queue(struct sinfo *self, const Wafer__Queue *queue)
+/* `states` has spaces between its words. As in Slurm, "drain" includes "draining". */
+static bool is_selected(const struct sinfo *self, const char *states,
+                        const struct node_status *status)
 {
+    bool has_state = !states || keyword_in("all", states) || keyword_in(status->state, states) ||
+                     keyword_in(status->short_state, states) ||
+                     (status->is_drained && keyword_in("drain", states));
+
+    return has_state && !(self->lists_reasons && !status->reason) &&
+           !(status->is_down ? self->lists_up : self->lists_down);
+}
+
+static void add_partition(struct sinfo *self, size_t partition)
+{
+    const Wafer__Queue *queue = self->partitions.items[partition];
     owned(free) char *states = text_copy(self->states);
     bool has_nodes = false;
 
@@ -180,18 +110,64 @@ static void add_queue(struct sinfo *self, const Wafer__Queue *queue)
         *comma = ' ';
     for (size_t i = 0; i < self->selection.node_count; i++) {
         const struct node *node = &self->selection.nodes[i];
-        bool has_state = !states || keyword_in("all", states) ||
-                         keyword_in(node_state(node, true), states) ||
-                         keyword_in(node_state(node, false), states);
-        if (!node_is_in(node, queue) || !has_state ||
-            (self->lists_reasons && !node_outage(node).reason))
+        if (!node_is_in(node, queue))
             continue;
-        add_node(self, queue, node);
+        const struct node_status status = node_status(&self->selection, &self->partitions, node,
+                                                      self->is_by_partition ? queue : NULL);
+        if (!is_selected(self, states, &status))
+            continue;
+        add_node(self, partition, node, &status);
         has_nodes = true;
     }
-    if (!has_nodes && !self->is_by_node && !self->lists_reasons)
-        add_node(self, queue, NULL);
+    if (!has_nodes && !self->is_by_node && !self->lists_reasons && self->is_by_partition)
+        add_node(self, partition, NULL, &(struct node_status){ .state = NULL });
 }
+
+/* ---- order ---- */
+
+static char *sort_key(const struct node_field *field, const struct node_group *group)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    const Wafer__Queue *queue = group->line.queue;
+
+    if (field->letter == 'l')
+        buffer_format(&text, "%lld",
+                      queue->has_limit_max_s ? (long long)queue->limit_max_s : LLONG_MAX);
+    else
+        node_field_print(field, &group->line, &text);
+    return buffer_text(&text);
+}
+
+/* A letter after "-" sorts in reverse, and "#P" in the order in which the partitions are defined.
+ */
+static int by_letters(const void *a, const void *b, void *userdata)
+{
+    const struct node_group *one = a, *other = b;
+    const char *letters = userdata;
+
+    for (const char *c = letters; *c; c++) {
+        const struct node_field *field = node_field_find(*c, NULL);
+        owned(free) char *left = field ? sort_key(field, one) : NULL;
+        owned(free) char *right = field ? sort_key(field, other) : NULL;
+        char before = c > letters ? c[-1] : ',';
+        int order = before == '#' ? (int)one->partition - (int)other->partition
+                    : field       ? strverscmp(left, right)
+                                  : 0;
+        if (order)
+            return before == '-' ? -order : order;
+    }
+    return (int)one->position - (int)other->position;
+}
+
+static int check_order(const struct sinfo *self)
+{
+    for (const char *c = self->order; c && *c; c++)
+        if (!node_field_find(*c, NULL) && !strchr(",+-#", *c))
+            return slurm_fail(self->selection.command, "Invalid sort specification: %c", *c);
+    return 0;
+}
+
+/* ---- the table ---- */
 
 static size_t wider(size_t width, size_t other)
 {
@@ -218,30 +194,24 @@ static char *usual_format(const struct sinfo *self)
                                         : "%.6D %.6t");
 }
 
-static char *all_format(void)
-{
-    owned(buffer_done) struct buffer format = BUFFER_EMPTY;
-
-    for (size_t i = 0; i < ELEMENTS(fields); i++)
-        if (fields[i].letter != GRES_USED)
-            buffer_format(&format, "%s%%%c", i ? "|" : "", fields[i].letter);
-    return buffer_text(&format);
-}
-
 static int read_format(struct sinfo *self)
 {
-    owned(free) char *format = !self->format                       ? usual_format(self)
-                               : strcmp(self->format, "%all") == 0 ? all_format()
-                                                                   : text_copy(self->format);
+    bool is_all = self->format && keyword_equal(self->format, self->has_names ? "all" : "%all");
+    owned(free) char *format =
+        self->format ? text_copy(is_all ? ALL_FORMAT : self->format) : usual_format(self);
     struct diag diag;
 
-    if ((self->has_names ? layout_parse_names : layout_parse)(format, &self->layout, &diag) < 0)
+    if ((self->has_names && !is_all ? layout_parse_names : layout_parse)(format, &self->layout,
+                                                                         &diag) < 0)
         return slurm_fail(self->selection.command, "%s", diag.text);
+    self->is_by_partition = self->selection.request->n_queues || self->lists_reasons;
     for (size_t i = 0; i < self->layout.count; i++) {
         const struct layout_column *column = &self->layout.columns[i];
-        if (!field_of(column))
-            return slurm_fail(self->selection.command, "the field %s is unknown or not supported",
+        const struct node_field *field = field_of(column);
+        if (!field)
+            return slurm_fail(self->selection.command, "Invalid node format specification: %s",
                               column->name ? column->name : (char[]){ '%', column->letter, '\0' });
+        self->is_by_partition |= field->letter == 'P' || field->letter == 'R';
     }
     return 0;
 }
@@ -257,14 +227,19 @@ static void print_groups(struct sinfo *self)
         buffer_append_text(&out, ctime(&now));
     for (size_t i = 0; i < queues->count; i++)
         if (is_wanted(queues->items[i]->name, asked->queues, asked->n_queues))
-            add_queue(self, queues->items[i]);
+            add_partition(self, i);
+    if (self->count)
+        qsort_r(self->groups, self->count, sizeof(*self->groups), by_letters,
+                (void *)(self->order        ? self->order
+                         : self->is_by_node ? "N"
+                                            : ""));
     for (size_t line = self->has_no_header; line <= self->count; line++)
         for (size_t i = 0; i < self->layout.count; i++) {
             const struct node_field *field = field_of(&self->layout.columns[i]);
             if (line == 0)
                 buffer_append_text(&cell, field->heading);
             else
-                print_field(self, &self->groups[line - 1], field, &cell);
+                node_field_print(field, &self->groups[line - 1].line, &cell);
             layout_append(&self->layout, i, &cell, &out);
         }
     lines_flush(&out);
@@ -282,6 +257,9 @@ static int apply(void *userdata, int id, const char *value)
         self->format = value;
         self->has_names = id == 'O';
         break;
+    case 'S': self->order = value; break;
+    case 'd': self->lists_down = true; break;
+    case 'r': self->lists_up = true; break;
     case 'h': self->has_no_header = true; break;
     case 'l': self->is_long = true; break;
     case 'R': self->lists_reasons = true; break;
@@ -298,9 +276,12 @@ int sinfo_run(struct command *command, int argc, char **argv)
     static const struct option options[] = {
         { "all", no_argument, NULL, 'a' },
         { "clusters", required_argument, NULL, 'M' },
+        { "dead", no_argument, NULL, 'd' },
         { "exact", no_argument, NULL, 'e' },
+        { "federation", no_argument, NULL, OPTION_IGNORED },
         { "Format", required_argument, NULL, 'O' },
         { "format", required_argument, NULL, 'o' },
+        { "hide", no_argument, NULL, OPTION_IGNORED },
         { "list-reasons", no_argument, NULL, 'R' },
         { "local", no_argument, NULL, OPTION_IGNORED },
         { "long", no_argument, NULL, 'l' },
@@ -309,24 +290,29 @@ int sinfo_run(struct command *command, int argc, char **argv)
         { "nodes", required_argument, NULL, 'n' },
         { "noheader", no_argument, NULL, 'h' },
         { "partition", required_argument, NULL, 'p' },
+        { "responding", no_argument, NULL, 'r' },
+        { "sort", required_argument, NULL, 'S' },
         { "states", required_argument, NULL, 't' },
         { "summarize", no_argument, NULL, 's' },
+        { "verbose", no_argument, NULL, 'v' },
         { NULL, 0, NULL, 0 },
     };
-    struct sinfo self = { .format = getenv("SINFO_FORMAT") };
+    struct sinfo self = { .format = getenv("SINFO_FORMAT"), .order = getenv("SINFO_SORT") };
 
     selection_init(&self.selection, command);
     int exit = slurm_parse(command, argc, argv, options, apply, &self);
     if (!exit && argv[optind])
         exit = slurm_fail(command, "Unrecognized option: %s", argv[optind]);
+    if (!exit && !self.selection.request->n_queues && getenv("SINFO_PARTITION"))
+        exit = selection_add(&self.selection, BY_PARTITION, getenv("SINFO_PARTITION"));
     if (!exit)
-        exit = partitions_read(&self.selection, &self.partitions) ||
+        exit = check_order(&self) || partitions_read(&self.selection, &self.partitions) ||
                selection_fetch_nodes(&self.selection) || read_format(&self);
     if (!exit)
         print_groups(&self);
     for (size_t i = 0; i < self.count; i++) {
         free(self.groups[i].key);
-        strings_done(&self.groups[i].names);
+        strings_done(&self.groups[i].line.names);
     }
     free(self.groups);
     layout_done(&self.layout);

@@ -6,7 +6,6 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
-#include "base/hint.h"
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -19,7 +18,8 @@ static const struct tool {
 } tools[] = {
     { "sacct", sacct_run },     { "sacctmgr", sacctmgr_run }, { "sbatch", sbatch_run },
     { "scancel", scancel_run }, { "scontrol", scontrol_run }, { "sinfo", sinfo_run },
-    { "squeue", squeue_run },   { "srun", srun_run },         { "salloc", NULL },
+    { "squeue", squeue_run },   { "srun", srun_run },         { "salloc", salloc_run },
+    { "seff", seff_run },       { "sstat", sstat_run },
 };
 
 static const struct tool *find_tool(const char *path)
@@ -133,9 +133,7 @@ int slurm_main(int argc, char **argv)
     int exit = command_parse(ELEMENTS(words) - 1, words, &command);
     command.slurm_name = tool->name;
     if (!exit)
-        exit = tool->run ? tool->run(&command, argc, argv)
-                         : slurm_fail(&command, "salloc is not supported" HINT
-                                                "use 'srun --pty bash', in which srun works");
+        exit = tool->run(&command, argc, argv);
     exit = output_finish(&command, exit == SLURM_DONE ? 0 : exit);
     command_done(&command);
     return exit >= SLURM_EXIT(0) ? exit - SLURM_EXIT(0) : exit != 0;

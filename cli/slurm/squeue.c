@@ -13,6 +13,9 @@
 #define USUAL_FORMAT "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
 #define LONG_FORMAT  "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"
 #define START_FORMAT "%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20Y %R"
+#define ALL_FORMAT                                                                                 \
+    "%a|%b|%c|%d|%e|%f|%g|%h|%i|%j|%k|%l|%m|%n|%o|%p|%q|%r|%s|%t|%u|%v|%w|%x|%y|%z|"               \
+    "%A|%B|%C|%D|%E|%F|%G|%H|%I|%J|%K|%L|%M|%N|%O|%P|%Q|%R|%S|%T|%U|%V|%W|%X|%Y|%Z"
 
 enum { OPTION_START = OPTION_OWN, OPTION_NOCONVERT };
 
@@ -20,7 +23,9 @@ static const struct option options[] = {
     { "account", required_argument, NULL, 'A' },
     { "all", no_argument, NULL, 'a' },
     { "array", no_argument, NULL, 'r' },
+    { "array-unique", no_argument, NULL, OPTION_IGNORED },
     { "clusters", required_argument, NULL, 'M' },
+    { "federation", no_argument, NULL, OPTION_IGNORED },
     { "Format", required_argument, NULL, 'O' },
     { "format", required_argument, NULL, 'o' },
     { "hide", no_argument, NULL, OPTION_IGNORED },
@@ -33,10 +38,15 @@ static const struct option options[] = {
     { "nodelist", required_argument, NULL, 'w' },
     { "noheader", no_argument, NULL, 'h' },
     { "partitions", required_argument, NULL, 'p' },
+    { "priority", no_argument, NULL, 'P' },
+    { "qos", required_argument, NULL, 'q' },
+    { "reservation", required_argument, NULL, 'R' },
+    { "sibling", no_argument, NULL, OPTION_IGNORED },
     { "sort", required_argument, NULL, 'S' },
     { "start", no_argument, NULL, OPTION_START },
     { "states", required_argument, NULL, 't' },
     { "users", required_argument, NULL, 'u' },
+    { "verbose", no_argument, NULL, 'v' },
     { NULL, 0, NULL, 0 },
 };
 
@@ -55,6 +65,8 @@ static int apply(void *userdata, int id, const char *value)
     case 'A': return selection_add(&self->jobs, BY_ACCOUNT, value);
     case 'n': return selection_add(&self->jobs, BY_NAME, value);
     case 'p': return selection_add(&self->jobs, BY_PARTITION, value);
+    case 'q': return selection_add(&self->jobs, BY_QOS, value);
+    case 'R': return selection_add(&self->jobs, BY_RESERVATION, value);
     case 't': return selection_add(&self->jobs, BY_STATE, value);
     case 'u': return selection_add(&self->jobs, BY_USER, value);
     case 'w': return selection_add(&self->jobs, BY_NODE, value);
@@ -92,7 +104,7 @@ static char *sort_key(const struct field *field, const struct job_line *line)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    field->print(&(struct job_line){ line->rows, 1, AS_SORT, 'M' }, &text);
+    field_print(field, &(struct job_line){ line->rows, 1, AS_SORT, 'M', NULL }, &text);
     return buffer_text(&text);
 }
 
@@ -117,7 +129,7 @@ static int check_order(struct squeue *self)
         const struct field *field = field_of_letter(*c);
         if (!field && !strchr(",+-", *c))
             return slurm_fail(self->jobs.command, "Invalid sort specification: %c", *c);
-        if (field && field->needs_details)
+        if (field && field->flags & FIELD_DETAILS)
             SET(self->jobs.request, with_details, true);
     }
     return 0;
@@ -131,7 +143,7 @@ static struct job_line *sorted_lines(const struct squeue *self, size_t *ret_coun
 
     for (size_t at = 0; at < jobs->count; at += lines[count++].count) {
         size_t tasks = self->expands_arrays ? 1 : job_line_count(jobs->rows + at, jobs->count - at);
-        lines[count] = (struct job_line){ jobs->rows + at, tasks, AS_SQUEUE, self->unit };
+        lines[count] = (struct job_line){ jobs->rows + at, tasks, AS_SQUEUE, self->unit, NULL };
     }
     qsort_r(lines, count, sizeof(*lines), by_letters, (void *)(self->order ? self->order : ""));
     *ret_count = count;
@@ -151,11 +163,12 @@ static int read_format(struct squeue *self, struct layout *layout)
                          : self->shows_start ? START_FORMAT
                          : self->is_long     ? LONG_FORMAT
                                              : getenv("SQUEUE_FORMAT");
-    owned(free) char *all = fields_format_all();
     struct diag diag;
 
+    if (!format && (format = getenv("SQUEUE_FORMAT2")))
+        self->has_names = true;
     if (format && strcmp(format, "%all") == 0)
-        format = all;
+        format = ALL_FORMAT;
     if ((self->has_names ? layout_parse_names : layout_parse)(format ? format : USUAL_FORMAT,
                                                               layout, &diag) < 0)
         return slurm_fail(self->jobs.command, "%s", diag.text);
@@ -163,9 +176,9 @@ static int read_format(struct squeue *self, struct layout *layout)
         const struct layout_column *column = &layout->columns[i];
         const struct field *field = field_of(column);
         if (!field)
-            return slurm_fail(self->jobs.command, "the field %s is unknown or not supported",
+            return slurm_fail(self->jobs.command, "Invalid job format specification: %s",
                               column->name ? column->name : (char[]){ '%', column->letter, '\0' });
-        if (field->needs_details)
+        if (field->flags & FIELD_DETAILS)
             SET(self->jobs.request, with_details, true);
         if (field->letter == 'S')
             SET(self->jobs.request, with_estimates, true);
@@ -192,7 +205,7 @@ static void print_table(const struct squeue *self, const struct layout *layout)
     lines_flush(&out);
     for (const struct job_line *line = lines; line < lines + count; line++) {
         for (size_t i = 0; i < layout->count; i++) {
-            fields[i]->print(line, &cell);
+            field_print(fields[i], line, &cell);
             layout_append(layout, i, &cell, &out);
         }
         lines_flush(&out);
@@ -213,6 +226,29 @@ static int check_known(const struct selection *jobs)
     return known.count ? 0 : slurm_fail(jobs->command, "Invalid job id specified");
 }
 
+/* An option replaces its variable. */
+static int read_environment(struct selection *jobs)
+{
+    const struct {
+        const char *name;
+        enum filter filter;
+        bool is_given;
+    } variables[] = {
+        { "SQUEUE_ACCOUNT", BY_ACCOUNT, jobs->request->n_projects },
+        { "SQUEUE_NAMES", BY_NAME, jobs->request->n_names },
+        { "SQUEUE_PARTITION", BY_PARTITION, jobs->request->n_queues },
+        { "SQUEUE_STATES", BY_STATE, jobs->has_states },
+        { "SQUEUE_USERS", BY_USER, jobs->users.count || jobs->request->mine },
+    };
+
+    for (size_t i = 0; i < ELEMENTS(variables); i++) {
+        const char *list = variables[i].is_given ? NULL : getenv(variables[i].name);
+        if (list && *list && selection_add(jobs, variables[i].filter, list))
+            return EXIT_FAILURE;
+    }
+    return 0;
+}
+
 static int list_jobs(struct squeue *self, char **operands)
 {
     struct selection *jobs = &self->jobs;
@@ -224,6 +260,8 @@ static int list_jobs(struct squeue *self, char **operands)
             return EXIT_FAILURE;
     if (self->shows_start && !jobs->has_states)
         selection_add(jobs, BY_STATE, "PENDING");
+    if (read_environment(jobs))
+        return EXIT_FAILURE;
     if (self->shows_start && !self->order)
         self->order = "S";
     if (jobs->states & ~SLURM_ACTIVE_STATES)

@@ -2,35 +2,38 @@
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "batch/srun_option.h"
-#include "cli/client/attach.h"
-#include "cli/client/submission.h"
-#include "cli/cmd/submit.h"
 #include "cli/options/run.h"
-#include "cli/slurm/sbatch.h"
+#include "cli/slurm/allocation.h"
 #include "cli/slurm/selection.h"
 #include "cli/slurm/slurm.h"
 #include "cli/slurm/states.h"
 #include "model/message.h"
-#include "model/program_resources.h"
 
 struct srun {
-    struct strings step;     /* its command line */
-    struct strings options;  /* all but --jobid and --pty, each as --NAME[=VALUE] */
-    const char *job, *nodes; /* --jobid and --nodelist */
+    struct strings step;                 /* its command line */
+    struct strings options;              /* all but --jobid and --pty, each as --NAME[=VALUE] */
+    const char *job, *nodes, *immediate; /* --jobid, --nodelist and --immediate */
     bool has_terminal;
 };
 
-/* The first system of the job that passes the selection's filter of nodes. */
+static const char *system_of_job(const struct node *node, uint64_t id)
+{
+    for (size_t i = 0; i < node->count; i++)
+        if (node->count == 1 || node->systems[i]->job == id)
+            return node->systems[i]->name;
+    return NULL;
+}
+
+/* The first system of the job that passes the selection's filter of nodes, or NULL. */
 static const char *selected_system(const struct selection *job)
 {
     for (size_t i = 0; i < job->node_count; i++)
         for (size_t j = 0; j < job->rows[0]->n_node_names; j++)
             if (strcmp(job->nodes[i].name, job->rows[0]->node_names[j]) == 0)
-                return job->nodes[i].system->name;
+                return system_of_job(&job->nodes[i], job->rows[0]->id);
     return NULL;
 }
 
@@ -53,7 +56,7 @@ static int add_exec_line(const struct srun *self, struct selection *job, struct 
             return slurm_fail(job->command, "%s is not supported, because job %s is no batch job",
                               self->options.items[i], self->job);
     strings_add_all(line, "wafer", "exec", self->has_terminal ? "--pty" : NULL, NULL);
-    if (nodes)
+    if (nodes && selected_system(job))
         strings_add_all(line, "--system", selected_system(job), NULL);
     strings_add_all(line, self->job, NULL);
     if (self->has_terminal || !is_batch)
@@ -84,65 +87,18 @@ static int run_in_job(struct command *command, const struct srun *self, char **w
     return exit;
 }
 
-static void cancel_as_by_interrupt(int signal)
-{
-    raise(SIGINT);
-}
-
-/* As in Slurm, the job ends with srun: on SIGTERM, on a hangup and when its output is closed. */
-static int run_job(struct command *command, Wafer__JobSpec *spec)
-{
-    owned(connection_close) struct connection *connection = NULL;
-    owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Job *job;
-
-    if (spec->array)
-        return slurm_fail(command, "--array is not supported; use sbatch");
-    if (!command->out.is_terminal && !command_has(command, FLAG_PTY))
-        program_set_variable(spec->program, EXACT_OUTPUT_VARIABLE, text_copy("1"));
-    if (submit_send(command, spec, &connection, &response, &job))
-        return slurm_fail(command, "Unable to allocate resources");
-    Wafer__Target target = target_of_job(job);
-    command->values[FLAG_PROPAGATE_EXIT] = "";
-    if (!command->err.is_terminal)
-        command->values[FLAG_QUIET] = "";
-    const struct sigaction once = { .sa_handler = cancel_as_by_interrupt,
-                                    .sa_flags = (int)(SA_RESETHAND | SA_RESTART) };
-    sigaction(SIGTERM, &once, NULL);
-    sigaction(SIGHUP, &once, NULL);
-    signal(SIGPIPE, SIG_IGN);
-    int exit =
-        attach_jobs(command, &connection, &(struct targets){ .items = &target, .count = 1 }, false);
-    if (ferror(stdout) || exit == EXIT_BROKEN_PIPE)
-        submission_cancel(command, &target, NULL);
-    return SLURM_EXIT(exit);
-}
-
 /* With a terminal, the command runs once, and can call srun itself. */
 static int run_new_job(struct command *command, struct srun *self, char **words,
                        struct import_notes *notes)
 {
-    struct script script = { .name = words[0], .path = "-" };
-    Wafer__JobSpec *spec = NULL;
-    struct stat input;
-
     strings_add_all(&self->step, "--", NULL);
     for (char **word = words; *word; word++)
         strings_add_all(&self->step, *word, NULL);
-    script.arguments = self->has_terminal ? words : self->step.items;
-    /* Different names keep the two streams apart in the log. */
-    buffer_append_text(&script.text,
-                       "#!/bin/sh\n#SBATCH -o /dev/null -e /dev/./null\nexec \"$@\"\n");
-    if (self->has_terminal)
-        command->values[FLAG_PTY] = "";
-    else if (fstat(STDIN_FILENO, &input) == 0 && !S_ISCHR(input.st_mode))
-        command->values[FLAG_STDIN] = "";
-    int exit = sbatch_describe(command, &script, notes, &spec);
-    if (!exit)
-        exit = run_job(command, spec);
-    wafer__job_spec__free_unpacked(spec, NULL);
-    buffer_done(&script.text);
-    return exit;
+    const struct allocation job = { .name = basename(words[0]),
+                                    .words = self->has_terminal ? words : self->step.items,
+                                    .has_terminal = self->has_terminal,
+                                    .immediate = self->immediate };
+    return allocation_run(command, &job, notes);
 }
 
 /* Returns 1 if it took an option, 0 at the command, or a negative number. */
@@ -164,6 +120,8 @@ static int take_option(struct srun *self, struct sbatch_call *call, struct srun_
     }
     if (option->id == SRUN_NODELIST)
         self->nodes = value;
+    if (option->id == SRUN_IMMEDIATE)
+        self->immediate = value ? value : "";
     char *word = text_format("--%s%s%s", option->name, value ? "=" : "", value ? value : "");
     strings_add(&self->options, word);
     if (option->scope == SRUN_OF_STEP) {
@@ -179,6 +137,7 @@ static int parse_and_run(struct command *command, struct srun *self, char **word
     owned(import_notes_done) struct import_notes notes = { .n_assumed = 0 };
     struct sbatch_call *call = &notes.sbatch;
     struct srun_cursor cursor = { .words = words };
+    char *nothing[] = { (char *)"true", NULL };
     struct diag diag;
     int r;
 
@@ -186,19 +145,24 @@ static int parse_and_run(struct command *command, struct srun *self, char **word
         continue;
     if (r < 0)
         return slurm_fail(command, "%s", diag.text);
-    if (call->shows_help || call->shows_version) {
-        puts(call->shows_version ? SLURM_VERSION
-                                 : "Usage: srun [OPTION...] COMMAND [ARGUMENT...]\n"
-                                   "Waferd's srun. wafer-slurm(1) lists the options.");
+    if (call->shows_version)
+        return puts(SLURM_VERSION) < 0;
+    if (call->shows_help) {
+        owned(free) char *options = srun_options_text();
+        printf("Usage: srun [OPTION...] COMMAND [ARGUMENT...]\n"
+               "Waferd's srun. See wafer-slurm(1). It takes the options of sbatch, and these:\n%s",
+               options);
         return 0;
     }
-    if (call->only_tests || call->wrapped)
-        return slurm_fail(command, "--test-only and --wrap are not supported; use sbatch");
     words = cursor.words;
     if (*words && strcmp(*words, ":") == 0)
         return slurm_fail(command, "heterogeneous jobs (':') are not supported");
+    if (!*words && call->only_tests)
+        words = nothing;
     if (!*words)
         return slurm_fail(command, "No command given to execute.");
+    if (self->job && (call->only_tests || call->wrapped))
+        return slurm_fail(command, "--test-only and --wrap cannot be used with --jobid");
     return self->job ? run_in_job(command, self, words) : run_new_job(command, self, words, &notes);
 }
 

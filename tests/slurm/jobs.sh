@@ -6,7 +6,7 @@ site_with '' --env g1:CUDA_VISIBLE_DEVICES=0,1,2,3 --env g2:CUDA_VISIBLE_DEVICES
 PATH=$(wafer slurm-path):$PATH
 script() { printf '%s\n' '#!/bin/bash' "$@" >job.sh; }
 begins() { id=$(sbatch --parsable "$@" job.sh) && within 30 logged "$id" ready; }
-state_is() { [ "$(sacct -nP -j "$1" -o State)" = "$2" ]; }
+state_is() { [ "$(sacct -nXP -j "$1" -o State)" = "$2" ]; }
 on_terminal() { python3 -c 'import pty, sys; pty.spawn(["sh", "-c", sys.argv[1] + " 2>/dev/null"], stdin_read=lambda _: b"")' "$1" </dev/null | tr -d '\r'; }
 refuses() { # TEXT COMMAND...
     text=$1
@@ -65,14 +65,13 @@ id=$(sbatch --parsable -H -a 1-21000 --wrap true) && same "$(squeue -hr -j "$id"
     same "$(sacct -nP -j "${id}_20999" -o JobID)" "${id}_20999"
 ok 'lists are complete beyond one page'
 refuses --container-image sbatch --container-image=x job.sh && refuses heterogeneous sbatch -N1 : -N1 job.sh &&
-    refuses --json squeue --json && refuses %g squeue -o %g && refuses %C sinfo -o %C && refuses -l sacct -l &&
-    refuses JobName scontrol update job=1 JobName=x && refuses ArrayTaskThrottle scontrol update job=1 ArrayTaskThrottle=2 &&
-    refuses --units sacct --units=X && refuses salloc salloc && refuses aftercorr sbatch -d aftercorr:1 job.sh &&
+    refuses --json squeue --json && refuses nosuch squeue -O nosuch && refuses %i sinfo -o %i &&
+    refuses Nice scontrol update job=1 Nice=5 && refuses --units sacct --units=X && refuses afterburst sbatch -d afterburstbuffer:1 job.sh &&
     refuses --multi-prog srun --multi-prog x
 ok 'an unsupported option is an error that names it'
 script '#SBATCH --mem=1G -J old' 'echo $SLURM_JOB_NAME ${SLURM_MEM_PER_NODE-none} $SLURM_MEM_PER_CPU $SLURM_GPUS_PER_NODE $SLURM_JOB_ACCOUNT' &&
     id=$(SBATCH_JOB_NAME=new SBATCH_ACCOUNT=a sbatch --parsable -A b --mem-per-cpu=9 --gpus-per-node=2 job.sh) && ends 0 "$id" &&
-    same "$(cat "slurm-$id.out") $(sacct -nP -j "$id" -o ReqTRES)" 'new none 9 2 b billing=1,cpu=1,gres/gpu=2,mem=9M,node=1'
+    same "$(cat "slurm-$id.out") $(sacct -nXP -j "$id" -o ReqTRES)" 'new none 9 2 b billing=1,cpu=1,gres/gpu=2,mem=9M,node=1'
 ok 'variables override the script, and the command line overrides both'
 srun sh -c 'echo $WAFER_JOB_ID' </dev/null >id && is "$(cat id)" .state SUCCEEDED &&
     same "$(WAFER_SOCKET=$PWD/none srun touch ran 2>/dev/null || echo $?)" 1 && [ ! -e ran ]
@@ -104,7 +103,7 @@ mkdir real && printf '#!/bin/sh\necho real\n' >real/squeue && chmod +x real/sque
 ok 'a Slurm pool reaches the real commands behind the links'
 
 printf '%s\n' '#!/bin/sh -l' 'srun echo "$1" && srun --version && srun --external-launcher true' >job.sh &&
-    id=$(sbatch --parsable job.sh 'a b') && ends 0 "$id" && logged "$id" 'a b' && logged "$id" slurm-waferd
+    id=$(sbatch --parsable job.sh 'a b') && ends 0 "$id" && logged "$id" 'a b' && logged "$id" 'slurm 22'
 ok "a login shell keeps the job's srun, which answers Open MPI"
 id=$(start --env APPTAINER_BIND=/data,/gone/. sh -c 'case $APPTAINER_BIND in /data,*gone*) exit 1 ;; /data,*/.) ;; *) exit 2 ;; esac
     first=${APPTAINER_BIND#/data,}; case $WAFER_CKPT_DIR:$TMPDIR in "${first%%/.*}"*) ;; *) exit 3 ;; esac') && ends 0 "$id"

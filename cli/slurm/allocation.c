@@ -1,0 +1,144 @@
+#include "cli/slurm/allocation.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "cli/client/attach.h"
+#include "cli/client/submission.h"
+#include "cli/cmd/submit.h"
+#include "cli/slurm/sbatch.h"
+#include "cli/slurm/slurm.h"
+#include "model/job.h"
+#include "model/program_resources.h"
+
+enum { POLL_MS = 200 };
+
+static void cancel_as_by_interrupt(int signal)
+{
+    raise(SIGINT);
+}
+
+static void announce(const struct command *command, const struct sbatch_call *call,
+                     const char *before, uint64_t id, const char *after)
+{
+    if (!call->is_quiet)
+        fprintf(stderr, "%s: %s %" PRIu64 "%s\n", command->slurm_name, before, id, after);
+}
+
+static volatile sig_atomic_t is_interrupted;
+
+static void on_interrupt(int signal)
+{
+    is_interrupted = 1;
+}
+
+/* Wait until the job runs. It is cancelled after `limit_us`, or on Ctrl-C. */
+static int await_start(const struct command *command, struct connection *connection,
+                       Wafer__Target *target, int64_t limit_us)
+{
+    int64_t began_us = connection_now_us();
+
+    sigaction(SIGINT, &(struct sigaction){ .sa_handler = on_interrupt, .sa_flags = SA_RESTART },
+              NULL);
+    for (;; poll(NULL, 0, POLL_MS)) {
+        owned(response_free) Wafer__Response *response = NULL;
+        if (target_show(connection, target, &response))
+            return EXIT_FAILURE;
+        Wafer__Job__State state = response->show->job->state;
+        bool waits = state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
+        if (is_interrupted || (waits && connection_now_us() - began_us >= limit_us)) {
+            submission_cancel(command, target, NULL);
+            return slurm_fail(command, "Unable to allocate resources: %s",
+                              is_interrupted ? "interrupted" : "Requested nodes are busy");
+        }
+        if (!waits && state != WAFER__JOB__STATE__STARTING)
+            return 0;
+    }
+}
+
+/* As in Slurm, the job ends with the command: on SIGTERM, on a hangup and when its output is
+ * closed. */
+static int follow(struct command *command, struct connection **connection, Wafer__Target *target)
+{
+    command->values[FLAG_PROPAGATE_EXIT] = "";
+    command->values[FLAG_QUIET] = "";
+    int exit =
+        attach_jobs(command, connection, &(struct targets){ .items = target, .count = 1 }, false);
+    if (ferror(stdout) || exit == EXIT_BROKEN_PIPE)
+        submission_cancel(command, target, NULL);
+    return SLURM_EXIT(exit);
+}
+
+static int run_job(struct command *command, const struct allocation *self,
+                   const struct sbatch_call *call, Wafer__JobSpec *spec)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    owned(response_free) Wafer__Response *response = NULL;
+    uint64_t limit_s = self->immediate ? 1 : UINT32_MAX;
+    Wafer__Job *job;
+
+    if (spec->array || spec->program->batch->input)
+        return slurm_fail(command, "--%s is not supported; use sbatch",
+                          spec->array ? "array" : "input");
+    if (self->immediate && *self->immediate &&
+        number_parse_whole(self->immediate, UINT32_MAX, &limit_s) < 0)
+        return slurm_fail(command, "--immediate: '%s' is not a number of seconds", self->immediate);
+    if (!command->out.is_terminal && !self->has_terminal)
+        program_set_variable(spec->program, EXACT_OUTPUT_VARIABLE, text_copy("1"));
+    if (submit_send(command, spec, &connection, &response, &job))
+        return slurm_fail(command, "Unable to allocate resources");
+    Wafer__Target target = target_of_job(job);
+    const struct sigaction once = { .sa_handler = cancel_as_by_interrupt,
+                                    .sa_flags = (int)(SA_RESETHAND | SA_RESTART) };
+    sigaction(SIGTERM, &once, NULL);
+    sigaction(SIGHUP, &once, NULL);
+    signal(SIGPIPE, SIG_IGN);
+    if (job->state == WAFER__JOB__STATE__PENDING || job->state == WAFER__JOB__STATE__HELD) {
+        if (self->is_announced)
+            announce(command, call, "Pending job allocation", job->id, "");
+        announce(command, call, "job", job->id, " queued and waiting for resources");
+    }
+    if ((self->immediate || self->is_detached) &&
+        await_start(command, connection, &target, (int64_t)limit_s * SECOND_US))
+        return EXIT_FAILURE;
+    if (self->is_detached) {
+        announce(command, call, "Granted job allocation", job->id, "");
+        return 0;
+    }
+    int exit = follow(command, &connection, &target);
+    if (self->is_announced)
+        announce(command, call, "Relinquishing job allocation", job->id, "");
+    return exit;
+}
+
+int allocation_run(struct command *command, const struct allocation *job,
+                   struct import_notes *notes)
+{
+    struct script script = { .name = job->name, .path = "-", .arguments = job->words };
+    const struct sbatch_call *call = &notes->sbatch;
+    Wafer__JobSpec *spec = NULL;
+    struct stat input;
+
+    if (call->wrapped)
+        return slurm_fail(command, "--wrap is not supported; use sbatch");
+    buffer_append_text(&script.text, ALLOCATION_SCRIPT);
+    if (job->is_announced && !call->is_quiet)
+        buffer_append_text(&script.text,
+                           "echo \"salloc: Granted job allocation $SLURM_JOB_ID\" >&2\n");
+    buffer_append_text(&script.text, "exec \"$@\"\n");
+    if (job->has_terminal)
+        command->values[FLAG_PTY] = "";
+    else if (!job->is_detached && fstat(STDIN_FILENO, &input) == 0 && !S_ISCHR(input.st_mode))
+        command->values[FLAG_STDIN] = "";
+    int exit = sbatch_describe(command, &script, notes, &spec);
+    if (!exit)
+        exit = call->only_tests ? sbatch_test(command, spec) : run_job(command, job, call, spec);
+    wafer__job_spec__free_unpacked(spec, NULL);
+    buffer_done(&script.text);
+    return exit;
+}
