@@ -275,7 +275,7 @@ static void fill_lanes(void *userdata, struct lanes *lanes)
 {
     const struct windowed *site = userdata;
 
-    static const int64_t shared[] = { LANE_UNCOUNTED, LANE_UNCOUNTED };
+    static const int64_t shared[LANE_SHARED] = { LANE_UNCOUNTED, LANE_UNCOUNTED };
 
     for (size_t host = 0; host < HOSTS; host++) {
         lanes_add_group(lanes, host, shared);
@@ -463,7 +463,7 @@ static size_t host_of(size_t group)
 
 static void fill_groups(void *userdata, struct lanes *lanes)
 {
-    static const int64_t shared[] = { GROUP_MIB, GROUP_WORKERS };
+    static const int64_t shared[LANE_SHARED] = { GROUP_MIB, GROUP_WORKERS };
     const struct grouped *site = userdata;
 
     for (size_t i = 0; i < GROUPS; i++) {
@@ -472,7 +472,7 @@ static void fill_groups(void *userdata, struct lanes *lanes)
         int64_t idle = GROUP_SYSTEMS - (site->drained[i] && !site->drained_of[i]);
         for (size_t at = 0; at < GROUPED_JOBS; at++) {
             const struct schedule_entry *entry = &site->loads[at].entry;
-            const int64_t held[] = { entry->memory_mib, entry->workers };
+            const int64_t held[LANE_SHARED] = { entry->memory_mib, entry->workers };
             if (!site->held[i][at])
                 continue;
             idle -= site->held[i][at];
@@ -947,7 +947,7 @@ static const struct lane_window closed = { 5000, 9000,
 
 static void fill_halves(void *userdata, struct lanes *lanes)
 {
-    static const int64_t shared[] = { LANE_UNCOUNTED, LANE_UNCOUNTED };
+    static const int64_t shared[LANE_SHARED] = { LANE_UNCOUNTED, LANE_UNCOUNTED };
 
     (void)userdata;
     lanes_add_group(lanes, 0, shared);

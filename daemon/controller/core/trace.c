@@ -49,9 +49,9 @@ static void fill(void *userdata, struct lanes *lanes)
     for (size_t i = 0; i < traced->hold_count; i++) {
         const struct traced_hold *hold = &traced->holds[i];
         const struct schedule_entry *entry = hold->entry;
-        const int64_t shared[] = { entry->memory_mib, entry->workers };
+        const struct lane_demand demand = entry_demand(entry);
         lane_free_from(&lanes->items[hold->group], entry->end_us, hold->systems);
-        lane_group_hold(&lanes->groups[hold->group], shared, hold->systems, entry->systems,
+        lane_group_hold(&lanes->groups[hold->group], demand.shared, hold->systems, entry->systems,
                         entry->end_us);
     }
 }

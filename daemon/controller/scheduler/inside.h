@@ -71,6 +71,7 @@ struct scheduler {
     bool always_laned;
     bool is_laned;                      /* as of the last pass */
     size_t chosen;                      /* entries that wait and choose their systems */
+    size_t needing_host;                /* entries that wait and request host counters */
     struct plan plan;                   /* conservative, in lanes */
     uint32_t *shares;                   /* of the lanes, while a job is started */
     const struct lane_shares *starting; /* the same, until it runs */
@@ -107,7 +108,7 @@ static inline bool scheduler_profiles(const struct scheduler *scheduler)
 /* Is it to be planned in lanes now? */
 static inline bool scheduler_wants_lanes(const struct scheduler *scheduler)
 {
-    return scheduler->always_laned || scheduler->chosen;
+    return scheduler->always_laned || scheduler->chosen || scheduler->needing_host;
 }
 
 /* What others are told of a time that is planned; INT64_MAX: nobody knows it. */

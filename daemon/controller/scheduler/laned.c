@@ -8,8 +8,13 @@
 #include "base/sort.h"
 #include "scheduler/inside.h"
 
-#define CLOSED 1000 /* that windows keep, and have reservations beside the depth */
+#define CLOSED    1000 /* that windows keep, and have reservations beside the depth */
 #define RESCAN_US 1000000
+
+enum {
+    HOST_CANDIDATES = 1000, /* that backfill tries while jobs need host counters */
+    MISFITS = 32,
+};
 
 struct planning {
     const struct pass *pass;
@@ -36,7 +41,10 @@ static void planning_done(struct planning *planning)
 struct lane_demand entry_demand(const struct schedule_entry *entry)
 {
     return (struct lane_demand){ .systems = entry->systems,
-                                 .shared = { entry->memory_mib, entry->workers },
+                                 .shared = { entry->of_host ? 0 : entry->memory_mib,
+                                             entry->of_host ? 0 : entry->workers, entry_cpus(entry),
+                                             entry_host_memory_mib(entry),
+                                             entry->is_exclusive ? LANE_HOST_PLACES : 1 },
                                  .one_group = entry->one_group,
                                  .span_us = entry->limit_us,
                                  .reservation = entry->reservation,
@@ -512,16 +520,57 @@ static bool has_only_grown(const struct pass *pass)
            !scheduler_after(scheduler, scheduler->newcomer);
 }
 
+/* Jobs that backfill has found no place for. */
+struct misfits {
+    struct schedule_entry items[MISFITS];
+    size_t count;
+};
+
+/* Whether `entry` can start only where `other` can. */
+static bool needs_at_least(const struct schedule_entry *entry, const struct schedule_entry *other)
+{
+    return entry->workers >= other->workers && entry->memory_mib >= other->memory_mib &&
+           entry->limit_us >= other->limit_us && entry->systems == other->systems &&
+           entry->of_host == other->of_host && entry->one_group >= other->one_group &&
+           entry->is_exclusive >= other->is_exclusive && entry->reservation == other->reservation &&
+           !other->choice;
+}
+
+/* start_now(), without a search if a smaller job has found no place. Backfill frees nothing. */
+static bool start_candidate(struct planning *planning, struct schedule_entry *entry,
+                            struct misfits *misfits)
+{
+    size_t kept = 0;
+
+    if (!entry_needs_host(entry))
+        return start_now(planning, entry);
+    for (size_t i = 0; i < misfits->count; i++)
+        if (needs_at_least(entry, &misfits->items[i]))
+            return false;
+    if (start_now(planning, entry))
+        return true;
+    for (size_t i = 0; i < misfits->count; i++)
+        if (!needs_at_least(&misfits->items[i], entry))
+            misfits->items[kept++] = misfits->items[i];
+    misfits->count = kept;
+    if (kept < MISFITS)
+        misfits->items[misfits->count++] = *entry;
+    return false;
+}
+
 /* What fits between the reservations. */
 static void backfill(struct planning *planning, const struct schedule_entry *first)
 {
     struct scheduler *scheduler = planning->pass->scheduler;
     struct waiting_filter filter = filter_of(planning);
     struct waiting_place at = waiting_place_of(first);
+    size_t most = scheduler->needing_host ? HOST_CANDIDATES : SIZE_MAX;
+    struct misfits misfits;
 
-    scheduler->candidate_count = 0;
-    for (struct schedule_entry *entry;
-         filter.systems && (entry = waiting_find(&scheduler->waiting, &at, &filter)); at.slot++)
+    scheduler->candidate_count = misfits.count = 0;
+    for (struct schedule_entry *entry; filter.systems && scheduler->candidate_count < most &&
+                                       (entry = waiting_find(&scheduler->waiting, &at, &filter));
+         at.slot++)
         if (entry->planned_us == INT64_MAX) /* else windows kept it when it was given its place */
             pass_add_candidate(planning->pass, entry);
     if (scheduler->rules.backfill == SCHEDULE_BACKFILL_EASY_SJBF)
@@ -532,7 +581,7 @@ static void backfill(struct planning *planning, const struct schedule_entry *fir
         struct schedule_entry *entry = scheduler->candidates[i];
         assert(entry->planned_us == INT64_MAX); /* its place would outlast its start */
         if (entry->systems <= filter.systems && entry->limit_us <= filter.limit_us &&
-            start_now(planning, entry))
+            start_candidate(planning, entry, &misfits))
             filter = filter_of(planning);
     }
 }

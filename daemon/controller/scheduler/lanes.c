@@ -42,10 +42,12 @@ struct lane_group *lanes_add_group(struct lanes *lanes, size_t domain,
                                   .first = lanes->count,
                                   .end = lanes->count };
     for (int what = 0; what < LANE_SHARED; what++) {
+        group->all[what] = group->idle[what] =
+            what >= LANE_CPUS && !all[what] ? LANE_UNCOUNTED : all[what];
+        if (group->all[what] == LANE_UNCOUNTED)
+            continue;
         profile_init(&group->shared[what]);
-        group->all[what] = group->idle[what] = all[what];
-        if (all[what] != LANE_UNCOUNTED)
-            profile_add(&group->shared[what], INT64_MIN, INT64_MAX, all[what]);
+        profile_add(&group->shared[what], INT64_MIN, INT64_MAX, all[what]);
     }
     return group;
 }
@@ -79,19 +81,33 @@ void lane_free_from(struct lane *lane, int64_t from_us, int64_t systems)
 
 int64_t lane_part(int64_t shared, uint32_t systems, uint32_t of)
 {
-    return (shared * systems + of - 1) / of;
+    return systems == of ? shared : (shared * systems + of - 1) / of;
 }
 
 void lane_group_hold(struct lane_group *group, const int64_t shared[static LANE_SHARED],
                      uint32_t systems, uint32_t of, int64_t until_us)
 {
     for (int what = 0; what < LANE_SHARED; what++) {
-        int64_t part = lane_part(shared[what], systems, of);
-        if (group->all[what] == LANE_UNCOUNTED || !part)
+        if (group->all[what] == LANE_UNCOUNTED || !shared[what])
             continue;
+        int64_t part = lane_part(shared[what], systems, of);
         group->idle[what] -= part;
         profile_add(&group->shared[what], INT64_MIN, until_us, -part);
     }
+}
+
+void lane_group_reserve(struct lane_group *group, const int64_t shared[static LANE_SHARED],
+                        int64_t from_us, int64_t until_us)
+{
+    for (int what = 0; what < LANE_SHARED; what++)
+        if (group->all[what] != LANE_UNCOUNTED && shared[what])
+            profile_add(&group->shared[what], from_us, until_us, -shared[what]);
+}
+
+bool lane_group_has_room(const struct lane_group *group, const struct lane_demand *demand,
+                         int64_t from_us)
+{
+    return lane_shared_room(group, demand, from_us, demand->systems) == demand->systems;
 }
 
 /* ---- as a whole ---- */

@@ -52,8 +52,14 @@ struct lane {
 enum lane_shared {
     LANE_MEMORY, /* MemoryX, in MiB */
     LANE_WORKERS,
+    /* The host counters. Jobs of other pools use them too. */
+    LANE_CPUS,
+    LANE_HOST_MEMORY, /* in MiB */
+    LANE_HOST,        /* of LANE_HOST_PLACES, an exclusive job takes all and any other job one */
     LANE_SHARED,
 };
+
+#define LANE_HOST_PLACES (INT64_C(1) << 20)
 
 #define LANE_UNCOUNTED INT64_MAX /* as much as anybody asks for */
 
@@ -67,7 +73,7 @@ struct lane_group {
     size_t domain;     /* in lanes->domains */
     size_t first, end; /* its lanes */
     int64_t all[LANE_SHARED];
-    struct profile shared[LANE_SHARED]; /* what is free of it */
+    struct profile shared[LANE_SHARED]; /* what is free of it, if it is counted */
     int64_t idle[LANE_SHARED];          /* now */
     struct lane_gain gained, before;    /* since lanes_look(), and since the one before it */
 };
@@ -129,7 +135,8 @@ struct lane_shares {
 void lanes_init(struct lanes *lanes, int64_t now_us);
 void lanes_done(struct lanes *lanes);
 
-/* A further group, of the last domain or a later one, which shares so much of each. */
+/* Add a group to the last domain or a later one. It shares `all`; a host counter of 0 is not
+ * counted. */
 struct lane_group *lanes_add_group(struct lanes *lanes, size_t domain,
                                    const int64_t all[static LANE_SHARED]);
 /* A further lane, of the last group; nothing is free there yet. */
@@ -141,6 +148,12 @@ void lane_free_from(struct lane *lane, int64_t from_us, int64_t systems);
 /* A job that has so many of its `of` systems there holds what it shares until then. */
 void lane_group_hold(struct lane_group *group, const int64_t shared[static LANE_SHARED],
                      uint32_t systems, uint32_t of, int64_t until_us);
+/* Keep `shared` free for a job of another pool during that interval. */
+void lane_group_reserve(struct lane_group *group, const int64_t shared[static LANE_SHARED],
+                        int64_t from_us, int64_t until_us);
+/* Whether what the group shares is enough for the job from `from_us` on, whatever its systems. */
+bool lane_group_has_room(const struct lane_group *group, const struct lane_demand *demand,
+                         int64_t from_us);
 /* What `systems` of the `of` that a job has take of what they share. */
 int64_t lane_part(int64_t shared, uint32_t systems, uint32_t of);
 

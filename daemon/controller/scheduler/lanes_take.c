@@ -210,10 +210,10 @@ static void release(struct lanes *lanes, const struct lane_demand *demand, int64
     for (size_t i = 0, end; i < shares->count; i = end) {
         int64_t systems = of_one_group(lanes, shares, i, &group, &end);
         for (int what = 0; what < LANE_SHARED; what++) {
-            int64_t part =
-                sign * lane_part(demand->shared[what], (uint32_t)systems, demand->systems);
             if (!lane_counts(&lanes->groups[group], demand, what))
                 continue;
+            int64_t part =
+                sign * lane_part(demand->shared[what], (uint32_t)systems, demand->systems);
             profile_add(&lanes->groups[group].shared[what], INT64_MIN, end_us, part);
             lanes->groups[group].idle[what] += part;
         }
@@ -236,9 +236,10 @@ bool lanes_run(struct lanes *lanes, const struct lane_demand *demand, int64_t en
     for (size_t i = 0; i < shares->count; i++) {
         const struct lane *lane = &lanes->items[shares->items[i].lane];
         is_there &= profile_least(&lane->profile, lanes->now_us, end_us) >= 0;
+        const struct lane_group *group = &lanes->groups[lane->group];
         for (int what = 0; what < LANE_SHARED; what++)
-            is_there &=
-                profile_least(&lanes->groups[lane->group].shared[what], lanes->now_us, end_us) >= 0;
+            is_there &= group->all[what] == LANE_UNCOUNTED ||
+                        profile_least(&group->shared[what], lanes->now_us, end_us) >= 0;
     }
     return is_there;
 }
@@ -252,7 +253,8 @@ void lanes_forget(struct lanes *lanes, int64_t now_us)
         profile_forget(&lanes->items[i].profile, now_us);
     for (size_t i = 0; i < lanes->group_count; i++)
         for (int what = 0; what < LANE_SHARED; what++)
-            profile_forget(&lanes->groups[i].shared[what], now_us);
+            if (lanes->groups[i].all[what] != LANE_UNCOUNTED)
+                profile_forget(&lanes->groups[i].shared[what], now_us);
     for (size_t i = 0; i < lanes->domain_count; i++)
         if (lanes->domains[i].total.steps)
             profile_forget(&lanes->domains[i].total, now_us);

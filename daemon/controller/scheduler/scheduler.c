@@ -218,6 +218,7 @@ void scheduler_wait(struct scheduler *scheduler, struct schedule_entry *entry)
 {
     entry->planned_us = INT64_MAX;
     scheduler->chosen += entry->choice != NULL;
+    scheduler->needing_host += entry_needs_host(entry);
     if (scheduler->rules.order == SCHEDULE_ORDER_WFP)
         waiting_append(&scheduler->waiting, entry);
     else
@@ -235,6 +236,7 @@ static void withdraw(struct scheduler *scheduler, struct schedule_entry *entry)
 {
     scheduler->plan_wanted |= entry->planned_us < INT64_MAX;
     scheduler->chosen -= entry->choice != NULL;
+    scheduler->needing_host -= entry_needs_host(entry);
     if (scheduler->is_laned)
         plan_withdraw(scheduler, entry);
     reservation_give_back(scheduler, entry);
@@ -472,6 +474,7 @@ static void trial_init(struct trial *trial, const struct scheduler *from,
     trial->scheduler->always_laned = from->always_laned;
     trial->scheduler->is_laned = from->is_laned;
     trial->scheduler->chosen = from->chosen;
+    trial->scheduler->needing_host = from->needing_host;
 }
 
 static void on_trial_grant(void *userdata, struct schedule_entry *entry, size_t domain)

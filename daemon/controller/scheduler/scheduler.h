@@ -35,6 +35,9 @@
  * alone keep does not hold up the queue: the next is taken for the first as well. (What a site
  * keeps back is called a reservation too: it has nothing to do with those of the scheduler.)
  *
+ * While jobs wait that request CPUs or memory, idle systems do not tell which of them can start, so
+ * backfill tries only the first 1,000 candidates.
+ *
  * A job without a limit is planned with as if it took longer than any other, so that those who wait
  * for it have their places behind it. Nobody is told these, and they are planned anew at every end.
  *
@@ -81,9 +84,13 @@ struct schedule_entry {
     int64_t submitted_us;
     int64_t limit_us; /* how long it may take; INT64_MAX: nobody knows */
     uint32_t systems;
-    uint32_t memory_mib; /* MemoryX for all of them; this and the next two only count in lanes */
-    uint16_t workers;    /* that feed its input */
-    bool one_group;      /* they are all in one */
+    /* These count only in lanes, and are for all of its systems. A job takes either of its groups
+     * or of its host, so the two kinds share their fields. */
+    uint32_t memory_mib;   /* MemoryX, or the host's memory */
+    uint16_t workers;      /* that feed its input, or the host's CPUs */
+    bool of_host : 1;      /* which of the two kinds */
+    bool is_exclusive : 1; /* no other job runs on its host */
+    bool one_group : 1;    /* its systems are all in one */
     uint8_t reservation; /* it runs in windows of this one only, as lanes number them; 0: in none */
     uint16_t bucket;     /* of the lowest first */
     bool is_running : 1; /* the scheduler's, as all from `domain` on */
@@ -107,6 +114,22 @@ static inline int64_t entry_span_us(const struct schedule_entry *entry)
                                        : PROFILE_ENDLESS_US + (int64_t)entry->number;
 }
 
+/* Whether it requests some of a host's counters. While such a job waits, passes use lanes. */
+static inline bool entry_needs_host(const struct schedule_entry *entry)
+{
+    return entry->of_host || entry->is_exclusive;
+}
+
+static inline uint32_t entry_cpus(const struct schedule_entry *entry)
+{
+    return entry->of_host ? entry->workers : 0;
+}
+
+static inline uint32_t entry_host_memory_mib(const struct schedule_entry *entry)
+{
+    return entry->of_host ? entry->memory_mib : 0;
+}
+
 /* What the job asks of lanes, later or now. */
 struct lane_demand entry_demand(const struct schedule_entry *entry);
 
@@ -121,7 +144,7 @@ void scheduler_set_rules(struct scheduler *scheduler, const struct schedule_rule
 void scheduler_forget_plans(struct scheduler *scheduler); /* after time has gone back */
 const struct schedule_rules *scheduler_rules(const struct scheduler *scheduler);
 
-/* Systems are not alike, `always` or only while somebody who waits chooses his: `fill` adds the
+/* Systems are not alike, `always` or only while a pending job needs lanes: `fill` adds the
  * lanes of all domains, as they are now. It may be called in any pass and for any question. */
 typedef void (*scheduler_lanes_fn)(void *userdata, struct lanes *lanes);
 void scheduler_set_lanes(struct scheduler *scheduler, scheduler_lanes_fn fill, void *userdata,
