@@ -46,8 +46,12 @@ static void check_job(const struct core *core, const struct job *job)
     assert(state->id < core->next_job);
     /* I14, I15: all parts or none, and each knows its one owner. */
     assert(job_has_systems(job) == (state->n_systems > 0));
-    for (size_t i = 0; i < state->n_systems; i++)
-        assert(core_system(core, state->systems[i])->job == job);
+    for (size_t i = 0; i < state->n_systems; i++) {
+        bool is_listed = false;
+        system_foreach_job (core_system(core, state->systems[i]), holder)
+            is_listed |= holder == job;
+        assert(is_listed);
+    }
     /* I3: an attempt has a grant of its own. */
     assert(state->attempt <= state->epoch);
     assert((!list_is_empty(&job->parked_link) || job->entry.chunk) ==
@@ -108,7 +112,8 @@ static void check_claim(const struct claim *claim)
         const struct system *system = claim->systems[i];
         assert(system->claim == claim && system->host == claim->host);
         assert(system_is_healthy(system));
-        assert(!system->job || system->job->state.state == WAFER__JOB__STATE__STOPPING);
+        system_foreach_job (system, job)
+            assert(job->state.state == WAFER__JOB__STATE__STOPPING);
     }
 }
 
@@ -145,13 +150,8 @@ static void check_supply(const struct core *core, const struct host *host)
 
 static void add_running(void *userdata, const struct job *job, uint32_t systems, int64_t until_us)
 {
-    int64_t *used = userdata;
-
-    (void)until_us;
-    if (!job_has_systems(job))
-        return; /* it is kept for it */
-    used[LANE_MEMORY] += lane_part(job->entry.memory_mib, systems, job->entry.systems);
-    used[LANE_WORKERS] += lane_part(job->entry.workers, systems, job->entry.systems);
+    if (job_has_systems(job)) /* else it has only a claim */
+        group_add_use(userdata, job, systems);
 }
 
 /* I13, of what the systems of a group share. While a journal is replayed a host may have other

@@ -269,6 +269,10 @@ static void render_agent(struct buffer *text, const Wafer__ToAgent *message)
             buffer_format(text, "%s%s", i ? "," : " systems=", message->start->systems[i]);
         if (message->start->resume)
             number(text, "resume", message->start->resume->step);
+        if (message->start->has_cpus)
+            number(text, "cpus", message->start->cpus);
+        if (message->start->has_memory_bytes)
+            number(text, "gib", message->start->memory_bytes >> 30);
         if (message->start->weights_only)
             buffer_append_text(text, " weights_only");
         for (size_t i = 0; i < message->start->n_skip; i++)

@@ -11,8 +11,14 @@
 #include "core/check.h"
 #include "core/usage/accounts.h"
 #include "model/message.h"
+#include "plan/cpu_platform.h"
 #include "render.h"
 #include "scenario_inside.h"
+
+static void platform_freep(Wafer__Platform **platform)
+{
+    wafer__platform__free_unpacked(*platform, NULL);
+}
 
 static struct core *make_core(const struct scenario_site *site)
 {
@@ -22,7 +28,14 @@ static struct core *make_core(const struct scenario_site *site)
         { "gpu", "gpu", 0, "EUR", 3, 1000 * HOUR_US, .is_slurm = false }
     };
     const struct core_pool other_way[] = { pools[1], pools[0] };
-    const struct core_config config = { .pools = site->gpu_first ? other_way : pools,
+    owned(platform_free) Wafer__Platform *cpu = site->is_real ? cpu_platform_new("EUR") : NULL;
+    const struct core_pool real[] = {
+        { "gpu", "gpu", site->price_micro, "EUR", .gpus = 1 },
+        { "cpu", "cpu", site->price_micro / 10, "EUR", .figures = cpu },
+    };
+    const struct core_config config = { .pools = site->is_real     ? real
+                                                 : site->gpu_first ? other_way
+                                                                   : pools,
                                         .pool_count = site->pool_count,
                                         .lease_us = site->lease_us,
                                         .lease_margin_us = 5000000,
@@ -227,7 +240,7 @@ static struct core *replay(const struct scenario *scenario, const char *damaged)
 /* The controller ends and another reads its journal, but for the records `damaged`. With
  * `site=CANCELLED` the site has its third webhook told of jobs that are cancelled, and with
  * `pools=1` it has the first pool alone; `first=gpu`: its file names that first; `price=100`: a
- * system-hour of the first pool costs 100 EUR. */
+ * system-hour of the first pool costs 100 EUR; `real=1`: the pools are those of `wafer up`. */
 static void on_restart(struct scenario *scenario)
 {
     const char *damaged = word(scenario, "damaged", NULL);
@@ -238,6 +251,7 @@ static void on_restart(struct scenario *scenario)
     scenario->site.mtbf_us = (int64_t)value(scenario, "mtbf", 0) * SECOND_US;
     scenario->site.pool_count = value(scenario, "pools", 2);
     scenario->site.price_micro = (int64_t)value(scenario, "price", 10) * 1000000;
+    scenario->site.is_real = value(scenario, "real", scenario->site.is_real);
     scenario->site.gpu_first = word(scenario, "first", NULL);
     scenario->site.webhooks[2].on = 0;
     if (site)

@@ -148,6 +148,10 @@ static void on_report(struct scenario *scenario, const char *verb)
             SET(system, group, (uint32_t)(report.n_systems / groups.systems) + 1);
         hosted[report.n_systems++] = system;
     }
+    Wafer__HostCapacity capacity = WAFER__HOST_CAPACITY__INIT;
+    capacity.cpus = (uint32_t)value(scenario, "cpus", 0);
+    capacity.memory_bytes = value(scenario, "gib", 0) << 30;
+    report.capacity = capacity.cpus ? &capacity : NULL;
     report.systems = hosted;
     report.groups = groups.items;
     if (groups.systems)

@@ -170,6 +170,9 @@ static void on_submit(struct scenario *scenario, const char *verb)
     static const char base[] = "{apiVersion: wafer/v1, kind: Job, name: a, workload: {model: "
                                "{layers: 2, hidden: 64, heads: 2}, batch: 8, steps: 100}, "
                                "checkpoint: {every: {steps: 10}}}";
+    static const char program[] =
+        "{apiVersion: wafer/v1, kind: Job, name: a, program: {script: '#!/bin/sh', launch: plain}}";
+    const char *text = value(scenario, "real", scenario->site.is_real) ? program : base;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SubmitRequest submit = WAFER__SUBMIT_REQUEST__INIT;
     Wafer__PlanRequest plan = WAFER__PLAN_REQUEST__INIT;
@@ -181,7 +184,7 @@ static void on_submit(struct scenario *scenario, const char *verb)
     SET(&submit, hold, value(scenario, "hold", 0) != 0);
     word(scenario, "uid", NULL);
     take_sets(scenario, sets);
-    int r = job_spec_read(base, sizeof(base) - 1, sets, &submit.spec, &errors);
+    int r = job_spec_read(text, strlen(text), sets, &submit.spec, &errors);
     ck_assert_msg(r == 0, "%s: %s", errors.count ? errors.items[0].field : "",
                   errors.count ? errors.items[0].text : "");
     if (strcmp(verb, "plan") == 0) {

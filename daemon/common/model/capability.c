@@ -94,6 +94,11 @@ static bool requests_resources(const struct capability_job *job)
     return program && (program->memory || program->cpus_per_task);
 }
 
+static bool has_gpu_fraction(const struct capability_job *job)
+{
+    return job->spec->program && job->spec->program->gpu_fraction;
+}
+
 static bool has_code_files(const struct capability_job *job)
 {
     return job->spec->code && job->spec->code->n_files;
@@ -152,6 +157,7 @@ static const struct {
     [CAPABILITY_NETWORK_FILTER] = { "network-filter", needs_filter },
     [CAPABILITY_SAVES] = { "saves", names_saves },
     [CAPABILITY_SIGNALS] = { "signals", is_interactive_script },
+    [CAPABILITY_GPU_FRACTIONS] = { "gpu-fractions", has_gpu_fraction },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

@@ -32,6 +32,7 @@
 /* Of one attempt of a program. */
 #define LIMIT_RANKS            8192 /* of one job */
 #define LIMIT_HOST_RANKS       256
+#define LIMIT_SHARERS          8 /* jobs on one GPU */
 #define LIMIT_JOB_HOSTS        1024
 #define LIMIT_SECRETS          64
 #define LIMIT_SECRET_BYTES     (16 << 10)

@@ -65,6 +65,11 @@ static void check_limits(const struct bind_report *report, const Wafer__JobSpec 
     if (program->has_cpus_per_task &&
         (!program->cpus_per_task || program->cpus_per_task > UINT16_MAX))
         bind_refuse(report, "program.cpus_per_task", "must be from 1 to %d", UINT16_MAX);
+    const Wafer__Decimal *fraction = program->gpu_fraction;
+    if (fraction && (fraction->micro < 1000000 / LIMIT_SHARERS || fraction->micro >= 1000000))
+        bind_refuse(report, "program.gpu_fraction", "must be at least 0.125 and less than 1");
+    else if (fraction && spec->systems && spec->systems->count != 1)
+        bind_refuse(report, "program.gpu_fraction", "a job with a fraction has exactly one system");
     if (program->steps && program->steps->value == 0)
         bind_refuse(report, "program.steps", "must be at least 1");
     if (program->max_log && program->max_log->bytes > LIMIT_LOG_BYTES)

@@ -118,6 +118,16 @@ uint32_t program_cpus(const Wafer__Program *program, uint32_t systems)
     return is_exclusive ? 0 : cpus_of(program, host_share(program, systems));
 }
 
+uint32_t program_scheduled_cpus(const Wafer__Program *program, uint32_t systems, bool in_cpu_pool)
+{
+    const struct share share = host_share(program, systems);
+    uint32_t cpus = cpus_of(program, share);
+    bool counts_tasks = in_cpu_pool || program_batch_number(program, "SLURM_NTASKS") ||
+                        program_batch_number(program, "SLURM_NTASKS_PER_NODE");
+
+    return cpus || !counts_tasks ? cpus : share.tasks;
+}
+
 uint64_t program_memory_bytes(const Wafer__Program *program, uint32_t systems)
 {
     return memory_bytes_of(program, host_share(program, systems));

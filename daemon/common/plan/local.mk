@@ -4,6 +4,7 @@ libplan_a_SOURCES = \
   daemon/common/plan/advice.c daemon/common/plan/advice.h \
   daemon/common/plan/alternatives.c daemon/common/plan/alternatives.h \
   daemon/common/plan/comparison.c daemon/common/plan/comparison.h \
+  daemon/common/plan/cpu_platform.c daemon/common/plan/cpu_platform.h \
   daemon/common/plan/price.c daemon/common/plan/price.h \
   daemon/common/plan/recommendation.c daemon/common/plan/recommendation.h \
   daemon/common/plan/estimate.c daemon/common/plan/estimate.h \

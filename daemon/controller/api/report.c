@@ -287,6 +287,8 @@ static Wafer__Job__Cost *view_cost(const Wafer__AttemptState *attempt, bool goes
     wafer__job__cost__init(cost);
     cost->has_system_s = true;
     cost->system_s = held_us / SECOND_US * (int64_t)attempt->n_systems;
+    if (attempt->has_weight_micro)
+        cost->system_s = (int64_t)((__int128)cost->system_s * attempt->weight_micro / 1000000);
     if (attempt->has_cost_micro)
         cost->amount = hundredths_text(attempt->cost_micro);
     cost->currency = text_copy(attempt->currency);

@@ -10,6 +10,7 @@
 #include "base/keyword.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "batch/gres.h"
 #include "config/http_settings.h"
 #include "config/mlflow_settings.h"
 #include "config/policy_files.h"
@@ -17,10 +18,10 @@
 #include "config/store_settings.h"
 #include "config/webhook_settings.h"
 #include "io/system.h"
-#include "batch/gres.h"
 #include "model/job_name.h"
 #include "model/limits.h"
 #include "net/address.h"
+#include "plan/cpu_platform.h"
 #include "plan/machine.h"
 
 #define PROGRAM_LEASE_US (5 * MINUTE_US)
@@ -46,6 +47,14 @@ static int is_yaml(const struct dirent *entry)
     return entry->d_name[0] != '.' && dot && keyword_in(dot + 1, "yaml yml json");
 }
 
+/* A file of the same name replaces the built-in platform. */
+static bool is_built_in(const char *dir, const char *name)
+{
+    owned(free) char *path = text_format("%s/%s.yaml", dir, name);
+
+    return strcmp(name, CPU_PLATFORM) == 0 && access(path, F_OK) < 0;
+}
+
 /* If `dir` has platforms but not this one, list them. read_platform() reports all other errors. */
 static void check_platform(struct findings *findings, const char *field, const char *dir,
                            const char *name)
@@ -53,8 +62,9 @@ static void check_platform(struct findings *findings, const char *field, const c
     owned(free) char *path = text_format("%s/%s.yaml", dir, name);
     owned(buffer_done) struct buffer names = BUFFER_EMPTY;
     owned(free) struct dirent **entries = NULL;
-    int count =
-        access(path, F_OK) < 0 && errno == ENOENT ? scandir(dir, &entries, is_yaml, alphasort) : 0;
+    int count = access(path, F_OK) < 0 && errno == ENOENT && !is_built_in(dir, name)
+                    ? scandir(dir, &entries, is_yaml, alphasort)
+                    : 0;
 
     for (int i = 0; i < count; i++) {
         owned(free) struct dirent *entry = entries[i];
@@ -96,8 +106,15 @@ static void add_pool(struct settings *settings, const char *name, const char *pl
                      unsigned classes, struct buffer *errors)
 {
     size_t i = settings->pool_count;
-    Wafer__Platform *platform = read_platform(settings->platforms_dir, platform_name,
-                                              i ? settings->pools[0].currency : NULL, errors);
+    const char *currency = NULL;
+
+    for (size_t other = 0; other < i; other++)
+        if (settings->platforms[other]->target != WAFER__PLATFORM__TARGET__cpu)
+            currency = settings->pools[other].currency;
+    Wafer__Platform *platform =
+        is_built_in(settings->platforms_dir, platform_name)
+            ? cpu_platform_new(currency ? currency : "EUR")
+            : read_platform(settings->platforms_dir, platform_name, currency, errors);
 
     if (!platform)
         return;
@@ -112,6 +129,8 @@ static void add_pool(struct settings *settings, const char *name, const char *pl
                                              .figures = platform,
                                              .mtbf_us = platform->faults->mtbf->us };
     settings->pool_count++;
+    for (size_t other = 0; !currency && other < i; other++) /* pools of CPUs came first */
+        settings->pools[other].currency = settings->pools[i].currency;
 }
 
 /* Without a word, what is confidential or more goes to no pool. */

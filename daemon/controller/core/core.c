@@ -71,6 +71,8 @@ struct core *core_new(const struct core_config *config)
         pool->currency = text_copy(config->pools[i].currency);
         pool->price_micro = config->pools[i].price_micro;
         pool->is_slurm = config->pools[i].is_slurm;
+        pool->is_cpu = config->pools[i].figures &&
+                       config->pools[i].figures->target == WAFER__PLATFORM__TARGET__cpu;
         pool->gpus = config->pools[i].gpus;
         pool->user_count = config->pools[i].user_count;
         if (pool->user_count)

@@ -4,6 +4,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/cluster/cluster_time.c daemon/controller/core/cluster/cluster_time.h \
   daemon/controller/core/cluster/failure_rate.c \
   daemon/controller/core/cluster/fencing.c daemon/controller/core/cluster/fencing.h \
+  daemon/controller/core/cluster/capacity.c daemon/controller/core/cluster/capacity.h \
   daemon/controller/core/cluster/groups.c daemon/controller/core/cluster/groups.h \
   daemon/controller/core/cluster/health.c daemon/controller/core/cluster/health.h \
   daemon/controller/core/cluster/host_checks.c daemon/controller/core/cluster/host_checks.h \
@@ -67,6 +68,8 @@ libcore_a_SOURCES = \
   daemon/controller/core/placement/schedule_choose.c \
   daemon/controller/core/placement/schedule_inside.h \
   daemon/controller/core/placement/schedule_supply.c \
+  daemon/controller/core/placement/sharing.c daemon/controller/core/placement/sharing.h \
+  daemon/controller/core/placement/turns.c daemon/controller/core/placement/turns.h \
   daemon/controller/core/placement/spares.c daemon/controller/core/placement/spares.h \
   daemon/controller/core/request/admission.c \
   daemon/controller/core/request/batch.c daemon/controller/core/request/batch.h \

@@ -29,10 +29,9 @@ void fencing_granted(struct core *core, struct job *job)
                      "this job's data");
 }
 
-bool fencing_holds(const struct core *core, const struct system *system)
+bool fencing_holds(const struct core *core, const struct system *system, const struct job *job)
 {
-    return system->job && job_used(&system->job->state)->continues &&
-           !gang_system(core, system->job, system->agent)->member_end;
+    return job_used(&job->state)->continues && !gang_system(core, job, system->agent)->member_end;
 }
 
 static char *waiting_text(const struct host *host)
@@ -49,8 +48,9 @@ void fencing_warn(struct core *core, const struct host *host)
 
     list_foreach (&host->hosted, link) {
         const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        if (fencing_holds(core, system) && gang_system(core, system->job, host) == system)
-            program_warn(core, system->job, text);
+        system_foreach_job (system, job)
+            if (fencing_holds(core, system, job) && gang_system(core, job, host) == system)
+                program_warn(core, job, text);
     }
 }
 
@@ -58,7 +58,7 @@ char *fencing_text(const struct core *core, const struct job *job)
 {
     for (size_t i = 0; job_used(&job->state)->continues && i < job->state.n_systems; i++) {
         const struct system *system = core_system(core, job->state.systems[i]);
-        if (system->agent->lost && fencing_holds(core, system))
+        if (system->agent->lost && fencing_holds(core, system, job))
             return waiting_text(system->agent);
     }
     return NULL;
@@ -68,9 +68,12 @@ const char *core_host_to_fence(const struct core *core, size_t *cursor)
 {
     while (*cursor < core->host_count) {
         const struct host *host = core->hosts[(*cursor)++];
-        list_foreach (&host->hosted, link)
-            if (host->lost && fencing_holds(core, CONTAINER_OF(link, struct system, agent_link)))
-                return host->state.name;
+        list_foreach (&host->hosted, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, agent_link);
+            system_foreach_job (system, job)
+                if (host->lost && fencing_holds(core, system, job))
+                    return host->state.name;
+        }
     }
     return NULL;
 }

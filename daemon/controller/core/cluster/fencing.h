@@ -12,7 +12,7 @@ bool fencing_is_needed(const struct core *core, const struct job *job);
 /* Call after a grant. Warns if a policy overrides the job's own setting. */
 void fencing_granted(struct core *core, struct job *job);
 /* Whether a program may run on this system after its host's lease. */
-bool fencing_holds(const struct core *core, const struct system *system);
+bool fencing_holds(const struct core *core, const struct system *system, const struct job *job);
 /* Warn each job that waits for this lost host. */
 void fencing_warn(struct core *core, const struct host *host);
 /* What the job waits for and the remedies, or NULL. The caller frees it. */

@@ -12,6 +12,8 @@
 #include "core/state/state.h"
 #include "model/message.h"
 
+#define MIB_BITS 20
+
 static void release_states(Wafer__GroupState **states, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -27,6 +29,12 @@ static struct group *groups_new(const struct core *core, struct host *host)
         groups[i] = (struct group){ .host = host, .number = (uint32_t)i };
         list_init(&groups[i].systems);
         groups[i].supply = memory_new(core->pool_count * sizeof(struct supply));
+    }
+    const Wafer__HostCapacity *capacity = host->state.capacity;
+    uint64_t memory_mib = capacity ? capacity->memory_bytes >> MIB_BITS : 0;
+    if (memory_mib && capacity->cpus) {
+        groups[0].cpus = capacity->cpus < UINT16_MAX ? capacity->cpus : UINT16_MAX;
+        groups[0].host_memory_mib = memory_mib < UINT32_MAX ? (uint32_t)memory_mib : UINT32_MAX;
     }
     return groups;
 }
@@ -66,6 +74,7 @@ void groups_free(struct host *host)
 {
     release(host->groups, host->state.n_groups);
     release_states(host->state.groups, host->state.n_groups);
+    wafer__host_capacity__free_unpacked(host->state.capacity, NULL);
 }
 
 void group_follow(struct system *system)
@@ -88,8 +97,6 @@ void group_follow(struct system *system)
 
 /* ---- what they share ---- */
 
-#define MIB_BITS 20
-
 void group_shared(const struct group *group, int64_t ret[static LANE_SHARED])
 {
     const Wafer__GroupState *state =
@@ -98,6 +105,14 @@ void group_shared(const struct group *group, int64_t ret[static LANE_SHARED])
     ret[LANE_MEMORY] =
         state && state->has_memory_bytes ? state->memory_bytes >> MIB_BITS : LANE_UNCOUNTED;
     ret[LANE_WORKERS] = state && state->has_workers ? state->workers : LANE_UNCOUNTED;
+    ret[LANE_CPUS] = group->cpus ? group->cpus : LANE_UNCOUNTED;
+    ret[LANE_HOST_MEMORY] = group->cpus ? group->host_memory_mib : LANE_UNCOUNTED;
+    ret[LANE_HOST] = group->cpus ? LANE_HOST_PLACES : LANE_UNCOUNTED;
+}
+
+static int64_t held_until_us(const struct job *job)
+{
+    return job->entry.is_running ? job->entry.end_us : INT64_MAX;
 }
 
 void group_each(const struct group *group, group_fn holds, void *userdata)
@@ -115,8 +130,10 @@ void group_each(const struct group *group, group_fn holds, void *userdata)
                 continue;
             }
             if (job && job->in_group)
-                holds(userdata, job, job->in_group,
-                      job->entry.is_running ? job->entry.end_us : INT64_MAX);
+                holds(userdata, job, job->in_group, held_until_us(job));
+            for (size_t i = 0; job && i < system->sharer_count; i++)
+                if (system->sharers[i] != job)
+                    holds(userdata, system->sharers[i], 1, held_until_us(system->sharers[i]));
             if (claim && claim->in_group)
                 holds(userdata, claim->job, claim->in_group, claim->job->entry.end_us);
             if (job)
@@ -126,13 +143,17 @@ void group_each(const struct group *group, group_fn holds, void *userdata)
         }
 }
 
+void group_add_use(int64_t used[static LANE_SHARED], const struct job *job, uint32_t systems)
+{
+    const struct lane_demand demand = entry_demand(&job->entry);
+
+    for (int what = 0; what < LANE_SHARED; what++)
+        used[what] += lane_part(demand.shared[what], systems, demand.systems);
+}
+
 static void add_used(void *userdata, const struct job *job, uint32_t systems, int64_t until_us)
 {
-    int64_t *used = userdata;
-
-    (void)until_us;
-    used[LANE_MEMORY] += lane_part(job->entry.memory_mib, systems, job->entry.systems);
-    used[LANE_WORKERS] += lane_part(job->entry.workers, systems, job->entry.systems);
+    group_add_use(userdata, job, systems);
 }
 
 void group_used(const struct group *group, int64_t ret[static LANE_SHARED])
@@ -159,7 +180,7 @@ uint32_t group_limit(const struct group *group, const struct lane_demand *demand
     group_shared(group, shared);
     for (int what = 0; what < LANE_SHARED; what++) {
         int64_t left = shared[what] - used[what];
-        if (shared[what] == LANE_UNCOUNTED || left >= demand->shared[what])
+        if (shared[what] == LANE_UNCOUNTED || !demand->shared[what] || left >= demand->shared[what])
             continue;
         int64_t most = left > 0 ? left * demand->systems / demand->shared[what] : 0;
         room = most < room ? most : room;
@@ -271,9 +292,10 @@ void groups_short(const struct core *core, const struct pool *pool,
                   const struct lane_demand *demand, enum groups_when when,
                   struct group_shortage *ret)
 {
-    struct lane_demand anywhere = *demand;
+    struct lane_demand anywhere = *demand, no_host = *demand;
 
     anywhere.one_group = false;
+    no_host.shared[LANE_CPUS] = no_host.shared[LANE_HOST_MEMORY] = 0;
     *ret = (struct group_shortage){ .of = SHORT_TOGETHER };
     if (is_short(core, pool, demand, when, LANE_MEMORY)) {
         ret->of = SHORT_OF_MEMORY;
@@ -284,6 +306,16 @@ void groups_short(const struct core *core, const struct pool *pool,
     } else if (groups_hold(core, pool, &anywhere, when)) {
         ret->of = SHORT_OF_GROUP;
         ret->most = widest_group(core, pool, demand, when);
+    } else if (is_short(core, pool, demand, when, LANE_HOST_MEMORY)) {
+        ret->of = SHORT_OF_HOST_MEMORY;
+        ret->most = most_of(core, pool, demand, when, LANE_HOST_MEMORY);
+    } else if (is_short(core, pool, demand, when, LANE_CPUS)) {
+        ret->of = SHORT_OF_CPUS;
+        ret->most = most_of(core, pool, demand, when, LANE_CPUS);
+    } else if (groups_hold(core, pool, &no_host, when)) {
+        ret->of = SHORT_OF_CPUS_AND_MEMORY;
+    } else if (is_short(core, pool, &no_host, when, LANE_HOST)) {
+        ret->of = SHORT_OF_HOST;
     }
 }
 
@@ -295,12 +327,15 @@ char *group_shortage_text(const struct lane_demand *demand, enum groups_when whe
                                          [GROUPS_FREE] = "currently available:" };
     const char *where = demand->one_group ? " in one group" : "";
     char needed[SIZE_TEXT_SIZE], most[SIZE_TEXT_SIZE] = "0";
+    long long cpus = demand->shared[LANE_CPUS];
 
+    size_format(demand->shared[shortage->of == SHORT_OF_MEMORY ? LANE_MEMORY : LANE_HOST_MEMORY]
+                    << MIB_BITS,
+                needed);
+    if (shortage->most > 0)
+        size_format(shortage->most << MIB_BITS, most);
     switch (shortage->of) {
     case SHORT_OF_MEMORY:
-        size_format(demand->shared[LANE_MEMORY] << MIB_BITS, needed);
-        if (shortage->most > 0)
-            size_format(shortage->most << MIB_BITS, most);
         return text_format("needs %s of MemoryX%s; %s %s", needed, where, there[when], most);
     case SHORT_OF_WORKERS:
         return text_format("needs %lld input workers%s; %s %lld",
@@ -309,6 +344,18 @@ char *group_shortage_text(const struct lane_demand *demand, enum groups_when whe
     case SHORT_OF_GROUP:
         return text_format("needs %u systems in one group; %s %lld", demand->systems, there[when],
                            (long long)shortage->most);
+    case SHORT_OF_CPUS:
+        return text_format("needs %lld CPU%s; %s %lld", cpus, cpus == 1 ? "" : "s", there[when],
+                           (long long)shortage->most);
+    case SHORT_OF_HOST_MEMORY:
+        return text_format("needs %s of memory; %s %s", needed, there[when], most);
+    case SHORT_OF_CPUS_AND_MEMORY:
+        return text_format("needs %lld CPU%s and %s of memory on one host", cpus,
+                           cpus == 1 ? "" : "s", needed);
+    case SHORT_OF_HOST:
+        return text_copy(demand->shared[LANE_HOST] == LANE_HOST_PLACES
+                             ? "needs a host without other jobs, because it is exclusive"
+                             : "an exclusive job has the host");
     case SHORT_TOGETHER: break;
     }
     return text_format("needs %u systems, MemoryX and input workers together, which no %s has",

@@ -2,8 +2,9 @@
  * that feed input.
  *
  * A host names its groups when it registers; they are numbered from 1, and called HOST.NUMBER. The
- * systems that are in none are group 0 here, which shares nothing that is counted. A job takes of
- * each group in proportion to the systems that it has there: lane_part(). */
+ * systems that are in none are group 0 here, which shares the host's CPUs and memory if the host
+ * counts them (capacity.h). A job takes of each group in proportion to the systems that it has
+ * there: lane_part(). */
 #ifndef WAFERD_CORE_GROUPS_H
 #define WAFERD_CORE_GROUPS_H
 
@@ -29,6 +30,7 @@ struct supply {
 struct group {
     struct host *host;
     uint32_t number;
+    uint32_t cpus, host_memory_mib; /* both 0 if they are not counted */
     struct list systems;   /* system->group_link, by number */
     struct supply *supply; /* of each pool; follows the systems */
 };
@@ -46,6 +48,7 @@ void group_each(const struct group *group, group_fn holds, void *userdata);
 /* What the group has to share, and what these jobs take of it. */
 void group_shared(const struct group *group, int64_t ret[static LANE_SHARED]);
 void group_used(const struct group *group, int64_t ret[static LANE_SHARED]);
+void group_add_use(int64_t used[static LANE_SHARED], const struct job *job, uint32_t systems);
 char *group_name(const struct group *group); /* the caller's */
 bool group_is_named(const struct group *group, const char *name);
 const struct group *group_named(const struct core *core, const char *name);        /* or NULL */
@@ -65,8 +68,17 @@ bool groups_hold(const struct core *core, const struct pool *pool, const struct 
 
 /* If there is none although one host has enough systems: what else is short there. */
 struct group_shortage {
-    enum { SHORT_OF_MEMORY, SHORT_OF_WORKERS, SHORT_OF_GROUP, SHORT_TOGETHER } of;
-    int64_t most; /* in the best place: MiB, workers, or systems of one group */
+    enum {
+        SHORT_OF_MEMORY,
+        SHORT_OF_WORKERS,
+        SHORT_OF_GROUP,
+        SHORT_TOGETHER,
+        SHORT_OF_CPUS,
+        SHORT_OF_HOST_MEMORY,
+        SHORT_OF_CPUS_AND_MEMORY,
+        SHORT_OF_HOST, /* the job is exclusive, or one that runs there is */
+    } of;
+    int64_t most; /* in the best place: MiB, workers, CPUs, or systems of one group */
 };
 void groups_short(const struct core *core, const struct pool *pool,
                   const struct lane_demand *demand, enum groups_when when,

@@ -43,9 +43,9 @@ static const struct system *find_unproved(const struct core *core, const struct 
 {
     list_foreach (&host->hosted, link) {
         const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        if (system->job && !gang_system(core, system->job, host)->member_end &&
-            !may_testify(host, report, system->job))
-            return system;
+        system_foreach_job (system, job)
+            if (!gang_system(core, job, host)->member_end && !may_testify(host, report, job))
+                return system;
     }
     return NULL;
 }
@@ -65,7 +65,7 @@ char *core_registration_refusal(const struct core *core, const Wafer__Report *re
     if (!system)
         return NULL;
     owned(free) char *until =
-        fencing_holds(core, system)
+        fencing_holds(core, system, system->job)
             ? text_format("that agent returns, or an operator runs 'wafer system rm --dead --hosts "
                           "%s'",
                           report->host)

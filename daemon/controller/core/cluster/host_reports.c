@@ -119,19 +119,20 @@ static void missing_there(struct core *core, struct host *host, const Wafer__Rep
         mark_listed(core, report->ended[i]->job, report->ended[i]->fence);
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        struct job *job = system->job;
-        /* Once for each job: at its first system. */
-        if (!job || gang_system(core, job, host) != system ||
-            job_progress(job)->listed == core->report_count)
-            continue;
-        if (rebooted)
-            system_end_job(core, system, WAFER__CAUSE__HOST_RESTARTED,
-                           "the host reconnected without this attempt");
-        else if (job->state.state == WAFER__JOB__STATE__STOPPING)
-            attempt_send_stop(core, job, host);
-        else if (job->state.state == WAFER__JOB__STATE__STARTING ||
-                 (gang_has_several(core, job) && !system->member_end))
-            attempt_send_start(core, job, host);
+        system_foreach_job (system, job) {
+            /* Once for each job: at its first system. */
+            if (gang_system(core, job, host) != system ||
+                job_progress(job)->listed == core->report_count)
+                continue;
+            if (rebooted)
+                system_end_job(core, system, job, WAFER__CAUSE__HOST_RESTARTED,
+                               "the host reconnected without this attempt");
+            else if (job->state.state == WAFER__JOB__STATE__STOPPING)
+                attempt_send_stop(core, job, host);
+            else if (job->state.state == WAFER__JOB__STATE__STARTING ||
+                     (gang_has_several(core, job) && !system->member_end))
+                attempt_send_start(core, job, host);
+        }
     }
 }
 

@@ -36,12 +36,9 @@ static void record_system(struct core *core, Wafer__SystemState *next, int64_t s
     core_record(core, &record);
 }
 
-void system_end_job(struct core *core, struct system *system, Wafer__Cause cause,
+void system_end_job(struct core *core, struct system *system, struct job *job, Wafer__Cause cause,
                     const char *detail)
 {
-    struct job *job = system->job;
-    if (!job)
-        return;
     if (gang_has_several(core, job)) {
         Wafer__AttemptEnd end = WAFER__ATTEMPT_END__INIT;
         Wafer__Fence fence = WAFER__FENCE__INIT;

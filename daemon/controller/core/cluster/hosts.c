@@ -109,6 +109,7 @@ static void host_boot(struct core *core, struct host **host, const Wafer__Report
     next.identity = report->identity;
     next.groups = report->groups;
     next.n_groups = report->n_groups;
+    next.capacity = report->capacity;
     if (*host && (*host)->state.programs) {
         SET(&next, programs, true);
         SET(&next, lease_us, (*host)->state.lease_us);
@@ -270,8 +271,9 @@ static void tell_silence(struct core *core, const struct host *host, Wafer__Reco
     record_silence(core, kind, NULL, text);
     list_foreach (&host->hosted, link) {
         const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        if (system->job && gang_system(core, system->job, host) == system)
-            record_silence(core, kind, system->job, text);
+        system_foreach_job (system, job)
+            if (gang_system(core, job, host) == system)
+                record_silence(core, kind, job, text);
     }
 }
 
@@ -374,7 +376,8 @@ void host_fenced(struct core *core, struct host *host, const char *detail)
         return;
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        system_end_job(core, system, WAFER__CAUSE__SYSTEM_LOST, detail);
+        system_foreach_job (system, job)
+            system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST, detail);
         system_set(core, system, WAFER__SYSTEM__STATE__LOST, detail);
     }
 }
@@ -387,9 +390,10 @@ static void host_lose(struct core *core, struct host *host)
     host_set(core, host, 0, false);
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        if (!fencing_holds(core, system))
-            system_end_job(core, system, WAFER__CAUSE__SYSTEM_LOST,
-                           "contact was lost and the lease expired");
+        system_foreach_job (system, job)
+            if (!fencing_holds(core, system, job))
+                system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST,
+                               "contact was lost and the lease expired");
         system_set(core, system, WAFER__SYSTEM__STATE__LOST,
                    "contact was lost and the lease expired");
     }

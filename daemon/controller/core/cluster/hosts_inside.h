@@ -6,7 +6,7 @@
 
 struct host *host_of(const struct core *core, uint64_t link);
 /* The part of its job that ran on its host is known to be dead. */
-void system_end_job(struct core *core, struct system *system, Wafer__Cause cause,
+void system_end_job(struct core *core, struct system *system, struct job *job, Wafer__Cause cause,
                     const char *detail);
 void system_set(struct core *core, struct system *system, Wafer__System__State state,
                 const char *reason);

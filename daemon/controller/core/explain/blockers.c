@@ -89,9 +89,10 @@ const struct job *blocker_sharing(const struct core *core, const struct job *job
         return NULL;
     list_foreach (&core->hosts[place.domain]->systems, link) {
         const struct system *system = CONTAINER_OF(link, struct system, host_link);
-        if (system->pool == pool && system->job && system->job->entry.end_us <= place.start_us &&
-            (!last || by_end(&system->job, &last) > 0))
-            last = system->job;
+        system_foreach_job (system, other)
+            if ((system->pool == pool || system->group->cpus) &&
+                other->entry.end_us <= place.start_us && (!last || by_end(&other, &last) > 0))
+                last = other;
     }
     return last;
 }

@@ -64,8 +64,9 @@ static struct ration *of_quota(const struct core *core, struct quota *quota, boo
     struct ration *ration = ration_new(&quota->rations[is_barred], quota->limits.systems, all);
     ration->opening = meter_opening(core, quota);
     for (struct system *system; (system = map_next(&core->systems, &cursor));)
-        if (system->job && job_quota(system->job, quota->kind) == quota)
-            hold(core, ration, system->job, 1);
+        system_foreach_job (system, job)
+            if (job_quota(job, quota->kind) == quota)
+                hold(core, ration, job, 1);
     list_foreach (&quota->waiting, link) {
         const struct job *waiting = CONTAINER_OF(link, struct quota_seat, link)->job;
         if (is_barred || !waiting->is_barred)

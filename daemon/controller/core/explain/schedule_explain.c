@@ -1,4 +1,5 @@
 /* Why a job waits, and what else is asked about one that does. */
+#include "base/decimal.h"
 #include "base/duration.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
@@ -77,7 +78,15 @@ static char *avoided_text(const struct core *core, const struct job *job)
 char *schedule_need_text(const struct core *core, const struct job *job, uint32_t wanted)
 {
     owned(free) char *names = named_text(core, job);
+    const struct pool *pool = job_pool(core, job);
+    char fraction[DECIMAL_TEXT_SIZE];
 
+    decimal_format(sharing_fraction_micro(pool, job), fraction);
+    if (!*names && sharing_fraction_micro(pool, job))
+        return text_format("needs %s of a GPU", fraction);
+    if (!*names && pool && pool->is_cpu && wanted == 1 && entry_cpus(&job->entry))
+        return text_format("needs %u CPU%s", entry_cpus(&job->entry),
+                           plural(entry_cpus(&job->entry)));
     return *names ? text_format("needs %u of %s", wanted, names)
                   : text_format("needs %u system%s on one host", wanted, plural(wanted));
 }
@@ -91,7 +100,16 @@ static void explain_resources(const struct core *core, const struct job *job, ui
     bool is_short = free >= wanted && !schedule_has_place(core, pool, job, wanted, GROUPS_FREE);
     bool avoids = !is_short && blockers_avoided(core, job, wanted);
     owned(free) char *need = schedule_need_text(core, job, wanted);
+    const struct pool *rival =
+        free >= wanted && !is_short && !avoids ? turns_rival(pool, NULL) : NULL;
 
+    if (rival) {
+        ret->reason = WAFER__JOB__REASON__Priority;
+        ret->blocker_job = rival->turn.job;
+        ret->detail = text_format("it would take CPUs or memory that the next job of pool %s needs",
+                                  rival->name);
+        return;
+    }
     ret->reason =
         avoids ? WAFER__JOB__REASON__WaitingForHealthySystem : WAFER__JOB__REASON__Resources;
     ret->detail = avoids     ? avoided_text(core, job)

@@ -38,7 +38,7 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     uint64_t step = ending->step > known || is_exact ? ending->step : known;
 
     *used = *job_used(&job->state);
-    used->system_us += (over->ended_us - over->granted_us) * (int64_t)over->n_systems;
+    used->system_us += job_system_us(job, over->ended_us - over->granted_us);
     used->cost_micro += over->cost_micro;
     if (over->estimated)
         SET(used, estimated, true);

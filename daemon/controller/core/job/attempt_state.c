@@ -33,7 +33,9 @@ Wafer__UsedState attempt_estimate_used(const struct core *core, const struct job
     if (used.progress && job->state.has_granted_us) {
         int64_t system_us =
             (used.progress->seen_us - job->state.granted_us) * job_systems_wanted(job);
-        used.system_us += system_us;
+        used.system_us += used.has_weight_micro
+                              ? (int64_t)((__int128)system_us * used.weight_micro / WEIGHT_ONE)
+                              : system_us;
         used.cost_micro += (int64_t)((__int128)system_us * attempt_price(core, job) / HOUR_US);
     }
     SET(&used, estimated, true);
@@ -85,6 +87,8 @@ void attempt_describe(const struct core *core, const struct job *job, int64_t un
     state->code = job->state.has_started_us ? job_used(&job->state)->code : NULL;
     state->pool = pool ? pool->name : NULL;
     state->currency = core->pools[0].currency; /* the same in all pools */
+    if (job_used(&job->state)->has_weight_micro)
+        SET(state, weight_micro, job->state.used->weight_micro);
     state->systems = ret->systems;
     state->n_systems = job->state.n_systems;
     for (size_t i = 0; i < job->state.n_systems; i++)

@@ -7,6 +7,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "batch/batch_script.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/cluster_time.h"
 #include "core/cluster/fencing.h"
 #include "core/cluster/health.h"
@@ -102,7 +103,12 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     next.n_systems = count;
     SET(&next, granted_us, core->now_us);
     Wafer__UsedState used = *job_used(&job->state);
-    SET(&used, price_micro, job_pool(core, job)->price_micro);
+    int64_t weight_micro = capacity_weight_micro(core, job, systems[0]->host);
+    SET(&used, price_micro,
+        (int64_t)((__int128)job_pool(core, job)->price_micro * weight_micro / WEIGHT_ONE));
+    UNSET(&used, weight_micro);
+    if (weight_micro != WEIGHT_ONE)
+        SET(&used, weight_micro, weight_micro);
     used.progress = NULL;
     UNSET(&used, warnings);
     UNSET(&used, stepped_us);
@@ -248,6 +254,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     }
     if (start.resume && fallback_loss_tolerance(core, job))
         SET(&start, loss_tolerance_micro, fallback_loss_tolerance(core, job));
+    capacity_describe_start(core, job, &start);
     start.replica = replica_launch(core, job);
     gang_send_start(core, job, &start, only);
     wafer__replica_launch__free_unpacked(start.replica, NULL);

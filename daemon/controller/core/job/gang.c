@@ -254,12 +254,12 @@ bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, 
 
     if (!host)
         return false;
-    list_foreach (&host->hosted, link) {
-        const struct job *job = CONTAINER_OF(link, struct system, agent_link)->job;
-        const Wafer__CheckpointState *from = job ? attempt_resumes_from(core, job) : NULL;
-        if (from && from->job == id && from->step == step && from->fence->epoch == epoch)
-            return true;
-    }
+    list_foreach (&host->hosted, link)
+        system_foreach_job (CONTAINER_OF(link, struct system, agent_link), job) {
+            const Wafer__CheckpointState *from = attempt_resumes_from(core, job);
+            if (from && from->job == id && from->step == step && from->fence->epoch == epoch)
+                return true;
+        }
     return false;
 }
 
@@ -269,12 +269,12 @@ bool core_grant_snapshot(const struct core *core, const char *name, uint64_t id)
 
     if (!host)
         return false;
-    list_foreach (&host->hosted, link) {
-        const struct job *job = CONTAINER_OF(link, struct system, agent_link)->job;
-        const Wafer__Program *program = job ? job->spec->message->program : NULL;
-        if (program && program->snapshot && program->snapshot->job == id)
-            return true;
-    }
+    list_foreach (&host->hosted, link)
+        system_foreach_job (CONTAINER_OF(link, struct system, agent_link), job) {
+            const Wafer__Program *program = job->spec->message->program;
+            if (program && program->snapshot && program->snapshot->job == id)
+                return true;
+        }
     return false;
 }
 

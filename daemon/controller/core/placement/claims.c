@@ -34,10 +34,12 @@ struct job **claims_and_holders(const struct core *core, size_t *ret_count)
     for (size_t i = 0; i < core->host_count; i++)
         list_foreach (&core->hosts[i]->systems, link) {
             const struct system *system = CONTAINER_OF(link, struct system, host_link);
-            if (!system->job || system->job->state.systems[0] != system->state.number)
-                continue;
-            ARRAY_RESERVE(jobs, count, capacity);
-            jobs[count++] = system->job;
+            system_foreach_job (system, job) {
+                if (job->state.systems[0] != system->state.number)
+                    continue;
+                ARRAY_RESERVE(jobs, count, capacity);
+                jobs[count++] = job;
+            }
         }
     list_foreach (&core->claims, link) {
         ARRAY_RESERVE(jobs, count, capacity);
@@ -122,15 +124,17 @@ void claim_lose(struct core *core, struct system *system)
     schedule_review(core, job); /* back to the queue */
 }
 
-/* Whoever is being stopped may have what the systems share, and none of them. */
-static bool has_room(const struct group *group)
+/* A job that is being stopped may still hold what the systems share, although it has none of them.
+ */
+static bool has_room(const struct group *group, const struct job *job)
 {
+    const struct lane_demand demand = entry_demand(&job->entry);
     int64_t shared[LANE_SHARED], used[LANE_SHARED];
 
     group_shared(group, shared);
     group_used(group, used);
     for (int what = 0; what < LANE_SHARED; what++)
-        if (used[what] > shared[what])
+        if (demand.shared[what] && used[what] > shared[what])
             return false;
     return true;
 }
@@ -138,7 +142,7 @@ static bool has_room(const struct group *group)
 static bool is_complete(const struct claim *claim)
 {
     for (uint32_t i = 0; i < claim->count; i++)
-        if (claim->systems[i]->job || !has_room(claim->systems[i]->group))
+        if (claim->systems[i]->job || !has_room(claim->systems[i]->group, claim->job))
             return false;
     return host_answers(claim->host);
 }

@@ -27,12 +27,12 @@ struct holding {
 
 static void hold(void *userdata, const struct job *job, uint32_t systems, int64_t until_us)
 {
-    const int64_t shared[] = { job->entry.memory_mib, job->entry.workers };
+    const struct lane_demand demand = entry_demand(&job->entry);
     const struct holding *holding = userdata;
 
     if (holding->ends && job->entry.is_running)
         until_us = holding->ends->of(holding->ends->userdata, job);
-    lane_group_hold(holding->group, shared, systems, job->entry.systems, until_us);
+    lane_group_hold(holding->group, demand.shared, systems, job->entry.systems, until_us);
 }
 
 static void fill_lanes(struct pool *pool, const struct group *group, bool avoided,
@@ -62,19 +62,43 @@ static void fill_lanes(struct pool *pool, const struct group *group, bool avoide
     }
 }
 
+/* Add the group with what it shares, less what jobs hold and what other pools have reserved. */
+static struct lane_group *add_group(const struct pool *pool, const struct group *group,
+                                    const struct place_ends *ends, struct lanes *lanes)
+{
+    int64_t shared[LANE_SHARED];
+
+    group_shared(group, shared);
+    struct holding holding = { lanes_add_group(lanes, group->host->index, shared), ends };
+    group_each(group, hold, &holding);
+    if (group->cpus)
+        turns_reserve(pool, group->host, holding.group);
+    return holding.group;
+}
+
+bool places_host_has_room(const struct pool *pool, const struct host *host, const struct job *job,
+                          const struct place_ends *ends)
+{
+    struct lane_demand demand = entry_demand(&job->entry);
+    struct lanes lanes;
+
+    demand.at_once = !ends;
+    lanes_init(&lanes, pool->core->now_us);
+    bool has_room = lane_group_has_room(add_group(pool, &host->groups[0], ends, &lanes), &demand,
+                                        pool->core->now_us);
+    lanes_done(&lanes);
+    return has_room;
+}
+
 /* What somebody who waits avoids comes first: of equals others are to take that. Lanes that nothing
  * keeps back are there although none of their systems may be granted now, so that what was planned
  * stays where it is. */
 static void fill_group(struct pool *pool, const struct group *group, const struct place_ends *ends,
                        struct lanes *lanes)
 {
-    int64_t shared[LANE_SHARED];
-
     if (!group->supply[pool - pool->core->pools].known)
         return;
-    group_shared(group, shared);
-    struct holding holding = { lanes_add_group(lanes, group->host->index, shared), ends };
-    group_each(group, hold, &holding);
+    add_group(pool, group, ends, lanes);
     fill_lanes(pool, group, true, ends, lanes);
     if (!pool->is_reserved)
         lanes_add(lanes, NULL, 0, 0);
@@ -93,9 +117,15 @@ static void fill(void *pool, struct lanes *lanes)
     places_fill(pool, NULL, lanes);
 }
 
+/* An exclusive job affects even the jobs that request nothing of its host. */
+bool places_need_lanes(const struct pool *pool)
+{
+    return pool->is_reserved || pool->grouped || (pool->counted && pool->core->exclusive_jobs);
+}
+
 void places_change(struct pool *pool)
 {
-    pool->is_laned = pool->is_reserved || pool->grouped;
+    pool->is_laned = places_need_lanes(pool);
     pool->lanes_us = INT64_MIN;
     scheduler_set_lanes(pool->scheduler, fill, pool, pool->is_laned);
 }

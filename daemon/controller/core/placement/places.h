@@ -6,9 +6,12 @@
 #include "scheduler/lanes.h"
 
 struct core;
+struct host;
 struct job;
 struct pool;
 
+/* Whether the pool is planned in lanes whatever its pending jobs request. */
+bool places_need_lanes(const struct pool *pool);
 /* It is new, or its groups or reservations have changed: from now on it is planned in lanes whoever
  * waits, or only for jobs that name systems. */
 void places_change(struct pool *pool);
@@ -20,6 +23,11 @@ struct place_ends {
 };
 /* Add the pool's lanes to `lanes`. Without `ends`, jobs end as the scheduler expects. */
 void places_fill(struct pool *pool, const struct place_ends *ends, struct lanes *lanes);
+
+/* Whether the pending job can have the host's CPUs and memory from now on, without delaying the
+ * turn of another pool. `ends` may be NULL. */
+bool places_host_has_room(const struct pool *pool, const struct host *host, const struct job *job,
+                          const struct place_ends *ends);
 
 /* As they are now; lists ask for each of their jobs. */
 const struct lanes *places_now(const struct core *core, struct pool *pool);

@@ -47,7 +47,7 @@ struct choice {
     struct host *host;
     size_t first, end;
     struct victims victims;
-    uint32_t systems;               /* usable once the victims are gone */
+    uint32_t systems;               /* usable once the victims are gone, at most */
     int64_t shortfall[QUOTA_KINDS]; /* that remains then */
     uint32_t rank;                  /* the lowest of the victims */
     __int128 loss_us;
@@ -91,6 +91,15 @@ static struct job *holder_of(const struct system *system)
 static bool is_leaving(const struct search *search, const struct job *holder)
 {
     return !holder || holder->is_victim || (search->is_urgent && is_stopping(holder));
+}
+
+/* Whether the searching job can count on the system. */
+static bool is_vacated(const struct search *search, const struct system *system)
+{
+    for (size_t i = 0; !system->claim && i < system->sharer_count; i++)
+        if (!is_leaving(search, system->sharers[i]))
+            return false;
+    return is_leaving(search, holder_of(system));
 }
 
 /* By rank, then by the loss per freed system, then the most recently started first. */
@@ -160,7 +169,17 @@ static uint32_t usable_of(const struct search *search, const struct choice *choi
     return count;
 }
 
-/* The candidates in the place, best first. Also counts the systems that need no victim. */
+static void add_candidate(const struct search *search, const struct choice *choice, struct job *job,
+                          struct victims *found)
+{
+    if (is_leaving(search, job) || !may_displace(search, job))
+        return;
+    victims_add(found, victim_of(search->core, job, usable_of(search, choice, job)));
+    job->is_victim = true; /* so that it is listed once */
+}
+
+/* The candidates in the place, best first. A job without usable systems is one if it holds the
+ * host's CPUs or memory. Also counts the systems that need no victim. */
 static struct victims find_victims(const struct search *search, struct choice *choice)
 {
     struct victims found = { .items = NULL };
@@ -168,15 +187,17 @@ static struct victims find_victims(const struct search *search, struct choice *c
     for (size_t i = choice->first; i < choice->end; i++)
         list_foreach (&choice->host->groups[i].systems, link) {
             const struct system *system = CONTAINER_OF(link, struct system, group_link);
-            struct job *job = holder_of(system);
-            if ((job && job->is_victim) || !is_usable(search, choice, system))
+            const struct job *holder = holder_of(system);
+            bool usable = is_usable(search, choice, system);
+            if (!usable && !system->group->cpus)
                 continue;
-            if (!job || is_leaving(search, job)) {
+            if (usable && !(holder && holder->is_victim) && is_vacated(search, system))
                 choice->systems++;
-            } else if (may_displace(search, job)) {
-                victims_add(&found, victim_of(search->core, job, usable_of(search, choice, job)));
-                job->is_victim = true; /* so that it is listed once */
-            }
+            if (system->claim)
+                add_candidate(search, choice, system->claim->job, &found);
+            else
+                system_foreach_job (system, job)
+                    add_candidate(search, choice, job, &found);
         }
     mark(&found, false);
     victims_sort(&found);
@@ -193,10 +214,8 @@ static void add_staying(void *userdata, const struct job *job, uint32_t systems,
     struct staying *staying = userdata;
 
     (void)until_us;
-    if (is_leaving(staying->search, job))
-        return;
-    staying->used[LANE_MEMORY] += lane_part(job->entry.memory_mib, systems, job->entry.systems);
-    staying->used[LANE_WORKERS] += lane_part(job->entry.workers, systems, job->entry.systems);
+    if (!is_leaving(staying->search, job))
+        group_add_use(staying->used, job, systems);
 }
 
 /* How many systems of the group the job could have once all victims are gone. */
@@ -209,7 +228,7 @@ static uint32_t room_in(const struct search *search, const struct choice *choice
 
     list_foreach (&group->systems, link) {
         const struct system *system = CONTAINER_OF(link, struct system, group_link);
-        systems += is_usable(search, choice, system) && is_leaving(search, holder_of(system));
+        systems += is_usable(search, choice, system) && is_vacated(search, system);
     }
     group_each(group, add_staying, &staying);
     return group_limit(group, &demand, staying.used, systems);
@@ -217,9 +236,10 @@ static uint32_t room_in(const struct search *search, const struct choice *choice
 
 static bool has_systems(const struct search *search, const struct choice *choice)
 {
+    const struct pool *pool = search->pool;
     uint32_t wanted = search->job->entry.systems, room = 0;
 
-    if (choice->systems < wanted || !search->pool->grouped)
+    if (choice->systems < wanted || !(pool->grouped || pool->counted || pool->shared))
         return choice->systems >= wanted;
     for (size_t i = choice->first; i < choice->end; i++)
         room += room_in(search, choice, &choice->host->groups[i]);
@@ -316,7 +336,7 @@ static uint32_t add_of_group(const struct search *search, const struct choice *c
             struct system *system = CONTAINER_OF(link, struct system, group_link);
             const struct job *holder = holder_of(system);
             if (left && round == (holder ? 1 + holder->is_victim : 0) &&
-                is_leaving(search, holder) && is_usable(search, choice, system)) {
+                is_vacated(search, system) && is_usable(search, choice, system)) {
                 systems[count++] = system;
                 left--;
             }

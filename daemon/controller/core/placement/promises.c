@@ -219,7 +219,11 @@ bool promises_allow_start(const struct core *core, const struct job *job,
     const struct start start = { core, job };
     const struct place_ends ends = { end_beside_start, &start };
     const struct loan loan = { job, core->now_us, later_us(start_us, job->entry.limit_us), &ends };
+    const struct pool *pool = job_pool(core, job), *rival = turns_rival(pool, systems[0]->host);
 
+    if (rival && rival->turn.priority <= job->entry.bucket && !preemption_is_urgent(core, job) &&
+        !places_host_has_room(pool, systems[0]->host, job, &ends))
+        return false;
     return !start_delays_in_pool(core, &loan, systems) &&
            (job->admitted || !delays_in_quotas(core, &loan));
 }

@@ -4,6 +4,7 @@
 
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
 #include "core/explain/reasons.h"
 #include "core/job/attempts.h"
@@ -102,7 +103,8 @@ struct job *schedule_head(struct pool *pool)
 
     /* Where systems are in groups there may be enough, and yet no place. While one has only just
      * failed nobody looks so closely. */
-    bool looks = may_pass && pool->grouped && pool->widest.expected == pool->widest.healthy;
+    bool looks = may_pass && (pool->grouped || pool->counted) &&
+                 pool->widest.expected == pool->widest.healthy;
     for (int i = 0; looks && first && i < GROUPED_ASKED; i++) {
         if (schedule_has_place(core, pool, job_of(first), first->systems, GROUPS_HEALTHY))
             break;
@@ -118,9 +120,8 @@ static void set_demand(const struct core *core, struct job *job)
 {
     const struct job_terms *terms = &job->spec->terms;
 
-    job->entry.memory_mib = (uint32_t)(terms->memory_bytes >> 20);
-    job->entry.workers = (uint16_t)terms->workers;
     job->entry.one_group = terms->one_group;
+    capacity_set_demand(core, job);
 
     const Wafer__OutcomeState *last = job->spec->message->program ? job->state.outcome : NULL;
     const struct system *system =
@@ -400,7 +401,8 @@ bool schedule_is_current(const struct core *core, const struct job *job)
 {
     const struct supply supply = schedule_supply_known(core, job);
 
-    return named_is_chosen(core, job) && !schedule_bar(core, job, job_pool(core, job)) &&
+    return capacity_demand_is_current(core, job) && named_is_chosen(core, job) &&
+           !schedule_bar(core, job, job_pool(core, job)) &&
            schedule_wants(core, job, &supply) == job->entry.systems &&
            reserved_number(core, job) == job->entry.reservation &&
            planned_limit_us(job) == job->entry.limit_us;
@@ -495,6 +497,11 @@ static void on_grant(void *userdata, struct schedule_entry *entry, size_t domain
         core->pass_wanted = true;
         return;
     }
+    struct pool *pool = job_pool(core, job);
+    if (pool->shared && (systems[0] = sharing_find(core, job, core->hosts[domain]))) {
+        attempt_grant(core, job, systems, 1); /* the free GPU stays free, for the next pass */
+        return;
+    }
     schedule_pick(core, job, core->hosts[domain], systems);
     schedule_start(core, job, systems, entry->systems);
 }
@@ -560,6 +567,7 @@ static void unpark(struct core *core, struct pool *pool)
         if (kept && kept->spec == job->spec && kept->state.uid == job->state.uid &&
             is_as_submitted(job) && has_same_data(kept, job))
             continue;
+        capacity_set_demand(core, job);
         named_choose(core, job);
         const struct reason *obstacle = schedule_bar(core, job, pool);
         kept = obstacle && obstacle->is_shared && is_as_submitted(job) ? job : NULL;
@@ -633,7 +641,7 @@ void schedule_pass(struct core *core)
 {
     rescore(core);
     for (size_t i = 0; i < core->pool_count; i++) {
-        if (core->pools[i].is_laned != (core->pools[i].is_reserved || core->pools[i].grouped))
+        if (core->pools[i].is_laned != places_need_lanes(&core->pools[i]))
             places_change(&core->pools[i]);
         review_all(core, &core->pools[i]);
         unpark(core, &core->pools[i]);
@@ -641,15 +649,22 @@ void schedule_pass(struct core *core)
     meters_read(core);
     meters_enforce(core);
     fill(core);
+    uint64_t planned_sequence = UINT64_MAX;
     for (size_t i = 0; i < core->pool_count; i++) {
         struct pool *pool = &core->pools[i];
+        if (planned_sequence != core->sequence && (i == 0 || scheduler_count(pool->scheduler))) {
+            turns_plan(core);
+            planned_sequence = core->sequence;
+        }
         spares_keep(core, pool);
         claims_start(core, pool);
+        sharing_start(core, pool);
         spares_use(core, pool, false);
         while (overtake_one(core, pool, false))
             fill(core);
         if (!pool->stopped)
             scheduler_pass(pool->scheduler, core->now_us, on_grant, core);
+        sharing_start(core, pool);
         spares_use(core, pool, true);
         while (overtake_one(core, pool, true))
             fill(core);

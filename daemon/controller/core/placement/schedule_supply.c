@@ -1,5 +1,6 @@
 /* How many systems there are for a job: what schedule.h counts. */
 #include "base/later.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/placement/capable.h"
@@ -44,6 +45,7 @@ static void count_away(const struct core *core, struct system *system, int chang
 
 void schedule_count(struct core *core, struct system *system, int change)
 {
+    capacity_note_change(core, system);
     if (!system->pool)
         return;
     struct supply *supply = supply_of(core, system->host, system->pool);
@@ -54,6 +56,10 @@ void schedule_count(struct core *core, struct system *system, int change)
     in_group->known += (uint32_t)change;
     if (system->group->number)
         system->pool->grouped += (size_t)change;
+    if (system->group->cpus)
+        system->pool->counted += (size_t)change;
+    if (system->sharer_count)
+        system->pool->shared += (size_t)change;
     if (!system_is_healthy(system)) {
         count_away(core, system, change);
         return;
@@ -214,7 +220,9 @@ bool schedule_has_place(const struct core *core, const struct pool *pool, const 
     struct lane_demand demand = entry_demand(&job->entry);
 
     demand.systems = systems;
-    return !pool->grouped || groups_hold(core, pool, &demand, when);
+    return !(pool->grouped ||
+             (pool->counted && (entry_needs_host(&job->entry) || core->exclusive_jobs))) ||
+           groups_hold(core, pool, &demand, when);
 }
 
 struct supply schedule_widest_of_others(const struct core *core, const struct job *job)

@@ -11,6 +11,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
+#include "core/cluster/capacity.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
 #include "core/governance/datasets.h"
@@ -321,6 +322,44 @@ static bool check_fallback_size(struct request *request, const struct candidate 
                     widest, job->systems_min));
 }
 
+static char *kind_refusal(const struct candidate *job, const struct pool *pool)
+{
+    return pool && pool->is_cpu && !job->spec->program
+               ? text_format("pool %s has only CPUs, and runs only programs", pool->name)
+               : NULL;
+}
+
+static bool check_kind(struct request *request, const struct candidate *job)
+{
+    return accept_unless(request, job, "queue", kind_refusal(job, job->party.pool)) &&
+           accept_unless(request, job, "fallback.pool", kind_refusal(job, job->fallback));
+}
+
+static bool check_fraction(struct request *request, const struct candidate *job)
+{
+    const struct pool *pool = job->party.pool;
+    char *why = NULL;
+
+    if (!pool || !job->spec->program || !job->spec->program->gpu_fraction)
+        return true;
+    if (!sharing_is_possible(pool))
+        why =
+            text_format("pool %s cannot share a GPU; that needs one system for each GPU, on hosts "
+                        "that Waferd manages itself",
+                        pool->name);
+    else if (job->systems != 1)
+        why = text_copy("a job with a fraction has exactly one system");
+    return accept_unless(request, job, "program.gpu_fraction", why);
+}
+
+/* Only warns, because scripts from larger clusters often request more than they use. */
+static bool check_capacity(struct request *request, const struct candidate *job)
+{
+    if (job->party.pool && !(job->id && request->warning))
+        request_warn(request, capacity_warning(job->party.pool, job->spec, job->systems));
+    return true;
+}
+
 /* The part of the job's size that `changed` covers. */
 static struct quota_demand demand_of(const struct candidate *job, unsigned changed)
 {
@@ -538,6 +577,8 @@ static const struct {
     { check_pool, USES_POOL },
     { check_users, USES_POOL },
     { check_speed, USES_FIXED },
+    { check_kind, USES_POOL },
+    { check_fraction, USES_POOL | USES_SYSTEMS },
     { check_inputs, USES_FIXED },
     { check_clearance, USES_FIXED },
     { check_class, USES_POOL },
@@ -556,6 +597,7 @@ static const struct {
     { check_spec_size, USES_SPEC },
     { check_deadline, USES_TIMES | USES_LIMIT },
     { check_extension, USES_TIMES | USES_LIMIT },
+    { check_capacity, USES_POOL | USES_SYSTEMS },
     { check_budget, USES_FIXED },
     { check_project, USES_FIXED },
     { check_fit_cached, USES_POOL | USES_SYSTEMS },

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
 #include "core/cluster/host_checks.h"
 #include "core/cluster/hosts.h"
@@ -27,6 +28,14 @@ static void answer_system(struct request *request, struct system *const *systems
         SET(list->items[i], busy, list->items[i]->has_job);
         if (list->items[i]->has_job && !may(request, WAFER__ROLE__ACTION__show, systems[i]->job))
             UNSET(list->items[i], job);
+    }
+    owned(free) bool *is_seen = memory_new((request->core->host_count + 1) * sizeof(bool));
+    for (size_t i = 0; i < count; i++) {
+        const struct host *host = systems[i]->host;
+        Wafer__HostResources *resources = is_seen[host->index] ? NULL : capacity_view_host(host);
+        if (resources)
+            MESSAGE_APPEND(list, hosts, resources);
+        is_seen[host->index] = true;
     }
     effect_reply(request->core, request->input, response);
 }
@@ -322,10 +331,8 @@ static Wafer__Queue *view_queue(const struct core *core, const struct pool *pool
     view->pool = text_copy(pool->name);
     view->platform = text_copy(pool->platform);
     SET(view, stopped, pool->stopped);
-    if (pool->gpus)
-        SET(view, gpus, pool->gpus);
-    else if (pool->figures && pool->figures->target == WAFER__PLATFORM__TARGET__gpu)
-        SET(view, gpus, pool->figures->hardware ? pool->figures->hardware->devices : 1);
+    if (pool_gpus(pool))
+        SET(view, gpus, pool_gpus(pool));
     const struct queue_state *queue = core_queue(core, pool->name);
     if (queue) {
         view->reason = text_copy(queue->state.reason);
@@ -335,6 +342,7 @@ static Wafer__Queue *view_queue(const struct core *core, const struct pool *pool
     VIEW_LIMITS(view, &pool->quota.limits);
     count_jobs(core, pool, view);
     count_systems(core, pool, view);
+    capacity_view_queue(pool, view);
     return view;
 }
 

@@ -126,6 +126,18 @@ static void add_group(struct fitting *fitting, const struct pool *pool)
     if (shared[LANE_WORKERS] != LANE_UNCOUNTED && demand.shared[LANE_WORKERS] &&
         shared[LANE_WORKERS] <= used[LANE_WORKERS])
         add(fitting, text_format("group %s has no input worker left", name));
+    if (group->cpus && used[LANE_HOST] + demand.shared[LANE_HOST] > LANE_HOST_PLACES)
+        add(fitting, text_copy(fitting->job->entry.is_exclusive
+                                   ? "the job is exclusive, and its host has other jobs"
+                                   : "an exclusive job has its host"));
+    for (int what = LANE_CPUS; group->cpus && what <= LANE_HOST_MEMORY; what++) {
+        left = shared[what] > used[what] ? shared[what] - used[what] : 0;
+        if (demand.shared[what] > left)
+            add(fitting,
+                text_format("the job needs %lld %s, and its host has %lld left",
+                            (long long)demand.shared[what],
+                            what == LANE_CPUS ? "CPUs" : "MiB of memory", (long long)left));
+    }
     if (demand.one_group && free < demand.systems)
         add(fitting, text_format("the job needs %u systems in one group, and %s has %u free",
                                  demand.systems, name, free));
@@ -208,7 +220,7 @@ Wafer__Explanation__SystemFit *system_fit_new(const struct request *request, con
         add(&fitting, text_copy("the job has ended"));
     else if (!job_has_systems(job))
         fit_waiting(&fitting);
-    else if (system->job != job)
+    else if (system->job != job && job->state.systems[0] != system->state.number)
         add(&fitting, text_copy("the job is running on other systems"));
     return ret;
 }

@@ -143,7 +143,8 @@ static Wafer__Plan *plan_new(struct request *request, struct job *job)
     schedule_imagine(core, job);
     plan->explanation = explanation_new(request, job, NULL);
     plan->starts_now = job->entry.chunk && !pool->stopped && !core->journal_full &&
-                       scheduler_would_start(pool->scheduler, &job->entry, core->now_us);
+                       (sharing_find_for_first(pool, job) ||
+                        scheduler_would_start(pool->scheduler, &job->entry, core->now_us));
     if (!plan->starts_now)
         plan->starts_now = preemption_would_start(core, pool, job);
     if (!plan->starts_now)

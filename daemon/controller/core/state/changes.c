@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
 #include "core/explain/forecast.h"
 #include "core/governance/compliance.h"
@@ -27,9 +28,8 @@ static void systems_follow(struct core *core, struct job *job, bool holds)
 {
     for (size_t i = 0; i < job->state.n_systems; i++) {
         struct system *system = core_system(core, job->state.systems[i]);
-        assert(holds ? !system->job || system->job == job : system->job == job);
         schedule_count(core, system, -1);
-        system->job = holds ? job : NULL;
+        sharing_follow(system, job, holds);
         schedule_count(core, system, 1);
     }
 }
@@ -53,6 +53,7 @@ static void job_detach(struct core *core, struct job *job)
     if (job->state.state == WAFER__JOB__STATE__PENDING)
         schedule_remove(core, job);
     statistics_count_job(core, job, -1);
+    capacity_count_job(core, job, -1);
     quotas_count(core, job, -1);
     account_leave(core, job);
     systems_follow(core, job, false);
@@ -71,6 +72,7 @@ static void job_attach(struct core *core, struct job *job)
     systems_follow(core, job, true);
     account_join(core, job);
     statistics_count_job(core, job, 1);
+    capacity_count_job(core, job, 1);
     quotas_count(core, job, 1);
     if (job->state.state == WAFER__JOB__STATE__PENDING)
         schedule_add(core, job);
@@ -204,7 +206,7 @@ int job_check(const struct core *core, const struct job *job, const Wafer__JobSt
                          next->n_systems);
     for (size_t i = 0; i < next->n_systems; i++) {
         const struct system *system = core_system(core, next->systems[i]);
-        if (!system || (system->job && system->job != job))
+        if (!system || !sharing_admits(system, job))
             return diag_fail(diag, -EINVAL, "job %llu: system %u is not free",
                              (unsigned long long)next->id, next->systems[i]);
     }
@@ -516,6 +518,9 @@ void host_change(struct core *core, const Wafer__HostState *next)
     Wafer__HostIdentity *identity = host->state.identity;
     host->state.identity = next->identity ? MESSAGE_COPY(next->identity) : NULL;
     wafer__host_identity__free_unpacked(identity, NULL);
+    Wafer__HostCapacity *capacity = host->state.capacity;
+    host->state.capacity = next->capacity ? MESSAGE_COPY(next->capacity) : NULL;
+    wafer__host_capacity__free_unpacked(capacity, NULL);
     groups_change(core, host, next);
     hash_replace(core, &host->hash, &host->state.base);
 }

@@ -285,6 +285,26 @@ int64_t job_limit_left_us(const struct job *job)
     return limit_us ? limit_us - job_limit_used_us(job) : INT64_MAX;
 }
 
+int64_t job_weight_micro(const struct job *job)
+{
+    const Wafer__UsedState *used = job_used(&job->state);
+
+    return (used->has_weight_micro ? used->weight_micro : WEIGHT_ONE) *
+           (int64_t)job->state.n_systems;
+}
+
+int64_t job_system_us(const struct job *job, int64_t span_us)
+{
+    return (int64_t)((__int128)span_us * job_weight_micro(job) / WEIGHT_ONE);
+}
+
+uint32_t pool_gpus(const struct pool *pool)
+{
+    if (pool->gpus || !pool->figures || pool->figures->target != WAFER__PLATFORM__TARGET__gpu)
+        return pool->gpus;
+    return pool->figures->hardware ? pool->figures->hardware->devices : 1;
+}
+
 bool job_has_systems(const struct job *job)
 {
     return job_state_has_systems(job->state.state);

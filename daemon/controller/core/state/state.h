@@ -4,7 +4,8 @@
  * Invariants
  *   - the durable part of an object is the message in its `state`; only changes.c changes it
  *   - `hash` of an object is the BLAKE2b of its packed state; core->hash is the sum of all
- *   - a job's `state.systems` is the only truth about who holds a system; system->job follows it
+ *   - a job's `state.systems` is the only truth about who holds a system; system->job follows it,
+ *     and is one of several on a shared GPU (placement/sharing.h)
  *   - a PENDING job of a pool that the site has waits with the pool's scheduler or is parked, in
  *     exactly one list; any other does neither
  *   - a job is counted by the quotas of its user, its project and its queue
@@ -26,6 +27,8 @@
 #include "core/governance/governance.h"
 #include "core/pilot/pilots.h"
 #include "core/placement/preemption.h"
+#include "core/placement/sharing.h"
+#include "core/placement/turns.h"
 #include "core/serving/services.h"
 #include "core/usage/meters.h"
 #include "core/usage/quotas.h"
@@ -38,6 +41,7 @@
 #include "scheduler/score.h"
 
 #define JOB_PRIORITIES 400 /* 0..399, lower runs first */
+#define WEIGHT_ONE     INT64_C(1000000) /* one whole system, in millionths */
 
 /* Fields of proto2 messages that may be absent come with a flag. */
 #define KEY_KEPT_US  (24 * HOUR_US) /* after its job ended, or was changed, at least: ... */
@@ -105,6 +109,7 @@ struct quota {
     uint64_t pending;       /* jobs that wait or are held */
     uint64_t running;       /* jobs that hold systems ... */
     uint32_t used;          /* ... and how many */
+    int64_t weight_micro;   /* what those systems count as in usage */
     uint32_t stopping;      /* the part of `used` that stopping jobs hold */
     uint32_t admitted;      /* systems that those of `waiting` want ... */
     uint32_t barred;        /* ... and those of them that are */
@@ -249,6 +254,8 @@ struct system {
     struct host *agent; /* the host that runs it */
     struct group *group;
     struct job *job; /* follows job->state.systems */
+    struct job *sharers[LIMIT_SHARERS]; /* by id; `job` is one of them, if there are any */
+    size_t sharer_count;
     struct list host_link, agent_link, group_link;
     struct timer timer; /* the end of its quarantine, or of the wait for it */
     /* live */
@@ -319,6 +326,7 @@ struct pool {
     unsigned classes; /* bits of Label.Level; 0: whatever */
     bool stopped;     /* durable, in core->queues */
     bool is_slurm;
+    bool is_cpu;   /* each system is one CPU */
     uint32_t gpus; /* of one system; 0: as its platform says */
     uint32_t *users; /* NULL: all */
     size_t user_count;
@@ -332,6 +340,9 @@ struct pool {
     size_t queued;        /* PENDING: that the scheduler knows of, or parked */
     size_t systems;       /* known, whatever their state */
     size_t grouped;       /* of these: in groups */
+    size_t counted;       /* on hosts that count CPUs and memory: capacity.h */
+    size_t shared;        /* held by jobs with a fraction: sharing.h */
+    struct turn turn;
     uint32_t spares_wanted, spares;
     /* As of this record and time: a list asks for each of its jobs. */
     struct supply widest; /* of one host; `free` is not kept: it follows connections too */
@@ -479,6 +490,7 @@ struct core {
     struct list verifications; /* that clients wait for */
     int64_t leases_end_us;     /* monotonic: then every lease of before this start has ended */
     bool journal_full;
+    size_t exclusive_jobs; /* that are pending or hold systems */
     int64_t scored_us; /* when the scores of those who wait were computed */
     bool pass_wanted;  /* something changed that may let a job start */
     bool replays;      /* a trace, in the first pool */
@@ -536,6 +548,12 @@ int64_t job_limit_left_us(const struct job *job);
 int64_t job_limit_used_us(const struct job *job);
 const Wafer__UsedState *job_used(const Wafer__JobState *state); /* never NULL */
 bool job_has_systems(const struct job *job);
+/* What all systems of the running job count as in usage, in millionths of a system. */
+int64_t job_weight_micro(const struct job *job);
+/* The usage of the running job in `span_us`. */
+int64_t job_system_us(const struct job *job, int64_t span_us);
+/* The GPUs of one system; 0: it is no GPU node. */
+uint32_t pool_gpus(const struct pool *pool);
 int64_t job_waiting_since_us(const struct job *job);
 struct lost *job_lost(const struct core *core, uint64_t id); /* NULL: nothing */
 void job_lost_forget(struct core *core, uint64_t id);

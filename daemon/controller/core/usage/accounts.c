@@ -210,7 +210,7 @@ void account_charge(struct core *core, const struct job *job, const Wafer__JobSt
                                  ? cost_micro - charged_micro
                                  : (int64_t)((__int128)cost_micro * (end_us - start_us) / held_us);
         charged_micro += part_micro;
-        day->system_us += (end_us - start_us) * (int64_t)state->n_systems;
+        day->system_us += job_system_us(job, end_us - start_us);
         day->cost_micro += part_micro;
         day->failures += number == last && is_failure(next);
         rehash(core, account, day);
@@ -257,7 +257,7 @@ static void add_running(const struct core *core, const struct account *account, 
         int64_t held_us = core->now_us - job->state.granted_us;
         if (held_us <= 0 || from_us >= core->now_us)
             continue;
-        sum->system_us += (__int128)(core->now_us - from_us) * (int64_t)job->state.n_systems;
+        sum->system_us += job_system_us(job, core->now_us - from_us);
         sum->cost_micro +=
             (__int128)attempt_cost(core, job, core->now_us) * (core->now_us - from_us) / held_us;
     }

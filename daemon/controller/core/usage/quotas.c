@@ -306,6 +306,7 @@ void quotas_count(struct core *core, struct job *job, int change)
         quota->used += (uint32_t)(change * (int)job->state.n_systems);
         if (job->state.state == WAFER__JOB__STATE__STOPPING)
             quota->stopping += (uint32_t)(change * (int)job->state.n_systems);
+        quota->weight_micro += change * job_weight_micro(job);
         quota->cost_micro += change * cost_micro;
         if (change > 0 && job_has_systems(job)) {
             quota_reopen(core, quota); /* in a replay it need not have been admitted */

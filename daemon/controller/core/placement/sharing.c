@@ -1,0 +1,165 @@
+#include "core/placement/sharing.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
+#include "core/job/attempts.h"
+#include "core/placement/named.h"
+#include "core/placement/places.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/state/state.h"
+
+static int64_t requested_micro(const struct job *job)
+{
+    const Wafer__Program *program = job->spec->message->program;
+
+    return program && program->gpu_fraction ? program->gpu_fraction->micro : 0;
+}
+
+bool sharing_is_possible(const struct pool *pool)
+{
+    return pool && !pool->is_slurm && pool_gpus(pool) == 1;
+}
+
+int64_t sharing_fraction_micro(const struct pool *pool, const struct job *job)
+{
+    return requested_micro(job) && sharing_is_possible(pool) ? requested_micro(job) : 0;
+}
+
+int64_t sharing_used_micro(const struct system *system)
+{
+    int64_t sum = 0;
+
+    for (size_t i = 0; i < system->sharer_count; i++)
+        sum += requested_micro(system->sharers[i]);
+    return sum;
+}
+
+/* ---- who holds a system ---- */
+
+static bool is_sharer(const struct system *system, const struct job *job)
+{
+    for (size_t i = 0; i < system->sharer_count; i++)
+        if (system->sharers[i] == job)
+            return true;
+    return false;
+}
+
+/* It depends only on records, so that a replay under other settings gives the same answer. */
+bool sharing_admits(const struct system *system, const struct job *job)
+{
+    if (!system->job || system->job == job || is_sharer(system, job))
+        return true;
+    return requested_micro(job) && system->sharer_count && system->sharer_count < LIMIT_SHARERS &&
+           system->job->state.uid == job->state.uid &&
+           sharing_used_micro(system) + requested_micro(job) <= WEIGHT_ONE;
+}
+
+static void add_sharer(struct system *system, struct job *job)
+{
+    size_t at = system->sharer_count++;
+
+    assert(at < LIMIT_SHARERS);
+    for (; at > 0 && system->sharers[at - 1]->state.id > job->state.id; at--)
+        system->sharers[at] = system->sharers[at - 1];
+    system->sharers[at] = job;
+}
+
+static void remove_sharer(struct system *system, const struct job *job)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < system->sharer_count; i++)
+        if (system->sharers[i] != job)
+            system->sharers[kept++] = system->sharers[i];
+    system->sharer_count = kept;
+}
+
+void sharing_follow(struct system *system, struct job *job, bool holds)
+{
+    if (!requested_micro(job)) {
+        assert(holds ? !system->job || system->job == job : system->job == job);
+        system->job = holds ? job : NULL;
+        return;
+    }
+    if (holds)
+        add_sharer(system, job);
+    else
+        remove_sharer(system, job);
+    system->job = NULL;
+    for (size_t i = 0; i < system->sharer_count; i++)
+        if (!system->job || system->sharers[i]->entry.end_us >= system->job->entry.end_us)
+            system->job = system->sharers[i];
+    if (system->pool) /* a plan knows only of whole systems that come and go */
+        scheduler_refill(system->pool->scheduler);
+}
+
+struct job **system_jobs(const struct system *system, struct job *ret[static LIMIT_SHARERS + 1])
+{
+    ret[0] = system->job;
+    for (size_t i = 0; i < system->sharer_count; i++)
+        ret[i] = system->sharers[i];
+    ret[system->sharer_count ? system->sharer_count : 1] = NULL;
+    return ret;
+}
+
+/* ---- joining a used GPU ---- */
+
+static bool may_join(const struct core *core, const struct job *job, const struct system *system)
+{
+    return system->sharer_count && system->pool == job_pool(core, job) && !system->claim &&
+           sharing_admits(system, job) && system_is_healthy(system) &&
+           named_allows(core, job, system) && !health_avoids(core, job, system) &&
+           reserved_is_open(system, job);
+}
+
+static bool is_fuller(const struct system *system, const struct system *best)
+{
+    return system && (!best || sharing_used_micro(system) > sharing_used_micro(best));
+}
+
+struct system *sharing_find(const struct core *core, const struct job *job, const struct host *host)
+{
+    struct system *best = NULL;
+
+    /* Systems in a group share more than this module looks at. */
+    if (!sharing_fraction_micro(job_pool(core, job), job) || job->entry.systems != 1 ||
+        job_pool(core, job)->grouped || schedule_is_put_off(core, job) || !host_answers(host))
+        return NULL;
+    list_foreach (&host->systems, link) {
+        struct system *system = CONTAINER_OF(link, struct system, host_link);
+        if (may_join(core, job, system) && is_fuller(system, best))
+            best = system;
+    }
+    return best;
+}
+
+struct system *sharing_find_for_first(struct pool *pool, const struct job *job)
+{
+    const struct core *core = pool->core;
+    struct system *best = NULL;
+
+    if (!pool->shared || pool->stopped || !sharing_fraction_micro(pool, job) ||
+        schedule_head(pool) != job || !quotas_have_room(core, job))
+        return NULL;
+    for (size_t i = 0; i < core->host_count; i++) {
+        struct system *system = sharing_find(core, job, core->hosts[i]);
+        if (is_fuller(system, best) && places_host_has_room(pool, core->hosts[i], job, NULL))
+            best = system;
+    }
+    return best;
+}
+
+void sharing_start(struct core *core, struct pool *pool)
+{
+    struct system *system;
+
+    for (struct job *head; pool->shared && (head = schedule_head(pool)) &&
+                           (system = sharing_find_for_first(pool, head));)
+        attempt_grant(core, head, &system, 1);
+}
