@@ -36,6 +36,9 @@ struct agent *agent_new(const struct agent_config *config)
     agent->host = text_copy(config->host);
     agent->boot_id = text_copy(config->boot_id);
     agent->unsupported = config->unsupported;
+    wafer__host_capacity__init(&agent->capacity);
+    agent->capacity.cpus = config->cpus;
+    agent->capacity.memory_bytes = config->memory_bytes;
     agent->run_config = (struct run_config){ .seed = config->seed,
                                              .filler_bytes = config->filler_bytes,
                                              .progress_us = config->progress_us,
@@ -142,6 +145,7 @@ void agent_release_units(const struct agent *agent, struct job *job)
 {
     for (size_t i = 0; i < job->unit_count; i++) {
         job->units[i]->job = NULL;
+        job->units[i]->sharer_count -= job->is_sharer;
         agent_test_idle(agent, job->units[i]);
     }
     free(TAKE(job->units));
@@ -334,6 +338,32 @@ void agent_on_lease_end(struct agent *agent, int64_t now_us, struct agent_effect
 
 /* ---- orders ---- */
 
+/* The job that keeps `job` from using the unit, or NULL. The controller adds up the fractions. */
+static const struct job *find_holder(struct agent *agent, const struct unit *unit,
+                                     const struct job *job)
+{
+    const struct job *holder = NULL;
+
+    if (!unit->job && (!unit->sharer_count || job->is_sharer))
+        return NULL;
+    list_foreach (&agent->active, link) {
+        struct job *other = CONTAINER_OF(link, struct job, link);
+        if (other != unit->job && !(other->is_sharer && other->unit_count && *other->units == unit))
+            continue;
+        /* The processes of a lost attempt are gone, and it needs no system to store its files. */
+        if (other->program && other->program->running->phase == WAFER__JOB__PHASE__CHECKPOINT)
+            agent_release_units(agent, other);
+        else
+            holder = other;
+    }
+    return holder ? holder : unit->job;
+}
+
+static bool has_fraction(const Wafer__JobSpec *spec)
+{
+    return spec && spec->program && spec->program->gpu_fraction;
+}
+
 static int take_unit(struct agent *agent, struct job *job, const char *name, struct diag *diag)
 {
     struct unit *unit = units_find(&agent->units, name);
@@ -342,17 +372,15 @@ static int take_unit(struct agent *agent, struct job *job, const char *name, str
         return diag_fail(diag, -ENOENT, "system %.63s is not hosted by %s", name, agent->host);
     if (unit->down)
         return diag_fail(diag, -EIO, "system %s is down", name);
-    /* The processes of a lost attempt are gone, and it needs no system to store its files. */
-    if (unit->job && unit->job->program &&
-        unit->job->program->running->phase == WAFER__JOB__PHASE__CHECKPOINT)
-        agent_release_units(agent, unit->job);
-    if (unit->job)
+    const struct job *holder = find_holder(agent, unit, job);
+    if (holder)
         return diag_fail(diag, -EBUSY, "system %s is in use by job %llu", name,
-                         (unsigned long long)unit->job->id);
+                         (unsigned long long)holder->id);
     if (job->unit_count > 0 && job->units[0]->platform != unit->platform)
         return diag_fail(diag, -EXDEV, "systems %s and %s have different platforms",
                          job->units[0]->name, name);
-    unit->job = job;
+    unit->job = job->is_sharer ? NULL : job;
+    unit->sharer_count += job->is_sharer;
     job->units[job->unit_count++] = unit;
     return 0;
 }
@@ -413,6 +441,7 @@ static void launch(struct agent *agent, struct job *job, const Wafer__StartJob *
         refuse(agent, job, WAFER__CAUSE__LAUNCH_REFUSED, "the spec cannot be read", NULL, effects);
         return;
     }
+    job->is_sharer = has_fraction(spec);
     if (check_fields(spec, &diag) < 0 || take_units(agent, job, start, &diag) < 0) {
         wafer__job_spec__free_unpacked(spec, NULL);
         refuse(agent, job, WAFER__CAUSE__LAUNCH_REFUSED, diag.text, NULL, effects);
@@ -464,6 +493,9 @@ bool agent_adopt_program(struct agent *agent, const Wafer__RunLaunch *launch)
     if (map_get(&agent->jobs, start->job))
         return false;
     let_in(agent, start->job, start->fence, &job, NULL);
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
+    job->is_sharer = has_fraction(spec);
+    wafer__job_spec__free_unpacked(spec, NULL);
     job->units = memory_new((start->n_systems + 1) * sizeof(*job->units));
     for (size_t i = 0; i < start->n_systems; i++) /* those that this host still has */
         take_unit(agent, job, start->systems[i], NULL);

@@ -55,6 +55,8 @@ struct agent_config {
                              none, but in pools that say so */
     struct samples *samples; /* receives the losses of modelled workloads; may be NULL */
     uint32_t unsupported;    /* capabilities that this host lacks: model/capability.h */
+    uint32_t cpus; /* that programs may use together; 0: neither this nor the next counts */
+    uint64_t memory_bytes;
 };
 
 struct agent *agent_new(const struct agent_config *config);

@@ -23,6 +23,7 @@ struct job {
     struct program *program; /* instead of a run */
     struct unit **units; /* of the run */
     size_t unit_count;
+    bool is_sharer;                     /* it has a fraction of its unit */
     uint64_t timed_steps, window_steps; /* of the run; of these, in the window */
     struct unit *bug;                   /* whose BUG its program has, wherever it runs; or NULL */
     Wafer__AttemptEnd *ended;           /* not acknowledged */
@@ -33,6 +34,7 @@ struct job {
 struct agent {
     char *host, *boot_id;
     uint32_t unsupported; /* capabilities */
+    Wafer__HostCapacity capacity;
     struct run_config run_config;
     struct compile_cache cache;
     struct units units;

@@ -44,6 +44,7 @@ struct unit {
     bool down, changed;     /* since the registration */
     int64_t since_us;       /* when it last did; 0: never */
     struct job *job;        /* whose run holds it, or NULL */
+    unsigned sharer_count;  /* programs that have a fraction of it; `job` is NULL then */
 };
 
 struct units {

@@ -97,6 +97,25 @@ static int find_gpus(const struct options *options, struct agent_pool *pool, Waf
     return 0;
 }
 
+/* Fill in the CPUs and memory that no option gives. They stay 0 on a host that only simulates
+ * systems, and inside a Slurm job, where Slurm has allocated them. */
+static void find_capacity(struct options *options, struct agent_pool *pools)
+{
+    const Wafer__HostFacts *facts = options->programs.facts;
+    bool counts = options->cpus || options->memory_bytes;
+
+    for (size_t i = 0; i < options->pool_count && !options->once; i++)
+        counts |= pools[i].platform->target == WAFER__PLATFORM__TARGET__gpu ||
+                  pools[i].platform->target == WAFER__PLATFORM__TARGET__cpu;
+    if (counts && !options->cpus)
+        options->cpus = facts->cpus;
+    if (counts && !options->memory_bytes)
+        options->memory_bytes = (int64_t)facts->memory_bytes;
+    for (size_t i = 0; i < options->pool_count; i++)
+        if (options->pools[i].is_per_cpu && options->cpus < pools[i].count)
+            pools[i].count = options->cpus ? (unsigned)options->cpus : 1;
+}
+
 /* Find the GPUs and list the systems. Returns an exit status. */
 static int examine_host(struct options *options, struct agent_pool *pools)
 {
@@ -109,6 +128,7 @@ static int examine_host(struct options *options, struct agent_pool *pools)
         log_error("%s", facts->settings_error);
         return EX_CONFIG;
     }
+    find_capacity(options, pools);
     for (size_t i = 0; i < options->pool_count; i++) {
         owned(free) Wafer__Gpu **gpus = NULL;
         int code = options->pools[i].is_per_gpu ? find_gpus(options, &pools[i], &gpus) : 0;
@@ -120,6 +140,7 @@ static int examine_host(struct options *options, struct agent_pool *pools)
                 .name = text_format("%s%u", pools[i].prefix, gpus ? pools[i].numbers[n] : n + 1),
                 .pool = pools[i].name,
                 .gpu = gpus ? gpus[n] : NULL,
+                .is_cpu = pools[i].platform->target == WAFER__PLATFORM__TARGET__cpu,
                 .is_gpu_server = pools[i].count == 1 &&
                                  pools[i].platform->target == WAFER__PLATFORM__TARGET__gpu,
             };
@@ -183,6 +204,8 @@ static int host_run(const struct options *options, const struct agent_pool *pool
                    .pool_count = options->pool_count,
                    .seed = options->seed,
                    .unsupported = unsupported(&options->programs),
+                   .cpus = (uint32_t)options->cpus,
+                   .memory_bytes = (uint64_t)options->memory_bytes,
                    .filler_bytes = options->filler_bytes,
                    .fault_micro = options->fault_micro },
     };

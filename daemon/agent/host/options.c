@@ -19,11 +19,13 @@
 #include "model/fault.h"
 #include "model/limits.h"
 #include "model/program.h"
+#include "plan/cpu_platform.h"
 #include "remote/tls.h"
 
 enum { FILLER_DEFAULT_BYTES = 64 << 10, NUMBER_DIGITS = 4 /* of LIMIT_SYSTEMS */ };
 
 #define GPUS_MAX "256" /* the count of an "auto" pool until its GPUs are known */
+#define CPUS_MAX "1024"
 
 const char options_usage[] =
     "Usage: wafer-agent --socket PATH --vault DIR --platforms DIR --pool POOL [--pool POOL]...\n"
@@ -38,7 +40,10 @@ const char options_usage[] =
     "  --pool POOL        NAME=PLATFORM:COUNT[:PREFIX]: COUNT systems of PLATFORM (a file in\n"
     "                     --platforms, without .yaml) in pool NAME, called PREFIX1, PREFIX2, ...\n"
     "                     (default prefix: NAME-); at most 2048 systems in total;\n"
-    "                     COUNT \"auto\" is one system for each GPU that nvidia-smi finds\n"
+    "                     COUNT \"auto\" is one system for each GPU that nvidia-smi finds,\n"
+    "                     or for each CPU with the built-in platform \"cpu\"\n"
+    "  --cpus N           CPUs that jobs may request in total (default: all that they may use)\n"
+    "  --memory SIZE      memory that jobs may request in total (default: most of the host's)\n"
     "  --gpus LIST        offer only these GPUs in that pool: indices or UUIDs, such as 2,3\n"
     "  --groups GROUPS    POOL=SYSTEMS[:MEMORY[:WORKERS]]: each group of SYSTEMS systems is "
     "behind\n"
@@ -147,10 +152,12 @@ static int pool_fill(struct pool_option *pool, const char *text, struct diag *di
         r = name_check("--pool: platform", pool->platform, LIMIT_NAME_BYTES, diag);
     if (r == 0)
         r = name_check("--pool: prefix", pool->prefix, LIMIT_NAME_BYTES - NUMBER_DIGITS, diag);
-    pool->is_per_gpu = keyword_equal(count, "auto");
+    bool is_auto = keyword_equal(count, "auto");
+    pool->is_per_cpu = is_auto && strcmp(platform, CPU_PLATFORM) == 0;
+    pool->is_per_gpu = is_auto && !pool->is_per_cpu;
+    const char *most = pool->is_per_cpu ? CPUS_MAX : pool->is_per_gpu ? GPUS_MAX : count;
     if (r == 0)
-        r = number_parse("--pool: count", pool->is_per_gpu ? GPUS_MAX : count, LIMIT_SYSTEMS,
-                         &number, diag);
+        r = number_parse("--pool: count", most, LIMIT_SYSTEMS, &number, diag);
     if (r == 0 && number == 0)
         r = diag_fail(diag, -EINVAL, "--pool '%.80s': a pool needs at least one system", text);
     if (r == 0)
@@ -178,7 +185,7 @@ static int pool_add(struct options *options, const char *text, struct diag *diag
         if (strcmp(other->name, pool.name) == 0)
             r = diag_fail(diag, -EINVAL, "--pool: pool '%s' is defined twice", pool.name);
         else if (other->is_per_gpu && pool.is_per_gpu)
-            r = diag_fail(diag, -EINVAL, "--pool: only one pool can have the count auto");
+            r = diag_fail(diag, -EINVAL, "--pool: only one pool of GPUs can have the count auto");
         else if (prefixes_clash(other->prefix, pool.prefix) ||
                  prefixes_clash(pool.prefix, other->prefix))
             r = diag_fail(diag, -EINVAL,
@@ -309,6 +316,8 @@ enum {
     OPTION_POOL,
     OPTION_GPUS,
     OPTION_GROUPS,
+    OPTION_CPUS,
+    OPTION_MEMORY,
     OPTION_HOST,
     OPTION_SEED,
     OPTION_FILLER,
@@ -341,6 +350,15 @@ static int option_take(struct options *options, int option, const char *value, s
                    : diag_fail(diag, -EINVAL,
                                "--gpus '%.80s': expected indices or UUIDs, such as 2,3", value);
     case OPTION_GROUPS: return groups_add(options, value, diag);
+    case OPTION_CPUS:
+        if (number_parse("", value, UINT16_MAX, &options->cpus, NULL) < 0 || !options->cpus)
+            return diag_fail(diag, -EINVAL, "--cpus '%.80s': expected an integer from 1 to %d",
+                             value, UINT16_MAX);
+        return 0;
+    case OPTION_MEMORY:
+        return size_parse(value, &options->memory_bytes, diag) < 0
+                   ? diag_prefix(diag, -EINVAL, "--memory")
+                   : 0;
     case OPTION_HOST:
         free(options->host);
         options->host = text_copy(value);
@@ -409,6 +427,8 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "pool", required_argument, NULL, OPTION_POOL },
         { "gpus", required_argument, NULL, OPTION_GPUS },
         { "groups", required_argument, NULL, OPTION_GROUPS },
+        { "cpus", required_argument, NULL, OPTION_CPUS },
+        { "memory", required_argument, NULL, OPTION_MEMORY },
         { "host", required_argument, NULL, OPTION_HOST },
         { "seed", required_argument, NULL, OPTION_SEED },
         { "filler", required_argument, NULL, OPTION_FILLER },

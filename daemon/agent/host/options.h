@@ -13,6 +13,7 @@ struct pool_option { /* NAME=PLATFORM:COUNT[:PREFIX] */
     char *name, *platform, *prefix;
     unsigned count;
     bool is_per_gpu;          /* COUNT is "auto" */
+    bool is_per_cpu;          /* likewise, with the platform "cpu" */
     struct agent_group group; /* --groups */
 };
 
@@ -29,6 +30,8 @@ struct options {
     int64_t filler_bytes;
     int64_t fault_micro; /* so many times as many faults as in the field; 0: none */
     int64_t linger_us;   /* 0: never */
+    uint64_t cpus;       /* that programs may use together; 0: detected, as the next */
+    int64_t memory_bytes;
     bool once;
     struct programs_config programs;
 };

@@ -17,6 +17,7 @@
 #include "model/fault.h"
 #include "model/limits.h"
 #include "model/message.h"
+#include "plan/cpu_platform.h"
 #include "plan/machine.h"
 
 static int file_read(const char *path, struct buffer *ret, struct buffer *errors)
@@ -144,6 +145,10 @@ int platform_read(const char *directory, const char *name, Wafer__Platform **ret
 {
     owned(free) char *path = text_format("%s/%s.yaml", directory, name);
 
+    if (strcmp(name, CPU_PLATFORM) == 0 && access(path, F_OK) < 0) {
+        *ret = cpu_platform_new("EUR");
+        return 0;
+    }
     return read_as(&wafer__platform__descriptor, path, name, platform_check,
                    (ProtobufCMessage **)ret, errors);
 }

@@ -92,6 +92,8 @@ static Wafer__RunLaunch__System *describe_system(const struct programs_config *c
         add_variable(system, gpu_vendor.variable, text_format("%u", gpu->index));
         add_variable(system, gpu_vendor.order_variable, text_copy(gpu_vendor.order_value));
     }
+    if (find_system(config, name)->is_cpu)
+        add_variable(system, gpu_vendor.variable, text_copy(""));
     for (size_t t = 0; t < ELEMENTS(targets); t++)
         for (size_t i = config->variable_count; i-- > 0;) {
             const struct system_variable *each = &config->variables[i];
@@ -120,9 +122,19 @@ static void inherit_step_environment(Wafer__RunLaunch *launch)
 static void describe_resources(const struct programs_config *config, const Wafer__Program *program,
                                Wafer__RunLaunch *launch)
 {
-    SET(launch, host_systems, (uint32_t)config->system_count);
+    const Wafer__StartJob *start = launch->start;
+    uint32_t others = 0; /* a pool of CPUs does not shrink the shares of the other systems */
+
+    for (size_t i = 0; i < config->system_count; i++)
+        others += !config->systems[i].is_cpu;
+    SET(launch, host_systems, others > launch->n_systems ? others : (uint32_t)launch->n_systems);
+    SET(launch, in_cpu_pool, find_system(config, start->systems[0])->is_cpu);
     SET(launch, memory_bytes, program_memory_bytes(program, (uint32_t)launch->n_systems));
     SET(launch, cpus, program_cpus(program, (uint32_t)launch->n_systems));
+    if (start->has_memory_bytes && start->memory_bytes < launch->memory_bytes)
+        launch->memory_bytes = start->memory_bytes;
+    if (start->has_cpus && start->cpus < launch->cpus)
+        launch->cpus = start->cpus;
     if (find_system(config, launch->start->systems[0])->is_gpu_server)
         SET(launch, host_gpus, (uint32_t)config->facts->n_gpus);
     for (size_t i = 0; i < config->system_count; i++)

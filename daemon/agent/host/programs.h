@@ -21,6 +21,7 @@ struct host_system {
     char *name;
     const char *pool;
     const Wafer__Gpu *gpu; /* NULL unless its pool has one system for each */
+    bool is_cpu;           /* it stands for one CPU */
     bool is_gpu_server;    /* the only system of a GPU platform on this host */
 };
 

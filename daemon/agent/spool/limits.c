@@ -125,8 +125,9 @@ int limits_apply(struct attempt *attempt, const char *work, struct diag *diag)
         return 0;
     limits->memory_bytes =
         share_bytes(launch, settings->memory, total_memory_bytes(attempt->cgroup));
-    if (launch->memory_bytes &&
-        (!limits->memory_bytes || launch->memory_bytes < limits->memory_bytes))
+    /* Memory that the controller has allocated may exceed the share of the job's systems. */
+    if (launch->memory_bytes && (!limits->memory_bytes || launch->start->has_memory_bytes ||
+                                 launch->memory_bytes < limits->memory_bytes))
         limits->memory_bytes = launch->memory_bytes;
     limits->tasks = task_limit(attempt);
     return limits->memory_bytes || limits->tasks || launch->cpus ? make_cgroups(attempt, diag) : 0;

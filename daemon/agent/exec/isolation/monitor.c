@@ -23,6 +23,7 @@
 #include "model/limits.h"
 #include "model/message.h"
 #include "net/channel.h"
+#include "spool/capacity.h"
 #include "spool/gpus.h"
 #include "spool/limits.h"
 #include "spool/settings.h"
@@ -112,11 +113,28 @@ static Wafer__HostHealth *health_new(const struct host_settings *settings, const
     return health;
 }
 
+/* Without a total in host.conf, 5% of the memory is left for the system. */
+static void describe_capacity(const struct host_settings *settings, const char *cgroup,
+                              Wafer__HostFacts *facts)
+{
+    const struct capacity capacity = capacity_detect(cgroup);
+    uint64_t bytes = amount_bytes(settings->memory, capacity.memory_bytes);
+
+    if (!bytes)
+        bytes = capacity.memory_bytes / 20 * 19;
+    if (bytes > capacity.memory_bytes)
+        bytes = capacity.memory_bytes;
+    int unit_bits = bytes >> 30 >= 16 ? 30 : 20;
+    SET(facts, cpus, capacity.cpus);
+    SET(facts, memory_bytes, bytes >> unit_bits << unit_bits);
+}
+
 static void describe_host(const struct host_settings *settings, const char *cgroup,
                           Wafer__HostFacts *facts)
 {
     struct diag diag;
 
+    describe_capacity(settings, cgroup, facts);
     SET(facts, confines, sandbox_check_host(&diag) == 0);
     if (!facts->confines)
         facts->sandbox_error = text_format("bwrap %s", diag.text);
