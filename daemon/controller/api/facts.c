@@ -337,6 +337,9 @@ static void add_outcome(void *userdata, const Wafer__Job *view, const Wafer__Job
         .object = { .owner = state->uid, .project = held->projects[at], .level = view->class_ },
         .state = state->state,
         .started = state->has_first_started_us,
+        .started_us = state->first_started_us,
+        .array_id = state->array_id,
+        .array_index = state->array_index,
     };
     held->after_count++;
 }

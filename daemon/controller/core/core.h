@@ -127,6 +127,9 @@ struct fact_outcome {
     struct object object;
     Wafer__Job__State state;
     bool started;
+    int64_t started_us;
+    uint64_t array_id; /* 0: it is in no array */
+    uint32_t array_index;
 };
 
 /* The windows of a calendar, worked out from the files of time zones. */

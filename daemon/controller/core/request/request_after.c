@@ -83,6 +83,8 @@ static bool read_one(struct request *request, const Wafer__Dependency *spec, siz
         state->job = state->array ? target.job : past->job;
     if (state->array)
         dependency_take_array(core, state);
+    if (past)
+        start_delay(state, past->started, past->started_us);
     return true;
 }
 
@@ -182,8 +184,14 @@ static void add_task(struct map *tasks, const Wafer__DependencyState *whole, uin
 static void find_tasks(const struct request *request, const Wafer__DependencyState *whole,
                        struct map *tasks)
 {
+    const struct facts *facts = request->input->request.facts;
     const struct array *array = map_get(&request->core->arrays, whole->job);
 
+    for (size_t i = 0; facts && i < facts->after_count; i++) {
+        const struct fact_outcome *past = &facts->after[i];
+        if (past->array_id == whole->job)
+            add_task(tasks, whole, past->array_index, past->job, past->state, past->started);
+    }
     if (array)
         list_foreach (&array->elements, link) {
             const Wafer__JobState *task = &CONTAINER_OF(link, struct job, array_link)->state;
