@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <glob.h>
 #include <pwd.h>
 #include <sched.h>
 #include <stdarg.h>
@@ -210,6 +211,22 @@ static bool find_function(void *library, const char *name, void *ret_function)
     return address != NULL;
 }
 
+/* Without a driver, only the PCI bus tells a GPU host from one that simulates its pool. */
+static bool has_nvidia_device(void)
+{
+    glob_t found = { .gl_pathc = 0 };
+    bool has = false;
+
+    glob("/sys/bus/pci/devices/*/vendor", 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && !has; i++) {
+        owned(fclose) FILE *file = fopen(found.gl_pathv[i], "re");
+        char vendor[8];
+        has = file && fgets(vendor, sizeof(vendor), file) && strcmp(vendor, "0x10de\n") == 0;
+    }
+    globfree(&found);
+    return has;
+}
+
 static void ask_cuda(uint64_t expected)
 {
     const char *list = getenv("CUDA_VISIBLE_DEVICES");
@@ -218,11 +235,14 @@ static void ask_cuda(uint64_t expected)
     void *library = dlopen("libcuda.so.1", RTLD_NOW);
     int (*init)(unsigned), (*get_count)(int *), count = 0;
 
+    if (!library && !has_nvidia_device()) {
+        report("gpus", PROBE_WARN, "nothing, if the pool is simulated or has other GPUs",
+               "the job cannot load CUDA, and its host has no NVIDIA GPU");
+        return;
+    }
     if (!library || !find_function(library, "cuInit", (void *)&init) ||
         !find_function(library, "cuDeviceGetCount", (void *)&get_count)) {
-        report("gpus", PROBE_FAIL,
-               "install the NVIDIA driver on the host, unless the pool is simulated or has other "
-               "GPUs",
+        report("gpus", PROBE_FAIL, "install the NVIDIA driver on the host",
                "the job cannot load CUDA (%s)", dlerror());
         return;
     }

@@ -134,7 +134,7 @@ printf 'export WAFER_RUN_TASKS=9\nWAFER_MEMORY=1G\n' >>/etc/waferd/host.conf && 
 ok 'a line of host.conf that has no effect is an error in the log and in doctor'
 
 as user1 wafer doctor --probe gpu >"$folder/out" 2>&1
-out_has 'memory limit is' && out_has '^ok  *ckpt' && out_has '^fail gpus.*cannot load CUDA'
+out_has 'memory limit is' && out_has '^ok  *ckpt' && out_has '^warn gpus.*cannot load CUDA'
 ok 'the probe reports the memory limit and the missing driver'
 
 # Two more agents on this machine form a fabric. Only the address that is not on lo is one of their hosts'.

@@ -2,6 +2,7 @@
 noinst_LIBRARIES += libremote.a
 libremote_a_SOURCES = \
   daemon/common/remote/acceptor.c daemon/common/remote/acceptor.h \
+  daemon/common/remote/certificate.c daemon/common/remote/certificate.h \
   daemon/common/remote/enrolment.c daemon/common/remote/enrolment.h \
   daemon/common/remote/keys.c \
   daemon/common/remote/tcp.c daemon/common/remote/tcp.h \

@@ -31,6 +31,7 @@ struct self_check {
     struct vault *vault; /* during a run */
     bool has_failed[STANDBY_CHECKS_MAX];
     struct standby_checks results; /* of the last run; under results_mutex */
+    char *settings;                /* likewise; or NULL */
 };
 
 static struct self_check *running;
@@ -163,6 +164,13 @@ static Wafer__Doctor *run_tests(struct self_check *check, bool is_asked)
         checkpoint_store_check_objects(check->vault, &diag) < 0)
         add_finding(doctor, "objects", -ENOENT, &diag, "see checkpoint_store in waferd.yaml(5)");
     check->vault = vault_close(check->vault);
+    pthread_mutex_lock(&results_mutex);
+    if (check->settings) {
+        add_finding(doctor, SELF_CHECK_SETTINGS, 0, &(struct diag){ "" }, NULL);
+        free(doctor->items[doctor->n_items - 1]->text);
+        doctor->items[doctor->n_items - 1]->text = text_copy(check->settings);
+    }
+    pthread_mutex_unlock(&results_mutex);
     return doctor;
 }
 
@@ -172,6 +180,16 @@ void self_check_results(struct standby_checks *ret)
 {
     pthread_mutex_lock(&results_mutex);
     *ret = running ? running->results : (struct standby_checks){ .count = 0 };
+    pthread_mutex_unlock(&results_mutex);
+}
+
+void self_check_set_settings(const char *text)
+{
+    pthread_mutex_lock(&results_mutex);
+    if (running) {
+        free(running->settings);
+        running->settings = text_copy(text);
+    }
     pthread_mutex_unlock(&results_mutex);
 }
 
@@ -200,6 +218,7 @@ static void self_check_free(struct self_check *check)
     free(check->state_dir);
     free(check->vault_dir);
     free(check->key_path);
+    free(check->settings);
     fd_closep(&check->listener);
     fd_closep(&check->stop);
     free(check);

@@ -18,12 +18,14 @@
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/timestamp.h"
 #include "doctor/site_files.h"
 #include "io/clock.h"
 #include "main/self_check.h"
 #include "model/capability.h"
 #include "model/view.h"
 #include "net/client.h"
+#include "remote/certificate.h"
 #include "runtime/clock_watch.h"
 #include "runtime/daemon.h"
 #include "standby/members.h"
@@ -38,6 +40,7 @@
 #define FREE_FAIL     (INT64_C(64) << 20)
 #define FILES_WANTED  4096 /* connections, workers, and what SQLite opens */
 #define MISSING_TOLD  5
+#define EXPIRY_US     (30 * DAY_US)
 #define SELF_CHECK_MS 60000 /* S3 may take 20 s to fail, and a periodic run may come first */
 #define ANSWER_MS     2000
 #define CONFIRM_MS    10000
@@ -472,6 +475,36 @@ static void check_pool(struct doctor *doctor, const Wafer__SystemList *list, con
              why);
 }
 
+/* Name the users who have active jobs and no account. */
+static void check_owners(struct doctor *doctor, struct client *client)
+{
+    Wafer__QuotaShowRequest body = WAFER__QUOTA_SHOW_REQUEST__INIT;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__Response *response = NULL;
+    struct diag diag;
+
+    request.body_case = WAFER__REQUEST__BODY_QUOTA_SHOW;
+    request.quota_show = &body;
+    if (client_send(client, &request, &diag) < 0 ||
+        client_receive(client, ANSWER_MS, &response, &diag) < 0)
+        return;
+    for (size_t i = 0; response->body_case == WAFER__RESPONSE__BODY_QUOTAS && i < response->n_users;
+         i++) {
+        const Wafer__Account *user = response->users[i];
+        owned(free) char *remedy = text_format(
+            "if the user has left, run 'wafer cancel --user %s'; otherwise check the directory",
+            user->name);
+        for (size_t k = 0; k < response->quotas->n_items; k++) {
+            const Wafer__Quota *quota = response->quotas->items[k];
+            if (quota->has_uid && quota->uid == user->id && quota->running + quota->pending > 0 &&
+                !getpwuid(user->id))
+                find(doctor, "users", WARN, remedy, "%s has active jobs, but no account",
+                     user->name);
+        }
+    }
+    wafer__response__free_unpacked(response, NULL);
+}
+
 /* Name each host that has no agent, or whose agent is of another version or lacks a capability. */
 static void check_agents(struct doctor *doctor, struct client *client)
 {
@@ -572,6 +605,7 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
              "%s is installed, and %s is running", DAEMON_PROGRAM, program);
         check_slurm(doctor, client);
         check_agents(doctor, client);
+        check_owners(doctor, client);
         check_vllm_services(doctor, client);
         client_free(client);
     } else if (state->holder > 0) {
@@ -636,6 +670,61 @@ static void check_key(struct doctor *doctor)
         find(doctor, "key", census.damaged ? WARN : OK, NULL,
              "%s opens %" PRIu64 " encrypted files%s", path, census.readable,
              census.damaged ? "; others have a damaged header" : "");
+}
+
+/* A chain is valid until its first certificate ends, and a list of authorities until its last. */
+static void check_certificate(struct doctor *doctor, const char *key, const char *path,
+                              bool is_chain)
+{
+    int64_t first_us, last_us, now_us = realtime_us();
+    char date[TIMESTAMP_TEXT_SIZE];
+
+    if (!path)
+        return;
+    int r = certificate_file_ends(path, &first_us, &last_us);
+    if (r < 0) {
+        find(doctor, "certificate", WARN, r == -EACCES ? "run as root" : NULL, "%s: %s: %s", key,
+             path, r == -ENODATA ? "it has no certificate" : strerror(-r));
+        return;
+    }
+    int64_t end_us = is_chain ? first_us : last_us;
+    bool is_near = end_us - now_us < EXPIRY_US, is_over = end_us < now_us;
+    timestamp_format(end_us, date);
+    find(doctor, "certificate",
+         is_over   ? FAIL
+         : is_near ? WARN
+                   : OK,
+         is_near ? "replace it on each head" : NULL, "%s: %s %s on %.10s", key, path,
+         is_over ? "expired" : "expires", date);
+}
+
+static void check_certificates(struct doctor *doctor)
+{
+    const Wafer__Site *site = doctor->place->settings ? doctor->place->settings->site : NULL;
+
+    if (!site)
+        return;
+    if (site->standby) {
+        check_certificate(doctor, "standby.cert_file", site->standby->cert_file, true);
+        check_certificate(doctor, "standby.ca_file", site->standby->ca_file, false);
+    }
+    if (site->http && site->http->tls_cert) {
+        const char *name = site->http->tls_cert;
+        owned(free) char *path =
+            text_format("%s%s", strchr(name, '/') ? "" : "/run/credentials/waferd.service/", name);
+        if (strchr(name, '/') || access(path, F_OK) == 0)
+            check_certificate(doctor, "http.tls_cert", path, true);
+    }
+    if (site->gateway)
+        check_certificate(doctor, "gateway.tls_pem", site->gateway->tls_pem, true);
+    if (site->mlflow)
+        check_certificate(doctor, "mlflow.ca_file", site->mlflow->ca_file, false);
+    if (site->checkpoint_store)
+        check_certificate(doctor, "checkpoint_store.ca_file", site->checkpoint_store->ca_file,
+                          false);
+    for (size_t i = 0; i < site->n_pools; i++)
+        if (site->pools[i]->slurm)
+            check_certificate(doctor, "slurm.ca_file", site->pools[i]->slurm->ca_file, false);
 }
 
 static void check_controller(struct doctor *doctor, const struct standby_member *member)
@@ -739,8 +828,9 @@ static bool check_service(struct doctor *doctor)
         find(doctor, "service", WARN, "check the controller's log, and that its vault responds",
              "the controller did not finish its self-check in time");
     for (size_t i = 0; r >= 0 && i < answer->n_items; i++)
-        find(doctor, answer->items[i]->check, answer->items[i]->verdict, answer->items[i]->remedy,
-             "%s", answer->items[i]->text);
+        if (strcmp(answer->items[i]->check, SELF_CHECK_SETTINGS) != 0)
+            find(doctor, answer->items[i]->check, answer->items[i]->verdict,
+                 answer->items[i]->remedy, "%s", answer->items[i]->text);
     doctor->self_check = answer;
     return r >= 0;
 }
@@ -778,6 +868,7 @@ Wafer__Doctor *doctor_examine(const struct doctor_place *place)
     check_state(&doctor, &state);
     check_floor(&doctor);
     check_key(&doctor);
+    check_certificates(&doctor);
     check_store(&doctor);
     if (!check_standby(&doctor))
         check_socket(&doctor, &state);
