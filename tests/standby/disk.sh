@@ -29,6 +29,11 @@ end_controller a TERM && site_lines="checkpoint_store: {directory: $folder/work/
     end_controller a TERM && site_lines='' && configure a &&
     controller a && stands_by a
 ok 'a standby whose self-check fails is not ready'
+end_controller a TERM && mkdir "$folder/late" && sed -i "s|^vault_dir: .*|vault_dir: $folder/late|" "$folder/a.yaml" && controller a &&
+    within 30 test -d "$folder/late/logs" && mount --bind "$folder/vault" "$folder/late" && stands_by a &&
+    end_controller b TERM && within 60 leads a && add_job && controller b && stands_by b &&
+    end_controller a TERM && within 60 leads b && umount "$folder/late" && configure a && controller a && stands_by a
+ok 'a standby that started before its vault was mounted takes over'
 fill vault && end_controller b KILL && within 60 leads a && add_job &&
     end_controller a TERM && configure a single && controller a && within 30 leads a
 ok 'a full vault stops neither a takeover nor a start'

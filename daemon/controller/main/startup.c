@@ -171,9 +171,14 @@ static int load(struct loading *loading, struct diag *diag)
                  (daemon_mono_us() - began_us) / 1000);
     if (r < 0)
         return r;
-    return daemon->settings->site && daemon->settings->site->standby
-               ? standby_follow(daemon, &ops, loading, self_check_results, diag)
-               : standby_check_single(daemon->settings, diag);
+    if (!daemon->settings->site || !daemon->settings->site->standby)
+        return standby_check_single(daemon->settings, diag);
+    r = standby_follow(daemon, &ops, loading, self_check_results, diag);
+    if (r < 0)
+        return r;
+    /* The vault may have been mounted over the directory that was opened at the start. */
+    daemon->vault = vault_close(daemon->vault);
+    return vault_open(daemon->settings->vault_dir, &daemon->vault, diag);
 }
 
 /* ---- the clock ---- */

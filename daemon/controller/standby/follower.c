@@ -280,9 +280,12 @@ static int campaign(struct follower *self, const struct view *view, bool reset, 
 static int campaign_with_own_journal(struct follower *self, const struct view *view,
                                      struct diag *diag)
 {
+    owned(vault_close) struct vault *vault = NULL; /* it may have been mounted since the start */
     struct vault_floor floor;
-    bool is_used = vault_floor_read(self->daemon->vault, &floor, diag) != -ENOENT;
 
+    if (vault_open(self->settings->vault_dir, &vault, diag) < 0)
+        return -EAGAIN;
+    bool is_used = vault_floor_read(vault, &floor, diag) != -ENOENT;
     if (view->witness.exists &&
         (!view->witness.is_ours || next_sequence(self) < view->next_sequence))
         return diag_fail(diag, -EAGAIN,
