@@ -86,6 +86,8 @@ class Handler(BaseHTTPRequestHandler):
         if user in {"long", "silent"}:
             note("open", user)
         self.wait_while(lambda: fault() == "stall" or (user == "silent" and not Path("unblock").exists()))
+        if fault() == "empty":
+            return self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
         if fault() in {"500", "503"}:
             return self.reply(int(fault()), ERROR)
         time.sleep(1.5 if fault() == "slow-tests" and not user else 0.02)

@@ -98,6 +98,8 @@ static int end_server(int grace_s)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
+static bool announce(Wafer__ReplicaEndpoint__Health health);
+
 static bool await_readiness(int64_t timeout_s)
 {
     int64_t end_us = monotonic_us() + timeout_s * SECOND_US;
@@ -113,6 +115,8 @@ static bool await_readiness(int64_t timeout_s)
                  readiness == UNSAFE ? "" : "the server was not ready within --ready-timeout: ",
                  why.text);
         }
+        if (*watch_get().last_error.text)
+            announce(HEALTH(LOADING));
         poll(NULL, 0, READY_POLL_MS);
     }
     return false;

@@ -120,6 +120,7 @@ static bool is_in_time(void)
 struct answer {
     int status; /* 0: none */
     bool is_good;
+    struct diag fault;
 };
 
 static struct answer ask(const struct server *server, const char *path, const struct probe *probe,
@@ -131,7 +132,9 @@ static struct answer ask(const struct server *server, const char *path, const st
     add_request(&call.unsent, path, probe, key);
     perform(&call, server, is_in_time);
     owned(free) char *fault = test_fault(&call);
-    return (struct answer){ call.response.status, !fault };
+    struct answer answer = { .status = call.response.status, .is_good = !fault };
+    diag_fail(&answer.fault, 0, "%s", fault ? fault : "");
+    return answer;
 }
 
 static void find_model(const struct server *server)
@@ -154,9 +157,15 @@ static unsigned find_supported(const struct server *server, struct diag *diag)
     for (size_t i = 0; i < ELEMENTS(probes) && (!found || probes[i].generates); i++) {
         struct answer answer = ask(server, probes[i].path, &probes[i], server->key, NULL);
         found |= (unsigned)answer.is_good << i;
-        if (i == 0)
+        if (answer.status == 200 && !answer.is_good) {
+            /* Loading does not explain this, so `wafer serve show` reports it at once. */
+            diag_fail(diag, 0, "%s: %s", probes[i].path, answer.fault.text);
+            watch_lock()->last_error = *diag;
+            watch_unlock();
+        } else if (i == 0) {
             diag_fail(diag, 0, answer.status ? "%s got status %d" : "%s got no answer",
                       probes[i].path, answer.status);
+        }
         if (answer.status == 503 && !found)
             break;
     }

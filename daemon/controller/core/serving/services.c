@@ -275,7 +275,11 @@ void replica_reported(struct core *core, const struct job *job, const Wafer__Rep
 
 bool replica_was_ready(const struct core *core, const struct job *job)
 {
-    return replica_endpoint(core, job);
+    const struct endpoint *endpoint = replica_endpoint(core, job);
+
+    /* A replica that is loading for the first time reports only to give an error. */
+    return endpoint && (endpoint->health != REPLICA_HEALTH(LOADING) ||
+                        endpoint->restarts > endpoint->earlier_restarts);
 }
 
 bool replica_is_ready(const struct core *core, const struct job *job)
