@@ -68,6 +68,8 @@ void wire_send(struct wire *wire, const Wafer__TaskFrame *frame)
 {
     owned(buffer_done) struct buffer plain = BUFFER_EMPTY;
 
+    if (wire->fd < 0)
+        return;
     if (!wire->is_tcp) {
         channel_send(wire->fd, &frame->base, NULL, 0);
         return;
@@ -87,6 +89,8 @@ Wafer__TaskFrame *wire_receive(struct wire *wire)
     Wafer__TaskFrame *frame = NULL;
     uint32_t prefix = 0;
 
+    if (wire->fd < 0)
+        return NULL;
     if (!wire->is_tcp) {
         channel_receive(wire->fd, &wafer__task_frame__descriptor, &frame, NULL, 0);
         return frame;
