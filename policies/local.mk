@@ -19,7 +19,16 @@ dist_formats_DATA = \
   policies/formats/modelzoo.yaml \
   policies/formats/orbax.yaml
 
-EXTRA_DIST += policies/costs.yaml policies/fallback.yaml policies/recovery.yaml policies/retention.yaml policies/roles.yaml policies/scheduling.yaml
+samplesdir = $(pkgdatadir)/samples
+dist_samples_DATA = \
+  policies/approvals.yaml \
+  policies/costs.yaml \
+  policies/fallback.yaml \
+  policies/labels.yaml \
+  policies/recovery.yaml \
+  policies/retention.yaml \
+  policies/roles.yaml \
+  policies/scheduling.yaml
 
 # A waferd that is not installed finds the platforms beside itself, also when it was built elsewhere.
 all-local: platforms-beside

@@ -1,5 +1,6 @@
 # How long checkpoints and logs are kept after their job ends; see waferd.policies(5).
 # This file has no rules, so it deletes nothing. A new rule also applies to jobs that have already ended.
+# Write periods in days: `m` means minutes. `wafer policy diff DIR` shows what a draft would delete.
 apiVersion: wafer/v1
 kind: Retention
 serial: 1
