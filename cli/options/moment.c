@@ -29,6 +29,19 @@ static bool parse_local(const char *text, bool utc, int64_t *ret_us)
     return false;
 }
 
+/* YYYY-MM, which would otherwise be Slurm's DAYS-HOURS. It gives the first or the last second. */
+static bool parse_month(const char *text, bool utc, bool wants_end, int64_t *ret_us)
+{
+    struct tm tm = { .tm_mday = 1, .tm_isdst = -1 };
+    const char *end = strptime(text, "%Y-%m", &tm);
+
+    if (!end || *end)
+        return false;
+    tm.tm_mon += wants_end;
+    *ret_us = ((int64_t)(utc ? timegm(&tm) : mktime(&tm)) - wants_end) * SECOND_US;
+    return true;
+}
+
 int moment_read(const struct command *command, struct moment *ret)
 {
     return moment_read_flag(command, FLAG_SINCE, command->utc, ret);
@@ -43,12 +56,15 @@ int moment_read_flag(const struct command *command, enum flag_id flag, bool utc,
     if (!text || timestamp_parse(text, &ret->us, &diag) == 0 ||
         parse_local(text, utc, &ret->us))
         return 0;
-    ret->is_ago = duration_parse(text, &ret->us, &diag) == 0;
+    bool has_year = strspn(text, "0123456789") == 4 && text[4] == '-';
+    if (has_year && parse_month(text, utc, flag == FLAG_LAST_DAY, &ret->us))
+        return 0;
+    ret->is_ago = !has_year && duration_parse(text, &ret->us, &diag) == 0;
     if (ret->is_ago)
         return 0;
     return message_fail(command, EXIT_USAGE,
                         "--%s: invalid time '%s'" HINT
-                        "use 2026-01-15, 2026-01-15T08:00:00Z, or 2h for two hours ago",
+                        "use 2026-01, 2026-01-15, 2026-01-15T08:00:00Z, or 2h for two hours ago",
                         flags[flag].name, text);
 }
 
