@@ -134,6 +134,7 @@ const struct flag flags[FLAGS] = {
     [FLAG_RANK] = { "rank", 0, "N", .summary = "only the output of this rank of a program" },
     [FLAG_MINE] = { "mine", 0, NULL, .summary = "list your own jobs (default)" },
     [FLAG_ALL_USERS] = { "all-users", 0, NULL, .summary = "list those of all users" },
+    [FLAG_OF_USERS] = { "user", 'u', "USER[,...]", .summary = "only jobs of these users" },
     [FLAG_ALL_COMMANDS] = { "all", 0, NULL,
                             .summary = "list all commands, global flags and topics" },
     [FLAG_ALL] = { "all", 0, NULL, .summary = "include ended jobs" },
@@ -263,7 +264,8 @@ const struct flag flags[FLAGS] = {
     [FLAG_DATA_GROUP] = { "group", 0, "GROUP", .summary = "Unix group that can read the files" },
     [FLAG_CLOSED] = { "all", 0, NULL, .summary = "include closed approvals" },
     [FLAG_FOR_USER] = { "user", 0, "USER", .summary = "explain for this user instead of yourself" },
-    [FLAG_IN_PROJECT] = { "project", 0, "PROJECT", .summary = "project of the job" },
+    [FLAG_IN_PROJECT] = { "project", 0, "PROJECT", .summary = "project of the job",
+                          .key = "project", .is_text = true },
     [FLAG_SIGNER] = { "key", 0, "KEY", .summary = "require this public key" },
     [FLAG_EXPIRES] = { "expires", 0, "DUR", .summary = "lifetime (default 30d, at most 365d)" },
     [FLAG_READ_ONLY] = { "read-only", 0, NULL, .summary = "permit only GET requests" },
@@ -305,9 +307,10 @@ const struct flag flags[FLAGS] = {
 #define SUBMIT_FLAGS                                                                               \
     FLAG_SET, FLAG_NAME, FLAG_QUEUE, FLAG_PRIORITY, FLAG_SYSTEMS, FLAG_LIMIT, FLAG_ARRAY,          \
         FLAG_KEY, FLAG_HOLD, FLAG_WAIT, FLAG_FOLLOW_JOB, FLAG_BEGIN, FLAG_DEADLINE, FLAG_AFTER,    \
-        FLAG_RESERVATION, FLAG_PLAN, FLAG_DATA, FLAG_EXPORT, FLAG_INIT_FROM
+        FLAG_IN_PROJECT, FLAG_RESERVATION, FLAG_PLAN, FLAG_DATA, FLAG_EXPORT, FLAG_INIT_FROM
 
-#define FILTER_FLAGS FLAG_MINE, FLAG_ALL_USERS, FLAG_STATE, FLAG_IN_QUEUE, FLAG_LABEL, FLAG_SINCE
+#define FILTER_FLAGS                                                                               \
+    FLAG_MINE, FLAG_ALL_USERS, FLAG_OF_USERS, FLAG_STATE, FLAG_IN_QUEUE, FLAG_LABEL, FLAG_SINCE
 
 #define DATASET_FLAGS                                                                              \
     FLAG_CLASS, FLAG_CATEGORY, FLAG_DATA_ZONE, FLAG_DATA_PATH, FLAG_DATA_GROUP, FLAG_REASON
@@ -346,6 +349,7 @@ const struct verb verbs[] = {
     { NULL, "plan", "FILE|-", 1, 1,
       FLAG_LIST(FLAG_SET, FLAG_NAME, FLAG_QUEUE, FLAG_PRIORITY, FLAG_SYSTEMS, FLAG_LIMIT,
                 FLAG_ARRAY, FLAG_BEGIN, FLAG_DEADLINE, FLAG_AFTER, FLAG_RESERVATION, FLAG_DATA,
+                FLAG_IN_PROJECT,
                 FLAG_PLATFORM, FLAG_COMPARE_PLATFORMS, FLAG_SWEEP, FLAG_PLOT, FLAG_PRICE,
                 FLAG_MEASURED, FLAG_SERVE, FLAG_TRACE, FLAG_CLIENTS, FLAG_TOKENS, FLAG_SLO,
                 FLAG_DEVICES, FLAG_FP8),
@@ -361,8 +365,7 @@ const struct verb verbs[] = {
       "what was assumed and what was not translated. See wafer-plan(1).\n",
       run_import },
     { NULL, "ls", NULL, 0, 0,
-      FLAG_LIST(FLAG_MINE, FLAG_ALL_USERS, FLAG_ALL, FLAG_STATE, FLAG_IN_QUEUE, FLAG_LABEL,
-                FLAG_SINCE, FLAG_SORT, FLAG_COUNT, FLAG_WATCH, FLAG_NAMED),
+      FLAG_LIST(FILTER_FLAGS, FLAG_ALL, FLAG_SORT, FLAG_COUNT, FLAG_WATCH, FLAG_NAMED),
       "list jobs", "A final state in --state, such as FAILED, implies --all.\n", run_ls },
     { NULL, "show", "[ID...]", 0, ANY_NUMBER, FLAG_LIST(FLAG_SORT, FLAG_SPEC, FLAG_ATTEMPTS),
       "show job details",

@@ -52,6 +52,24 @@ static int read_states(const struct command *command, Wafer__ListRequest *body)
     return 0;
 }
 
+/* Add --user to the request. Only the controller knows the names of users who have left. */
+static int find_users(const struct command *command, struct connection *connection,
+                      Wafer__ListRequest *body)
+{
+    owned(free) char *names = text_copy(command->values[FLAG_OF_USERS]);
+    char *rest = names;
+
+    for (char *name; (name = strsep(&rest, ","));) {
+        bool is_found;
+        body->uids = memory_resize(body->uids, body->n_uids + 1, sizeof(*body->uids));
+        int exit = connection_find_user(connection, name, &is_found, &body->uids[body->n_uids++]);
+        if (exit || !is_found)
+            return exit ? exit
+                        : message_fail(command, EXIT_USAGE, "--user: unknown user '%s'", name);
+    }
+    return 0;
+}
+
 static int read_filter(const struct command *command, Wafer__ListRequest *body,
                        struct job_filter *filter)
 {
@@ -59,9 +77,11 @@ static int read_filter(const struct command *command, Wafer__ListRequest *body,
 
     if (!exit)
         exit = job_filter_read(command, filter, body);
-    if (!exit && command_has(command, FLAG_MINE) && command_has(command, FLAG_ALL_USERS))
-        exit = message_fail(command, EXIT_USAGE, "--mine cannot be combined with --all-users");
-    body->has_all_users = body->all_users = command_has(command, FLAG_ALL_USERS);
+    body->has_all_users = body->all_users =
+        command_has(command, FLAG_ALL_USERS) || command_has(command, FLAG_OF_USERS);
+    if (!exit && command_has(command, FLAG_MINE) && body->all_users)
+        exit =
+            message_fail(command, EXIT_USAGE, "--mine cannot be combined with --all-users or --user");
     if (command_has(command, FLAG_ALL))
         body->has_ended = body->ended = true;
     body->queue = (char *)command->values[FLAG_IN_QUEUE];
@@ -197,12 +217,15 @@ static int list_jobs(const struct command *command)
     request.list = &body;
     if (!exit)
         exit = connection_open(command, &connection);
+    if (!exit)
+        exit = find_users(command, connection, &body);
     if (!exit && !connection_is_legacy(connection))
         job_filter_delegate(&filter, &body);
     if (!exit)
         exit = command_has(command, FLAG_WATCH)
                    ? list_watch(command, &filter, &connection, &request, interval_us)
                    : list_once(command, &filter, connection, &request);
+    free(body.uids);
     free(body.states);
     return exit;
 }
@@ -210,7 +233,8 @@ static int list_jobs(const struct command *command)
 bool list_has_filter(const struct command *command)
 {
     static const enum flag_id filters[] = { FLAG_NAMED, FLAG_LABEL, FLAG_SINCE, FLAG_STATE, FLAG_IN_QUEUE,
-                                            FLAG_MINE, FLAG_ALL, FLAG_ALL_OWN, FLAG_ALL_USERS };
+                                            FLAG_MINE, FLAG_ALL, FLAG_ALL_OWN, FLAG_ALL_USERS,
+                                            FLAG_OF_USERS };
 
     for (size_t i = 0; i < ELEMENTS(filters); i++)
         if (command_has(command, filters[i]))
@@ -240,7 +264,10 @@ static int select_jobs(const struct command *command, enum scope scope, Wafer__J
     if (!exit)
         exit = connection_open(command, &connection);
     if (!exit)
+        exit = find_users(command, connection, &body);
+    if (!exit)
         exit = list_pages_complete(connection, &request, &filter, UINT64_MAX, ret);
+    free(body.uids);
     free(body.states);
     return exit;
 }

@@ -47,6 +47,7 @@ static void print_page(const struct command *command, const Wafer__Whoami *who)
 {
     owned(free) char *names = join(who->groups, who->n_groups, ", ");
     owned(free) char *roles = join(who->roles, who->n_roles, ", ");
+    owned(free) char *projects = join(who->projects, who->n_projects, ", ");
     const Wafer__Whoami__Limits *limits = who->limits;
 
     page_heading(command, STYLE_NONE, "%s  uid %" PRIu32 "  gid %" PRIu32, who->user, who->uid,
@@ -55,6 +56,8 @@ static void print_page(const struct command *command, const Wafer__Whoami *who)
     page_field(command, "roles", roles);
     if (who->role)
         page_field(command, "active role", who->role);
+    if (who->n_projects)
+        page_format(command, "projects", "%s%s", projects, who->n_projects == 1 ? " (default)" : "");
     if (who->has_clearance)
         page_field(command, "clearance", clearance_name(who));
     if (limits)

@@ -93,6 +93,7 @@ enum flag_id {
     FLAG_RANK,
     FLAG_MINE,
     FLAG_ALL_USERS,
+    FLAG_OF_USERS,
     FLAG_ALL,
     FLAG_ALL_COMMANDS,
     FLAG_STATE,

@@ -57,7 +57,8 @@ static bool is_shown(const struct command *command, enum place place)
     bool is_wide = command->format == FORMAT_WIDE;
 
     return place == ALWAYS || is_wide ||
-           (place == ALL_USERS && command_has(command, FLAG_ALL_USERS));
+           (place == ALL_USERS &&
+            (command_has(command, FLAG_ALL_USERS) || command_has(command, FLAG_OF_USERS)));
 }
 
 static size_t choose_columns(const struct command *command,

@@ -58,6 +58,8 @@ static void print_owner(const struct command *command, const Wafer__Job *job)
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
 
     add_part(&value, "%s", job->user ? job->user : "-");
+    if (job->owner)
+        add_part(&value, "for %s", job->owner);
     if (job->project)
         add_part(&value, "project %s", job->project);
     if (job->queue)
