@@ -26,6 +26,7 @@ enum scope { SCOPE_NONE, SCOPE_OWN, SCOPE_PROJECT, SCOPE_ALL };
 struct role {
     char *name;
     Wafer__Label__Level clearance;
+    bool in_projects;
     bool may[ACTIONS][SCOPE_ALL + 1];
 };
 
@@ -139,6 +140,8 @@ static void check_role(const struct bind_report *report, const Wafer__Roles *fil
     check_scope(report, i, "own", role->own, role->n_own);
     check_scope(report, i, "project", role->project, role->n_project);
     check_resume(report, role, i);
+    if (role->in_projects && !has(role->own, role->n_own, WAFER__ROLE__ACTION__submit))
+        bind_refuse(report, name, "in_projects requires submit under `own`");
 }
 
 static const Wafer__Role *find_role(const Wafer__Roles *file, const char *name)
@@ -276,6 +279,7 @@ static void role_set(struct role *role, const Wafer__Role *from)
 {
     role->name = text_copy(from->name);
     role->clearance = from->has_clearance ? from->clearance : WAFER__LABEL__LEVEL__public;
+    role->in_projects = from->in_projects;
     add_actions(role, SCOPE_OWN, from->own, from->n_own);
     add_actions(role, SCOPE_PROJECT, from->project, from->n_project);
     add_actions(role, SCOPE_ALL, from->all, from->n_all);
@@ -521,6 +525,38 @@ static bool has_members(const struct access *access, const char *project)
            bsearch(&project, access->projects, access->project_count, sizeof(char *), by_text);
 }
 
+static bool has_action(const struct role *role, Wafer__Role__Action action)
+{
+    const bool *may = role->may[action];
+
+    return may[SCOPE_OWN] || may[SCOPE_PROJECT] || may[SCOPE_ALL];
+}
+
+/* A member of a project has a binding for it whose role may submit. */
+static bool makes_member(const struct rights *rights, const struct binding *binding)
+{
+    return has_action(&rights->access->roles[binding->role], WAFER__ROLE__ACTION__submit);
+}
+
+static bool is_member(const struct rights *rights, const char *project)
+{
+    for (size_t i = 0; i < rights->count; i++) {
+        const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
+        if (has_project(binding, project) && makes_member(rights, binding))
+            return true;
+    }
+    return false;
+}
+
+/* Whether `submit` under `own` covers a project, or NULL, that its binding does not name. Every new
+ * job is its submitter's own, and that alone must not open a project's budget. */
+static bool may_submit_unbound(const struct rights *rights, const struct role *role,
+                               const char *project)
+{
+    return has_members(rights->access, project) ? role->in_projects && is_member(rights, project)
+                                                : !rights->access->file->require_project;
+}
+
 /* A binding for some projects is about jobs of these alone, whatever the scope. */
 static bool reaches(const struct rights *rights, const struct binding *binding,
                     Wafer__Role__Action action, const struct object *object)
@@ -534,18 +570,10 @@ static bool reaches(const struct rights *rights, const struct binding *binding,
         return false;
     if (may[SCOPE_ALL] || (may[SCOPE_PROJECT] && in_project))
         return true;
-    /* Any job that somebody makes is his own: that alone must not let him into a project. */
     if (action == WAFER__ROLE__ACTION__submit && !in_project &&
-        has_members(rights->access, object->project))
+        !may_submit_unbound(rights, &rights->access->roles[binding->role], object->project))
         return false;
     return may[SCOPE_OWN] && object->owner == rights->uid;
-}
-
-static bool has_action(const struct role *role, Wafer__Role__Action action)
-{
-    const bool *may = role->may[action];
-
-    return may[SCOPE_OWN] || may[SCOPE_PROJECT] || may[SCOPE_ALL];
 }
 
 static bool has_by_default(const struct rights *rights, Wafer__Role__Action action)
@@ -596,6 +624,40 @@ Wafer__Label__Level rights_clearance(const struct rights *rights)
             highest = rights->access->roles[binding->role].clearance;
     }
     return highest;
+}
+
+const char *rights_project(const struct rights *rights, const char *previous)
+{
+    const char *next = NULL;
+
+    for (size_t i = 0; i < rights->count; i++) {
+        const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
+        for (size_t n = 0; n < binding->project_count && makes_member(rights, binding); n++)
+            if ((!previous || strcmp(binding->projects[n], previous) > 0) &&
+                (!next || strcmp(binding->projects[n], next) < 0))
+                next = binding->projects[n];
+    }
+    return next;
+}
+
+int rights_submit_level(const struct rights *rights, const char *project)
+{
+    for (int level = WAFER__LABEL__LEVEL__restricted; level >= 0; level--)
+        if (rights_permit(rights, WAFER__ROLE__ACTION__submit,
+                          &(struct object){ rights->uid, project, (Wafer__Label__Level)level }))
+            return level;
+    return -1;
+}
+
+const char *rights_unbound_role(const struct rights *rights, Wafer__Label__Level level)
+{
+    for (size_t i = 0; i < rights->count; i++) {
+        const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
+        const struct role *role = &rights->access->roles[binding->role];
+        if (!binding->project_count && makes_member(rights, binding) && role->clearance >= level)
+            return role->name;
+    }
+    return NULL;
 }
 
 const char *rights_role(const struct rights *rights, size_t n)

@@ -83,6 +83,14 @@ bool rights_reach_all(const struct rights *rights, Wafer__Role__Action action);
 /* The highest class that the rights may handle. */
 Wafer__Label__Level rights_clearance(const struct rights *rights);
 
+/* The projects that the user is a member of, by name: the first if `previous` is NULL, and NULL
+ * after the last. */
+const char *rights_project(const struct rights *rights, const char *previous);
+/* The highest Label.Level that the user may submit in a project, or without one; -1: none. */
+int rights_submit_level(const struct rights *rights, const char *project);
+/* A role that may submit at this level, and whose binding names no project; or NULL. */
+const char *rights_unbound_role(const struct rights *rights, Wafer__Label__Level level);
+
 /* The name of the role of the nth binding, for people. */
 const char *rights_role(const struct rights *rights, size_t n);
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "model/job.h"
 #include "model/message.h"
@@ -211,8 +212,9 @@ static void compare_approvers(const struct comparison *comparison, struct data_l
 /* The keys that the questions above do not cover. */
 static void on_setting(void *userdata, const char *key, const char *from, const char *to)
 {
-    static const char *const keys[] = { "separate", "require_datasets", "decide_within",
-                                        "valid_for", "same_person" };
+    static const char *const keys[] = { "separate",         "require_project", "renamed",
+                                        "require_datasets", "decide_within",   "valid_for",
+                                        "same_person" };
 
     for (size_t i = 0; i < ELEMENTS(keys); i++)
         if (strcmp(key, keys[i]) == 0)
@@ -220,19 +222,60 @@ static void on_setting(void *userdata, const char *key, const char *from, const 
                                           : text_format("%s: changed", key));
 }
 
+static char *periods_text(const Wafer__RetentionRule *rule)
+{
+    char checkpoints[DURATION_TEXT_SIZE] = "unlimited", logs[DURATION_TEXT_SIZE] = "unlimited";
+
+    if (rule->checkpoints)
+        duration_format(rule->checkpoints->us, checkpoints);
+    if (rule->logs)
+        duration_format(rule->logs->us, logs);
+    return text_format("checkpoints %s, logs %s", checkpoints, logs);
+}
+
 static void compare_retention(struct comparison *comparison)
 {
-    const Wafer__Retention *before = comparison->sets[BEFORE]->retention;
-    const Wafer__Retention *after = comparison->sets[AFTER]->retention;
-    size_t before_count = before ? before->n_rules : 0, after_count = after ? after->n_rules : 0;
+    static const Wafer__Retention none = WAFER__RETENTION__INIT;
+    const Wafer__PolicySet *const *sets = comparison->sets;
+    const Wafer__Retention *before = sets[BEFORE]->retention ? sets[BEFORE]->retention : &none;
+    const Wafer__Retention *after = sets[AFTER]->retention ? sets[AFTER]->retention : &none;
+    char history[DURATION_TEXT_SIZE] = "unlimited";
 
-    for (size_t i = 0; i < before_count || i < after_count; i++)
-        if (i >= after_count)
-            add_once(comparison, text_format("retention rule %zu: removed", i + 1));
-        else if (i >= before_count ||
-                 !message_is_equal(&before->rules[i]->base, &after->rules[i]->base))
-            add_once(comparison, text_format("retention rule %zu: %s; it also covers ended jobs",
-                                             i + 1, i < before_count ? "changed" : "added"));
+    for (size_t i = 0; i < after->n_rules; i++) {
+        owned(free) char *periods = periods_text(after->rules[i]);
+        if (i >= before->n_rules ||
+            !message_is_equal(&before->rules[i]->base, &after->rules[i]->base))
+            add_once(comparison,
+                     text_format("retention rule %zu: %s; it also covers ended jobs (%s)", i + 1,
+                                 i < before->n_rules ? "changed" : "added", periods));
+    }
+    for (size_t i = after->n_rules; i < before->n_rules; i++)
+        add_once(comparison, text_format("retention rule %zu: removed", i + 1));
+    if (after->history)
+        duration_format(after->history->us, history);
+    if ((before->history ? before->history->us : 0) != (after->history ? after->history->us : 0))
+        add_once(comparison, text_format("retention history: now %s", history));
+}
+
+static bool counts_in_projects(const Wafer__Roles *file, const char *role)
+{
+    for (size_t i = 0; i < file->n_roles; i++)
+        if (strcmp(file->roles[i]->name, role) == 0)
+            return file->roles[i]->in_projects;
+    return false;
+}
+
+/* The questions miss this, because it takes two bindings of one user. */
+static void compare_in_projects(struct comparison *comparison)
+{
+    const Wafer__Roles *after = comparison->sets[AFTER]->roles;
+
+    for (size_t i = 0; i < after->n_roles; i++) {
+        const Wafer__Role *role = after->roles[i];
+        if (!role->in_projects != !counts_in_projects(comparison->sets[BEFORE]->roles, role->name))
+            add_once(comparison, text_format("role %s %s submit in the projects of its holders",
+                                             role->name, role->in_projects ? "gains" : "loses"));
+    }
 }
 
 static void compare_settings(struct comparison *comparison)
@@ -253,6 +296,7 @@ static void compare_settings(struct comparison *comparison)
                 on_setting, comparison);
     bind_differ(&labels[BEFORE].base, &labels[AFTER].base, on_setting, comparison);
     bind_differ(&approvals[BEFORE].base, &approvals[AFTER].base, on_setting, comparison);
+    compare_in_projects(comparison);
     compare_retention(comparison);
 }
 

@@ -1,7 +1,9 @@
 #include "config/policy_files.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/memory.h"
 #include "config/data_files.h"
 #include "config/fallback_file.h"
 #include "config/recovery_file.h"
@@ -51,11 +53,42 @@ static const ProtobufCMessage *scheduling_message(const struct settings *setting
     return (const ProtobufCMessage *)settings->scheduling;
 }
 
+/* The first role that lets its holders submit without a project, or NULL. */
+static const char *role_without_project(const Wafer__Roles *file)
+{
+    for (size_t i = 0; file && !file->require_project && i < file->n_bindings; i++)
+        for (size_t n = 0; n < file->n_roles && !file->bindings[i]->n_projects; n++)
+            for (size_t k = 0; k < file->roles[n]->n_own; k++)
+                if (file->roles[n]->own[k] == WAFER__ROLE__ACTION__submit &&
+                    strcmp(file->roles[n]->name, file->bindings[i]->role) == 0)
+                    return file->roles[n]->name;
+    return NULL;
+}
+
+static void warn_of_avoidable_quota(const struct settings *settings, struct findings *findings)
+{
+    const char *role = role_without_project(settings->roles);
+
+    for (size_t i = 0; role && i < settings->scheduling->n_quotas; i++) {
+        const Wafer__QuotaRule *rule = settings->scheduling->quotas[i];
+        if (!rule->project && !(rule->has_every && rule->every == WAFER__QUOTA_PARTY__KIND__project))
+            continue;
+        owned(free) char *field = text_format("quotas[%zu]", i);
+        owned(free) char *text =
+            text_format("role %s can avoid this quota by naming another project or none; set "
+                        "'require_project: true' in roles.yaml",
+                        role);
+        findings_warn(findings, field, text);
+        return;
+    }
+}
+
 static void read_scheduling(struct settings *settings, struct findings *findings)
 {
     scheduling_file_read(findings, &settings->scheduling);
     if (!settings->scheduling)
         return;
+    warn_of_avoidable_quota(settings, findings);
     settings->schedule = scheduling_file_rules(settings->scheduling);
     settings->preempt = scheduling_file_preempt(settings->scheduling);
     if (settings->pool_count)
