@@ -385,6 +385,11 @@ bool connection_is_legacy(const struct connection *connection)
     return client_peer_minor(connection->client) < NET_MINOR_STRICT;
 }
 
+bool connection_is_current(const struct connection *connection)
+{
+    return strverscmp(client_peer_program(connection->client), "waferd " PACKAGE_VERSION) >= 0;
+}
+
 bool connection_is_broken(const struct connection *connection)
 {
     return connection->error != 0;

@@ -40,6 +40,8 @@ int connection_receive(struct connection *connection, Wafer__Response **ret);
 
 /* The controller is version 0.1.0. */
 bool connection_is_legacy(const struct connection *connection);
+/* The controller is of this release or a later one, so it knows every field of a request. */
+bool connection_is_current(const struct connection *connection);
 
 int connection_fd(const struct connection *connection); /* to poll beside others */
 

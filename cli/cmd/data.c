@@ -81,6 +81,26 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
     output_line(command, "%s", count);
 }
 
+enum { JOBS_SHOWN = 10 };
+
+static void print_uses(const struct command *command, const Wafer__Dataset *dataset)
+{
+    for (size_t i = 0; i < dataset->n_uses; i++) {
+        const Wafer__Dataset__Use *use = dataset->uses[i];
+        owned(buffer_done) struct buffer ids = BUFFER_EMPTY;
+        for (size_t n = 0; n < use->n_jobs && n < JOBS_SHOWN; n++)
+            buffer_format(&ids, "%s%" PRIu64, n ? ", " : "", use->jobs[n]);
+        if (use->job_count > JOBS_SHOWN)
+            buffer_format(&ids, " and %" PRIu64 " more", use->job_count - JOBS_SHOWN);
+        owned(free) char *jobs = buffer_text(&ids);
+        page_format(command, i ? "" : "used by", "%s: job%s %s, last at %s", use->user,
+                    use->job_count == 1 ? "" : "s", jobs,
+                    units_time(use->last_at->us, command->utc).text);
+    }
+    for (size_t i = 0; i < dataset->n_copies; i++)
+        page_field(command, i ? "" : "copies", dataset->copies[i]);
+}
+
 static void print_page(const struct command *command, const Wafer__Dataset *dataset)
 {
     owned(free) char *label = label_of(dataset);
@@ -99,6 +119,7 @@ static void print_page(const struct command *command, const Wafer__Dataset *data
                     units_time(revision->at ? revision->at->us : 0, command->utc).text, then, where,
                     user_name(revision->uid));
     }
+    print_uses(command, dataset);
 }
 
 static void print_change(const struct command *command, const Wafer__Dataset *dataset)
@@ -142,9 +163,13 @@ static int call(const struct command *command, Wafer__Request *request,
             print_request(command, response->approvals->items[i]);
         return 0;
     }
-    for (size_t i = 0; i < response->datasets->n_items; i++)
-        if (!noun_print_item(command, &dataset_noun, &response->datasets->items[i]->base, false))
-            print(command, response->datasets->items[i]);
+    for (size_t i = 0; i < response->datasets->n_items; i++) {
+        Wafer__Dataset *dataset = response->datasets->items[i];
+        for (size_t n = 0; n < dataset->n_uses; n++)
+            dataset->uses[n]->user = text_copy(user_name(dataset->uses[n]->uid));
+        if (!noun_print_item(command, &dataset_noun, &dataset->base, false))
+            print(command, dataset);
+    }
     return 0;
 }
 

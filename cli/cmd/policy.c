@@ -5,8 +5,10 @@
 
 #include "base/memory.h"
 #include "cli/client/connection.h"
+#include "cli/client/targets.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
+#include "cli/view/data_text.h"
 #include "cli/view/output.h"
 #include "model/bind/bind.h"
 #include "model/limits.h"
@@ -49,12 +51,46 @@ static void print_lines(const struct command *command, const char *what, char *c
     }
 }
 
+static int ask_to_reload(const struct command *command, bool ask_first, Wafer__Response **ret)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ReloadRequest body = WAFER__RELOAD_REQUEST__INIT;
+    int exit = connection_open(command, &connection);
+
+    request.body_case = WAFER__REQUEST__BODY_RELOAD;
+    request.reload = &body;
+    /* A controller of an earlier release would reject the field. */
+    body.has_ask_first = body.ask_first = !exit && ask_first && connection_is_current(connection);
+    return exit ? exit
+                : connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), ret);
+}
+
+/* On a terminal, ask before a reload that deletes stored data. */
+static int reload(const struct command *command, Wafer__Response **ret)
+{
+    int exit =
+        ask_to_reload(command, targets_may_ask(command) && !command_has(command, FLAG_YES), ret);
+
+    for (char *rest = exit ? NULL : (*ret)->warning, *line; (line = strsep(&rest, "\n")) && *line;)
+        message_note(command, "warning: %s", line);
+    const Wafer__DueData *due = exit ? NULL : (*ret)->reload->due;
+    if (!due || !(due->jobs || due->truncated))
+        return exit;
+    owned(free) char *text = due_data_text(due);
+    message_note(command, "warning: %s", text);
+    if (!(*ret)->reload->needs_confirmation)
+        return 0;
+    if (!targets_ask(command, "and delete them"))
+        return message_fail(command, 1, "nothing was reloaded");
+    response_free(TAKE(*ret));
+    return ask_to_reload(command, false, ret);
+}
+
 int run_policy_reload(const struct command *command)
 {
     owned(response_free) Wafer__Response *response = NULL;
     owned(free) char *socket = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ReloadRequest body = WAFER__RELOAD_REQUEST__INIT;
     struct command addressed = *command;
     int exit = output_check_document(command);
 
@@ -64,14 +100,8 @@ int run_policy_reload(const struct command *command)
         addressed.ssh_host = NULL;
         addressed.server_count = 0;
     }
-    request.body_case = WAFER__REQUEST__BODY_RELOAD;
-    request.reload = &body;
     if (!exit)
-        exit =
-            connection_ask(&addressed, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), &response);
-    for (char *rest = exit ? NULL : response->warning, *line;
-         (line = strsep(&rest, "\n")) && *line;)
-        message_note(command, "warning: %s", line);
+        exit = reload(&addressed, &response);
     if (exit || output_document(command, &response->reload->base) ||
         command_has(command, FLAG_QUIET))
         return exit;

@@ -14,6 +14,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/user.h"
+#include "cli/view/data_text.h"
 #include "cli/view/output.h"
 #include "model/bind/bind_scalar.h"
 #include "model/label.h"
@@ -86,15 +87,21 @@ int run_policy_test(const struct command *command)
     return exit ? exit : finish(command, policy_test(set, time(NULL) * SECOND_US), EXIT_DIFFERENT);
 }
 
-static int fetch_set(const struct command *command, Wafer__PolicySet **ret)
+/* The policy in force, and what `draft` would delete. */
+static int fetch_set(const struct command *command, Wafer__Retention *draft, Wafer__PolicySet **ret)
 {
+    owned(connection_close) struct connection *connection = NULL;
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__PolicyShowRequest body = WAFER__POLICY_SHOW_REQUEST__INIT;
+    int exit = connection_open(command, &connection);
 
     request.body_case = WAFER__REQUEST__BODY_POLICY_SHOW;
     request.policy_show = &body;
-    int exit = connection_ask(command, &request, BODY_BIT(WAFER__RESPONSE__BODY_POLICY), &response);
+    body.retention = !exit && connection_is_current(connection) ? draft : NULL;
+    if (!exit)
+        exit = connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_POLICY),
+                               &response);
     if (exit)
         return exit;
     *ret = TAKE(response->policy);
@@ -109,10 +116,16 @@ int run_policy_diff(const struct command *command)
 
     if (!exit)
         exit = command->target_count == 2 ? read_set(command, command->targets[0], &before)
-                                          : fetch_set(command, &before);
-    return exit ? exit
-                : finish(command, policy_diff(before, after, time(NULL) * SECOND_US),
-                         EXIT_DIFFERENT);
+                                          : fetch_set(command, after->retention, &before);
+    if (exit)
+        return exit;
+    Wafer__PolicyReport *report = policy_diff(before, after, time(NULL) * SECOND_US);
+    owned(free) char *due = before->due ? due_data_text(before->due) : NULL;
+    for (size_t i = 0; i < after->n_warnings; i++)
+        message_note(command, "warning: %s", after->warnings[i]);
+    if (due)
+        policy_report_add(report, "%s", due);
+    return finish(command, report, EXIT_DIFFERENT);
 }
 
 /* ---- explain ---- */

@@ -1,5 +1,6 @@
 #include "cli/view/data_text.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "cli/text/units.h"
 #include "cli/view/page.h"
 #include "model/data_label.h"
 #include "model/job.h"
@@ -121,4 +123,12 @@ void data_plan_print(const struct command *command, const Wafer__DataPlan *plan)
         page_format(command, "approvals", "%u needed", plan->approvals_needed);
     else
         page_field(command, "approvals", "none needed");
+}
+
+char *due_data_text(const Wafer__DueData *due)
+{
+    return text_format("the new retention periods delete the results of %s%" PRIu64
+                       " ended job%s (%s) within a day",
+                       due->truncated ? "at least " : "", due->jobs, due->jobs == 1 ? "" : "s",
+                       units_bytes((int64_t)due->bytes).text);
 }

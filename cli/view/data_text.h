@@ -13,4 +13,7 @@ char *dataset_change_text(const Wafer__DatasetChange *change);
 
 void data_plan_print(const struct command *command, const Wafer__DataPlan *plan);
 
+/* What new retention periods delete, as one sentence. The caller frees. */
+char *due_data_text(const Wafer__DueData *due);
+
 #endif

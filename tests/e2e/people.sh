@@ -49,7 +49,7 @@ sed s/4050/4051/ "$folder/all" >"$folder/group" && within 20 sh -c "'$folder/waf
 ok 'the role follows the group when it returns, even with another gid'
 
 run 0 audit export "$folder/before.jsonl" && grep -v leaver "$folder/passwd" >"$folder/rest" && cat "$folder/rest" >"$folder/passwd" &&
-    is 1 .user leaver && run 0 policy reload && runs 2
+    is 1 .user leaver && run 0 policy reload && runs 2 && doctor && out_has 'leaver has active jobs, but no account'
 ok 'a deleted account keeps its name, and does not block a reload'
 
 account newcomer && user 77 logs 1 && user 77 ckpt ls 1 && user 77 release 2 && user 77 show short &&
@@ -60,7 +60,7 @@ within 20 is 2 .state HELD && is 2 .user leaver && run 0 release 2 && within 20 
 ok 'the job of the leaver is held, so that it never runs as the newcomer'
 user 0 submit -q --key once "$folder/short.yaml" && same "$(cat "$folder/out")" 3 && user 0 wait 3 && user 0 logs 3 &&
     is 3 .uid 4001 && is 3 .user newcomer && run 0 usage --by user && out_has leaver && out_has newcomer &&
-    run 0 ls --all-users && out_has leaver
+    run 0 ls --all-users && out_has leaver && run 0 ls --all --user leaver && out_has leaver && ! out_has newcomer
 ok 'the newcomer has jobs and a bill of its own'
 run 0 audit ls 1 && out_has 'by leaver' && run 0 audit ls && out_has 'uid 4001 now belongs to newcomer' &&
     run 0 audit export "$folder/after.jsonl" && run 0 audit verify "$folder/after.jsonl" "$folder/before.jsonl" &&

@@ -63,6 +63,7 @@ struct event_collection {
     } objects[OBJECTS];
     Wafer__Event **items;
     size_t count, capacity, searched_count;
+    size_t limit;                           /* of the events of several jobs */
     uint64_t first_sequence, last_sequence; /* of all that were looked at */
     uint64_t before;                        /* where to go on; 0: nothing is older */
 };
@@ -131,7 +132,7 @@ static void cut_events(struct event_collection *events, size_t limit)
         wafer__event__free_unpacked(events->items[i], NULL);
     events->count -= extra;
     memmove(events->items, events->items + extra, events->count * sizeof(*events->items));
-    if (extra)
+    if (extra && events->count)
         events->before = events->items[0]->sequence;
 }
 
@@ -175,6 +176,60 @@ static void make_event_list(struct daemon *daemon, const struct event_collection
     ret->before = events->before;
 }
 
+static uint64_t before_of(const Wafer__EventsRequest *request)
+{
+    return request->has_before && request->before < INT64_MAX ? request->before : INT64_MAX;
+}
+
+struct event_collection *history_events_new(struct daemon *daemon, uint64_t client)
+{
+    struct event_collection *events = NEW(struct event_collection);
+
+    events->daemon = daemon;
+    events->client = client;
+    return events;
+}
+
+/* A job's checkpoints can have thousands of events, which say nothing about who used it. */
+static void add_unless_routine(void *userdata, const Wafer__Event *event)
+{
+    if (event->has_uid || strncmp(event->kind, "CHECKPOINT_", strlen("CHECKPOINT_")) != 0)
+        add_event(userdata, event);
+}
+
+int history_events_add(struct event_collection *events, const Wafer__EventsRequest *request,
+                       uint64_t job, struct diag *diag)
+{
+    int r = store_history_events(events->daemon->store, job, before_of(request), EVENTS_SEARCHED,
+                                 add_unless_routine, events, diag);
+
+    events->limit = limit_of(request->has_limit, request->limit);
+    if (events->count > 2 * events->limit)
+        cut_events(events, events->limit);
+    return r;
+}
+
+void history_events_reply(struct event_collection *events, uint64_t request)
+{
+    Wafer__Response response = WAFER__RESPONSE__INIT;
+    Wafer__EventList list;
+
+    cut_events(events, events->limit);
+    make_event_list(events->daemon, events, &list);
+    response.id = request;
+    response.body_case = WAFER__RESPONSE__BODY_EVENTS;
+    response.events = &list;
+    sessions_reply(events->daemon->sessions, events->client, &response);
+    free(list.generated_at);
+}
+
+void history_events_free(struct event_collection *events)
+{
+    if (events)
+        event_collection_donep(events);
+    free(events);
+}
+
 static int send_events(struct daemon *daemon, const struct effect *effect, bool more,
                        uint64_t *ret_sequence)
 {
@@ -189,9 +244,7 @@ static int send_events(struct daemon *daemon, const struct effect *effect, bool 
         return -ENOTCONN;
     if (request->audit) /* the core has checked the permission */
         events.rights = NULL;
-    uint64_t before =
-        request->has_before && request->before < INT64_MAX ? request->before : INT64_MAX;
-    int r = collect_events(daemon, effect->job, before,
+    int r = collect_events(daemon, effect->job, before_of(request),
                            limit_of(request->has_limit, request->limit), &events, &diag);
 
     if (r < 0) {

@@ -20,4 +20,12 @@ void history_complete(struct daemon *daemon, const struct effect *effect);
  * Returns the number of the last one. */
 uint64_t history_tell_events(struct daemon *daemon, const struct effect *effect, bool more);
 
+/* One list of the events of several jobs, for a client with the audit permission. */
+struct event_collection;
+struct event_collection *history_events_new(struct daemon *daemon, uint64_t client);
+int history_events_add(struct event_collection *events, const Wafer__EventsRequest *request,
+                       uint64_t job, struct diag *diag);
+void history_events_reply(struct event_collection *events, uint64_t request);
+void history_events_free(struct event_collection *events);
+
 #endif

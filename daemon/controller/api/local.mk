@@ -4,6 +4,9 @@ libapi_a_SOURCES = \
   daemon/controller/api/accounts.c daemon/controller/api/accounts.h \
   daemon/controller/api/audit_export.c daemon/controller/api/audit_export.h \
   daemon/controller/api/checkpoint_read.c daemon/controller/api/checkpoint_read.h \
+  daemon/controller/api/dataset_use.c daemon/controller/api/dataset_use.h \
+  daemon/controller/api/due_data.c daemon/controller/api/due_data.h \
+  daemon/controller/api/history_walk.c daemon/controller/api/history_walk.h \
   daemon/controller/api/erasures.c daemon/controller/api/erasures.h \
   daemon/controller/api/facts.c daemon/controller/api/facts.h \
   daemon/controller/api/history.c daemon/controller/api/history.h \

@@ -1,6 +1,7 @@
 #include "config/data_files.h"
 
 #include <arpa/inet.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/roles.h"
+#include "model/bind/bind_tree.h"
 #include "model/job_name.h"
 #include "policy/data_rules.h"
 
@@ -157,12 +159,43 @@ Wafer__Approvals *approvals_file_read(struct findings *findings)
     return (Wafer__Approvals *)file;
 }
 
+/* "24M" and "6m" are minutes, but whoever writes a retention period probably means months. `parent`
+ * is the mapping that has `key`, and `path` its place. A start ignores the period, so that a restart
+ * cannot do what a reload refuses. */
+static void check_months(struct findings *findings, const struct node *parent, const char *path,
+                         const char *key, Wafer__Duration **period)
+{
+    const struct node *node = *period && parent ? node_find(parent, key) : NULL;
+    const char *unit = node && node->text ? node->text + strspn(node->text, "0123456789. ") : "";
+    bool is_capital = strcmp(unit, "M") == 0;
+    bool is_start = findings->leniency && findings->leniency->is_start;
+
+    if (!is_capital && strcmp(unit, "m") != 0)
+        return;
+    int length = (int)strspn(node->text, "0123456789.");
+    owned(free) char *field = text_format("%s%s", path, key);
+    owned(free) char *text =
+        text_format("%s %s: write %.*smin for minutes, or %" PRId64 "d for months%s", node->text,
+                    is_capital ? "is ambiguous" : "means minutes", length, node->text,
+                    (*period)->us / (MINUTE_US / 30),
+                    is_capital && is_start ? "; until then this period deletes nothing" : "");
+    if (is_capital && !is_start)
+        findings_add(findings, field, "%s", text);
+    else
+        findings_warn(findings, field, text);
+    if (is_capital)
+        wafer__duration__free_unpacked(TAKE(*period), NULL);
+}
+
 static void check_retention(struct findings *findings, ProtobufCMessage *message)
 {
-    const Wafer__Retention *file = (const Wafer__Retention *)message;
+    Wafer__Retention *file = (Wafer__Retention *)message;
+    const struct node *root = findings->places->root, *rules = node_find(root, "rules");
 
     for (size_t i = 0; i < file->n_rules; i++) {
-        const Wafer__RetentionRule *rule = file->rules[i];
+        Wafer__RetentionRule *rule = file->rules[i];
+        const struct node *node = rules && i < rules->count ? rules->items[i] : NULL;
+        owned(free) char *path = text_format("rules[%zu].", i);
         owned(free) char *field = text_format("rules[%zu]", i);
         /* A forgotten condition must not delete the results of the whole site. */
         if (!rule->has_class_ && !rule->n_categories)
@@ -170,7 +203,10 @@ static void check_retention(struct findings *findings, ProtobufCMessage *message
                          "requires class or categories; 'class: public' covers all jobs");
         if (!rule->checkpoints && !rule->logs)
             findings_add(findings, field, "requires checkpoints or logs");
+        check_months(findings, node, path, "checkpoints", &rule->checkpoints);
+        check_months(findings, node, path, "logs", &rule->logs);
     }
+    check_months(findings, root, "", "history", &file->history);
 }
 
 Wafer__Retention *retention_file_read(struct findings *findings)

@@ -18,6 +18,7 @@ const char options_help[] =
     "\n"
     "  waferd [--config FILE]                 run with a configuration file\n"
     "  waferd [--config FILE] --check-config  validate it; exit 78 if it has errors\n"
+    "  waferd [--config FILE] --check-start   the same, but only for errors that prevent a start\n"
     "  waferd --dev DIR [--pool [NAME=]PLATFORM[:COUNT]]... [--speed N] [--seed N]\n"
     "              [--faults FACTOR] [--mlflow URL]\n"
     "                                         run a single-user cluster under DIR,\n"
@@ -144,6 +145,12 @@ static int on_check_config(struct options *options, const char *value, struct di
     return 0;
 }
 
+static int on_check_start(struct options *options, const char *value, struct diag *diag)
+{
+    options->action = OPTIONS_CHECK_START;
+    return 0;
+}
+
 static int on_mlflow(struct options *options, const char *value, struct diag *diag)
 {
     options->mlflow_url = value;
@@ -171,7 +178,8 @@ static const struct flag {
     { "--dev", true, false, on_dev },          { "--pool", true, true, on_pool },
     { "--speed", true, true, on_speed },       { "--seed", true, true, on_seed },
     { "--faults", true, true, on_faults },     { "--help", false, false, on_help },
-    { "--version", false, false, on_version }, { "--http", true, false, on_http }, { "--mlflow", true, true, on_mlflow },
+    { "--version", false, false, on_version }, { "--http", true, false, on_http },
+    { "--mlflow", true, true, on_mlflow },     { "--check-start", false, false, on_check_start },
 };
 
 static int unknown_flag(const char *written, struct diag *diag)
@@ -230,14 +238,16 @@ int options_parse(int argc, char *const *argv, struct options *ret, struct diag 
         if (flag->is_dev)
             dev_flag = flag->name;
     }
-    if (options.action == OPTIONS_RUN || options.action == OPTIONS_CHECK_CONFIG) {
+    if (options.action != OPTIONS_HELP && options.action != OPTIONS_VERSION) {
         if (dev_flag && !options.dev_dir)
             return diag_fail(diag, -EINVAL,
                              "%s requires --dev DIR; otherwise, use the configuration file",
                              dev_flag);
-        if (options.dev_dir && (options.config_path || options.action == OPTIONS_CHECK_CONFIG))
+        if (options.dev_dir && (options.config_path || options.action != OPTIONS_RUN))
             return diag_fail(diag, -EINVAL, "--dev does not read a configuration file; remove %s",
-                             options.config_path ? "--config" : "--check-config");
+                             options.config_path                     ? "--config"
+                             : options.action == OPTIONS_CHECK_START ? "--check-start"
+                                                                     : "--check-config");
     }
     *ret = options;
     return 0;

@@ -13,6 +13,7 @@
 enum options_action {
     OPTIONS_RUN,
     OPTIONS_CHECK_CONFIG,
+    OPTIONS_CHECK_START,
     OPTIONS_HELP,
     OPTIONS_VERSION,
 };

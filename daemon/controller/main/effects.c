@@ -6,6 +6,8 @@
 #include "api/accounts.h"
 #include "api/audit_export.h"
 #include "api/checkpoint_read.h"
+#include "api/dataset_use.h"
+#include "api/due_data.h"
 #include "api/history.h"
 #include "api/session.h"
 #include "api/sight.h"
@@ -45,7 +47,16 @@ static void answer(struct daemon *daemon, const struct effect *effect)
 {
     switch (effect->message->body_case) {
     case WAFER__REQUEST__BODY_RELOAD:
-        reload(daemon, effect->uid, effect->client, effect->request);
+        reload(daemon, effect->uid, effect->client, effect->request,
+               effect->message->reload->ask_first);
+        break;
+    case WAFER__REQUEST__BODY_POLICY_SHOW: due_data_answer(daemon, effect); break;
+    case WAFER__REQUEST__BODY_DATASET_LIST: dataset_use_answer(daemon, effect); break;
+    case WAFER__REQUEST__BODY_EVENTS:
+        if (effect->message->events->target && !effect->job)
+            dataset_events_answer(daemon, effect);
+        else
+            history_answer(daemon, effect);
         break;
     case WAFER__REQUEST__BODY_AUDIT_EXPORT: audit_export_answer(daemon, effect); break;
     case WAFER__REQUEST__BODY_ERASE: sweeper_answer(daemon->sweeper, effect); break;

@@ -334,7 +334,7 @@ static int on_hangup(sd_event_source *source, const struct signalfd_siginfo *inf
     struct daemon *daemon = userdata;
 
     if (!daemon->stopping)
-        reload(daemon, info->ssi_uid, 0, 0);
+        reload(daemon, info->ssi_uid, 0, 0, false);
     return 0;
 }
 

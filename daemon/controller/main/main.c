@@ -11,7 +11,11 @@
 #include "log/log.h"
 #include "main/dev.h"
 #include "main/loop.h"
+#include "main/reload.h"
+#include "main/self_check.h"
 #include "runtime/daemon.h"
+
+enum { ANSWER_MS = 5000 };
 
 /* Whether --http needs TLS depends on the configuration file. */
 static int check_http(const Wafer__Site *site, const char *option, struct diag *diag)
@@ -19,6 +23,21 @@ static int check_http(const Wafer__Site *site, const char *option, struct diag *
     const Wafer__HttpSettings http = http_settings_merge(site ? site->http : NULL, option);
 
     return option ? http_settings_check(&http, diag) : 0;
+}
+
+/* Whether the running controller, if there is one, would accept the serials in a reload. */
+static int check_serials(const struct settings *settings, struct buffer *errors)
+{
+    Wafer__Doctor *answer = NULL;
+    int r = 0;
+
+    if (self_check_ask(settings->state_dir, ANSWER_MS, &answer) < 0)
+        return 0;
+    for (size_t i = 0; i < answer->n_items; i++)
+        if (strcmp(answer->items[i]->check, SELF_CHECK_SETTINGS) == 0)
+            r = settings_may_follow(answer->items[i]->text, settings, errors);
+    wafer__doctor__free_unpacked(answer, NULL);
+    return r;
 }
 
 static int run_with(int r, struct settings *settings, const struct buffer *errors,
@@ -31,7 +50,7 @@ static int run_with(int r, struct settings *settings, const struct buffer *error
         fprintf(stderr, "waferd: %.*s", (int)errors->length, buffer_data(errors));
     else if (check_http(settings->site, options->http, &diag) < 0)
         fprintf(stderr, "waferd: --http: %s\n", diag.text);
-    else if (options->action == OPTIONS_CHECK_CONFIG)
+    else if (options->action != OPTIONS_RUN)
         status = EX_OK;
     else
         status = daemon_run(settings, options);
@@ -52,6 +71,8 @@ static int run_site(const struct options *options)
     for (char *rest = settings ? settings->warnings : NULL, *line;
          (line = strsep(&rest, "\n")) && *line;)
         log_warning("%s", line);
+    if (r == 0 && options->action == OPTIONS_CHECK_CONFIG)
+        r = check_serials(settings, &errors);
     return run_with(r, settings, &errors, options);
 }
 
@@ -89,6 +110,7 @@ int main(int argc, char **argv)
     case OPTIONS_HELP: fputs(options_help, stdout); return EX_OK;
     case OPTIONS_VERSION: puts(DAEMON_PROGRAM); return EX_OK;
     case OPTIONS_CHECK_CONFIG:
+    case OPTIONS_CHECK_START:
     case OPTIONS_RUN: break;
     }
     int status;

@@ -7,6 +7,7 @@
 #include <sysexits.h>
 #include <systemd/sd-daemon.h>
 
+#include "api/due_data.h"
 #include "api/session.h"
 #include "async/workers.h"
 #include "base/digest.h"
@@ -17,6 +18,7 @@
 #include "config/policy_names.h"
 #include "config/webhook_settings.h"
 #include "log/log.h"
+#include "main/self_check.h"
 #include "model/bind/bind.h"
 #include "model/message.h"
 #include "runtime/daemon.h"
@@ -353,6 +355,8 @@ void daemon_set_policies(struct daemon *daemon)
                       settings->notify_allow, settings->notify_allow_count);
     policy_names_recall(settings, daemon->core, true);
     policy_files_install(settings, daemon->core);
+    owned(free) char *text = settings->site ? settings_text(settings) : NULL;
+    self_check_set_settings(text);
 }
 
 /* A credential is given at the start alone: one that is new waits for that. */
@@ -372,6 +376,8 @@ struct reading {
     struct daemon *daemon;
     uid_t uid;
     uint64_t client, request;
+    bool ask_first;
+    Wafer__DueData *due; /* borrowed; NULL: the retention periods are the same */
     char *path;
     struct leniency leniency;
     struct settings *fresh; /* NULL: `errors` says why */
@@ -434,6 +440,11 @@ static Wafer__Error *refusal_new(const struct buffer *errors)
     return error;
 }
 
+static bool needs_confirmation(const struct reading *reading)
+{
+    return reading->ask_first && reading->due && (reading->due->jobs || reading->due->truncated);
+}
+
 /* `report` NULL: refused. */
 static void reply(const struct reading *reading, const struct reload_report *report)
 {
@@ -451,6 +462,8 @@ static void reply(const struct reading *reading, const struct reload_report *rep
         result->schema = text_copy("wafer.reload/v1");
         result->applied = split_lines(&report->applied, &result->n_applied);
         result->needs_restart = split_lines(&report->waiting, &result->n_needs_restart);
+        result->due = reading->due ? MESSAGE_COPY(reading->due) : NULL;
+        SET(result, needs_confirmation, needs_confirmation(reading));
         const char *warnings = reading->fresh->warnings;
         if (warnings && *warnings)
             response->warning = utf8_repair(warnings, strlen(warnings));
@@ -478,6 +491,11 @@ static void apply(struct reading *reading)
         tell_refused(running, &reading->errors);
         return;
     }
+    if (needs_confirmation(reading)) {
+        sd_notify(0, "READY=1");
+        reply(reading, &report);
+        return;
+    }
     daemon->counters.reload_failed = false;
     daemon->counters.loaded_real_us = daemon_real_us();
     settings_apply(running, fresh, &report);
@@ -486,16 +504,37 @@ static void apply(struct reading *reading)
         record(daemon, reading->uid, false, &report.applied);
     reply(reading, &report);
     tell_applied(running, &report);
+    if (reading->due && reading->due->jobs)
+        log_warning("reload: the new retention periods delete the results of %" PRIu64
+                    " ended jobs (%" PRIu64 " bytes) within a day",
+                    reading->due->jobs, reading->due->bytes);
     for (char *rest = fresh->warnings, *line; (line = strsep(&rest, "\n")) && *line;)
         log_warning("%s", line);
     reload_report_done(&report);
 }
 
+static void on_counted(void *userdata, Wafer__DueData *due)
+{
+    struct reading *reading = userdata;
+
+    reading->due = due;
+    apply(reading);
+}
+
+static void drop_reading(void *userdata)
+{
+    drop(&((struct reading *)userdata)->task);
+}
+
 static void finish(struct task *task)
 {
-    if (!of_task(task)->daemon->stopping)
-        apply(of_task(task));
-    drop(task);
+    struct reading *reading = of_task(task);
+
+    if (reading->daemon->stopping)
+        drop(task);
+    else
+        due_data_count(reading->daemon, reading->fresh ? reading->fresh->retention : NULL,
+                       on_counted, drop_reading, reading);
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): it is a policy_name_fn */
@@ -507,7 +546,7 @@ static void excuse_name(void *userdata, bool is_group, const char *name, uint32_
     leniency->names[leniency->name_count++] = text_copy(name);
 }
 
-void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request)
+void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request, bool ask_first)
 {
     if (daemon->settings->dev) {
         sessions_reply_error(daemon->sessions, client, request, "E_CONFIG", EX_CONFIG,
@@ -522,6 +561,7 @@ void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request)
     reading->uid = uid;
     reading->client = client;
     reading->request = request;
+    reading->ask_first = ask_first;
     reading->path = text_copy(daemon->settings->path);
     policy_names_each(daemon->settings, excuse_name, &reading->leniency);
     workers_add(daemon->workers, &reading->task);

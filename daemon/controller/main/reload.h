@@ -32,8 +32,9 @@ void settings_apply(struct settings *running, struct settings *fresh, struct rel
 char *settings_text(const struct settings *settings);
 
 /* Read them on a worker, then apply, and tell the log and the service manager; `uid` asked for it.
- * `request` of `client` gets the result once its records are durable; client 0: a signal asked. */
-void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request);
+ * `request` of `client` gets the result once its records are durable; client 0: a signal asked.
+ * With `ask_first`, nothing is applied if stored data would become due for deletion. */
+void reload(struct daemon *daemon, uid_t uid, uint64_t client, uint64_t request, bool ask_first);
 
 /* Hand the core what the settings say of policy. */
 void daemon_set_policies(struct daemon *daemon);

@@ -167,9 +167,10 @@ static void normalise_scalar(const ProtobufCFieldDescriptor *field, struct node 
 
 static void normalise_header(struct node *item)
 {
-    static const char *const values[] = { "wafer/v1",   "Job",      "Site",     "Roles",
-                                          "Scheduling", "Recovery", "Platform", "Pool",
-                                          "Client",     "Pilot",    "Costs" };
+    static const char *const values[] = {
+        "wafer/v1", "Job",   "Site",  "Roles",  "Scheduling", "Recovery",  "Platform", "Pool",
+        "Client",   "Pilot", "Costs", "Labels", "Approvals",  "Retention", "Fallback", "PolicyTests"
+    };
 
     if (item->kind != NODE_SCALAR || !keyword_in(item->key, "apiVersion kind"))
         return;

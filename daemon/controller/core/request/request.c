@@ -121,7 +121,13 @@ static void refuse_unknown(struct request *request)
 {
     owned(free) char *target = target_text(request->message);
 
-    refuse_unknown_in(request, NULL, target ? target : "");
+    if (target && target[strspn(target, "0123456789_@")] && is_for_all(request))
+        refuse(request, 0, "E_DENIED", EXIT_DENIED, NULL,
+               text_format("you have no job named %s" HINT "for another user's job, use its ID; "
+                           "see 'wafer ls --all-users --name %s'",
+                           target, target));
+    else
+        refuse_unknown_in(request, NULL, target ? target : "");
 }
 
 void answer_view(struct request *request, Wafer__Job *view)

@@ -51,7 +51,10 @@ static void answer_datasets(struct request *request, const Wafer__DatasetState *
     LIST_BEGIN(list, "wafer.dataset.list/v1", request->core->now_us, count, total);
     for (size_t i = 0; i < count; i++)
         list->items[i] = dataset_view(datasets[i], with_history);
-    effect_reply(request->core, request->input, response);
+    if (with_history && count && request->message->body_case == WAFER__REQUEST__BODY_DATASET_LIST)
+        hand_on(request, EFFECT_HISTORY, 0)->response = response; /* which adds its users */
+    else
+        effect_reply(request->core, request->input, response);
 }
 
 const Wafer__DatasetState *dataset_target(struct request *request, const char *name)

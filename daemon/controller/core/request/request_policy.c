@@ -137,7 +137,10 @@ void on_policy_show(struct request *request)
     set.approvals = request->core->governance.approval_rules;
     set.retention = request->core->governance.retention;
     response->policy = MESSAGE_COPY(&set);
-    effect_reply(request->core, request->input, response);
+    if (request->message->policy_show->retention)
+        hand_on(request, EFFECT_HISTORY, 0)->response = response;
+    else
+        effect_reply(request->core, request->input, response);
 }
 
 /* A dataset or label stands for a job of the user that has it. False: refused. */

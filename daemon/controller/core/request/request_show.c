@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/governance/datasets.h"
 #include "core/governance/lineage.h"
 #include "core/job/attempts.h"
 #include "core/request/request.h"
@@ -102,7 +103,9 @@ void on_events(struct request *request)
 
     if (asked->audit && !audit_may_be_listed(request))
         return;
-    if (asked->target) {
+    bool is_dataset = asked->audit && !asked->follow && asked->target && asked->target->name &&
+                      dataset_find(request->core, asked->target->name);
+    if (asked->target && !is_dataset) {
         struct job *job = seen_target(request, asked->target, &facts);
         if (!job && !facts)
             return;

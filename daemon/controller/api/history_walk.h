@@ -1,0 +1,23 @@
+/* history_walk — visits ended jobs a few at a time, so that clients are served meanwhile. */
+#ifndef WAFERD_API_HISTORY_WALK_H
+#define WAFERD_API_HISTORY_WALK_H
+
+#include <stdbool.h>
+
+#include "core/core.h"
+
+struct daemon;
+
+struct history_walk_ops {
+    /* `facts` are borrowed. Returns false to end the walk. */
+    bool (*visit)(void *userdata, const struct facts *facts);
+    /* `error` is NULL, or says why the history could not be read. Not called during a shutdown. */
+    void (*finish)(void *userdata, const char *error);
+    void (*free)(void *userdata);
+};
+
+/* Visit the jobs that have ended by now and derive from `dataset`, or all if that is NULL. */
+void history_walk(struct daemon *daemon, const char *dataset, const struct history_walk_ops *ops,
+                  void *userdata);
+
+#endif
