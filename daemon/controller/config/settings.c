@@ -20,6 +20,7 @@
 #include "io/system.h"
 #include "model/job_name.h"
 #include "model/limits.h"
+#include "model/personal.h"
 #include "net/address.h"
 #include "plan/cpu_platform.h"
 #include "plan/machine.h"
@@ -306,6 +307,26 @@ static void check_pools(struct findings *findings, const Wafer__Site *site)
     }
 }
 
+static void check_ssh_hosts(struct findings *findings, const Wafer__Site *site)
+{
+    if (site->n_ssh_hosts && (!site->remote || !site->single_user))
+        findings_add(findings, "ssh_hosts", "needs `remote` and `single_user: true`");
+    for (size_t i = 0; i < site->n_ssh_hosts; i++) {
+        const Wafer__SshHost *host = site->ssh_hosts[i];
+        owned(free) char *field = text_format("ssh_hosts[%zu]", i);
+        if (!job_name_is_valid(host->name) || strcmp(host->name, LOCAL_HOST) == 0)
+            findings_add(findings, field, "\"%s\" is not a valid name", host->name);
+        if (!host->n_agent_options)
+            findings_add(findings, field, "agent_options needs at least one --pool");
+        if (host->agent_dir && (!*host->agent_dir || strpbrk(host->agent_dir, ":;\n")))
+            findings_add(findings, field,
+                         "agent_dir must be a path without ':', ';' or a line break");
+        for (size_t j = 0; j < i; j++)
+            if (strcmp(host->name, site->ssh_hosts[j]->name) == 0)
+                findings_add(findings, field, "host \"%s\" is defined twice", host->name);
+    }
+}
+
 static void check_site(struct findings *findings, const Wafer__Site *site)
 {
     struct diag diag;
@@ -321,6 +342,7 @@ static void check_site(struct findings *findings, const Wafer__Site *site)
     if (strcmp(site->socket, site->agent_socket) == 0)
         findings_add(findings, "agent_socket", "must differ from socket");
     check_pools(findings, site);
+    check_ssh_hosts(findings, site);
     if (site->http && http_settings_check(site->http, &diag) < 0)
         findings_add(findings, "http", "%s", diag.text);
     if (site->gateway && gateway_settings_check(site->gateway, &diag) < 0)

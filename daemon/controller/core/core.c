@@ -141,6 +141,7 @@ struct core *core_free(struct core *core)
         wafer__host_identity__free_unpacked(core->hosts[i]->state.identity, NULL);
         groups_free(core->hosts[i]);
         free(core->hosts[i]->supply);
+        free(core->hosts[i]->refusal);
         free(core->hosts[i]->backend_status);
         free(core->hosts[i]->backend_error);
         wafer__host_health__free_unpacked(core->hosts[i]->health, NULL);
@@ -440,7 +441,7 @@ static void restore_job(struct core *core, uint64_t id, const struct core_restor
     size_t count;
     Wafer__CheckpointState **found = restoration->checkpoints(restoration->userdata, id, &count);
     bool may_go_on = checkpoints_restore(core, job, found, count);
-    bool may_still_run = job_used(&job->state)->continues || fencing_is_needed(core, job);
+    bool may_still_run = job_used(&job->state)->continues || fencing_is_needed(core, job, NULL);
 
     for (size_t i = 0; i < count; i++) {
         if (epoch < found[i]->fence->epoch)

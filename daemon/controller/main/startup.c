@@ -11,12 +11,14 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "config/store_settings.h"
+#include "io/system.h"
 #include "log/log.h"
 #include "main/dev.h"
 #include "main/reload.h"
 #include "main/restore.h"
 #include "main/self_check.h"
 #include "model/limits.h"
+#include "model/personal.h"
 #include "net/hello.h"
 #include "runtime/clock_watch.h"
 #include "runtime/daemon.h"
@@ -49,6 +51,15 @@ static int64_t silence_us(int64_t lease_us)
     return span_us < SILENCE_MOST_US ? span_us : SILENCE_MOST_US;
 }
 
+/* The local agent of a personal controller has its spool in the state directory. */
+static const char *own_host(const struct settings *settings)
+{
+    return settings->site && settings->single_user && settings->site->n_agent_options &&
+                   is_on_local_disk(settings->state_dir)
+               ? LOCAL_HOST
+               : NULL;
+}
+
 static struct core *new_core(const struct settings *settings)
 {
     struct core_config core = {
@@ -60,6 +71,8 @@ static struct core *new_core(const struct settings *settings)
         .program_lease_us = settings->program_lease_us,
         .programs_continue = settings->site && settings->site->on_lost_contact ==
                                                    WAFER__PROGRAM__LOST_CONTACT__continue,
+        .remote_hosts_stop = settings->site && settings->site->n_ssh_hosts,
+        .own_host = own_host(settings),
         /* An agent counts its lease from before we heard from it, so that it has always run out
          * first; this is for clocks that run at unlike speeds, and for stopping. */
         .lease_margin_us = settings->lease_us / 2,

@@ -9,7 +9,7 @@ static bool asks_to_continue(const Wafer__Program *program)
     return program && program->on_lost_contact == WAFER__PROGRAM__LOST_CONTACT__continue;
 }
 
-bool fencing_is_needed(const struct core *core, const struct job *job)
+bool fencing_is_needed(const struct core *core, const struct job *job, const struct host *host)
 {
     const Wafer__Program *program = job->spec->message ? job->spec->message->program : NULL;
     const Wafer__Labels *labels = core->governance.labels;
@@ -17,8 +17,10 @@ bool fencing_is_needed(const struct core *core, const struct job *job)
     if (!program || (labels && labels->has_stop_on_lost_contact &&
                      job_object(core, job).level >= labels->stop_on_lost_contact))
         return false;
-    return program->has_on_lost_contact ? asks_to_continue(program)
-                                        : core->config.programs_continue;
+    if (program->has_on_lost_contact)
+        return asks_to_continue(program);
+    return core->config.programs_continue &&
+           !(core->config.remote_hosts_stop && host && host->state.address);
 }
 
 void fencing_granted(struct core *core, struct job *job)

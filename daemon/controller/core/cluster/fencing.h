@@ -7,8 +7,8 @@
 
 #include "core/state/state.h"
 
-/* Whether the job's next attempt may run without a lease. */
-bool fencing_is_needed(const struct core *core, const struct job *job);
+/* Whether the job's next attempt may run without a lease on `host`; if that is NULL, on any. */
+bool fencing_is_needed(const struct core *core, const struct job *job, const struct host *host);
 /* Call after a grant. Warns if a policy overrides the job's own setting. */
 void fencing_granted(struct core *core, struct job *job);
 /* Whether a program may run on this system after its host's lease. */

@@ -4,16 +4,31 @@
 
 #include "base/memory.h"
 #include "core/cluster/fencing.h"
-#include "core/cluster/hosts.h"
+#include "core/cluster/hosts_inside.h"
 #include "core/job/gang.h"
 
-/* Whether agent `next` would find every process that agent `last` has left running. */
-static bool succeeds(const Wafer__HostIdentity *next, const Wafer__HostIdentity *last)
+static const char *short_machine(const Wafer__HostIdentity *identity)
 {
-    bool is_same_machine = strcmp(next->machine, last->machine) == 0;
-    bool is_same_boot = strcmp(next->boot, last->boot) == 0;
+    return identity->short_machine ? identity->short_machine : identity->machine;
+}
 
-    return is_same_boot ? strcmp(next->spool, last->spool) == 0 : is_same_machine;
+/* Agents of 0.4.0 sent only `machine`, which changes with the domain. */
+static bool is_same_machine(const Wafer__HostIdentity *a, const Wafer__HostIdentity *b)
+{
+    return strcmp(a->machine, b->machine) == 0 || strcmp(short_machine(a), short_machine(b)) == 0;
+}
+
+/* Whether the agent of `report` would find every process that the host's last agent has left
+ * running. Only one kernel at a time mounts a local disk, whatever the machine is called. */
+static bool succeeds(const struct core *core, const Wafer__Report *report, const struct host *host)
+{
+    const Wafer__HostIdentity *next = report->identity, *last = host->state.identity;
+    bool is_on_own_disk = host_text_is_same(core->config.own_host, report->host) &&
+                          !report->address && !host->state.address;
+
+    if (strcmp(next->boot, last->boot) == 0)
+        return strcmp(next->spool, last->spool) == 0;
+    return is_on_own_disk || is_same_machine(next, last);
 }
 
 static bool lists_attempt(const Wafer__Report *report, const struct job *job)
@@ -31,10 +46,11 @@ static bool lists_attempt(const Wafer__Report *report, const struct job *job)
 
 /* Agents before 0.4.0 have no identity. A spool keeps a program until its end is acknowledged, so
  * listing the attempt shows that the spool is the same. A modelled job dies with its agent. */
-static bool may_testify(const struct host *host, const Wafer__Report *report, const struct job *job)
+static bool may_testify(const struct core *core, const struct host *host,
+                        const Wafer__Report *report, const struct job *job)
 {
     if (host->state.identity && report->identity)
-        return succeeds(report->identity, host->state.identity);
+        return succeeds(core, report, host);
     return !job->spec->message->program || lists_attempt(report, job);
 }
 
@@ -44,7 +60,7 @@ static const struct system *find_unproved(const struct core *core, const struct 
     list_foreach (&host->hosted, link) {
         const struct system *system = CONTAINER_OF(link, struct system, agent_link);
         system_foreach_job (system, job)
-            if (!gang_system(core, job, host)->member_end && !may_testify(host, report, job))
+            if (!gang_system(core, job, host)->member_end && !may_testify(core, host, report, job))
                 return system;
     }
     return NULL;
@@ -56,8 +72,7 @@ char *core_registration_refusal(const struct core *core, const Wafer__Report *re
 
     if (!host || strcmp(host->state.boot_id, report->boot_id) == 0)
         return NULL;
-    const Wafer__HostIdentity *last = host->state.identity;
-    if (host->link && last && report->identity && !succeeds(report->identity, last))
+    if (host->link && host->state.identity && report->identity && !succeeds(core, report, host))
         return text_format("another agent is connected as host %s; give each agent its own --host, "
                            "and its own prefixes in --pool",
                            report->host);
@@ -83,6 +98,10 @@ bool host_identity_refuses(struct core *core, const Wafer__Report *report)
         return false;
     /* A refused agent retries every second, and its service manager restarts it. */
     struct host *host = core_host(core, report->host);
+    if (!host->link) {
+        free(host->refusal);
+        host->refusal = text_copy(why);
+    }
     if (core->mono_us >= host->quiet_until_us) {
         owned(free) char *text = text_format("an agent was refused: %s", why);
         host->quiet_until_us = core->mono_us + HOUR_US;

@@ -12,6 +12,7 @@
 #include "core/placement/capable.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
+#include "model/personal.h"
 
 #define PROGRAM_MARGIN_US (15 * SECOND_US)
 
@@ -186,6 +187,8 @@ char *host_silence_text(const struct core *core, const struct host *host)
 {
     char since[TIMESTAMP_TEXT_SIZE];
 
+    if (host->refusal)
+        return text_format("the agent of host %s" AGENT_REFUSED "%s", host->state.name, host->refusal);
     if (!host->silent)
         return NULL;
     timestamp_format(host_contact_us(core, host) / SECOND_US * SECOND_US, since);
@@ -301,6 +304,7 @@ struct host *host_register(struct core *core, uint64_t link, const Wafer__Report
         host_set_link(core, other, 0); /* whoever spoke on this link speaks for another host now */
     host_set_link(core, host, link);
     host->lost = host->is_denied = false;
+    free(TAKE(host->refusal));
     host->checks = report->has_checks && report->checks;
     capable_register(core, host, report->capabilities);
     map_put(&core->links, link, host);
@@ -374,6 +378,7 @@ void host_fenced(struct core *core, struct host *host, const char *detail)
 {
     if (!host || host->link)
         return;
+    free(TAKE(host->refusal));
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
         system_foreach_job (system, job)

@@ -113,7 +113,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     UNSET(&used, warnings);
     UNSET(&used, stepped_us);
     UNSET(&used, awaits_elapsed);
-    used.has_continues = used.continues = fencing_is_needed(core, job);
+    used.has_continues = used.continues = fencing_is_needed(core, job, systems[0]->agent);
     UNSET(&used, confinement);
     if (job_confinement(core, job)) {
         SET(&used, confinement, confinement_hash(job_confinement(core, job)));

@@ -315,7 +315,7 @@ static void count_systems(const struct core *core, const struct pool *pool, Wafe
             ret->drained++;
         else if (system->is_spare)
             ret->spare++;
-        else if (system_is_healthy(system))
+        else if (system_is_healthy(system) && host_answers(system->agent))
             ret->free++;
         else
             ret->down++;
