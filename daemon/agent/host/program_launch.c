@@ -213,7 +213,8 @@ static int spawn(const struct programs_config *config)
     owned(fd_close) int ours = pair[0], theirs = pair[1];
     for (char **variable = environ; *variable; variable++)
         if (strncmp(*variable, SETTINGS_PREFIX, strlen(SETTINGS_PREFIX)) == 0 ||
-            fnmatch("@(HOME|USER)=*", *variable, FNM_EXTMATCH) == 0) /* for owner_find() */
+            /* For owner_find(), and for the libraries of the GPU driver. */
+            fnmatch("@(HOME|USER|LD_LIBRARY_PATH)=*", *variable, FNM_EXTMATCH) == 0)
             strings_add(&settings, text_copy(*variable));
     signal(SIGCHLD, SIG_IGN); /* the spool says how a supervisor ended */
     pid_t pid = process_start(&(struct process_options){
