@@ -200,10 +200,11 @@ static void offer_cpus(const Wafer__Site *site, Wafer__SshHost *host)
 static void warn_of_host(const struct command *command, const Wafer__SshHost *host,
                          const char *answer)
 {
-    if (!strstr(answer, "\nwaferd-shares-home="))
+    if (!host->same_paths)
         message_note(command,
-                     "warning: %s does not share your home directory; a job needs its programs "
-                     "and data at the same paths there, and --snapshot sends its code",
+                     "warning: %s does not share your home directory, so it gets only jobs that "
+                     "are submitted with --snapshot; if your code is at the same paths there, add "
+                     "--set same_paths=true",
                      host->name);
     if (strstr(answer, "\nwaferd-has-controller="))
         message_note(command,
@@ -248,6 +249,8 @@ int workstation_add(const struct command *command, const struct personal *person
     if (!host->n_agent_options)
         return message_fail(command, EXIT_CONFIG,
                             "%s has no GPU, and the site file has no pool cpu", host->name);
+    if (!host->has_same_paths)
+        SET(host, same_paths, strstr(answer, "\nwaferd-shares-home=") != NULL);
     warn_of_host(command, host, answer);
     login_listen(site, true);
     *ret_name = host->name;

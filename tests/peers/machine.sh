@@ -29,7 +29,7 @@ machine_boot() {
         mount --rbind opt /opt; mount --bind home /home; mount --bind passwd /etc/passwd
         [ ! -e /etc/machine-id ] || mount --bind machine-id /etc/machine-id
         mount --bind boot_id /proc/sys/kernel/random/boot_id
-        touch ready; while :; do sleep 1000 & wait; done' - "$folder/$1" "$2" "$top_builddir" "$top_srcdir" &
+        touch ready; while :; do sleep 1000 & wait; done' - "$folder/$1" "$2" "$top_builddir" "$top_srcdir" 2>>"$folder/$1.log" &
     echo $! >"$folder/$1/pid"
     within 20 test -e "$folder/$1/ready"
 }
@@ -50,13 +50,13 @@ as_root() ( # MACHINE COMMAND...
     exec nsenter -t "$init" -n -m -u -p "$@"
 )
 
-# as_ada MACHINE COMMAND...: in the directory $home, which is also HOME. $variables has more of the environment.
-home=/home/ada variables=
+# as_ada MACHINE COMMAND...: in $workdir, or else in $home. $variables has more of the environment.
+home=/home/ada variables= workdir=
 as_ada() (
     machine=$1 && shift
     uid=$(stat -c %u "$folder/$machine/home/${home##*/}")
     # shellcheck disable=SC2086 # a list
-    as_root "$machine" setpriv --reuid "$uid" --regid "$uid" --clear-groups env -i -C "$home" HOME="$home" \
+    as_root "$machine" setpriv --reuid "$uid" --regid "$uid" --clear-groups env -i -C "${workdir:-$home}" HOME="$home" \
         PATH=/opt/waferd:/opt/driver:/usr/bin:/bin ASAN_OPTIONS="$quick_asan" $variables "$@"
 )
 wafer() { as_ada one wafer "$@" </dev/null; }

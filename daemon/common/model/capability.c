@@ -137,6 +137,11 @@ static bool is_interactive_script(const struct capability_job *job)
     return job->spec->program && job->spec->program->batch && job->spec->program->interactive;
 }
 
+static bool needs_workdir(const struct capability_job *job)
+{
+    return job->spec->program && job->spec->program->workdir && !job->spec->program->snapshot;
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -158,6 +163,7 @@ static const struct {
     [CAPABILITY_SAVES] = { "saves", names_saves },
     [CAPABILITY_SIGNALS] = { "signals", is_interactive_script },
     [CAPABILITY_GPU_FRACTIONS] = { "gpu-fractions", has_gpu_fraction },
+    [CAPABILITY_SAME_PATHS] = { "same-paths", needs_workdir },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };
@@ -211,11 +217,14 @@ Wafer__Capabilities *capabilities_of_protocol(uint32_t minor)
 
 uint32_t capabilities_missing(const Wafer__Capabilities *announced)
 {
-    uint32_t missing = announced ? CAPABILITIES_ALL : 0;
+    uint32_t missing = announced ? CAPABILITIES_ALL & ~CAPABILITY_BIT(CAPABILITY_SAME_PATHS) : 0;
 
     for (size_t at = 0; announced && at < announced->n_names; at++)
         for (int i = 0; i < CAPABILITY_COUNT; i++)
             if (strcmp(announced->names[at], capabilities[i].name) == 0)
                 missing &= ~CAPABILITY_BIT(i);
+    for (size_t at = 0; announced && at < announced->n_names; at++)
+        if (strcmp(announced->names[at], LACKS_SAME_PATHS) == 0)
+            missing |= CAPABILITY_BIT(CAPABILITY_SAME_PATHS);
     return missing;
 }

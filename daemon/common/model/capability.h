@@ -30,11 +30,15 @@ enum capability {
     CAPABILITY_SAVES,
     CAPABILITY_SIGNALS,
     CAPABILITY_GPU_FRACTIONS,
+    CAPABILITY_SAME_PATHS,
     CAPABILITY_COUNT,
 };
 
 #define CAPABILITY_BIT(capability) (UINT32_C(1) << (capability))
 #define CAPABILITIES_ALL           (CAPABILITY_BIT(CAPABILITY_COUNT) - 1)
+
+/* Every agent has CAPABILITY_SAME_PATHS, unless the controller adds this name to its list. */
+#define LACKS_SAME_PATHS "no-same-paths"
 
 /* These depend on the host. Only a confined job needs any of them. */
 #define CAPABILITIES_OF_HOSTS                                                                      \

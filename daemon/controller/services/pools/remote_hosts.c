@@ -253,6 +253,7 @@ int remote_host_receive(struct remote_host *host, Wafer__ToController *message, 
     }
     if (!report->registration)
         return 0;
+    ssh_hosts_on_registration(host->hosts->ssh, report);
     free(report->fabric);
     free(report->address);
     report->fabric = text_copy(host->enrolment->fabric);

@@ -10,6 +10,7 @@
 #include "gpu/vendor.h"
 #include "io/files.h"
 #include "log/log.h"
+#include "model/capability.h"
 #include "model/message.h"
 #include "model/personal.h"
 #include "model/program.h"
@@ -229,6 +230,14 @@ bool ssh_hosts_vouch(const struct ssh_hosts *hosts, const struct tls_peer *peer,
         return false;
     *ret_address = host->address && *host->address ? host->address : NULL;
     return true;
+}
+
+void ssh_hosts_on_registration(const struct ssh_hosts *hosts, Wafer__Report *report)
+{
+    const struct ssh_host *host = find(hosts, report->host);
+
+    if (host && host->config->has_same_paths && !host->config->same_paths && report->capabilities)
+        MESSAGE_APPEND(report->capabilities, names, text_copy(LACKS_SAME_PATHS));
 }
 
 /* If the file cannot be sent, the job's supervisor tries to read it on its own host. */

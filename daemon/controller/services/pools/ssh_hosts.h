@@ -27,6 +27,9 @@ struct ssh_hosts *ssh_hosts_free(struct ssh_hosts *hosts); /* always NULL */
 bool ssh_hosts_vouch(const struct ssh_hosts *hosts, const struct tls_peer *peer,
                      const char **ret_address);
 
+/* If the host is one of these, add to its registration what only the site file knows. */
+void ssh_hosts_on_registration(const struct ssh_hosts *hosts, Wafer__Report *report);
+
 /* If the host is one of these, give the start order the uid of the account there, and the owner's
  * private files. */
 void ssh_hosts_adapt(const struct ssh_hosts *hosts, const char *name, Wafer__StartJob *start);
