@@ -2,24 +2,36 @@
 import { get } from './api.js';
 import { lineChart } from './chart.js';
 import { h, update } from './dom.js';
-import { count, number, tick, time, words } from './format.js';
-import { systemGrid } from './systems.js';
+import { number, tick, time, words } from './format.js';
+import { hostCards, realSystems } from './hosts.js';
+import { busyText, systemGrid } from './systems.js';
 import { TIMELINE_LEGEND, timeline } from './timeline.js';
 import { card, empty, legend, meter, stat } from './widgets.js';
 
 /** @typedef {import('./api.js').Item} Item */
 
-/** @param {Item[]} queues */
+const POOL_STATS_MAX = 4;
+
+/**
+ * Systems of different pools do not add up, so each pool has its own utilisation.
+ * @param {Item[]} queues
+ */
 function summary(queues) {
   const sum = (/** @type {string} */ key) => queues.reduce((total, queue) => total + queue[key], 0);
   return [
-    stat('Utilisation', `${number((100 * sum('busy')) / (sum('systems') || 1))}%`,
-      `${number(sum('busy'))} of ${count(sum('systems'), 'system')} busy`),
-    stat('Running jobs', number(sum('running')), `${count(sum('free'), 'system')} free`),
+    queues.slice(0, POOL_STATS_MAX).map((queue) => stat(`Utilisation of ${queue.name}`,
+      `${number((100 * queue.busy) / (queue.systems || 1))}%`, `${busyText(queue)}, ${number(queue.free)} free`)),
+    stat('Running jobs', number(sum('running')), null),
     stat('Waiting jobs', number(sum('pending') + sum('held')), `${number(sum('pending'))} pending, ${number(sum('held'))} held`),
     stat('Unavailable systems', number(sum('down') + sum('drained')), `${number(sum('down'))} down, ${number(sum('drained'))} drained`),
   ];
 }
+
+/**
+ * A personal controller has a simulated pool, which matters only while it is the default or has jobs.
+ * @param {Item} queue @param {number} index
+ */
+const isInUse = (queue, index) => index === 0 || queue.is_cpu || queue.gpus || queue.running + queue.pending + queue.held > 0;
 
 /** @param {Item[]} pending */
 function reasons(pending) {
@@ -32,9 +44,11 @@ function reasons(pending) {
   ]));
 }
 
-/** @param {URL} url @param {AbortSignal} signal @returns {import('./widgets.js').Page} */
-export function clusterPage(url, signal) {
-  const [clock, stats, queue, schedule] = [h('span.muted'), h('div.stats'), h('div'), h('div')];
+/** @param {URL} url @param {AbortSignal} signal @param {Item} user @returns {import('./widgets.js').Page} */
+export function clusterPage(url, signal, user) {
+  const title = user.personal ? 'Overview' : 'Cluster';
+  const hosts = h('div.stack');
+  const [clock, stats, waiting, schedule] = [h('span.muted'), h('div.stats'), h('div'), h('div')];
   const grid = systemGrid();
   let spanMs = 0;
   const history = lineChart({
@@ -57,23 +71,32 @@ export function clusterPage(url, signal) {
     const data = /** @type {Item[]} */ (cluster.history)
       .map((sample) => ({ x: Date.parse(sample.at), y: (100 * sample.busy) / (sample.systems || 1) }));
     spanMs = now - data[0].x;
-    update(clock, `Cluster time ${time(now)}`);
-    update(stats, summary(cluster.queues));
-    update(queue, reasons(cluster.pending));
+    const queues = /** @type {Item[]} */ (cluster.queues).filter((queue, index) => !user.personal || isInUse(queue, index));
+    const real = new Set(realSystems(systems.items));
+    const others = /** @type {Item[]} */ (systems.items).filter((system) => !real.has(system) && !system.is_cpu);
+    const gridQueues = queues.filter((queue) =>
+      queue.stopped || queue.backend_error || others.some((system) => system.pool === queue.pool));
+    update(clock, !user.personal && `Cluster time ${time(now)}`);
+    update(stats, summary(queues));
+    update(hosts, hostCards([...real], systems.hosts, running.items));
+    grid.node.hidden = real.size > 0 && !gridQueues.length;
+    update(waiting, reasons(cluster.pending));
     update(schedule, timeline({
       now, running: running.items, pending: pending.items, reservations: reservations.items,
       showsAll: url.searchParams.has('timeline'),
     }));
-    grid.draw(cluster.queues, systems.items, running.items);
+    grid.draw(gridQueues, others, running.items);
     history.draw([{ label: 'Busy', tone: 'blue', data, fill: true }]);
   }
 
   const content = [
-    h('div.heading', {}, h('h1', {}, 'Cluster'), clock),
+    h('div.heading', {}, h('h1', {}, title), clock),
     stats,
+    hosts,
     grid.node,
-    h('div.columns', {}, card('Utilisation', history.node), card('Queue by pending reason', queue)),
+    h('div.columns', {}, card(user.personal ? 'Utilisation of the default pool' : 'Utilisation', history.node),
+      card('Queue by pending reason', waiting)),
     card('Timeline', schedule, legend(TIMELINE_LEGEND)),
   ];
-  return { title: 'Cluster', content, refresh };
+  return { title, content, refresh };
 }

@@ -97,6 +97,14 @@ export function jobId(job) {
   return job.array_id === null ? String(job.id) : `${job.array_id}_${job.array_index}`;
 }
 
+/**
+ * "2 × gpu" or "0.25 × gpu".
+ * @param {import('./api.js').Item} job @param {number} [systems] replaces the number that it requested
+ */
+export function requestText(job, systems) {
+  return `${job.gpu_fraction ? number(Number(job.gpu_fraction), 3) : systems || job.systems.requested} × ${job.queue}`;
+}
+
 /** @param {string[]} list */
 export function names(list) {
   return list.length > 3 ? `${list.slice(0, 2).join(', ')} and ${list.length - 2} more` : list.join(', ');

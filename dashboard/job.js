@@ -2,15 +2,15 @@
 import { get, optional } from './api.js';
 import { curves, hasFailed } from './curves.js';
 import { h, update } from './dom.js';
-import { bytes, commandLine, count, duration, jobId, metric, names, NONE, number, reasonText, time, words } from './format.js';
+import { bytes, commandLine, count, duration, jobId, metric, names, NONE, number, reasonText, requestText, time, words } from './format.js';
 import { errorTail, liveLog } from './log.js';
 import { arrayUrl, metricOf } from './sweep.js';
 import { actionButton, badge, card, empty, facts, meter, redirect, stat, table } from './widgets.js';
 
 /** @typedef {import('./api.js').Item} Item */
 
-/** @param {Item} job @param {string[]} permitted */
-function actions(job, permitted) {
+/** @param {Item} job @param {string[]} permitted @param {boolean} mayFallBack */
+function actions(job, permitted, mayFallBack) {
   const id = jobId(job);
   /** @param {string} verb @param {string} label @param {string} question @param {string} effect @param {object} [more] */
   const button = (verb, label, question, effect, more) => permitted.includes(verb === 'fallback' ? 'resume' : verb) &&
@@ -19,24 +19,24 @@ function actions(job, permitted) {
     job.state === 'HELD'
       ? button('release', 'Release', `Release job ${id}?`, 'The job returns to the queue.')
       : job.state === 'PENDING' && button('hold', 'Hold', `Hold job ${id}?`, 'The job does not start until it is released.'),
-    button('fallback', 'Fall back', `Move job ${id} to its fallback pool?`, 'The job resumes there from its newest checkpoint.',
-      { fields: { pool: 'Pool (optional if the job file names one)' } }),
+    mayFallBack && button('fallback', 'Fall back', `Move job ${id} to its fallback pool?`,
+      'The job resumes there from its newest checkpoint.', { fields: { pool: 'Pool (optional if the job file names one)' } }),
     button('cancel', 'Cancel job', `Cancel job ${id}?`, 'A running job has its grace period to save a checkpoint.', { style: 'danger' }));
 }
 
-/** @param {Item} explanation */
-function heading({ job, actions: permitted }) {
-  const about = [job.title, `Job ${jobId(job)}`, job.user, job.project && `project ${job.project}`,
-    `${job.systems.requested} × ${job.queue}`, `submitted ${time(job.submitted_at)}`,
+/** @param {Item} explanation @param {boolean} isPersonal */
+function heading({ job, actions: permitted }, isPersonal) {
+  const about = [job.title, `Job ${jobId(job)}`, !isPersonal && job.user, job.project && `project ${job.project}`,
+    requestText(job), `submitted ${time(job.submitted_at)}`,
     job.state === 'RUNNING' && job.phase && `phase: ${job.phase.toLowerCase()}`];
   return [
     h('div', {}, h('h1', {}, job.name, badge(job.state)), h('p.muted', {}, about.filter(Boolean).join(' · '))),
-    !job.ended_at && actions(job, permitted),
+    !job.ended_at && actions(job, permitted, !isPersonal || !job.command.length),
   ];
 }
 
-/** @param {Item} explanation */
-function details({ job, command, workdir }) {
+/** @param {Item} explanation @param {boolean} isPersonal */
+function details({ job, command, workdir }, isPersonal) {
   const { use } = job;
   const code = (/** @type {string | null} */ text) => text && h('code', {}, text);
   return facts({
@@ -47,7 +47,8 @@ function details({ job, command, workdir }) {
     'Working directory': code(workdir),
     'Output directory': code(job.output_dir),
     'Files not stored': job.unstored_files,
-    'Data label': [job.class, job.categories.join(',')].filter(Boolean).join('+'),
+    'Data label': (!isPersonal || job.class !== 'internal' || job.categories.length > 0) &&
+      [job.class, job.categories.join(',')].filter(Boolean).join('+'),
     Datasets: job.datasets.map((/** @type {Item} */ { name }) => name).join(', '),
     CPU: use && use.run_ms && `${number(use.cpu_ms / use.run_ms, 1)} cores on average`,
     'Peak memory': use && [bytes(use.peak_memory_bytes), use.memory_limit_bytes && ` of ${bytes(use.memory_limit_bytes)}`],
@@ -56,8 +57,8 @@ function details({ job, command, workdir }) {
   });
 }
 
-/** @param {Item} job @param {Item[]} points */
-function summary({ progress, checkpoint, cost, ...job }, points) {
+/** @param {Item} job @param {Item[]} points @param {boolean} isPersonal */
+function summary({ progress, checkpoint, cost, ...job }, points, isPersonal) {
   const { loss } = [...points, progress].filter((point) => point.loss !== null).pop() || progress;
   const saved = checkpoint ? checkpoint.last_good_step : null;
   return [
@@ -68,7 +69,7 @@ function summary({ progress, checkpoint, cost, ...job }, points) {
     stat('Last checkpoint', saved === null ? NONE : `step ${number(saved)}`,
       saved !== null && `${time(checkpoint.at)}${checkpoint.verified ? ', verified' : ''}`),
     stat('Run time', duration(job.total_run_s), job.limit_s ? `limit ${duration(job.limit_s)}` : 'no time limit'),
-    stat('Cost', [number(Number(cost.amount), 2), h('small.muted', {}, ` ${cost.currency}`)],
+    (!isPersonal || Number(cost.amount) > 0) && stat('Cost', [number(Number(cost.amount), 2), h('small.muted', {}, ` ${cost.currency}`)],
       `${number(cost.system_s / 3600, 1)} system-hours`),
   ];
 }
@@ -120,8 +121,8 @@ const eventTable = (events) => table(events.reverse(), [
   ['Detail', (event) => event.text, 'muted wrap'],
 ]);
 
-/** @param {URL} url @param {AbortSignal} signal @returns {import('./widgets.js').Page} */
-export function jobPage(url, signal) {
+/** @param {URL} url @param {AbortSignal} signal @param {Item} user @returns {import('./widgets.js').Page} */
+export function jobPage(url, signal, { personal }) {
   const id = url.pathname.split('/')[2];
   const path = `/jobs/${id}`;
   const [top, stats, reason, attempts, events] = [h('div.heading'), h('div.stats'), h('div'), h('div'), h('div')];
@@ -145,14 +146,14 @@ export function jobPage(url, signal) {
     const [series, checkpoints, recent] = await Promise.all([readable.includes('metrics') ? getSeries() : null,
       readable.includes('checkpoints') ? getCheckpoints() : null, get(`${path}/events`, { limit: 10 })]);
     if (errors === null && job.state === 'FAILED' && readable.includes('logs')) errors = await errorTail(path);
-    update(top, heading(explanation));
-    update(about, details(explanation));
-    update(stats, summary(job, series ? series.points : []));
+    update(top, heading(explanation, personal));
+    update(about, details(explanation, personal));
+    update(stats, summary(job, series ? series.points : [], personal));
     update(reason, why(explanation, errors || ''));
     update(attempts, attemptTable(explanation.attempts));
     update(events, eventTable(recent.items));
     log.node.hidden = !explanation.attempts.length;
-    charts.node.hidden = log.node.hidden || Boolean(job.ended_at && series && !series.points.length);
+    charts.node.hidden = log.node.hidden || Boolean((job.ended_at || personal) && series && !series.points.length);
     charts.draw(series, explanation.attempts, checkpoints ? checkpoints.items : []);
     if (explanation.attempts.length) log.follow(readable.includes('logs'));
   }

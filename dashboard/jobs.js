@@ -2,7 +2,7 @@
 import { get } from './api.js';
 import { comparePage, TONES } from './compare.js';
 import { h, update } from './dom.js';
-import { count, duration, jobId, metric, NONE, number, reasonText, time, words } from './format.js';
+import { count, duration, jobId, metric, NONE, number, reasonText, requestText, time, words } from './format.js';
 import { argumentsColumn, arraySummary, arrayUrl, bestTasks, defaultSort, isUnsuccessful, metricNames, metricOf, sortedMetric,
   sortJobs, stateCounts } from './sweep.js';
 import { badge, empty, jobLink, meter, refreshPage, table } from './widgets.js';
@@ -97,8 +97,8 @@ function chooser(id, chosen) {
     disabled: !chosen.has(id) && chosen.size >= TONES.length, onclick });
 }
 
-/** @param {URL} url @param {Item[]} jobs @param {Set<string>} chosen for a comparison */
-const jobTable = (url, jobs, chosen) => table(jobs, [
+/** @param {URL} url @param {Item[]} jobs @param {Set<string>} chosen for a comparison @param {boolean} isPersonal */
+const jobTable = (url, jobs, chosen, isPersonal) => table(jobs, [
   ['', (job) => !job.tasks && chooser(jobId(job), chosen), 'secondary'],
   ['ID', (job) => (job.tasks ? job.id : jobId(job)), 'right muted'],
   ['Name', (job) => (job.tasks ? h('a', { href: arrayUrl(job) }, job.name) : jobLink(job)), 'clip'],
@@ -107,22 +107,22 @@ const jobTable = (url, jobs, chosen) => table(jobs, [
     'secondary'],
   argumentsColumn(jobs.filter((job) => !job.tasks)),
   ...metricNames(jobs.flatMap((job) => job.tasks || job), url.searchParams.get('sort') || '').map((name) => metricColumn(url, name)),
-  ['User', (job) => job.user, 'secondary'],
+  !isPersonal && ['User', (job) => job.user, 'secondary'],
   jobs.some((job) => job.project) && ['Project', (job) => job.project || NONE, 'clip secondary'],
-  ['Systems', (job) => `${job.systems.requested} × ${job.queue}`, 'secondary'],
+  ['Systems', requestText, 'secondary'],
   ['Run time', (job) => duration(job.total_run_s || null), 'right secondary'],
   ['Submitted', (job) => time(job.submitted_at), 'right muted secondary'],
 ]);
 
-/** @param {URL} url changes with the filters */
-function filters(url) {
+/** @param {URL} url changes with the filters @param {boolean} isPersonal */
+function filters(url, isPersonal) {
   const parameters = url.searchParams;
   const form = h('form.filters', { role: 'search', onsubmit: () => false },
     h('input', { type: 'search', name: 'q', value: parameters.get('q'), 'aria-label': 'Search',
       placeholder: 'Name, ID, argument, user or label' }),
     h('select', { name: 'state', 'aria-label': 'State' }, h('option', { value: '' }, 'All states'),
       Object.keys(STATES).map((value) => h('option', { value, selected: value === parameters.get('state') }, words(value)))),
-    h('label', {}, h('input', { type: 'checkbox', name: 'mine', checked: parameters.has('mine') }), 'Only mine'));
+    !isPersonal && h('label', {}, h('input', { type: 'checkbox', name: 'mine', checked: parameters.has('mine') }), 'Only mine'));
   form.oninput = () => {
     const kept = ['array', 'size', 'sort'].map((key) => [key, parameters.get(key)]);
     const entries = /** @type {string[][]} */ ([...new FormData(form), ...kept]);
@@ -166,12 +166,13 @@ async function findRows({ q = '', state, mine, before, array, size, sort }) {
   return { rows, next: rows.length > PAGE ? rows[PAGE - 1].id : next };
 }
 
-/** @param {URL} url @param {AbortSignal} signal @returns {import('./widgets.js').Page} */
-export function jobsPage(url, signal) {
+/** @param {URL} url @param {AbortSignal} signal @param {Item} user @returns {import('./widgets.js').Page} */
+export function jobsPage(url, signal, { personal }) {
   const compared = url.searchParams.get('compare');
   if (compared) return comparePage(compared.split(','), signal);
   /** @type {Set<string>} */
   const chosen = new Set();
+  const example = personal ? 'wafer run python train.py' : 'wafer submit job.yaml';
   const compare = h('div.actions');
   const title = url.searchParams.has('array') ? `Array ${url.searchParams.get('array')}` : 'Jobs';
   const [summary, results, footer] = [h('div'), h('section.card'), h('div.heading')];
@@ -185,14 +186,14 @@ export function jobsPage(url, signal) {
     update(summary, array && tasks.length > 0 && arraySummary(tasks, sort || defaultSort(tasks), TONES.length));
     update(compare, chosen.size > 1 && h('a.button', { href: `/jobs?compare=${[...chosen]}` }, `Compare ${chosen.size} jobs`));
 
-    if (shown.length) update(results, jobTable(url, shown, chosen));
+    if (shown.length) update(results, jobTable(url, shown, chosen, personal));
     else if (url.search) update(results, empty('No matching jobs', h('a', { href: '/jobs' }, 'Clear the filters')));
-    else update(results, empty('No jobs yet', 'Submit one with ', h('code', {}, 'wafer submit job.yaml')));
+    else update(results, empty('No jobs yet', 'Submit one with ', h('code', {}, example)));
     update(footer,
       h('span.muted', {}, `${count(shown.length, 'job')} shown`,
         sort && (next > 0 || rows.length > PAGE) && `, the first of ${number(rows.length)} by ${sortedMetric(sort)}`,
         q && next > 0 && shown.length < PAGE && `. Only ${number(SEARCHED)} jobs were searched; choose Older to continue.`),
       h('div.actions', {}, before && pageLink(url, 'Newest'), next > 0 && pageLink(url, 'Older', next)));
   }
-  return { title, content: [h('div.heading', {}, h('h1', {}, title), compare, filters(url)), summary, results, footer], refresh };
+  return { title, content: [h('div.heading', {}, h('h1', {}, title), compare, filters(url, personal)), summary, results, footer], refresh };
 }

@@ -10,6 +10,7 @@ dist_dashboard_DATA = \
   dashboard/curves.js \
   dashboard/dom.js \
   dashboard/format.js \
+  dashboard/hosts.js \
   dashboard/job.js \
   dashboard/jobs.js \
   dashboard/keys.js \

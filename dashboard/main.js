@@ -22,12 +22,15 @@ let leaving = new AbortController();
 /** @type {import('./api.js').Item | null} */
 let user = null;
 let openApprovals = 0;
+/** A personal dashboard links only to the pages that have something to show. */
+const emptyPages = new Set(['/services', '/approvals']);
 
 function drawHeader() {
   const section = `/${location.pathname.split('/')[1]}`;
   /** @param {string} href @param {...import('./dom.js').Content} label */
-  const link = (href, ...label) => h('a', { href, 'aria-current': href === section && 'page' }, label);
-  update(find('nav'), user && [link('/', 'Cluster'), link('/jobs', 'Jobs'), link('/services', 'Services'),
+  const link = (href, ...label) => !(user && user.personal && emptyPages.has(href) && href !== section) &&
+    h('a', { href, 'aria-current': href === section && 'page' }, label);
+  update(find('nav'), user && [link('/', user.personal ? 'Overview' : 'Cluster'), link('/jobs', 'Jobs'), link('/services', 'Services'),
     link('/approvals', 'Approvals', openApprovals > 0 && h('span.badge.amber', {}, openApprovals))]);
   update(find('#account'), user && [
     h('span', { title: `Roles: ${user.roles.join(', ')}` }, user.user),
@@ -59,10 +62,12 @@ function showError(error) {
   else update(find('#problem'), `${error.message}. This page may be out of date. Retrying…`);
 }
 
-async function countApprovals() {
+async function refreshHeader() {
   /** @type {import('./api.js').List} */
   const { items } = await get('/approvals');
   openApprovals = items.filter(({ state }) => state === 'PENDING').length;
+  if (items.length) emptyPages.delete('/approvals');
+  if (user && user.personal && emptyPages.has('/services') && (await get('/services')).items.length) emptyPages.delete('/services');
   drawHeader();
 }
 
@@ -76,7 +81,7 @@ async function keepFresh(refresh, signal) {
   while (!signal.aborted) {
     const woken = new Promise((resolve) => { wake = () => resolve(null); });
     const began = performance.now();
-    const error = await Promise.all([refresh(), countApprovals()]).then(() => null, (thrown) => thrown);
+    const error = await Promise.all([refresh(), refreshHeader()]).then(() => null, (thrown) => thrown);
     if (signal.aborted) return;
     if (error) {
       showError(error);

@@ -6,12 +6,12 @@ import { card, empty, legend } from './widgets.js';
 /** @typedef {import('./api.js').Item} Item */
 
 /** @type {Record<string, string>} */
-const TONES = { Busy: 'blue', Free: 'idle', Spare: 'green', Drained: 'amber', Down: 'red' };
+export const TONES = { Busy: 'blue', Free: 'idle', Spare: 'green', Drained: 'amber', Down: 'red' };
 const TILES_MAX = 24;
 const byName = new Intl.Collator('en', { numeric: true });
 
 /** @param {Item} system */
-function useOf(system) {
+export function useOf(system) {
   if (system.state !== 'UP') return 'Down';
   if (system.drained || system.quarantined) return 'Drained';
   if (system.busy) return 'Busy';
@@ -19,13 +19,20 @@ function useOf(system) {
   return system.spare ? 'Spare' : 'Free';
 }
 
+/**
+ * Why it takes no jobs, if it does not.
+ * @param {Item} system
+ */
+export const reasonOf = (system) => system.drain_reason || system.quarantine_reason || (useOf(system) === 'Down' && system.reason);
+
 /** @param {Item} system @param {Item | undefined} job @param {boolean} isTile @param {boolean} isTabStop */
 function cell(system, job, isTile, isTabStop) {
   const use = useOf(system);
   const id = job ? jobId(job) : system.job;
-  const reason = system.drain_reason || system.quarantine_reason || (use === 'Down' && system.reason);
+  const reason = reasonOf(system);
   const work = system.busy && (job ? job.name : id ? `job ${id}` : 'another user’s job');
-  const title = [system.name, `host ${system.host}`, use, work, reason].filter(Boolean).join(' · ');
+  const gpu = system.gpus.length === 1 && system.gpus[0];
+  const title = [system.name, `host ${system.host}`, gpu && gpu.model, use, work, reason].filter(Boolean).join(' · ');
   return h(`a.cell.${TONES[use]}`,
     { href: id && `/jobs/${id}`, role: !id && 'img', title, tabindex: isTabStop ? 0 : -1 },
     isTile && [h('strong', {}, system.name), h('span', {}, reason ? `${use}: ${reason}` : work || use)]);
@@ -40,6 +47,19 @@ function moveFocus(grid, event) {
   if (!step || event.altKey) return;
   event.preventDefault();
   cells[Math.max(0, Math.min(cells.length - 1, cells.indexOf(current) + step))].focus();
+}
+
+/** @param {Item} queue */
+export const busyText = (queue) =>
+  `${number(queue.busy)} of ${count(queue.systems, queue.is_cpu ? 'CPU' : queue.gpus === 1 ? 'GPU' : 'system')} busy`;
+
+/**
+ * The models of the pool's GPUs, or else its platform.
+ * @param {Item} queue @param {Item[]} systems
+ */
+function modelOf(queue, systems) {
+  const gpus = systems.filter((system) => system.pool === queue.pool).flatMap((system) => system.gpus);
+  return [...new Set(gpus.map((gpu) => gpu.model).filter(Boolean))].join(', ') || queue.platform;
 }
 
 export function systemGrid() {
@@ -59,9 +79,9 @@ export function systemGrid() {
     const size = systems.length <= TILES_MAX ? 'tiles' : systems.length <= 400 ? 'medium' : 'small';
     systems.sort((a, b) => byName.compare(a.name, b.name));
     detail.hidden = size === 'tiles';
-    update(grid, !systems.length ? empty('No systems', 'No agent has registered yet.') : queues.map((queue) => [
+    update(grid, !queues.length ? empty('No systems', 'No agent has registered yet.') : queues.map((queue) => [
       h('h3', {}, queue.name, h('span.muted', {},
-        `${queue.platform} · ${number(queue.busy)} of ${count(queue.systems, 'system')} busy`),
+        `${modelOf(queue, systems)} · ${busyText(queue)}`),
       queue.stopped && h('span.badge.amber', { title: queue.reason }, 'Queue stopped'),
       queue.backend_error && h('span.error', {}, queue.backend_error)),
       h(`div.grid.${size}`, {}, systems.filter((system) => system.pool === queue.pool)

@@ -1,6 +1,6 @@
 // A Gantt chart of reservations, running jobs and planned starts. Jobs end at their time limits.
 import { h } from './dom.js';
-import { count, jobId, time } from './format.js';
+import { count, jobId, requestText, time } from './format.js';
 import { empty, jobLink } from './widgets.js';
 
 /** @typedef {import('./api.js').Item} Item */
@@ -18,7 +18,7 @@ function jobRow(job, now) {
   const left = job.limit_s ? (job.limit_s - job.total_run_s) * 1000 : Infinity;
   return {
     name: [h('span.muted', {}, `${jobId(job)} `), jobLink(job)],
-    note: `${job.systems.allocated.length || job.systems.requested} × ${job.queue}`,
+    note: requestText(job, job.systems.allocated.length),
     style: isPlanned ? 'amber.planned' : 'blue',
     spans: [[start, Math.max(start, now) + left]],
   };
