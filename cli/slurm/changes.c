@@ -7,7 +7,7 @@
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/keyword.h"
-#include "batch/lists.h"
+#include "batch/dependency_list.h"
 #include "cli/client/targets.h"
 #include "cli/options/run.h"
 #include "cli/options/slurm_time.h"

@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/size.h"
-#include "batch/lists.h"
+#include "batch/dependency_list.h"
 #include "import/draft.h"
 #include "model/job.h"
 
@@ -248,13 +248,6 @@ static bool as_dependency(struct script *script, const char *key, const char *va
     return list;
 }
 
-static bool as_array(struct script *script, const char *key, const char *value)
-{
-    owned(free) char *sorted = slurm_array_sort(value);
-
-    return sorted && as_text(script, key, sorted);
-}
-
 /* The caller of the importer finds out which of these nodes exist. */
 static bool as_node_names(struct script *script, const char *key, const char *value)
 {
@@ -323,7 +316,7 @@ static const struct option {
     { "time", "t", as_time, "limit" },
     { "begin", "b", as_moment, "begin" },
     { "deadline", "", as_moment, "deadline" },
-    { "array", "a", as_array, "array" },
+    { "array", "a", as_text, "array" },
     { "chdir workdir", "D", as_text, "program.workdir" },
     { "nodes", "N", as_nodes, "systems.count" },
     { "nodelist", "w", as_node_names, "nodelist" },

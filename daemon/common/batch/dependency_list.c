@@ -1,4 +1,4 @@
-#include "batch/lists.h"
+#include "batch/dependency_list.h"
 
 #include <string.h>
 
@@ -6,8 +6,6 @@
 #include "base/cleanup.h"
 #include "base/keyword.h"
 #include "base/memory.h"
-#include "model/job.h"
-#include "model/limits.h"
 
 #define DIGITS "0123456789"
 
@@ -64,42 +62,5 @@ char *slurm_dependencies_translate(const char *text)
                 return NULL;
     }
     buffer_append_text(&list, "]");
-    return buffer_text(&list);
-}
-
-static int by_value(const void *a, const void *b)
-{
-    return (*(const uint32_t *)a > *(const uint32_t *)b) -
-           (*(const uint32_t *)a < *(const uint32_t *)b);
-}
-
-char *slurm_array_sort(const char *text)
-{
-    owned(free) char *copy = text_copy_length(text, strcspn(text, "%"));
-    owned(free) uint32_t *indices = NULL;
-    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
-    size_t count = 0;
-
-    if (job_array_indices(text, NULL)) /* unchanged, so that it keeps its step */
-        return text_copy(text);
-    for (char *rest = copy, *range; (range = strsep(&rest, ","));) {
-        range += strspn(range, " ");
-        size_t more = job_array_indices(range, NULL);
-        if (!more || count + more > 2 * (size_t)LIMIT_ARRAY_ELEMENTS)
-            return NULL;
-        indices = memory_resize(indices, count + more, sizeof(*indices));
-        count += job_array_indices(range, indices + count);
-    }
-    if (!count)
-        return NULL;
-    qsort(indices, count, sizeof(*indices), by_value);
-    for (size_t first = 0, last = 0; first < count; first = ++last) {
-        while (last + 1 < count && indices[last + 1] <= indices[last] + 1)
-            last++;
-        buffer_format(&list, "%s%u", first ? "," : "", indices[first]);
-        if (indices[last] > indices[first])
-            buffer_format(&list, "-%u", indices[last]);
-    }
-    buffer_append_text(&list, text + strcspn(text, "%"));
     return buffer_text(&list);
 }
