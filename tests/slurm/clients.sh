@@ -8,7 +8,7 @@ isolation=${1-}
 : "${top_srcdir:=$(dirname "$0")/../..}"
 clients=$("$top_srcdir/scripts/install-deps" --cache)/clients
 . "$top_srcdir/tests/programs/lib.sh"
-needs 'submitit and Dask (scripts/install-deps slurm)' test -x "$clients/bin/python"
+needs 'submitit and Dask (scripts/install-deps clients)' test -x "$clients/bin/python"
 needs 'a network namespace' test "$isolation" = isolated
 site_with ''
 PATH=$(wafer slurm-path):$top_builddir:$PATH
