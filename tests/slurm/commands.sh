@@ -22,6 +22,26 @@ END
 USER=$(id -un) SBATCH_ACCOUNT=root && export USER SBATCH_ACCOUNT
 grep -v '^#' "$top_srcdir/tests/slurm/commands.txt" >table
 
+# The installed Slurm says which fields there are. Its squeue and sinfo do not list them, so they are
+# asked about every word in their own executables, and about every letter.
+names_of() {
+    grep -aoE '[a-z][a-z0-9_-]{2,23}' "$(command -v "$1")" | awk '{ for (i = 1; i < length - 1; i++) print substr($0, i) }' |
+        grep '^[a-z]' | grep -vx all | sort -u >words
+    xargs -n 500 <words | tr ' ' , | xargs -n 1 "$1" -O 2>&1 >/dev/null | sed -n 's/.*specification: //p' | sort -u |
+        comm -13 - words
+}
+letters_of() {
+    for letter in $(echo abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ | fold -w 1); do
+        "$1" -o "%$letter" 2>&1 | grep -q Invalid || printf '%%%s|' "$letter"
+    done
+}
+for name in squeue sinfo; do names_of $name | paste -sd, >$name.names && letters_of $name >$name.letters; done
+for name in sacct sstat; do $name --helpformat | xargs | tr ' ' , >$name.names; done
+count() { tr ',|' '\n\n' <"$1" | grep -c .; }
+[ "$(count squeue.names)" -gt 110 ] && [ "$(count sinfo.names)" -gt 45 ] && [ "$(count sacct.names)" -gt 100 ] &&
+    [ "$(count sstat.names)" -gt 50 ] && [ "$(count squeue.letters)" -gt 50 ] && [ "$(count sinfo.letters)" -gt 40 ]
+ok 'Slurm names its fields'
+
 # Times and the size of a node, which Waferd does not know, may differ.
 normalized() {
     sed -E "s/[0-9-]{10}T[0-9:]{8}/TIME/g; s/^\\w+ \\w+ +[0-9]+ [0-9:]{8} [0-9]+\$/DATE/; s/ +[0-9]:[0-9]{2}  / 0:00  /
