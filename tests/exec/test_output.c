@@ -51,11 +51,12 @@ static char *log_of(const char *text, uint64_t seed)
 static const struct {
     const char *printed, *logged;
 } lines[] = {
-    { "a\n\nb", "a;;b;" },
+    /* a space is what remains of the marker "+ " */
+    { "a\n\nb", "a;; b;" },
     { "a\r\nb\r\n", "a;b;" },
     { "\r1%\r2%\r3%\nend\n", "3%;end;" },
     { "ababab1 abab\n", "ab*** abab;" },
-    { "<two\nlines> two\nline", "<***> two;line;" },
+    { "<two\nlines> two\nline", "<***> two; line;" },
 };
 
 START_TEST(the_log_does_not_depend_on_how_output_is_split)
@@ -120,7 +121,8 @@ static const struct {
       "100%|#| 40/40 [0]\n{'loss': '1'}\n 0%| | 0/60 [0]\n100%|#| 60/60 [0]\n{'eval_loss': '2'}\n"
       "100%|#| 40/40 [0]\n100%|#| 60/60 [0]\n{'train_loss': '3'}\n",
       40, 40, 3000000, 2000000, false },
-    { "file", "\033[31mstep: 3  \033[1;32mloss: \033(B1.5\033[0m\033\n", 3, 0, 1500000, NONE, false },
+    { "file", "\033[31mstep: 3  \033[1;32mloss: \033(B1.5\033[0m\033\n", 3, 0, 1500000, NONE,
+      false },
     { "file", "\033[32mwafer:\033[0m step=4 loss=2\033[K\n", 4, 0, 2000000, NONE, false },
     { "file",
       "Resuming from step 10\nstep 00010/00020 | loss: 1.5 | epoch: 1\n"

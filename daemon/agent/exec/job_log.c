@@ -118,13 +118,14 @@ void job_log_report(const struct job_log *output, Wafer__Progress *ret)
     ret->code = output->code;
 }
 
-static void log_text(struct job_log *output, const struct stream *stream, const struct buffer *text,
+static void log_text(struct job_log *output, struct stream *stream, const struct buffer *text,
                      size_t from, bool has_newline)
 {
     struct buffer *log = begin_line(output);
 
+    stream->is_in_line = !stream->is_error && !has_newline;
     buffer_format(log, "%s [%" PRIu32 "]%s ", stream->is_error ? "err" : "out", stream->rank,
-                  stream->is_exact && !has_newline ? "+" : "");
+                  stream->is_in_line ? "+" : "");
     buffer_append(log, buffer_data(text) + from, text->length - from);
     buffer_append(log, "\n", 1);
 }
@@ -137,15 +138,19 @@ static void keep_unlogged(struct stream *stream)
     stream->logged_bytes = stream->line.length;
 }
 
-/* Log the unlogged part of the line, or else the redraw before it. An exact stream logs both. */
-static void log_pending(struct job_log *output, struct stream *stream)
+/* Log the unlogged part of the line, or else the redraw before it. An exact stream logs both. In
+ * any other, each redraw is a line of its own. */
+static void log_pending(struct job_log *output, struct stream *stream, bool has_newline)
 {
     if (stream->is_exact)
         keep_unlogged(stream);
     if (stream->line.length > stream->logged_bytes)
-        log_text(output, stream, &stream->line, stream->logged_bytes, false);
+        log_text(output, stream, &stream->line, stream->logged_bytes,
+                 has_newline || stream->after_return);
     else if (stream->redraw.length > 0)
-        log_text(output, stream, &stream->redraw, 0, false);
+        log_text(output, stream, &stream->redraw, 0, !stream->is_exact);
+    else if (has_newline && stream->is_in_line)
+        log_text(output, stream, &stream->redraw, 0, true);
     buffer_clear(&stream->redraw);
     stream->logged_bytes = stream->line.length;
     stream->due_us = 0;
@@ -184,13 +189,15 @@ static void end_line(struct job_log *output, struct stream *stream, int end)
 
     if (stream->is_exact) {
         end_exact_line(output, stream, end);
+    } else if (is_return && stream->is_in_line) {
+        log_pending(output, stream, true);
     } else if (is_return && line->length > stream->logged_bytes) {
         buffer_clear(&stream->redraw);
         keep_unlogged(stream);
     } else if (!is_return && line->length == 0 && stream->redraw.length == 0) {
         log_text(output, stream, line, 0, true);
     } else if (!is_return) {
-        log_pending(output, stream);
+        log_pending(output, stream, end == '\n');
     }
     parse_line(output, stream);
     buffer_clear(line);
@@ -269,7 +276,7 @@ void job_log_tick(struct job_log *output, struct stream *stream)
 {
     if (!stream->due_us || boottime_us() < stream->due_us)
         return;
-    log_pending(output, stream);
+    log_pending(output, stream, false);
     /* A progress bar is drawn whole. Any other unterminated line may stop inside a number. */
     if (stream->after_return)
         parse_line(output, stream);

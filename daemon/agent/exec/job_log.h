@@ -4,8 +4,9 @@
  * masked before anything else sees them. A carriage return ends a line, and such redraws are logged
  * once a second. Beyond the size limit only the last 64 KiB are kept, and written at the end.
  *
- * With EXACT_OUTPUT_VARIABLE, the log has all bytes of standard output. Carriage returns are part
- * of the text, and "TIME out [RANK]+ text" is a piece that no newline followed. */
+ * "TIME out [RANK]+ text" is a piece of standard output that no newline followed. With
+ * EXACT_OUTPUT_VARIABLE, carriage returns are part of the text too, so the log has all its bytes.
+ */
 #ifndef WAFERD_EXEC_JOB_LOG_H
 #define WAFERD_EXEC_JOB_LOG_H
 
@@ -40,7 +41,8 @@ struct stream { /* stdout or stderr of one rank */
     size_t logged_bytes;  /* of `line` */
     struct buffer redraw; /* the last line that ended with a carriage return, if not logged */
     bool after_return;
-    int64_t due_us; /* when `line` or `redraw` is logged at the latest; 0: nothing is waiting */
+    bool is_in_line; /* the last piece was logged with a + */
+    int64_t due_us;  /* when `line` or `redraw` is logged at the latest; 0: nothing is waiting */
 };
 
 void job_log_note(struct job_log *output, const char *format, ...)
