@@ -25,10 +25,16 @@ power_on() {
 }
 is_detached() { [ -z "$(losetup -j "$folder/image")" ]; }
 power_off() { kill -9 "$machine" && umount -l "$folder/disk" && within 20 is_detached; }
+# cut_power [JOB]: the moment that job has ended, so that no later sync can cover for a missing one.
 # EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH drops every write that has not reached the device.
 cut_power() {
-    python3 -c 'import fcntl, os, struct, sys
-fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack("I", 2))' "$folder/disk" && power_off && power_on
+    python3 -c 'import fcntl, os, struct, subprocess, sys
+disk, wafer, *jobs = sys.argv[1:]
+for job in jobs:
+    subprocess.run([wafer, "-q", "release", job], check=True)
+    subprocess.run([wafer, "-q", "wait", job], check=False)
+fcntl.ioctl(os.open(disk, os.O_RDONLY), 0x8004587D, struct.pack("I", 2))' "$folder/disk" "$top_builddir/wafer" "$@" >/dev/null &&
+        power_off && power_on
 }
 trap 'power_off; clean' EXIT
 mkdir "$folder/disk" && truncate -s 2G "$folder/image" && mkfs.ext4 -q -J size=16 "$folder/image" && power_on || exit 99
@@ -47,10 +53,9 @@ ok 'acknowledged jobs and a long log survive'
 ends 0 "$saver" && is "$saver" .attempt 2
 ok 'a job resumes from its verified checkpoint'
 
-# Each cut comes at once after the end, so that no later sync can cover for a missing one.
-short=$(start sh -c 'echo Traceback >&2; exit 3') && ends 1 "$short" && cut_power && is "$short" .state FAILED && logged "$short" Traceback
+short=$(start --hold sh -c 'echo Traceback >&2; exit 3') && cut_power "$short" && is "$short" .state FAILED && logged "$short" Traceback
 ok 'the short log of a failed job survives'
-curve=$(start sh -c 'for i in 1 2 3; do echo "wafer: step=$i loss=0.${i}25"; done') && ends 0 "$curve" && cut_power &&
+curve=$(start --hold sh -c 'for i in 1 2 3; do echo "wafer: step=$i loss=0.${i}25"; done') && cut_power "$curve" && is "$curve" .state SUCCEEDED &&
     run 0 -o json metrics "$curve" && out_has 0.125 && out_has 0.325
 ok 'a curve survives'
 finish
