@@ -14,13 +14,13 @@
 #include "cli/client/follow.h"
 #include "cli/client/submission.h"
 #include "cli/client/sweep.h"
+#include "cli/options/message.h"
+#include "cli/options/run.h"
 #include "cli/spec/approved_code.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/snapshot.h"
 #include "cli/spec/spec.h"
-#include "cli/options/message.h"
-#include "cli/options/run.h"
 #include "cli/text/user.h"
 #include "cli/view/job_text.h"
 #include "cli/view/noun.h"
@@ -138,6 +138,7 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     owned(buffer_done) struct buffer code = BUFFER_EMPTY;
     bool has_snapshot = spec->program && spec->program->snapshot;
 
+    program_spec_add_shell_state(command, spec);
     submission_key(key);
     body.spec = spec;
     body.key = command_has(command, FLAG_KEY) ? (char *)command->values[FLAG_KEY] : key;

@@ -14,6 +14,7 @@
 #include "cli/spec/private_env_cleanup.h"
 #include "gpu/devices.h"
 #include "io/files.h"
+#include "io/shell_state.h"
 #include "model/limits.h"
 #include "model/program.h"
 #include "model/program_resources.h"
@@ -151,8 +152,15 @@ bool private_env_matches(const char *name, const char *const *patterns, size_t c
     return false;
 }
 
-static void add_all(struct buffer *entries)
+/* A request with --key must be the same from every shell, so it has the umask and limits here. */
+static void add_all(const struct command *command, struct buffer *entries)
 {
+    owned(strings_done) struct strings state = { NULL, 0 };
+
+    if (command_has(command, FLAG_KEY))
+        shell_state_read(&state);
+    for (size_t i = 0; i < state.count; i++)
+        buffer_append(entries, state.items[i], strlen(state.items[i]) + 1);
     for (char **variable = environ; *variable; variable++) {
         owned(free) char *name = text_copy_length(*variable, strcspn(*variable, "="));
         bool is_local = strcmp(name, "MLFLOW_RUN_ID") == 0 && getenv("WAFER_JOB_ID");
@@ -208,7 +216,7 @@ void private_env_store_environment(const struct command *command, const char *di
 
     if (program->env_file || program_variable(program, ENVIRONMENT_FILE_VARIABLE))
         return;
-    add_all(&entries);
+    add_all(command, &entries);
     /* A request with --key must be the same from every shell. */
     buffer_format(&request, "%s\n%s\n%s", key ? key : "", command->socket_path, program->workdir);
     files_make_parents(AT_FDCWD, parent);
@@ -256,7 +264,7 @@ int private_env_store_exports(const struct command *command, const char *directo
         if (value)
             remove_variable(program, name);
         if (!value && strcasecmp(name, "ALL") == 0)
-            add_all(&entries);
+            add_all(command, &entries);
         else if (value || (value = getenv(name)))
             add_entry(&named, name, value);
         else
@@ -299,7 +307,7 @@ int private_env_restore(const struct command *command, const Wafer__Program *pro
                           "was deleted a week after it ended");
     owned(free) char *named_path = text_format("%s" NAMED_SUFFIX, path);
     owned(buffer_done) struct buffer named = BUFFER_EMPTY;
-    add_all(&entries);
+    add_all(command, &entries);
     if (files_read_path(AT_FDCWD, named_path, PROGRAM_ENV_FILE_BYTES, &named) == 0 && named.length)
         buffer_append(&entries, buffer_data(&named), named.length);
     return write_variables(command, path, &entries);

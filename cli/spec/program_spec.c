@@ -13,6 +13,7 @@
 #include "cli/spec/private_env.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/spec/typed_command.h"
+#include "io/shell_state.h"
 #include "model/job.h"
 #include "model/job_name.h"
 #include "model/limits.h"
@@ -325,6 +326,17 @@ void program_spec_store_environment(const struct command *command, Wafer__JobSpe
     owned(free) char *directory = private_env_directory();
     make_absolute(&directory, spec->program->workdir);
     private_env_store_environment(command, directory, spec->program);
+}
+
+void program_spec_add_shell_state(const struct command *command, Wafer__JobSpec *spec)
+{
+    owned(strings_done) struct strings state = { NULL, 0 };
+
+    if (!spec->program || command->ssh_host || command_has(command, FLAG_KEY))
+        return;
+    shell_state_read(&state);
+    for (size_t i = 0; i < state.count; i++)
+        set_variable(spec->program, state.items[i], false);
 }
 
 int program_spec_store_secrets(const struct command *command, Wafer__JobSpec *spec)

@@ -21,5 +21,7 @@ int program_spec_change(const struct command *command, Wafer__JobSpec *spec);
 
 /* Without --export, let the job have the caller's whole environment where its host can read it. */
 void program_spec_store_environment(const struct command *command, Wafer__JobSpec *spec);
+/* Record the umask, limits and TMPDIR of this shell, unless the job has its own. */
+void program_spec_add_shell_state(const struct command *command, Wafer__JobSpec *spec);
 
 #endif

@@ -153,6 +153,16 @@ int exports_read(const struct attempt *attempt, struct strings *ret, struct diag
     return 0;
 }
 
+char *environment_submitted(const struct attempt *attempt, const char *name)
+{
+    const char *value = program_variable(attempt->spec->program, name);
+    owned(strings_done) struct strings exported = { NULL, 0 };
+
+    if (!value)
+        exports_read(attempt, &exported, NULL);
+    return text_copy(value ? value : environment_get(&exported, name));
+}
+
 int secrets_read(const struct attempt *attempt, struct strings *ret, struct diag *diag)
 {
     const Wafer__Program *program = attempt->spec->program;
@@ -363,7 +373,6 @@ static void set_defaults(const struct attempt *attempt, struct strings *variable
     set(variables, "PWD=%s", directory ? directory : ".");
     set(variables, "PATH=/usr/local/bin:/usr/bin:/bin");
     set(variables, "LANG=C.UTF-8");
-    /* On the checkpoints' file system, so that Lightning's move from there is atomic. */
     set(variables, "TMPDIR=%s", attempt->temporary_dir);
     set(variables, "PYTHONUNBUFFERED=1");
     set_interface(attempt->launch->start->gang, variables);

@@ -26,5 +26,7 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
 const char *environment_get(const struct strings *variables, const char *name); /* or NULL */
 /* Replace the job's variables in a path. The caller frees the result. */
 char *environment_expand(const struct attempt *attempt, const char *text);
+/* A variable of program.env or of the submitter's environment, or NULL. The caller frees it. */
+char *environment_submitted(const struct attempt *attempt, const char *name);
 
 #endif

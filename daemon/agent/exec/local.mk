@@ -24,6 +24,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor_state.h \
   daemon/agent/exec/supervisor_status.c \
   daemon/agent/exec/tasks.c daemon/agent/exec/tasks.h \
+  daemon/agent/exec/temporary.c daemon/agent/exec/temporary.h \
   daemon/agent/exec/usage.c daemon/agent/exec/usage.h
 
 # Every attempt starts this program, so it loads as few shared libraries as it can.

@@ -19,6 +19,7 @@
 #include "exec/strays.h"
 #include "exec/tasks.h"
 #include "io/files.h"
+#include "io/shell_state.h"
 #include "io/system.h"
 #include "net/channel.h"
 #include "spool/limits.h"
@@ -99,8 +100,11 @@ become_rank(const char *path, char **arguments, char **variables, const int pipe
     if (limits_enter() &&
         dup2(pipes[3] >= 0 ? pipes[3] : open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) >=
             0 &&
-        dup2(pipes[0], STDOUT_FILENO) >= 0 && dup2(pipes[1], STDERR_FILENO) >= 0)
+        dup2(pipes[0], STDOUT_FILENO) >= 0 && dup2(pipes[1], STDERR_FILENO) >= 0) {
+        environ = variables;
+        shell_state_set_limits(getenv(LIMITS_VARIABLE));
         execve(path, arguments, variables);
+    }
     int error = errno;
     files_write_all(pipes[2], &error, sizeof(error));
     _exit(EXIT_FAILURE);

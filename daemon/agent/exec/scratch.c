@@ -15,18 +15,17 @@
 
 #include "base/cleanup.h"
 #include "base/diag.h"
-#include "base/digest.h"
 #include "base/memory.h"
 #include "exec/environment.h"
 #include "exec/files/mark.h"
 #include "exec/isolation/redirect.h"
 #include "exec/strays.h"
+#include "exec/temporary.h"
 #include "io/files.h"
 #include "model/file_index.h"
 
 #define UNSTORED  "unstored"
 #define TEMPORARY "@(tmp|script|code|init|resume|batch-*)"
-enum { TMPDIR_BYTES = 70 }; /* Python adds 32 for a socket, whose address may have 107 */
 
 static int open_scratch(const struct attempt *attempt)
 {
@@ -36,13 +35,6 @@ static int open_scratch(const struct attempt *attempt)
 static bool is_unstored(int scratch)
 {
     return faccessat(scratch, UNSTORED, F_OK, 0) == 0 || errno != ENOENT;
-}
-
-static char *short_link(const struct attempt *attempt)
-{
-    const char *token = attempt->launch->token;
-
-    return text_format("/tmp/waferd-%016" PRIx64, hash64(token, strlen(token)));
 }
 
 void scratch_name(struct attempt *attempt, const char *directory)
@@ -100,6 +92,7 @@ int scratch_make(struct attempt *attempt, struct diag *diag)
         if (status.st_nlink == 0 && *attempt->outside)
             return diag_fail(diag, -ESTALE, "%s was removed", attempt->scratch_dir);
     }
+    temporary_remove(attempt);
     if (!is_new)
         remove_entries(attempt, !is_outdated(attempt, scratch));
     files_make_parents(scratch, attempt->checkpoint_dir + strlen(attempt->scratch_dir) + 1);
@@ -107,9 +100,6 @@ int scratch_make(struct attempt *attempt, struct diag *diag)
         mkdir(attempt->temporary_dir, 0700) < 0)
         return diag_fail(diag, -errno, "cannot create %s: %s", attempt->checkpoint_dir,
                          strerror(errno));
-    owned(free) char *link = short_link(attempt);
-    if (strlen(attempt->temporary_dir) > TMPDIR_BYTES && symlink(attempt->temporary_dir, link) == 0)
-        attempt->temporary_dir = TAKE(link);
     return 0;
 }
 
@@ -247,14 +237,13 @@ static bool holds_output_dir(const struct attempt *attempt)
 Wafer__RunStatus__Kept scratch_release(const struct attempt *attempt, bool keeps_cache)
 {
     owned(fd_close) int scratch = open_scratch(attempt);
-    owned(free) char *link = short_link(attempt);
     owned(free) char *outside = text_format("%s%s", attempt->outside, attempt->scratch_dir);
     bool is_empty =
         (rmdir(attempt->checkpoint_dir) == 0 || errno == ENOENT) && !holds_output_dir(attempt);
     bool must_stay =
         strays_exist(attempt) || (!is_empty && (attempt->is_unstored || is_unstored(scratch)));
 
-    unlink(link);
+    temporary_remove(attempt);
     if (attempt->link && is_link_of(attempt->link, basename(attempt->scratch_dir)))
         unlink(attempt->link);
     if (!must_stay && (!keeps_cache || (is_empty && faccessat(scratch, "cache", F_OK, 0) < 0)) &&
@@ -282,5 +271,6 @@ bool scratch_discard(const struct attempt *attempt)
 
     if (scratch >= 0 && flock(scratch, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
         return false;
+    temporary_remove(attempt);
     return files_remove_tree(AT_FDCWD, attempt->scratch_dir) == 0;
 }

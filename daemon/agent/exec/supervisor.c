@@ -23,7 +23,9 @@
 #include "exec/scratch.h"
 #include "exec/supervisor_state.h"
 #include "exec/tasks.h"
+#include "exec/temporary.h"
 #include "exec/usage.h"
+#include "io/shell_state.h"
 #include "model/job.h"
 #include "model/limits.h"
 #include "net/channel.h"
@@ -212,6 +214,18 @@ static enum writers writers_after(const struct rank *failure)
                                                                              : WRITERS_KILLED;
 }
 
+/* Some libraries take RANK=0 for a distributed run, and fail for lack of a process group. */
+static bool may_need_plain_launch(const struct supervisor *self)
+{
+    const struct attempt *attempt = self->attempt;
+    const Wafer__Program *program = attempt->spec->program;
+
+    return attempt->world_size == 1 && !program->has_launch && !program->interactive &&
+           !attempt->launch->start->replica && attempt->launch->start->attempt == 1 &&
+           self->writers == WRITERS_FAILED && !self->progress.second_step &&
+           !self->progress.loss_count && !self->outputs.saves.listing.count;
+}
+
 static void on_rank_failure(struct supervisor *self)
 {
     const struct rank *rank = self->ranks.first_failure;
@@ -235,6 +249,9 @@ static void on_rank_failure(struct supervisor *self)
                                                  : NULL;
     owned(free) char *detail = why ? text_format("%s: %s", failure, why) : TAKE(failure);
     decide(self, WAFER__CAUSE__PROGRAM, detail);
+    if (!why && may_need_plain_launch(self))
+        job_log_note(&self->output, "if this command works in your shell, try --launch plain, "
+                                    "which does not set RANK and WORLD_SIZE");
 }
 
 static void on_ranks_exited(struct supervisor *self)
@@ -453,10 +470,37 @@ void supervisor_start_ranks(struct supervisor *self)
     self->has_news = true;
 }
 
+/* Whether its data must stay where Waferd can delete it, out of other users' reach. */
+static bool is_protected(const struct attempt *attempt)
+{
+    return attempt->launch->start->classified || attempt->launch->start->confinement;
+}
+
+/* Waferd's own files have explicit modes, so the supervisor can share the program's umask. */
+static void set_umask(const struct attempt *attempt)
+{
+    owned(free) char *mask = environment_submitted(attempt, UMASK_VARIABLE);
+
+    shell_state_set_umask(is_protected(attempt) ? "077" : mask);
+}
+
+/* TMPDIR may be relative to the working directory. */
+static void make_temporary(struct supervisor *self, struct attempt *attempt)
+{
+    owned(free) char *parent =
+        is_protected(attempt) ? NULL : environment_submitted(attempt, TMPDIR_VARIABLE);
+    int error = temporary_make(attempt, parent);
+
+    if (error)
+        job_log_note(&self->output, "cannot use TMPDIR %s on this host: %s; the job uses %s",
+                     parent, strerror(error), attempt->temporary_dir);
+}
+
 static void prepare(struct supervisor *self, struct attempt *attempt)
 {
     struct diag diag;
 
+    set_umask(attempt);
     if (boottime_us() >= spool_lease_us(attempt->spool[SPOOL_LEASE]))
         supervisor_abort(self, WAFER__CAUSE__SYSTEM_LOST, LEASE_EXPIRED);
     else if (!attempt->launch->pieces || !attempt->launch->start->pieces)
@@ -469,8 +513,10 @@ static void prepare(struct supervisor *self, struct attempt *attempt)
     else if (scratch_enter(attempt, &diag) < 0 ||
              secrets_read(attempt, &self->facts.secrets, &diag) < 0)
         supervisor_abort(self, WAFER__CAUSE__CONFIG, diag.text);
-    else
-        resumption_tick(self);
+    if (self->stage != STAGE_RESTORE)
+        return;
+    make_temporary(self, attempt);
+    resumption_tick(self);
 }
 
 /* ---- the loop ---- */

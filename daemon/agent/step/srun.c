@@ -12,6 +12,7 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "io/files.h"
+#include "io/shell_state.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "spool/spool.h"
@@ -356,11 +357,23 @@ static void turn(struct srun *self, int signals)
     }
 }
 
+/* The tasks get the script's umask and limits, as in Slurm. srun needs a socket for each task. */
+static void pass_shell_state(void)
+{
+    static struct strings state;
+
+    shell_state_read(&state);
+    for (size_t i = 0; i < state.count; i++)
+        putenv(state.items[i]);
+    shell_state_set_limits("nofile=unlimited");
+}
+
 int srun_main(int argc, char **argv)
 {
     static struct srun self = { .terminate_us = INT64_MAX, .kill_us = INT64_MAX };
 
     srun_parse(argc, argv, &self.options);
+    pass_shell_state();
     if (self.options.has_terminal && !isatty(STDIN_FILENO)) {
         warnx("warning: --pty has no effect, because standard input is not a terminal");
         self.options.has_terminal = false;

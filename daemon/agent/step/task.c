@@ -13,6 +13,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "io/files.h"
+#include "io/shell_state.h"
 #include "model/limits.h"
 #include "remote/tcp.h"
 #include "spool/spool.h"
@@ -51,8 +52,12 @@ __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (launch)
         set_step_environment(start, launch);
+    unsetenv(UMASK_VARIABLE); /* only those of srun apply */
+    unsetenv(LIMITS_VARIABLE);
     for (size_t i = 0; i < start->n_env; i++)
         putenv(start->env[i]);
+    shell_state_set_umask(getenv(UMASK_VARIABLE));
+    shell_state_set_limits(getenv(LIMITS_VARIABLE));
     if (start->directory && chdir(start->directory) < 0)
         err(EXIT_FAILURE, "cannot enter %s", start->directory);
     if (!command) {

@@ -1,0 +1,16 @@
+/* temporary — the TMPDIR of an attempt.
+ *
+ * It is a private directory below the submitter's TMPDIR, or else in the scratch directory. A long
+ * path is replaced by a link in /tmp, because programs put sockets there. */
+#ifndef WAFERD_EXEC_TEMPORARY_H
+#define WAFERD_EXEC_TEMPORARY_H
+
+#include "spool/attempt.h"
+
+/* Sets `temporary_dir`. `parent` may be NULL. Returns the errno if that cannot be used, in which
+ * case the scratch directory is. */
+int temporary_make(struct attempt *attempt, const char *parent);
+/* Remove what any attempt of the job has made outside the scratch directory. */
+void temporary_remove(const struct attempt *attempt);
+
+#endif

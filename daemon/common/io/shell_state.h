@@ -1,0 +1,23 @@
+/* shell_state — the umask, soft limits and TMPDIR that a job gets from the shell that submits it.
+ *
+ * They travel as variables, as in Slurm, so that an older controller or agent passes them over:
+ *
+ *     WAFER_UMASK=0027  WAFER_LIMITS=core=0,nofile=1024,stack=unlimited  WAFER_TMPDIR=/scratch */
+#ifndef WAFERD_IO_SHELL_STATE_H
+#define WAFERD_IO_SHELL_STATE_H
+
+#include "base/strings.h"
+
+#define UMASK_VARIABLE  "WAFER_UMASK"
+#define LIMITS_VARIABLE "WAFER_LIMITS"
+#define TMPDIR_VARIABLE "WAFER_TMPDIR"
+
+/* Add this process's state, as NAME=VALUE. */
+void shell_state_read(struct strings *ret);
+
+/* These ignore NULL, and whatever they cannot parse. The owner keeps all permissions. */
+void shell_state_set_umask(const char *text);
+/* Each is capped at the hard limit. It allocates nothing, so it is safe after a fork. */
+void shell_state_set_limits(const char *text);
+
+#endif
