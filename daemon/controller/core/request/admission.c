@@ -21,6 +21,7 @@
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
 #include "core/request/request_data.h"
+#include "core/request/submission.h"
 #include "core/usage/storage.h"
 #include "model/bind/bind.h"
 #include "model/confinement.h"
@@ -157,9 +158,11 @@ static bool check_clearance(struct request *request, const struct candidate *job
 {
     if (!job->lineage.data || job->label.level <= job->lineage.data->clearance)
         return true;
+    owned(free) char *why =
+        submission_clearance_text(request, job->spec->project, job->label.level);
     refuse(request, 0, "E_DENIED", EXIT_DENIED, "data.inputs",
-           text_format("the job's datasets or checkpoint make it %s, which is above your clearance",
-                       level_name(job->label.level)));
+           text_format("the job's datasets or checkpoint make it %s, which is %s",
+                       level_name(job->label.level), why));
     return false;
 }
 

@@ -477,6 +477,8 @@ void on_whoami(struct request *request)
     SET(view, gid, request->input->request.subject.gid);
     add_gids(&request->input->request.subject, view);
     add_roles(request->rights, view);
+    for (const char *project = NULL; (project = rights_project(request->rights, project));)
+        MESSAGE_APPEND(view, projects, text_copy(project));
     view->role = text_copy(request->input->request.subject.role);
     SET(view, clearance, rights_clearance(request->rights));
     view->limits = NEW(Wafer__Whoami__Limits);

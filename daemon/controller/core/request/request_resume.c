@@ -208,6 +208,10 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     if (!systems_are_possible(request, ended->id, spec))
         return;
     job_terms(spec, &terms);
+    /* The job may be older than require_project. */
+    bool lacks_project = !spec->project && rights_submit_level(request->rights, NULL) < 0;
+    if (lacks_project)
+        spec->project = text_copy(submission_default_project(request, spec));
     const char *queue = submission.queue ? submission.queue : terms.queue;
     const struct quota_party party = submission_party(request, spec, queue);
     owned(free) char *lowered = priority_drop(request, spec, &terms);
@@ -219,7 +223,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
         job_terms(spec, &terms);
     }
     owned(free) char *late = deadline_drop(request->core, spec, &terms);
-    if (lacks_limit || lowered || late)
+    if (lacks_limit || lacks_project || lowered || late)
         submission.packed = submission_pack(spec, &bytes);
     const struct lineage parent = { ended->data, spec };
     owned(job_data_free) Wafer__JobData *data =

@@ -74,13 +74,10 @@ Wafer__JobData *submission_data(const struct request *request, const Wafer__JobS
                                 const struct lineage *parent)
 {
     Wafer__JobData *data = job_data_new(request->core, spec, parent);
-    struct object object = { request->uid, spec->project, WAFER__LABEL__LEVEL__restricted };
+    int level = data ? rights_submit_level(request->rights, spec->project) : -1;
 
-    if (!data)
-        return NULL;
-    while (object.level && !rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object))
-        object.level--;
-    data->clearance = object.level;
+    if (level > 0)
+        data->clearance = (Wafer__Label__Level)level;
     return data;
 }
 
@@ -184,8 +181,41 @@ bool priority_is_allowed(struct request *request, uint64_t job, const struct job
     return false;
 }
 
-/* Whether the rules let the caller make this job. What he may not is said plainly: it is about
- * himself alone. */
+char *submission_clearance_text(const struct request *request, const char *project,
+                                Wafer__Label__Level level)
+{
+    const char *role = rights_unbound_role(request->rights, level);
+    int allowed = rights_submit_level(request->rights, project);
+
+    if (!project || allowed < 0 || rights_clearance(request->rights) < level)
+        return text_copy("above your clearance");
+    if (!role)
+        return text_format("above your clearance in project %s, which is %s", project,
+                           level_name((Wafer__Label__Level)allowed));
+    return text_format("above your clearance in project %s, which is %s" HINT
+                       "ask an administrator to set 'in_projects: true' on role %s, or to bind "
+                       "that role to the project",
+                       project, level_name((Wafer__Label__Level)allowed), role);
+}
+
+static char *project_refusal(const struct request *request, const char *project)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    const char *first = rights_project(request->rights, NULL);
+
+    if (project)
+        buffer_format(&text, "you may not submit to project %s", project);
+    else
+        buffer_append_text(&text, "you may not submit without a project");
+    if (!first)
+        buffer_append_text(&text, HINT "you are a member of none; ask an administrator");
+    for (const char *own = first; own; own = rights_project(request->rights, own))
+        buffer_format(&text, "%s%s", own == first ? HINT "use --project with one of: " : ", ", own);
+    return buffer_text(&text);
+}
+
+/* Whether the rules let the caller make this job. The reason concerns only the caller, so it is
+ * given in full. */
 bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec,
                              const struct job_terms *terms)
 {
@@ -194,16 +224,15 @@ bool submission_is_permitted(struct request *request, const Wafer__JobSpec *spec
                              .level = terms->level };
 
     request->judged = true;
+    if (rights_submit_level(request->rights, spec->project) < 0) {
+        refuse(request, 0, "E_DENIED", EXIT_DENIED, "project",
+               project_refusal(request, spec->project));
+        return false;
+    }
     if (!rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object)) {
-        object.level = WAFER__LABEL__LEVEL__public;
-        bool by_class = rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object);
-        refuse(request, 0, "E_DENIED", EXIT_DENIED, by_class ? "data.class" : "project",
-               by_class ? text_format("%s is above your clearance", level_name(terms->level))
-                        : text_format("you may not submit %s%s",
-                                      spec->project
-                                          ? "to project "
-                                          : "without a project; set one that your roles permit",
-                                      spec->project ? spec->project : ""));
+        owned(free) char *why = submission_clearance_text(request, spec->project, terms->level);
+        refuse(request, 0, "E_DENIED", EXIT_DENIED, "data.class",
+               text_format("%s is %s", level_name(terms->level), why));
         return false;
     }
     return priority_is_allowed(
@@ -455,6 +484,23 @@ struct completed {
     Wafer__Limit limit;
 };
 
+/* The label of a checkpoint is not known yet, and may be any. */
+const char *submission_default_project(const struct request *request, const Wafer__JobSpec *spec)
+{
+    const char *project = rights_project(request->rights, NULL);
+
+    if (!project || rights_project(request->rights, project))
+        return NULL;
+    int inside = rights_submit_level(request->rights, project);
+    bool has_origin = spec->resume && (spec->resume->init_from ||
+                                       (spec->resume->from && strchr(spec->resume->from, '@')));
+    Wafer__Label__Level level = lineage_label(request->core, (struct lineage){ NULL, spec }).level;
+    return inside >= rights_submit_level(request->rights, NULL) ||
+                   (!has_origin && inside >= (int)level)
+               ? project
+               : NULL;
+}
+
 static void complete(const struct request *request, const Wafer__JobSpec *spec,
                      struct completed *ret)
 {
@@ -468,7 +514,9 @@ static void complete(const struct request *request, const Wafer__JobSpec *spec,
     }
     if (!spec->queue)
         ret->spec.queue = request->core->pools[0].name;
-    const struct quota_party party = submission_party(request, spec, ret->spec.queue);
+    if (!spec->project)
+        ret->spec.project = (char *)submission_default_project(request, spec);
+    const struct quota_party party = submission_party(request, &ret->spec, ret->spec.queue);
     wafer__limit__init(&ret->limit);
     ret->limit.us = quotas_default_limit_us(request->core, &party);
     if (!spec->limit && ret->limit.us)
