@@ -230,7 +230,8 @@ static void start_script(struct batch *self, char **command)
     if (self->job.script < 0)
         err(EXIT_FAILURE, "cannot start the script");
     if (self->job.script == 0) {
-        dup2(input[1], STDIN_FILENO);
+        if (input[1] >= 0)
+            dup2(input[1], STDIN_FILENO);
         setsid();
         dup2(ends[0][1], STDOUT_FILENO);
         dup2(ends[count - 1][1], STDERR_FILENO);
