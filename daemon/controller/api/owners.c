@@ -98,8 +98,8 @@ static void finish_arrival(struct task *task)
     struct owners *owners = arrival->owners;
     struct daemon *daemon = owners->daemon;
 
+    list_remove(&arrival->link);
     if (!daemon->stopping) {
-        list_remove(&arrival->link);
         owners->is_slow = false;
         if (list_is_empty(&owners->arrivals))
             sd_event_source_set_enabled(owners->patience, SD_EVENT_OFF);
