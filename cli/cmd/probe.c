@@ -128,6 +128,7 @@ static Wafer__JobSpec *spec_new(const struct session *session, const struct prob
     assert(message);
     Wafer__JobSpec *spec = (Wafer__JobSpec *)message;
     spec->queue = text_copy(probe->queue->name);
+    spec->project = text_copy(command_setting(session->command, SETTING_PROJECT)->value);
     add_variable(spec->program, PROBE_STAGE,
                  text_copy(probe->stage == EXAMINE ? "examine" : "restore"));
     add_variable(spec->program, PROBE_GPUS, text_format("%" PRIu32, probe->queue->gpus));
