@@ -20,6 +20,11 @@ occupy() {
 released() { touch unblock && wait "$clients" && clients=; }
 count_errors() { for _ in $(seq "$1"); do gets 200 || echo; done | wc -l; }
 
+is_empty() { run 0 serve show mute && out_has LOADING && out_has 'response was empty'; }
+echo empty >fault-all && run 0 serve up mute --detach -- python3 faulty.py one && within 30 is_empty >/dev/null &&
+    run 0 serve down mute && within 30 all_free && rm fault-all starts
+ok 'a replica whose answers are empty stays LOADING, and says why'
+
 up --replicas 2 --slots 2 --stall-timeout 4s -- python3 faulty.py one && new_key && injure 0 500 &&
     [ "$(count_errors 30)" -le 1 ] && within 30 restarts '[1, 0]' && within 30 is_whole && says one &&
     has '.replicas | (.[0].last_error | test("status 500")) and .[0].errors <= 1 and .[1].errors == 0' &&
