@@ -8,7 +8,7 @@
 #include "tap.h"
 
 #define ROLES                                                                                      \
-    "roles: [{name: engineer, clearance: internal, own: [submit, show, read, release]},"           \
+    "roles: [{name: engineer, clearance: internal, own: [submit, show, read, cancel, resume]},"    \
     "  {name: admin, clearance: restricted, all: [submit, show, release, classify]},"
 #define RESEARCHER(keys) "{name: researcher, clearance: confidential, own: [submit]" keys "}], "
 #define BINDINGS(more)                                                                             \
@@ -211,6 +211,65 @@ START_TEST(a_missing_group_stops_no_job_but_leaving_it_does)
 }
 END_TEST
 
+/* ---- projects ---- */
+
+#define MEMBER(projects) ", {role: engineer, uids: [7], projects: [" projects "]}"
+#define CLEARED          ", {role: researcher, uids: [7, 8]}"
+#define SURVEY           "0s submit data.inputs=[{id:+survey}]"
+
+static const char *project_of(uint64_t id)
+{
+    const char *project = core_job(core, id)->spec->message->project;
+
+    return project ? project : "";
+}
+
+START_TEST(the_only_project_is_the_default_unless_it_would_refuse_the_job)
+{
+    set_roles(ROLES RESEARCHER("") BINDINGS(MEMBER("nlp") CLEARED));
+    allowed(UID, "0s submit");
+    allowed(UID, SURVEY);
+    allowed(8, "0s submit");
+    set_roles(ROLES RESEARCHER("") BINDINGS(MEMBER("nlp, vision")));
+    allowed(UID, "0s submit");
+    ck_assert_str_eq(project_of(1), "nlp");
+    for (uint64_t id = 2; id <= 4; id++)
+        ck_assert_str_eq(project_of(id), "");
+}
+END_TEST
+
+START_TEST(a_clearance_counts_in_a_project_only_for_members_and_if_the_policy_says_so)
+{
+    set_roles(ROLES RESEARCHER("") BINDINGS(MEMBER("nlp") CLEARED));
+    denied(UID, SURVEY " project=nlp", "clearance in project nlp, which is internal");
+    set_roles(ROLES RESEARCHER(", in_projects: true") BINDINGS(MEMBER("nlp") CLEARED));
+    allowed(UID, SURVEY);
+    ck_assert_str_eq(project_of(1), "nlp");
+    denied(8, SURVEY " project=nlp", "may not submit to project nlp");
+}
+END_TEST
+
+START_TEST(a_required_project_must_be_one_of_the_user)
+{
+    set_roles(ROLES RESEARCHER("") BINDINGS(MEMBER("nlp, vision")) ", require_project: true");
+    denied(UID, "0s submit", "without a project");
+    denied(UID, "0s submit project=invented", "to project invented");
+    denied(8, "0s submit project=nlp", "to project nlp");
+    allowed(UID, "0s submit project=vision");
+    allowed(1000, "0s submit");
+}
+END_TEST
+
+START_TEST(a_job_from_before_projects_were_required_resumes_in_the_only_one)
+{
+    allowed(UID, "0s submit hold=1");
+    allowed(UID, "0s cancel job=1");
+    set_roles(ROLES RESEARCHER("") BINDINGS(MEMBER("nlp")) ", require_project: true");
+    allowed(UID, "0s resume job=1");
+    ck_assert_str_eq(project_of(2), "nlp");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("users");
@@ -223,6 +282,11 @@ int main(void)
     tcase_add_test(tcase, clients_see_the_uid_of_the_current_account_and_an_alias_of_the_former);
     tcase_add_test(tcase, a_name_in_the_policy_outlasts_a_restart_but_not_its_account);
     tcase_add_test(tcase, a_missing_group_stops_no_job_but_leaving_it_does);
+    tcase_add_test(tcase, the_only_project_is_the_default_unless_it_would_refuse_the_job);
+    tcase_add_test(tcase,
+                   a_clearance_counts_in_a_project_only_for_members_and_if_the_policy_says_so);
+    tcase_add_test(tcase, a_required_project_must_be_one_of_the_user);
+    tcase_add_test(tcase, a_job_from_before_projects_were_required_resumes_in_the_only_one);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }
