@@ -207,7 +207,7 @@ static char *project_refusal(const struct request *request, const char *project)
         buffer_format(&text, "you may not submit to project %s", project);
     else
         buffer_append_text(&text, "you may not submit without a project");
-    if (!first)
+    if (!first && !project)
         buffer_append_text(&text, HINT "you are a member of none; ask an administrator");
     for (const char *own = first; own; own = rights_project(request->rights, own))
         buffer_format(&text, "%s%s", own == first ? HINT "use --project with one of: " : ", ", own);
