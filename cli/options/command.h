@@ -107,6 +107,7 @@ enum flag_id {
     FLAG_TAIL,
     FLAG_ATTEMPT,
     FLAG_RAW,
+    FLAG_BARE,
     FLAG_ANY,
     FLAG_PROPAGATE_EXIT,
     FLAG_REASON,
