@@ -199,14 +199,19 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     Wafer__Fence fence = { .base = PROTOBUF_C_MESSAGE_INIT(&wafer__fence__descriptor),
                            .term = core->term,
                            .epoch = job->state.epoch };
-    char *names[LIMIT_SYSTEMS];
+    char *names[LIMIT_SYSTEMS], *accepted[LIMIT_SYSTEMS];
 
     start.job = job->state.id;
     start.fence = &fence;
     start.attempt = attempt_number(job);
     start.spec = (ProtobufCBinaryData){ job->spec->length, job->spec->packed };
-    for (size_t i = 0; i < job->state.n_systems; i++)
-        names[i] = core_system(core, job->state.systems[i])->state.name;
+    for (size_t i = 0; i < job->state.n_systems; i++) {
+        const Wafer__SystemState *system = &core_system(core, job->state.systems[i])->state;
+        names[i] = system->name;
+        if (system->foreign_use_accepted)
+            accepted[start.n_foreign_use_accepted++] = system->name;
+    }
+    start.foreign_use_accepted = accepted;
     start.systems = names;
     start.n_systems = job->state.n_systems;
     if (job->state.has_array_index)
