@@ -103,6 +103,15 @@ static Wafer__Platform *read_platform(const char *dir, const char *name, const c
     return platform;
 }
 
+static void set_pool_price(const struct settings *settings, struct core_pool *pool,
+                           const Wafer__Money *price, struct buffer *errors)
+{
+    if (strcmp(price->currency, pool->currency) != 0 || price->micro < 0)
+        buffer_format(errors, "%s: pool %s: price_per_hour must be 0 or more, in %s like its platform\n",
+                      settings->path, pool->name, pool->currency);
+    pool->price_micro = price->micro;
+}
+
 static void add_pool(struct settings *settings, const char *name, const char *platform_name,
                      unsigned classes, struct buffer *errors)
 {
@@ -436,8 +445,10 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
         settings->pools[i].is_hardware = site->pools[i]->hardware;
         if (site->pools[i]->per_gpu) {
             machine_keep_one_device(settings->platforms[i]);
-            settings->pools[i].price_micro = settings->platforms[i]->price_per_hour->micro;
+            settings->pools[i].price_micro = site->single_user ? 0 : settings->platforms[i]->price_per_hour->micro;
         }
+        if (site->pools[i]->price_per_hour)
+            set_pool_price(settings, &settings->pools[i], site->pools[i]->price_per_hour, errors);
     }
     policy_files_init(settings);
     if (site->policies_dir)
@@ -478,4 +489,9 @@ int settings_dev(const struct options *options, const char *platforms_dir, struc
         return -EINVAL;
     *ret = TAKE(settings);
     return 0;
+}
+
+bool settings_are_personal(const struct settings *settings)
+{
+    return settings->site && settings->single_user;
 }

@@ -63,5 +63,6 @@ struct settings *settings_read_policies(const char *dir, struct buffer *errors);
 /* As --dev sets it up; `platforms_dir` NULL: no such directory was found. -EINVAL as above */
 int settings_dev(const struct options *options, const char *platforms_dir, struct settings **ret,
                  struct buffer *errors);
+bool settings_are_personal(const struct settings *settings); /* as those of `wafer up` */
 
 #endif

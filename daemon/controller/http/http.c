@@ -131,8 +131,7 @@ static void serve(struct http *http, struct exchange *exchange)
         serve_health(http->daemon, exchange);
     else if (strcmp(path, "/metrics") != 0)
         files_respond(http->files, exchange);
-    else if (exchange_is_local(exchange) &&
-             !(http->daemon->settings->site && http->daemon->settings->single_user))
+    else if (exchange_is_local(exchange) && !settings_are_personal(http->daemon->settings))
         metrics_respond(http->daemon, http->monitor, exchange);
     else
         calls_begin(http->calls, exchange, NULL, NULL);
@@ -195,7 +194,7 @@ static int listen_again(struct http *http, union http_address *address, struct d
 {
     static const struct server_ops ops = { wants_body, on_request, call_free };
     const struct settings *settings = http->daemon->settings;
-    bool remembers = settings->site && settings->single_user && address->v4.sin_port == 0;
+    bool remembers = settings_are_personal(settings) && address->v4.sin_port == 0;
     owned(free) char *path = text_format("%s/http.port", settings->state_dir);
     owned(free) char *before = remembers ? text_of_file("%s", path) : text_copy("");
     uint64_t port;

@@ -29,9 +29,7 @@ static struct sample sample_now(const struct daemon *daemon)
     struct sample sample = { .at_us = daemon_time_us(daemon) };
     uint32_t counts[SYSTEM_USES] = { 0 };
     /* The other pools of a personal controller are simulated, or count CPUs. */
-    size_t pools = (daemon->settings->site && daemon->settings->single_user)
-                       ? 1
-                       : daemon->settings->pool_count;
+    size_t pools = settings_are_personal(daemon->settings) ? 1 : daemon->settings->pool_count;
 
     for (size_t i = 0; i < pools; i++)
         core_count_systems(daemon->core, i, counts);

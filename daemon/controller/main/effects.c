@@ -39,7 +39,7 @@ static void reply(struct daemon *daemon, const struct effect *effect)
 {
     history_complete(daemon, effect);
     if (effect->response->body_case == WAFER__RESPONSE__BODY_WHOAMI)
-        SET(effect->response->whoami, personal, daemon->settings->site && daemon->settings->single_user);
+        SET(effect->response->whoami, personal, settings_are_personal(daemon->settings));
     sessions_reply(daemon->sessions, effect->client, effect->response);
 }
 
