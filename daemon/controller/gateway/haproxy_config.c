@@ -142,6 +142,14 @@ static void add_admission(const struct haproxy *self, const char *service, struc
 }
 
 /* OpenAI's clients repeat a request after status 502, unless x-should-retry forbids it. */
+#define SERVER_DIED                                                                                \
+    "status 502 content-type application/json string "                                             \
+    "'{\"error\":{\"message\":\"A server died with this request, and so did the next, or no "      \
+    "other was ready.\",\"type\":\"server_error\",\"param\":null,\"code\":\"server_died\"}}' "     \
+    "hdr x-should-retry false"
+
+/* If a replica dies on a reused connection, HAProxy 2.6 answers 502. Later releases close the
+ * inner connection without an answer, which is an empty response here. */
 static void add_resend(const struct haproxy *self, struct buffer *text)
 {
     buffer_format(text,
@@ -149,15 +157,13 @@ static void add_resend(const struct haproxy *self, struct buffer *text)
                   "  balance first\n"
                   "  option redispatch 1\n"
                   "  retries 1\n"
-                  "  retry-on conn-failure 502\n"
+                  "  retry-on conn-failure empty-response 502\n"
                   "  timeout server 2d\n"
+                  "  http-error " SERVER_DIED "\n"
                   "  http-response set-var(txn.queue_ms) res.hdr(wafer-queue-ms)\n"
                   "  http-response set-var-fmt(txn.resends) %%rc\n"
-                  "  http-response return status 502 content-type application/json string "
-                  "'{\"error\":{\"message\":\"A server died with this request, and so did the "
-                  "next, or no other was ready.\",\"type\":\"server_error\",\"param\":null,"
-                  "\"code\":\"server_died\"}}' hdr x-should-retry false "
-                  "if { status 502 503 } { var(txn.resends) -m end 1 }\n"
+                  "  http-response return " SERVER_DIED
+                  " if { status 502 503 } { var(txn.resends) -m end 1 }\n"
                   "  server admitted 'unix@%s/in'\n"
                   "  server again 'unix@%s/again'\n",
                   self->own_dir, self->own_dir);
