@@ -127,7 +127,7 @@ unsigned fields_rank(const struct import *import, enum baseline_field field, con
     if (rank)
         return 2 * rank - (*name == '_');
     for (size_t i = 0; i < ELEMENTS(prefixes) && !rank; i++)
-        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+        if (strncasecmp(name, prefixes[i], strlen(prefixes[i])) == 0)
             rank = rank_of(import, field, name + strlen(prefixes[i]));
     return rank ? 2 * rank - 1 : 0;
 }
