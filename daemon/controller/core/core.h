@@ -67,6 +67,7 @@ struct core_config {
     bool programs_continue;        /* the default of program.on_lost_contact */
     bool remote_hosts_stop;        /* that default does not apply on a remote host */
     const char *own_host;          /* has its spool on the controller's local disk; may be NULL */
+    bool has_only_own_host;        /* no host can join but the controller's own */
     bool slows_for_programs;       /* the core sets the speed to 1 while a program is active */
     int64_t program_lease_us;      /* replaces a shorter lease_us on a host that runs programs */
     int64_t lease_margin_us;

@@ -67,6 +67,8 @@ static struct core *new_core(const struct settings *settings)
         .pool_count = settings->pool_count,
         .speed = settings->speed,
         .slows_for_programs = settings->slows_for_programs,
+        .has_only_own_host = settings->site && settings->site->single_user &&
+                             settings->site->n_agent_options && !settings->site->remote,
         .lease_us = settings->lease_us,
         .program_lease_us = settings->program_lease_us,
         .programs_continue = settings->site && settings->site->on_lost_contact ==

@@ -192,7 +192,7 @@ void capacity_note_change(struct core *core, const struct system *system)
 
 static int64_t allocated_cpus(const struct job *job, const struct host *host)
 {
-    return job->entry.is_exclusive ? host->groups[0].cpus : entry_cpus(&job->entry);
+    return job->entry.is_exclusive && host ? host->groups[0].cpus : entry_cpus(&job->entry);
 }
 
 int64_t capacity_weight_micro(const struct core *core, const struct job *job,

@@ -5,24 +5,25 @@
 #include "base/decimal.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/fencing.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
 #include "core/governance/approvals.h"
 #include "core/governance/lineage.h"
-#include "core/job/dependencies.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
+#include "core/job/dependencies.h"
 #include "core/job/fallback.h"
 #include "core/job/gang.h"
 #include "core/job/origins.h"
 #include "core/placement/capable.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
+#include "core/usage/resource_use.h"
 #include "model/given_up.h"
 #include "model/message.h"
 #include "model/program.h"
-#include "core/usage/resource_use.h"
 
 /* Whoever may not know of a job hears that there is one, and not which. Watchers, who are not known
  * here, hear of their own alone. */
@@ -231,7 +232,7 @@ static Wafer__Job__Cost *cost_new(const struct core *core, const struct job *job
     wafer__job__cost__init(cost);
     if (job->state.has_granted_us && job->state.n_systems) {
         micro += attempt_cost(core, job, core->now_us);
-        system_us += (core->now_us - job->state.granted_us) * (int64_t)job->state.n_systems;
+        system_us += job_system_us(job, core->now_us - job->state.granted_us);
     }
     SET(cost, system_s, system_us / SECOND_US);
     cost->amount = hundredths_text(micro);
@@ -384,6 +385,7 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     view_spec(view, job->spec->message);
     view_conditions(job, view);
     view_add_command(job, view);
+    capacity_view_job(core, job, view);
     if (state->has_array_id) {
         SET(view, array_size, job->spec->terms.array_size);
         SET(view, array_first, job->spec->terms.array_first);
@@ -493,6 +495,12 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     capable_describe(system->agent, view);
     if (system->job)
         SET(view, job, system->job->state.id);
+    if (system->pool && system->pool->is_cpu)
+        SET(view, is_cpu, true);
+    if (system->sharer_count) {
+        SET(view, sharing_jobs, (uint32_t)system->sharer_count);
+        view->shared_fraction = view_decimal(sharing_used_micro(system));
+    }
     if (system->agent->link && system->agent->speed > 0)
         SET(view, speed, system->agent->speed);
     return view;

@@ -5,6 +5,7 @@
 #include "base/decimal.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/cluster/capacity.h"
 #include "core/explain/forecast.h"
 #include "core/job/dependencies.h"
 #include "core/job/fallback.h"
@@ -33,7 +34,7 @@ static struct job *imagine(struct core *core, ProtobufCBinaryData packed,
 }
 
 /* Of so many systems of that pool until its limit; NULL: it has none. */
-static Wafer__Job__Cost *cost_at_most(const struct job_terms *terms, uint32_t systems,
+static Wafer__Job__Cost *cost_at_most(const struct job_terms *terms, int64_t weight_micro,
                                       const struct pool *pool)
 {
     Wafer__Job__Cost *cost = NEW(Wafer__Job__Cost);
@@ -43,7 +44,7 @@ static Wafer__Job__Cost *cost_at_most(const struct job_terms *terms, uint32_t sy
         free(cost);
         return NULL;
     }
-    __int128 held_us = (__int128)terms->limit_us * systems;
+    __int128 held_us = (__int128)terms->limit_us * weight_micro / WEIGHT_ONE;
     __int128 micro = held_us * pool->price_micro / HOUR_US;
     if (terms->max_cost_micro && terms->max_cost_micro < micro)
         micro = terms->max_cost_micro;
@@ -151,7 +152,8 @@ static Wafer__Plan *plan_new(struct request *request, struct job *job)
         plan->stops = preemption_preview(core, pool, job, &plan->n_stops);
     schedule_remove(core, job);
     add_quotas(core, job, plan);
-    plan->cost_at_most = cost_at_most(&job->spec->terms, job_systems_wanted(job), pool);
+    plan->cost_at_most = cost_at_most(
+        &job->spec->terms, capacity_weight_micro(core, job, NULL) * job_systems_wanted(job), pool);
     plan->space = space_new(&job->spec->terms, pool);
     plan->data = data_plan_new(core, job, pool);
     plan->spec = MESSAGE_COPY(job->spec->message);
@@ -265,7 +267,7 @@ void answer_plan_of_running(struct request *request, const struct job *job,
     Wafer__Plan *plan = NEW(Wafer__Plan);
     wafer__plan__init(plan);
     plan->explanation = explanation_new(request, job, NULL);
-    plan->cost_at_most = cost_at_most(terms, systems, pool);
+    plan->cost_at_most = cost_at_most(terms, systems * WEIGHT_ONE, pool);
     plan->space = space_new(terms, pool);
     plan->data = data_plan_new(request->core, job, pool);
     plan->spec = MESSAGE_COPY(job->spec->message);

@@ -80,7 +80,7 @@ static void plan(struct core *core, struct quota *quota)
 {
     struct meter *meter = &quota->meter;
     int64_t dues_us[] = {
-        used_up_us(meter, meter->hours_left_us, meter->systems, 1),
+        used_up_us(meter, meter->hours_left_us, meter->weight_micro, WEIGHT_ONE),
         used_up_us(meter, meter->soft_left_micro, meter->cost_micro, HOUR_US),
         used_up_us(meter, meter->hard_left_micro, meter->cost_micro, HOUR_US),
     };
@@ -111,7 +111,7 @@ static void read_meter(struct core *core, struct quota *quota)
         .hours_left_us = left_of(limits->system_us, reading.system_us),
         .soft_left_micro = left_of(limits->warn_micro, reading.cost_micro),
         .hard_left_micro = left_of(limits->budget_micro, reading.cost_micro),
-        .systems = quota->used,
+        .weight_micro = quota->weight_micro,
         .cost_micro = quota->cost_micro,
     };
     meter->spent = storage_is_spent(core, quota) ? METER_STORAGE
@@ -143,10 +143,10 @@ void meter_follow(struct core *core, struct quota *quota)
     struct meter *meter = &quota->meter;
 
     if (list_is_empty(&quota->meter_link) || meter->due_us == INT64_MIN ||
-        (quota->used <= meter->systems && quota->cost_micro <= meter->cost_micro))
+        (quota->weight_micro <= meter->weight_micro && quota->cost_micro <= meter->cost_micro))
         return;
-    if (quota->used > meter->systems)
-        meter->systems = quota->used;
+    if (quota->weight_micro > meter->weight_micro)
+        meter->weight_micro = quota->weight_micro;
     if (quota->cost_micro > meter->cost_micro)
         meter->cost_micro = quota->cost_micro;
     plan(core, quota);
@@ -447,21 +447,21 @@ static const struct quota *overrun_by(const struct core *core, const struct job 
 
 static void enforce_on(struct core *core, const struct host *host)
 {
-    list_foreach (&host->systems, link) {
-        struct job *job = CONTAINER_OF(link, struct system, host_link)->job;
-        if (!job || job->state.state == WAFER__JOB__STATE__STOPPING)
-            continue;
-        const struct quota *quota = overrun_by(core, job);
-        if (!quota)
-            continue;
-        owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
-        owned(free) char *text =
-            text_format("%s reached its %s", whose,
-                        quota->meter.spent == METER_BUDGET    ? "hard budget"
-                        : quota->meter.spent == METER_STORAGE ? "storage quota"
-                                                              : "limit of system-hours");
-        attempt_stop(core, job, WAFER__CAUSE__BUDGET, false, job_grace_us(job), text, NULL);
-    }
+    list_foreach (&host->systems, link)
+        system_foreach_job (CONTAINER_OF(link, struct system, host_link), job) {
+            if (job->state.state == WAFER__JOB__STATE__STOPPING)
+                continue;
+            const struct quota *quota = overrun_by(core, job);
+            if (!quota)
+                continue;
+            owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
+            owned(free) char *text =
+                text_format("%s reached its %s", whose,
+                            quota->meter.spent == METER_BUDGET    ? "hard budget"
+                            : quota->meter.spent == METER_STORAGE ? "storage quota"
+                                                                  : "limit of system-hours");
+            attempt_stop(core, job, WAFER__CAUSE__BUDGET, false, job_grace_us(job), text, NULL);
+        }
 }
 
 void meters_enforce(struct core *core)

@@ -32,7 +32,7 @@ struct meter {
     int64_t read_us, due_us; /* when it was read, and when it is to be read again */
     int64_t hours_left_us;   /* when it was read; these three INT64_MAX: no such limit */
     int64_t soft_left_micro, hard_left_micro;
-    uint32_t systems; /* the most that were held since; what they cost in an hour */
+    int64_t weight_micro; /* the most that was held since; what it cost in an hour */
     int64_t cost_micro;
 };
 
