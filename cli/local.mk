@@ -85,6 +85,7 @@ libcli_a_SOURCES = \
   cli/personal/login.c cli/personal/login.h \
   cli/personal/moved_home.c cli/personal/moved_home.h \
   cli/personal/siblings.c cli/personal/siblings.h \
+  cli/personal/cpu_pool.c cli/personal/cpu_pool.h \
   cli/personal/site_file.c cli/personal/site_file.h \
   cli/personal/status.c cli/personal/status.h \
   cli/personal/workstation.c cli/personal/workstation.h \

@@ -8,6 +8,7 @@
 #include "cli/options/run.h"
 #include "cli/personal/cluster.h"
 #include "cli/personal/controller.h"
+#include "cli/personal/cpu_pool.h"
 #include "cli/personal/moved_home.h"
 #include "cli/personal/siblings.h"
 #include "cli/personal/site_file.h"
@@ -119,6 +120,7 @@ static int prepare_site(const struct command *command, const struct personal *pe
     int exit = site_file_read(command, personal, true, ret);
 
     if (exit || (exit = moved_home_follow(command, personal, *ret)) ||
+        (exit = cpu_pool_upgrade(command, personal, *ret)) ||
         (exit = cluster_add(command, *ret, &ret_added->cluster)) ||
         (exit = workstation_add(command, personal, *ret, &ret_added->host)))
         return exit;

@@ -11,6 +11,7 @@
 #include "base/digest.h"
 #include "base/memory.h"
 #include "cli/options/message.h"
+#include "cli/personal/cpu_pool.h"
 #include "gpu/vendor.h"
 #include "io/files.h"
 #include "io/process.h"
@@ -111,6 +112,7 @@ static Wafer__Site *site_new(const struct command *command, const struct persona
     if (gpus)
         add_pool(site, "gpu", gpus, true);
     add_pool(site, "wafer", "cs3", false);
+    cpu_pool_append(site);
     if (gpus)
         MESSAGE_APPEND(site, agent_options, text_copy("--env=wafer:CUDA_VISIBLE_DEVICES="));
     return site;

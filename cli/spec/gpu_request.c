@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/decimal.h"
 #include "base/hint.h"
 #include "base/keyword.h"
 #include "base/memory.h"
@@ -15,6 +16,8 @@
 #include "model/limits.h"
 #include "model/message.h"
 #include "model/program_resources.h"
+
+#define ONE_GPU INT64_C(1000000)
 
 bool gpu_request_is_per_gpu(const struct command *command)
 {
@@ -54,6 +57,40 @@ static const Wafer__Queue *choose_queue(const struct command *command, const Waf
             best = queue;
     }
     return best;
+}
+
+/* The first queue of CPUs that can start jobs, or else any. NULL if there is none. */
+static const Wafer__Queue *choose_cpu_queue(const struct command *command,
+                                            const Wafer__QueueList *queues)
+{
+    const Wafer__Queue *best = NULL;
+
+    for (size_t i = 0; i < queues->n_items; i++)
+        if (queues->items[i]->is_cpu &&
+            (!best || preference(command, queues->items[i]) > preference(command, best)))
+            best = queues->items[i];
+    return best;
+}
+
+/* --gpus 0 */
+static int use_no_gpu(const struct command *command, Wafer__JobSpec *spec,
+                      const Wafer__QueueList *queues)
+{
+    const Wafer__Queue *queue = find_queue(queues, spec->queue);
+
+    if (queue && queue->gpus)
+        return message_fail(command, EXIT_DATA,
+                            "--gpus 0: every job of queue %s gets a GPU" HINT
+                            "remove the queue, or choose one without GPUs",
+                            queue->name);
+    if (spec->queue)
+        return 0;
+    if (!(queue = choose_cpu_queue(command, queues)))
+        return message_fail(command, EXIT_DATA,
+                            "--gpus 0: this site has no pool of CPUs" HINT
+                            "an operator can add one; see waferd.yaml(5)");
+    spec->queue = text_copy(queue->name);
+    return 0;
 }
 
 static int set_total(const struct command *command, Wafer__JobSpec *spec, const Wafer__Queue *queue,
@@ -139,6 +176,25 @@ static int list_queues(const struct command *command, Wafer__Response **ret)
 
 /* ---- batch scripts ---- */
 
+/* `*ret` stays NULL if the controller refuses: a role may allow submitting but not listing. */
+static int try_list_queues(const struct command *command, Wafer__Response **ret)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
+    int exit;
+
+    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
+    request.queue_list = &body;
+    if ((exit = connection_open(command, &connection)) ||
+        (exit = connection_send(connection, &request)) ||
+        (exit = connection_answer(connection, ret)))
+        return exit;
+    if ((*ret)->body_case != WAFER__RESPONSE__BODY_QUEUES)
+        response_free(TAKE(*ret));
+    return 0;
+}
+
 /* The GPUs of the queue's largest node; 0: unknown. Systems of one GPU form a node on one host. */
 static int count_node_gpus(const struct command *command, const Wafer__Queue *queue, uint32_t *ret)
 {
@@ -176,6 +232,20 @@ static bool has_queue_flag(const struct command *command)
     return command_has(command, FLAG_QUEUE);
 }
 
+/* As under Slurm, a script without a GPU request gets no GPU. Its reservation, named systems or
+ * fallback imply the default queue. */
+static const Wafer__Queue *queue_without_gpus(const struct command *command,
+                                              const Wafer__JobSpec *spec,
+                                              const Wafer__QueueList *queues)
+{
+    const Wafer__Queue *queue = choose_cpu_queue(command, queues);
+
+    if (!queue || !queue->systems || spec->reservation || spec->fallback ||
+        (spec->systems && spec->systems->n_names) || command_setting(command, SETTING_QUEUE)->value)
+        return NULL;
+    return queue;
+}
+
 /* Set the queue of a script. `*ret` is NULL for the default queue, and for one that the controller
  * will report as unknown. */
 static int choose_script_queue(const struct command *command, Wafer__JobSpec *spec,
@@ -196,12 +266,17 @@ static int choose_script_queue(const struct command *command, Wafer__JobSpec *sp
             "the script requests %u GPU%s per node, and no %squeue has such nodes" HINT
             "to run it anyway, choose a queue with --partition",
             least, least == 1 ? "" : "s", spec->fallback ? "other " : "");
+    if (!least)
+        queue = queue_without_gpus(command, spec, queues);
     if (spec->queue)
         message_note(
             command,
             "warning: there is no queue '%s'; using the %s%s%s (choose another with --partition)",
-            spec->queue, queue ? "GPU queue '" : "default queue", queue ? queue->name : "",
-            queue ? "'" : "");
+            spec->queue,
+            !queue  ? "default queue"
+            : least ? "GPU queue '"
+                    : "CPU queue '",
+            queue ? queue->name : "", queue ? "'" : "");
     free(spec->queue);
     spec->queue = queue ? text_copy(queue->name) : NULL;
     *ret = queue;
@@ -245,9 +320,9 @@ static int resolve_script(const struct command *command, Wafer__JobSpec *spec, u
     if (total)
         program_set_variable(program, "SLURM_GPUS", text_format("%u", total));
     bool has_gpus = sbatch_most_node_gpus(spec) || gpu_request_is_per_gpu(command);
-    if ((has_gpus || spec->queue) &&
-        ((exit = list_queues(command, &response)) ||
-         (exit = choose_script_queue(command, spec, response->queues, &queue))))
+    exit = has_gpus || spec->queue ? list_queues(command, &response)
+                                   : try_list_queues(command, &response);
+    if (exit || (response && (exit = choose_script_queue(command, spec, response->queues, &queue))))
         return exit;
     if (has_gpus && queue && (exit = count_node_gpus(command, queue, &node_gpus)))
         return exit;
@@ -268,24 +343,72 @@ static int resolve_script(const struct command *command, Wafer__JobSpec *spec, u
     return 0;
 }
 
+/* A number such as 2 or 0.25, or a ratio such as 1/3, in millionths of a GPU. */
+static bool parse_gpus(const char *text, int64_t *ret_micro)
+{
+    const char *slash = strchr(text, '/');
+    owned(free) char *first =
+        text_format("%s%.*s", *text == '.' ? "0" : "", (int)strcspn(text, "/"), text);
+    uint64_t divisor = 1;
+    int64_t micro;
+
+    if (decimal_parse(first, &micro, NULL) < 0 ||
+        (slash && (number_parse_whole(slash + 1, UINT16_MAX, &divisor) < 0 || !divisor)))
+        return false;
+    *ret_micro = micro / (int64_t)divisor;
+    if (*ret_micro < ONE_GPU)
+        return micro == 0 || *ret_micro >= ONE_GPU / LIMIT_SHARERS;
+    return *ret_micro % ONE_GPU == 0 && *ret_micro / ONE_GPU <= LIMIT_RANKS;
+}
+
+/* The flag replaces the GPU request of a job file or script. */
+static void replace_request(Wafer__Program *program, int64_t micro)
+{
+    static const char *const names[] = { "SLURM_GPUS", "SLURM_GPUS_ON_NODE", "SLURM_GPUS_PER_NODE",
+                                         "SLURM_GPUS_PER_TASK", "SLURM_NTASKS_PER_GPU" };
+
+    wafer__decimal__free_unpacked(TAKE(program->gpu_fraction), NULL);
+    if (micro > 0 && micro < ONE_GPU) {
+        program->gpu_fraction = message_create(&wafer__decimal__descriptor);
+        program->gpu_fraction->micro = micro;
+    }
+    for (size_t i = 0; program->batch && micro < ONE_GPU && i < ELEMENTS(names); i++)
+        program_set_variable(program, names[i], NULL);
+}
+
 int gpu_request_resolve(const struct command *command, Wafer__JobSpec *spec)
 {
     owned(response_free) Wafer__Response *response = NULL;
     const char *text = command->values[FLAG_GPUS];
-    uint64_t total = 0;
+    int64_t micro = 0;
+    int exit;
 
-    if (text && (number_parse_whole(text, LIMIT_RANKS, &total) < 0 || !total))
-        return message_fail(command, EXIT_USAGE,
-                            "--gpus: invalid value '%s'; use a number from 1 to %d", text,
-                            LIMIT_RANKS);
-    if (spec->program && spec->program->batch)
-        return resolve_script(command, spec, (uint32_t)total);
-    if (!text && !gpu_request_is_per_gpu(command))
-        return 0;
-    if (!spec->program)
+    if (text && !parse_gpus(text, &micro))
+        return message_fail(
+            command, EXIT_USAGE,
+            "--gpus: invalid value '%s'; use a whole number up to %d, or a fraction "
+            "of one GPU from 0.125",
+            text, LIMIT_RANKS);
+    if (!spec->program && (text || gpu_request_is_per_gpu(command)))
         return message_fail(command, EXIT_USAGE,
                             "this job cannot request GPUs by flag" HINT
                             "use --queue and --systems");
-    int exit = list_queues(command, &response);
-    return exit ? exit : resolve_program(command, spec, response->queues, (uint32_t)total);
+    if (!spec->program)
+        return 0;
+    if (text)
+        replace_request(spec->program, micro);
+    if (text && !micro &&
+        ((exit = list_queues(command, &response)) ||
+         (exit = use_no_gpu(command, spec, response->queues))))
+        return exit;
+    uint32_t total = spec->program->gpu_fraction ? 1 : (uint32_t)(micro / ONE_GPU);
+    if (!text && spec->program->has_ranks_per_system && !spec->program->batch)
+        total = 0; /* a job file with a fraction keeps its ranks */
+    if (spec->program->batch)
+        return resolve_script(command, spec, total);
+    if (!total && !gpu_request_is_per_gpu(command))
+        return 0;
+    response_free(TAKE(response));
+    exit = list_queues(command, &response);
+    return exit ? exit : resolve_program(command, spec, response->queues, total);
 }
