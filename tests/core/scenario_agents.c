@@ -152,6 +152,9 @@ static void on_report(struct scenario *scenario, const char *verb)
     capacity.cpus = (uint32_t)value(scenario, "cpus", 0);
     capacity.memory_bytes = value(scenario, "gib", 0) << 30;
     report.capacity = capacity.cpus ? &capacity : NULL;
+    Wafer__HostIdentity identity = WAFER__HOST_IDENTITY__INIT;
+    identity.machine = identity.boot = identity.spool = (char *)word(scenario, "spool", NULL);
+    report.identity = identity.spool ? &identity : NULL;
     report.systems = hosted;
     report.groups = groups.items;
     if (groups.systems)

@@ -1,0 +1,60 @@
+#!/bin/sh
+# CPUs, memory and fractions of a GPU under `wafer up`.
+# shellcheck disable=SC1091,SC2154,SC2016 # the libraries have the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/shared_host_lib.sh"
+out_is() { same "$(cat "$folder/out")" "$1"; }
+started() { wafer -o json ls | jq '[.items[] | select(.state != "PENDING")] | length'; }
+host() { wafer -o json system ls | jq -r ".hosts[0] | $1"; }
+is_empty() { [ "$(wafer -o json ls | jq '.items | length')" = 0 ]; }
+let_end() { touch go && within 30 is_empty && rm go; }
+echo 'echo "$CUDA_VISIBLE_DEVICES" >"gpu-$WAFER_JOB_ID"; await go' | program waits
+
+shared_host_up && out_has 'cpu: 64 CPUs' && same "$(host '"\(.cpus) \(.memory_bytes / 1073741824)"')" '64 250'
+ok 'up offers the CPUs and memory of the host'
+
+run 0 run -q --gpus 0 -c 4 sh -c 'echo "[${CUDA_VISIBLE_DEVICES-all}] $WORLD_SIZE"' && out_is '[] 1' &&
+    "$ours/sbatch" -Q -W -o cpu.out -n 3 -c 2 --wrap 'echo "$SLURM_JOB_PARTITION [$CUDA_VISIBLE_DEVICES] $SLURM_CPUS_ON_NODE"' &&
+    same "$(cat cpu.out)" 'cpu [] 6'
+ok 'a job without GPUs is one process in the pool cpu, and sees no GPU'
+
+start --gpus 0 -c 24 --mem 8G --array 1-3 ./waits >/dev/null && start --gpus 1 ./waits >/dev/null && same "$(started)" 3 &&
+    same "$(host .cpus_allocated)" 48 && has_cpus 16 && run 0 ls && out_has 'Resources' && let_end
+ok 'CPU jobs run while their CPUs last, beside a GPU job that requests none'
+
+first=$(start --gpus 1 --mem 200G --limit 1h ./waits) && id=$(start --gpus 1 --mem 200G ./waits) && same "$(started)" 1 &&
+    is "$id" .reason.detail 'needs 200G of memory; currently available: 50G' && is "$id" '.reason.blockers[0].id' "$first" &&
+    is "$id" ' | .reason.est_start != null' true && let_end
+ok 'a job waits for memory, and knows for which job and how long'
+
+run 0 run --detach --gpus 0 -c 500 --mem 10T ./waits && err_has 'requests 500 CPUs and 10T of memory, but the largest host of pool cpu has 64 CPUs and 250G' &&
+    same "$(host '"\(.cpus_allocated) \(.memory_allocated_bytes / 1073741824)"')" '64 250' && let_end
+ok 'a request beyond the host gets all of it, with a warning'
+
+run 65 run --gpus 5 true && err_has 'needs 5 GPUs, but pool gpu has 4' && run 65 run --gpus 0 --queue gpu true &&
+    run 64 run --gpus 0.1 true && run 64 run --gpus 1.5 true && run 64 run --gpus 1/0 true && run 64 run --gpus=-1 true &&
+    run 65 run --set program.gpu_fraction=0.5 --queue cpu true && err_has 'cannot share a GPU' &&
+    run 65 submit --queue cpu "$top_srcdir/tests/bench/null.yaml" && err_has 'runs only programs'
+ok 'impossible requests are rejected'
+
+"$ours/sbatch" -Q --exclusive ./waits && id=$(start --gpus 1 ./waits) && same "$(started)" 1 &&
+    is "$id" .reason.detail 'an exclusive job has the host' && let_end
+ok 'an exclusive job is alone on the host'
+
+all_wrote() { [ "$(cat gpu-* | wc -l)" = "$1" ]; }
+rm gpu-* && start --gpus 1/3 --array 1-4 ./waits >/dev/null && start --gpus 1 ./waits >/dev/null && id=$(start --gpus .5 ./waits) &&
+    within 30 all_wrote 6 && same "$(sort gpu-* | xargs)" '0 0 0 1 1 2' && is "$id" .gpu_fraction 0.5
+ok 'fractions fill the used GPUs first, and a whole GPU is not shared'
+
+agent=$(cut -d ' ' -f 1 "$folder"/.local/state/waferd/*/wafersim.pid) && kill "$agent" && within 30 is_gone "$agent" &&
+    start --gpus 0.125 ./waits >/dev/null && within 60 all_wrote 7 && same "$(sort gpu-* | xargs)" '0 0 0 1 1 1 2' && let_end &&
+    same "$(wafer -o json ls --all | jq -c '[.items[].state] | unique')" '["SUCCEEDED"]'
+ok 'jobs that share a GPU survive a restart of the agent'
+
+# As release 0.4.0 wrote it.
+rm "${site%/*}/.cpu-pool" && sed -i '/--pool=cpu=/d; /name: "\{0,1\}cpu/d; /platform: "\{0,1\}cpu/d' "$site" && cp "$site" without.yaml &&
+    run 0 up && err_has 'added the pool cpu' && out_has 'cpu: 64 CPUs' &&
+    cp without.yaml "$site" && run 0 up && ! grep -q 'cpu:' "$folder/out" && run 65 run --gpus 0 true && err_has 'no pool of CPUs' &&
+    "$ours/sbatch" -Q -W -o gpu.out --wrap 'echo $SLURM_JOB_PARTITION' && same "$(cat gpu.out)" gpu
+ok 'up adds the pool to an older site once, and scripts get a GPU again without it'
+
+finish
