@@ -142,6 +142,7 @@ static bool delete_candidate(struct reclaimer *reclaimer, const struct measureme
         return false;
     step(reclaimer, &(struct input){ .type = INPUT_DISPOSAL, .disposal.reclaimed = &held.facts });
     facts_done(&held);
+    reclaimer->cursor = job; /* it may have more checkpoints */
     return true;
 }
 

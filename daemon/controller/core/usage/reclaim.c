@@ -130,13 +130,15 @@ bool core_may_reclaim(const struct core *core, const struct facts *facts)
 void reclaim_ended(struct core *core, const struct facts *facts)
 {
     owned(free) bool *is_spare = spare_of_ended(core, facts);
+    size_t oldest = 0;
 
-    for (size_t i = 0; is_spare && i < facts->checkpoint_count; i++)
-        if (is_spare[i])
-            checkpoint_delete_unheld(core, facts->checkpoints[i],
-                                     "the vault needs the space, and the job's files are in its "
-                                     "output directory",
-                                     NULL);
+    if (!is_spare)
+        return;
+    while (!is_spare[oldest])
+        oldest++;
+    checkpoint_delete_unheld(
+        core, facts->checkpoints[oldest],
+        "the vault needs the space, and the job's files are in its output directory", NULL);
 }
 
 void reclaim_checkpoint(struct core *core, uint64_t number)
