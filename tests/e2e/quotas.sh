@@ -159,4 +159,17 @@ run 64 quota set "$me" --set systems=1 && run 64 quota set "user:$me" && run 65 
     run 65 quota set queue:gpu --set systems=1 && run 65 quota set project: --set systems=1 &&
     run 64 quota set queue:wafer --set queue=gpu && run 65 quota set "user:$me" --set 'budget={hard: "1.00 EUR", window: 30d}' && most_is '[4,false]'
 ok 'what makes no sense is refused, and changes nothing'
+
+# Each reload changes one value of the rule.
+limits() { wafer -o json quota show project:each | jq -c '.items[0]'; }
+serial=10 rule='systems: 1, pending: 1, array: 1, max_limit: 8h, default_limit: 1h, storage: 1G, system_hours: {max: 1, window: 1d},
+    budget: {soft: "1.00 EUR", hard: "8.00 EUR", window: 3d}'
+reloads() { # OLD/NEW...
+    for change; do
+        before=$(limits 2>/dev/null) rule=$(echo "$rule" | sed "s/$change/")
+        rules $((serial += 1)) "project: each, $rule" && run 0 policy reload && [ "$(limits)" != "$before" ] || return
+    done
+}
+reloads x/x 'systems: 1/systems: 2' 'pending: 1/pending: 2' 'array: 1/array: 2' 8h/9h 1h/2h 1G/2G 'max: 1/max: 2' 1d/2d 1.00/2.00 8.00/9.00 3d/4d
+ok 'a reload applies each key of a quota'
 finish
