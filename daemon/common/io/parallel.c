@@ -2,8 +2,11 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
+
+enum { BACKGROUND_NICE = 7 }; /* a fifth of the normal weight */
 
 struct loop {
     size_t count;
@@ -42,5 +45,29 @@ int parallel_for_each(size_t count,
     run_loop(&loop);
     while (started > 0)
         pthread_join(threads[--started], NULL);
+    return loop.error;
+}
+
+/* On Linux the nice value belongs to a thread, and the threads that it starts inherit it. */
+static void *run_in_background(void *userdata)
+{
+    struct loop *loop = userdata;
+
+    (void)!nice(BACKGROUND_NICE);
+    loop->error = parallel_for_each(loop->count, loop->each, loop->userdata, loop->diag);
+    return NULL;
+}
+
+int parallel_in_background(size_t count,
+                           int (*each)(void *userdata, size_t i, struct buffer *room,
+                                       struct diag *diag),
+                           void *userdata, struct diag *diag)
+{
+    struct loop loop = { .count = count, .each = each, .userdata = userdata, .diag = diag };
+    pthread_t thread;
+
+    if (count < PARALLEL_THREADS || pthread_create(&thread, NULL, run_in_background, &loop) != 0)
+        return parallel_for_each(count, each, userdata, diag);
+    pthread_join(thread, NULL);
     return loop.error;
 }

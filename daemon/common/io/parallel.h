@@ -14,5 +14,10 @@ enum { PARALLEL_THREADS = 4 }; /* each may hold one piece in memory */
 int parallel_for_each(size_t count,
                       int (*each)(void *userdata, size_t i, struct buffer *room, struct diag *diag),
                       void *userdata, struct diag *diag);
+/* The same, on threads that together get less CPU time than one thread of a running job. */
+int parallel_in_background(size_t count,
+                           int (*each)(void *userdata, size_t i, struct buffer *room,
+                                       struct diag *diag),
+                           void *userdata, struct diag *diag);
 
 #endif

@@ -192,7 +192,7 @@ static int verify_index(struct vault *vault, const struct vault_place *place,
         if (read_all || (is_new && faccessat(directory, name, F_OK, 0) == 0))
             extents[work.count++] = extents[i];
     }
-    return parallel_for_each(work.count, verify_piece, &work, diag);
+    return parallel_in_background(work.count, verify_piece, &work, diag);
 }
 
 int vault_pieces_verify(struct vault *vault, const Wafer__CheckpointState *checkpoint,

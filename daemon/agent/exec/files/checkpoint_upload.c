@@ -253,7 +253,8 @@ int checkpoint_upload(void *userdata, struct diag *diag)
         struct chunk *chunk = &upload.chunks[i];
         chunk->left_bytes = bytes += chunk->file->extents[chunk->number].bytes;
     }
-    int r = parallel_for_each(upload.batch_count - 1, send_batch, &upload, diag);
+    int r = (snapshot->is_final ? parallel_for_each : parallel_in_background)(
+        upload.batch_count - 1, send_batch, &upload, diag);
     capture_release(&snapshot->capture);
     if (r == 0)
         r = drop_lost(&upload, diag);
