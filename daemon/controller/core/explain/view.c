@@ -247,6 +247,7 @@ static void view_spec(Wafer__Job *view, const Wafer__JobSpec *spec)
 {
     view->title = text_copy(spec->title);
     view->project = text_copy(spec->project);
+    view->owner = text_copy(spec->owner);
     if (spec->has_run_class)
         SET(view, run_class, spec->run_class);
     view->n_labels = spec->n_labels;
