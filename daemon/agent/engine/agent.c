@@ -35,6 +35,7 @@ struct agent *agent_new(const struct agent_config *config)
                config->seed ^ hash64(config->host, strlen(config->host)));
     agent->host = text_copy(config->host);
     agent->boot_id = text_copy(config->boot_id);
+    agent->hostname = text_copy(config->hostname);
     agent->unsupported = config->unsupported;
     wafer__host_capacity__init(&agent->capacity);
     agent->capacity.cpus = config->cpus;
@@ -92,6 +93,7 @@ struct agent *agent_free(struct agent *agent)
     units_done(&agent->units);
     free(agent->chances);
     free(agent->host);
+    free(agent->hostname);
     free(agent->boot_id);
     free(agent);
     return NULL;

@@ -33,6 +33,7 @@ struct job {
 
 struct agent {
     char *host, *boot_id;
+    char *hostname;
     uint32_t unsupported; /* capabilities */
     Wafer__HostCapacity capacity;
     struct run_config run_config;

@@ -109,6 +109,7 @@ void agent_send_report(struct agent *agent, bool registration, struct agent_effe
     if (registration) {
         units_report_groups(&agent->units, report);
         report->capabilities = capabilities_announce(agent->unsupported);
+        report->capabilities->hostname = text_copy(agent->hostname);
         report->capacity = agent->capacity.cpus ? MESSAGE_COPY(&agent->capacity) : NULL;
     }
     report->running = memory_new((agent->running + 1) * sizeof(Wafer__RunningJob *));

@@ -1,6 +1,7 @@
 /* wafersim — simulated systems in a process of their own, so that killing, stopping, starving or
  * cutting it off is a real fault. */
 #include <errno.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -160,6 +161,14 @@ static uint32_t unsupported(const struct programs_config *config)
            (config->facts->limits ? 0 : CAPABILITY_BIT(CAPABILITY_JOB_LIMITS));
 }
 
+/* As batch jobs name their nodes. --host may give the agent another name. */
+static const char *machine_name(void)
+{
+    static char name[HOST_NAME_MAX + 1];
+
+    return gethostname(name, sizeof(name) - 1) == 0 ? name : NULL;
+}
+
 static int loop_new(sd_event **ret)
 {
     owned(sd_event_unref) sd_event *event = NULL;
@@ -203,6 +212,7 @@ static int host_run(const struct options *options, const struct agent_pool *pool
                    .pools = pools,
                    .pool_count = options->pool_count,
                    .seed = options->seed,
+                   .hostname = machine_name(),
                    .unsupported = unsupported(&options->programs),
                    .cpus = (uint32_t)options->cpus,
                    .memory_bytes = (uint64_t)options->memory_bytes,

@@ -19,6 +19,17 @@ void capable_count(const struct system *system)
     pool->review_wanted = true;
 }
 
+/* Commands print this name and users connect to it, so any other text is ignored. */
+static void read_hostname(struct host *host, const char *name)
+{
+    size_t length =
+        strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+
+    memset(host->hostname, 0, sizeof(host->hostname));
+    if (!name[length] && length < sizeof(host->hostname))
+        memcpy(host->hostname, name, length);
+}
+
 void capable_register(struct core *core, struct host *host, const Wafer__Capabilities *announced)
 {
     const char *version = announced && announced->version ? announced->version : "";
@@ -28,6 +39,7 @@ void capable_register(struct core *core, struct host *host, const Wafer__Capabil
     memset(host->version, 0, sizeof(host->version));
     if (length < sizeof(host->version))
         memcpy(host->version, version, length);
+    read_hostname(host, announced && announced->hostname ? announced->hostname : "");
     if (lacks == host->lacks)
         return;
     host->lacks = lacks;
@@ -143,12 +155,30 @@ void capable_describe(const struct host *agent, Wafer__System *view)
 
 const char *system_hostname(const struct system *system)
 {
-    return system->state.host;
+    return system->agent->hostname[0] ? system->agent->hostname : system->state.host;
+}
+
+static bool is_hostname_unique(const struct core *core, const struct host *agent)
+{
+    for (size_t i = 0; i < core->host_count; i++) {
+        const struct host *other = core->hosts[i];
+        if (other != agent && (strcmp(other->hostname, agent->hostname) == 0 ||
+                               strcmp(other->state.name, agent->hostname) == 0))
+            return false;
+    }
+    return true;
 }
 
 const char *system_node_name(const struct core *core, const struct system *system)
 {
     const struct list *hosted = &system->agent->hosted;
+    const struct pool *pool = system->pool;
+    bool is_part = pool && (pool->is_cpu || pool_gpus(pool) == 1);
+    const char *hostname = system_hostname(system);
 
-    return hosted->next == hosted->previous ? system->state.host : system->state.name;
+    if (hosted->next != hosted->previous && !is_part)
+        return system->state.name;
+    return strcmp(hostname, system->state.host) == 0 || is_hostname_unique(core, system->agent)
+               ? hostname
+               : system->state.host;
 }

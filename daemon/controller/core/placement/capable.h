@@ -22,8 +22,12 @@ bool capable_pool_excludes_owner(const struct core *core, const struct pool *poo
 /* Add the agent's version, its missing capabilities and the errors in its settings. */
 void capable_describe(const struct host *agent, Wafer__System *view);
 
+/* The machine's own name, or its agent's name until the agent has reported that. */
 const char *system_hostname(const struct system *system);
-/* The name in Slurm's commands: that of the host, if the system is its only one. */
+
+/* Its name in Slurm's commands: that of the host, if the system is its only one or stands for one
+ * of its GPUs or CPUs, and otherwise its own. If several agents report one hostname, each host has
+ * its agent's name. */
 const char *system_node_name(const struct core *core, const struct system *system);
 
 #endif

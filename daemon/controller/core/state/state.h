@@ -305,6 +305,7 @@ struct host {
     double speed;
     uint32_t lacks;                       /* capabilities that its agent did not announce */
     char version[16];                     /* of its agent; empty if unknown */
+    char hostname[65];                    /* of its machine, as jobs see it; likewise */
     char *backend_status, *backend_error; /* as last reported */
     char *refusal;                        /* of the last agent, until one registers; or NULL */
     Wafer__HostHealth *health;            /* likewise; NULL: not known */
