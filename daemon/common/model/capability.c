@@ -142,6 +142,12 @@ static bool needs_workdir(const struct capability_job *job)
     return job->spec->program && job->spec->program->workdir && !job->spec->program->snapshot;
 }
 
+/* An agent that ignored the key would give the script no input. */
+static bool has_batch_input(const struct capability_job *job)
+{
+    return job->spec->program && job->spec->program->batch && job->spec->program->batch->input;
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -164,6 +170,7 @@ static const struct {
     [CAPABILITY_SIGNALS] = { "signals", is_interactive_script },
     [CAPABILITY_GPU_FRACTIONS] = { "gpu-fractions", has_gpu_fraction },
     [CAPABILITY_SAME_PATHS] = { "same-paths", needs_workdir },
+    [CAPABILITY_BATCH_INPUT] = { "batch-input", has_batch_input },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };
