@@ -100,7 +100,8 @@ static void recall_after(const struct scenario *scenario, const Wafer__JobSpec *
         ck_assert_int_eq(job_target_parse(after->afterok      ? after->afterok
                                           : after->afterany   ? after->afterany
                                           : after->afternotok ? after->afternotok
-                                                              : after->afterstart,
+                                          : after->afterstart ? after->afterstart
+                                                              : after->aftercorr,
                                           &target),
                          0);
         for (size_t j = 0; j < scenario->journal.count; j++) {
@@ -124,7 +125,10 @@ static void recall_after(const struct scenario *scenario, const Wafer__JobSpec *
                                        .object = { .owner = state->uid,
                                                    .level = record->view->class_ },
                                        .state = state->state,
-                                       .started = state->has_first_started_us };
+                                       .started = state->has_first_started_us,
+                                       .started_us = state->first_started_us,
+                                       .array_id = state->array_id,
+                                       .array_index = state->array_index };
         }
     }
 }

@@ -177,13 +177,6 @@ static bool array_may_change(struct request *request, const struct job *job, con
                                                          "specify the array, not one task"));
 }
 
-static uint32_t pool_system_gpus(const struct pool *pool)
-{
-    if (pool->gpus || !pool->figures || pool->figures->target != WAFER__PLATFORM__TARGET__gpu)
-        return pool->gpus;
-    return pool->figures->hardware ? pool->figures->hardware->devices : 1;
-}
-
 /* A job's number of systems and its GPUs were worked out for the systems of its queue. Another
  * queue must have the same kind. An unknown queue is left to admit(). */
 static bool queue_may_change(struct request *request, const struct job *job, const char *queue)
@@ -198,11 +191,15 @@ static bool queue_may_change(struct request *request, const struct job *job, con
         return refuse_field(request, job, "queue",
                             text_copy("cannot be changed once the job has started" HINT
                                       "use 'wafer resume --queue'"));
-    if (from && to && pool_system_gpus(from) != pool_system_gpus(to))
+    if (from && to && from->is_cpu != to->is_cpu)
+        return refuse_field(request, job, "queue",
+                            text_copy("a job cannot move to or from a queue of CPUs" HINT
+                                      "cancel the job and submit it again"));
+    if (from && to && pool_gpus(from) != pool_gpus(to))
         return refuse_field(request, job, "queue",
                             text_format("a system of %s has %u GPUs, but one of %s has %u" HINT
                                         "cancel the job and submit it again",
-                                        from->name, pool_system_gpus(from), to->name, pool_system_gpus(to)));
+                                        from->name, pool_gpus(from), to->name, pool_gpus(to)));
     return true;
 }
 
