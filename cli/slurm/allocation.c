@@ -1,5 +1,6 @@
 #include "cli/slurm/allocation.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
@@ -13,6 +14,7 @@
 #include "cli/cmd/submit.h"
 #include "cli/slurm/sbatch.h"
 #include "cli/slurm/slurm.h"
+#include "io/system.h"
 #include "model/job.h"
 #include "model/program_resources.h"
 
@@ -21,6 +23,34 @@ enum { POLL_MS = 200 };
 static void cancel_as_by_interrupt(int signal)
 {
     raise(SIGINT);
+}
+
+/* The command line of scancel, which a signal handler can start without allocating memory. */
+static char *client_path, job_text[24];
+
+static void forward_signal(int signal)
+{
+    char *const words[] = { (char *)"scancel", (char *)(signal == SIGUSR1 ? "-sUSR1" : "-sUSR2"),
+                            job_text, NULL };
+    int saved = errno;
+
+    if (_Fork() == 0) {
+        execv(client_path, words);
+        _exit(EXIT_FAILURE);
+    }
+    errno = saved;
+}
+
+/* As Slurm's srun does, pass SIGUSR1 and SIGUSR2 to the tasks. */
+static void forward_user_signals(uint64_t id)
+{
+    const struct sigaction forward = { .sa_handler = forward_signal, .sa_flags = SA_RESTART };
+    owned(free) char *directory = executable_directory();
+
+    client_path = text_format("%s/wafer", directory);
+    snprintf(job_text, sizeof(job_text), "%" PRIu64, id);
+    sigaction(SIGUSR1, &forward, NULL);
+    sigaction(SIGUSR2, &forward, NULL);
 }
 
 static void announce(const struct command *command, const struct sbatch_call *call,
@@ -98,6 +128,9 @@ static int run_job(struct command *command, const struct allocation *self,
     sigaction(SIGTERM, &once, NULL);
     sigaction(SIGHUP, &once, NULL);
     signal(SIGPIPE, SIG_IGN);
+    forward_user_signals(job->id);
+    if (call->is_verbose)
+        announce(command, call, "jobid", job->id, ": submitted");
     if (job->state == WAFER__JOB__STATE__PENDING || job->state == WAFER__JOB__STATE__HELD) {
         if (self->is_announced)
             announce(command, call, "Pending job allocation", job->id, "");

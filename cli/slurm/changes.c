@@ -198,7 +198,7 @@ static int read_update(struct selection *jobs, char **words, struct update *ret)
         char *value = *words;
         const char *key = strsep(&value, "=");
         bool is_job = keyword_in(key, "job jobid");
-        if (is_job && !value && words[1])
+        if (!value && words[1]) /* Slurm also takes "KEY VALUE" */
             value = *++words;
         char *set = value ? assignment_of(key, value) : NULL;
         ret->renames |= keyword_in(key, "jobname name");

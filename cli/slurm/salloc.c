@@ -32,6 +32,7 @@ int salloc_run(struct command *command, int argc, char **argv)
     char *idle[] = { (char *)"sleep", (char *)"infinity", NULL };
     struct diag diag;
 
+    sbatch_call_read_environment(call, "SALLOC", environ);
     for (int r = 1; r > 0;)
         if (*job.words && take_own_option(*job.words, &job))
             job.words++;

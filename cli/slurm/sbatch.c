@@ -159,7 +159,7 @@ int sbatch_run(struct command *command, int argc, char **argv)
     struct diag diag;
     int r;
 
-    sbatch_call_read_environment(call, environ);
+    sbatch_call_read_environment(call, "SBATCH", environ);
     while ((r = sbatch_call_take(call, &words, &diag)) > 0)
         continue;
     if (r < 0)

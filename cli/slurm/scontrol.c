@@ -82,6 +82,12 @@ static void print_job(const struct scontrol *self, const struct job_line *line)
         buffer_append_text(&out, newline);
         append_fields(line, "Reservation={Reservation}", &out);
     }
+    for (size_t i = 0; i < job_details(row)->n_variables; i++)
+        if (strcmp(job_details(row)->variables[i]->key, "SLURM_MEM_PER_CPU") == 0) {
+            buffer_format(&out, "%sMinMemoryCPU=", newline);
+            slurm_format_memory(strtoull(job_details(row)->variables[i]->value, NULL, 10) << 20,
+                                'M', &out);
+        }
     if (job_details(row)->node_gpus) {
         buffer_append_text(&out, newline);
         append_fields(line, "TresPerNode={tres-per-node}", &out);
@@ -183,11 +189,17 @@ static int show(struct scontrol *self, char **words)
                           entity);
     printf("AccountingStorageType   = accounting_storage/slurmdbd\n"
            "ClusterName             = waferd\n"
+           "JobAcctGatherType       = jobacct_gather/linux\n"
            "KillWait                = %d sec\n"
            "MaxArraySize            = %d\n"
+           "MaxTasksPerNode         = %d\n"
            "MinJobAge               = %d sec\n"
+           "MpiDefault              = none\n"
+           "SchedulerType           = sched/backfill\n"
+           "SelectType              = select/cons_tres\n"
+           "SelectTypeParameters    = CR_CPU_MEMORY\n"
            "SLURM_VERSION           = " SLURM_RELEASE "\n",
-           (int)(BATCH_KILL_WAIT_US / SECOND_US), LIMIT_ARRAY_ELEMENTS,
+           (int)(BATCH_KILL_WAIT_US / SECOND_US), LIMIT_ARRAY_ELEMENTS, LIMIT_HOST_RANKS,
            (int)(RECENT_JOB_US / SECOND_US));
     return 0;
 }
@@ -272,9 +284,13 @@ static int run_verb(struct scontrol *self, const char *verb, char **words)
 int scontrol_run(struct command *command, int argc, char **argv)
 {
     static const struct option options[] = {
-        { "all", no_argument, NULL, 'a' },     { "clusters", required_argument, NULL, 'M' },
-        { "details", no_argument, NULL, 'd' }, { "oneliner", no_argument, NULL, 'o' },
-        { "quiet", no_argument, NULL, 'Q' },   { NULL, 0, NULL, 0 },
+        { "all", no_argument, NULL, 'a' },
+        { "clusters", required_argument, NULL, 'M' },
+        { "details", no_argument, NULL, 'd' },
+        { "oneliner", no_argument, NULL, 'o' },
+        { "quiet", no_argument, NULL, 'Q' },
+        { "verbose", no_argument, NULL, 'v' },
+        { NULL, 0, NULL, 0 },
     };
     struct scontrol self = { .is_one_line = false };
 

@@ -51,8 +51,9 @@ enum { OPTION_HELP = 1000 };
 
 static int print_help(const struct command *command, const struct option *options)
 {
-    printf("Waferd's %s. See wafer-slurm(1) for how it differs from Slurm's. Options:\n",
-           command->slurm_name);
+    printf("Usage: %s [OPTION...]\nWaferd's %s. See wafer-slurm(1) for how it differs from "
+           "Slurm's. Options:\n",
+           command->slurm_name, command->slurm_name);
     for (; options->name; options++) {
         if (options->val < OPTION_IGNORED)
             printf("  -%c,", options->val);

@@ -16,7 +16,7 @@ struct srun {
     struct strings step;                 /* its command line */
     struct strings options;              /* all but --jobid and --pty, each as --NAME[=VALUE] */
     const char *job, *nodes, *immediate; /* --jobid, --nodelist and --immediate */
-    bool has_terminal;
+    bool has_terminal, lists_mpi;
 };
 
 static const char *system_of_job(const struct node *node, uint64_t id)
@@ -124,6 +124,8 @@ static int take_option(struct srun *self, struct sbatch_call *call, struct srun_
         self->immediate = value ? value : "";
     char *word = text_format("--%s%s%s", option->name, value ? "=" : "", value ? value : "");
     strings_add(&self->options, word);
+    call->is_verbose |= option->id == SRUN_VERBOSE;
+    self->lists_mpi |= option->id == SRUN_MPI && strcmp(value, "list") == 0;
     if (option->scope == SRUN_OF_STEP) {
         strings_add_all(&self->step, word, NULL);
         return 1;
@@ -141,12 +143,13 @@ static int parse_and_run(struct command *command, struct srun *self, char **word
     struct diag diag;
     int r;
 
+    sbatch_call_read_environment(call, "SLURM", environ);
     while ((r = take_option(self, call, &cursor, &diag)) > 0)
         continue;
     if (r < 0)
         return slurm_fail(command, "%s", diag.text);
-    if (call->shows_version)
-        return puts(SLURM_VERSION) < 0;
+    if (call->shows_version || self->lists_mpi)
+        return puts(self->lists_mpi ? SRUN_MPI_LIST : SLURM_VERSION) < 0;
     if (call->shows_help) {
         owned(free) char *options = srun_options_text();
         printf("Usage: srun [OPTION...] COMMAND [ARGUMENT...]\n"

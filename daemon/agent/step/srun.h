@@ -13,7 +13,7 @@ struct srun_options { /* 0 or NULL: not given */
     int64_t limit_us;
     const char *nodelist, *exclude, *directory, *export, *input, *patterns[2];
     bool has_relative, labels, is_unbuffered, kills_on_bad_exit, overlaps, appends, is_cyclic,
-        shares_gpus, has_terminal, keeps_job_size, is_immediate;
+        shares_gpus, has_terminal, keeps_job_size, is_immediate, is_verbose;
     uint32_t immediate_s;
     char **command;
     size_t word_count;

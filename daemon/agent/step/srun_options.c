@@ -72,6 +72,7 @@ static bool apply(struct srun_options *options, enum srun_id id, const char *val
     case SRUN_UNBUFFERED: options->is_unbuffered = true; break;
     case SRUN_OVERLAP: options->overlaps = true; break;
     case SRUN_PTY: options->has_terminal = true; break;
+    case SRUN_VERBOSE: options->is_verbose = true; break;
     case SRUN_INPUT: options->input = value; break;
     case SRUN_PRESERVE_ENV: options->keeps_job_size = true; break;
     case SRUN_IMMEDIATE:
@@ -101,6 +102,8 @@ void srun_parse(int argc, char **argv, struct srun_options *ret)
     while ((r = srun_option_next(&cursor, &option, &value, &diag)) > 0) {
         if (option->id == SRUN_VERSION) /* Open MPI looks for Slurm with this */
             exit(puts(SLURM_VERSION) < 0);
+        if (option->id == SRUN_MPI && strcmp(value, "list") == 0)
+            exit(puts(SRUN_MPI_LIST) < 0);
         if (option->id == SRUN_HELP)
             exit(printf("Usage: srun [OPTION...] COMMAND [ARGUMENT...]\n"
                         "Waferd's srun, inside a job. See wafer-batch(7). Options:\n%s",

@@ -61,7 +61,7 @@ static const struct srun_option options[] = {
     { "nice",              0,   SRUN_OPTIONAL_VALUE, SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "exclusive",         0,   SRUN_OPTIONAL_VALUE, SRUN_OF_JOB,  SRUN_NO_EFFECT },
     { "quiet",             'Q', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_NO_EFFECT },
-    { "verbose",           'v', SRUN_FLAG,           SRUN_OF_JOB,  SRUN_NO_EFFECT },
+    { "verbose",           'v', SRUN_FLAG,           SRUN_OF_STEP, SRUN_VERBOSE },
     { "jobid",             0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_JOB_ID },
     { "pty",               0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_PTY },
     { "relative",          'r', SRUN_VALUE,          SRUN_OF_STEP, SRUN_RELATIVE },
@@ -83,6 +83,10 @@ static const struct srun_option options[] = {
     { "accel-bind",        0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
     { "exact",             0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_NO_EFFECT },
     { "whole",             0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "disable-status",    'X', SRUN_FLAG,           SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "quit-on-interrupt", 0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "slurmd-debug",      0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "threads",           'T', SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
     { .name = NULL },
 };
 /* clang-format on */

@@ -8,6 +8,8 @@
 
 #include "base/diag.h"
 
+#define SRUN_MPI_LIST "MPI plugin types are...\n\tnone" /* --mpi=list; there is no PMI */
+
 enum srun_id {
     SRUN_NO_EFFECT, /* on a step's result: it affects only speed, accounting or messages */
     SRUN_CHDIR,
@@ -41,6 +43,7 @@ enum srun_id {
     SRUN_TASKS_PER_NODE,
     SRUN_TIME,
     SRUN_UNBUFFERED,
+    SRUN_VERBOSE,
     SRUN_VERSION,
     SRUN_WAIT,
 };

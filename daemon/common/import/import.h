@@ -18,7 +18,7 @@ struct sbatch_call {
     const char *wrapped, *partition;
     char *nodelist, *exclude; /* of the script or the command line; NULL: none */
     bool has_nodelist_option; /* on the command line */
-    bool holds, waits, only_tests, is_parsable, is_quiet, shows_help, shows_version;
+    bool holds, waits, only_tests, is_parsable, is_quiet, is_verbose, shows_help, shows_version;
 };
 
 /* Take one word of options from the front of `words`, and its value. Returns 1, or 0 at the first
@@ -26,8 +26,10 @@ struct sbatch_call {
 int sbatch_call_take(struct sbatch_call *call, char ***words, struct diag *diag);
 /* The options that work, or those that are `ignored`, one in each line. The caller frees it. */
 char *sbatch_options_text(bool ignored);
-/* Add the options that variables such as SBATCH_PARTITION give. */
-void sbatch_call_read_environment(struct sbatch_call *call, char *const *variables);
+/* Add the options that variables such as SBATCH_PARTITION give. `prefix` is SBATCH, SALLOC, or
+ * SLURM for srun. */
+void sbatch_call_read_environment(struct sbatch_call *call, const char *prefix,
+                                  char *const *variables);
 
 /* The lists are laid out like repeated fields, for MESSAGE_APPEND(). */
 struct import_notes {

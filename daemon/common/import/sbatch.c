@@ -19,7 +19,7 @@ enum { OPTIONS_MAX = 1000 };
 
 struct script {
     struct draft *draft;
-    uint64_t nodes, nodes_min, listed_nodes, gpus_per_node;
+    uint64_t nodes, nodes_min, listed_nodes, least_cpus, gpus_per_node;
     unsigned line, option_count; /* line 0: the command line */
 };
 
@@ -181,10 +181,27 @@ static bool as_memory(struct script *script, const char *name, const char *value
     return as_variable(script, name, mebibytes);
 }
 
+/* As in Slurm, the first letter is enough. */
 static bool as_open_mode(struct script *script, const char *key, const char *value)
 {
-    return keyword_in(value, "append truncate") &&
-           as_text(script, key, keyword_equal(value, "append") ? "true" : "false");
+    return pattern_in(value, "[aAtT]*") &&
+           as_text(script, key, pattern_in(value, "[aA]*") ? "true" : "false");
+}
+
+static bool as_output(struct script *script, const char *key, const char *value)
+{
+    return as_text(script, key, strcasecmp(value, "none") == 0 ? "/dev/null" : value);
+}
+
+static bool as_overcommit(struct script *script, const char *name, const char *value)
+{
+    return as_variable(script, name, "1");
+}
+
+/* Applied at the end, because it depends on the other options. */
+static bool as_least_cpus(struct script *script, const char *key, const char *value)
+{
+    return number_parse_whole(value, UINT16_MAX, &script->least_cpus) == 0;
 }
 
 static bool as_distribution(struct script *script, const char *name, const char *value)
@@ -279,6 +296,7 @@ static void set_mode(struct sbatch_call *call, const char *mode)
     call->waits |= strcmp(mode, "wait") == 0;
     call->only_tests |= strcmp(mode, "plan") == 0;
     call->is_parsable |= strcmp(mode, "parsable") == 0;
+    call->is_verbose |= strcmp(mode, "verbose") == 0;
     call->is_quiet |= strcmp(mode, "quiet") == 0;
     call->shows_help |= strcmp(mode, "help") == 0;
     call->shows_version |= strcmp(mode, "version") == 0;
@@ -336,8 +354,8 @@ static const struct option {
     { "mem-per-cpu", "", as_memory, "SLURM_MEM_PER_CPU" },
     { "mem-per-gpu", "", as_memory, "SLURM_MEM_PER_GPU" },
     { "input", "i", as_input, "program.batch.input" },
-    { "output", "o", as_text, "program.batch.output" },
-    { "error", "e", as_text, "program.batch.error" },
+    { "output", "o", as_output, "program.batch.output" },
+    { "error", "e", as_output, "program.batch.error" },
     { "open-mode", "", as_open_mode, "program.batch.append" },
     { "export", "", as_text, "program.batch.export" },
     { "signal", "", as_signal, "program.stop_signal" },
@@ -345,7 +363,10 @@ static const struct option {
     { "requeue", "", as_requeue, "retry.max=" },
     { "dependency", "d", as_dependency, "after" },
     { "exclusive", "", as_exclusive, "program.batch.exclusive" },
-    { "wait-all-nodes overcommit oversubscribe verbose ignore-pbs", "Osv", as_default, "" },
+    { "overcommit", "O", as_overcommit, "SLURM_OVERCOMMIT" },
+    { "mincpus", "", as_least_cpus, "" },
+    { "oversubscribe wait-all-nodes ignore-pbs", "s", as_default, "" },
+    { "verbose", "v", as_mode, "verbose" },
     { "hold", "H", as_mode, "hold" },
     { "wait", "W", as_mode, "wait" },
     { "test-only", "", as_mode, "plan" },
@@ -356,7 +377,7 @@ static const struct option {
     { "version", "V", as_mode, "version" },
     { "constraint prefer clusters switches network contiguous spread-job licenses", "CML", NULL,
       "choose the hardware with --queue" },
-    { "tmp hint mincpus threads-per-core cores-per-socket sockets-per-node ntasks-per-core "
+    { "tmp hint threads-per-core cores-per-socket sockets-per-node ntasks-per-core "
       "ntasks-per-socket "
       "core-spec extra-node-info mem-bind gres-flags cpu-freq gpu-freq",
       "BS", NULL, "tasks are not bound to cores, and nodes are not chosen by these" },
@@ -481,24 +502,41 @@ char *sbatch_options_text(bool ignored)
     return buffer_text(&text);
 }
 
-void sbatch_call_read_environment(struct sbatch_call *call, char *const *variables)
+void sbatch_call_read_environment(struct sbatch_call *call, const char *prefix,
+                                  char *const *variables)
 {
+    /* A job sets most SLURM_ variables to describe itself, so srun reads only the first four. */
     static const char *const names[][2] = {
-        { "SBATCH_ACCOUNT=", "--account" },     { "SBATCH_ARRAY_INX=", "--array" },
-        { "SBATCH_ERROR=", "--error" },         { "SBATCH_EXPORT=", "--export" },
-        { "SBATCH_GPUS=", "--gpus" },           { "SBATCH_GPUS_PER_NODE=", "--gpus-per-node" },
-        { "SBATCH_GRES=", "--gres" },           { "SBATCH_JOB_NAME=", "--job-name" },
-        { "SBATCH_MEM_PER_NODE=", "--mem" },    { "SBATCH_OUTPUT=", "--output" },
-        { "SBATCH_PARTITION=", "--partition" }, { "SBATCH_RESERVATION=", "--reservation" },
-        { "SBATCH_SIGNAL=", "--signal" },       { "SBATCH_TIMELIMIT=", "--time" },
+        { "ACCOUNT", "--account" },
+        { "PARTITION", "--partition" },
+        { "RESERVATION", "--reservation" },
+        { "TIMELIMIT", "--time" },
+        { "ARRAY_INX", "--array" },
+        { "CPUS_PER_GPU", "--cpus-per-gpu" },
+        { "ERROR", "--error" },
+        { "EXPORT", "--export" },
+        { "GPUS", "--gpus" },
+        { "GPUS_PER_NODE", "--gpus-per-node" },
+        { "GPUS_PER_TASK", "--gpus-per-task" },
+        { "GRES", "--gres" },
+        { "INPUT", "--input" },
+        { "JOB_NAME", "--job-name" },
+        { "MEM_PER_CPU", "--mem-per-cpu" },
+        { "MEM_PER_GPU", "--mem-per-gpu" },
+        { "MEM_PER_NODE", "--mem" },
+        { "NO_REQUEUE", "--no-requeue" },
+        { "OPEN_MODE", "--open-mode" },
+        { "OUTPUT", "--output" },
+        { "SIGNAL", "--signal" },
     };
+    size_t count = strcmp(prefix, "SLURM") == 0 ? 4 : ELEMENTS(names);
 
-    for (; *variables; variables++)
-        for (size_t i = 0; i < ELEMENTS(names); i++) {
-            size_t length = strlen(names[i][0]);
-            if (strncmp(*variables, names[i][0], length) == 0 && (*variables)[length])
-                strings_add_all(&call->options, names[i][1], *variables + length, NULL);
-        }
+    for (size_t i = 0; i < count; i++) {
+        owned(free) char *start = text_format("%s_%s=", prefix, names[i][0]);
+        for (char *const *each = variables; *each; each++)
+            if (strncmp(*each, start, strlen(start)) == 0 && (*each)[strlen(start)])
+                strings_add_all(&call->options, names[i][1], *each + strlen(start), NULL);
+    }
 }
 
 /* ---- the script ---- */
@@ -560,6 +598,27 @@ static void set_nodes(const struct script *script)
         draft_set(draft, "systems.min=%" PRIu64, script->nodes_min);
 }
 
+static bool has_set(const struct draft *draft, const char *pattern)
+{
+    for (size_t i = 0; i < draft->n_sets; i++)
+        if (pattern_in(draft->sets[i], pattern))
+            return true;
+    return false;
+}
+
+/* With one task on each node, --mincpus is that task's number of CPUs. */
+static void set_least_cpus(struct script *script)
+{
+    owned(free) char *count = text_format("%" PRIu64, script->least_cpus);
+
+    if (script->least_cpus <= 1)
+        return;
+    if (has_set(script->draft, "program.env.SLURM_NTASKS* program.env.SLURM_CPUS_PER_*"))
+        draft_skip(script->draft, "--mincpus=%s: the job gets the CPUs of its tasks", count);
+    else
+        as_variable(script, "SLURM_CPUS_PER_TASK", count);
+}
+
 /* Only a script that sbatch would reject changes: it gets a first line, or Unix line endings. */
 static char *runnable_text(const char *text)
 {
@@ -602,5 +661,6 @@ void sbatch_read(struct draft *draft, const char *text, const char *path)
         read_option(&script, given->items[i], given->items[i + 1]);
     if (!script.nodes && script.listed_nodes > 1) /* as in Slurm, the job gets each of them */
         script.nodes = script.nodes_min = script.listed_nodes;
+    set_least_cpus(&script);
     set_nodes(&script);
 }
