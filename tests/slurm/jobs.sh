@@ -86,7 +86,7 @@ site_systems --host solo --pool gpu=h100x8:1:solo- --spool "$folder/solo" && wit
     same "$(sinfo -hR -n g1 -o '%E %t %N')" 'bad fan drain g1' && scontrol -o show node g1 | grep -q 'State=IDLE+DRAIN .*Reason=bad fan$' &&
     script 'echo ready; exec sleep 999' && begins -p gpu && first=$id &&
     script 'test "$(squeue -h -j $SLURM_JOB_ID -o %N)" = "$SLURM_JOB_NODELIST" && echo ready; exec sleep 999' && begins -N2 &&
-    same "$(squeue -h -S i -o '%N %B' | xargs)" 'solo solo s[1-2] h1' && same "$(sinfo -hN -n solo -O gresused | xargs)" gpu:8 &&
+    same "$(squeue -h -S i -o '%N %B' | xargs)" "solo $(hostname) s[1-2] $(hostname)" && same "$(sinfo -hN -n solo -O gresused | xargs)" gpu:8 &&
     same "$(for node in s1 h1 solo solo-1 s3; do squeue -h -w $node -o %i; done | xargs)" "$id $id $first $first" &&
     same "$(on_terminal "srun --jobid $id -w s2 --pty sh -c 'test -t 0 && echo \$SLURM_JOB_ID'")" "$id" &&
     refuses 'not a running job on s3' srun --jobid "$id" -w s3 --pty true &&
