@@ -46,6 +46,7 @@ struct log_reader {
     int64_t deadline_us;    /* of what is followed */
     bool keeps;             /* what is printed is kept instead: only its end counts */
     struct buffer kept;
+    struct buffer line; /* for --bare: not yet complete */
 };
 
 /* Where the last `lines` of a text begin. */
@@ -72,27 +73,47 @@ static void keep_end(struct log_reader *reader, const uint8_t *bytes, size_t cou
         buffer_clear(kept);
 }
 
-static void print_bytes(struct log_reader *reader, const uint8_t *bytes, size_t count)
+static void write_text(struct log_reader *reader, struct log_text text)
 {
     const struct command *command = reader->command;
-
-    if (reader->keeps) {
-        keep_end(reader, bytes, count);
-        return;
-    }
-    if (!command->out.is_terminal || command_has(command, FLAG_RAW)) {
-        fwrite(bytes, 1, count, stdout);
-        return;
-    }
-    size_t length;
+    const struct screen *screen = text.is_error ? &command->err : &command->out;
     owned(free) char *shown =
-        text_filter(&reader->filter, bytes, count, command->out.is_utf8, &length);
-    fwrite(shown, 1, length, stdout);
+        screen->is_terminal && !command_has(command, FLAG_RAW)
+            ? text_filter(&reader->filter, text.bytes, text.length, screen->is_utf8, &text.length)
+            : NULL;
+
+    if (text.is_error)
+        fflush(stdout);
+    fwrite(shown ? (uint8_t *)shown : text.bytes, 1, text.length, text.is_error ? stderr : stdout);
+}
+
+static void print_bare(struct log_reader *reader, const uint8_t *bytes, size_t count)
+{
+    struct buffer *line = &reader->line;
+
+    buffer_append(line, bytes, count);
+    for (uint8_t *end; line->length && (end = memchr(buffer_data(line), '\n', line->length));) {
+        size_t length = (size_t)(end + 1 - buffer_data(line));
+        struct log_text text = log_line_text(buffer_data(line), length);
+        text.is_error &= !reader->lines.stream;
+        write_text(reader, text);
+        buffer_take(line, length);
+    }
+}
+
+static void print_bytes(struct log_reader *reader, const uint8_t *bytes, size_t count)
+{
+    if (reader->keeps)
+        keep_end(reader, bytes, count);
+    else if (command_has(reader->command, FLAG_BARE))
+        print_bare(reader, bytes, count);
+    else
+        write_text(reader, (struct log_text){ bytes, count, false });
 }
 
 static bool selects_lines(const struct log_reader *reader)
 {
-    return reader->lines.stream || *reader->lines.rank;
+    return reader->lines.stream || *reader->lines.rank || reader->lines.without_control;
 }
 
 static void print_text(struct log_reader *reader, const Wafer__LogChunk *chunk)
@@ -271,6 +292,9 @@ int run_logs(const struct command *command)
         return message_fail(command, EXIT_USAGE,
                             "logs are available only as text" HINT "omit '-o %s'",
                             command->values[FLAG_OUTPUT]);
+    reader.lines.without_control = command_has(command, FLAG_BARE);
+    if (reader.lines.without_control && command_has(command, FLAG_TIMESTAMPS))
+        return message_fail(command, EXIT_USAGE, "--bare cannot be used with --timestamps");
     exit = target_read(command, command->targets[0], &target);
     if (!exit)
         exit = read_attempt(command, &target);
@@ -308,6 +332,7 @@ int run_logs(const struct command *command)
     exit = selects_lines(&reader) && body.has_tail ? print_tail(&reader, &connection)
                                                    : print_stream(&reader, &connection);
     log_lines_done(&reader.lines);
+    buffer_done(&reader.line);
     if (exit || !output_flush())
         return exit;
     /* Only now, so that a user without permission leaves one refusal in the audit log. */
@@ -317,6 +342,7 @@ int run_logs(const struct command *command)
     bool has_outcome = command_has(command, FLAG_FOLLOW) && !target.has_attempt;
     if (has_outcome)
         exit = watch_outcome(command, &connection, &target);
-    int failed = exit < EXIT_WAIT_TIMEOUT ? note_array(command, connection, &given, found->show->job) : 0;
+    int failed =
+        exit < EXIT_WAIT_TIMEOUT ? note_array(command, connection, &given, found->show->job) : 0;
     return exit || !has_outcome ? exit : failed;
 }

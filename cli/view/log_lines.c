@@ -33,6 +33,8 @@ static void judge(struct log_lines *lines, struct buffer *ret)
         bool is_of_stream =
             !lines->stream ||
             (length >= LOG_HEAD_BYTES && strncmp(head + LOG_TIME_BYTES + 1, lines->stream, 3) == 0);
+        is_of_stream &= !lines->without_control || length < LOG_HEAD_BYTES ||
+                        strncmp(head + LOG_TIME_BYTES + 1, "ctl", 3) != 0;
         size_t rank_bytes = strlen(lines->rank);
         bool is_of_rank =
             !rank_bytes || (length == LOG_HEAD_BYTES + rank_bytes &&
@@ -77,4 +79,20 @@ void log_lines_take(struct log_lines *lines, const uint8_t *bytes, size_t length
 void log_lines_done(struct log_lines *lines)
 {
     buffer_done(&lines->head);
+}
+
+struct log_text log_line_text(const uint8_t *line, size_t length)
+{
+    bool has_head = length > LOG_HEAD_BYTES + 1 && line[LOG_TIME_BYTES - 1] == 'Z';
+    bool is_error = has_head && memcmp(line + LOG_TIME_BYTES, " err ", 5) == 0;
+
+    if (!is_error && !(has_head && memcmp(line + LOG_TIME_BYTES, " out ", 5) == 0))
+        return (struct log_text){ line, length, false };
+    const uint8_t *text = line + LOG_HEAD_BYTES + 1, *end = line + length;
+    const uint8_t *space = *text == '[' ? memchr(text, ' ', (size_t)(end - text)) : NULL;
+    if (space) { /* after the rank, which a modelled job does not have */
+        end -= space[-1] == '+';
+        text = space + 1;
+    }
+    return (struct log_text){ text, (size_t)(end - text), is_error };
 }

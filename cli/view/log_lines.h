@@ -19,6 +19,7 @@ struct log_lines {
     int64_t since_us;
     const char *stream;   /* out, err or ctl; NULL: all */
     char rank[16];        /* " [1]", as it follows the stream; empty: all */
+    bool without_control; /* ... except ctl */
     bool with_times, utc; /* each line begins with its time as other verbs write it */
     struct buffer head;   /* of a line whose head has not come whole yet */
     bool in_line;         /* it has, or there is none */
@@ -30,5 +31,13 @@ struct log_lines {
 void log_lines_take(struct log_lines *lines, const uint8_t *bytes, size_t length,
                     struct buffer *ret);
 void log_lines_done(struct log_lines *lines);
+
+struct log_text {
+    const uint8_t *bytes;
+    size_t length;
+    bool is_error;
+};
+/* What the program printed, from one whole line of the log with its newline. */
+struct log_text log_line_text(const uint8_t *line, size_t length);
 
 #endif
