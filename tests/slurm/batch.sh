@@ -87,6 +87,12 @@ script '#SBATCH --signal=B:USR1@600' '[ "$SLURM_RESTART_COUNT" ] && exec sleep 9
     id=$(submit job.sh) && within 30 logged "$id" ready && within 30 limit_soon && within 120 is "$id" .state TIMEOUT &&
     is "$id" ' | .attempt == 2 and .total_run_s >= 2 * .limit_s' true
 ok 'a script that requeues itself at its time limit gets the time again'
+script '#SBATCH --signal=B:USR1@600' 'trap "echo warned $SLURM_RESTART_COUNT; exit" USR1' 'trap "echo terminated $SLURM_RESTART_COUNT; exit" TERM' \
+    'echo ready $SLURM_RESTART_COUNT; sleep 999 & wait' && id=$(submit job.sh) && within 30 logged "$id" ready &&
+    run 0 requeue "$id" && within 30 logged "$id" 'ready 1' && logged "$id" 'warned$' &&
+    run 0 requeue --hold "$id" && within 30 is "$id" .state HELD && logged "$id" 'warned 1' && run 0 release "$id" && within 30 logged "$id" 'ready 2' &&
+    ln -s "$top_builddir/wafer" scontrol && ./scontrol requeuehold "$id" && within 30 logged "$id" 'terminated 2' && run 0 cancel "$id"
+ok 'wafer requeue sends the signal that a script asked for, and scontrol sends SIGTERM'
 script '#SBATCH -a 0-1' '[ $SLURM_ARRAY_TASK_ID = 1 ] && until [ -e again ]; do sleep 0.1; done && exit' \
     '[ "$SLURM_RESTART_COUNT" ] && exec touch again' 'scontrol requeue $SLURM_JOB_ID' && succeeds job.sh &&
     is "${id}_0" .attempt 2 && is "${id}_1" .attempt 1

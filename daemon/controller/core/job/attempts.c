@@ -357,7 +357,7 @@ void attempt_send_stop(struct core *core, struct job *job, const struct host *on
                 (job->spec->terms.save_on_stop || job->state.cause == WAFER__CAUSE__SYSTEM_HUNG);
     if (job_stop(job)->power_off)
         SET(&stop, power_off, true);
-    if (job_stop(job)->renews_limit)
+    if (job_stop(job)->renews_limit && !job_stop(job)->interrupts)
         SET(&stop, requeues_script, true);
     stop.cause = job->state.cause;
     message.stop = &stop;
@@ -393,17 +393,19 @@ void attempt_stop(struct core *core, struct job *job, Wafer__Cause cause, bool n
     attempt_send_stop(core, core_job(core, id), NULL);
 }
 
-void attempt_requeue_script(struct core *core, struct job *job, const char *text, const uid_t *uid)
+void attempt_requeue_script(struct core *core, struct job *job, bool terminates, const char *text,
+                            const uid_t *uid)
 {
     Wafer__JobState next = job->state;
     Wafer__StopState stop = *job_stop(job);
     uint64_t id = next.id;
+    bool is_quick = terminates && batch_stops_as_in_slurm(job->spec->message);
 
     /* A script that is requeued during a stop may still be saving. */
     if (!next.stop)
         stop.deadline_us =
-            later_us(core->now_us, batch_stops_as_in_slurm(job->spec->message) ? BATCH_KILL_WAIT_US
-                                                                               : job_grace_us(job));
+            later_us(core->now_us, is_quick ? BATCH_KILL_WAIT_US : job_grace_us(job));
+    stop.has_interrupts = stop.interrupts = !terminates;
     SET(&stop, renews_limit, true);
     next.state = WAFER__JOB__STATE__STOPPING;
     next.stop = &stop;

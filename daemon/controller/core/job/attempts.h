@@ -41,8 +41,10 @@ int64_t job_grace_us(const struct job *job);
 void attempt_stop(struct core *core, struct job *job, Wafer__Cause cause, bool now,
                   int64_t grace_us, const char *text, const uid_t *uid);
 /* Stop a batch script so that it runs again with its whole time limit. This replaces the cause of a
- * stop that has begun, but not its grace period. */
-void attempt_requeue_script(struct core *core, struct job *job, const char *text, const uid_t *uid);
+ * stop that has begun, but not its grace period. With `terminates` the script gets SIGTERM at once,
+ * as in Slurm. Otherwise it is interrupted as by a preemption. */
+void attempt_requeue_script(struct core *core, struct job *job, bool terminates, const char *text,
+                            const uid_t *uid);
 /* Stop it for a more urgent job: it waits again, and no failure is counted. */
 void attempt_preempt(struct core *core, struct job *job, uint64_t by, const char *text);
 void attempt_ended(struct core *core, struct job *job, const struct ending *ending);

@@ -4,13 +4,13 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "batch/batch_script.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
 #include "core/job/divergence.h"
 #include "core/request/batch.h"
 #include "core/request/request.h"
-#include "batch/batch_script.h"
 
 /* ---- changes ---- */
 
@@ -158,7 +158,7 @@ static bool hold_if_possible(struct request *request, struct job *job)
         asked->requeue && job_has_systems(job) && may(request, WAFER__ROLE__ACTION__requeue, job);
 
     if (requeues && runs_script(job) && !renewal_obstacle(request->core, job))
-        attempt_requeue_script(request->core, job, asked->reason, &request->uid);
+        attempt_requeue_script(request->core, job, asked->terminate, asked->reason, &request->uid);
     else if (requeues)
         requeue(request, job, asked->reason);
     if (may_be_held(request, job))
@@ -297,8 +297,8 @@ static bool requeue_task(struct request *request, struct job *job)
     bool backs_off = job->state.state == WAFER__JOB__STATE__PENDING && job->state.has_not_before_us;
 
     if (runs_script(job) && !renewal_obstacle(request->core, job))
-        attempt_requeue_script(request->core, job, request->message->requeue->reason,
-                               &request->uid);
+        attempt_requeue_script(request->core, job, request->message->requeue->terminate,
+                               request->message->requeue->reason, &request->uid);
     else if (job_has_systems(job) || backs_off) /* the others are pending already */
         requeue(request, job, request->message->requeue->reason);
     return true;
@@ -322,7 +322,7 @@ void on_requeue(struct request *request)
     } else if (!runs_script(job)) {
         requeue(request, job, asked->reason);
     } else if (!renewal_obstacle(request->core, job)) {
-        attempt_requeue_script(request->core, job, asked->reason, &request->uid);
+        attempt_requeue_script(request->core, job, asked->terminate, asked->reason, &request->uid);
     } else {
         refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
                text_format("job %s cannot be requeued: %s", job_label(&job->state).text,
