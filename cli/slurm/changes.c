@@ -29,6 +29,8 @@ static int change_job(struct selection *jobs, const char *verb, Wafer__Target *t
 
     hold.target = release.target = requeue.target = target;
     hold.has_requeue = hold.requeue = keyword_equal(verb, "requeuehold");
+    hold.has_terminate = hold.terminate = hold.requeue;
+    requeue.has_terminate = requeue.terminate = true;
     if (keyword_equal(verb, "release")) {
         request.body_case = WAFER__REQUEST__BODY_RELEASE;
         request.release = &release;
