@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
 #include "core/explain/blockers.h"
 #include "core/explain/reasons.h"
 #include "core/job/attempts.h"
@@ -143,6 +144,22 @@ static char *missing_text(const struct core *core, const struct job *job,
                        (long long)((shrinks_us - core->now_us + SECOND_US - 1) / SECOND_US));
 }
 
+/* NULL unless every host with enough healthy systems is silent or refused. */
+static char *absence_text(const struct core *core, const struct pool *pool, uint32_t wanted)
+{
+    const struct host *absent = NULL;
+
+    for (size_t i = 0; i < core->host_count; i++) {
+        const struct host *host = core->hosts[i];
+        const struct supply *supply = &host->supply[pool - core->pools];
+        if (supply->healthy >= wanted && !host->silent && !host->refusal)
+            return NULL;
+        if (!absent && (host->refusal ? supply->known : supply->healthy) >= wanted)
+            absent = host;
+    }
+    return absent ? host_silence_text(core, absent) : NULL;
+}
+
 static void explain(const struct core *core, const struct job *job, const struct job *ahead,
                     struct wait *ret)
 {
@@ -181,6 +198,8 @@ static void explain(const struct core *core, const struct job *job, const struct
     } else if (reserved_conflicts(core, job, &conflict)) {
         ret->reason = WAFER__JOB__REASON__ReservationConflict;
         ret->detail = reserved_conflict_text(job, &conflict);
+    } else if ((ret->detail = absence_text(core, pool, wanted))) {
+        ret->reason = WAFER__JOB__REASON__SystemUnavailable;
     } else if (named_any(core, job) && schedule_supply(core, job).free < wanted) {
         explain_resources(core, job, wanted, ret); /* whoever is ahead of it may want others */
     } else if (supply.healthy < wanted) {          /* to be the first would not help it */
