@@ -30,7 +30,7 @@ connect() {
 }
 boot_two() { machine_boot two two && as_root two umount -R /opt/waferd && connect && start_sshd two "$@"; }
 on_two() { run 0 run -q --snapshot --gpus 1 --set 'systems={count: 1, names: [two-g1]}' "$@"; }
-sweep() { wafer run -d --name "$1" --gpus 1 --array 1-4 --snapshot sh task 2>>"$folder/err" | grep -o '^[0-9]*'; }
+sweep() { run 0 run -d --name "$1" --gpus 1 --array 1-4 --snapshot sh task && field "$1" .array_id; }
 four_have_saved() { for task in 1 2 3 4; do has_verified "${1}_$task" 5 || return; done; }
 resumed_count() { for task in 1 2 3 4; do wafer logs "${1}_$task"; done | grep -c "resumed on one from two"; }
 agents_on_two() { [ "$(as_root two pgrep -cf '[l]ib/wafersim')" = "$1" ]; }
@@ -40,7 +40,8 @@ machine_boot one one && start_sshd one && boot_two AllowTcpForwarding=no && run 
     run 0 down --host two && ! grep -q two "$site"
 ok 'up names the setting of sshd that refuses forwarding, and the host can be removed'
 
-boot_two && run 0 up --host two && out_has '4 GPUs: 2 of this host, 2 of two' && out_has 'two: connected' &&
+printf 'lease: 10s\nprogram_lease: 10s\n' >>"$site" && boot_two && run 0 up --host two &&
+    out_has '4 GPUs: 2 of this host, 2 of two' && out_has 'two: connected' &&
     err_has 'does not share your home' && run 0 run -q --snapshot --queue cpu --set 'systems={count: 1, names: [two-c1]}' hostname && out_has two
 ok 'one command adds the GPUs and CPUs of a host'
 
@@ -49,8 +50,8 @@ run 64 up --host self && err_has "already in use as host 'local'" &&
     run 69 up --host 192.168.77.3 && err_has 'must work without a prompt' && run 64 down --host three && err_has 'the added hosts are two'
 ok 'up refuses a machine that is in use already, or that it cannot reach'
 
-variables='LR=0.25 TOKEN=0123456789 XDG_CACHE_HOME=/nowhere' &&
-    on_two --secret TOKEN sh -c 'echo "$(hostname) $(id -u) $LR ${#TOKEN} [$XDG_CACHE_HOME]"' && out_has 'two 61236 0.25 10 []' && variables=
+variables='LR=0.25 TOKEN=0123456789 XDG_DATA_DIRS=/nowhere' &&
+    on_two --secret TOKEN sh -c 'echo "$(hostname) $(id -u) $LR ${#TOKEN} [$XDG_DATA_DIRS]"' && out_has 'two 61236 0.25 10 []' && variables=
 ok "a job there runs under the user's account, with her variables and secrets"
 
 run 0 run -d --name stays --gpus 1 --array 1-4 sh task && within 30 eval '[ "$(wafer ls --state running -o name | wc -l)" = 2 ]' &&
@@ -59,8 +60,7 @@ run 0 run -d --name stays --gpus 1 --array 1-4 sh task && within 30 eval '[ "$(w
     run 1 run --gpus 1 --set 'systems={count: 1, names: [two-g1]}' true && err_has 'cannot enter the working directory'
 ok 'a job without --snapshot stays on this host, unless the user says that the paths are the same'
 
-printf 'lease: 10s\nprogram_lease: 10s\n' >>"$site" && run 0 up && out_has 'two: connected' && agents_on_two 1 &&
-    id=$(sweep cut) && within 60 four_have_saved "$id" && as_root two ip link set eth down && touch "$ada/go" &&
+agents_on_two 1 && id=$(sweep cut) && within 60 four_have_saved "$id" && as_root two ip link set eth down && touch "$ada/go" &&
     run 0 wait --timeout "$((120 * slowness))s" cut && same "$(resumed_count "$id")" 2
 ok 'a sweep uses both hosts; one is cut off, and its tasks resume on the other'
 

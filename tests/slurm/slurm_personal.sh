@@ -57,4 +57,23 @@ ok 'down names a Slurm job that it cannot cancel'
 
 rm "$folder/ssh/down" && scontrol update PartitionName=main State=UP && run 0 up && ends 0 "$queued"
 ok 'the job runs after the next up'
+
+# The private cluster has no GPUs, so sinfo and sbatch pretend.
+cat >"$home/bin/sinfo" <<SCRIPT
+#!/bin/sh
+case "\$*" in *waferd-nodes*) printf 'waferd-nodes=main*|up|%s\n' '4|gpu:p100:4' '6|gpu:a100:4(S:0,1),tmp:1T' && exit ;; esac
+exec $(command -v sinfo) "\$@"
+SCRIPT
+cat >"$home/bin/sbatch" <<SCRIPT
+#!/bin/sh
+for word; do shift; case \$word in --gres=*) echo "\$word" >>$home/gres ;; *) set -- "\$@" "\$word" ;; esac; done
+exec $(command -v sbatch) "\$@"
+SCRIPT
+chmod +x "$home/bin/sinfo" "$home/bin/sbatch"
+up_slurm 0 && err_has '4 nodes with gpu:p100:4' && err_has 'using partition main with gpu:a100:4;' && same "$(cat "$home/gres")" --gres=gpu:a100:1
+ok 'the pool keeps the type of its GPUs, and the check requests only one'
+
+run 0 down && echo 'AllowTcpForwarding no' >>"$folder/ssh/sshd_config" && up_slurm 1 && err_has AllowTcpForwarding &&
+    is slurm-check .cause CANCELLED && run 0 down --yes
+ok 'up fails at once if the login node refuses forwarding'
 finish
