@@ -251,6 +251,7 @@ static void on_job_request(struct scenario *scenario, const char *verb)
     } else if (strcmp(verb, "requeue") == 0) {
         request.body_case = WAFER__REQUEST__BODY_REQUEUE;
         request.requeue = &requeue;
+        requeue.has_terminate = requeue.terminate = value(scenario, "terminate", 0) != 0;
     } else if (strcmp(verb, "show") == 0) {
         request.body_case = WAFER__REQUEST__BODY_SHOW;
         request.show = &show;
