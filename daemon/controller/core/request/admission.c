@@ -277,6 +277,9 @@ static bool check_money(struct request *request, const struct candidate *job, co
 {
     const struct pool *pool = job->party.pool;
 
+    if (money && !pool->price_micro)
+        request_warn(request, text_format("%s has no effect, because pool %s has no price_per_hour",
+                                          field, pool->name));
     if (!money || strcmp(money->currency, pool->currency) == 0)
         return true;
     return accept_unless(request, job, field,
