@@ -86,6 +86,7 @@ libcli_a_SOURCES = \
   cli/personal/moved_home.c cli/personal/moved_home.h \
   cli/personal/siblings.c cli/personal/siblings.h \
   cli/personal/cpu_pool.c cli/personal/cpu_pool.h \
+  cli/personal/local_gpus.c cli/personal/local_gpus.h \
   cli/personal/site_file.c cli/personal/site_file.h \
   cli/personal/status.c cli/personal/status.h \
   cli/personal/workstation.c cli/personal/workstation.h \
@@ -161,6 +162,7 @@ libcli_a_SOURCES = \
   cli/view/job_text.c cli/view/job_text.h \
   cli/view/list_order.c cli/view/list_order.h \
   cli/view/log_lines.c cli/view/log_lines.h \
+  cli/view/machine.c cli/view/machine.h \
   cli/view/noun.c cli/view/noun.h \
   cli/view/output.c cli/view/output.h \
   cli/view/page.c cli/view/page.h \

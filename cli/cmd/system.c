@@ -11,6 +11,7 @@
 #include "cli/options/run.h"
 #include "cli/text/table.h"
 #include "cli/text/units.h"
+#include "cli/view/machine.h"
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
 #include "cli/view/page.h"
@@ -105,6 +106,99 @@ const struct noun system_noun = {
     .sentence = sentence_of,
 };
 
+static void add_job(struct table *table, const Wafer__System *system)
+{
+    if (system->sharing_jobs > 1)
+        table_format(table, STYLE_NONE, "%" PRIu32 " jobs", system->sharing_jobs);
+    else if (system->has_job)
+        table_format(table, STYLE_NONE, "%" PRIu64, system->job);
+    else
+        table_cell(table, STYLE_NONE, system->busy ? "busy" : NULL);
+}
+
+/* CPUs of one host and in the same state share a row. */
+static bool shares_row(const Wafer__System *first, const Wafer__System *other)
+{
+    owned(free) char *why = why_text(first), *other_why = why_text(other);
+
+    return first->is_cpu && other->is_cpu && strcmp(first->host, other->host) == 0 &&
+           strcmp(first->pool, other->pool) == 0 && first->state == other->state &&
+           strcmp(marks(first), marks(other)) == 0 && strcmp(why, other_why) == 0;
+}
+
+static void add_model(struct table *table, const Wafer__System *system, size_t count)
+{
+    const char *model = system->n_gpus ? machine_gpu_model(system->gpus[0]) : NULL;
+
+    if (system->is_cpu)
+        table_format(table, STYLE_NONE, "%zu CPU%s", count, count == 1 ? "" : "s");
+    else if (model && system->n_gpus > 1)
+        table_format(table, STYLE_NONE, "%zu x %s", system->n_gpus, model);
+    else
+        table_cell(table, STYLE_NONE, system->n_gpus ? model : system->platform);
+}
+
+/* Add one row for `count` systems. */
+static void add_machine_row(struct table *table, Wafer__System *const *systems, size_t count,
+                            bool shows_host)
+{
+    const Wafer__System *system = systems[0];
+    owned(free) char *why = why_text(system);
+    size_t jobs = 0;
+
+    for (size_t i = 0; i < count; i++)
+        jobs += systems[i]->busy || systems[i]->has_job;
+    table_join(table, STYLE_NONE, system->name, count > 1 ? ".." : "",
+               count > 1 ? systems[count - 1]->name : "", NULL);
+    table_cell(table, STYLE_NONE, system->pool);
+    add_model(table, system, count);
+    table_format(table, state_style(system), "%s%s", state_name(system), marks(system));
+    if (count > 1 && jobs)
+        table_format(table, STYLE_NONE, "%zu job%s", jobs, jobs == 1 ? "" : "s");
+    else
+        add_job(table, system);
+    table_cell(table, STYLE_NONE, shows_host ? system->host : NULL);
+    if (system->n_gpus == 1 && system->gpus[0]->has_index)
+        table_format(table, STYLE_NONE, "%" PRIu32, system->gpus[0]->index);
+    else
+        table_cell(table, STYLE_NONE, NULL);
+    machine_add_gpu_use(table, system->gpus, system->n_gpus);
+    table_cell(table, STYLE_NONE, why);
+}
+
+/* The table for real GPUs and CPUs, with a line for each host below it. */
+static void print_machines(const struct command *command, const Wafer__SystemList *list)
+{
+    enum { FIRST_OPTIONAL = 5 };
+    static const struct column columns[] = {
+        { "SYSTEM", 0, 0, false }, { "POOL", 8, 2, false }, { "MODEL", 12, 0, false },
+        { "STATE", 0, 0, false },  { "JOB", 0, 0, true },   { "HOST", 8, 0, false },
+        { "GPU", 0, 0, true },     { "LOAD", 0, 1, true },  { "MEMORY", 0, 0, true },
+        { "REASON", 18, 0, false },
+    };
+    owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
+    owned(buffer_done) struct buffer line = BUFFER_EMPTY;
+    bool has_several_hosts = false;
+
+    for (size_t i = 1; i < list->n_items; i++)
+        has_several_hosts |= strcmp(list->items[i]->host, list->items[0]->host) != 0;
+    for (size_t first = 0, end; first < list->n_items; first = end) {
+        end = first + 1;
+        while (end < list->n_items && shares_row(list->items[first], list->items[end]))
+            end++;
+        add_machine_row(table, list->items + first, end - first, has_several_hosts);
+    }
+    table_omit_empty(table, FIRST_OPTIONAL, ELEMENTS(columns));
+    table_print(table, !command_has(command, FLAG_NO_HEADER));
+    for (size_t i = 0; i < list->n_items; i++) {
+        owned(free) char *host = machine_host_text(list, i);
+        if (host)
+            output_line(command, "host %s: %s", list->items[i]->host, host);
+    }
+    machine_append_pools(&line, list, "; ", false);
+    output_line(command, "%.*s", (int)line.length, buffer_data(&line));
+}
+
 static void print_table(const struct command *command, const ProtobufCMessage *message)
 {
     const Wafer__SystemList *list = (const Wafer__SystemList *)message;
@@ -116,6 +210,10 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
     size_t busy = 0;
 
+    if (machine_is_listed(list)) {
+        print_machines(command, list);
+        return;
+    }
     for (size_t i = 0; i < list->n_items; i++) {
         const Wafer__System *system = list->items[i];
         owned(free) char *why = why_text(system);
@@ -126,10 +224,7 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
         table_cell(table, STYLE_NONE, system->platform);
         table_cell(table, STYLE_NONE, place_of(system));
         table_format(table, state_style(system), "%s%s", state_name(system), marks(system));
-        if (system->has_job)
-            table_format(table, STYLE_NONE, "%" PRIu64, system->job);
-        else
-            table_cell(table, STYLE_NONE, system->busy ? "busy" : NULL);
+        add_job(table, system);
         table_cell(table, STYLE_NONE,
                    system->since ? units_time(system->since->us, command->utc).text : NULL);
         table_cell(table, STYLE_NONE, why);
@@ -152,13 +247,30 @@ static void print_group(const struct command *command, const Wafer__Group *group
                     group->workers_used);
 }
 
+static void print_gpu(const struct command *command, const Wafer__GpuStatus *gpu)
+{
+    owned(free) char *name = gpu->has_index ? text_format("GPU %" PRIu32, gpu->index) : NULL;
+    owned(free) char *memory = machine_gpu_memory(gpu);
+
+    page_format(command, name ? name : "GPU", "%s%s%s%s",
+                gpu->model ? gpu->model : "unknown model", gpu->uuid ? ", " : "",
+                gpu->uuid ? gpu->uuid : "", gpu->mig ? ", MIG is on" : "");
+    if (memory && gpu->has_load_percent)
+        page_format(command, "", "%s of memory used, load %" PRIu32 "%%", memory, gpu->load_percent);
+    else if (memory)
+        page_format(command, "", "%s of memory used", memory);
+}
+
 static void print_page(const struct command *command, const Wafer__System *system)
 {
     page_heading(command, state_style(system), "system %s  %s%s", system->name, state_name(system),
                  marks(system));
     page_field(command, "pool", system->pool);
-    page_field(command, "platform", system->platform);
+    page_format(command, "platform", "%s%s", system->platform ? system->platform : "-",
+                system->n_gpus ? " (for estimates)" : "");
     page_field(command, "host", system->host);
+    for (size_t i = 0; i < system->n_gpus; i++)
+        print_gpu(command, system->gpus[i]);
     if (system->group)
         print_group(command, system->group);
     page_time(command, "since", system->since);
@@ -166,12 +278,19 @@ static void print_page(const struct command *command, const Wafer__System *syste
         page_format(command, "job", "%" PRIu64, system->job);
     else if (system->busy)
         page_field(command, "job", "a job that you may not see");
+    if (system->shared_fraction)
+        page_format(command, "shared", "%g of the GPU, by %" PRIu32 " job%s",
+                    (double)system->shared_fraction->micro / 1e6, system->sharing_jobs,
+                    system->sharing_jobs == 1 ? "" : "s");
     if (system->reason)
         page_field(command, "reason", system->reason);
     if (system->drained) {
         page_time(command, "drained", system->drained_at);
         page_field(command, "", system->drain_reason);
     }
+    if (system->drained && system->n_gpus && system->gpus[0]->foreign)
+        page_format(command, "", "to share the GPU with that process: wafer system undrain %s",
+                    system->name);
     if (system->quarantined) {
         page_time(command, "quarantined until", system->quarantined_until);
         page_field(command, "", system->quarantine_reason);

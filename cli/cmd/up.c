@@ -9,6 +9,7 @@
 #include "cli/personal/cluster.h"
 #include "cli/personal/controller.h"
 #include "cli/personal/cpu_pool.h"
+#include "cli/personal/local_gpus.h"
 #include "cli/personal/moved_home.h"
 #include "cli/personal/siblings.h"
 #include "cli/personal/site_file.h"
@@ -48,6 +49,7 @@ static int describe(const struct command *command, const struct personal *person
 
     page_format(command, "controller", "running as process %d", (int)controller_pid(site));
     status_print(command, site, status);
+    local_gpus_print(command, site, status->systems->systems);
     int exit = print_storage(command, site, connection);
     page_field(command, "site file", personal->site_file);
     if (exit || !site->http ||
@@ -117,14 +119,18 @@ struct additions {
 static int prepare_site(const struct command *command, const struct personal *personal,
                         Wafer__Site **ret, struct additions *ret_added)
 {
+    bool is_new = access(personal->site_file, F_OK) < 0, has_changed = false;
     int exit = site_file_read(command, personal, true, ret);
 
     if (exit || (exit = moved_home_follow(command, personal, *ret)) ||
         (exit = cpu_pool_upgrade(command, personal, *ret)) ||
+        (!is_new &&
+         (exit = local_gpus_update(command, *ret, controller_pid(*ret), &has_changed))) ||
         (exit = cluster_add(command, *ret, &ret_added->cluster)) ||
         (exit = workstation_add(command, personal, *ret, &ret_added->host)))
         return exit;
-    return ret_added->cluster || ret_added->host ? site_file_write(command, personal, *ret) : 0;
+    has_changed |= ret_added->cluster || ret_added->host;
+    return has_changed ? site_file_write(command, personal, *ret) : 0;
 }
 
 int run_up(const struct command *command)
@@ -153,6 +159,8 @@ int run_up(const struct command *command)
         return exit;
     close(fd_take(&lock));
     exit = status_await(&own, site, added.host, connection, &status);
+    if (!exit && local_gpus_remove_unused(connection, site, status.systems->systems))
+        exit = status_await(&own, site, added.host, connection, &status);
     if (!exit && !command_has(command, FLAG_QUIET))
         exit = describe(&own, &personal, site, connection, &status);
     if (!exit) {

@@ -12,18 +12,18 @@
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/personal/cpu_pool.h"
-#include "gpu/vendor.h"
+#include "cli/personal/local_gpus.h"
 #include "io/files.h"
 #include "io/process.h"
 #include "io/system.h"
 #include "model/message.h"
 #include "model/url.h"
 
-enum { GPU_TOOL_MS = 60000, OUTPUT_BYTES = 4 << 20, STORAGE_MAX_MIB = 1 << 20 };
+enum { OUTPUT_BYTES = 4 << 20, STORAGE_MAX_MIB = 1 << 20 };
 
 static const char heading[] =
     "# The personal controller of `wafer up`. See wafer-up(1), and waferd.yaml(5) for the keys.\n"
-    "# Run `wafer up` after a change. Without this file, `wafer up` looks for GPUs again.\n";
+    "# Run `wafer up` after a change.\n";
 
 static const char roles[] =
     "# The owner of a personal controller has every permission. See waferd.policies(5).\n"
@@ -37,45 +37,14 @@ char *controller_executable(void)
     return installed_path("waferd", "../sbin/waferd", SBINDIR "/waferd");
 }
 
-/* The platform of this host's GPUs, or NULL if it has none. The agent asks the same question. */
-static const char *find_gpus(const struct command *command)
-{
-    owned(buffer_done) struct buffer output = BUFFER_EMPTY;
-    const char *program = getenv(GPU_TOOL_SETTING);
-    char *words[] = { (char *)(program ? program : gpu_vendor.tool),
-                      (char *)gpu_vendor.list_query[0], NULL };
-    const struct process_options process = { .arguments = words,
-                                             .input = PROCESS_DEV_NULL,
-                                             .errors = STDOUT_FILENO,
-                                             .group = PROCESS_OWN_GROUP };
-    int status = process_run(&process, GPU_TOOL_MS, OUTPUT_BYTES, &output);
-    owned(free) char *text = buffer_text(&output);
-    Wafer__HostFacts *facts = message_create(&wafer__host_facts__descriptor);
-
-    gpu_vendor.parse_list(text, facts);
-    const char *platform =
-        facts->n_gpus ? gpu_vendor.platform_of(facts->gpus[0]->model ? facts->gpus[0]->model : "")
-                      : NULL;
-    wafer__host_facts__free_unpacked(facts, NULL);
-    if (platform)
-        return platform;
-    const char *first = text + strspn(text, "\n");
-    if (status != -ENOENT)
-        message_note(command, "warning: %s lists no GPU: %.*s", words[0], (int)strcspn(first, "\n"),
-                     first);
-    return NULL;
-}
-
-static void add_pool(Wafer__Site *site, const char *name, const char *platform, bool is_gpu)
+static void add_pool(Wafer__Site *site, const char *name, const char *platform, const char *systems)
 {
     Wafer__Pool *pool = message_create(&wafer__pool__descriptor);
 
     pool->name = text_copy(name);
     pool->platform = text_copy(platform);
-    pool->has_per_gpu = pool->per_gpu = is_gpu;
     MESSAGE_APPEND(site, pools, pool);
-    MESSAGE_APPEND(site, agent_options,
-                   text_format("--pool=%s=%s:%s", name, platform, is_gpu ? "auto:g" : "4:s"));
+    MESSAGE_APPEND(site, agent_options, text_format("--pool=%s=%s:%s", name, platform, systems));
 }
 
 /* The state directory, unless its path is too long for a socket. XDG_RUNTIME_DIR would not do,
@@ -90,11 +59,10 @@ char *site_file_socket_directory(const char *state_dir)
                        hash64(state_dir, strlen(state_dir)));
 }
 
-static Wafer__Site *site_new(const struct command *command, const struct personal *personal)
+static Wafer__Site *site_new(const struct personal *personal)
 {
     Wafer__Site *site = message_create(&wafer__site__descriptor);
     owned(free) char *sockets = site_file_socket_directory(personal->state_dir);
-    const char *gpus = find_gpus(command);
 
     site->apiversion = text_copy("wafer/v1");
     site->kind = text_copy("Site");
@@ -108,13 +76,8 @@ static Wafer__Site *site_new(const struct command *command, const struct persona
     MESSAGE_APPEND(site, notify_allow, text_copy(ANY_URL));
     SET(site, single_user, true);
     SET(site, on_lost_contact, WAFER__PROGRAM__LOST_CONTACT__continue);
-    /* The first pool is the default, so a job without flags gets a GPU of its own. */
-    if (gpus)
-        add_pool(site, "gpu", gpus, true);
-    add_pool(site, "wafer", "cs3", false);
+    add_pool(site, "wafer", "cs3", "4:s");
     cpu_pool_append(site);
-    if (gpus)
-        MESSAGE_APPEND(site, agent_options, text_copy("--env=wafer:CUDA_VISIBLE_DEVICES="));
     return site;
 }
 
@@ -148,12 +111,12 @@ static int write_policies(const struct command *command, const struct personal *
     owned(free) char *roles_text =
         text_format("%sbindings:\n  - {role: admin, uids: [%u]}\n", roles, (unsigned)geteuid());
     owned(free) char *quota_path = text_format("%s/scheduling.yaml", personal->config_dir);
-    owned(free) char *quota_text =
-        text_format("# The vault frees itself to stay within `storage`. See STORAGE in wafer-up(1).\n"
-                    "# After a change, increase `serial` and run `wafer policy reload`.\n"
-                    "apiVersion: wafer/v1\nkind: Scheduling\nserial: 1\nquotas:\n"
-                    "  - {every: user, storage: %" PRIu64 "M}\n",
-                    storage_limit_mib(personal->state_dir));
+    owned(free) char *quota_text = text_format(
+        "# The vault frees itself to stay within `storage`. See STORAGE in wafer-up(1).\n"
+        "# After a change, increase `serial` and run `wafer policy reload`.\n"
+        "apiVersion: wafer/v1\nkind: Scheduling\nserial: 1\nquotas:\n"
+        "  - {every: user, storage: %" PRIu64 "M}\n",
+        storage_limit_mib(personal->state_dir));
     int exit = write_text(command, roles_path, roles_text, true);
 
     return exit ? exit : write_text(command, quota_path, quota_text, true);
@@ -211,8 +174,10 @@ int site_file_read(const struct command *command, const struct personal *persona
         message_bind(command, personal->site_file, &errors);
         exit = EXIT_CONFIG;
     } else if (r == -ENOENT && may_create) {
-        *ret = site_new(command, personal);
-        exit = write_policies(command, personal);
+        *ret = site_new(personal);
+        exit = local_gpus_update(command, *ret, false, &(bool){ false });
+        if (!exit)
+            exit = write_policies(command, personal);
         if (!exit)
             exit = write_site(command, personal->site_file, *ret);
     } else if (r < 0 && r != -ENOENT) {

@@ -13,6 +13,7 @@
 #include "cli/text/units.h"
 #include "cli/view/job_text.h"
 #include "cli/view/list_order.h"
+#include "cli/view/machine.h"
 #include "cli/view/sweep_text.h"
 #include "model/job.h"
 #include "model/priority.h"
@@ -210,6 +211,11 @@ static void add_system_counts(struct buffer *line, const Wafer__SystemList *syst
 {
     size_t busy = 0, drained = 0, down = 0;
 
+    if (machine_is_listed(systems)) {
+        buffer_append_text(line, separator);
+        machine_append_pools(line, systems, separator, true);
+        return;
+    }
     for (size_t i = 0; i < systems->n_items; i++) {
         const Wafer__System *system = systems->items[i];
         busy += system->busy || system->has_job;

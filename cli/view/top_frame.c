@@ -12,10 +12,12 @@
 #include "cli/text/text.h"
 #include "cli/text/units.h"
 #include "cli/view/job_text.h"
+#include "cli/view/machine.h"
 #include "model/job.h"
 
 #define SYSTEM_CELLS   32 /* of the bar of a pool */
 #define PROGRESS_CELLS 10
+#define MACHINE_ROWS   24 /* more GPUs or hosts would push the jobs off the screen */
 #define REASONS_MAX    64
 
 static const char *const sort_names[TOP_SORTS] = {
@@ -164,15 +166,100 @@ static void print_systems(const struct screen *screen, const Wafer__SystemList *
             screen_end(screen, STYLE_BOLD));
     for (size_t i = 0; i < systems->n_items; i++) {
         size_t counts[USES] = { 0 };
-        size_t total = is_first_of_pool(systems, i)
+        size_t total = !systems->items[i]->is_cpu && is_first_of_pool(systems, i)
                            ? count_systems(systems, pool_of(systems->items[i]), counts)
                            : 0;
         if (total > widest)
             widest = total < SYSTEM_CELLS ? total : SYSTEM_CELLS;
     }
     for (size_t i = 0; i < systems->n_items; i++)
-        if (is_first_of_pool(systems, i))
+        if (!systems->items[i]->is_cpu && is_first_of_pool(systems, i))
             print_pool(screen, pool_of(systems->items[i]), widest, systems);
+}
+
+/* ---- hosts and GPUs ------------------------------------------------------------------------- */
+
+static bool holds(const Wafer__Job *job, const Wafer__System *system)
+{
+    for (size_t i = 0; job->systems && i < job->systems->n_allocated; i++)
+        if (strcmp(job->systems->allocated[i], system->name) == 0)
+            return job_state_has_systems(job->state);
+    return false;
+}
+
+/* The jobs on a system, or why it has none. */
+static void add_holders(struct table *table, const Wafer__System *system, const Wafer__JobList *jobs)
+{
+    owned(buffer_done) struct buffer cell = BUFFER_EMPTY;
+    const char *why = system->drained       ? system->drain_reason
+                      : system->quarantined ? system->quarantine_reason
+                                            : system->reason;
+
+    for (size_t i = 0; system->busy && i < jobs->n_items; i++)
+        if (holds(jobs->items[i], system))
+            buffer_format(&cell, "%s%s %s", cell.length ? ", " : "",
+                          job_id_text(jobs->items[i]).text, jobs->items[i]->name);
+    owned(free) char *text = buffer_text(&cell);
+    table_cell(table, STYLE_NONE,
+               *text                           ? text
+               : use_of(system) == USE_FREE    ? "free"
+               : use_of(system) == USE_BUSY    ? "busy"
+               : why                           ? why
+               : use_of(system) == USE_DRAINED ? "drained"
+                                               : "down");
+}
+
+static void print_gpus(const struct screen *screen, const Wafer__SystemList *systems,
+                       const char *host, const Wafer__JobList *jobs)
+{
+    static const struct column gpu_columns[] = {
+        { "  GPU", 0, 0, false }, { "SYSTEM", 0, 0, false }, { "MODEL", 10, 1, false },
+        { "LOAD", 0, 0, true },   { "MEMORY", 0, 0, true },  { "JOBS", 12, 0, false },
+    };
+    owned(table_free) struct table *table = table_new(gpu_columns, ELEMENTS(gpu_columns), screen);
+    bool has_any = false;
+
+    for (size_t i = 0; i < systems->n_items; i++) {
+        const Wafer__System *system = systems->items[i];
+        for (size_t j = 0; j < system->n_gpus && strcmp(system->host, host) == 0; j++) {
+            if (system->gpus[j]->has_index)
+                table_format(table, STYLE_NONE, "  %" PRIu32, system->gpus[j]->index);
+            else
+                table_cell(table, STYLE_NONE, "  -");
+            table_cell(table, STYLE_NONE, system->name);
+            table_cell(table, STYLE_NONE, machine_gpu_model(system->gpus[j]));
+            machine_add_gpu_use(table, &system->gpus[j], 1);
+            add_holders(table, system, jobs);
+            has_any = true;
+        }
+    }
+    if (has_any)
+        table_print(table, true);
+}
+
+static void print_hosts(const struct screen *screen, const Wafer__SystemList *systems,
+                        const Wafer__JobList *jobs)
+{
+    size_t hosts = 0, gpus = 0;
+
+    for (size_t i = 0; i < systems->n_items; i++) {
+        owned(free) char *text = machine_host_text(systems, i);
+        hosts += text != NULL;
+        gpus += systems->items[i]->n_gpus;
+    }
+    for (size_t i = 0; hosts <= MACHINE_ROWS && i < systems->n_items; i++) {
+        owned(free) char *text = machine_host_text(systems, i);
+        if (!text)
+            continue;
+        owned(free) char *name = text_display(systems->items[i]->host, screen->is_utf8);
+        owned(free) char *line = text_format("%s: %s", name, text);
+        if (screen_width(screen) > strlen("host "))
+            text_cut(line, screen_width(screen) - (unsigned)strlen("host "));
+        fprintf(screen->stream, "%shost%s %s\n", screen_begin(screen, STYLE_BOLD),
+                screen_end(screen, STYLE_BOLD), line);
+        if (2 * hosts + gpus <= MACHINE_ROWS)
+            print_gpus(screen, systems, systems->items[i]->host, jobs);
+    }
 }
 
 /* ---- queues --------------------------------------------------------------------------------- */
@@ -405,6 +492,7 @@ char *top_frame_text(const struct command *command, const struct top_view *view,
     screen.fixed_width = screen_width(&command->out);
     screen.is_wide = screen.fixed_width == 0;
     screen.stream = open_memstream(&text, &length);
+    print_hosts(&screen, systems, jobs);
     print_systems(&screen, systems);
     print_queues(&screen, view, jobs);
     fflush(screen.stream);

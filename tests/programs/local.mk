@@ -8,6 +8,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/pro
   tests/programs/personal.sh tests/programs/shared_host.sh \
   tests/programs/portable.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
+  tests/programs/foreign_gpus.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
   tests/programs/reclaim.sh tests/programs/full_disk.sh \
   tests/programs/outage.sh tests/programs/power_cut.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh tests/programs/disks.sh
