@@ -21,7 +21,7 @@ serial: $1
 bindings:
   - {role: engineer, uids: [$anna, $carl, $dora]}
   - {role: member, gids: [$nlp], projects: [nlp]}
-  - {role: engineer, uids: [$anna], projects: [nlp]}
+  - {role: engineer, uids: [$anna], projects: [nlp, speech]}
   - {role: operator, uids: [$operator]}
   - {role: auditor, uids: [$auditor, $dora]}
   - {role: admin, uids: [0]}
@@ -109,7 +109,7 @@ as $bert 77 logs "$shared" && as $bert 77 cancel "$shared" && as $bert 77 ckpt l
 ok 'and neither its content nor its end is his'
 as $bert 0 -o json ls --all-users && jq -e '.total == 1' "$folder/out" >/dev/null
 ok 'his list has it'
-as $bert 77 submit "$folder/job.yaml" && as $bert 0 submit -q --set project=nlp "$folder/job.yaml"
+as $bert 77 submit --project other "$folder/job.yaml" && as $bert 0 submit -q "$folder/job.yaml" && is "$(cat "$folder/out")" .project nlp
 ok 'he submits to the project, and nowhere else'
 
 wafer quota set project:nlp --set systems=3 --reason 'they were late' >/dev/null && wafer quota set "user:$carl" --set systems=3 >/dev/null
