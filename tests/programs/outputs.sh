@@ -29,6 +29,7 @@ program trains <<'END'
 cd "$WAFER_OUTPUT_DIR"
 [ "$WAFER_ATTEMPT" = 1 ] || exec echo "resumed ${WAFER_RESUME_FROM##*/} $(cksum <"$WAFER_RESUME_FROM") with" *
 cp "$OLDPWD/weights" best.pt && cp best.pt step-10.pt && echo code >train.py && echo "wafer: step=10"
+[ $# -eq 0 ] || wafer ckpt announce step-10.pt --step 10
 await "$OLDPWD/tear" && exec 3>step-20.pt && echo torn >&3 && echo tearing && sleep 999
 END
 resumed="resumed step-10.pt $(cksum <weights) with best.pt step-10.pt train.py"
@@ -41,8 +42,9 @@ touch tear && within 20 logged "$id" tearing && held "$id" && is "$id" .checkpoi
     same "$(cat one/train.py one/.waferd/attempt-2/step-20.pt.aside | xargs)" 'edited torn'
 ok "a torn save is moved aside, and the user's repairs, edits and deletions stay"
 rm tear
-id=$(start --output-dir other ./trains) && within 20 has_verified "$id" 10 && held "$id" && rm -r other && mkdir other &&
-    echo stale >other/best.pt && cached=$(echo "$(scratch "$id")"/cache/*) && printf bad | dd of="$cached" conv=notrunc status=none &&
+id=$(start --output-dir other ./trains announce) && within 20 has_verified "$id" 10 && held "$id" && rm -r other && mkdir other &&
+    echo stale >other/best.pt && cached=$(echo "$(scratch "$id")"/cache/*) && [ -s "$cached" ] &&
+    printf bad | dd of="$cached" conv=notrunc status=none &&
     touch -d @1 "$cached" && run 0 release "$id" && ends 0 "$id" && logged "$id" "$resumed" && cmp weights other/best.pt &&
     same "$(cat other/.waferd/attempt-2/best.pt.aside)" stale
 ok 'another disk gets the whole checkpoint, without a damaged copy from the cache, and its stale file is moved aside'
@@ -51,13 +53,37 @@ run 0 show "$id" && out_has "other, on $(uname -n)" && mkdir first && echo old >
     cmp weights first/best.pt && [ -s first/train.py ] && same "$(files_in first/.waferd/replaced)" best.pt.aside &&
     same "$(cat first/notes first/.waferd/replaced/best.pt.aside | xargs)" 'mine old'
 ok 'show names the host of the outputs, and an export updates a directory without losing a file'
-id=$(start --output-dir bad ./trains) && within 20 has_verified "$id" 10 && held "$id" && rm -r bad "$(scratch "$id")/cache" &&
+id=$(start --output-dir bad ./trains) && within 20 has_verified "$id" 10 && held "$id" && rm -rf bad "$(scratch "$id")/cache" &&
     printf bad | dd of="$(echo "$dir/vault/ckpt/$id"/pieces/*.3000000)" conv=notrunc status=none && run 0 release "$id" &&
     within 20 logged "$id" 'stored copy of step-10.pt is damaged or missing' && [ ! -e bad/step-10.pt ] && { wafer cancel "$id" >/dev/null 2>&1 || :; }
 ok 'a piece with a wrong digest is not restored'
 id=$(start ./trains) && within 20 has_verified "$id" 10 && held "$id" && [ -d "$(scratch "$id")" ] && run 0 cancel "$id" &&
     within 20 test ! -e "$(scratch "$id")"
 ok 'the cache goes when the job ends'
+
+# While the agent is stopped, no upload makes progress. The first piece of each thread has been read by then.
+program outruns <<'END'
+echo $PPID >supervisor && await "$1.1" && cp large "$1/$2" && echo 'wafer: step=10' && await "$1.2"
+case $2 in step*) rm "$1/$2" ;; *) cp weights "$1/$2" ;; esac
+touch "$1.done" && exec sleep 999
+END
+head -c 70M /dev/urandom >large
+holds() { find "/proc/$(cat supervisor)/fd" -lname "$PWD/$1" | grep -q .; }
+is_uploading() { [ "$(find "/proc/$(cat supervisor)/task" -mindepth 1 -maxdepth 1 | wc -l)" -ge 5 ]; }
+copies() { same "$(find "$(scratch "$id")" -type f -size "$1" | wc -l)" "$2"; }
+outruns() { # DIRECTORY SAVE
+    rm -f supervisor && id=$(start --output-dir "$1" ./outruns "$@") && within 20 test -s supervisor && kill -STOP "$(systems_pid)" &&
+        touch "$1.1" && within 20 is_uploading && holds "$1/$2" && copies +1M 0 && touch "$1.2" && within 20 test -e "$1.done"
+}
+if cp --reflink=always weights clone 2>/dev/null || [ "$(stat -f -c %T .)" = nfs ]; then
+    ok 'a save is written once # SKIP this file system gets reflinks or copies'
+else
+    outruns once step-10.pt && go_on && within 30 has_verified "$id" 10 && exported "$id@10" copy && cmp large copy/step-10.pt &&
+        run 0 cancel --now "$id"
+    ok 'a numbered save is not copied, and is stored although the program deletes it first'
+    outruns twice last.pt && within 20 copies 3000000c 1 && go_on && run 0 cancel --now "$id"
+    ok 'a save that is rewritten in place is copied when its upload has to wait'
+fi
 program repeats <<'END'
 cd again && mkdir -p .new/1 .new/2 && echo "$WAFER_ATTEMPT" | tee .new/1/_CHECKPOINT_METADATA >.new/1/data && sleep 0.05
 echo "$WAFER_ATTEMPT" >.new/2/data && { [ "$WAFER_ATTEMPT" != 1 ] || echo 1 >.new/2/_CHECKPOINT_METADATA; }
