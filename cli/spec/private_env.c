@@ -173,6 +173,16 @@ static void add_all(const struct command *command, struct buffer *entries)
     }
 }
 
+/* A shell cannot set a name such as A.B or a-b, but the environment can hold it. */
+static bool is_passable(const char *name)
+{
+    owned(free) char *plain = text_copy(name);
+
+    for (char *c = plain; *c && (c = strpbrk(c + 1, ".-"));)
+        *c = '_';
+    return env_name_is_valid(name) || env_name_is_valid(plain);
+}
+
 /* Every login has these, so a job's log does not name them when it lacks them. */
 static bool is_from_login(const char *name)
 {
@@ -258,7 +268,7 @@ int private_env_store_exports(const struct command *command, const char *directo
         return 0;
     for (char *rest = words, *value; (value = strsep(&rest, ","));) {
         const char *name = strsep(&value, "=");
-        if (!env_name_is_valid(name) || (!value && strcasecmp(name, "NONE") == 0))
+        if (!is_passable(name) || (!value && strcasecmp(name, "NONE") == 0))
             return message_fail(command, EXIT_USAGE,
                                 "--export: use NONE, or a list of ALL, NAME and NAME=VALUE");
         if (value)
