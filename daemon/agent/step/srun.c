@@ -163,6 +163,17 @@ static int open_input(const struct srun *self, const struct remote_task *task)
     return strcasecmp(input, "none") == 0 ? -1 : pattern_open_input(input);
 }
 
+/* --output and --error are a pattern of file names, or the number of the one task that prints. */
+static int open_output(const struct srun *self, const struct remote_task *task, int stream)
+{
+    const char *pattern = self->options.patterns[stream];
+    uint64_t rank;
+
+    if (number_parse_whole(pattern, self->step.task_count - 1, &rank) == 0)
+        return rank == task->rank ? STDOUT_FILENO + stream : pattern_open("/dev/null", true);
+    return pattern_open(pattern, self->options.appends);
+}
+
 /* No bytes mean the end of the input. */
 static void send_input(struct remote_task *task, uint8_t *bytes, ssize_t count)
 {
@@ -181,9 +192,8 @@ static void start_task(struct srun *self, struct remote_task *task)
 
     describe_task(self, task);
     task->input = open_input(self, task);
-    task->files[0] =
-        options->patterns[0] ? pattern_open(options->patterns[0], options->appends) : STDOUT_FILENO;
-    task->files[1] = options->patterns[1]   ? pattern_open(options->patterns[1], options->appends)
+    task->files[0] = options->patterns[0] ? open_output(self, task, 0) : STDOUT_FILENO;
+    task->files[1] = options->patterns[1]   ? open_output(self, task, 1)
                      : options->patterns[0] ? task->files[0]
                                             : STDERR_FILENO;
     if (task->files[0] < 0 || task->files[1] < 0)
@@ -220,6 +230,9 @@ static void start_tasks(struct srun *self)
             self->tasks[rank] = (struct remote_task){ .rank = rank, .node = node, .local = local };
         }
     describe_step(self);
+    for (uint32_t node = 0; self->options.is_verbose && node < step->node_count; node++)
+        warnx("launching StepId=%s.%u on host %s, %u tasks", variable_text("SLURM_JOB_ID"),
+              step->id, step->nodes[node]->name, step->nodes[node]->tasks);
     for (uint32_t i = 0; i < step->task_count; i++)
         start_task(self, &self->tasks[i]);
 }
