@@ -49,7 +49,7 @@ static const struct {
 static const char *only; /* if set, only the rows whose name has this text */
 
 struct sums {
-    double ettr, worst, ideal, ratio_worst;
+    double ettr, worst, ideal, fixed, ratio_worst;
     double failures, waited_us, ideal_waited_us;
 };
 
@@ -116,6 +116,7 @@ static void run(const Wafer__Platform *platform, const Wafer__JobSpec *spec, uns
     double ettr = (double)rate_time_us(&rate, outcome.committed_steps) / (double)TOTAL_US;
     sums->ettr += ettr;
     sums->ideal += ideal;
+    sums->fixed += ideal_ettr_fixed(&figures, &strikes, TOTAL_US, between_us);
     sums->ideal_waited_us += (double)ideal_waited_us;
     sums->worst = fmin(sums->worst, ettr);
     sums->ratio_worst = fmin(sums->ratio_worst, ettr / ideal);
@@ -132,7 +133,7 @@ static bool table(const Wafer__Platform *platform, const Wafer__JobSpec *spec, u
 
     printf("%s: %s\n", platform->name, platform->title ? platform->title : "");
     printf("            MTBF    ETTR  worst  %s  ideal  of ideal  worst  restarts  waited  ideal "
-           "waited\n",
+           "waited   fixed\n",
            has_goals ? " goal" : "     ");
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
         if (only && !strstr(rows[i].who, only))
@@ -147,10 +148,10 @@ static bool table(const Wafer__Platform *platform, const Wafer__JobSpec *spec, u
         double mean = sums.ettr / seeds, ratio = sums.ettr / sums.ideal;
         bool reached = ratio >= OF_IDEAL && (!has_goals || mean >= rows[i].goal);
         printf("  %11.2f h    %6.4f  %5.3f  %s  %5.3f    %6.4f  %5.3f  %8.0f  %4.1f h  %10.1f h  "
-               "%s%s\n",
+               "%6.4f  %s%s\n",
                rows[i].hours, mean, sums.worst, goal, sums.ideal / seeds, ratio, sums.ratio_worst,
                sums.failures / seeds, sums.waited_us / seeds / (double)HOUR_US,
-               sums.ideal_waited_us / seeds / (double)HOUR_US, rows[i].who,
+               sums.ideal_waited_us / seeds / (double)HOUR_US, sums.fixed / seeds, rows[i].who,
                reached ? "" : ": MISSED");
         fflush(stdout);
         good &= reached;

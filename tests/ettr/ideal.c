@@ -211,3 +211,11 @@ double ideal_ettr(const struct figures *figures, const struct strikes *strikes, 
     }
     return best;
 }
+
+double ideal_ettr_fixed(const struct figures *figures, const struct strikes *strikes,
+                        int64_t total_us, int64_t between_us)
+{
+    double every_us = sqrt(2 * (double)figures->stall_us * (double)between_us), waited_us;
+
+    return ettr_at(figures, strikes, total_us, fmax(every_us, (double)figures->lag_us), &waited_us);
+}

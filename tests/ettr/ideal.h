@@ -25,5 +25,8 @@ struct figures {        /* of a platform and a job */
  * systems. */
 double ideal_ettr(const struct figures *figures, const struct strikes *strikes, int64_t total_us,
                   int64_t *ret_waited_us);
+/* The same without hindsight: at Young's interval for failures that are `between_us` apart. */
+double ideal_ettr_fixed(const struct figures *figures, const struct strikes *strikes,
+                        int64_t total_us, int64_t between_us);
 
 #endif

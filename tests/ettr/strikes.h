@@ -1,11 +1,11 @@
 /* strikes — what goes wrong under one job in 54 days: the same list for the controller that is
  * measured and for the ideal one that it is measured against.
  *
- * Systems fail in the ways that daemon/agent/engine/chance.c has from the field, and as often beside each
- * other: 81 % say so, 15 % hang, 4 % compute what is wrong. That is what a published time between
- * failures counts. They get slow besides, for 30 s to 10 h, at 1.1 to 1.5 times the time of a step.
- * Who failed is repaired within 1 to 48 hours. In 54 days 47 stops are planned (arXiv 2407.21783),
- * and each fifth day the loss has a spike, which mostly heals. */
+ * Systems fail in the ways that daemon/agent/engine/chance.c has from the field, and as often
+ * beside each other: 81 % say so, 15 % hang, 4 % compute what is wrong. That is what a published
+ * time between failures counts. They get slow besides, for 30 s to 10 h, at 1.1 to 1.5 times the
+ * time of a step. Who failed is repaired within 1 to 48 hours. In 54 days 47 stops are planned
+ * (arXiv 2407.21783), and each fifth day the loss has a spike, which mostly heals. */
 #ifndef WAFERD_TESTS_ETTR_STRIKES_H
 #define WAFERD_TESTS_ETTR_STRIKES_H
 
