@@ -25,9 +25,11 @@ static bool name_job(struct users *users, const Wafer__Response *response, Wafer
     return job->user;
 }
 
-/* The caller was looked up when its token was checked. */
+/* The caller was looked up when its token was checked, unless its uid has changed hands since. */
 static void name_caller(const struct identity *identity, Wafer__Whoami *who)
 {
+    if (!identity)
+        return;
     who->user = text_copy(identity->name);
     if (who->gid == UINT32_MAX) { /* it has no groups */
         who->has_gid = false;

@@ -105,7 +105,8 @@ static bool may_connect(const struct identity *identity, const struct stat *sock
 
 int users_subject(struct users *users, const Wafer__TokenState *token, struct subject *ret)
 {
-    uid_t uid = core_user_uid(users->daemon->core, token->token->uid);
+    const Wafer__UserState *user = core_user(users->daemon->core, token->token->uid);
+    uid_t uid = user ? user->uid : token->token->uid;
     const struct entry *entry = entry_of(users, uid, REFRESH_US);
     const struct identity *identity = entry->identity;
     size_t count = 0;
@@ -114,7 +115,8 @@ int users_subject(struct users *users, const Wafer__TokenState *token, struct su
         return -EAGAIN;
     if (identity->error)
         return -EIO;
-    if (identity->account != token->account || !may_connect(identity, &entry->socket))
+    if (identity->account != token->account || (user && user->is_former) ||
+        !may_connect(identity, &entry->socket))
         return -EACCES;
     gid_t *groups = memory_new((token->n_gids + 1) * sizeof(*groups));
     for (size_t i = 0; i < token->n_gids; i++)
