@@ -53,7 +53,7 @@ site_systems --pool wafer=cs3:2 && within 20 are_up 2 && spec "$job" &&
 ok 'a job file is normalised'
 spec "$job" -t 0:90:00 -N1-2 -p wafer -J other && has_all 'limit: 1h30m' 'min: 1' 'name: other' &&
     spec "$job" --dependency afterok:1:2 && same "$(grep -c afterok "$folder/out")" 2 &&
-    run 64 submit -A nlp "$job" && err_has project= && run 64 sinfo && err_has 'system ls' &&
+    spec "$job" -A nlp && has_all 'project: nlp' && run 64 sinfo && err_has 'system ls' &&
     run 64 update 1 --limit 2h && err_has limit= && run 0 ls -t COMPLETED,PD
 ok "Slurm's flags and commands work or name ours"
 ! wafer submit "$job" --set project=vision -t 2d 2>"$folder/err" && err_has 1-00:00:00 &&
