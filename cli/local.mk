@@ -132,6 +132,7 @@ libcli_a_SOURCES = \
   cli/spec/git_state.c cli/spec/git_state.h \
   cli/spec/gpu_request.c cli/spec/gpu_request.h \
   cli/spec/model_files.c cli/spec/model_files.h \
+  cli/spec/launcher.c cli/spec/launcher.h \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
   cli/spec/node_choice.c cli/spec/node_choice.h \

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/spec/git_state.h"
+#include "cli/spec/launcher.h"
 #include "cli/spec/private_env.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/spec/typed_command.h"
@@ -283,6 +284,8 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
     if (!exit && job_spec_check(spec, NULL, &errors) < 0)
         exit = message_bind(command, "command line", &errors);
     bind_errors_done(&errors);
+    if (!exit && !command->verb->group) /* a service or a pilot has its own rules */
+        launcher_choose_mode(command, spec);
     if (!exit)
         warn(command, spec);
     return exit;
@@ -302,6 +305,8 @@ int program_spec_change(const struct command *command, Wafer__JobSpec *spec)
     const char *list = command->values[FLAG_EXPORT];
     int exit = apply_flags(command, program);
 
+    if (!exit && !command->verb->group)
+        launcher_choose_mode(command, spec);
     if (exit || (!command_has(command, FLAG_SECRET) && !list))
         return exit;
     if (command->ssh_host || !program->workdir)

@@ -1,0 +1,12 @@
+/* launcher — keeps a command that starts its own ranks from running once for each rank. */
+#ifndef WAFERD_CLI_LAUNCHER_H
+#define WAFERD_CLI_LAUNCHER_H
+
+#include "cli/options/command.h"
+#include "job.pb-c.h"
+
+/* For a program with several ranks and no program.launch: start a known launcher once on each
+ * host, and warn if a shell will run several times. */
+void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec);
+
+#endif
