@@ -40,10 +40,6 @@ partial() {
 [ "\$RANK" = 0 ] || exit 0
 cd "\$D"
 [ "\$WAFER_ATTEMPT" = 1 ] || { echo "from \${WAFER_RESUME_FROM##*/}:" *; exit; }
-seen_open() { # the last field of the directory's mark
-    until { cat ../.waferd-job || python3 -c 'import os; print(os.getxattr("..", "user.waferd.job").decode())'; } 2>/dev/null |
-        grep -q ' [1-9][0-9]*\$'; do sleep 0.1; done
-}
 $3
 echo wafer: step=15
 $4
@@ -59,7 +55,7 @@ partial hf 'checkpoint-10: checkpoint-10' "$hf" 'save checkpoint-20 trainer_stat
 partial hf 'checkpoint-10: checkpoint-10' "$hf" 'save checkpoint-20 rng_state_1.pth; cp $OLDPWD/cut.zip checkpoint-20/rng_state_1.pth'
 partial hf 'checkpoint-10: checkpoint-10' "$hf" 'mkdir checkpoint-20; sleep 2; echo a >checkpoint-20/rng_state_0.pth'
 partial dcp 'step-10: step-10' 'mkdir step-10; echo a >step-10/.metadata' 'mkdir step-20; echo a >step-20/.metadata.tmp'
-partial file 'model_10.pt: model_10.pt' 'echo abc >model_10.pt' 'exec 3>model_20.pt; echo >&3; seen_open'
+partial file 'model_10.pt: model_10.pt' 'echo abc >model_10.pt' 'exec 3>model_20.pt; echo >&3; seen_open ..'
 partial file 'model_20.pt: model_10.pt model_20.pt' 'echo abc >model_10.pt' 'echo >model_20.pt # closed, so it is only smaller'
 partial lightning 'epoch=0-step=10.ckpt: epoch=0-step=10.ckpt last.ckpt' 'echo a >epoch=0-step=10.ckpt' 'cp $OLDPWD/cut.zip epoch=1-step=20.ckpt'
 partial modelzoo 'checkpoint_10.mdl: checkpoint_10.mdl checkpoints_index.yaml' \

@@ -18,7 +18,7 @@ program tears <<'END'
 cd "$WAFER_OUTPUT_DIR" || exit
 [ "$WAFER_ATTEMPT" = 1 ] || { cmp "$OLDPWD/weights" "$WAFER_RESUME_FROM" && echo found * && exec cp "$OLDPWD/weights" "$2"; }
 cp "$OLDPWD/weights" "$1" && echo 'wafer: step=10' && await "$OLDPWD/tear"
-{ printf "$3" && head -c 3M /dev/zero; } >"$2" && kill -9 $$
+exec 3>"$2" && printf "$3" >&3 && head -c 3M /dev/zero >&3 && seen_open . && kill -9 $$
 END
 stores() { rm -f tear && id=$(start "$@") && within 20 has_verified "$id" 10; }
 resumes() { touch tear && ends 0 "$id" && is "$id" .attempt 2; }

@@ -21,7 +21,7 @@ begin dev && same "$(stat -c %a "$dir/vault.key")" 600 && train && first=$id && 
     within 20 is_hidden "$dir" "$folder"/*.log
 ok '--dev creates a key, and the state, vault and spool have no plaintext'
 (umask 002 && export TMPDIR="$PWD" && run 0 run -q --set data.class=confidential sh -c 'umask; realpath "$TMPDIR"') &&
-    out_has '^0077$' && out_has /spool/
+    same "$(head -n 1 "$folder/out")" 0077 && out_has /spool/
 ok "a confidential job gets neither its submitter's umask nor their TMPDIR"
 train --set "resume.from=$first@1" && logged "$id" restored
 ok 'a program resumes from an encrypted checkpoint'

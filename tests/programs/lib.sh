@@ -8,6 +8,10 @@ mkdir "$folder/work" && cd "$folder/work" || exit 99
 # Sourced by every test program. `await NAME` blocks until the test creates that file.
 cat >helpers <<'END'
 await() { until [ -e "$1" ]; do sleep 0.05; done; }
+seen_open() { # seen_open DIRECTORY: until the last field of its mark says that a scan found a save open
+    until { cat "$1/.waferd-job" || python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.waferd.job").decode())' "$1"; } 2>/dev/null |
+        grep -q ' [1-9][0-9]*$'; do sleep 0.1; done
+}
 D=$WAFER_CKPT_DIR
 END
 
