@@ -165,7 +165,7 @@ static void print_overview(const struct command *command)
         { "wafer plan job.yaml", "estimate memory, time and cost" },
         { "wafer top", "watch the GPUs and the jobs" },
         { "wafer system ls", "list the systems" },
-        { "wafer down", "stop your controller; its jobs resume at the next up" },
+        { "wafer down", "stop your controller; jobs resume later" },
     };
 
     fputs(TITLE, stdout);
