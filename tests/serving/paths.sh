@@ -24,7 +24,7 @@ ok "a server on the private socket needs no key, and gets OpenAI's inference pat
 ok "the server's port is one of the agent's --ports"
 
 server=$(cut -d' ' -f2 starts) && socket=$(tr '\0' '\n' <"/proc/$server/environ" | sed -n 's/^WAFER_SERVE_SOCKET=//p') &&
-    same "$(stat -c %a "${socket%/*}")" 700 && front=$(cut -d' ' -f1 "$folder"/state/gateway/*.server) &&
+    same "$(stat -L -c %a "${socket%/*}")" 700 && front=$(cut -d' ' -f1 "$folder"/state/gateway/*.server) &&
     grep -q " 0100007F:$(printf %04X "${front##*:}") 00000000:0000 0A " /proc/net/tcp
 ok "the socket's directory is private, and a replica on the controller's host listens only on loopback"
 
