@@ -1,0 +1,104 @@
+#!/bin/bash
+# One probe runs in the shell, through `wafer run` and through sbatch. wafer-run(1) lists what may differ.
+# shellcheck disable=SC1091,SC2154,SC2016,SC2030,SC2031 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+
+begin shell
+mkdir bin && ln -s "$top_builddir/wafer" bin/sbatch && PATH=$PWD/bin:$top_builddir:$PATH
+cat >probe <<'END'
+#!/bin/bash
+rm -rf made && mkdir made && touch made/file
+umask && stat -c %a made made/file && ulimit -Sc -Sd -Sf -Sn -Ss -St -Su -Sv && pwd -P
+for set in $(grep -E '^Sig(Blk|Ign)' /proc/self/status | cut -f2); do echo $((0x$set & ~(3 << 31))); done # 32 and 33 are glibc's
+printf 'arguments:' && printf ' [%s]' "$@" && echo
+echo "input: $(wc -c)"
+echo 'an error' >&2
+env -0 | tr '\n\0' ' \n' | grep -Ev '^(WAFER|SLURM|SBATCH|TORCHELASTIC)_|^(_|OLDPWD|SHLVL|HOSTNAME|XDG_RUNTIME_DIR|TMPDIR|PATH|BASH_ENV|ENVIRONMENT|SLURMD_NODENAME)=' |
+    grep -Ev '^((LOCAL_|GROUP_|NODE_)?RANK|(LOCAL_)?WORLD_SIZE|MASTER_(ADDR|PORT)|GLOO_SOCKET_IFNAME|APPTAINER_BIND|[A-Z]*_VISIBLE_DEVICES)=' | sort
+printf 'no newline' && exit "$STATUS"
+END
+chmod +x probe
+# Waferd sets these if the shell does not.
+export USER=${USER:-$(id -un)} LOGNAME=${LOGNAME:-$(id -un)} SHELL LANG=C.UTF-8 PYTHONUNBUFFERED=1 STATUS=0
+probe=$PWD/probe
+
+# in_each_way SETUP: the outputs and exit statuses are in $folder/WAY.*
+in_each_way() (
+    eval "$1" || exit
+    env --default-signal "$probe" 'a b' '' >"$folder/shell.out" 2>"$folder/shell.err" </dev/null
+    echo $? >"$folder/shell.status"
+    "$top_builddir/wafer" -q run --propagate-exit "$probe" 'a b' '' >"$folder/run.out" 2>"$folder/run.err"
+    echo $? >"$folder/run.status"
+    rm -f "$folder"/sbatch.*
+    sbatch -Q --wait -o "$folder/sbatch.out" -e "$folder/sbatch.err" "$probe" 'a b' '' >/dev/null 2>&1
+    echo $? >"$folder/sbatch.status"
+)
+is_as_in_shell() {
+    for kind in out status; do
+        diff "$folder/shell.$kind" "$folder/$1.$kind" | sed 's/^/# /' | grep . && return 1
+    done
+    same "$(head -n 1 "$folder/$1.err")" 'an error'
+}
+while read -r setup; do
+    in_each_way "$setup" </dev/null && is_as_in_shell run && is_as_in_shell sbatch
+    ok "wafer run and sbatch match the shell after: $setup"
+done <<'END'
+umask 077
+umask 002 && ulimit -Ss "$(ulimit -Hs)" -Sn 300 -Sc 0 -St 3000 -Sf 900000
+export STATUS=3 EMPTY= LINES_OF=$'a\nb' QUOTED='$HOME "x"' && mkdir 'a directory' && cd 'a directory'
+END
+
+(umask 027 && run 0 run --output-dir made/out true && sbatch -Q --wait -o made/log --wrap true) &&
+    same "$(stat -c %a made/out made/log | xargs)" '750 640'
+ok "the output directory and a script's output file get the umask"
+sbatch -Q --wait -o steps --wrap 'umask 007; ulimit -Sn 200; srun sh -c "umask; ulimit -Sn"' && same "$(xargs <steps)" '0007 200'
+ok "srun passes on the script's umask and limits"
+keyed() (umask "$1" && start --hold --key once sh -c umask)
+id=$(keyed 002) && same "$(keyed 027)" "$id" && run 0 release "$id" && ends 0 "$id" && logged "$id" '] 0027$'
+ok 'a request with --key is the same from every shell'
+run 0 run -q --env WAFER_UMASK=007 --env WAFER_LIMITS=nofile=x,,stack,nofile=99999999999 sh -c 'umask; ulimit -Sn' &&
+    same "$(xargs <"$folder/out")" "0007 $(ulimit -Hn)"
+ok 'a job may set its own, and a limit is capped at the hard one'
+(ulimit -Sl 4 && run 0 run -q bash -c 'ulimit -Sl') && same "$(cat "$folder/out")" "$(ulimit -Sl)"
+ok 'the limit of locked memory is never lowered'
+
+where='touch $TMPDIR/x && echo ${#TMPDIR} $(stat -Lc %a $TMPDIR) $(realpath $TMPDIR) $TMPDIR'
+own=$PWD/the-temporary-directory-of-the-user
+mkdir "$own" && (export TMPDIR=$own && run 0 run -q sh -c "$where") && read -r length mode path link <"$folder/out" &&
+    [ "$length" -le 39 ] && same "$mode ${path%/*}" "700 $own" && [ -z "$(ls -A "$own")" ] && [ ! -L "$link" ]
+ok "TMPDIR is short and private, lies below the user's, and is removed"
+(export TMPDIR=$PWD/missing && run 0 run sh -c "$where") && err_has "cannot use TMPDIR $PWD/missing"
+ok 'a job runs on a host without that directory'
+
+program prints <<'END'
+printf 'a\n\n%40000s\npartial' x && echo warning >&2 && await more && printf ' line\n[0] 2026-01-01T00:00:00.000Z ctl last'
+END
+id=$(start ./prints) && within 30 logged "$id" partial && touch more && ends 0 "$id" && ./prints >expected 2>/dev/null &&
+    run 0 logs --bare "$id" && cmp expected "$folder/out" && same "$(cat "$folder/err")" warning &&
+    run 0 logs --bare --stream err "$id" && same "$(cat "$folder/out")" warning &&
+    run 0 logs --bare --stream out -n 1 "$id" && same "$(cat "$folder/out")" "$(tail -n 1 expected)" && run 64 logs --bare --timestamps "$id"
+ok 'logs --bare prints what the program printed'
+
+for name in torchrun accelerate deepspeed python3 uv; do
+    program "bin/$name" <<<'echo "started ${PET_NPROC_PER_NODE-}"'
+done
+while read -r expected words; do
+    eval "run 0 run --systems 2 $words" </dev/null && same "$(grep -o 'started.*' "$folder/out" | tr -d ' \n')" "$expected"
+    ok "two ranks of $words"
+done <<'END'
+started2 torchrun train.py
+started2 accelerate launch train.py
+started2 python3 -u -m torch.distributed.run train.py
+started2 A=1 uv run deepspeed train.py
+started2 'cd . && torchrun train.py'
+startedstarted --launch per_rank torchrun train.py
+startedstarted accelerate env
+startedstarted uv run python3 train.py --strategy deepspeed
+END
+run 0 run --systems 2 bash -c true && err_has 'the shell runs 2 times' &&
+    run 0 run --systems 2 sh -c 'echo $RANK' && ! err_has 'the shell runs' && run 0 run sh -c true && ! err_has 'the shell runs'
+ok 'a shell that will run several times is announced'
+run 1 run sh -c 'echo $RANK; exit 1' && out_has 0 && err_has 'try --launch plain' && run 1 run --launch plain false && ! err_has 'try --launch' &&
+    run 1 run sh -c 'echo step 1 loss 2; exit 1' && ! err_has 'try --launch'
+ok 'a single rank keeps RANK, and its early failure suggests --launch plain'
+finish
