@@ -32,7 +32,7 @@ ok 'a request beyond the host gets all of it, with a warning'
 
 run 65 run --gpus 5 true && err_has 'needs 5 GPUs, but pool gpu has 4' && run 65 run --gpus 0 --queue gpu true &&
     run 64 run --gpus 0.1 true && run 64 run --gpus 1.5 true && run 64 run --gpus 1/0 true && run 64 run --gpus=-1 true &&
-    run 65 run --set program.gpu_fraction=0.5 --queue cpu true && err_has 'cannot share a GPU' &&
+    run 65 run --set program.gpu_fraction=0.5 --queue cpu true && err_has 'has no GPUs' &&
     run 65 submit --queue cpu "$top_srcdir/tests/bench/null.yaml" && err_has 'runs only programs'
 ok 'impossible requests are rejected'
 

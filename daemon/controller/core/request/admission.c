@@ -358,6 +358,19 @@ static bool check_fraction(struct request *request, const struct candidate *job)
     return accept_unless(request, job, "program.gpu_fraction", why);
 }
 
+/* Elsewhere the job waits, because a larger host may join. */
+static bool check_gpu_count(struct request *request, const struct candidate *job)
+{
+    const struct pool *pool = job->party.pool;
+
+    if (!request->core->config.has_only_own_host || !sharing_is_possible(pool) || !pool->systems ||
+        job->systems_min <= pool->systems)
+        return true;
+    return accept_unless(request, job, "systems.count",
+                         text_format("the job needs %u GPUs, but pool %s has %zu", job->systems_min,
+                                     pool->name, pool->systems));
+}
+
 /* Only warns, because scripts from larger clusters often request more than they use. */
 static bool check_capacity(struct request *request, const struct candidate *job)
 {
@@ -585,6 +598,7 @@ static const struct {
     { check_speed, USES_FIXED },
     { check_kind, USES_POOL },
     { check_fraction, USES_POOL | USES_SYSTEMS },
+    { check_gpu_count, USES_POOL | USES_SYSTEMS_MIN },
     { check_inputs, USES_FIXED },
     { check_clearance, USES_FIXED },
     { check_class, USES_POOL },
