@@ -22,8 +22,8 @@ void lanes_done(struct lanes *lanes)
     *lanes = (struct lanes){ .items = NULL };
 }
 
-struct lane_group *lanes_add_group(struct lanes *lanes, size_t domain,
-                                   const int64_t all[static LANE_SHARED])
+/* Its counters are not filled in. */
+static struct lane_group *append_group(struct lanes *lanes, size_t domain)
 {
     struct lane_domain *last =
         lanes->domain_count ? &lanes->domains[lanes->domain_count - 1] : NULL;
@@ -41,6 +41,31 @@ struct lane_group *lanes_add_group(struct lanes *lanes, size_t domain,
                                   .domain = lanes->domain_count - 1,
                                   .first = lanes->count,
                                   .end = lanes->count };
+    return group;
+}
+
+struct lane_group *lanes_copy_group(struct lanes *lanes, const struct lanes *from)
+{
+    struct lane_group *group = append_group(lanes, from->domains->number);
+    struct lane *lane = lanes_add(lanes, NULL, 0, 0);
+
+    assert(from->group_count == 1 && from->count == 1);
+    for (int what = 0; what < LANE_SHARED; what++) {
+        group->all[what] = from->groups->all[what];
+        group->idle[what] = from->groups->idle[what];
+        if (group->all[what] != LANE_UNCOUNTED)
+            profile_copy(&group->shared[what], &from->groups->shared[what]);
+    }
+    lane->idle = from->items->idle;
+    profile_copy(&lane->profile, &from->items->profile);
+    return group;
+}
+
+struct lane_group *lanes_add_group(struct lanes *lanes, size_t domain,
+                                   const int64_t all[static LANE_SHARED])
+{
+    struct lane_group *group = append_group(lanes, domain);
+
     for (int what = 0; what < LANE_SHARED; what++) {
         group->all[what] = group->idle[what] =
             what >= LANE_CPUS && !all[what] ? LANE_UNCOUNTED : all[what];

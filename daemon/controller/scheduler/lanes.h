@@ -139,6 +139,8 @@ void lanes_done(struct lanes *lanes);
  * counted. */
 struct lane_group *lanes_add_group(struct lanes *lanes, size_t domain,
                                    const int64_t all[static LANE_SHARED]);
+/* Add a copy of the only group of `from`, which has one lane without windows. */
+struct lane_group *lanes_copy_group(struct lanes *lanes, const struct lanes *from);
 /* A further lane, of the last group; nothing is free there yet. */
 struct lane *lanes_add(struct lanes *lanes, const struct lane_window *windows, size_t window_count,
                        uint32_t system);

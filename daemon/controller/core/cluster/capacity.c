@@ -173,6 +173,13 @@ char *capacity_warning(const struct pool *pool, const Wafer__JobSpec *spec, uint
     return buffer_text(&text);
 }
 
+void capacity_recount(const struct core *core, const struct host *host)
+{
+    list_foreach (&host->systems, link)
+        system_foreach_job (CONTAINER_OF(link, struct system, host_link), job)
+            capacity_set_demand(core, job);
+}
+
 void capacity_count_job(struct core *core, const struct job *job, int change)
 {
     if (is_exclusive(job->spec->message) &&

@@ -28,6 +28,8 @@ bool capacity_demand_is_current(const struct core *core, const struct job *job);
  * it. */
 char *capacity_warning(const struct pool *pool, const Wafer__JobSpec *spec, uint32_t systems);
 
+/* The host has another capacity, as after an upgrade of its agent: count its running jobs again. */
+void capacity_recount(const struct core *core, const struct host *host);
 /* For changes.c: the job becomes active (1) or stops being so (-1). */
 void capacity_count_job(struct core *core, const struct job *job, int change);
 /* The system's job or claim changes, which may affect the plans of the host's other pools. */

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/size.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/placement/schedule.h"
@@ -29,6 +30,9 @@ static struct group *groups_new(const struct core *core, struct host *host)
         groups[i] = (struct group){ .host = host, .number = (uint32_t)i };
         list_init(&groups[i].systems);
         groups[i].supply = memory_new(core->pool_count * sizeof(struct supply));
+        groups[i].lanes = memory_new(core->pool_count * sizeof(struct group_lanes));
+        groups[i].pool_count = core->pool_count;
+        groups[i].version = 1;
     }
     const Wafer__HostCapacity *capacity = host->state.capacity;
     uint64_t memory_mib = capacity ? capacity->memory_bytes >> MIB_BITS : 0;
@@ -41,8 +45,12 @@ static struct group *groups_new(const struct core *core, struct host *host)
 
 static void release(struct group *groups, size_t count)
 {
-    for (size_t i = 0; groups && i <= count; i++)
+    for (size_t i = 0; groups && i <= count; i++) {
+        for (size_t pool = 0; pool < groups[i].pool_count; pool++)
+            lanes_done(&groups[i].lanes[pool].lanes);
+        free(groups[i].lanes);
         free(groups[i].supply);
+    }
     free(groups);
 }
 
@@ -65,6 +73,9 @@ void groups_change(struct core *core, struct host *host, const Wafer__HostState 
         schedule_count(core, system, 1);
         schedule_refill(system);
     }
+    if (!before || before->cpus != host->groups->cpus ||
+        before->host_memory_mib != host->groups->host_memory_mib)
+        capacity_recount(core, host);
     release(before, count);
     for (size_t i = 0; i < core->pool_count; i++)
         core->pools[i].review_wanted = true; /* what never fitted may fit */

@@ -27,12 +27,24 @@ struct supply {
     uint32_t expected; /* of a host: healthy, or just failed and perhaps back in a moment */
 };
 
+/* A group as places.c last described it for one pool. To walk all systems in each pass would take
+ * too long where each CPU is one. */
+struct group_lanes {
+    struct lanes lanes;
+    uint64_t version; /* of the group; 0: these lanes are not valid */
+    bool answers;     /* its host did */
+    size_t lane;      /* system->lane of the pool's systems */
+};
+
 struct group {
     struct host *host;
     uint32_t number;
     uint32_t cpus, host_memory_mib; /* both 0 if they are not counted */
     struct list systems;   /* system->group_link, by number */
     struct supply *supply; /* of each pool; follows the systems */
+    uint64_t version;      /* from 1; rises whenever one of its systems or their jobs changes */
+    struct group_lanes *lanes; /* of each pool */
+    size_t pool_count;
 };
 
 /* For changes.c: the host has the groups of `next` from now on, and its systems are in those. */

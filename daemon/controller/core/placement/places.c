@@ -62,17 +62,15 @@ static void fill_lanes(struct pool *pool, const struct group *group, bool avoide
     }
 }
 
-/* Add the group with what it shares, less what jobs hold and what other pools have reserved. */
-static struct lane_group *add_group(const struct pool *pool, const struct group *group,
-                                    const struct place_ends *ends, struct lanes *lanes)
+/* Add the group with what it shares, less what jobs hold. */
+static struct lane_group *add_group(const struct group *group, const struct place_ends *ends,
+                                    struct lanes *lanes)
 {
     int64_t shared[LANE_SHARED];
 
     group_shared(group, shared);
     struct holding holding = { lanes_add_group(lanes, group->host->index, shared), ends };
     group_each(group, hold, &holding);
-    if (group->cpus)
-        turns_reserve(pool, group->host, holding.group);
     return holding.group;
 }
 
@@ -84,8 +82,9 @@ bool places_host_has_room(const struct pool *pool, const struct host *host, cons
 
     demand.at_once = !ends;
     lanes_init(&lanes, pool->core->now_us);
-    bool has_room = lane_group_has_room(add_group(pool, &host->groups[0], ends, &lanes), &demand,
-                                        pool->core->now_us);
+    struct lane_group *group = add_group(&host->groups[0], ends, &lanes);
+    turns_reserve(pool, host, group);
+    bool has_room = lane_group_has_room(group, &demand, pool->core->now_us);
     lanes_done(&lanes);
     return has_room;
 }
@@ -96,20 +95,54 @@ bool places_host_has_room(const struct pool *pool, const struct host *host, cons
 static void fill_group(struct pool *pool, const struct group *group, const struct place_ends *ends,
                        struct lanes *lanes)
 {
-    if (!group->supply[pool - pool->core->pools].known)
-        return;
-    add_group(pool, group, ends, lanes);
+    add_group(group, ends, lanes);
     fill_lanes(pool, group, true, ends, lanes);
     if (!pool->is_reserved)
         lanes_add(lanes, NULL, 0, 0);
     fill_lanes(pool, group, false, ends, lanes);
 }
 
+/* The same from a copy, which is renewed if the group has changed. All its systems are one lane. */
+static void copy_group(struct pool *pool, const struct group *group, struct lanes *lanes)
+{
+    struct group_lanes *copy = &group->lanes[pool - pool->core->pools];
+
+    if (copy->version != group->version || copy->answers != host_answers(group->host) ||
+        copy->lane != lanes->count) {
+        lanes_done(&copy->lanes);
+        lanes_init(&copy->lanes, lanes->now_us);
+        fill_group(pool, group, NULL, &copy->lanes);
+        copy->version = group->version;
+        copy->answers = host_answers(group->host);
+        copy->lane = lanes->count;
+        list_foreach (&group->systems, link) {
+            struct system *system = CONTAINER_OF(link, struct system, group_link);
+            if (system->pool == pool)
+                system->lane = copy->lane;
+        }
+    }
+    lanes_copy_group(lanes, &copy->lanes);
+}
+
 void places_fill(struct pool *pool, const struct place_ends *ends, struct lanes *lanes)
 {
+    size_t index = (size_t)(pool - pool->core->pools);
+    bool is_plain = !ends && !pool->is_reserved && !pool->named;
+
     for (size_t i = 0; i < pool->core->host_count; i++)
-        for (size_t at = 0; at <= pool->core->hosts[i]->state.n_groups; at++)
-            fill_group(pool, &pool->core->hosts[i]->groups[at], ends, lanes);
+        for (size_t at = 0; at <= pool->core->hosts[i]->state.n_groups; at++) {
+            const struct group *group = &pool->core->hosts[i]->groups[at];
+            if (!group->supply[index].known)
+                continue;
+            if (is_plain && group->cpus) {
+                copy_group(pool, group, lanes);
+            } else {
+                group->lanes[index].version = 0; /* this changes system->lane */
+                fill_group(pool, group, ends, lanes);
+            }
+            if (group->cpus)
+                turns_reserve(pool, group->host, &lanes->groups[lanes->group_count - 1]);
+        }
 }
 
 static void fill(void *pool, struct lanes *lanes)

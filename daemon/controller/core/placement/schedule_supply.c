@@ -45,6 +45,7 @@ static void count_away(const struct core *core, struct system *system, int chang
 
 void schedule_count(struct core *core, struct system *system, int change)
 {
+    system->group->version++;
     capacity_note_change(core, system);
     if (!system->pool)
         return;
