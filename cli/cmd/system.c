@@ -171,10 +171,10 @@ static void print_machines(const struct command *command, const Wafer__SystemLis
 {
     enum { FIRST_OPTIONAL = 5 };
     static const struct column columns[] = {
-        { "SYSTEM", 0, 0, false }, { "POOL", 8, 2, false }, { "MODEL", 12, 0, false },
+        { "SYSTEM", 0, 0, false }, { "POOL", 8, 1, false }, { "MODEL", 12, 0, false },
         { "STATE", 0, 0, false },  { "JOB", 0, 0, true },   { "HOST", 8, 0, false },
-        { "GPU", 0, 0, true },     { "LOAD", 0, 1, true },  { "MEMORY", 0, 0, true },
-        { "REASON", 18, 0, false },
+        { "GPU", 0, 0, true },     { "LOAD", 0, 0, true },  { "MEMORY", 0, 0, true },
+        { "REASON", 12, 0, false },
     };
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
     owned(buffer_done) struct buffer line = BUFFER_EMPTY;
