@@ -118,6 +118,26 @@ def test_markup_stays_text_and_the_keyboard_works(site):
     browser.check_console()
 
 
+def test_a_personal_dashboard_shows_each_gpu_and_hides_what_is_empty(site):
+    site.start(speed=1, single_user=True)
+    tool = shutil.copy(SOURCE / "tests/peers/nvidia-smi", site.dir)
+    (site.dir / "used-0").write_text("71680\n")
+    (site.dir / "model").write_text(f"{MARKUP}\n")
+    options = f"--socket {site.dir}/agent.sock --vault {site.dir}/vault --spool {site.dir}/spool --pool gpu=h100x8:auto:g"
+    agent = [BUILD / "wafersim", *options.split(), "--platforms", SOURCE / "policies/platforms"]
+    site.spawn("wafersim", "env", f"WAFER_RUN_NVIDIA_SMI={tool}", *agent)
+    until(lambda: site.get("/systems")["total"] == 8)
+    site.submit(program("sleep 999", name="train", queue="gpu"))
+    browser = Browser(site, site.wafer("dashboard"))
+    foreign = browser.sees("Other process", ".gpu").text
+    assert "GPU 0" in foreign and "70 GiB of 80 GiB" in foreign and "<img" in foreign, foreign
+    assert "GPU 1" in browser.sees("train", ".gpu").text
+    same(browser.value("[...document.querySelectorAll('nav a')].map((link) => link.text)"), ["Overview", "Jobs"])
+    browser.check_console()
+    site.wafer("cancel", "1")
+    until(lambda: site.job(1)["state"] == "CANCELLED")
+
+
 def test_the_inbox_identifies_each_request(site):
     site.start()
     site.submit(job())
