@@ -17,9 +17,9 @@
 #include "io/files.h"
 #include "io/system.h"
 
-#define MARGIN_BYTES (UINT64_C(16) << 20)
-#define SLICE_BYTES  (UINT64_C(1) << 20)
-#define TICK_NS      INT64_C(11000000)
+#define MARGIN_BYTES       (UINT64_C(16) << 20)
+#define SLICE_BYTES        (UINT64_C(1) << 20)
+#define TICK_NS            INT64_C(11000000)
 #define SMALL_COPIES_BYTES (UINT64_C(16) << 20) /* of one capture */
 enum { HELD_MAX = 256 };                        /* descriptors of one capture */
 
