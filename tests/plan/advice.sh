@@ -174,4 +174,10 @@ ok 'more MemoryX than the platform has gets a warning'
 printf '#!/bin/sh\n# caf\351\ntrue\n' >"$folder/latin.sh"
 run 65 import "$folder/latin.sh" && err_has 'line 2'
 ok 'a byte of an sbatch script that is not UTF-8 is reported with its line'
+run 0 plan "$small" --compare --plot "$folder/all.svg" && same "$(grep -c '>no price<' "$folder/all.svg")" 2 &&
+    grep -q '>ipu-pod16<' "$folder/all.svg" && ! grep -q '~' "$folder/all.svg"
+ok 'the cost plot marks a platform without a price, and cuts no name'
+run 0 plan "$top_srcdir/examples/config-8b.json" --compare --platform h100x8,b200x8 --set workload.tokens=1T &&
+    tr -s ' \n' ' ' <"$folder/out" | grep -q 'b200x8 is estimated to cost less, but its speed has not been checked'
+ok 'a cheaper row that is passed over is said to be unchecked'
 finish
