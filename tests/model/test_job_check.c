@@ -69,7 +69,7 @@ static const struct {
       "both\n" },
     { { "array=0-3%2" }, NULL },
     { { "array=3-0" },
-      "array: \"3-0\" is not a valid array; use ascending indices such as 0-31, 1,3,5 or 0-31:2%4, "
+      "array: \"3-0\" is not a valid array; use distinct indices such as 0-31, 1,3,5 or 0-31:2%4, "
       "with at most 100000 tasks\n" },
     { { "array=0-3", "resume.init_from=3@5" }, NULL },
 

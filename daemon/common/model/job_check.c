@@ -142,7 +142,7 @@ static void check_systems(const struct bind_report *report, const Wafer__JobSpec
     }
     if (spec->array && job_array_parse(spec->array, &first, &last, &parallel) < 0)
         bind_refuse(report, "array",
-                    "\"%.80s\" is not a valid array; use ascending indices such as 0-31, 1,3,5 or "
+                    "\"%.80s\" is not a valid array; use distinct indices such as 0-31, 1,3,5 or "
                     "0-31:2%%4, with at most %d tasks",
                     spec->array, LIMIT_ARRAY_ELEMENTS);
 }
