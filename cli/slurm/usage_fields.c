@@ -19,20 +19,27 @@ static uint32_t task_count(const struct job_line *line)
 }
 
 /* Scripts add up the CPU time of steps, so only one step has it. */
-static int64_t cpu_seconds(const struct job_line *line)
+static int64_t cpu_ms(const struct job_line *line)
 {
-    return !USE || (is_script(line) && USE->srun_steps) ? 0 : (int64_t)(USE->cpu_ms / 1000);
+    return !USE || (is_script(line) && USE->srun_steps) ? 0 : (int64_t)USE->cpu_ms;
 }
 
+/* A step of less than an hour has milliseconds, as in Slurm. The job's row has never had them. */
 PRINTER(total_cpu)
 {
-    slurm_format_duration(cpu_seconds(line), line->style, out);
+    int64_t ms = cpu_ms(line);
+
+    if (line->step && ms % 1000 && ms < 3600000)
+        buffer_format(out, "%02d:%02d.%03d", (int)(ms / 60000), (int)(ms / 1000 % 60),
+                      (int)(ms % 1000));
+    else
+        slurm_format_duration(ms / 1000, line->style, out);
 }
 
 PRINTER(mean_cpu)
 {
     if (USE)
-        slurm_format_duration(cpu_seconds(line) / task_count(line), line->style, out);
+        slurm_format_duration(cpu_ms(line) / 1000 / task_count(line), line->style, out);
 }
 
 PRINTER(least_cpu)
@@ -76,7 +83,7 @@ PRINTER(total_tres)
     if (!USE)
         return;
     buffer_append_text(out, "cpu=");
-    total_cpu(line, out);
+    slurm_format_duration(cpu_ms(line) / 1000, line->style, out);
     if (ROW->n_hosts != 1)
         return;
     buffer_append_text(out, ",mem=");
