@@ -56,6 +56,10 @@ first=$(sbatch --parsable -H -a 2,1 --wrap 'exit $((SLURM_ARRAY_TASK_ID - 1))') 
     third=$(sbatch --parsable -a 1-2 -d "aftercorr:$first" --wrap true) && within 30 state_is "$third" 'COMPLETED CANCELLED'
 ok 'aftercorr follows each task, also of an array that has ended'
 
+id=$(sbatch --parsable -H --wrap true) && fails scontrol update "job=$id" "Dependency=afterok:${first}_2" && err_has 'never will' &&
+    state_is "$id" PENDING && scancel "$id"
+ok 'an update to a dependency that has failed does not end the job'
+
 same "$(on_terminal 'srun echo alone')" alone &&
     same "$(on_terminal "salloc -Q srun --pty sh -c 'test -t 0 && echo \$SLURM_STEP_ID'")" 0
 ok 'srun adds nothing to its output on a terminal, and salloc can start a step with a terminal'
@@ -67,4 +71,8 @@ ok 'srun passes on SIGUSR1, and --immediate leaves no job behind'
 
 same "$(echo piped | srun -n2 -l -i 1 cat)" '1: piped' && fails sbatch -W -i nosuch --wrap 'touch ran' && [ ! -e ran ]
 ok 'input goes to one task, and a script without its input file does not run'
+
+printf '#!/bin/bash\nsrun -n2 -o 1 -l printenv A.B\n' >job.sh && sbatch -QW --export ALL,A.B=x -o exported job.sh &&
+    same "$(cat exported)" '1: x' && sbatch -QW -o none --wrap 'echo text' && [ ! -e none ]
+ok '--export takes a name with a dot, and --output a task or none'
 finish
