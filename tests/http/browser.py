@@ -123,7 +123,8 @@ def test_a_personal_dashboard_shows_each_gpu_and_hides_what_is_empty(site):
     tool = shutil.copy(SOURCE / "tests/peers/nvidia-smi", site.dir)
     (site.dir / "used-0").write_text("71680\n")
     (site.dir / "model").write_text(f"{MARKUP}\n")
-    options = f"--socket {site.dir}/agent.sock --vault {site.dir}/vault --spool {site.dir}/spool --pool gpu=h100x8:auto:g"
+    options = f"--socket {site.dir}/agent.sock --vault {site.dir}/vault --spool {site.dir}/spool"
+    options += " --pool gpu=h100x8:auto:g"
     agent = [BUILD / "wafersim", *options.split(), "--platforms", SOURCE / "policies/platforms"]
     site.spawn("wafersim", "env", f"WAFER_RUN_NVIDIA_SMI={tool}", *agent)
     until(lambda: site.get("/systems")["total"] == 8)
