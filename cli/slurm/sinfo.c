@@ -149,7 +149,7 @@ static int by_letters(const void *a, const void *b, void *userdata)
         const struct node_field *field = node_field_find(*c, NULL);
         owned(free) char *left = field ? sort_key(field, one) : NULL;
         owned(free) char *right = field ? sort_key(field, other) : NULL;
-        char before = c > letters ? c[-1] : ',';
+        int before = c > letters ? c[-1] : ',';
         int order = before == '#' ? (int)one->partition - (int)other->partition
                     : field       ? strverscmp(left, right)
                                   : 0;

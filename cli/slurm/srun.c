@@ -125,7 +125,7 @@ static int take_option(struct srun *self, struct sbatch_call *call, struct srun_
     char *word = text_format("--%s%s%s", option->name, value ? "=" : "", value ? value : "");
     strings_add(&self->options, word);
     call->is_verbose |= option->id == SRUN_VERBOSE;
-    self->lists_mpi |= option->id == SRUN_MPI && strcmp(value, "list") == 0;
+    self->lists_mpi |= option->id == SRUN_MPI && value && strcmp(value, "list") == 0;
     if (option->scope == SRUN_OF_STEP) {
         strings_add_all(&self->step, word, NULL);
         return 1;
