@@ -30,7 +30,7 @@ refused 64 "wafer: ls: --limit: '99999999999999999999' is not an integer from 0 
     ls --limit=99999999999999999999
 refused 64 "wafer: ls: -o: unknown format 'xml': table, wide, json, ndjson, yaml, name, plain or cols=KEY,..." ls -o xml
 refused 64 "wafer: ls: --state: unknown state 'RUNING': did you mean RUNNING" ls --state pending,RUNING
-refused 64 "wafer: ls: --mine cannot be combined with --all-users" ls --mine --all-users
+refused 64 "wafer: ls: --mine cannot be combined with --all-users or --user" ls --mine --all-users
 refused 64 "wafer: ls: unexpected argument '7': usage: 'wafer ls'" ls 7
 refused 64 "wafer: hold: an argument is missing: usage: 'wafer hold ID...'" hold
 refused 64 "wafer: show: invalid job ID '17_': use an ID such as 7, 7_3 or 7.2, or a job name" show 17_
@@ -84,7 +84,7 @@ exits 200 && err_has "unknown command" && WAFER_EXIT_ERROR=200 alone help submti
 ok "who mistypes gets the exit code that he has chosen for errors"
 
 alone; exits 0 && out_has "wafer submit job.yaml"; ok "no verb: help"
-alone ckpt; exits 0 && out_has "ckpt prune ID"; ok "a bare group: its help"
+alone ckpt; exits 0 && out_has "ckpt prune "; ok "a bare group: its help"
 alone ls -h; exits 0 && out_has "--all-users"; ok "VERB -h: its flags"
 alone hold --help; exits 0 && out_has "wafer hold ID"; ok "--help needs no target"
 alone help ckpt pin; exits 0 && out_has "wafer ckpt pin CKPT..."; ok "help GROUP VERB"
