@@ -413,6 +413,17 @@ void lanes_begin(struct lanes *lanes, int64_t now_us)
     }
 }
 
+/* Whether not even one of the job's systems has the host's idle CPUs and memory. Most hosts of a
+ * busy pool fail this test, which reads no profile. */
+static bool is_host_full(const struct lane_group *group, const struct lane_demand *demand)
+{
+    for (int what = LANE_CPUS; what <= LANE_HOST_MEMORY; what++)
+        if (lane_counts(group, demand, what) && group->idle[what] < demand->shared[what] &&
+            group->idle[what] * demand->systems < demand->shared[what])
+            return true;
+    return false;
+}
+
 bool lanes_find_now(const struct lanes *lanes, const struct lane_demand *demand,
                     struct lane_place *ret)
 {
@@ -424,6 +435,8 @@ bool lanes_find_now(const struct lanes *lanes, const struct lane_demand *demand,
         return false;
     for (size_t i = 0; i < lanes->idle_count; i++) {
         const struct lane_group *group = &lanes->groups[lanes->idle[i]];
+        if (demand->at_once && is_host_full(group, demand))
+            continue;
         int64_t systems = lane_systems_room(lanes, group, demand, lanes->now_us);
         int64_t room = systems ? lane_shared_room(group, demand, lanes->now_us, systems) : 0;
         sum = room + (group->domain == domain ? sum : 0);

@@ -224,9 +224,15 @@ static uint32_t room_of(const struct group *group, size_t pool, const struct lan
 {
     uint32_t systems = systems_of(group, pool, demand, when);
     int64_t used[LANE_SHARED] = { 0 };
+    const struct group_lanes *copy = &group->lanes[pool];
 
-    if (systems && when == GROUPS_FREE)
+    if (systems && when == GROUPS_FREE && copy->version == group->version) {
+        const struct lane_group *known = copy->lanes.groups; /* quicker than to add it up */
+        for (int what = 0; what < LANE_SHARED; what++)
+            used[what] = known->all[what] - known->idle[what];
+    } else if (systems && when == GROUPS_FREE) {
         group_used(group, used);
+    }
     return group_limit(group, demand, used, systems);
 }
 
