@@ -169,6 +169,8 @@ int sbatch_run(struct command *command, int argc, char **argv)
     int exit = read_script(command, call->wrapped, words, &script);
     if (!exit)
         exit = sbatch_describe(command, &script, &notes, &spec);
+    if (exit == EXIT_UNREACHABLE) /* it asks the controller for the queues */
+        exit = slurm_fail(command, "Batch job submission failed");
     if (!exit)
         exit = call->only_tests ? sbatch_test(command, spec) : submit(command, call, spec);
     wafer__job_spec__free_unpacked(spec, NULL);
