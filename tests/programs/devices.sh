@@ -62,7 +62,7 @@ run 0 run --queue node true && has_event 2 'holds 8 GPUs on this host but starts
 ok 'unused GPUs cause a warning, which --ranks-per-system gpu avoids'
 
 run 65 run --queue node --gpus 9 true && err_has evenly && run 65 run --queue wafer --gpus 1 true && err_has 'no GPUs' &&
-    run 64 run --gpus 0 true && run 65 run --cpus-per-task 0 true && run 65 run --mem lots true &&
+    run 65 run --gpus 0 true && run 65 run --cpus-per-task 0 true && run 65 run --mem lots true &&
     run 0 run --mem 100 -c 2 printenv OMP_NUM_THREADS && out_has 2 && has_event 4 'does not enforce'
 ok 'impossible requests are rejected, and one that is not enforced says so'
 

@@ -119,7 +119,7 @@ else
     ok 'a service # SKIP HAProxy is missing (scripts/install-deps serve)'
 fi
 
-sed -i 's/cs3:4:s/cs3:6:s/' "$site" && run 0 up && err_has restarting && within 20 are_up 10 &&
+sed -i 's/cs3:4:s/cs3:6:s/' "$site" && run 0 up && err_has restarting && within 20 are_up $((10 + $(wafer -o json queue show cpu | jq .item.systems))) &&
     cp "$site" good && echo 'colour: red' >>"$site" && run 78 up && err_has colour && run 0 ls && cp good "$site"
 ok 'up applies a change of the site file, and rejects a mistake'
 finish
