@@ -72,7 +72,7 @@ sodium.h      step remote base vault notify
 yaml.h        model
 jansson.h     vault load replica standby baseline http mlflow slurm model
 systemd/      standby http slurm remote net notify log host async runtime services api main
-pthread.h     main io replica vault standby remote store exec exec/files async
+pthread.h     main io replica vault standby remote store services exec exec/files async
 curl/         io load mlflow async
 zlib.h        store vault replay
 microhttpd.h  replica http
