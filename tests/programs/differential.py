@@ -310,7 +310,8 @@ class Trial:
         self.end_plain(signal.SIGTERM if kind in STOPS else signal.SIGKILL)
         time.sleep(fault["delay_s"])
         # A file counts as closed once a scan has seen that. A guess may be a side file that stays open.
-        is_known = Saves(self.habits, self.job.out).numbers() and (self.has_pattern or self.habits.names[0] not in GUESSED)
+        is_named = self.has_pattern or self.habits.names[0] not in GUESSED
+        is_known = is_named and Saves(self.habits, self.job.out).numbers()
         if self.habits.varies and is_known and fault["where"] != "within":
             until("the next scan", lambda: not self.is_seen_writing())
         # A wrapper outlives the program, so a scan may find the file closed before the attempt ends.

@@ -8,7 +8,6 @@ import json
 import mmap
 import os
 import random
-import re
 import select
 import shutil
 import signal
