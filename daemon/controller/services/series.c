@@ -1,7 +1,6 @@
 #include "services/series.h"
 
 #include <errno.h>
-#include <pthread.h>
 
 #include "async/workers.h"
 #include "base/duration.h"
@@ -30,8 +29,8 @@ struct series {
     struct diag open_fault, write_fault;
     sd_event_source *timer;
     struct map entries;   /* by job */
-    pthread_mutex_t lock; /* of the file and of the items of `batch`, while the task is queued */
     Wafer__Samples **batch;
+    _Atomic bool *outdated; /* for each of `batch`: write_now() has a later version */
     size_t batch_count, batch_capacity;
     int write_error;
 };
@@ -57,11 +56,9 @@ static void write_batch(struct task *task)
 {
     struct series *series = (struct series *)task;
 
-    pthread_mutex_lock(&series->lock);
     if (series->on_worker)
-        series->write_error = series_file_write(series->on_worker, series->batch,
+        series->write_error = series_file_write(series->on_worker, series->batch, series->outdated,
                                                 series->batch_count, &series->write_fault);
-    pthread_mutex_unlock(&series->lock);
 }
 
 /* This blocks the loop for one sync. A queued batch must not write an older version afterwards. */
@@ -70,16 +67,11 @@ static void write_now(struct series *series, struct entry *entry)
     owned(free) Wafer__Samples *samples = curve_samples(&entry->curve, entry->job);
     struct diag diag;
 
-    pthread_mutex_lock(&series->lock);
-    int r = series_file_write(series->on_loop, &samples, 1, &diag);
     for (size_t i = 0; i < series->batch_count; i++)
-        if (series->batch[i]->job == entry->job) {
-            free(series->batch[i]);
-            series->batch[i] = curve_samples(&entry->curve, entry->job);
-        }
-    pthread_mutex_unlock(&series->lock);
-    if (r == 0) /* otherwise the next batch tries again, and logs the error */
-        entry->due_mono_us = INT64_MAX;
+        if (series->batch[i]->job == entry->job)
+            series->outdated[i] = true;
+    int r = series_file_write(series->on_loop, &samples, NULL, 1, &diag);
+    entry->due_mono_us = r < 0 ? 0 : INT64_MAX; /* the next batch tries again, and logs the error */
     entry->is_durable = true;
 }
 
@@ -118,6 +110,8 @@ static int on_timer(sd_event_source *source, uint64_t us, void *userdata)
 
     if (!series->batch_count) {
         collect(series, daemon_mono_us());
+        free((void *)series->outdated);
+        series->outdated = memory_new((series->batch_count + 1) * sizeof(*series->outdated));
         if (series->batch_count)
             workers_add(series->daemon->workers, &series->task);
     }
@@ -209,7 +203,6 @@ int series_new(struct daemon *daemon, struct series **ret, struct diag *diag)
     if (r < 0)
         return diag_fail(diag, r, "cannot create the timer for metric series");
     series->daemon = daemon;
-    pthread_mutex_init(&series->lock, NULL);
     series->task = (struct task){
         .kind = TASK_SERIES, .run = write_batch, .finish = finish_batch, .drop = finish_batch
     };
@@ -230,7 +223,7 @@ void series_flush(struct series *series)
         return;
     for (const struct entry *entry; r >= 0 && (entry = map_next(&series->entries, &cursor));) {
         owned(free) Wafer__Samples *samples = curve_samples(&entry->curve, entry->job);
-        r = series_file_write(series->on_loop, &samples, 1, &diag);
+        r = series_file_write(series->on_loop, &samples, NULL, 1, &diag);
     }
     if (r < 0)
         log_error("cannot store metric series: %s", diag.text);
@@ -249,6 +242,7 @@ struct series *series_free(struct series *series)
     sd_event_source_disable_unref(series->timer);
     map_done(&series->entries);
     free(series->batch);
+    free((void *)series->outdated);
     free(series);
     return NULL;
 }

@@ -76,13 +76,15 @@ int series_file_read(struct series_file *file, uint64_t job, struct curve *ret, 
     return r;
 }
 
-int series_file_write(struct series_file *file, Wafer__Samples *const *series, size_t count,
-                      struct diag *diag)
+int series_file_write(struct series_file *file, Wafer__Samples *const *series,
+                      const _Atomic bool *skips, size_t count, struct diag *diag)
 {
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
     int r = database_run(file->database, "BEGIN IMMEDIATE", diag);
 
     for (size_t i = 0; r >= 0 && i < count; i++) {
+        if (skips && skips[i])
+            continue;
         buffer_clear(&packed);
         message_pack(&series[i]->base, &packed);
         database_bind(file->write, 1, series[i]->job);

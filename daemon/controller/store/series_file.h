@@ -7,6 +7,8 @@
 #ifndef WAFERD_STORE_SERIES_FILE_H
 #define WAFERD_STORE_SERIES_FILE_H
 
+#include <stdbool.h>
+
 #include "base/cleanup.h"
 #include "base/diag.h"
 #include "model/curve.h"
@@ -21,9 +23,11 @@ OWNED_DEFINE(series_file_close, struct series_file *);
 
 /* Adds nothing to `ret` if the job has no series. */
 int series_file_read(struct series_file *file, uint64_t job, struct curve *ret, struct diag *diag);
-/* Replace these series in one durable transaction. A deleted series stays deleted. */
-int series_file_write(struct series_file *file, Wafer__Samples *const *series, size_t count,
-                      struct diag *diag);
+/* Replace these series in one durable transaction. A deleted series stays deleted.
+ * `skips` may be NULL. It is read under the write lock, so another thread can set an entry and then
+ * write a later version of that series. */
+int series_file_write(struct series_file *file, Wafer__Samples *const *series,
+                      const _Atomic bool *skips, size_t count, struct diag *diag);
 
 int series_file_delete(const char *dir, uint64_t job, struct diag *diag);
 
