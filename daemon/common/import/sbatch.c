@@ -97,6 +97,9 @@ static bool as_partition(struct script *script, const char *key, const char *val
     owned(free) char *first = text_copy_length(value, strcspn(value, ","));
 
     draft_set_name(script->draft, key, first);
+    if (strchr(value, ','))
+        draft_skip(script->draft, "%s--partition=%.100s: the job waits only in the first queue",
+                   place_of(script).text, value);
     return true;
 }
 
@@ -491,7 +494,7 @@ char *sbatch_options_text(bool ignored)
     for (const struct option *option = options; option < options + ELEMENTS(options); option++) {
         owned(free) char *names = text_copy(ignored == !option->translate ? option->names : NULL);
         /* Only in a row with one letter does that letter belong to the first name. */
-        char letter = strlen(option->letters) == 1 && option->translate ? *option->letters : '\0';
+        int letter = strlen(option->letters) == 1 && option->translate ? *option->letters : '\0';
         for (char *rest = names, *name; (name = strsep(&rest, " ")); letter = '\0') {
             if (letter)
                 buffer_format(&text, "  -%c,", letter);
