@@ -27,8 +27,8 @@ grep -v '^#' "$top_srcdir/tests/slurm/commands.txt" >table
 names_of() {
     grep -aoE '[a-z][a-z0-9_-]{2,23}' "$(command -v "$1")" | awk '{ for (i = 1; i < length - 1; i++) print substr($0, i) }' |
         grep '^[a-z]' | grep -vx all | sort -u >words
-    xargs -n 500 <words | tr ' ' , | xargs -n 1 "$1" -O 2>&1 >/dev/null | sed -n 's/.*specification: //p' | sort -u |
-        comm -13 - words
+    xargs -n 500 <words | tr ' ' , | xargs -n 1 "$1" -O 2>&1 >/dev/null | sed -n 's/.*specification: //p' | sort -u >unknown
+    comm -13 unknown words
 }
 letters_of() {
     for letter in $(echo abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ | fold -w 1); do
@@ -37,7 +37,7 @@ letters_of() {
 }
 for name in squeue sinfo; do names_of $name | paste -sd, >$name.names && letters_of $name >$name.letters; done
 for name in sacct sstat; do $name --helpformat | xargs | tr ' ' , >$name.names; done
-count() { tr ',|' '\n\n' <"$1" | grep -c .; }
+count() { grep -o '[^,|]\+' "$1" | wc -l; }
 [ "$(count squeue.names)" -gt 110 ] && [ "$(count sinfo.names)" -gt 45 ] && [ "$(count sacct.names)" -gt 100 ] &&
     [ "$(count sstat.names)" -gt 50 ] && [ "$(count squeue.letters)" -gt 50 ] && [ "$(count sinfo.letters)" -gt 40 ]
 ok 'Slurm names its fields'
