@@ -38,9 +38,9 @@ static void override_options(const struct command *command, Wafer__Program *prog
         program_set_variable(program, "SLURM_CPUS_PER_GPU", NULL);
     }
     if (program->memory || command_has(command, FLAG_MEM)) { /* --mem 0 sets no key */
-        program_set_variable(program, "SLURM_MEM_PER_NODE",
-                             program->memory ? text_format("%" PRId64, program->memory->bytes >> 20)
-                                             : NULL);
+        program_set_variable(
+            program, "SLURM_MEM_PER_NODE",
+            text_format("%" PRId64, program->memory ? program->memory->bytes >> 20 : 0));
         program_set_variable(program, "SLURM_MEM_PER_CPU", NULL);
         program_set_variable(program, "SLURM_MEM_PER_GPU", NULL);
     }

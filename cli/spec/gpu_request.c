@@ -264,7 +264,7 @@ static int choose_script_queue(const struct command *command, Wafer__JobSpec *sp
         return message_fail(
             command, EXIT_DATA,
             "the script requests %u GPU%s per node, and no %squeue has such nodes" HINT
-            "to run it anyway, choose a queue with --partition",
+            "request fewer GPUs, or choose a queue with --partition",
             least, least == 1 ? "" : "s", spec->fallback ? "other " : "");
     if (!least)
         queue = queue_without_gpus(command, spec, queues);

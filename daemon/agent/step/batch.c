@@ -153,6 +153,8 @@ static void describe_nodes(Wafer__Allocation *allocation, uint32_t own)
         variables_set("SLURM_NTASKS SLURM_NPROCS", "%u", tasks);
     allocation_distribute(nodes, count, tasks > count ? tasks : count, per_node);
     distribute_gpus(nodes, count);
+    if (!cpus)
+        cpus = variable_number("SLURM_CPUS_PER_GPU") * nodes[0]->gpus / nodes[0]->tasks;
     SET(allocation, cpus_per_task, cpus ? cpus : 1);
     variables_set("SLURM_NNODES SLURM_JOB_NUM_NODES", "%u", count);
     variables_set_names("SLURM_NODELIST SLURM_JOB_NODELIST", nodes, count);
@@ -168,6 +170,8 @@ static void set_environment(const Wafer__RunLaunch *launch, Wafer__Allocation *a
 {
     uint32_t own = launch->start->gang ? launch->start->gang->first_system : 0;
 
+    if (!variable_number("SLURM_MEM_PER_NODE")) /* Slurm does not set it for --mem=0 */
+        unsetenv("SLURM_MEM_PER_NODE");
     describe_job(launch);
     describe_nodes(allocation, own);
     variables_set_node(launch, own);

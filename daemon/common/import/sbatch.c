@@ -154,13 +154,28 @@ static bool as_count(struct script *script, const char *name, const char *value)
     return read_count(script, name, value, count) && (*count > 0 || pattern_in(name, "*_GPUS*"));
 }
 
+/* The size of a shard, and of a unit of MPS, is a setting of the script's site. */
+static void read_gpu_part(struct script *script, const char *entry)
+{
+    uint64_t count;
+
+    if (script->gpus_per_node || (read_count(script, NULL, entry, &count) && count == 0))
+        return;
+    script->gpus_per_node = 1;
+    draft_skip(script->draft,
+               "%s--gres=%.100s: it requests one GPU; 'wafer submit --gpus 0.25' requests a part",
+               place_of(script).text, entry);
+}
+
 /* A list of NAME[:TYPE][:COUNT]. */
 static bool as_gres(struct script *script, const char *key, const char *value)
 {
     owned(free) char *copy = text_copy(value);
 
     for (char *rest = copy, *each; (each = strsep(&rest, ","));)
-        if (!pattern_in(each, "gpu gpu:* gres/gpu*"))
+        if (pattern_in(each, "shard shard:* gres/shard* mps mps:* gres/mps*"))
+            read_gpu_part(script, each);
+        else if (!pattern_in(each, "gpu gpu:* gres/gpu*"))
             draft_skip(script->draft, "%s--gres=%.100s: only GPUs are counted",
                        place_of(script).text, each);
         else if (!read_count(script, NULL, each, &script->gpus_per_node))
@@ -168,7 +183,8 @@ static bool as_gres(struct script *script, const char *key, const char *value)
     return true;
 }
 
-/* In MiB, which is also the default unit. Slurm reads GB as GiB. */
+/* In MiB, which is also the default unit. Slurm reads GB as GiB. Zero is all of the node's memory.
+ */
 static bool as_memory(struct script *script, const char *name, const char *value)
 {
     int digits = (int)strspn(value, "0123456789");
@@ -179,7 +195,7 @@ static bool as_memory(struct script *script, const char *name, const char *value
     if (!script->line) /* it replaces the script's request of any kind */
         remove_sets(script->draft, "program.env.SLURM_MEM_PER_");
     if (size_parse(size, &bytes, NULL) < 0)
-        return *value == '0'; /* all of the node's memory */
+        return *value == '0' && as_variable(script, "SLURM_MEM_PER_NODE", "0");
     owned(free) char *mebibytes = text_format("%" PRId64, bytes >> 20);
     return as_variable(script, name, mebibytes);
 }
