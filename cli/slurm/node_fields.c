@@ -120,7 +120,7 @@ void node_field_print(const struct node_field *field, const struct node_line *li
     case 'n':
     case 'o': print_text(status->hostname, "n/a", out); break;
     case 'G': print_gpus(status, status->gpus, out); break;
-    case GRES_USED: print_gpus(status, status->gpus_allocated, out); break;
+    case GRES_USED: print_gpus(status, status->gpus_allocated + status->gpus_foreign, out); break;
     case 'c':
     case 'X': buffer_format(out, "%u", status->cpus); break;
     case 'z': buffer_format(out, "%u:1:1", status->cpus); break;

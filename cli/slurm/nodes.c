@@ -128,6 +128,8 @@ struct node_status node_status(const struct selection *selection,
         status.is_drained &= system->drained || system->quarantined;
         status.gpus += system_gpus(partitions, system);
         status.gpus_allocated += system->busy ? system_gpus(partitions, system) : 0;
+        for (size_t j = 0; !system->busy && j < system->n_gpus; j++)
+            status.gpus_foreign += system->gpus[j]->foreign;
     }
     if (takes_jobs) {
         status.reason = NULL;

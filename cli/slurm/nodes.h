@@ -29,6 +29,7 @@ struct node_status {
     const char *reason;       /* NULL: the node takes jobs */
     const Wafer__Time *since; /* of the reason; may be NULL */
     uint32_t cpus, cpus_allocated, gpus, gpus_allocated;
+    uint32_t gpus_foreign; /* not allocated, but filled by a process that is not a job */
     int64_t memory_mib, memory_allocated_mib;
     const char *hostname;
     const Wafer__HostLoad *load; /* NULL: unknown */

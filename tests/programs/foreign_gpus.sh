@@ -28,7 +28,8 @@ ok 'the GPUs appear when the driver works, and a running job continues'
 echo 23000 >used-0 && echo 900 >used-1 && within 30 usable 'g2 g3 g4' && same "$(gpu_of_job)" 1 &&
     run 0 system ls && grep -q 'g1 .*RTX 4090 .*drained .* 0 .*100% .*22.5/80.0 GiB .*another process' "$folder/out" &&
     ! out_has h100x8 && run 0 top && grep -q ' 1 .*g2 .*0.9/80.0 GiB *free' "$folder/out" &&
-    same "$(gpus '.gpus[0].foreign')" 'true false false false'
+    same "$(gpus '.gpus[0].foreign')" 'true false false false' &&
+    same "$("$(wafer slurm-path)/sinfo" -h -p gpu -O gresused | xargs)" gpu:1
 ok "a GPU that another process fills is unavailable and shown; a desktop's memory does not count"
 
 has_left() { wafer events | grep -q 'has left the GPU of g1'; }

@@ -135,6 +135,16 @@ static void add_request(const struct core *core, const Wafer__JobSpec *spec,
             strncmp(program->script, ALLOCATION_SCRIPT, strlen(ALLOCATION_SCRIPT)) == 0);
 }
 
+/* Whether the job is a program whose systems are GPUs or CPUs of one host. They form one node. A
+ * batch script has its own nodes. */
+static bool is_one_node(const struct core *core, const struct job_source *job)
+{
+    const struct pool *pool = job->view->queue ? core_pool(core, job->view->queue) : NULL;
+
+    return job->spec && job->spec->program && !job->spec->program->batch && pool && pool->counted &&
+           (pool->is_cpu || pool_gpus(pool) == 1);
+}
+
 static Wafer__JobRow__Details *details_new(const struct core *core, const struct job_source *job,
                                            uint32_t systems)
 {
@@ -154,6 +164,11 @@ static Wafer__JobRow__Details *details_new(const struct core *core, const struct
     if (!program)
         return details;
     struct node_request node = program_node_request(program, systems);
+    if (is_one_node(core, job)) {
+        node.tasks = program_task_count(program, systems);
+        node.cpus = program_cpus(program, systems);
+        node.gpus = pool_gpus(core_pool(core, job->view->queue)) * systems;
+    }
     SET(details, node_cpus, node.cpus ? node.cpus : node.tasks);
     SET(details, node_memory_bytes, node.memory_bytes);
     SET(details, node_gpus, node.gpus);
@@ -186,6 +201,8 @@ Wafer__JobRow *core_job_row(const struct core *core, const Wafer__JobTableReques
     row->project = text_copy(project);
     row->queue = text_copy(view->queue);
     row->nodes = program ? systems / program_systems_per_node(program) : systems;
+    if (is_one_node(core, job))
+        row->nodes = 1;
     if (state->has_array_id) {
         const char *limit = spec && spec->array ? strchr(spec->array, '%') : NULL;
         SET(row, array_id, state->array_id);
