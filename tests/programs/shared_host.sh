@@ -40,6 +40,19 @@ ok 'impossible requests are rejected'
     is "$id" .reason.detail 'an exclusive job has the host' && let_end
 ok 'an exclusive job is alone on the host'
 
+"$ours/sbatch" -Q --mem=0 ./waits && id=$(start --gpus 1 --mem 1G ./waits) && same "$(started)" 1 &&
+    same "$(host '.memory_allocated_bytes / 1073741824')" 250 && let_end
+ok 'a script with --mem=0 has all of the memory'
+
+sees() { "$ours/sbatch" -Q -W -o sees.out "$@" --wrap 'echo "[$CUDA_VISIBLE_DEVICES] $SLURM_CPUS_ON_NODE"' 2>/dev/null && cat sees.out; }
+same "$(sees --gres shard:2), $(sees --gres mps:25), $(sees --gres shard:0)" '[0] 1, [0] 1, [] 1' &&
+    same "$(sees --gres gpu:2 --cpus-per-gpu 6)" '[0,1] 12'
+ok 'a script that requests a part of a GPU gets a GPU, and --cpus-per-gpu sets its CPUs'
+
+id=$(start --gpus 3 -c 2 --mem 10G ./waits) &&
+    same "$("$ours/sacct" -nXP -j "$id" -o ReqTRES)" billing=6,cpu=6,gres/gpu=3,mem=10G,node=1 && let_end
+ok "Slurm's commands show a program on three GPUs as one node"
+
 all_wrote() { [ "$(cat gpu-* | wc -l)" = "$1" ]; }
 rm gpu-* && start --gpus 1/3 --array 1-4 ./waits >/dev/null && start --gpus 1 ./waits >/dev/null && id=$(start --gpus .5 ./waits) &&
     within 30 all_wrote 6 && same "$(sort gpu-* | xargs)" '0 0 0 1 1 2' && is "$id" .gpu_fraction 0.5
@@ -56,5 +69,15 @@ rm "${site%/*}/.cpu-pool" && sed -i '/--pool=cpu=/d; /name: "\{0,1\}cpu/d; /plat
     cp without.yaml "$site" && run 0 up && ! grep -q 'cpu:' "$folder/out" && run 65 run --gpus 0 true && err_has 'no pool of CPUs' &&
     "$ours/sbatch" -Q -W -o gpu.out --wrap 'echo $SLURM_JOB_PARTITION' && same "$(cat gpu.out)" gpu
 ok 'up adds the pool to an older site once, and scripts get a GPU again without it'
+
+# As release 0.4.0 wrote it on a host without a driver.
+sed -i '/--pool=gpu=/d; /name: "\{0,1\}gpu/d; /platform: "\{0,1\}h100/d; /per_gpu:/d' "$site" && ! grep -q gpu "$site" &&
+    run 0 up && out_has 'gpu (default): 4 GPUs' && run 0 run -q printenv WAFER_POOL && out_is gpu
+ok 'up adds the pool gpu to a site without it, as the default'
+
+# 1 EUR for each second.
+sed -i 's/^\( *\)per_gpu:.*/&\n\1price_per_hour: 3600 EUR/' "$site" && run 0 up && id=$(start --gpus 0.25 sleep 1) && ends 0 "$id" &&
+    is "$id" '.cost.amount | tonumber | . >= 0.25' true
+ok "a pool's price_per_hour gives its jobs a cost"
 
 finish
