@@ -71,6 +71,16 @@ ok 'a log that ends between two training loops is a failed run'
 run 0 pilot import logs "$gpus" --arm baseline && reports logs '.verdict == "INVALID" and (.reasons[0] | test("30000 steps"))'
 ok 'imported arms must have the same workload'
 
+# Both runs take 2 s for each of 400 steps, and reach the target at step 200.
+printf '%s\n' 'Wall time,Step,Value' 1759900000.5,100,3 1759900200.5,200,2.25 1759900600.5,400,2.2 >"$folder/board.csv"
+printf '%s\n' _step,_runtime,eval/loss,wall_time 100,300,3,1 200,500,2.25,2 400,900,2.2,3 >"$folder/wandb.csv"
+new board && run 0 pilot import board "$folder/wandb.csv" --arm candidate && err_has 'add --map global_step=_step' &&
+    err_has "ignored column 'wall_time'" &&
+    run 0 pilot import board "$folder/wandb.csv" --arm candidate --map global_step=_step &&
+    run 0 pilot import board "$folder/board.csv" --arm baseline --map quality=Value && err_has 'without the start-up' &&
+    reports board '.candidate.mean.outside_steps_s == 100 and .baseline.mean.time_to_target_s == 400 and .runs[1].time_estimated'
+ok 'a TensorBoard download gives an estimated time, and a mapped _step counts steps'
+
 free=$(for category in porting data_movement storage networking monitoring support supply_path; do
     printf '{category: %s, per_run: 1 EUR},' "$category"
 done)

@@ -67,6 +67,9 @@ static const char *const mistakes[][2] = {
       "middle of a run" },
     { START("10:00") LOAD("10:01", 9000) STEP("10:10", 9100) DONE("10:11"), "middle of a run" },
     { STEP("10:10", 300) STEP("10:20", 400) STEP("10:30", 500) DONE("10:31"), "middle of a run" },
+    { "step,runtime,quality\n1,1759900000.5,7\n2,1759900010.5,6\n", "Unix time" },
+    { "{\n  \"log_history\": []\n}\n", "JSON" },
+    { "[\n  {\"quality\": 2.5}\n]\n", "JSON" },
     { "quality\n1e999\n", "not a number" },
     { "quality,run\n2.5,\"a\n2.6,b\n", "quote" },
 };
@@ -92,6 +95,13 @@ static const char *const exports[][2] = {
       "test 6.4 860 460 200 4000 0 0 0;" },
     { "seed,step,runtime,quality\n1,1,10,7\n2,1,20,6\n1,2,20,6.3\n2,2,40,5\n",
       "1 6.3 20 20 2 10000 0 0 0;2 5 40 20 2 20000 0 0 0;" },
+    /* TensorBoard's download, MLflow's metric history, and a clock beside a run time */
+    { "Wall time,Step,quality\n1759900000.5,100,7\n1759900200.5,200,6.4\n",
+      "test 6.4 0 0 200 2000 0 0 0;" },
+    { "step,timestamp,quality\n200,1759900200500,6.4\n100,1759900000500,7\n",
+      "test 6.4 0 0 200 2000 0 0 0;" },
+    { "step,_runtime,_timestamp,quality\n1,10,1759900000,7\n2,20,1759909000,6\n",
+      "test 6 20 20 2 10000 0 0 0;" },
     /* tables of whole runs */
     { "_step,_runtime,quality\n9,10,6\n9,12,5\n", "- 6 10 0 0 0 0 0 0;- 5 12 0 0 0 0 0 0;" },
     { "Name,State,_step,Runtime,_runtime,eval/loss,max_steps\na,finished,5,10,9,6,200\n"

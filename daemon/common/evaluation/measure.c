@@ -57,8 +57,8 @@ static void measure_quality(const Wafer__PilotQuality *quality, const Wafer__Job
     for (size_t i = 0; i < series->n_points; i++)
         left += !isnan(quality_at(quality, series->points[i]));
     size_t stride = left / PLOT_POINTS + 1;
-    result->curve_s = memory_new(PLOT_POINTS * sizeof(double));
-    result->curve_quality = memory_new(PLOT_POINTS * sizeof(double));
+    result->curve_s = memory_new((PLOT_POINTS + 1) * sizeof(double));
+    result->curve_quality = memory_new((PLOT_POINTS + 1) * sizeof(double));
     for (size_t i = 0; i < series->n_points; i++) {
         double value = quality_at(quality, series->points[i]);
         if (isnan(value))
@@ -69,7 +69,7 @@ static void measure_quality(const Wafer__PilotQuality *quality, const Wafer__Job
             PUT(result->values, time_to_target_s, time_s);
             PUT(result, steps_to_target, (double)series->points[i]->step);
         }
-        if (--left % stride == 0) {
+        if (--left % stride == 0 || result->n_curve_s == 0) {
             result->curve_s[result->n_curve_s++] = time_s;
             result->curve_quality[result->n_curve_quality++] = value;
         }
@@ -231,6 +231,12 @@ static char *row_deviation(const Wafer__PilotSetting *setting, const Wafer__Base
     return text_format("used dataset %s instead of %s", row->dataset, setting->datasets[0]);
 }
 
+double measure_share_to_target(const Wafer__BaselineRun *row)
+{
+    return known_or(VALUE(row, time_to_target_s) / VALUE(row, duration_s),
+                    VALUE(row, steps_to_target) / VALUE(row, steps));
+}
+
 Wafer__RunResult *measure_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm,
                                    const Wafer__BaselineRun *row, double share, double steps)
 {
@@ -257,7 +263,8 @@ Wafer__RunResult *measure_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__K
     result->outcome = reached ? OUTCOME(REACHED) : OUTCOME(MISSED);
     PUT(result->values, duration_s, duration_s);
     if (reached && !row->has_time_to_target_s) {
-        PUT(result->values, time_to_target_s, duration_s * share);
+        PUT(result->values, time_to_target_s,
+            duration_s * known_or(measure_share_to_target(row), share));
         result->has_time_estimated = result->time_estimated = result->values->has_time_to_target_s;
     }
     if (!row->has_tokens_per_s)

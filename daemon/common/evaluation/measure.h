@@ -11,8 +11,12 @@
 Wafer__RunResult *measure_job(const Wafer__Pilot *pilot, const Wafer__PilotRun *run,
                               const Wafer__JobReport *report, const Wafer__Series *series);
 
-/* If the row has no time to target, that is estimated as `share` of its duration. If it has no
- * duration either, it is assumed to have run for `steps`. Both come from the other arm. */
+/* The share of its time, or else of its steps, that a run needed to reach the target; or NAN. */
+double measure_share_to_target(const Wafer__BaselineRun *row);
+
+/* If the row has no time to target, that is estimated from its own steps to target, or else as
+ * `share` of its duration. If it has no duration either, it is assumed to have run for `steps`.
+ * `share` and `steps` come from the other arm. */
 Wafer__RunResult *measure_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm,
                                    const Wafer__BaselineRun *row, double share, double steps);
 

@@ -386,7 +386,7 @@ static void add_imported(Wafer__PilotReport *report, Wafer__PilotRun__Kind kind)
 
     wafer__arm_result__free_unpacked(arm_init(&other, report, other_kind), NULL);
     for (size_t i = 0; rows && i < rows->n_runs; i++) {
-        double share = VALUE(rows->runs[i], time_to_target_s) / VALUE(rows->runs[i], duration_s);
+        double share = measure_share_to_target(rows->runs[i]);
         if (isfinite(share) && !rows->runs[i]->has_drill)
             moments_add(&shares, share);
     }

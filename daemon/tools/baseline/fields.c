@@ -26,6 +26,7 @@ static const struct {
                      "trainerglobalstep trainglobalstep step iteration iter epoch" },
     [FIELD_START] = { "start_time", 0, 0, "" },
     [FIELD_END] = { "end_time", 0, 0, "" },
+    [FIELD_CLOCK] = { "wall_time", 0, 0, "timestamp" },
     [FIELD_DATASET] = { "dataset", 0, 0, "" },
     [FIELD_DRILL] = { "drill", 0, 0, "" },
     [FIELD_CURRENCY] = { "currency", 0, 0, "" },
@@ -197,6 +198,10 @@ static int set_number(const struct import *import, enum baseline_field field, co
         return diag_fail(diag, -EINVAL, "%s: '%.60s' is not a number such as 1234%c5%s%s",
                          fields[field].name, text, mark, is_cost ? " in " : "",
                          is_cost ? import->currency : "");
+    if (is_duration(field) && value >= UNIX_TIME_MIN_S)
+        return diag_fail(diag, -EINVAL,
+                         "%s: '%.60s' is a Unix time, not a duration; map its column to wall_time",
+                         fields[field].name, text);
     memcpy((char *)run + fields[field].has_offset, &is_set, sizeof(is_set));
     memcpy((char *)run + fields[field].offset, &value, sizeof(value));
     return 0;
@@ -248,7 +253,8 @@ int fields_set(const struct import *import, enum baseline_field field, const cha
     switch (field) {
     case FIELD_STEP:
     case FIELD_START:
-    case FIELD_END: return 0;
+    case FIELD_END:
+    case FIELD_CLOCK: return 0;
     case FIELD_DRILL: return set_drill(text, run, diag);
     case FIELD_RUN:
         free(run->run);

@@ -11,9 +11,10 @@
 enum baseline_field {
     FIELD_RUN,
     FIELD_STATUS,
-    FIELD_STEP, /* this and the next two are only read from CSV files, by sheet.c */
+    FIELD_STEP, /* this and the next three are only read from CSV files, by sheet.c */
     FIELD_START,
     FIELD_END,
+    FIELD_CLOCK,
     FIELD_DATASET,
     FIELD_DRILL,
     FIELD_CURRENCY,
@@ -33,6 +34,8 @@ enum baseline_field {
     FIELD_RECOVERY,
     FIELDS,
 };
+
+enum { UNIX_TIME_MIN_S = 1000000000 }; /* in 2001; as a duration, it would be 31 years */
 
 struct import {
     const char *currency, *metric; /* of the pilot */

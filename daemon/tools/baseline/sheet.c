@@ -1,5 +1,6 @@
 #include "baseline/sheet.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <math.h>
 #include <stdbool.h>
@@ -60,7 +61,7 @@ static int find_column(const struct import *import, enum baseline_field field, s
     sheet->columns[field] = NO_COLUMN;
     for (size_t i = 0; i < header->used; i++) {
         unsigned rank = fields_rank(import, field, header->cells[i]);
-        bool is_hint = field == FIELD_STEP || field == FIELD_START || field == FIELD_END;
+        bool is_hint = field >= FIELD_STEP && field <= FIELD_CLOCK;
         if (rank && rank == best && !is_hint)
             return diag_fail(diag, -EINVAL, "column '%.80s' appears twice", header->cells[i]);
         if (rank > best) {
@@ -110,11 +111,12 @@ static double number_at(const struct sheet *sheet, size_t row, enum baseline_fie
     return rest && !*rest ? value : NAN;
 }
 
-/* A date and time, or milliseconds as in MLflow's API. NAN otherwise. */
+/* A date and time, or a Unix time in seconds (TensorBoard) or milliseconds (MLflow). NAN otherwise.
+ */
 static double seconds_at(const struct sheet *sheet, size_t row, enum baseline_field field)
 {
     owned(free) char *text = text_format("%sZ", cell_at(sheet, row, field));
-    double ms = number_at(sheet, row, field);
+    double unix_time = number_at(sheet, row, field);
     int64_t us;
 
     if (strchr(text, ' '))
@@ -124,7 +126,9 @@ static double seconds_at(const struct sheet *sheet, size_t row, enum baseline_fi
     text[strlen(text) - 1] = '\0'; /* it may have an offset of its own */
     if (timestamp_parse(text, &us, NULL) == 0)
         return (double)us / 1e6;
-    return ms > 1e12 ? ms / 1000 : NAN;
+    if (unix_time >= 1000.0 * UNIX_TIME_MIN_S)
+        return unix_time / 1000;
+    return unix_time >= UNIX_TIME_MIN_S ? unix_time : NAN;
 }
 
 /* Set the fields that the row has a value for. */
@@ -175,12 +179,13 @@ static bool is_history(const struct point *points, size_t count)
     return at_last * 2 <= count;
 }
 
-/* W&B's _step counts calls of log(), so it only orders the rows, as an epoch does. */
-static bool counts_steps(const struct sheet *sheet)
+/* W&B's _step counts calls of log(), so it only orders the rows, as an epoch does. A program
+ * may also pass its step to log(), and the user says so with --map. */
+static bool counts_steps(const struct import *import, const struct sheet *sheet)
 {
     const char *name = cell_at(sheet, 0, FIELD_STEP);
 
-    return *name != '_' && strcasecmp(name, "epoch") != 0;
+    return (*name != '_' || import->mapped[FIELD_STEP]) && strcasecmp(name, "epoch") != 0;
 }
 
 /* Derive the steps and their latency from the first and the last point that have a time. */
@@ -231,10 +236,28 @@ static int read_history(const struct import *import, const struct sheet *sheet,
         is_reached = true;
         if (run->duration_s > 0 && !run->has_time_to_target_s)
             SET(run, time_to_target_s, run->duration_s);
-        if (counts_steps(sheet) && step > 0)
+        if (counts_steps(import, sheet) && step > 0)
             SET(run, steps_to_target, step);
     }
-    return counts_steps(sheet) ? add_steps(import, first_step, first_s, step, run, diag) : 0;
+    if (!counts_steps(import, sheet))
+        return 0;
+    return add_steps(import, first_step, first_s, step, run, diag);
+}
+
+/* A clock does not say when the run began, so it gives only the latency of a step. */
+static bool add_clock_latency(const struct import *import, const struct sheet *sheet,
+                              const struct point *first, const struct point *last,
+                              Wafer__BaselineRun *run)
+{
+    double step_s =
+        (seconds_at(sheet, last->row, FIELD_CLOCK) - seconds_at(sheet, first->row, FIELD_CLOCK)) /
+        (last->step - first->step);
+
+    if (run->has_duration_s || run->has_step_latency_ms || !counts_steps(import, sheet) ||
+        !isfinite(step_s) || step_s <= 0)
+        return false;
+    SET(run, step_latency_ms, 1000 * step_s);
+    return true;
 }
 
 /* ---- runs ---- */
@@ -272,8 +295,14 @@ static int add_history(const struct import *import, const struct sheet *sheet,
         return -EINVAL;
     if (!run->run)
         fields_set(import, FIELD_RUN, baseline->source, '.', run, NULL);
-    MESSAGE_APPEND(baseline, notes,
-                   text_format("read %zu rows as the history of one run, '%s'", count, run->run));
+    const char *remark = "";
+    if (add_clock_latency(import, sheet, &points[0], &points[count - 1], run))
+        remark = "; its start is unknown, so its times are estimated without the start-up";
+    else if (!counts_steps(import, sheet) && *cell_at(sheet, 0, FIELD_STEP) == '_')
+        remark = "; if _step is the training step, add --map global_step=_step";
+    MESSAGE_APPEND(
+        baseline, notes,
+        text_format("read %zu rows as the history of one run, '%s'%s", count, run->run, remark));
     return 0;
 }
 
@@ -322,10 +351,21 @@ static void note_unused_columns(const struct sheet *sheet, Wafer__Baseline *base
     for (size_t i = 0; i < sheet->rows[0].used; i++) {
         bool is_used = !*sheet->rows[0].cells[i];
         for (enum baseline_field field = 0; field < FIELDS; field++)
-            is_used |= sheet->columns[field] == i;
+            is_used |= sheet->columns[field] == i &&
+                       (field != FIELD_CLOCK || isfinite(seconds_at(sheet, 1, field)));
         if (!is_used)
             baseline_add_ignored(baseline, "column", sheet->rows[0].cells[i]);
     }
+}
+
+/* Such as the trainer_state.json of Transformers. A CSV file may begin with "[", as in "[run]". */
+static bool is_json(const char *bytes, size_t length)
+{
+    size_t at = length && bytes[0] == '[';
+
+    while (at < length && isspace((unsigned char)bytes[at]))
+        at++;
+    return at < length && bytes[at] == '{';
 }
 
 int sheet_read(const struct import *import, const char *bytes, size_t length,
@@ -336,6 +376,9 @@ int sheet_read(const struct import *import, const char *bytes, size_t length,
 
     if (training_log_detect(bytes, length))
         return training_log_read(import, bytes, length, baseline, diag);
+    if (is_json(bytes, length))
+        return diag_fail(diag, -EINVAL,
+                         "JSON cannot be imported; export the runs or their history as CSV");
     if (csv_table_init(&table, bytes, length, is_field, import, diag) < 0 ||
         csv_table_each(&table, keep_row, &sheet, diag) < 0)
         return -EINVAL;
