@@ -164,6 +164,9 @@ void pilot_serving_print(struct document *document, const Wafer__PilotReport *re
     print_source(document, report, RUN_KIND(baseline));
     if (check->result == RESULT(UNDECIDED))
         document_line(document, STYLE_ACTIVE, "%s", check->text);
+    else if (check->result == RESULT(FAIL) && pilot->candidate_serving &&
+             pilot->candidate_serving->failed)
+        document_line(document, STYLE_BAD, "%s", check->text);
     else
         document_line(document, check->result == RESULT(PASS) ? STYLE_GOOD : STYLE_BAD,
                       "The candidate %s the limits for TTFT and TPOT.",

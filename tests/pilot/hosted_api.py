@@ -2,12 +2,16 @@
 
 fast and slow obey ignore_eos, and differ in speed. strict rejects ignore_eos and max_tokens.
 brief ends every answer after 6 tokens. bare sends all tokens in one chunk, without usage.
+flaky fails every second request.
 """
 
+import itertools
 import json
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+flaky_requests = itertools.count()
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -25,6 +29,8 @@ class Handler(BaseHTTPRequestHandler):
         kind = self.path.split("/")[1]
         if kind == "strict" and ("ignore_eos" in body or "max_tokens" in body):
             return self.reply(422, '{"error": {"message": "unsupported parameter"}}')
+        if kind == "flaky" and next(flaky_requests) % 2:
+            return self.reply(500, '{"error": {"message": "overloaded"}}')
         limit = body.get("max_tokens") or body["max_completion_tokens"]
         is_full = kind == "strict" or (kind != "brief" and body.get("ignore_eos"))
         chunk = {"choices": [{"delta": {"content": "word"}, "finish_reason": "length" if is_full else "stop"}]}

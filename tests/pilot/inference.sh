@@ -34,6 +34,11 @@ brief dear serving.cost_ratio=0.3 serving.latency_ratio=1000 && bench dear candi
     reports dear '.verdict == "REJECT" and (.reasons[0] | test("costs per token is 0.351"))'
 ok 'a candidate that costs too much is rejected'
 
+brief flaky serving.rate=50 serving.duration=0.5s && bench flaky candidate flaky 1 &&
+    reports flaky '.verdict == "REJECT" and (.reasons[0] | test("[0-9]+ of the [0-9]+ requests failed"))' &&
+    ! says flaky 'limits for TTFT'
+ok 'a rejection says that requests failed'
+
 brief short && bench short candidate brief && out_has '6/200' && err_has 'had 6 of the 200' && err_has 'does not count' &&
     reports short '.verdict == "EXTEND" and (.reasons[0] | test("6 of the 200")) and .pilot.candidate_serving.within_limits == 0' &&
     ! says short 'meets the limits' && bench short candidate strict && bench short candidate fast 2 &&

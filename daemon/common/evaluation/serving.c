@@ -124,8 +124,12 @@ static void check_limits(const Wafer__Pilot *pilot, Wafer__ServingResult *result
         return;
     }
     check->result = serving_is_slow(round) ? RESULT(FAIL) : RESULT(PASS);
-    check->text = text_format("%s%.1f%% of requests met the latency limits; 99%% must.",
-                              serving_is_slow(round) ? "Only " : "", 100 * share);
+    owned(free) char *failures =
+        text_format(" %llu of the %llu requests failed, and a failed request misses the limits.",
+                    (unsigned long long)round->failed, (unsigned long long)round->requests);
+    check->text = text_format("%s%.1f%% of requests met the latency limits; 99%% must.%s",
+                              serving_is_slow(round) ? "Only " : "", 100 * share,
+                              round->failed ? failures : "");
 }
 
 /* Why a ratio is unknown. The caller frees it. */
