@@ -76,9 +76,10 @@ static int by_duration(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* The run of this kind with the median duration. An imported run has only its final value. */
+/* The run of this kind with the median duration. An imported run has only its final value.
+ * With `skips_start`, time counts from the run's first value. */
 static void add_curve(struct plot *plot, const Wafer__PilotReport *report,
-                      Wafer__PilotRun__Kind kind, const char *name, double unit_s)
+                      Wafer__PilotRun__Kind kind, const char *name, double unit_s, bool skips_start)
 {
     owned(free) const Wafer__RunResult **runs = memory_new((report->n_runs + 1) * sizeof(void *));
     size_t count = 0;
@@ -91,8 +92,9 @@ static void add_curve(struct plot *plot, const Wafer__PilotReport *report,
         return;
     qsort(runs, count, sizeof(void *), by_duration);
     const Wafer__RunResult *run = runs[count / 2];
+    double start_s = skips_start && run->n_curve_s ? run->curve_s[0] : 0;
     for (size_t i = 0; i < run->n_curve_s; i++)
-        add_point(plot, run->curve_s[i] / unit_s, run->curve_quality[i]);
+        add_point(plot, (run->curve_s[i] - start_s) / unit_s, run->curve_quality[i]);
     if (!run->has_job)
         add_point(plot, VALUE(run->values, duration_s) / unit_s, run->values->quality);
 }
@@ -108,7 +110,7 @@ void pilot_chart_quality(struct document *document, const Wafer__PilotReport *re
                                     .y = { .title = pilot_metric_name(quality) } } };
 
     for (unsigned kind = 0; kind < ARMS; kind++)
-        add_curve(&plot, report, kind, pool_of(report, kind), time.unit_s);
+        add_curve(&plot, report, kind, pool_of(report, kind), time.unit_s, false);
     add_series(&plot, "target", CHART_DASHED);
     add_point(&plot, 0, UNITS(quality->target));
     add_point(&plot, time.longest_s / time.unit_s, UNITS(quality->target));
@@ -185,17 +187,20 @@ void pilot_chart_serving(struct document *document, const Wafer__PilotReport *re
     finish(document, &plot);
 }
 
+/* The drills run last and find their model in the compile cache. With their shorter start-up in
+ * the chart, a crash would seem to cost nothing. */
 void pilot_chart_recovery(struct document *document, const Wafer__PilotReport *report)
 {
     const struct time_axis time = time_axis_of(report);
+    owned(free) char *since = text_format("%s since the first evaluation", time.title);
     struct plot plot = { .chart = {
-                             .title = "Loss of the drills and of an undisturbed run",
-                             .x = { .title = time.title, .from_zero = true },
+                             .title = "Recovery: the drills and an undisturbed run",
+                             .x = { .title = since, .from_zero = true },
                              .y = { .title = pilot_metric_name(report->pilot->spec->quality) } } };
 
-    add_curve(&plot, report, RUN_KIND(candidate), "undisturbed", time.unit_s);
-    add_curve(&plot, report, RUN_KIND(fallback_drill), "fallback drill", time.unit_s);
-    add_curve(&plot, report, RUN_KIND(crash_drill), "crash drill", time.unit_s);
+    add_curve(&plot, report, RUN_KIND(candidate), "undisturbed", time.unit_s, true);
+    add_curve(&plot, report, RUN_KIND(fallback_drill), "fallback drill", time.unit_s, true);
+    add_curve(&plot, report, RUN_KIND(crash_drill), "crash drill", time.unit_s, true);
     finish(document, &plot);
 }
 

@@ -82,7 +82,7 @@ static void print_run_length(struct document *document, const Wafer__PilotReport
         document_line(
             document, STYLE_NONE,
             "Of a run of %s steps, %s spends %s and %s spends %s outside its steps, as "
-            "in compiling, loading and saving.",
+            "in compiling, loading and the last save.",
             number(known_or(VALUE(own->mean, steps), VALUE(other->mean, steps)), WHOLE).text,
             spec->candidate->pool, number(VALUE(own, outside_steps_share), PERCENT).text,
             spec->baseline->pool, number(VALUE(other, outside_steps_share), PERCENT).text);

@@ -53,7 +53,8 @@ holds '.checks[2].text | test("no evidence")' && run 0 pilot report first && out
 ok 'the report says that a modelled loss does not test quality'
 
 run 0 pilot report first && head -n 2 "$folder/out" | grep -q SIMULATED && run 0 pilot report first --format html &&
-    same "$(grep -c '^<svg' "$folder/out")" 6 && out_has '&lt;script' && ! grep -qE '<script|src=|href=|\bnan\b' "$folder/out"
+    same "$(grep -c '^<svg' "$folder/out")" 6 && out_has 'since the first evaluation' &&
+    out_has '&lt;script' && ! grep -qE '<script|src=|href=|\bnan\b' "$folder/out"
 ok 'the page has its plots, loads nothing and escapes user text'
 
 stable() { wafer -o json pilot report first | jq -c 'del(.generated_at)'; }
