@@ -22,6 +22,7 @@
 #include "cli/view/output.h"
 #include "io/files.h"
 #include "model/bind/bind.h"
+#include "model/unstored.h"
 
 struct export
 {
@@ -203,6 +204,40 @@ static const Wafer__Checkpoint *newest_of(const Wafer__CheckpointList *list)
     return newest;
 }
 
+/* Fail if the job has no checkpoint, or if `newest` is older than its result. A role that may not
+ * show the job gets only the first check. */
+static int check_newest(struct export *export, const char *name, Wafer__Target *target,
+                        const Wafer__Checkpoint *newest)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
+
+    body.target = target;
+    request.body_case = WAFER__REQUEST__BODY_SHOW;
+    request.show = &body;
+    int exit = connection_send(export->connection, &request);
+    if (!exit)
+        exit = connection_answer(export->connection, &response);
+    if (exit)
+        return exit;
+    const Wafer__Job *job =
+        response->body_case == WAFER__RESPONSE__BODY_SHOW ? response->show->job : NULL;
+    if (newest && !(job && result_is_unstored(job->unstored_files)))
+        return 0;
+    if (!job || !job->output_dir || !job->output_host)
+        return message_fail(export->command, EXIT_NOTHING_MATCHED, "job %s has no checkpoint",
+                            name);
+    if (!newest)
+        return message_fail(export->command, EXIT_NOTHING_MATCHED,
+                            "job %s has no checkpoint" HINT "its output directory is %s on %s",
+                            name, job->output_dir, job->output_host);
+    return message_fail(export->command, EXIT_NOTHING_MATCHED,
+                        "the final files of job %s have no backup, and are only in %s on %s" HINT
+                        "to export its older checkpoint, name %s",
+                        name, job->output_dir, job->output_host, newest->id);
+}
+
 /* The newest checkpoint of a job. That of a job that has just ended may await its verification. */
 static int find_newest(struct export *export, const char *job)
 {
@@ -224,12 +259,13 @@ static int find_newest(struct export *export, const char *job)
         if (exit)
             break;
         const Wafer__Checkpoint *newest = newest_of(response->checkpoints);
-        if (!newest)
-            return message_fail(export->command, EXIT_NOTHING_MATCHED, "job %s has no checkpoint",
-                                job);
-        if (newest->state == WAFER__CHECKPOINT__STATE__VERIFIED ||
-            connection_now_us() > deadline_us)
-            return checkpoint_target_read(export->command, newest->id, &export->target);
+        if (newest && newest->state != WAFER__CHECKPOINT__STATE__VERIFIED &&
+            connection_now_us() <= deadline_us)
+            continue;
+        exit = check_newest(export, job, &target, newest);
+        return exit || !newest
+                   ? exit
+                   : checkpoint_target_read(export->command, newest->id, &export->target);
     }
     return exit;
 }

@@ -17,6 +17,7 @@
 #include "cli/view/sweep_text.h"
 #include "model/job.h"
 #include "model/priority.h"
+#include "model/unstored.h"
 
 /* Where each column is shown. */
 enum place { ALWAYS, ALL_USERS, WIDE };
@@ -86,7 +87,9 @@ static void add_checkpoint(struct table *table, const Wafer__Job *job, const Waf
 {
     const Wafer__Job__LastCheckpoint *checkpoint = job->checkpoint;
 
-    if (!checkpoint || !checkpoint->has_last_good_step)
+    if (result_is_unstored(job->unstored_files))
+        table_cell(table, STYLE_NONE, "skipped");
+    else if (!checkpoint || !checkpoint->has_last_good_step)
         table_cell(table, STYLE_NONE, NULL);
     else if (checkpoint->has_verified && !checkpoint->verified)
         table_cell(table, STYLE_NONE, "unverified");

@@ -19,6 +19,7 @@
 #include "cli/view/page.h"
 #include "model/job.h"
 #include "model/priority.h"
+#include "model/unstored.h"
 
 /* Fields of a page are often made of several parts, some of which are not known. */
 static void add_part(struct buffer *value, const char *format, ...)
@@ -185,7 +186,9 @@ static void print_progress(const struct command *command, const Wafer__Job *job)
 
 void job_page_unsaved(const struct command *command, const char *name, const Wafer__Job *job)
 {
-    if (job_ended_unsaved(job))
+    if (result_is_unstored(job->unstored_files))
+        page_field(command, name, "the final files have no backup");
+    else if (job_ended_unsaved(job))
         page_format(command, name, "no good checkpoint of the last step, %s",
                     units_grouped(job->progress->step).text);
 }

@@ -64,4 +64,19 @@ ok 'a running job loses its oldest checkpoint, and show gives the age of its new
 limit 5 && within 30 checkpoints "$id" 0 && touch long.3 && within 30 logged "$id" 'backups are skipped' && limit 13 && touch long.4 &&
     ends 0 "$id" && is "$id" .attempt 1 && exported "$id" copy && cmp long/step-4.pt copy/step-4.pt
 ok 'a checkpoint that cannot fit is dropped, announce still succeeds, and backups resume when there is room'
+
+program improves <<'END'
+head -c 2M /dev/urandom >"$1/model.pt" && wafer ckpt announce "$1/model.pt" --step 1 && await "$1.go" && echo final >"$1/model.pt"
+END
+pinned_at_first() { id=$(start --output-dir "$1" ./improves "$1") && within 30 has_verified "$id" 1 && run 0 ckpt pin "$id@1"; }
+pinned_at_first whole && whole=$id && touch whole.go && ends 0 "$id" && is "$id" .unstored_files null &&
+    pinned_at_first stale && tuned=$(start --set resume.init_from="$id" true) && limit 1 && within 30 succeeds_skipping &&
+    touch stale.go && ends 0 "$id" && run 2 ckpt export --update "$id" stale && err_has "only in $PWD/stale on" &&
+    grep -qx final stale/model.pt && exported "$id@1" copy && run 0 show "$id" && out_has 'final files have no backup' &&
+    run 0 ls --all -o wide && grep -q "^$id .* skipped " "$folder/out" && run 2 ckpt export over none && err_has "is $PWD/over on"
+ok 'after a skipped final backup, export, show and ls do not present an older checkpoint as the result'
+run 65 run --init-from "$id" true && err_has 'only in its output directory' && within 30 is "$tuned" .state FAILED
+ok 'no job starts from it as the final model'
+exported "$whole" copy && cmp whole/model.pt copy/model.pt
+ok 'the final checkpoint is not deleted while an older one stays'
 finish

@@ -28,6 +28,7 @@
 #include "io/shell_state.h"
 #include "model/job.h"
 #include "model/limits.h"
+#include "model/unstored.h"
 #include "net/channel.h"
 #include "spool/adapt.h"
 #include "spool/processes.h"
@@ -645,10 +646,16 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
         scratch_set_unstored(attempt, false);
     attempt->is_unstored = self->started_us && !is_stored(self);
     self->kept = scratch_release(attempt, !is_last);
-    if (self->kept != WAFER__RUN_STATUS__KEPT__UNSTORED)
-        return;
-    self->exit.unstored = scratch_describe_unstored(attempt);
-    job_log_warn(&self->output, "files that were not stored remain in %s", self->exit.unstored);
+    if (self->kept == WAFER__RUN_STATUS__KEPT__UNSTORED) {
+        self->exit.unstored = scratch_describe_unstored(attempt);
+        job_log_warn(&self->output, "files that were not stored remain in %s", self->exit.unstored);
+    }
+    if (self->exit.output_host && !self->backup.is_complete &&
+        (self->cause == WAFER__CAUSE__FINISHED || supervisor_has_succeeded(self))) {
+        owned(free) char *others = self->exit.unstored;
+        self->exit.unstored =
+            text_format(UNSTORED_RESULT "%s%s", others ? ", and in " : "", others ? others : "");
+    }
 }
 
 /* The guard runs it. The end is reported afterwards, because that frees the systems. */

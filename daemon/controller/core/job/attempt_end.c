@@ -21,6 +21,7 @@
 #include "core/usage/resource_use.h"
 #include "model/given_up.h"
 #include "model/message.h"
+#include "model/unstored.h"
 
 enum { KILL_SIGNAL = 9 }; /* it comes from outside, so no file is to blame */
 enum { OLDER_SAVES = 2 }; /* that a program is given once its retries are used up */
@@ -44,7 +45,9 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
         SET(used, estimated, true);
     UNSET(used, price_micro);
     used->progress = NULL;
-    if (ending->exit && ending->exit->unstored)
+    /* The output directory counts only if the job succeeds; see end_with(). */
+    if (ending->exit && ending->exit->unstored &&
+        strcmp(ending->exit->unstored, UNSTORED_RESULT) != 0)
         used->unstored = ending->exit->unstored;
     next->used = used;
     if (over->has_started_us)
@@ -88,16 +91,35 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     next->stop = NULL;
 }
 
+/* Where the result of a job that succeeds is, if the vault lacks it, or NULL. The host does not
+ * know of a checkpoint that the vault deleted after the last backup. */
+static const char *unstored_result(const struct job *job, const Wafer__JobState *next)
+{
+    const Wafer__ProgramExit *exit = next->outcome ? next->outcome->exit : NULL;
+
+    if (exit && result_is_unstored(exit->unstored))
+        return exit->unstored;
+    return job_progress(job)->may_skip && job_progress(job)->reclaimed_bytes ? UNSTORED_RESULT
+                                                                             : NULL;
+}
+
 /* `attempt`: what ends with it, or NULL. */
 static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State state,
                      const char *text, const uid_t *uid, Wafer__AttemptState *attempt)
 {
     struct job *job = core_job(core, next->id);
     Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__UsedState used = *job_used(next), *given = next->used;
+    bool succeeds = state == WAFER__JOB__STATE__SUCCEEDED;
+    const char *unstored = succeeds ? unstored_result(job, next) : NULL;
 
     checkpoint_begun_lost(core, job);
-    if (state == WAFER__JOB__STATE__SUCCEEDED)
+    if (unstored) {
+        used.unstored = (char *)unstored;
+        next->used = &used;
+    } else if (succeeds) {
         init_from_hand_over(core, job);
+    }
     next->state = state;
     next->queue = job->state.queue; /* wherever it was to go on: it does not */
     next->next_queue = NULL;
@@ -131,6 +153,7 @@ static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State
     checkpoint_drop_incomplete(core, job);
     core_record(core, &record);
     wafer__job__free_unpacked(record.view, NULL);
+    next->used = given;
 }
 
 void job_end(struct core *core, struct job *job, Wafer__Job__State state, Wafer__Cause cause,
@@ -628,6 +651,9 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     else if (ending->trouble && cause == ending->cause)
         go_back(core, job, &next, ending, text, &over.state);
     else /* a job that gives way to another process waits as a preempted one does */
-        wait_again(core, job, &next, ending->is_gpu_in_use && cause == ending->cause ? WAFER__CAUSE__PREEMPTED : cause, started, text, &over.state);
+        wait_again(core, job, &next,
+                   ending->is_gpu_in_use && cause == ending->cause ? WAFER__CAUSE__PREEMPTED
+                                                                   : cause,
+                   started, text, &over.state);
     checkpoint_hold_if_lost(core, id);
 }

@@ -9,6 +9,7 @@
 #include "core/job/checkpoints.h"
 #include "core/request/request.h"
 #include "core/request/request_data.h"
+#include "model/unstored.h"
 #include "model/view.h"
 
 #define MODEL_NAME_BYTES 256 /* MLflow's column */
@@ -146,6 +147,12 @@ void on_model_register(struct request *request)
     const Wafer__CheckpointState *checkpoint = final_checkpoint(view, job, facts);
     if (!is_allowed(request, view, facts, checkpoint) || !checkpoint)
         return;
+    if (result_is_unstored(view->unstored_files)) {
+        refuse(request, view->id, "E_CHECKPOINT", EX_DATAERR, NULL,
+               text_format("job %llu has its final files only in its output directory",
+                           (unsigned long long)view->id));
+        return;
+    }
     Wafer__Manifest *upload = NULL;
     if (request->message->model_register->upload) {
         if (!record_upload(request, job, facts, checkpoint))

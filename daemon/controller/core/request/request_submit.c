@@ -12,6 +12,7 @@
 #include "core/request/submission.h"
 #include "model/given_up.h"
 #include "model/priority.h"
+#include "model/unstored.h"
 
 ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes)
 {
@@ -380,7 +381,9 @@ final_checkpoint(struct request *request, const struct job *job, struct submissi
     owned(free) Wafer__CheckpointState **own = job ? checkpoint_states(job, &count) : NULL;
     const Wafer__CheckpointState *final =
         init_from_final(state, job ? own : facts->checkpoints, count);
-    const char *fault = !final ? "left no checkpoint"
+    const char *fault = result_is_unstored(job_used(state)->unstored)
+                            ? "has its final files only in its output directory; read them there"
+                        : !final ? "left no checkpoint"
                         : state->state != WAFER__JOB__STATE__SUCCEEDED
                             ? "did not succeed; name one of its checkpoints as JOB@STEP"
                         : final->state == WAFER__CHECKPOINT__STATE__CORRUPT

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "core/governance/disposal.h"
 #include "core/job/checkpoints.h"
+#include "core/job/init_from.h"
 #include "core/job/origins.h"
 #include "core/job/retention.h"
 #include "core/usage/storage.h"
@@ -102,12 +103,13 @@ uint64_t core_largest_backup(const struct core *core, int64_t least_bytes)
     return largest;
 }
 
-/* An array with a flag for each checkpoint, which the caller frees. NULL if none may be deleted. */
+/* An array with a flag for each checkpoint, which the caller frees. NULL if none may be deleted.
+ * The final checkpoint stays as long as another does, which would otherwise pass for the result. */
 static bool *spare_of_ended(const struct core *core, const struct facts *facts)
 {
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
     owned(free) bool *is_spare = memory_new(facts->checkpoint_count + 1);
-    bool has_any = false;
+    bool has_any = false, keeps_any = false;
 
     if (spec && spec->checkpoint && spec->checkpoint->output_dir &&
         facts->state->state == WAFER__JOB__STATE__SUCCEEDED &&
@@ -115,8 +117,14 @@ static bool *spare_of_ended(const struct core *core, const struct facts *facts)
         find_spare(core, facts->state, spec, facts->checkpoints, facts->checkpoint_count, true,
                    is_spare);
     wafer__job_spec__free_unpacked(spec, NULL);
+    const State *final = init_from_final(facts->state, facts->checkpoints, facts->checkpoint_count);
     for (size_t i = 0; i < facts->checkpoint_count; i++)
+        keeps_any |=
+            !is_spare[i] && facts->checkpoints[i]->state == WAFER__CHECKPOINT__STATE__VERIFIED;
+    for (size_t i = 0; i < facts->checkpoint_count; i++) {
+        is_spare[i] &= !(keeps_any && facts->checkpoints[i] == final);
         has_any |= is_spare[i];
+    }
     return has_any ? TAKE(is_spare) : NULL;
 }
 
