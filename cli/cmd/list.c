@@ -7,6 +7,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
+#include "cli/client/job_names.h"
 #include "cli/client/list_pages.h"
 #include "cli/client/list_watch.h"
 #include "cli/options/message.h"
@@ -295,7 +296,15 @@ static int read_targets(const struct command *command, enum scope scope, struct 
 
 int list_read_targets(const struct command *command, bool with_ended, struct targets *ret)
 {
-    return read_targets(command, with_ended ? ENDED_IF_NAMED : ACTIVE, ret);
+    struct command chosen = *command;
+
+    /* The argument 'sweep*' is short for --name 'sweep*'. */
+    if (command->target_count == 1 && job_names_is_pattern(command->targets[0]) &&
+        verb_has(command->verb, FLAG_NAMED) && !command_has(command, FLAG_NAMED)) {
+        chosen.values[FLAG_NAMED] = command->targets[0];
+        chosen.target_count = 0;
+    }
+    return read_targets(&chosen, with_ended ? ENDED_IF_NAMED : ACTIVE, ret);
 }
 
 int list_read_deletion_targets(const struct command *command, bool only_ended, struct targets *ret)

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/timestamp.h"
 #include "cli/text/table.h"
 #include "cli/text/units.h"
 #include "cli/view/job_text.h"
@@ -154,11 +155,25 @@ static void add_metrics(struct job_list *list, const Wafer__Job *job)
                    i < list->metrics.count ? job_metric_text(job, list->metrics.items[i]).text : NULL);
 }
 
+/* The controller states a begin time in UTC. The table shows it in the user's zone. */
+static char *remark_text(const Wafer__Job *job, bool utc)
+{
+    const Wafer__Job__WaitReason *reason = job->reason;
+    bool has_begin = reason && reason->code == WAFER__JOB__REASON__BeginTime && reason->detail;
+    const char *last_word = has_begin ? strrchr(reason->detail, ' ') : NULL;
+    struct diag diag;
+    int64_t us;
+
+    if (!last_word || timestamp_parse(last_word + 1, &us, &diag) < 0)
+        return job_remark_text(job);
+    return text_format("%s: begins at %s", job_reason_name(reason->code), units_time(us, utc).text);
+}
+
 static void add_row(struct job_list *list, const Wafer__Job *job, const Wafer__Time *now)
 {
     const struct command *command = list->command;
     struct table *table = list->table;
-    owned(free) char *remark = job_remark_text(job);
+    owned(free) char *remark = remark_text(job, command->utc);
     bool is_wide = command->format == FORMAT_WIDE;
 
     table_cell(table, STYLE_NONE, job_id_text(job).text);

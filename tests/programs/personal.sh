@@ -88,6 +88,14 @@ start --name a-1 --hold true >/dev/null && start --name a-2 --after afterok:a-1 
     is a-1 .state HELD && run 0 cancel --yes --all && run 3 wait --name 'a-*' && run 2 cancel --all
 ok 'options take names, and cancel and wait take filters'
 
+start --name p-1 --hold true >/dev/null && start --name p-2 --hold true >/dev/null && run 64 cancel 'p-*' && err_has 'affects 2 jobs' &&
+    run 0 release --yes p-1 p-2 && run 0 wait 'p-*' && same "$(wafer wait 'p-*' | grep -c SUCCEEDED)" 2 && run 2 wait 'none*'
+ok 'a pattern stands for all jobs that match it'
+
+start --name late --begin 2035-01-15T03:00:00Z true >/dev/null &&
+    TZ=EST5 wafer ls --name late | grep -q 'begins at 2035-01-14 22:00' && run 0 cancel late
+ok 'ls shows a begin time in the local zone'
+
 echo '{apiVersion: wafer/v1, kind: Job, name: c, after: [{afterany: pair}], program: {command: ["true"]}}' >c.yaml &&
     run 0 submit --wait c.yaml && is c '.after[0].job' "$pair" && sed -i s/pair/nothing/ c.yaml && run 77 submit c.yaml && err_has nothing
 ok "a job file's dependency may be a name"
