@@ -209,6 +209,17 @@ static int drain(const struct command *command, const char *host, int64_t *ret_u
     return exit ? exit : controller_count_jobs(connection, ret_unfinished);
 }
 
+/* The host may have had all systems of a pool, whose jobs then have nowhere to resume. */
+static void warn_of_pools(const struct command *command, const Wafer__Site *site)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    owned(status_done) struct status status = { NULL, NULL };
+
+    if (!connection_open(command, &connection) &&
+        !status_await(command, site, NULL, connection, &status))
+        status_warn(command, site, &status);
+}
+
 static int remove_host(const struct command *command, const struct personal *personal,
                        Wafer__Site *site)
 {
@@ -221,6 +232,7 @@ static int remove_host(const struct command *command, const struct personal *per
         return exit;
     if (!command_has(command, FLAG_QUIET))
         output_line(command, "%s", "the host was removed; the controller keeps running");
+    warn_of_pools(command, site);
     return 0;
 }
 

@@ -288,7 +288,8 @@ void local_gpus_print(const struct command *command, const Wafer__Site *site,
         page_format(command, "GPUs", "none, as %s said; set it and run 'wafer up' to offer some",
                     gpu_vendor.variable);
     else if (!offers_gpus(site) && may_add_pool(site))
-        page_format(command, "GPUs", "none; only %s GPUs are detected", gpu_vendor.name);
+        page_format(command, "GPUs", "none on this host; only %s GPUs are detected",
+                    gpu_vendor.name);
     else if (line.length && limit_of(site))
         page_format(command, "GPUs", "only %.*s, as chosen with %s", (int)line.length,
                     buffer_data(&line), gpu_vendor.variable);

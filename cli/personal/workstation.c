@@ -185,6 +185,9 @@ static void offer_gpus(const struct command *command, Wafer__Site *site, Wafer__
     if (!facts->n_gpus && *first)
         message_note(command, "warning: %s lists no GPU on %s: %.*s", gpu_vendor.tool, host->name,
                      (int)strcspn(first, "\n"), first);
+    else if (!facts->n_gpus)
+        message_note(command, "%s offers no GPU, because its login shell finds no %s", host->name,
+                     gpu_vendor.tool);
     wafer__host_facts__free_unpacked(facts, NULL);
 }
 

@@ -56,6 +56,8 @@ ok "a job there runs under the user's account, with her variables and secrets"
 
 run 0 run -d --name stays --gpus 1 --array 1-4 sh task && within 30 eval '[ "$(wafer ls --state running -o name | wc -l)" = 2 ]' &&
     touch "$ada/go" && ends 0 stays && rm "$ada/go" &&
+    run 0 run -d --name stuck --gpus 1 --set 'systems={count: 1, names: [two-g1]}' true &&
+    run 0 explain stuck && out_has 'submit the job with --snapshot' && run 0 cancel stuck &&
     run 0 up --host two --set same_paths=true && ! err_has 'does not share' &&
     run 1 run --gpus 1 --set 'systems={count: 1, names: [two-g1]}' true && err_has 'cannot enter the working directory'
 ok 'a job without --snapshot stays on this host, unless the user says that the paths are the same'
@@ -77,4 +79,7 @@ rm "$ada/go" && id=$(sweep removed) && within 60 four_have_saved "$id" && run 64
     run 0 down --host two --yes && touch "$ada/go" && ends 0 removed && same "$(resumed_count "$id")" 2 &&
     run 0 system ls && ! out_has two && within 30 agents_on_two 0
 ok 'down --host moves the jobs of a host, and removes it'
+
+rm "$folder/two/opt/driver/nvidia-smi" && run 0 up --host two && err_has 'two offers no GPU' && run 0 down --host two
+ok 'up says why a host offers no GPU'
 finish

@@ -100,6 +100,9 @@ static char *refusal(uint32_t missing, const char *host)
 {
     if (!missing)
         return NULL;
+    if (missing == CAPABILITY_BIT(CAPABILITY_SAME_PATHS))
+        return text_format("%s does not have the job's directory; submit the job with --snapshot",
+                           host);
     owned(free) char *names = capabilities_text(missing);
     return text_format(
         "the agent on %s lacks a capability that the job needs (%s); see wafer-agent(8)", host,
