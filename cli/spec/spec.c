@@ -271,6 +271,38 @@ static bool needs_system_count(const struct command *command)
     return false;
 }
 
+static void warn_of_spellings(const struct command *command, const char *path,
+                              const struct buffer *text)
+{
+    owned(node_free) struct node *root = NULL;
+    struct bind_errors errors = { .count = 0 };
+    owned(buffer_done) struct buffer warnings = BUFFER_EMPTY;
+
+    if (tree_parse((const char *)buffer_data(text), text->length, LIMIT_JOB_FILE_BYTES, &root,
+                   &errors) == 0)
+        spelling_warn(root, path, &warnings);
+    bind_errors_done(&errors);
+    owned(free) char *lines = buffer_text(&warnings);
+    for (char *rest = lines, *line; (line = strsep(&rest, "\n")) && *line;)
+        message_note(command, "warning: %s", line);
+}
+
+/* Check "retention.logs=24M" or "retention={logs: 24M}" as if a job file had it. */
+static void warn_of_retention(const struct command *command, const char *assignment)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    const char *value = strchr(assignment, '=');
+
+    if (!value || strncmp(assignment, "retention", strlen("retention")) != 0)
+        return;
+    const char *key = assignment + strlen("retention");
+    if (*key == '.')
+        buffer_format(&text, "retention: {%.*s: %s}", (int)(value - key - 1), key + 1, value + 1);
+    else
+        buffer_format(&text, "retention: %s", value + 1);
+    warn_of_spellings(command, "command line", &text);
+}
+
 static int sets_make(const struct command *command, struct sets *ret)
 {
     struct flag_values sets = command_values(command, FLAG_SET);
@@ -303,8 +335,10 @@ static int sets_make(const struct command *command, struct sets *ret)
     for (size_t i = 0; i < ELEMENTS(implied); i++)
         if (command_has(command, implied[i].flag))
             ret->all[count++] = implied[i].assignment;
-    for (size_t i = 0; i < sets.count; i++)
+    for (size_t i = 0; i < sets.count; i++) {
         ret->all[count++] = sets.items[i];
+        warn_of_retention(command, sets.items[i]);
+    }
     return 0;
 }
 
@@ -347,34 +381,18 @@ static int resolve_dependencies(const struct command *command, Wafer__JobSpec *s
 
     for (size_t i = 0; i < spec->n_after; i++) {
         Wafer__Dependency *after = spec->after[i];
-        char **jobs[] = { &after->afterok, &after->afterany, &after->afternotok,
-                          &after->afterstart, &after->aftercorr };
+        char **jobs[] = { &after->afterok, &after->afterany, &after->afternotok, &after->afterstart,
+                          &after->aftercorr };
         for (size_t j = 0; !exit && j < ELEMENTS(jobs); j++)
             exit = reference_resolve(command, jobs[j]);
     }
     return exit;
 }
 
-static void warn_of_spellings(const struct command *command, const char *path,
-                              const struct buffer *text)
-{
-    owned(node_free) struct node *root = NULL;
-    struct bind_errors errors = { .count = 0 };
-    owned(buffer_done) struct buffer warnings = BUFFER_EMPTY;
-
-    if (tree_parse((const char *)buffer_data(text), text->length, LIMIT_JOB_FILE_BYTES, &root,
-                   &errors) == 0)
-        spelling_warn(root, path, &warnings);
-    bind_errors_done(&errors);
-    owned(free) char *lines = buffer_text(&warnings);
-    for (char *rest = lines, *line; (line = strsep(&rest, "\n")) && *line;)
-        message_note(command, "warning: %s", line);
-}
-
 int spec_translate(const struct command *command, Wafer__JobSpec **ret, struct import_notes *notes)
 {
-    owned(free) char *made = command_runs_program(command) ? program_spec_text(command)
-                                                           : text_copy(command->job_text);
+    owned(free) char *made =
+        command_runs_program(command) ? program_spec_text(command) : text_copy(command->job_text);
     const char *path = made ? "command line" : command->targets[0];
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     owned(sets_done) struct sets sets = { .all = NULL };
@@ -407,7 +425,8 @@ static int complete(const struct command *command, const struct import_notes *no
     owned(node_choice_done) struct node_choice nodes = { .systems = NULL };
     int exit;
 
-    if ((exit = resolve_dependencies(command, *ret)) || (exit = batch_spec_complete(command, *ret)) ||
+    if ((exit = resolve_dependencies(command, *ret)) ||
+        (exit = batch_spec_complete(command, *ret)) ||
         (exit = node_choice_read(command, &notes->sbatch, *ret, &nodes)) ||
         (exit = gpu_request_resolve(command, *ret)) ||
         (exit = program_spec_complete(command, *ret)) || (exit = resolve_times(command, *ret)))

@@ -98,7 +98,7 @@ static const struct {
 } remedies[] = {
     { "90", "90 needs a unit: 90m for minutes or 90s for seconds" },
     { "1 month", "\"1 month\" has no fixed length; use days, such as 30d" },
-    { "3M", "3M is ambiguous: write 3m for minutes or 90d for months" },
+    { "3M", "3M is ambiguous: write 3min for minutes or 90d for months" },
     { "-5m", "-5m: a duration must be greater than 0" },
     { "unlimited", "this duration cannot be unlimited" },
     { "1000 steps",

@@ -123,7 +123,7 @@ int duration_parse(const char *text, int64_t *ret_us, struct diag *diag)
         return diag_fail(diag, -ERANGE, "%s: a duration must be greater than 0", text);
     if (strcmp(mark, "M") == 0 && us <= 12 * MINUTE_US) /* systemd reads M as months */
         return diag_fail(diag, -EINVAL,
-                         "%s is ambiguous: write %" PRId64 "m for minutes or %" PRId64
+                         "%s is ambiguous: write %" PRId64 "min for minutes or %" PRId64
                          "d for months",
                          text, us / MINUTE_US, us / MINUTE_US * 30);
     *ret_us = us;

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "config/roles.h"
+#include "model/bind/bind_spelling.h"
 #include "model/bind/bind_tree.h"
 #include "model/job_name.h"
 #include "policy/data_rules.h"
@@ -160,25 +161,22 @@ Wafer__Approvals *approvals_file_read(struct findings *findings)
 }
 
 /* "24M" and "6m" are minutes, but whoever writes a retention period probably means months. `parent`
- * is the mapping that has `key`, and `path` its place. A start ignores the period, so that a restart
- * cannot do what a reload refuses. */
+ * is the mapping that has `key`, and `path` its place. A start ignores the period, so that a
+ * restart cannot do what a reload refuses. */
 static void check_months(struct findings *findings, const struct node *parent, const char *path,
                          const char *key, Wafer__Duration **period)
 {
     const struct node *node = *period && parent ? node_find(parent, key) : NULL;
-    const char *unit = node && node->text ? node->text + strspn(node->text, "0123456789. ") : "";
-    bool is_capital = strcmp(unit, "M") == 0;
+    owned(free) char *advice = node && node->text ? spelling_months_advice(node->text) : NULL;
     bool is_start = findings->leniency && findings->leniency->is_start;
 
-    if (!is_capital && strcmp(unit, "m") != 0)
+    if (!advice)
         return;
-    int length = (int)strspn(node->text, "0123456789.");
+    bool is_capital = strchr(node->text, 'M') != NULL;
     owned(free) char *field = text_format("%s%s", path, key);
-    owned(free) char *text =
-        text_format("%s %s: write %.*smin for minutes, or %" PRId64 "d for months%s", node->text,
-                    is_capital ? "is ambiguous" : "means minutes", length, node->text,
-                    (*period)->us / (MINUTE_US / 30),
-                    is_capital && is_start ? "; until then this period deletes nothing" : "");
+    owned(free) char *text = text_format(
+        "%s %s: %s%s", node->text, is_capital ? "is ambiguous" : "means minutes", advice,
+        is_capital && is_start ? "; until then this period deletes nothing" : "");
     if (is_capital && !is_start)
         findings_add(findings, field, "%s", text);
     else

@@ -12,9 +12,12 @@
 #include "base/keyword.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "http.pb-c.h"
+#include "job.pb-c.h"
 #include "model/bind/bind.h"
 #include "model/bind/bind_field.h"
 #include "model/bind/bind_text.h"
+#include "value.pb-c.h"
 
 static char *enum_names(const ProtobufCEnumDescriptor *type)
 {
@@ -183,6 +186,12 @@ static int read_text_message(const char *text, const struct bind_text *type, voi
     return r;
 }
 
+static bool is_retention_period(const ProtobufCFieldDescriptor *field)
+{
+    return field->descriptor == &wafer__duration__descriptor &&
+           keyword_in(field->name, "checkpoints logs history");
+}
+
 int scalar_read(const char *text, const ProtobufCFieldDescriptor *field, void *slot,
                 struct diag *diag)
 {
@@ -221,6 +230,10 @@ int scalar_read(const char *text, const ProtobufCFieldDescriptor *field, void *s
     case PROTOBUF_C_TYPE_STRING: *(char **)slot = text_copy(text); return 0;
     case PROTOBUF_C_TYPE_BYTES: return read_bytes(text, slot, diag);
     case PROTOBUF_C_TYPE_MESSAGE:
+        /* The usual advice, minutes or seconds, would delete results at once. */
+        if (is_retention_period(field) && number_parse_whole(text, UINT32_MAX, &u) == 0 && u > 0)
+            return diag_fail(diag, -EINVAL, "%s needs a unit, such as %jud for days", text,
+                             (uintmax_t)u);
         return read_text_message(text, bind_text_find(field->descriptor), slot, diag);
     }
     return r;

@@ -1,8 +1,11 @@
 #include "model/bind/bind_spelling.h"
 
 #include <fnmatch.h>
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/cleanup.h"
+#include "base/duration.h"
 #include "base/keyword.h"
 #include "base/memory.h"
 #include "model/bind/bind_field.h"
@@ -167,10 +170,10 @@ static void normalise_scalar(const ProtobufCFieldDescriptor *field, struct node 
 
 static void normalise_header(struct node *item)
 {
-    static const char *const values[] = {
-        "wafer/v1", "Job",   "Site",  "Roles",  "Scheduling", "Recovery",  "Platform", "Pool",
-        "Client",   "Pilot", "Costs", "Labels", "Approvals",  "Retention", "Fallback", "PolicyTests"
-    };
+    static const char *const values[] = { "wafer/v1",   "Job",       "Site",     "Roles",
+                                          "Scheduling", "Recovery",  "Platform", "Pool",
+                                          "Client",     "Pilot",     "Costs",    "Labels",
+                                          "Approvals",  "Retention", "Fallback", "PolicyTests" };
 
     if (item->kind != NODE_SCALAR || !keyword_in(item->key, "apiVersion kind"))
         return;
@@ -217,8 +220,33 @@ void spelling_normalise(const ProtobufCMessageDescriptor *type, struct node *nod
     }
 }
 
+char *spelling_months_advice(const char *text)
+{
+    int length = (int)strspn(text, "0123456789.");
+    const char *unit = text + length + strspn(text + length, " ");
+    int64_t us;
+
+    if ((strcmp(unit, "m") != 0 && strcmp(unit, "M") != 0) || duration_parse(text, &us, NULL) < 0)
+        return NULL;
+    return text_format("write %.*smin for minutes, or %" PRId64 "d for months", length, text,
+                       us / (MINUTE_US / 30));
+}
+
+static void warn_of_months(const struct node *retention, const char *file, struct buffer *lines)
+{
+    for (size_t i = 0; i < retention->count; i++) {
+        const struct node *period = retention->items[i];
+        owned(free) char *advice = period->text ? spelling_months_advice(period->text) : NULL;
+        if (advice)
+            buffer_format(lines, "%s: retention.%s: %s means minutes: %s\n", file, period->key,
+                          period->text, advice);
+    }
+}
+
 void spelling_warn(const struct node *node, const char *file, struct buffer *lines)
 {
+    if (node->kind == NODE_MAPPING && node->key && keyword_in(node->key, "retention"))
+        warn_of_months(node, file, lines);
     for (size_t i = 0; i < node->count; i++)
         spelling_warn(node->items[i], file, lines);
     if (node->kind != NODE_SCALAR || !node->key ||
