@@ -26,8 +26,12 @@ struct reader {
 
 static void print_event(const struct reader *reader, const Wafer__Event *event)
 {
+    const Wafer__Target *target = reader->body->target;
+    /* A name after `audit ls` may be a dataset, which has many jobs. */
+    bool shows_job = !target || (reader->body->audit && target->name);
+
     if (!noun_print_item(reader->command, &event_noun, &event->base, true))
-        event_line_print(reader->command, event, "", !reader->body->target);
+        event_line_print(reader->command, event, "", shows_job);
 }
 
 static void print_new(struct reader *reader, const Wafer__EventList *events)

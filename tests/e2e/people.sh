@@ -35,13 +35,16 @@ bindings:
   - {role: researcher, groups: [staff]}
   - {role: auditor, users: [leaver]}
 END
+printf 'apiVersion: wafer/v1\nkind: Scheduling\nserial: 1\nquotas: [{user: leaver, pending: 5}]\n' >"$folder/policies/scheduling.yaml"
+install -d -o 4001 "$folder/exports"
 job "$folder/short.yaml" 300 && job "$folder/long.yaml" 1000000 1 300000 && chmod 644 "$folder"/*.yaml
-site_begin && site_systems --pool wafer=cs3:4 && within 20 are_up 4 && run 0 data register survey --class confidential &&
-    user 0 submit --wait --key once "$folder/short.yaml" && user 0 submit --data survey "$folder/long.yaml" && within 20 runs 2
+site_begin && site_systems --pool wafer=cs3:4 && within 20 are_up 4 && run 0 data register survey --class confidential && run 0 data register notes --class internal &&
+    user 0 submit --wait --key once --data notes "$folder/short.yaml" && user 0 submit --data survey "$folder/long.yaml" && within 20 runs 2 &&
+    within 20 has_event 1 'step 300 is VERIFIED' && user 0 ckpt export 1 "$folder/exports/1"
 ok 'a user has an ended job and a confidential one that runs'
 
 cp "$folder/group" "$folder/all" && grep -v staff "$folder/all" >"$folder/group" && stop_all && site_begin &&
-    user 0 whoami && out_has researcher && doctor && out_has 'group "staff": not found' &&
+    user 0 whoami && out_has researcher && doctor && out_has 'group "staff": not found on this host: check the directory' &&
     run 0 policy reload && err_has 'group "staff": not found' && ! has_event 2 JOB_HELD && runs 2
 ok 'a restart and a reload during an outage keep the role and the job, and doctor names the group'
 sed s/4050/4051/ "$folder/all" >"$folder/group" && within 20 sh -c "'$folder/wafer' policy explain submit survey --user leaver >/dev/null" &&
@@ -65,8 +68,16 @@ ok 'the newcomer has jobs and a bill of its own'
 run 0 audit ls 1 && out_has 'by leaver' && run 0 audit ls && out_has 'uid 4001 now belongs to newcomer' &&
     run 0 audit export "$folder/after.jsonl" && run 0 audit verify "$folder/after.jsonl" "$folder/before.jsonl" &&
     same "$(jq -c 'select(.kind == "JOB_SUBMITTED") | [.uid, .user, .datasets]' "$folder/after.jsonl" | tr -d '\n')" \
-        '[4001,"leaver",null][4001,"leaver",["survey"]][4001,"newcomer",null]'
+        '[4001,"leaver",["notes"]][4001,"leaver",["survey"]][4001,"newcomer",null]'
 ok 'the audit log names each of them, and the dataset'
+
+user 0 submit --wait --data notes "$folder/short.yaml" && within 20 has_event 4 'step 300 is VERIFIED' && user 0 ckpt export 4 "$folder/exports/4" &&
+    run 0 data show notes && out_has 'job 1 step 300 by leaver (uid 4001), 2' && out_has 'job 4 step 300 by newcomer (uid 4001), 2' &&
+    run 0 data erase notes --plan && out_has 'by leaver (uid 4001)' && out_has 'by newcomer (uid 4001)'
+ok 'a dataset and its erasure say which of them exported a checkpoint'
+run 0 quota set user:newcomer --set systems=1 && run 0 audit ls && out_has 'user newcomer: overridden' &&
+    run 0 quota show && out_has newcomer && ! out_has 429
+ok 'quotas show names, and no row for the rule of the leaver'
 
 account married newcomer && stop_all && site_begin && user 0 logs 3 && user 77 logs 1 && is 3 .user married
 ok 'a renamed account keeps its jobs, also after a restart'

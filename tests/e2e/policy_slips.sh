@@ -28,6 +28,8 @@ run 0 submit --hold "$folder/job.yaml" && run 0 submit --hold --data survey "$fo
     run 0 data show survey && out_has 'export of job 1' && run 0 -o json audit ls survey &&
     same "$(jq -c '[.items[] | select(.uid != null) | [.job, .kind]]' "$folder/out")" '[[1,"JOB_SUBMITTED"],[3,"JOB_SUBMITTED"],[1,"CHECKPOINT_EXPORTED"]]'
 ok 'a dataset names its users and copies, and the audit log lists their jobs'
+run 0 audit ls survey && grep -q 'JOB_SUBMITTED  *job 3 ' "$folder/out"
+ok 'each line for a dataset names its job'
 run 0 -o json ls --all --user "$(id -un)" && same "$(jq .total "$folder/out")" 3 && run 0 -o json ls --all --user 4001 &&
     same "$(jq .total "$folder/out")" 0 && run 64 ls --user nobody-at-all && run 77 requeue absent && err_has 'use its ID'
 ok '--user filters, and a name selects only your own jobs'
@@ -46,6 +48,15 @@ for line in 'history: 24M' 'rules: [{class: public, logs: 13 M}]' 'rules: [{clas
     retention 2 "$line" && run 78 policy check "$policies" && out_has 'is ambiguous' && run 78 policy reload
     ok "$line is rejected"
 done
+retention 2 'history: 90' && run 78 policy check "$policies" && out_has 'such as 90d for days' &&
+    run 65 plan --set retention.logs=90 "$folder/job.yaml" && err_has 'such as 90d for days'
+ok 'a period without a unit gets advice in days'
+{ cat "$folder/job.yaml" && echo 'retention: {checkpoints: 24M, logs: 6min}'; } >"$folder/months.yaml" &&
+    run 0 plan "$folder/months.yaml" && err_has 'retention.checkpoints: 24M means minutes' && ! err_has retention.logs &&
+    run 0 plan --set retention.logs=6m "$folder/job.yaml" && err_has 'retention.logs: 6m means minutes: write 6min for minutes, or 180d' &&
+    run 0 plan --set 'retention={logs: 24M}' "$folder/job.yaml" && err_has 'retention.logs: 24M means minutes'
+ok "a job's own period in m or M gets a warning"
+retention 2 'rules: [{class: public, checkpoints: 24M}]'
 stop_all && site_begin && grep -q 'write 24min for minutes, or 720d for months' "$folder/waferd.log" &&
     within 20 run 0 plan "$folder/job.yaml" -o json >/dev/null && same "$(jq '.item.data | has("checkpoints_kept_s") and .checkpoints_kept_s == null' "$folder/out")" true && is_kept
 ok 'a site with that file starts, and the period deletes nothing'

@@ -243,7 +243,7 @@ ok 'the certificate names an absent host, which deletes the files when it return
 kill "$agent" && { wait "$agent" || :; } && sed -i 's/^wafer-confined:.*/&user2/' /etc/group && agent &&
     within 30 sh -c '/srv/bin/wafer -o json system ls | grep -q owner-exclusion' && run 0 data register open --class restricted &&
     as user1 0 run --plan --data open true && out_has 'can still copy' && ! out_has 'the data stays' && as user1 0 run --data open true &&
-    run 0 data erase open --yes && out_has 'uid 5001 copied from confined jobs'
+    run 0 data erase open --yes && out_has 'user1 (uid 5001) copied from confined jobs'
 ok 'if a host cannot keep the owner out, the plan and the certificate say so'
 
 # The lease is long enough that only the operator ends this wait.

@@ -5,6 +5,7 @@
 
 #include "api/history.h"
 #include "api/history_walk.h"
+#include "api/owners.h"
 #include "api/session.h"
 #include "api/sight.h"
 #include "base/map.h"
@@ -63,7 +64,8 @@ static int add_use(struct search *search, const struct rights *rights, const Waf
         use->first_at->us = job->submitted_at->us;
     if (use->last_at->us < job->submitted_at->us)
         use->last_at->us = job->submitted_at->us;
-    return store_exports(search->daemon->store, job->id, add_copy, dataset, &search->error);
+    return store_exports(search->daemon->store, job->id, owners_describe, search->daemon->core,
+                         add_copy, dataset, &search->error);
 }
 
 /* False: the search is over, because the client has gone or the history cannot be read. */

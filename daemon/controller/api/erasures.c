@@ -7,6 +7,7 @@
 #include <sysexits.h>
 
 #include "api/facts.h"
+#include "api/owners.h"
 #include "api/session.h"
 #include "api/sweeper.h"
 #include "async/workers.h"
@@ -195,18 +196,17 @@ static int add_program(struct daemon *daemon, struct survey *survey, const struc
     static const struct store_past_ops ops = { add_hosts, ignore_hold };
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
     const Wafer__JobState *job = facts->state;
-    uid_t uid = core_user_uid(daemon->core, job->uid);
+    owned(free) char *who = owners_describe(daemon->core, job->uid);
     int r = 0;
 
     if (spec && spec->program) {
         if (job->epoch > (job->used ? job->used->confined_epochs : 0))
-            add_once(survey,
-                     text_format("whatever unconfined jobs of uid %u wrote, as in %s", uid,
-                                 spec->program->workdir ? spec->program->workdir : "~"));
+            add_once(survey, text_format("whatever unconfined jobs of %s wrote, as in %s", who,
+                                         spec->program->workdir ? spec->program->workdir : "~"));
         if (job->used && job->used->confined_epochs > job->used->private_epochs)
-            add_once(survey, text_format("whatever uid %u copied from confined jobs, whose hosts "
+            add_once(survey, text_format("whatever %s copied from confined jobs, whose hosts "
                                          "did not keep that user's other processes out",
-                                         uid));
+                                         who));
         r = store_history_past(daemon->store, job->id, &ops, &(struct visit){ daemon, survey },
                                diag);
     }
@@ -235,7 +235,8 @@ static int visit_next(struct daemon *daemon, struct survey *survey, struct diag 
         if (held.facts.deleted != DATA_ALL && core_is_held(daemon->core, &held.facts))
             add_id(&result->held, &result->n_held, job);
         add_output_dir(result, held.job.view);
-        r = store_exports(daemon->store, job, add_copy, result, diag);
+        r = store_exports(daemon->store, job, owners_describe, daemon->core, add_copy, result,
+                          diag);
         if (r >= 0)
             r = add_program(daemon, survey, &held.facts, diag);
     }

@@ -357,3 +357,10 @@ struct owners *owners_free(struct owners *owners)
     free(owners);
     return NULL;
 }
+
+char *owners_describe(const void *core, uint32_t id)
+{
+    const Wafer__UserState *user = core_user(core, id);
+
+    return user ? text_format("%s (uid %u)", user->name, user->uid) : text_format("uid %u", id);
+}

@@ -21,4 +21,8 @@ struct owners *owners_free(struct owners *owners); /* always NULL */
 /* Call sessions_identified() once the account is looked up, or the directory has taken too long. */
 void owners_identify(struct owners *owners, uint64_t client, uid_t uid);
 
+/* "anna (uid 1001)", or "uid 1001" if no name is recorded. A uid alone may by now mean another
+ * person. `core` is a struct core, so that this is a store_user_fn. The caller frees. */
+char *owners_describe(const void *core, uint32_t id);
+
 #endif

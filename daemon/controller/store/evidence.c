@@ -117,21 +117,28 @@ static int query(struct store *store, const char *sql, uint64_t parameter, sqlit
     return r;
 }
 
-int store_exports(struct store *store, uint64_t job, store_copy_fn each, void *userdata,
-                  struct diag *diag)
+int store_exports(struct store *store, uint64_t job, store_user_fn describe, const void *context,
+                  store_copy_fn each, void *userdata, struct diag *diag)
 {
     owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
-    int r = query(store,
-                  "SELECT printf('export of job %d %s by uid %d, ', job, text, uid) ||"
-                  " strftime('%Y-%m-%dT%H:%M:%SZ', max(time_us) / 1000000, 'unixepoch')"
-                  " FROM event WHERE job = ?1 AND kind = 'CHECKPOINT_EXPORTED' GROUP BY text, uid"
-                  " UNION ALL SELECT DISTINCT printf('in MLflow, of job %d: %s%s', job, text,"
-                  " iif(kind = 'MLFLOW_RUN_CREATED', ', and its child runs', '')) FROM event"
-                  " WHERE job = ?1 AND kind IN ('MLFLOW_RUN_CREATED', 'MODEL_REGISTERED')",
-                  job, &statement, diag);
+    int r =
+        query(store,
+              "SELECT printf('export of job %d %s', job, text), uid,"
+              " strftime('%Y-%m-%dT%H:%M:%SZ', max(time_us) / 1000000, 'unixepoch')"
+              " FROM event WHERE job = ?1 AND kind = 'CHECKPOINT_EXPORTED' GROUP BY text, uid"
+              " UNION ALL SELECT DISTINCT printf('in MLflow, of job %d: %s%s', job, text,"
+              " iif(kind = 'MLFLOW_RUN_CREATED', ', and its child runs', '')), NULL, NULL"
+              " FROM event WHERE job = ?1 AND kind IN ('MLFLOW_RUN_CREATED', 'MODEL_REGISTERED')",
+              job, &statement, diag);
 
-    while (r >= 0 && (r = database_next(store->reader, statement, diag)) > 0)
-        each(userdata, (const char *)sqlite3_column_text(statement, 0));
+    while (r >= 0 && (r = database_next(store->reader, statement, diag)) > 0) {
+        const char *what = (const char *)sqlite3_column_text(statement, 0);
+        const char *when = (const char *)sqlite3_column_text(statement, 2);
+        owned(free) char *who =
+            when ? describe(context, (uint32_t)sqlite3_column_int64(statement, 1)) : NULL;
+        owned(free) char *text = who ? text_format("%s by %s, %s", what, who, when) : NULL;
+        each(userdata, text ? text : what);
+    }
     return r;
 }
 

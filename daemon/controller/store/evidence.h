@@ -14,8 +14,10 @@ typedef void (*store_copy_fn)(void *userdata, const char *text);
 int store_note_copy(const char *dir, const char *text, struct diag *diag);
 int store_note_backup(const char *dir, const char *to, int64_t time_us, struct diag *diag);
 int store_backups(const char *dir, store_copy_fn each, void *userdata, struct diag *diag);
-int store_exports(struct store *store, uint64_t job, store_copy_fn each, void *userdata,
-                  struct diag *diag);
+/* `describe` returns the text for the user of an export, which store_exports() frees. */
+typedef char *(*store_user_fn)(const void *context, uint32_t id);
+int store_exports(struct store *store, uint64_t job, store_user_fn describe, const void *context,
+                  store_copy_fn each, void *userdata, struct diag *diag);
 
 /* The sum of the job's Deletion messages. */
 int store_deletion(struct store *store, uint64_t job, unsigned *ret_started, unsigned *ret_finished,

@@ -471,8 +471,8 @@ static void check_pool(struct doctor *doctor, const Wafer__SystemList *list, con
         why = why ? why : "its systems are drained or down";
     }
     if (why)
-        find(doctor, "pools", WARN, "see 'wafer system ls'", "no job can start in pool %s: %s", pool,
-             why);
+        find(doctor, "pools", WARN, "see 'wafer system ls'", "no job can start in pool %s: %s",
+             pool, why);
 }
 
 /* Name the users who have active jobs and no account. */
@@ -859,6 +859,19 @@ static void check_store(struct doctor *doctor)
         find(doctor, "store", FAIL, "see checkpoint_store in waferd.yaml(5)", "%s", diag.text);
 }
 
+static void check_policies(struct doctor *doctor, const char *warnings)
+{
+    for (const char *line = warnings; line && *line; line += strcspn(line, "\n") + 1) {
+        owned(free) char *text = text_copy_length(line, strcspn(line, "\n"));
+        find(doctor, "policies", WARN,
+             strstr(text, "not found on this host")
+                 ? "check the directory; if the name is gone, remove it and run 'wafer policy "
+                   "reload'"
+                 : "correct the policy files, then run 'wafer policy reload'",
+             "%s", text);
+    }
+}
+
 Wafer__Doctor *doctor_examine(const struct doctor_place *place)
 {
     struct doctor doctor = doctor_new(place);
@@ -873,9 +886,7 @@ Wafer__Doctor *doctor_examine(const struct doctor_place *place)
     if (!check_standby(&doctor))
         check_socket(&doctor, &state);
     check_programs(&doctor);
-    for (const char *line = place->warnings; line && *line; line += strcspn(line, "\n") + 1)
-        find(&doctor, "policies", WARN, "correct the policy files, then run 'wafer policy reload'",
-             "%.*s", (int)strcspn(line, "\n"), line);
+    check_policies(&doctor, place->warnings);
     check_limits(&doctor, state.holder);
     wafer__doctor__free_unpacked(doctor.self_check, NULL);
     vault_close(doctor.vault);

@@ -85,6 +85,13 @@ bool user_is_replaced(const struct core *core, uid_t id)
     return user && user->is_former;
 }
 
+char *user_text(const struct core *core, uid_t id)
+{
+    const Wafer__UserState *user = core_user(core, id);
+
+    return user ? text_format("user %s", user->name) : text_format("user %u", (unsigned)id);
+}
+
 bool core_tracks_uid(const struct core *core, uid_t uid)
 {
     return uid != 0 && uid != core->config.operator_uid;

@@ -29,6 +29,9 @@ void users_on_policy_name(struct core *core, const Wafer__PolicyName *name);
 /* Whether the account's uid now belongs to another person. */
 bool user_is_replaced(const struct core *core, uid_t id);
 
+/* "user anna", or "user 1001" if no name is recorded. The caller frees. */
+char *user_text(const struct core *core, uid_t id);
+
 void users_table_free(struct core *core);
 
 #endif

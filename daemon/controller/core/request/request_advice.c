@@ -228,9 +228,11 @@ static void advise_pool(struct advising *advising)
 
 static void advise_look(struct advising *advising, const struct quota *quota)
 {
+    const Wafer__UserState *user = core_user(advising->core, quota->uid);
+
     add(advising, text_copy("check the quota and its usage"),
         quota->kind == QUOTA_USER
-            ? text_format("wafer quota show user:%u", (unsigned)quota->uid)
+            ? text_format("wafer quota show user:%u", user ? core_user_number(user) : quota->uid)
             : text_format("wafer quota show %s:%s",
                           quota->kind == QUOTA_PROJECT ? "project" : "queue", quota->name));
 }
@@ -253,7 +255,9 @@ static void advise_quota(struct advising *advising, enum quota_kind kind)
     uint32_t most = quota->limits.systems;
 
     if (quota->meter.spent == METER_STORAGE)
-        add(advising, text_copy("free storage with 'wafer ckpt prune --all ID' or 'wafer data delete ID'"), NULL);
+        add(advising,
+            text_copy("free storage with 'wafer ckpt prune --all ID' or 'wafer data delete ID'"),
+            NULL);
     if (most != QUOTA_UNLIMITED && !quota->meter.spent)
         advise_fewer(advising, quota->used < most ? most - quota->used : most);
     advise_look(advising, quota);

@@ -9,6 +9,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/size.h"
+#include "core/governance/users.h"
 #include "core/request/request.h"
 #include "core/usage/accounts.h"
 #include "core/usage/meters.h"
@@ -365,7 +366,8 @@ static void add_all(struct listing *listing)
     add_projects(listing);
     for (size_t i = 0; i < core->quota_rule_count; i++) {
         const struct quota_rule *rule = &core->quota_rules[i];
-        if (!rule->every)
+        /* The rule of a name without an account has the uid UINT32_MAX. */
+        if (!rule->every && (rule->kind != QUOTA_USER || rule->uid != UINT32_MAX))
             add_limited(listing, rule->kind, core_user_id(core, rule->uid), rule->name);
     }
     for (size_t i = 0; i < core->level_count; i++) {
@@ -543,11 +545,13 @@ static void record_rule(struct request *request, Wafer__QuotaState *next, bool l
     next->set = limits ? asked->rule : NULL;
     next->has_set_serial = limits;
     next->set_serial = limits ? request->core->quota_serial : 0;
-    if (next->kind == WAFER__QUOTA__KIND__USER)
-        buffer_format(&words, "user %u", next->uid);
-    else
+    if (next->kind == WAFER__QUOTA__KIND__USER) {
+        owned(free) char *user = user_text(request->core, next->uid);
+        buffer_append_text(&words, user);
+    } else {
         buffer_format(&words, "%s %s",
                       next->kind == WAFER__QUOTA__KIND__QUEUE ? "queue" : "project", next->name);
+    }
     buffer_append_text(&words, limits ? ": overridden manually" : ": reset to scheduling.yaml");
     add_limits(&words, asked->rule);
     if (asked->reason)

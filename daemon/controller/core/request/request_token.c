@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "core/cluster/cluster_time.h"
 #include "core/governance/tokens.h"
+#include "core/governance/users.h"
 #include "core/request/request_service.h"
 
 enum { TOKENS_PER_UID = 100, TOKEN_DAYS_MAX = 365 };
@@ -228,8 +229,8 @@ void on_token_revoke(struct request *request)
         return;
     Wafer__Response *response = list_new(request, &state->token, 1);
     uint64_t key = token_key(state->digest.data);
-    owned(free) char *text =
-        text_format("token %" PRIu64 " of uid %" PRIu32, state->token->id, state->token->uid);
+    owned(free) char *user = user_text(request->core, state->token->uid);
+    owned(free) char *text = text_format("token %" PRIu64 " of %s", state->token->id, user);
     record.kind = WAFER__RECORD_KIND__TOKEN_REVOKED;
     SET(&record, uid, request->uid);
     record.removed_tokens = &key;

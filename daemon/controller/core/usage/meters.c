@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/governance/users.h"
 #include "core/job/attempts.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
@@ -297,9 +298,9 @@ static Wafer__QuotaState__Level level_of(const struct meter *meter)
                             : WAFER__QUOTA_STATE__LEVEL__WITHIN;
 }
 
-static char *subject(enum quota_kind kind, uid_t uid, const char *name)
+static char *subject(const struct core *core, enum quota_kind kind, uid_t uid, const char *name)
 {
-    return kind == QUOTA_USER      ? text_format("user %u", (unsigned)uid)
+    return kind == QUOTA_USER      ? user_text(core, uid)
            : kind == QUOTA_PROJECT ? text_format("project %s", name)
                                    : text_format("queue %s", name);
 }
@@ -354,7 +355,7 @@ char *meter_text(const struct core *core, const struct quota *quota)
 static void record_level(struct core *core, Wafer__QuotaState *next, const char *what)
 {
     Wafer__Record record = WAFER__RECORD__INIT;
-    owned(free) char *whose = subject((enum quota_kind)next->kind, next->uid, next->name);
+    owned(free) char *whose = subject(core, (enum quota_kind)next->kind, next->uid, next->name);
     owned(free) char *text = text_format("%s: %s", whose, what);
 
     record.kind = WAFER__RECORD_KIND__QUOTA_CHANGED;
@@ -454,7 +455,7 @@ static void enforce_on(struct core *core, const struct host *host)
             const struct quota *quota = overrun_by(core, job);
             if (!quota)
                 continue;
-            owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
+            owned(free) char *whose = subject(core, quota->kind, quota->uid, quota->name);
             owned(free) char *text =
                 text_format("%s reached its %s", whose,
                             quota->meter.spent == METER_BUDGET    ? "hard budget"
@@ -484,7 +485,7 @@ static char *warning_of(const struct core *core, const struct quota *quota)
 {
     if (!quota || !quota->meter.is_soft)
         return NULL;
-    owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
+    owned(free) char *whose = subject(core, quota->kind, quota->uid, quota->name);
     owned(free) char *what = meter_budget_text(core, quota);
     return text_format("%s: %s", whose, what);
 }
@@ -510,7 +511,7 @@ static char *overrun_text(const struct core *core, const struct quota *quota,
         return NULL; /* meter_warning() says so */
     owned(free) char *needed_text = hundredths_text(needed);
     owned(free) char *left_text = hundredths_text(left > 0 ? left : 0);
-    owned(free) char *whose = subject(quota->kind, quota->uid, quota->name);
+    owned(free) char *whose = subject(core, quota->kind, quota->uid, quota->name);
     return text_format("the job may use up to %s %s, but %s has %s left; running jobs are stopped "
                        "when that is spent",
                        needed_text, unit, whose, left_text);
