@@ -32,6 +32,10 @@ echo 23000 >used-0 && echo 900 >used-1 && within 30 usable 'g2 g3 g4' && same "$
     same "$("$(wafer slurm-path)/sinfo" -h -p gpu -O gresused | xargs)" gpu:1
 ok "a GPU that another process fills is unavailable and shown; a desktop's memory does not count"
 
+id=$(start --gpus 4 true) && run 0 explain "$id" && out_has 'share the GPU of g1 with the other process' &&
+    ! grep -q 'run it in pool' "$folder/out" && run 0 cancel "$id"
+ok 'explain says what an undrain means, and offers a GPU job no pool without GPUs'
+
 has_left() { wafer events | grep -q 'has left the GPU of g1'; }
 on_g1='systems={count: 1, names: [g1]}'
 run 0 system undrain g1 && same "$(gpu_of_job --set "$on_g1") $(gpu_of_job --set "$on_g1")" '0 0' && rm used-0 &&

@@ -21,6 +21,11 @@ static bool is_drained_for(const struct system *system, const char *prefix)
     return system->state.drained && reason && strncmp(reason, prefix, strlen(prefix)) == 0;
 }
 
+bool host_checks_is_foreign(const struct system *system)
+{
+    return is_drained_for(system, FOREIGN_REASON);
+}
+
 /* Such a drain ends when its cause does. */
 static bool is_drained_by_check(const struct system *system)
 {

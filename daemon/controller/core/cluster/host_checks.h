@@ -15,6 +15,8 @@ void host_checks_gpu_in_use(struct core *core, const struct host *host, const ch
 /* Adjust `next` for an operator's request. A drain then no longer ends by itself. An undrain lets
  * jobs share a foreign GPU until the other process has left it. */
 void host_checks_on_drain(const struct system *system, bool is_drained, Wafer__SystemState *next);
+/* Whether the system is drained because its GPU is foreign. */
+bool host_checks_is_foreign(const struct system *system);
 /* Add the system's GPUs and its host's load. */
 void host_checks_describe(const struct system *system, Wafer__System *view);
 

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/size.h"
 #include "core/cluster/health.h"
+#include "core/cluster/host_checks.h"
 #include "core/governance/compliance.h"
 #include "core/job/fallback.h"
 #include "core/placement/named.h"
@@ -134,7 +135,10 @@ static void advise_drained(struct advising *advising)
             (own && !reserved_covers(own, system)))
             continue;
         if (can_operate(advising, WAFER__ROLE__ACTION__operate))
-            add(advising, text_format("return %s to service", use->system),
+            add(advising,
+                host_checks_is_foreign(system)
+                    ? text_format("share the GPU of %s with the other process", use->system)
+                    : text_format("return %s to service", use->system),
                 text_format("wafer system undrain %s", use->system));
         else
             add(advising,
@@ -202,6 +206,15 @@ static void advise_logs(struct advising *advising)
             text_format("wafer logs %s --tail 50", label_of(advising).text));
 }
 
+/* A program that has GPUs needs them, and a job in a pool of CPUs has requested none. */
+static bool has_suitable_systems(const struct pool *pool, const struct pool *own,
+                                 const struct job *job)
+{
+    bool needs_gpus = own && pool_gpus(own) && job->spec->message->program;
+
+    return pool->is_cpu == (own && own->is_cpu) && (!needs_gpus || pool_gpus(pool));
+}
+
 /* Another pool that has enough free systems, where the job would start now. */
 static void advise_pool(struct advising *advising)
 {
@@ -214,9 +227,9 @@ static void advise_pool(struct advising *advising)
     for (size_t i = 0; i < core->pool_count; i++) {
         const struct pool *pool = &core->pools[i];
         uint32_t widest = schedule_widest(core, pool).free;
-        if (pool == own || !pool_accepts_job(pool, advising->job) || pool->stopped ||
-            pool->queued || widest < wanted ||
-            !schedule_has_place(core, pool, advising->job, wanted, GROUPS_FREE))
+        if (pool == own || !has_suitable_systems(pool, own, advising->job) ||
+            !pool_accepts_job(pool, advising->job) || pool->stopped || pool->queued ||
+            widest < wanted || !schedule_has_place(core, pool, advising->job, wanted, GROUPS_FREE))
             continue;
         add(advising,
             text_format("run it in pool %s (%s), which has %u free", pool->name, pool->platform,
