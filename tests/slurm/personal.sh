@@ -38,6 +38,9 @@ within 30 has_peak sstat -j "$id" && touch release && ends 0 "$id" && has_peak s
     seff "$id" | grep -Eq '^Memory Efficiency: [2-9][0-9]\.[0-9]+% of 200.00 MB'
 ok 'sstat, sacct and seff report the same peak memory'
 
+same "$(sacct -nP -j "$id" -o UserCPU,SystemCPU | sort -u)" "|"
+ok 'UserCPU and SystemCPU are empty, because they are not measured'
+
 id=$(sbatch --parsable -W -w g3 --gres gpu:1 --wrap 'echo $WAFER_SYSTEM') && same "$(cat "slurm-$id.out")" g3 &&
     fails sbatch -w g3 --gres gpu:2 --wrap true && err_has 'leave 1 systems' && fails sbatch -x "$host" --gres gpu:1 --wrap true &&
     printf '#!/bin/sh\n#SBATCH -w elsewhere\ntrue\n' >job.sh && sbatch -W job.sh >/dev/null 2>"$folder/err" && err_has 'no such node'
