@@ -360,6 +360,11 @@ static void choose_as_one_host(const struct restart *restart, struct choice *ret
     if (!ret->path && point && !restart->listing->count && stored_save_is_on_disk(restart))
         choose_stored(restart, ret);
     step_back(restart, ret);
+    /* A guess may be no save at all. The last attempt starts without it, like a plain restart. */
+    if (ret->is_guess && restart->steps_back > (ret->is_older ? 1U : 0U)) {
+        choice_donep(ret);
+        *ret = (struct choice){ .path = NULL };
+    }
 }
 
 /* A private copy and the private directory are on one host only. */
