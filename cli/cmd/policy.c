@@ -62,8 +62,9 @@ static int ask_to_reload(const struct command *command, bool ask_first, Wafer__R
     request.reload = &body;
     /* A controller of an earlier release would reject the field. */
     body.has_ask_first = body.ask_first = !exit && ask_first && connection_is_current(connection);
-    return exit ? exit
-                : connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), ret);
+    return exit
+               ? exit
+               : connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), ret);
 }
 
 /* On a terminal, ask before a reload that deletes stored data. */

@@ -2,8 +2,8 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <glob.h>
+#include <inttypes.h>
 #include <pwd.h>
 #include <sched.h>
 #include <stdarg.h>

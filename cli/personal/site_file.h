@@ -17,6 +17,6 @@ int site_file_write(const struct command *command, const struct personal *person
 int site_file_check(const struct command *command, const char *path);
 
 char *site_file_socket_directory(const char *state_dir); /* the caller frees it */
-char *controller_executable(void); /* the caller frees it */
+char *controller_executable(void);                       /* the caller frees it */
 
 #endif

@@ -42,7 +42,7 @@ struct backup {
     bool was_refused, must_repeat;
     bool was_overtaken;     /* see struct checkpoint */
     uint64_t skipped_round; /* the last that was skipped; 0: none */
-    bool is_complete; /* the vault has everything that the program left */
+    bool is_complete;       /* the vault has everything that the program left */
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */

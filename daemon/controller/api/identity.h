@@ -26,7 +26,7 @@ struct identity {
 };
 
 struct identity *identity_find(uid_t uid);
-struct identity *identity_find_login(uid_t uid); /* without the list of groups */
+struct identity *identity_find_login(uid_t uid);           /* without the list of groups */
 struct identity *identity_free(struct identity *identity); /* always NULL */
 
 /* False, and `ret` is unchanged: there is no such name, or the database did not answer. */

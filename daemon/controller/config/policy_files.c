@@ -71,7 +71,8 @@ static void warn_of_avoidable_quota(const struct settings *settings, struct find
 
     for (size_t i = 0; role && i < settings->scheduling->n_quotas; i++) {
         const Wafer__QuotaRule *rule = settings->scheduling->quotas[i];
-        if (!rule->project && !(rule->has_every && rule->every == WAFER__QUOTA_PARTY__KIND__project))
+        if (!rule->project &&
+            !(rule->has_every && rule->every == WAFER__QUOTA_PARTY__KIND__project))
             continue;
         owned(free) char *field = text_format("quotas[%zu]", i);
         owned(free) char *text =

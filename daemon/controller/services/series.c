@@ -28,7 +28,7 @@ struct series {
     struct series_file *on_loop, *on_worker; /* NULL: see `open_fault` */
     struct diag open_fault, write_fault;
     sd_event_source *timer;
-    struct map entries;   /* by job */
+    struct map entries; /* by job */
     Wafer__Samples **batch;
     _Atomic bool *outdated; /* for each of `batch`: write_now() has a later version */
     size_t batch_count, batch_capacity;

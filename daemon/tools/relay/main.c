@@ -108,7 +108,7 @@ static int publish(const char *path, const char *host, unsigned port, struct dia
 int main(int argc, char **argv)
 {
     struct diag diag = { FORWARDING_REFUSED "; see AllowTcpForwarding, DisableForwarding and "
-                         "AllowStreamLocalForwarding in sshd_config(5)" };
+                                            "AllowStreamLocalForwarding in sshd_config(5)" };
     struct sockaddr_un target;
     struct rlimit files;
     unsigned port = 0;

@@ -18,11 +18,11 @@ struct checkpoint {
     const struct tree *tree;
     struct tree external; /* holds the announced save, if that is elsewhere; owns its root */
     bool has_new_save, is_final;
-    bool is_unchanged; /* so it is uploaded only if another host has changes */
-    bool is_awaited;   /* by `wafer ckpt announce` */
-    bool may_skip;     /* see job_files_may_skip() */
+    bool is_unchanged;         /* so it is uploaded only if another host has changes */
+    bool is_awaited;           /* by `wafer ckpt announce` */
+    bool may_skip;             /* see job_files_may_skip() */
     char *_Atomic skip_reason; /* the controller has refused it, which ends the upload; or NULL */
-    uint64_t round;    /* counts the attempt's snapshots */
+    uint64_t round;            /* counts the attempt's snapshots */
     Wafer__CheckpointReport *report;
 
     uint64_t *versions; /* of all its files */

@@ -4,7 +4,7 @@
 
 #include "core/state/state.h"
 
-void reclaim_checkpoint(struct core *core, uint64_t number); /* of an active job */
+void reclaim_checkpoint(struct core *core, uint64_t number);      /* of an active job */
 void reclaim_ended(struct core *core, const struct facts *facts); /* its oldest that may go */
 
 #endif
