@@ -56,10 +56,12 @@ static void add_node(struct sinfo *self, size_t partition, const struct node *no
                      const struct node_status *status)
 {
     const Wafer__Queue *queue = self->partitions.items[partition];
-    struct node_group alone = { .line = { queue, strcmp(queue->name, self->partitions.usual) == 0,
-                                          *status },
-                                .partition = partition,
-                                .position = self->count };
+    bool is_default = strcmp(queue->name, self->partitions.usual) == 0;
+    struct node_group alone = {
+        .line = { .queue = queue, .is_default = is_default, .status = *status },
+        .partition = partition,
+        .position = self->count
+    };
     owned(buffer_done) struct buffer key = BUFFER_EMPTY;
     size_t at = self->is_by_node ? self->count : 0;
 
