@@ -74,7 +74,8 @@ START_TEST(no_example_is_left_out_here)
     ck_assert_msg(directory, "%s cannot be opened", path);
     for (struct dirent *entry; (entry = readdir(directory));)
         found += strstr(entry->d_name, ".yaml") && strcmp(entry->d_name, "pool.yaml") != 0 &&
-                 strcmp(entry->d_name, "pilot.yaml") != 0 && strcmp(entry->d_name, "trial.yaml") != 0;
+                 strcmp(entry->d_name, "pilot.yaml") != 0 && strcmp(entry->d_name, "trial.yaml") != 0 &&
+                 strcmp(entry->d_name, "inference.yaml") != 0;
     closedir(directory);
     ck_assert_uint_eq(found, ELEMENTS(examples));
 }
