@@ -1,5 +1,6 @@
 /* Applies the options of srun. One that batch/srun_option.c does not list is an error. */
 #include <err.h>
+#include <fnmatch.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -54,8 +55,8 @@ static bool apply(struct srun_options *options, enum srun_id id, const char *val
         return (options->shares_gpus = keyword_equal(value, "none")) ||
                keyword_equal(value, "closest");
     case SRUN_DISTRIBUTION:
-        options->is_cyclic = strncmp(value, "cyclic", 6) == 0;
-        return options->is_cyclic || strncmp(value, "block", 5) == 0 || *value == '*';
+        options->is_cyclic = fnmatch("cyclic*", value, 0) == 0;
+        return options->is_cyclic || fnmatch("block*", value, 0) == 0 || *value == '*';
     case SRUN_JOB_ID: return strcmp(value, variable_text("SLURM_JOB_ID")) == 0;
     case SRUN_MPI: return keyword_equal(value, "none");
     case SRUN_OPEN_MODE: return (options->appends = *value == 'a') || *value == 't';
