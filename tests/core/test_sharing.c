@@ -112,7 +112,7 @@ static void check_progress(struct world *world)
         if (!id || id != world->first[i].job)
             world->first[i].since_s = world->now_s;
         world->first[i].job = id;
-        ck_assert_msg(world->now_s - world->first[i].since_s <= 2 * LIMIT_MAX_S,
+        ck_assert_msg(world->now_s - world->first[i].since_s <= 2L * LIMIT_MAX_S,
                       "job %" PRIu64 " starves", id);
         ck_assert_msg(!id || !is_idle, "job %" PRIu64 " waits on an idle site", id);
     }
@@ -260,7 +260,7 @@ START_TEST(no_host_is_overcommitted_and_no_job_starves)
     for (size_t i = 0; i < world->host_count; i++)
         register_host(world, i);
     for (; world->now_s < STREAM_S || ids_count(&world->scenario->core->jobs); world->now_s++) {
-        ck_assert_msg(world->now_s < JOBS_MAX * LIMIT_MAX_S, "some jobs never end");
+        ck_assert_msg(world->now_s < (int64_t)JOBS_MAX * LIMIT_MAX_S, "some jobs never end");
         while (world->now_s < STREAM_S && world->job_count < JOBS_MAX &&
                pending_count(world, 0) + pending_count(world, 1) < 12) {
             submit(world);
