@@ -160,7 +160,7 @@ Wafer__Approvals *approvals_file_read(struct findings *findings)
     return (Wafer__Approvals *)file;
 }
 
-/* "24M" and "6m" are minutes, but whoever writes a retention period probably means months. `parent`
+/* "24M" and "6m" are minutes, but in a retention period the writer probably means months. `parent`
  * is the mapping that has `key`, and `path` its place. A start ignores the period, so that a
  * restart cannot do what a reload refuses. */
 static void check_months(struct findings *findings, const struct node *parent, const char *path,

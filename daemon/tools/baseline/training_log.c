@@ -123,7 +123,7 @@ static void read_start(struct reader *reader, const char *line)
         start->step = value - 1;
 }
 
-/* The step that a start has resumed from, given its first logged step. 0: it began anew. */
+/* The step that a start has resumed from, given its first logged step. 0: from step 0. */
 static double resumed_step(const struct start *start, double step)
 {
     if (!isnan(start->step))
