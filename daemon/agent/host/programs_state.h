@@ -49,10 +49,10 @@ struct hosted { /* one attempt */
     Wafer__RunLaunch *launch;
     char *name;
     int directory, log;
-    int channel; /* to the supervisor; -1: it has gone */
-    sd_event_source *source;
-    int64_t killed_us;     /* when it was ordered to die at once; 0: not */
+    int channel;           /* to the supervisor; -1: it has gone */
     bool awaits_gpu_check; /* wafer-run may still find that another process fills its GPUs */
+    sd_event_source *source;
+    int64_t killed_us; /* when it was ordered to die at once; 0: not */
 
     struct list store_tasks;
     uint64_t room_bytes, room_device; /* as in Progress */

@@ -37,8 +37,8 @@ struct job **system_jobs(const struct system *system, struct job *ret[static LIM
 /* The body may end the job `each`. */
 #define system_foreach_job(system, each)                                                           \
     for (struct job * each##_all[LIMIT_SHARERS + 1],                                               \
-         **each##_next = system_jobs(system, each##_all), *each;                                   \
-         (each = *each##_next++);)
+         **each##_next = system_jobs(system, each##_all), *(each);                                 \
+         ((each) = *each##_next++);)
 
 /* The fullest used GPU of the host that has room for the pending job, or NULL. */
 struct system *sharing_find(const struct core *core, const struct job *job,
