@@ -20,7 +20,7 @@ cd "$WAFER_OUTPUT_DIR" || exit
 cp "$OLDPWD/weights" "$1" && echo 'wafer: step=10' && await "$OLDPWD/tear"
 exec 3>"$2" && printf "$3" >&3 && head -c 3M /dev/zero >&3 && seen_open . && kill -9 $$
 END
-stores() { rm -f tear && id=$(start "$@") && within 20 has_verified "$id" 10; }
+stores() { rm -f tear && id=$(start "$@") && within 20 has_verified "$id" 1; } # a scan may precede the step's line
 resumes() { touch tear && ends 0 "$id" && is "$id" .attempt 2; }
 
 stores --output-dir small/torn ./tears step-10.pt step-20.pt 'PK\003\004' && resumes && logged "$id" 'found step-10.pt$' &&
