@@ -7,8 +7,8 @@
  *
  * Words of a file: torn (a truncated ZIP file), zip (a whole one), appended, changed=TIME,
  * to=TARGET. Of a stored one: guessed, announced, step=N. Of a restart: ended=TIME, complete=TIME,
- * back=N, free=BYTES, writing (the newest save was open), cut_off, rollback, hosts, one_disk,
- * shared. With the word step, the result has the step too. */
+ * back=N, no_guess, free=BYTES, writing (the newest save was open), cut_off, rollback, hosts,
+ * one_disk, shared. With the word step, the result has the step too. */
 #include <check.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -121,6 +121,7 @@ static char *run_restart(struct format *format, struct file_index *files, struct
                            .hosts_share_disk = strstr(words, "one_disk"),
                            .open_save = strstr(words, "writing") ? save_id(listing.items) : 0,
                            .is_shared = strstr(words, "shared"),
+                           .no_guess = strstr(words, "no_guess"),
                            .steps_back = (uint32_t)value_of(words, "back=", 0) },
         &choice);
     buffer_format(&text, "    %s %s\n", choice.is_guess ? "guess" : "resume",

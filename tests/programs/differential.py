@@ -375,7 +375,7 @@ class Trial:
         return is_side_file and has_warning and not has_save and not self.has_pattern
 
     def restart(self, fault):
-        """False if the job cannot continue, for a reason that the rules allow."""
+        """False if the trial is over: the job has no retry left, or cannot continue for a reason that the rules allow."""
         for attempt in range(fault["failed_starts"] + 1):
             if attempt:
                 self.job.await_end(b"fail")
@@ -390,6 +390,12 @@ class Trial:
         self.history.append(self.job.at)
         if step is None and self.is_guess(self.job.at["path"]):
             self.counts["wrong guesses before the first save"] += 1
+            while self.job.at["step"] is None:  # its last attempt starts without the guess
+                self.job.await_end(b"go")
+                self.job.await_start()
+                self.job.advance("loaded")
+            assert self.job.at["step"] == plain_step, f"after a wrong guess, the job got {self.job.at}"
+            self.compare_at_end()
             return False
         if step is None:
             # Nothing marks a directory whose files are from two saves but have their usual sizes.

@@ -216,6 +216,7 @@ static struct restart describe_restart(const struct job_files *outputs)
                              .is_rollback = start->rolled_back || goes_back,
                              .has_other_hosts = start->gang != NULL,
                              .is_shared = outputs->is_shared,
+                             .no_guess = start->no_guess,
                              .steps_back = start->steps_back };
 }
 

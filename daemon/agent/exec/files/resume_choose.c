@@ -360,11 +360,6 @@ static void choose_as_one_host(const struct restart *restart, struct choice *ret
     if (!ret->path && point && !restart->listing->count && stored_save_is_on_disk(restart))
         choose_stored(restart, ret);
     step_back(restart, ret);
-    /* A guess may be no save at all. The last attempt starts without it, like a plain restart. */
-    if (ret->is_guess && restart->steps_back > (ret->is_older ? 1U : 0U)) {
-        choice_donep(ret);
-        *ret = (struct choice){ .path = NULL };
-    }
 }
 
 /* A private copy and the private directory are on one host only. */
@@ -379,7 +374,7 @@ static bool is_usable_by_all_hosts(const struct restart *restart, const struct c
            !(choice->path && path_is_within(choice->path, PRIVATE_PREFIX));
 }
 
-void resume_choose(const struct restart *restart, struct choice *ret)
+static void choose(const struct restart *restart, struct choice *ret)
 {
     *ret = (struct choice){ .path = NULL };
     if (!restart->is_rollback && !restart->is_shared &&
@@ -392,4 +387,13 @@ void resume_choose(const struct restart *restart, struct choice *ret)
         *ret = (struct choice){ .path = NULL };
     }
     return_to_stored(restart, ret);
+}
+
+void resume_choose(const struct restart *restart, struct choice *ret)
+{
+    choose(restart, ret);
+    if (ret->is_guess && restart->no_guess) {
+        free(ret->actions);
+        *ret = (struct choice){ .is_for_all_hosts = ret->is_for_all_hosts };
+    }
 }

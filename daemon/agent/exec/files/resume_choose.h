@@ -23,6 +23,7 @@ struct restart {
     bool has_other_hosts;            /* they agree on the stored save, unless ... */
     bool hosts_share_disk;           /* ... they have this directory and take this host's choice */
     bool is_shared;                  /* other jobs use the directory, so nothing in it may change */
+    bool no_guess;                   /* a guessed resume point counts as none */
     uint32_t steps_back;
 };
 

@@ -293,8 +293,7 @@ static bool failed_at_start_up(const struct job *job, const Wafer__OutcomeState 
 }
 
 /* Count a restart that failed before its first step. Once these exceed the retries, the
- * supervisor tries older saves. Returns true if this attempt was
- * one, and had a save. */
+ * supervisor tries older saves. Returns true if this attempt was one. */
 static bool count_load_failure(const struct job *job, Wafer__JobState *next, Wafer__Cause cause)
 {
     const Wafer__ProgramExit *exit = next->outcome->exit;
@@ -309,7 +308,14 @@ static bool count_load_failure(const struct job *job, Wafer__JobState *next, Waf
         (!job->state.resume_step && job->state.attempt == 1))
         return false;
     SET(next->used, load_failures, next->used->load_failures + 1);
-    return job->state.resume_step > 0;
+    return true;
+}
+
+uint32_t attempt_extra_tries(const struct job *job, uint32_t retries)
+{
+    const Wafer__RetrySpec *retry = job->spec->message->retry;
+
+    return retries > 0 && job->state.resume_step > 0 && !(retry && retry->has_max) ? OLDER_SAVES : 0;
 }
 
 /* End the job as FAILED, unless its system may be to blame. */
@@ -352,9 +358,8 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
         tries = progressed && !terms->retry_counts_all ? 0 : next->failures + 1;
         SET(next, failures, tries);
     }
-    const Wafer__RetrySpec *retry = job->spec->message->retry;
-    if (count_load_failure(job, next, cause) && !(retry && retry->has_max) && max > 0)
-        max += OLDER_SAVES;
+    if (count_load_failure(job, next, cause))
+        max += attempt_extra_tries(job, max);
     /* Whether it got on is not known before the verdict on what it has saved. */
     bool is_open = started && !terms->retry_counts_all && checkpoint_may_advance(job);
     bool program_failed = cause == WAFER__CAUSE__PROGRAM && job->spec->message->program;

@@ -229,6 +229,9 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         recovery_max(recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM), &job->spec->terms);
     if (used->load_failures > retries)
         SET(&start, steps_back, used->load_failures - retries);
+    /* A guessed resume point may be why it fails. The last attempt is a plain restart. */
+    if (used->load_failures && job->state.failures >= retries + attempt_extra_tries(job, retries))
+        SET(&start, no_guess, true);
     if (used->continues) {
         int64_t left_us = job_limit_left_us(job);
         int64_t until_deadline_us =

@@ -17,3 +17,6 @@ void attempt_power_off(struct core *core, struct job *job);
 bool attempt_was_over(const struct core *core, const struct job *job, int64_t ended_us);
 
 #endif
+
+/* The attempts with older saves that a program gets once load failures have used up `retries`. */
+uint32_t attempt_extra_tries(const struct job *job, uint32_t retries);
