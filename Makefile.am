@@ -14,8 +14,8 @@ AM_LDFLAGS = $(SAN_CFLAGS)
 
 BUILT_SOURCES =
 CLEANFILES =
-EXTRA_DIST = .clang-format .clang-tidy .ruff.toml .shellcheckrc .ci/run docs scripts \
-  CHANGELOG.md CONTRIBUTING.md LICENSE README.md quickstart
+EXTRA_DIST = .clang-format .clang-tidy .ruff.toml .shellcheckrc .ci/run .github/workflows/ci.yml docs scripts \
+  CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md quickstart
 # Not among the others: to make, `check` is what runs the tests.
 dist-hook:
 	cp -p $(srcdir)/check $(distdir)/check
