@@ -5,7 +5,7 @@ check_PROGRAMS += tests/plan/calibrate
 tests_plan_calibrate_SOURCES = tests/plan/calibrate.c $(tests_plan_inputs)
 tests_plan_calibrate_LDADD = libcli.a libio.a $(PLAN_LIBS)
 dist_check_SCRIPTS += tests/plan/advice.sh tests/plan/calibration.sh tests/plan/transformers.sh tests/plan/serving.sh
-EXTRA_DIST += tests/plan/published.txt tests/plan/calibration.md tests/plan/serving.txt \
+EXTRA_DIST += tests/plan/README.md tests/plan/published.txt tests/plan/calibration.md tests/plan/serving.txt \
   tests/plan/transformers_models.py tests/plan/transformers_check.py \
   tests/plan/transformers_table.py
 
