@@ -30,7 +30,7 @@ cd "$WAFER_OUTPUT_DIR"
 [ "$WAFER_ATTEMPT" = 1 ] || exec echo "resumed ${WAFER_RESUME_FROM##*/} $(cksum <"$WAFER_RESUME_FROM") with" *
 cp "$OLDPWD/weights" best.pt && cp best.pt step-10.pt && echo code >train.py && echo "wafer: step=10"
 [ $# -eq 0 ] || wafer ckpt announce step-10.pt --step 10
-await "$OLDPWD/tear" && exec 3>step-20.pt && echo torn >&3 && echo tearing && sleep 999
+await "$OLDPWD/tear" && exec 3>step-20.pt && echo torn >&3 && seen_open . && echo tearing && sleep 999
 END
 resumed="resumed step-10.pt $(cksum <weights) with best.pt step-10.pt train.py"
 id=$(start --output-dir one ./trains) && within 20 has_verified "$id" 10 && logged "$id" 'first save.*are backed up' &&
