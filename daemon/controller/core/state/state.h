@@ -471,7 +471,6 @@ struct core {
         bool has_holder; /* the vault is nearly full, and `uid` holds the most */
         uid_t uid;
         bool is_full; /* see core_set_vault_full() */
-        int64_t limit_bytes, unsettled_bytes;
     } shortage;
     int64_t meters_due_us;
     struct list open_quotas;    /* quota->open_link */
