@@ -19,7 +19,6 @@ libcli_a_SOURCES = \
   cli/cmd/announce.c \
   cli/cmd/approval.c cli/cmd/approval_snapshot.c cli/cmd/approval_snapshot.h \
   cli/cmd/audit.c \
-  cli/cmd/baseline.c \
   cli/cmd/change.c \
   cli/cmd/checkpoint.c \
   cli/cmd/completion.c \
@@ -40,16 +39,12 @@ libcli_a_SOURCES = \
   cli/cmd/metrics.c \
   cli/cmd/model.c \
   cli/cmd/offers.c cli/cmd/offers.h \
-  cli/cmd/pilot.c cli/cmd/pilot.h \
-  cli/cmd/pilot_new.c \
-  cli/cmd/pilot_report.c \
   cli/cmd/plan.c \
   cli/cmd/plan_local.c \
   cli/cmd/plan_page.h \
   cli/cmd/platform_files.c cli/cmd/platform_files.h \
   cli/cmd/policy.c \
   cli/cmd/policy_tools.c \
-  cli/cmd/probe.c cli/cmd/probe.h cli/cmd/probe_host.c \
   cli/cmd/proxy.c \
   cli/cmd/queue.c \
   cli/cmd/quota.c \
@@ -92,6 +87,11 @@ libcli_a_SOURCES = \
   cli/personal/workstation.c cli/personal/workstation.h \
   cli/options/settings.c cli/options/settings.h \
   cli/options/slurm_time.c cli/options/slurm_time.h \
+  cli/pilot/baseline.c \
+  cli/pilot/pilot.c cli/pilot/pilot.h \
+  cli/pilot/pilot_new.c \
+  cli/pilot/pilot_report.c \
+  cli/probe/probe.c cli/probe/probe.h cli/probe/probe_host.c \
   cli/slurm/allocation.c \
   cli/slurm/allocation.h \
   cli/slurm/changes.c \

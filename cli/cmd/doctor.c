@@ -5,7 +5,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "cli/client/helper.h"
-#include "cli/cmd/probe.h"
+#include "cli/probe/probe.h"
 #include "cli/options/message.h"
 #include "cli/options/personal.h"
 #include "cli/options/run.h"

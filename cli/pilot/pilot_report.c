@@ -2,9 +2,9 @@
 #include <strings.h>
 
 #include "base/hint.h"
-#include "cli/cmd/pilot.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
+#include "cli/pilot/pilot.h"
 #include "cli/view/output.h"
 #include "cli/view/pilot_page.h"
 #include "evaluation/measure.h"

@@ -17,7 +17,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "cli/cmd/probe.h"
+#include "cli/probe/probe.h"
 #include "cli/text/units.h"
 #include "io/clock.h"
 #include "io/files.h"

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/keyword.h"
-#include "cli/cmd/pilot.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
+#include "cli/pilot/pilot.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/spec.h"
 #include "evaluation/serving.h"

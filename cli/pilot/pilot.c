@@ -1,5 +1,5 @@
 /* `wafer pilot ls`, `status`, `run` and `close`. */
-#include "cli/cmd/pilot.h"
+#include "cli/pilot/pilot.h"
 
 #include <inttypes.h>
 #include <string.h>

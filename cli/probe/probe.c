@@ -1,4 +1,4 @@
-#include "cli/cmd/probe.h"
+#include "cli/probe/probe.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /* pilot — what the commands of `wafer pilot` and `wafer baseline` share.
  *
  * Functions return 0, or an exit code after a message. */
-#ifndef WAFERD_CLI_CMD_PILOT_H
-#define WAFERD_CLI_CMD_PILOT_H
+#ifndef WAFERD_CLI_PILOT_H
+#define WAFERD_CLI_PILOT_H
 
 #include "cli/client/connection.h"
 #include "cli/view/noun.h"
