@@ -7,7 +7,7 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "log/log.h"
-#include "store/archive.h"
+#include "store/compaction.h"
 #include "store/provenance.h"
 #include "store/trim.h"
 
@@ -176,7 +176,7 @@ static void finish_pass(struct trimmer *trimmer)
         trim.has_archive_before_us = true;
         trim.archive_before_us = daemon_time_us(daemon);
         record(trimmer, &trim);
-        store_want_archive(daemon->store, core_sequence(daemon->core));
+        store_want_compaction(daemon->store, core_sequence(daemon->core));
         trimmer->archive_due_us = daemon_mono_us() + DAY_US;
         trimmer->has_trimmed = false;
     }

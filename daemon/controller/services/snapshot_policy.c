@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "runtime/daemon.h"
-#include "store/archive.h"
+#include "store/compaction.h"
 
 struct snapshot_policy {
     struct daemon *daemon;

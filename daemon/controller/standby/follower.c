@@ -19,7 +19,7 @@
 #include "standby/members.h"
 #include "standby/rows.h"
 #include "standby/witness.h"
-#include "store/archive.h"
+#include "store/compaction.h"
 #include "store/copy.h"
 #include "store/evidence.h"
 #include "store/replication.h"
@@ -119,7 +119,7 @@ static void on_record(void *userdata, const Wafer__Record *record)
         self->must_replay = true;
     }
     if (record->trim && record->trim->has_archive_before_us)
-        store_want_archive(store, record->sequence);
+        store_want_compaction(store, record->sequence);
     /* A snapshot must follow a clock record. The leader writes one before each of its own. */
     if (record->clock && !self->snapshot && !self->must_replay &&
         (store_take_snapshot_wish(store) ||

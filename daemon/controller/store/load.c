@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "store/archive.h"
+#include "store/compaction.h"
 #include "store/database.h"
 #include "store/inside.h"
 #include "store/row.h"
@@ -33,7 +33,7 @@ static int load_snapshot(struct load *load, struct diag *diag)
 {
     struct snapshots *snapshots = &load->store->snapshots;
     uint64_t base;
-    int r = archive_base_sequence(load->store->reader, &base, diag);
+    int r = compaction_base_sequence(load->store->reader, &base, diag);
 
     load->ops->reset(load->userdata);
     while (r >= 0 && snapshots->count && snapshots->sequences[0] >= base) {
@@ -48,7 +48,7 @@ static int load_snapshot(struct load *load, struct diag *diag)
         load->ops->reset(load->userdata);
     }
     load->next_sequence = base + 1;
-    return r < 0 ? r : archive_load_base(load->store->reader, load->ops, load->userdata, diag);
+    return r < 0 ? r : compaction_load_base(load->store->reader, load->ops, load->userdata, diag);
 }
 
 /* ---- the journal ---- */

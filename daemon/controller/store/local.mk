@@ -1,9 +1,9 @@
 # daemon/controller/store — journal, snapshots, history; SQLite
 noinst_LIBRARIES += libstore.a
 libstore_a_SOURCES = \
-  daemon/controller/store/archive.c daemon/controller/store/archive.h \
   daemon/controller/store/backup.c \
   daemon/controller/store/check.c \
+  daemon/controller/store/compaction.c daemon/controller/store/compaction.h \
   daemon/controller/store/copy.c daemon/controller/store/copy.h \
   daemon/controller/store/database.c daemon/controller/store/database.h \
   daemon/controller/store/event.c \

@@ -84,7 +84,7 @@ static const char *const steps[] = {
     ", project = " PROJECT_OF_ROW ";",
     /* tracking  the sum of each job's Tracking messages */
     "CREATE TABLE tracking (job INTEGER PRIMARY KEY, open INTEGER NOT NULL, run TEXT) STRICT;",
-    /* base  archive.h; it has at most one row. The journal may now have archived rows */
+    /* base  compaction.h; it has at most one row. The journal may now have archived rows */
     "CREATE TABLE base (id INTEGER PRIMARY KEY, sequence INTEGER NOT NULL,"
     " snapshot BLOB NOT NULL) STRICT;"
     /* event_by_end  finds the jobs that ended after some time */

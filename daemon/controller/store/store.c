@@ -162,15 +162,15 @@ int store_fd(const struct store *store)
     return writer_fd(store->writer);
 }
 
-/* Name a snapshot that the journal has caught up with, and start an archive that waited for it. */
+/* Name a snapshot that the journal has caught up with, and start any compaction that waited. */
 static int settle_snapshot(struct store *store, struct diag *diag)
 {
     int r = snapshots_settle(&store->snapshots, writer_durable_sequence(store->writer), diag);
     uint64_t newest = store_snapshot_sequence(store);
 
-    if (store->archive_sequence && newest >= store->archive_sequence) {
-        writer_archive(store->writer, newest, snapshots_path(&store->snapshots, newest));
-        store->archive_sequence = 0;
+    if (store->compaction_sequence && newest >= store->compaction_sequence) {
+        writer_compact(store->writer, newest, snapshots_path(&store->snapshots, newest));
+        store->compaction_sequence = 0;
     }
     return r;
 }

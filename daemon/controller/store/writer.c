@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "io/clock.h"
-#include "store/archive.h"
+#include "store/compaction.h"
 #include "store/database.h"
 #include "store/frame.h"
 #include "store/history.h"
@@ -68,14 +68,14 @@ struct writer {
     time_t watermark_synced_s;
     replication_fn replicate; /* or NULL */
     void *replicate_userdata;
-    struct archive archive;
+    struct compaction compaction;
 
     /* Under the mutex. */
     pthread_mutex_t mutex;
     pthread_cond_t wake;
     struct batches queued, durable;
     struct buffer queued_frames;
-    struct archive queued_archive;
+    struct compaction queued_compaction;
     uint64_t durable_sequence;
     enum store_state state;
     struct diag why, stall; /* `stall` is empty unless replication fails */
@@ -169,8 +169,8 @@ struct writer *writer_free(struct writer *writer)
         database_close(writer->database);
     if (writer->fd >= 0)
         close(writer->fd);
-    archive_done(&writer->archive);
-    archive_done(&writer->queued_archive);
+    compaction_done(&writer->compaction);
+    compaction_done(&writer->queued_compaction);
     buffer_done(&writer->packed);
     buffer_done(&writer->frames);
     buffer_done(&writer->queued_frames);
@@ -238,16 +238,16 @@ static bool wait_for_work(struct writer *writer)
     pthread_mutex_lock(&writer->mutex);
     int r = 0;
     while (!writer->queued.head && !writer->pending.head && !writer->stopping && r == 0 &&
-           !writer->archive.snapshot && !writer->queued_archive.snapshot) {
+           !writer->compaction.snapshot && !writer->queued_compaction.snapshot) {
         if (writer->state == STORE_FULL || writer->watermark_is_dirty) /* see run() */
             r = pthread_cond_timedwait(&writer->wake, &writer->mutex, &until);
         else
             pthread_cond_wait(&writer->wake, &writer->mutex);
     }
     take_queued(writer);
-    if (writer->queued_archive.snapshot && !writer->archive.snapshot) {
-        writer->archive = writer->queued_archive;
-        writer->queued_archive = (struct archive){ .snapshot = 0 };
+    if (writer->queued_compaction.snapshot && !writer->compaction.snapshot) {
+        writer->compaction = writer->queued_compaction;
+        writer->queued_compaction = (struct compaction){ .snapshot = 0 };
     }
     bool more = writer->pending.head || !writer->stopping;
     pthread_mutex_unlock(&writer->mutex);
@@ -483,16 +483,17 @@ static bool write_pending(struct writer *writer)
     return r >= 0 || handle(writer, r, &why);
 }
 
-/* Returns false if the database has failed. Any other error ends the archive until the next trim.
+/* Returns false if the database has failed. Any other error ends compaction until the next trim.
  */
-static bool continue_archive(struct writer *writer)
+static bool continue_compaction(struct writer *writer)
 {
     struct diag why;
-    int r =
-        writer->state == STORE_GOOD ? archive_step(&writer->archive, writer->database, &why) : 0;
+    int r = writer->state == STORE_GOOD
+                ? compaction_step(&writer->compaction, writer->database, &why)
+                : 0;
 
     if (r <= 0)
-        archive_done(&writer->archive);
+        compaction_done(&writer->compaction);
     if (r >= 0)
         r = checkpoint(writer, &why);
     return r != -EIO || handle(writer, r, &why);
@@ -505,7 +506,7 @@ static void *run(void *userdata)
     while (wait_for_work(writer)) {
         if (writer->pending.head && !write_pending(writer))
             return NULL;
-        if (writer->archive.snapshot && !continue_archive(writer))
+        if (writer->compaction.snapshot && !continue_compaction(writer))
             return NULL;
         look_for_room(writer);
         sync_watermark(writer);
@@ -575,11 +576,11 @@ void writer_replicate(struct writer *writer, replication_fn replicate, void *use
     writer->replicate_userdata = userdata;
 }
 
-void writer_archive(struct writer *writer, uint64_t snapshot, char *path)
+void writer_compact(struct writer *writer, uint64_t snapshot, char *path)
 {
     pthread_mutex_lock(&writer->mutex);
-    archive_done(&writer->queued_archive);
-    writer->queued_archive = (struct archive){ .snapshot = snapshot, .path = path };
+    compaction_done(&writer->queued_compaction);
+    writer->queued_compaction = (struct compaction){ .snapshot = snapshot, .path = path };
     pthread_cond_signal(&writer->wake);
     pthread_mutex_unlock(&writer->mutex);
 }

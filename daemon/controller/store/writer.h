@@ -32,7 +32,7 @@ void writer_queue(struct writer *writer, struct store_batch *batch);
 void writer_queue_row(struct writer *writer, struct store_batch *batch, const struct row *row);
 void writer_replicate(struct writer *writer, replication_fn replicate, void *userdata); /* while idle */
 /* Archive the rows before this snapshot, between commits. Takes `path`. */
-void writer_archive(struct writer *writer, uint64_t snapshot, char *path);
+void writer_compact(struct writer *writer, uint64_t snapshot, char *path);
 struct store_batch *writer_take(struct writer *writer);
 int writer_fd(const struct writer *writer);
 enum store_state writer_state(struct writer *writer, struct diag *diag);

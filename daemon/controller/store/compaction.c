@@ -1,4 +1,4 @@
-#include "store/archive.h"
+#include "store/compaction.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,9 +17,9 @@
 #define SNAPSHOT_BYTES (900 << 20) /* SQLite's limit for a value is 10^9 */
 #define VACUUM_BYTES   (64 << 20)  /* a larger database would hold up the journal for too long */
 
-void store_want_archive(struct store *store, uint64_t sequence)
+void store_want_compaction(struct store *store, uint64_t sequence)
 {
-    store->archive_sequence = sequence;
+    store->compaction_sequence = sequence;
     store->wants_snapshot = true;
 }
 
@@ -34,9 +34,9 @@ bool store_take_snapshot_wish(struct store *store)
 
 /* ---- the base ---- */
 
-static int put_base(struct archive *archive, sqlite3 *database, struct diag *diag)
+static int put_base(struct compaction *compaction, sqlite3 *database, struct diag *diag)
 {
-    owned(free) char *path = TAKE(archive->path);
+    owned(free) char *path = TAKE(compaction->path);
     owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
     owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
     int r = files_read_path(AT_FDCWD, path, SNAPSHOT_BYTES, &bytes);
@@ -46,12 +46,12 @@ static int put_base(struct archive *archive, sqlite3 *database, struct diag *dia
     r = database_prepare(database, "REPLACE INTO base VALUES (1, ?1, ?2)", &statement, diag);
     if (r < 0)
         return r;
-    database_bind(statement, 1, archive->snapshot);
+    database_bind(statement, 1, compaction->snapshot);
     database_bind_bytes(statement, 2, buffer_data(&bytes), bytes.length);
     return database_step(database, statement, diag);
 }
 
-int archive_base_sequence(sqlite3 *database, uint64_t *ret, struct diag *diag)
+int compaction_base_sequence(sqlite3 *database, uint64_t *ret, struct diag *diag)
 {
     int64_t sequence = 0;
     int r =
@@ -61,8 +61,8 @@ int archive_base_sequence(sqlite3 *database, uint64_t *ret, struct diag *diag)
     return r;
 }
 
-int archive_load_base(sqlite3 *database, const struct store_load_ops *ops, void *userdata,
-                      struct diag *diag)
+int compaction_load_base(sqlite3 *database, const struct store_load_ops *ops, void *userdata,
+                         struct diag *diag)
 {
     owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
     int r = database_prepare(database, "SELECT sequence, snapshot FROM base", &statement, diag);
@@ -129,7 +129,7 @@ static int on_unreadable(void *userdata, uint64_t job, uint64_t sequence, const 
 }
 
 /* Append the thinned records of an intact row to `out`. False: the row must stay as it is. */
-static bool thin_row(const struct archive *archive, const struct row *row, struct buffer *out)
+static bool thin_row(const struct compaction *compaction, const struct row *row, struct buffer *out)
 {
     static const struct row_ops ops = { on_record, on_unreadable };
     owned(buffer_done) struct buffer thin = BUFFER_EMPTY;
@@ -137,9 +137,9 @@ static bool thin_row(const struct archive *archive, const struct row *row, struc
     struct diag diag;
     uint64_t count;
 
-    if (row_is_archived(row) || row->first_sequence != archive->next)
+    if (row_is_archived(row) || row->first_sequence != compaction->next)
         return false;
-    row_chain(row, &archive->previous, &chain);
+    row_chain(row, &compaction->previous, &chain);
     if (!digest_is_equal(&chain, &row->chain) ||
         row_read(row, 0, UINT64_MAX, &ops, &thin, &count, &diag) < 0 || count != row->count)
         return false;
@@ -149,7 +149,7 @@ static bool thin_row(const struct archive *archive, const struct row *row, struc
 
 /* Collect consecutive rows in `merged`, up to the first that must stay. Returns 0 at the end. The
  * row that has the snapshot's record stays too, because replay starts from it. */
-static int gather(struct archive *archive, sqlite3 *database, struct row *merged,
+static int gather(struct compaction *compaction, sqlite3 *database, struct row *merged,
                   struct buffer *thin, struct diag *diag)
 {
     owned(sqlite3_finalize) sqlite3_stmt *rows = NULL;
@@ -160,13 +160,13 @@ static int gather(struct archive *archive, sqlite3 *database, struct row *merged
 
     if (r < 0)
         return r;
-    database_bind(rows, 1, archive->next);
-    database_bind(rows, 2, archive->snapshot);
+    database_bind(rows, 1, compaction->next);
+    database_bind(rows, 2, compaction->snapshot);
     for (size_t bytes = 0; bytes < READ_BYTES && (r = database_next(database, rows, diag)) > 0;) {
         const struct row row = database_row(rows);
-        bool is_merged = thin_row(archive, &row, thin);
-        archive->next = row.first_sequence + (row.count ? row.count : 1);
-        archive->previous = row.chain;
+        bool is_merged = thin_row(compaction, &row, thin);
+        compaction->next = row.first_sequence + (row.count ? row.count : 1);
+        compaction->previous = row.chain;
         if (!is_merged)
             break;
         merged->count += row.count;
@@ -221,18 +221,18 @@ static int shrink_file(sqlite3 *database, struct diag *diag)
                : database_run(database, "VACUUM; PRAGMA wal_checkpoint(TRUNCATE)", diag);
 }
 
-int archive_step(struct archive *archive, sqlite3 *database, struct diag *diag)
+int compaction_step(struct compaction *compaction, sqlite3 *database, struct diag *diag)
 {
     owned(buffer_done) struct buffer thin = BUFFER_EMPTY, records = BUFFER_EMPTY;
-    const struct digest previous = archive->previous;
-    struct row merged = { .first_sequence = archive->next };
+    const struct digest previous = compaction->previous;
+    struct row merged = { .first_sequence = compaction->next };
 
-    if (archive->path) {
-        archive->next = 1;
-        int r = put_base(archive, database, diag);
+    if (compaction->path) {
+        compaction->next = 1;
+        int r = put_base(compaction, database, diag);
         return r < 0 ? r : 1;
     }
-    int r = gather(archive, database, &merged, &thin, diag);
+    int r = gather(compaction, database, &merged, &thin, diag);
     if (r < 0 || !merged.count)
         return r ? r : shrink_file(database, diag);
     merged.records = buffer_data(&thin);
@@ -242,8 +242,8 @@ int archive_step(struct archive *archive, sqlite3 *database, struct diag *diag)
     return r < 0 ? r : 1;
 }
 
-void archive_done(struct archive *archive)
+void compaction_done(struct compaction *compaction)
 {
-    free(archive->path);
-    *archive = (struct archive){ .snapshot = 0 };
+    free(compaction->path);
+    *compaction = (struct compaction){ .snapshot = 0 };
 }
