@@ -13,11 +13,11 @@ static int64_t latest(int64_t a_us, int64_t b_us)
 }
 
 /* Whether the alert is raised for the first time. */
-static bool is_first(struct job_log *output, enum alert alert)
+static bool is_first(struct job_log *job_log, enum alert alert)
 {
-    bool was_raised = output->raised[alert];
+    bool was_raised = job_log->raised[alert];
 
-    output->raised[alert] = true;
+    job_log->raised[alert] = true;
     return !was_raised;
 }
 
@@ -31,37 +31,37 @@ static const char *restart_advice(const Wafer__JobSpec *spec)
                : "it had no complete save, or needs its resume option in --resume-args";
 }
 
-void alerts_on_progress(const struct progress *progress, struct job_log *output)
+void alerts_on_progress(const struct progress *progress, struct job_log *job_log)
 {
-    if (progress->guessed_nan && is_first(output, ALERT_NAN))
-        job_log_warn(output,
+    if (progress->guessed_nan && is_first(job_log, ALERT_NAN))
+        job_log_warn(job_log,
                      "the output seems to show a loss that is not finite at step %" PRIu64
                      "; the job continues",
                      progress->step);
-    if (!progress_has_restarted(progress) || !is_first(output, ALERT_RESTART))
+    if (!progress_has_restarted(progress) || !is_first(job_log, ALERT_RESTART))
         return;
     if (progress->resume_step) /* the controller raises this one from Progress.restarted_step */
-        job_log_note(output, "warning: the program counts from the beginning; if it did not load "
-                             "its checkpoint, pass "
-                             "${WAFER_RESUME_FROM} to it with --resume-args");
+        job_log_note(job_log, "warning: the program counts from the beginning; if it did not load "
+                              "its checkpoint, pass "
+                              "${WAFER_RESUME_FROM} to it with --resume-args");
     else
-        job_log_warn(output,
+        job_log_warn(job_log,
                      "the program started again from the beginning after reaching step %" PRIu64
                      "; %s",
-                     progress->previous_step, restart_advice(output->attempt->spec));
+                     progress->previous_step, restart_advice(job_log->attempt->spec));
 }
 
 /* The default is cautious, because an evaluation or the final save may take many steps' time: it
  * needs two certain steps and total silence. */
-int64_t alerts_check_hang(const struct progress *progress, struct job_log *output,
+int64_t alerts_check_hang(const struct progress *progress, struct job_log *job_log,
                           int64_t blocked_us, int64_t now_us)
 {
-    const Wafer__Limit *timeout = output->attempt->spec->program->hang_timeout;
+    const Wafer__Limit *timeout = job_log->attempt->spec->program->hang_timeout;
     int64_t idle_us = now_us - latest(progress->reported_us, blocked_us);
-    int64_t silent_us = now_us - latest(output->printed_us, blocked_us);
+    int64_t silent_us = now_us - latest(job_log->printed_us, blocked_us);
     int64_t limit_us = latest(HANG_LEAST_US, HANG_GAPS * progress->longest_gap_us);
 
-    if (output->attempt->first_rank > 0)
+    if (job_log->attempt->first_rank > 0)
         return 0;
     if (timeout)
         return timeout->us && idle_us > timeout->us ? idle_us : 0;
@@ -69,8 +69,8 @@ int64_t alerts_check_hang(const struct progress *progress, struct job_log *outpu
         return 0;
     if (silent_us > limit_us && progress_is_certain(progress))
         return idle_us;
-    if (is_first(output, ALERT_STALL))
-        job_log_warn(output,
+    if (is_first(job_log, ALERT_STALL))
+        job_log_warn(job_log,
                      "the program has reported no progress for %" PRId64
                      " minutes since step %" PRIu64
                      " and may be hung; set program.hang_timeout to restart such a job",

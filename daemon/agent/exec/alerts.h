@@ -8,10 +8,10 @@
 #include "exec/progress.h"
 
 /* Call after each line that reported progress. Warns of a restart from zero and a guessed NaN. */
-void alerts_on_progress(const struct progress *progress, struct job_log *output);
+void alerts_on_progress(const struct progress *progress, struct job_log *job_log);
 
 /* For how long the program has hung, or 0. A stall that is not certain only raises a warning. */
-int64_t alerts_check_hang(const struct progress *progress, struct job_log *output,
+int64_t alerts_check_hang(const struct progress *progress, struct job_log *job_log,
                           int64_t blocked_us, int64_t now_us);
 
 #endif

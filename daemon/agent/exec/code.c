@@ -74,13 +74,13 @@ static bool differ(const char *a, const char *b)
     return a && b && strcmp(a, b) != 0;
 }
 
-void code_record(const struct attempt *attempt, struct job_log *output)
+void code_record(const struct attempt *attempt, struct job_log *job_log)
 {
     const Wafer__StartJob *start = attempt->launch->start;
     /* As submitted: a fallback's own command is not a change of code. */
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
     const Wafer__AttemptCode *before = start->previous_code,
-                             *code = output->code = identify(spec->program);
+                             *code = job_log->code = identify(spec->program);
     const Wafer__CodeSpec *submitted = spec->code && spec->code->has_dirty ? spec->code : NULL;
     const char *since = NULL;
 
@@ -91,7 +91,7 @@ void code_record(const struct attempt *attempt, struct job_log *output)
         (differ(code->commit, submitted->commit) || (code->dirty && !submitted->dirty)))
         since = "the job was submitted";
     if (since)
-        job_log_warn(output,
+        job_log_warn(job_log,
                      "the code has changed since %s; `wafer report %" PRIu64
                      "` lists the code of each attempt",
                      since, start->job);

@@ -7,7 +7,7 @@
 
 /* Set output->code from the current directory and the command. Warn if it differs from the code of
  * the previous attempt or of the submission. */
-void code_record(const struct attempt *attempt, struct job_log *output);
+void code_record(const struct attempt *attempt, struct job_log *job_log);
 
 /* Fails if a file of code.files has changed. */
 int code_verify(const struct attempt *attempt, struct diag *diag);

@@ -60,7 +60,7 @@ static bool allows(const char *list, const Wafer__RunLaunch *launch, const char 
 }
 
 void gpu_variables_warn(const struct attempt *attempt, const struct strings *exported,
-                        struct job_log *output)
+                        struct job_log *job_log)
 {
     const Wafer__RunLaunch *launch = attempt->launch;
     const Wafer__Program *program = attempt->spec->program;
@@ -78,12 +78,12 @@ void gpu_variables_warn(const struct attempt *attempt, const struct strings *exp
     if (!chosen && *held) /* a shell's value says nothing about a job without GPUs */
         chosen = environment_get(exported, name);
     if (overrides)
-        job_log_warn(output,
+        job_log_warn(job_log,
                      "the command sets %s itself, but the job holds %s, so it may use the GPU of "
                      "another job; remove the assignment",
                      name, holds);
     else if (chosen && !allows(chosen, launch, held))
-        job_log_warn(output,
+        job_log_warn(job_log,
                      "your %s is ignored, because the job holds %s; to choose a GPU, add "
                      "--set 'systems={count: 1, names: [NAME]}' with a name from 'wafer system ls'",
                      name, holds);

@@ -11,6 +11,6 @@
 bool gpu_variables_drop(const Wafer__RunLaunch *launch, const char *entry);
 /* Warn if the job's choice of GPUs is overridden, or if its command overrides the pool's. */
 void gpu_variables_warn(const struct attempt *attempt, const struct strings *exported,
-                        struct job_log *output);
+                        struct job_log *job_log);
 
 #endif

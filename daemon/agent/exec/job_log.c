@@ -26,9 +26,9 @@ enum {
     UNWRITTEN_BYTES = 8 << 20
 };
 
-static void add_time(const struct job_log *output, struct buffer *log)
+static void add_time(const struct job_log *job_log, struct buffer *log)
 {
-    int64_t now_us = launch_time_us(output->attempt->launch);
+    int64_t now_us = launch_time_us(job_log->attempt->launch);
     time_t seconds = (time_t)(now_us / SECOND_US);
     char text[32] = "";
     struct tm parts;
@@ -38,51 +38,51 @@ static void add_time(const struct job_log *output, struct buffer *log)
 }
 
 /* In a log of several hosts, the rank says whose line it is. */
-static void add_control_tag(const struct job_log *output, struct buffer *log)
+static void add_control_tag(const struct job_log *job_log, struct buffer *log)
 {
     buffer_append_text(log, "ctl ");
-    if (output->attempt->local_ranks != output->attempt->world_size)
-        buffer_format(log, "[%" PRIu32 "] ", output->attempt->first_rank);
+    if (job_log->attempt->local_ranks != job_log->attempt->world_size)
+        buffer_format(log, "[%" PRIu32 "] ", job_log->attempt->first_rank);
 }
 
 /* Where the next line goes, with its time already there. */
-static struct buffer *begin_line(struct job_log *output)
+static struct buffer *begin_line(struct job_log *job_log)
 {
-    const Wafer__Size *limit = output->attempt->spec->program->max_log;
+    const Wafer__Size *limit = job_log->attempt->spec->program->max_log;
     uint64_t limit_bytes = limit ? (uint64_t)limit->bytes : LOG_DEFAULT_BYTES;
-    struct buffer *tail = &output->tail, *log = &output->unwritten;
-    uint64_t share_bytes = output->attempt->limits.log_bytes;
+    struct buffer *tail = &job_log->tail, *log = &job_log->unwritten;
+    uint64_t share_bytes = job_log->attempt->limits.log_bytes;
     bool is_share = share_bytes && share_bytes < limit_bytes;
 
     if (is_share)
         limit_bytes = share_bytes;
 
-    if (!output->is_capped && output->bytes + log->length >= limit_bytes) {
-        output->is_capped = true;
-        add_time(output, log);
-        add_control_tag(output, log);
+    if (!job_log->is_capped && job_log->bytes + log->length >= limit_bytes) {
+        job_log->is_capped = true;
+        add_time(job_log, log);
+        add_control_tag(job_log, log);
         char *warning =
             text_format("the log reached its limit of %" PRIu64
                         " MiB (%s); only the end of the remaining output is kept",
                         limit_bytes >> 20, is_share ? "its share of the host" : "program.max_log");
         buffer_format(log, "%s\n", warning);
         if (is_share)
-            strings_add(&output->warnings, warning);
+            strings_add(&job_log->warnings, warning);
         else
             free(warning);
     }
     while (tail->length > TAIL_BYTES) {
         size_t length = (size_t)((uint8_t *)rawmemchr(buffer_data(tail), '\n') - buffer_data(tail));
-        output->dropped_bytes += length + 1;
+        job_log->dropped_bytes += length + 1;
         buffer_take(tail, length + 1);
     }
-    if (output->is_capped || tail->length > 0 || log->length > UNWRITTEN_BYTES) /* a full disk */
+    if (job_log->is_capped || tail->length > 0 || log->length > UNWRITTEN_BYTES) /* a full disk */
         log = tail;
-    add_time(output, log);
+    add_time(job_log, log);
     return log;
 }
 
-void job_log_note(struct job_log *output, const char *format, ...)
+void job_log_note(struct job_log *job_log, const char *format, ...)
 {
     va_list arguments;
 
@@ -90,12 +90,12 @@ void job_log_note(struct job_log *output, const char *format, ...)
     owned(free) char *text = text_vformat(format, arguments);
     va_end(arguments);
     owned(free) char *line = utf8_escape(text, strlen(text));
-    struct buffer *log = begin_line(output);
-    add_control_tag(output, log);
+    struct buffer *log = begin_line(job_log);
+    add_control_tag(job_log, log);
     buffer_format(log, "%s\n", line);
 }
 
-void job_log_warn(struct job_log *output, const char *format, ...)
+void job_log_warn(struct job_log *job_log, const char *format, ...)
 {
     va_list arguments;
 
@@ -103,25 +103,25 @@ void job_log_warn(struct job_log *output, const char *format, ...)
     owned(free) char *text = text_vformat(format, arguments);
     va_end(arguments);
     owned(free) char *line = utf8_escape(text, strnlen(text, WARNING_BYTES));
-    for (size_t i = 0; i < output->warnings.count; i++)
-        if (strcmp(output->warnings.items[i], line) == 0)
+    for (size_t i = 0; i < job_log->warnings.count; i++)
+        if (strcmp(job_log->warnings.items[i], line) == 0)
             return;
-    job_log_note(output, "warning: %s", text);
-    if (output->warnings.count < WARNINGS_MAX)
-        strings_add(&output->warnings, TAKE(line));
+    job_log_note(job_log, "warning: %s", text);
+    if (job_log->warnings.count < WARNINGS_MAX)
+        strings_add(&job_log->warnings, TAKE(line));
 }
 
-void job_log_report(const struct job_log *output, Wafer__Progress *ret)
+void job_log_report(const struct job_log *job_log, Wafer__Progress *ret)
 {
-    ret->warnings = output->warnings.items;
-    ret->n_warnings = output->warnings.count;
-    ret->code = output->code;
+    ret->warnings = job_log->warnings.items;
+    ret->n_warnings = job_log->warnings.count;
+    ret->code = job_log->code;
 }
 
-static void log_text(struct job_log *output, struct stream *stream, const struct buffer *text,
+static void log_text(struct job_log *job_log, struct stream *stream, const struct buffer *text,
                      size_t from, bool has_newline)
 {
-    struct buffer *log = begin_line(output);
+    struct buffer *log = begin_line(job_log);
 
     stream->is_in_line = !stream->is_error && !has_newline;
     buffer_format(log, "%s [%" PRIu32 "]%s ", stream->is_error ? "err" : "out", stream->rank,
@@ -140,23 +140,23 @@ static void keep_unlogged(struct stream *stream)
 
 /* Log the unlogged part of the line, or else the redraw before it. An exact stream logs both. In
  * any other, each redraw is a line of its own. */
-static void log_pending(struct job_log *output, struct stream *stream, bool has_newline)
+static void log_pending(struct job_log *job_log, struct stream *stream, bool has_newline)
 {
     if (stream->is_exact)
         keep_unlogged(stream);
     if (stream->line.length > stream->logged_bytes)
-        log_text(output, stream, &stream->line, stream->logged_bytes,
+        log_text(job_log, stream, &stream->line, stream->logged_bytes,
                  has_newline || stream->after_return);
     else if (stream->redraw.length > 0)
-        log_text(output, stream, &stream->redraw, 0, !stream->is_exact);
+        log_text(job_log, stream, &stream->redraw, 0, !stream->is_exact);
     else if (has_newline && stream->is_in_line)
-        log_text(output, stream, &stream->redraw, 0, true);
+        log_text(job_log, stream, &stream->redraw, 0, true);
     buffer_clear(&stream->redraw);
     stream->logged_bytes = stream->line.length;
     stream->due_us = 0;
 }
 
-static void parse_line(struct job_log *output, struct stream *stream)
+static void parse_line(struct job_log *job_log, struct stream *stream)
 {
     *buffer_reserve(&stream->line, 1) = '\0';
     const char *line = (char *)buffer_data(&stream->line);
@@ -165,41 +165,41 @@ static void parse_line(struct job_log *output, struct stream *stream)
                              strstr(line, "can't allocate memory")))
         stream->saw_out_of_memory = true;
     if (*line)
-        output->on_line(output->userdata, stream->rank, line);
+        job_log->on_line(job_log->userdata, stream->rank, line);
 }
 
 /* `redraw` collects all that is not logged yet, up to a newline or the size of a line. */
-static void end_exact_line(struct job_log *output, struct stream *stream, int end)
+static void end_exact_line(struct job_log *job_log, struct stream *stream, int end)
 {
     keep_unlogged(stream);
     if (end == '\r')
         buffer_append_text(&stream->redraw, "\r");
     if (end == '\r' && stream->redraw.length < LINE_BYTES)
         return;
-    log_text(output, stream, &stream->redraw, 0, end == '\n');
+    log_text(job_log, stream, &stream->redraw, 0, end == '\n');
     buffer_clear(&stream->redraw);
     stream->due_us = 0;
 }
 
 /* `end` is the character that ended the line, or 0 if the line is too long. */
-static void end_line(struct job_log *output, struct stream *stream, int end)
+static void end_line(struct job_log *job_log, struct stream *stream, int end)
 {
     struct buffer *line = &stream->line;
     bool is_return = end == '\r';
 
     if (stream->is_exact) {
-        end_exact_line(output, stream, end);
+        end_exact_line(job_log, stream, end);
     } else if (is_return && stream->is_in_line) {
-        log_pending(output, stream, true);
+        log_pending(job_log, stream, true);
     } else if (is_return && line->length > stream->logged_bytes) {
         buffer_clear(&stream->redraw);
         keep_unlogged(stream);
     } else if (!is_return && line->length == 0 && stream->redraw.length == 0) {
-        log_text(output, stream, line, 0, true);
+        log_text(job_log, stream, line, 0, true);
     } else if (!is_return) {
-        log_pending(output, stream, end == '\n');
+        log_pending(job_log, stream, end == '\n');
     }
-    parse_line(output, stream);
+    parse_line(job_log, stream);
     buffer_clear(line);
     stream->logged_bytes = 0;
     stream->after_return = is_return;
@@ -225,40 +225,40 @@ static size_t secret_at(const struct strings *secrets, const uint8_t *bytes, siz
     return longest;
 }
 
-static void split_lines(struct job_log *output, struct stream *stream, bool is_last)
+static void split_lines(struct job_log *job_log, struct stream *stream, bool is_last)
 {
     const uint8_t *bytes = buffer_data(&stream->held);
     size_t length = stream->held.length, i = 0;
 
     while (i < length) {
-        size_t secret = secret_at(output->secrets, bytes + i, length - i, is_last);
+        size_t secret = secret_at(job_log->secrets, bytes + i, length - i, is_last);
         if (secret == SIZE_MAX)
             break;
         if (secret > 0)
             buffer_append_text(&stream->line, MASK);
         else if (bytes[i] == '\n' || bytes[i] == '\r')
-            end_line(output, stream, bytes[i]);
+            end_line(job_log, stream, bytes[i]);
         else
             buffer_append(&stream->line, bytes + i, 1);
         if (stream->line.length >= LINE_BYTES)
-            end_line(output, stream, 0);
+            end_line(job_log, stream, 0);
         i += secret > 0 ? secret : 1;
     }
     buffer_take(&stream->held, i);
 }
 
-void job_log_feed(struct job_log *output, struct stream *stream, const void *bytes, size_t length)
+void job_log_feed(struct job_log *job_log, struct stream *stream, const void *bytes, size_t length)
 {
     stream->is_exact = !stream->is_error &&
-                       program_variable(output->attempt->spec->program, EXACT_OUTPUT_VARIABLE);
+                       program_variable(job_log->attempt->spec->program, EXACT_OUTPUT_VARIABLE);
     buffer_append(&stream->held, bytes, length);
-    split_lines(output, stream, false);
-    output->printed_us = boottime_us();
+    split_lines(job_log, stream, false);
+    job_log->printed_us = boottime_us();
     if (!stream->due_us && (stream->line.length > 0 || stream->redraw.length > 0))
-        stream->due_us = output->printed_us + PARTIAL_US;
+        stream->due_us = job_log->printed_us + PARTIAL_US;
 }
 
-bool job_log_read(struct job_log *output, struct stream *stream)
+bool job_log_read(struct job_log *job_log, struct stream *stream)
 {
     uint8_t bytes[READ_BYTES];
 
@@ -266,27 +266,27 @@ bool job_log_read(struct job_log *output, struct stream *stream)
         return false;
     ssize_t length = read(stream->fd, bytes, sizeof(bytes));
     if (length > 0)
-        job_log_feed(output, stream, bytes, (size_t)length);
+        job_log_feed(job_log, stream, bytes, (size_t)length);
     else if (length == 0 || errno != EAGAIN)
-        job_log_close(output, stream);
+        job_log_close(job_log, stream);
     return length > 0;
 }
 
-void job_log_tick(struct job_log *output, struct stream *stream)
+void job_log_tick(struct job_log *job_log, struct stream *stream)
 {
     if (!stream->due_us || boottime_us() < stream->due_us)
         return;
-    log_pending(output, stream, false);
+    log_pending(job_log, stream, false);
     /* A progress bar is drawn whole. Any other unterminated line may stop inside a number. */
     if (stream->after_return)
-        parse_line(output, stream);
+        parse_line(job_log, stream);
 }
 
-void job_log_close(struct job_log *output, struct stream *stream)
+void job_log_close(struct job_log *job_log, struct stream *stream)
 {
-    split_lines(output, stream, true);
+    split_lines(job_log, stream, true);
     stream->due_us = 1;
-    job_log_tick(output, stream);
+    job_log_tick(job_log, stream);
     fd_closep(&stream->fd);
     buffer_done(&stream->held);
     buffer_done(&stream->line);
@@ -294,39 +294,39 @@ void job_log_close(struct job_log *output, struct stream *stream)
     *stream = (struct stream){ .fd = -1, .saw_out_of_memory = stream->saw_out_of_memory };
 }
 
-static void release_tail(struct job_log *output)
+static void release_tail(struct job_log *job_log)
 {
-    if (output->dropped_bytes > 0) {
-        add_time(output, &output->unwritten);
-        add_control_tag(output, &output->unwritten);
-        buffer_format(&output->unwritten, "%" PRIu64 " bytes of the log were dropped here\n",
-                      output->dropped_bytes);
+    if (job_log->dropped_bytes > 0) {
+        add_time(job_log, &job_log->unwritten);
+        add_control_tag(job_log, &job_log->unwritten);
+        buffer_format(&job_log->unwritten, "%" PRIu64 " bytes of the log were dropped here\n",
+                      job_log->dropped_bytes);
     }
-    buffer_append(&output->unwritten, buffer_data(&output->tail), output->tail.length);
-    buffer_clear(&output->tail);
-    output->dropped_bytes = 0;
+    buffer_append(&job_log->unwritten, buffer_data(&job_log->tail), job_log->tail.length);
+    buffer_clear(&job_log->tail);
+    job_log->dropped_bytes = 0;
 }
 
-bool job_log_flush(struct job_log *output)
+bool job_log_flush(struct job_log *job_log)
 {
-    struct buffer *log = &output->unwritten;
+    struct buffer *log = &job_log->unwritten;
 
-    if (!output->is_capped && log->length == 0 && output->tail.length > 0)
-        release_tail(output);
+    if (!job_log->is_capped && log->length == 0 && job_log->tail.length > 0)
+        release_tail(job_log);
     ssize_t n =
-        log->length ? write(output->attempt->spool[SPOOL_LOG], buffer_data(log), log->length) : 0;
+        log->length ? write(job_log->attempt->spool[SPOOL_LOG], buffer_data(log), log->length) : 0;
     if (n <= 0)
         return false;
     buffer_take(log, (size_t)n);
-    output->bytes += (uint64_t)n;
+    job_log->bytes += (uint64_t)n;
     return true;
 }
 
-void job_log_finish(struct job_log *output)
+void job_log_finish(struct job_log *job_log)
 {
-    release_tail(output);
-    while (job_log_flush(output))
+    release_tail(job_log);
+    while (job_log_flush(job_log))
         ;
-    buffer_done(&output->unwritten);
-    buffer_done(&output->tail);
+    buffer_done(&job_log->unwritten);
+    buffer_done(&job_log->tail);
 }

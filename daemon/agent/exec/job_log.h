@@ -45,25 +45,25 @@ struct stream { /* stdout or stderr of one rank */
     int64_t due_us;  /* when `line` or `redraw` is logged at the latest; 0: nothing is waiting */
 };
 
-void job_log_note(struct job_log *output, const char *format, ...)
+void job_log_note(struct job_log *job_log, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Log a warning and raise a JOB_WARNING, once for each text. The text enters the journal, so it
  * must not contain file names or output. After 16 warnings, further ones are only logged. */
-void job_log_warn(struct job_log *output, const char *format, ...)
+void job_log_warn(struct job_log *job_log, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Add the warnings and the code to `ret`, which borrows them. */
-void job_log_report(const struct job_log *output, Wafer__Progress *ret);
+void job_log_report(const struct job_log *job_log, Wafer__Progress *ret);
 
 /* Read what is available, up to the size of a pipe. Returns false if there was nothing. */
-bool job_log_read(struct job_log *output, struct stream *stream);
-void job_log_feed(struct job_log *output, struct stream *stream, const void *bytes, size_t length);
+bool job_log_read(struct job_log *job_log, struct stream *stream);
+void job_log_feed(struct job_log *job_log, struct stream *stream, const void *bytes, size_t length);
 /* Log an unterminated line that has waited long enough. */
-void job_log_tick(struct job_log *output, struct stream *stream);
+void job_log_tick(struct job_log *job_log, struct stream *stream);
 /* Log the rest and free the stream's buffers. */
-void job_log_close(struct job_log *output, struct stream *stream);
+void job_log_close(struct job_log *job_log, struct stream *stream);
 
 /* Write to the spool. Returns true if the log grew. */
-bool job_log_flush(struct job_log *output);
-void job_log_finish(struct job_log *output);
+bool job_log_flush(struct job_log *job_log);
+void job_log_finish(struct job_log *job_log);
 
 #endif

@@ -137,7 +137,7 @@ static int spawn(struct ranks *ranks, const char *path, char **arguments, char *
 }
 
 int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct start_facts *facts,
-                struct job_log *output, struct diag *diag)
+                struct job_log *job_log, struct diag *diag)
 {
     const Wafer__Program *program = attempt->spec->program;
     uint32_t count = program->launch == WAFER__PROGRAM__LAUNCH__per_rank ? attempt->local_ranks : 1;
@@ -152,10 +152,10 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
         attempt->launch->start->attempt == 1 ||
         (facts->restored_pool && strcmp(facts->restored_pool, attempt->launch->pool) != 0);
     if (r == 0 && diag->text[0] && is_new_place)
-        job_log_note(output, "%s", diag->text);
-    gpu_variables_warn(attempt, &exported, output);
-    if (attempt->first_rank == 0 && !output->code)
-        code_record(attempt, output);
+        job_log_note(job_log, "%s", diag->text);
+    gpu_variables_warn(attempt, &exported, job_log);
+    if (attempt->first_rank == 0 && !job_log->code)
+        code_record(attempt, job_log);
     strays_link(attempt);
     ranks->items = memory_new(count * sizeof(*ranks->items));
     for (uint32_t rank = 0; r == 0 && rank < count; rank++) {
@@ -180,7 +180,7 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
             return diag_fail(diag, -ENOENT, "cannot execute %s: %s (PATH is %s)", name,
                              strerror(ENOENT), search);
         if (rank == 0)
-            job_log_note(output,
+            job_log_note(job_log,
                          "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",
                          attempt->launch->start->attempt, count, count == 1 ? "" : "es",
                          program->batch  ? "the batch script"

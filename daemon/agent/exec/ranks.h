@@ -26,7 +26,7 @@ int ranks_reserve_port(const Wafer__RunLaunch *launch, unsigned *ret, struct dia
 
 /* Start all ranks in the current directory. On failure some may be running. */
 int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct start_facts *facts,
-                struct job_log *output, struct diag *diag);
+                struct job_log *job_log, struct diag *diag);
 
 /* Start the server of a `wafer exec` like the first rank. Its exit status does not count. */
 void ranks_start_task(const struct attempt *attempt, const struct start_facts *facts, int client);

@@ -69,9 +69,9 @@ static void kill_processes(struct supervisor *self, enum writers writers)
     usage_finish(&self->usage);
     for (uint32_t i = 0; i < 2 * self->ranks.count; i++) {
         struct stream *stream = &self->ranks.items[i / 2].streams[i % 2];
-        for (int reads = 0; reads < LAST_READS && job_log_read(&self->output, stream); reads++)
+        for (int reads = 0; reads < LAST_READS && job_log_read(&self->job_log, stream); reads++)
             ;
-        job_log_close(&self->output, stream);
+        job_log_close(&self->job_log, stream);
     }
 }
 
@@ -91,13 +91,13 @@ bool supervisor_has_succeeded(const struct supervisor *self)
 
 static bool is_stored(const struct supervisor *self)
 {
-    return self->backup.is_complete && !self->outputs.tree.omitted;
+    return self->backup.is_complete && !self->job_files.tree.omitted;
 }
 
 /* Files in the user's own directory are where a plain run would leave them. */
 static bool has_private_files(const struct supervisor *self)
 {
-    const struct tree *tree = &self->outputs.tree;
+    const struct tree *tree = &self->job_files.tree;
 
     index_foreach (&tree->files, file)
         if (path_is_within(file->path, PRIVATE_PREFIX))
@@ -113,9 +113,9 @@ void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *d
     if (is_unstored && self->cause == WAFER__CAUSE__FINISHED && has_private_files(self) &&
         self->attempt->first_rank == 0)
         self->cause = WAFER__CAUSE__NO_CAUSE;
-    if (is_unstored && self->outputs.tree.is_users && !self->backup.skipped_round)
-        job_log_warn(&self->output, "the latest files are only in the output directory, because "
-                                    "they could not be backed up");
+    if (is_unstored && self->job_files.tree.is_users && !self->backup.skipped_round)
+        job_log_warn(&self->job_log, "the latest files are only in the output directory, because "
+                                     "they could not be backed up");
     supervisor_kill(self, cause, detail);
     self->stage = STAGE_DONE;
 }
@@ -156,9 +156,9 @@ static void send_stop_signal(struct supervisor *self)
     self->is_signalled = true;
     if (tasks_has_batch()) {
         signal = SIGTERM; /* wafer-step ignores it, and chooses the signals for the script */
-        job_log_note(&self->output, "stopping the batch script");
+        job_log_note(&self->job_log, "stopping the batch script");
     } else {
-        job_log_note(&self->output, "stopping the program with SIG%s", sigabbrev_np(signal));
+        job_log_note(&self->job_log, "stopping the program with SIG%s", sigabbrev_np(signal));
     }
     self->kill_us = 0;
     stop_begin(&self->stop, &self->ranks, signal, program->signal_all && !tasks_has_batch());
@@ -196,7 +196,7 @@ static void on_stop(struct supervisor *self, const Wafer__StopJob *stop)
         return;
     }
     if (stop->now)
-        self->outputs.store.is_patient = false;
+        self->job_files.store.is_patient = false;
     decide(self, stop->cause, NULL);
     if (self->stage == STAGE_RUN && stop->save && stop->cause != WAFER__CAUSE__SYSTEM_HUNG) {
         send_stop_signal(self);
@@ -224,7 +224,7 @@ static bool may_need_plain_launch(const struct supervisor *self)
     return attempt->world_size == 1 && !program->has_launch && !program->interactive &&
            !attempt->launch->start->replica && attempt->launch->start->attempt == 1 &&
            self->writers == WRITERS_FAILED && !self->progress.second_step &&
-           !self->progress.loss_count && !self->outputs.saves.listing.count;
+           !self->progress.loss_count && !self->job_files.saves.listing.count;
 }
 
 static void on_rank_failure(struct supervisor *self)
@@ -251,15 +251,15 @@ static void on_rank_failure(struct supervisor *self)
     owned(free) char *detail = why ? text_format("%s: %s", failure, why) : TAKE(failure);
     decide(self, WAFER__CAUSE__PROGRAM, detail);
     if (!why && may_need_plain_launch(self))
-        job_log_note(&self->output, "if this command works in your shell, try --launch plain, "
-                                    "which does not set RANK and WORLD_SIZE");
+        job_log_note(&self->job_log, "if this command works in your shell, try --launch plain, "
+                                     "which does not set RANK and WORLD_SIZE");
 }
 
 static void on_ranks_exited(struct supervisor *self)
 {
     const Wafer__Count *steps = self->attempt->spec->program->steps;
     const struct progress *progress = &self->progress;
-    const Wafer__IndexedSave *save = self->outputs.latest.header->save;
+    const Wafer__IndexedSave *save = self->job_files.latest.header->save;
     enum writers writers = writers_after(self->ranks.first_failure);
     uint64_t step = progress->has_step ? progress->step : save ? save->step : 0;
 
@@ -270,7 +270,7 @@ static void on_ranks_exited(struct supervisor *self)
     self->exit.has_code = !self->ranks.first_failure;
     kill_processes(self, writers);
     if (self->usage.excess) /* its main process has survived that */
-        job_log_warn(&self->output, "%s", self->usage.excess);
+        job_log_warn(&self->job_log, "%s", self->usage.excess);
     if (steps && self->attempt->first_rank == 0 && step < steps->value &&
         self->cause == WAFER__CAUSE__NO_CAUSE) {
         owned(free) char *detail = text_format("the program exited with code 0 at step %" PRIu64
@@ -279,7 +279,7 @@ static void on_ranks_exited(struct supervisor *self)
         if (progress_is_certain(progress) || !progress->has_step)
             decide(self, WAFER__CAUSE__PROGRAM, detail);
         else
-            job_log_warn(&self->output, "%s", detail);
+            job_log_warn(&self->job_log, "%s", detail);
     }
     decide(self, WAFER__CAUSE__FINISHED, NULL);
 }
@@ -377,7 +377,7 @@ static void on_terminated(struct supervisor *self)
     const char *detail = "the job's supervisor was terminated";
 
     self->terminated_us = boottime_us();
-    self->outputs.store.is_patient = false;
+    self->job_files.store.is_patient = false;
     if (getppid() == self->guard)
         stop_within(self, SHUTDOWN_US, WAFER__CAUSE__HOST_RESTARTED, detail);
     else
@@ -422,7 +422,7 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
         return;
     self->has_news = true;
     status_add_sample(self);
-    alerts_on_progress(&self->progress, &self->output);
+    alerts_on_progress(&self->progress, &self->job_log);
     if (self->cause == WAFER__CAUSE__NO_CAUSE)
         apply_stop_conditions(self);
 }
@@ -431,8 +431,8 @@ void supervisor_read_output(struct supervisor *self)
 {
     for (uint32_t i = 0; i < 2 * self->ranks.count; i++) {
         struct stream *stream = &self->ranks.items[i / 2].streams[i % 2];
-        job_log_read(&self->output, stream);
-        job_log_tick(&self->output, stream);
+        job_log_read(&self->job_log, stream);
+        job_log_tick(&self->job_log, stream);
     }
 }
 
@@ -450,7 +450,7 @@ void supervisor_start_ranks(struct supervisor *self)
     self->stage = STAGE_RUN;
     checkpoints_begin(self);
     self->attempt->shared->has_no_processes = false;
-    usage_start(&self->usage, self->attempt, &self->output);
+    usage_start(&self->usage, self->attempt, &self->job_log);
     scratch_set_unstored(self->attempt, true);
     self->started_us = self->blocked_us = boottime_us();
     int r =
@@ -460,7 +460,7 @@ void supervisor_start_ranks(struct supervisor *self)
     if (r == 0)
         r = self->move.must_convert
                 ? move_start_conversion(self, &diag)
-                : ranks_start(&self->ranks, self->attempt, &self->facts, &self->output, &diag);
+                : ranks_start(&self->ranks, self->attempt, &self->facts, &self->job_log, &diag);
     if (r < 0) /* a shortage on the host may pass; a wrong command will not */
         supervisor_abort(self,
                          r == -EADDRINUSE || r == -EAGAIN || r == -ENOMEM || r == -ENOSPC
@@ -493,7 +493,7 @@ static void make_temporary(struct supervisor *self, struct attempt *attempt)
     int error = temporary_make(attempt, parent);
 
     if (error)
-        job_log_note(&self->output, "cannot use TMPDIR %s on this host: %s; the job uses %s",
+        job_log_note(&self->job_log, "cannot use TMPDIR %s on this host: %s; the job uses %s",
                      parent, strerror(error), attempt->temporary_dir);
 }
 
@@ -528,7 +528,7 @@ static void accept_agent(struct supervisor *self)
 
     if (fd < 0)
         return;
-    transfer_connect(&self->outputs.store, fd);
+    transfer_connect(&self->job_files.store, fd);
     fd_closep(&self->agent);
     self->agent = fd;
     self->has_news = true;
@@ -542,7 +542,7 @@ static void read_order(struct supervisor *self)
 
     if (r < 0) {
         if (r != -EAGAIN) {
-            transfer_connect(&self->outputs.store, -1);
+            transfer_connect(&self->job_files.store, -1);
             close(fd_take(&self->agent));
         }
         return;
@@ -562,7 +562,7 @@ static void read_order(struct supervisor *self)
     if (order->gang && self->attempt->launch->start->gang)
         gang_on_note(self, order->gang);
     if (order->n_gpus && self->stage == STAGE_RUN)
-        usage_add_gpus(&self->usage, order->gpus, order->n_gpus, &self->output);
+        usage_add_gpus(&self->usage, order->gpus, order->n_gpus, &self->job_log);
     if (order->ack)
         backup_on_verdict(self, order->ack);
     wafer__run_order__free_unpacked(order, NULL);
@@ -632,23 +632,24 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
 {
     bool is_last = supervisor_has_succeeded(self) || self->cause == WAFER__CAUSE__CANCELLED;
 
-    self->outputs.store.is_closed = true;
+    self->job_files.store.is_closed = true;
     scanner_wait(&self->backup.scanner);
     worker_wait(&self->backup.capture);
     worker_wait(&self->backup.transfer);
     self->backup.report = NULL;
     resumption_remove_alias(self);
-    if (self->started_us && self->outputs.tree.is_users)
+    if (self->started_us && self->job_files.tree.is_users)
         self->exit.output_host = attempt->host;
-    self->outputs.mark.has_ended = true;
-    job_files_mark(&self->outputs, &self->outputs.mark, true);
+    self->job_files.mark.has_ended = true;
+    job_files_mark(&self->job_files, &self->job_files.mark, true);
     if (is_stored(self))
         scratch_set_unstored(attempt, false);
     attempt->is_unstored = self->started_us && !is_stored(self);
     self->kept = scratch_release(attempt, !is_last);
     if (self->kept == WAFER__RUN_STATUS__KEPT__UNSTORED) {
         self->exit.unstored = scratch_describe_unstored(attempt);
-        job_log_warn(&self->output, "files that were not stored remain in %s", self->exit.unstored);
+        job_log_warn(&self->job_log, "files that were not stored remain in %s",
+                     self->exit.unstored);
     }
     if (self->exit.output_host && !self->backup.is_complete &&
         (self->cause == WAFER__CAUSE__FINISHED || supervisor_has_succeeded(self))) {
@@ -712,14 +713,14 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
         attempt->world_size = attempt->ranks_per_system * start->gang->system_count;
         attempt->first_rank = attempt->ranks_per_system * start->gang->first_system;
     }
-    self.output = (struct job_log){
+    self.job_log = (struct job_log){
         .attempt = attempt, .secrets = &self.facts.secrets, .on_line = on_line, .userdata = &self
     };
     set_up_process();
     progress_start(&self.progress, attempt->launch);
     self.progress.metric = job_named_metric(attempt->spec);
-    job_files_init(&self.outputs, attempt, save_patterns(attempt));
-    self.outputs.tree.scratch_limit_bytes = attempt->limits.scratch_bytes;
+    job_files_init(&self.job_files, attempt, save_patterns(attempt));
+    self.job_files.tree.scratch_limit_bytes = attempt->limits.scratch_bytes;
     accept_agent(&self);
     if (attempt->world_size > LIMIT_RANKS || attempt->local_ranks > LIMIT_HOST_RANKS ||
         (start->gang && start->gang->member_count > LIMIT_JOB_HOSTS))
@@ -728,7 +729,7 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     else
         prepare(&self, attempt);
     while (self.stage != STAGE_DONE) {
-        self.has_news |= job_log_flush(&self.output);
+        self.has_news |= job_log_flush(&self.job_log);
         status_send(&self);
         turn(&self, signal_fd);
     }

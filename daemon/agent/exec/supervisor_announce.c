@@ -45,7 +45,7 @@ void announce_on_input(struct supervisor *self)
 
 static int check_request(const struct supervisor *self, const char *name, struct diag *diag)
 {
-    const Wafer__IndexedSave *before = self->outputs.latest.header->save;
+    const Wafer__IndexedSave *before = self->job_files.latest.header->save;
     const Wafer__Announcement *request = self->announcement;
     bool has_announced = self->backup.has_saved && before && before->certainty == SAVE_ANNOUNCED;
     uint64_t step = has_announced ? before->step : self->facts.resume_step;
@@ -68,16 +68,16 @@ static int check_request(const struct supervisor *self, const char *name, struct
 /* A save keeps its path within the job's directories, and only its name otherwise. */
 static int take(struct supervisor *self, struct diag *diag)
 {
-    struct job_files *outputs = &self->outputs;
+    struct job_files *job_files = &self->job_files;
     const char *path = self->announcement->path, *hidden = self->attempt->hidden_dir;
     owned(index_done) struct file_index outside = { .header = NULL };
 
     if (hidden && path_is_within(path, hidden)) {
         owned(free) char *given = self->announcement->path;
         path = self->announcement->path =
-            text_format("%s%s", outputs->tree.root, given + strlen(hidden));
+            text_format("%s%s", job_files->tree.root, given + strlen(hidden));
     }
-    owned(free) char *name = tree_relative(&outputs->tree, path);
+    owned(free) char *name = tree_relative(&job_files->tree, path);
     owned(save_done) struct save save = { .path = name ? name : basename(path),
                                           .certainty = SAVE_ANNOUNCED,
                                           .number = name_last_number(basename(path)) };
@@ -85,9 +85,9 @@ static int take(struct supervisor *self, struct diag *diag)
     if (r < 0)
         return r;
     checkpoints_scan(self, false);
-    if (name && !index_find(&outputs->tree.files, name, IN_TREE))
+    if (name && !index_find(&job_files->tree.files, name, IN_TREE))
         checkpoints_scan(self, true);
-    const struct file_index *files = &outputs->tree.files;
+    const struct file_index *files = &job_files->tree.files;
     owned(free) char *parent = text_copy_length(path, (size_t)(basename(path) - path));
     const struct tree external = { .root = parent };
     if (!name || !index_find(files, name, IN_TREE)) {
@@ -107,16 +107,17 @@ static int take(struct supervisor *self, struct diag *diag)
         if (save.files[i]->target && save.files[i]->target[0] == '/')
             return diag_fail(diag, -EINVAL, "%s is a symbolic link that leaves the job's directory",
                              save.files[i]->path);
-    r = format_check(&outputs->saves.format, outside.count ? &external : &outputs->tree, &save,
+    r = format_check(&job_files->saves.format, outside.count ? &external : &job_files->tree, &save,
                      diag);
     if (r < 0)
         return r;
-    Wafer__IndexedSave described = saves_describe(&outputs->saves, &save, 0);
+    Wafer__IndexedSave described = saves_describe(&job_files->saves, &save, 0);
     described.step = self->announcement->step;
-    struct checkpoint *snapshot = job_files_checkpoint(outputs, &save, &described, WRITERS_RUNNING);
-    snapshot->external.root = outside.count ? TAKE(parent) : NULL;
-    snapshot->is_awaited = true;
-    checkpoints_submit(self, snapshot);
+    struct checkpoint *checkpoint =
+        job_files_checkpoint(job_files, &save, &described, WRITERS_RUNNING);
+    checkpoint->external.root = outside.count ? TAKE(parent) : NULL;
+    checkpoint->is_awaited = true;
+    checkpoints_submit(self, checkpoint);
     return 0;
 }
 

@@ -1,4 +1,4 @@
-/* The queue of snapshots. The newest is captured (files/cache.h) while the oldest is uploaded. An
+/* The queue of checkpoints. The newest is captured (files/cache.h) while the oldest is uploaded. An
  * upload begins when the one before it is verified, because it may name that one's pieces. */
 #include <errno.h>
 #include <inttypes.h>
@@ -14,26 +14,26 @@ enum { STRICT_TRIES = 3, DETECTED_MAX = 2, PARTS_NAMED = 8 };
 static void prune_cache(struct supervisor *self)
 {
     const struct backup *backup = &self->backup;
-    const struct job_files *outputs = &self->outputs;
+    const struct job_files *job_files = &self->job_files;
     struct map needed = MAP_EMPTY;
 
-    index_foreach (&outputs->latest, file)
-        if (file->flags & PART_OF_SAVE || !index_find_version(job_files_base(outputs), file))
+    index_foreach (&job_files->latest, file)
+        if (file->flags & PART_OF_SAVE || !index_find_version(job_files_base(job_files), file))
             map_put(&needed, file->version, file);
     for (size_t i = 0; i < backup->count; i++) /* their indexes may belong to a worker */
         for (size_t j = 0; j < backup->queue[i]->version_count; j++)
             map_put(&needed, backup->queue[i]->versions[j], self);
-    cache_prune(&outputs->tree, &needed);
+    cache_prune(&job_files->tree, &needed);
     map_done(&needed);
 }
 
-static void remove_snapshot(struct backup *backup, size_t i)
+static void remove_checkpoint(struct backup *backup, size_t i)
 {
     checkpoint_free(backup->queue[i]);
     memmove(&backup->queue[i], &backup->queue[i + 1], (--backup->count - i) * sizeof(void *));
 }
 
-/* Out of contact, a newer snapshot replaces one that is waiting: it has all the files too. */
+/* Out of contact, a newer checkpoint replaces one that is waiting: it has all the files too. */
 bool backup_make_room(struct supervisor *self, bool is_announced)
 {
     struct backup *backup = &self->backup;
@@ -48,13 +48,13 @@ bool backup_make_room(struct supervisor *self, bool is_announced)
     if (!supervisor_is_cut_off(self))
         return false;
     if (is_announced && (in_gang || is_blocked)) {
-        job_log_note(&self->output,
+        job_log_note(&self->job_log,
                      "the save is not backed up yet: the controller is out of reach");
         announce_answer(self, NULL);
     }
     if (in_gang || is_blocked)
         return false;
-    remove_snapshot(backup, backup->count - 1);
+    remove_checkpoint(backup, backup->count - 1);
     return true;
 }
 
@@ -83,14 +83,15 @@ static void explain_protection(struct supervisor *self, const struct file_index 
 {
     const Wafer__IndexedSave *save = index->header->save;
     owned(free) char *parts = name_parts(index);
-    const struct tree *tree = &self->outputs.tree;
+    const struct tree *tree = &self->job_files.tree;
     owned(free) char *path = tree_path(tree, save->path);
 
-    job_log_note(&self->output, "first save: %s; all files that the job writes to %s are backed up",
-                 parts, tree->root);
+    job_log_note(&self->job_log,
+                 "first save: %s; all files that the job writes to %s are backed up", parts,
+                 tree->root);
     if (save->certainty < SAVE_NAMED && self->attempt->spec->program->n_resume_args)
         checkpoints_warn_of_guess(self, save->path);
-    job_log_note(&self->output,
+    job_log_note(&self->job_log,
                  self->attempt->spec->program->n_resume_args
                      ? "after a failure they are restored, and the command runs again with its "
                        "--resume-args and WAFER_RESUME_FROM=%s or a later save"
@@ -100,42 +101,42 @@ static void explain_protection(struct supervisor *self, const struct file_index 
                  path);
 }
 
-static void on_captured(struct supervisor *self, struct checkpoint *snapshot)
+static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)
 {
     struct backup *backup = &self->backup;
-    struct job_files *outputs = &self->outputs;
-    const Wafer__IndexedSave *save = snapshot->index.header->save;
-    const Wafer__ResumeState *state = snapshot->report->resume;
+    struct job_files *job_files = &self->job_files;
+    const Wafer__IndexedSave *save = checkpoint->index.header->save;
+    const Wafer__ResumeState *state = checkpoint->report->resume;
 
-    snapshot->stage = CAPTURED;
+    checkpoint->stage = CAPTURED;
     backup->stale_count = 0;
-    backup->last_step = snapshot->report->step;
-    if (snapshot->has_new_save && !outputs->latest.header->save && state &&
-        !snapshot->index.header->succeeded)
-        explain_protection(self, &snapshot->index);
-    job_files_set_latest(outputs, &snapshot->index);
+    backup->last_step = checkpoint->report->step;
+    if (checkpoint->has_new_save && !job_files->latest.header->save && state &&
+        !checkpoint->index.header->succeeded)
+        explain_protection(self, &checkpoint->index);
+    job_files_set_latest(job_files, &checkpoint->index);
     if (state) {
         backup->has_progressed = !state->repeats;
         backup->save_step = state->has_save_step ? state->save_step : backup->last_step;
         wafer__resume_state__free_unpacked(backup->save_state, NULL);
         backup->save_state = MESSAGE_COPY(state);
     }
-    if (snapshot->has_new_save) {
+    if (checkpoint->has_new_save) {
         backup->has_saved = true;
-        if (save->modified_ns > outputs->saves.floor_ns &&
-            save->modified_ns < realtime_ns() + outputs->tree.clock_offset_ns)
-            outputs->saves.floor_ns = save->modified_ns;
-        outputs->saves.waiting_us = 0;
-        outputs->mark.saved_step = save->step;
-        index_foreach (&snapshot->index, file)
+        if (save->modified_ns > job_files->saves.floor_ns &&
+            save->modified_ns < realtime_ns() + job_files->tree.clock_offset_ns)
+            job_files->saves.floor_ns = save->modified_ns;
+        job_files->saves.waiting_us = 0;
+        job_files->mark.saved_step = save->step;
+        index_foreach (&checkpoint->index, file)
             if (file->flags & PART_OF_SAVE && file_is_regular(file) &&
-                file->modified_ns > outputs->mark.saved_ns)
-                outputs->mark.saved_ns = file->modified_ns;
+                file->modified_ns > job_files->mark.saved_ns)
+                job_files->mark.saved_ns = file->modified_ns;
         backup->scanner.must_mark = true;
         if (self->stage != STAGE_RUN)
-            job_files_mark(outputs, &outputs->mark, true);
+            job_files_mark(job_files, &job_files->mark, true);
     }
-    if (snapshot->is_awaited && snapshot->capture.has_copied_all &&
+    if (checkpoint->is_awaited && checkpoint->capture.has_copied_all &&
         !self->attempt->launch->start->gang)
         announce_answer(self, NULL);
     self->is_urgent = true;
@@ -144,57 +145,57 @@ static void on_captured(struct supervisor *self, struct checkpoint *snapshot)
 /* A file that the program rewrites in place is copied first only if its upload cannot begin at
  * once, or if an earlier upload was too slow. An announced save is always copied, because the
  * program may then overwrite it. */
-static void plan_capture(const struct supervisor *self, struct checkpoint *snapshot)
+static void plan_capture(const struct supervisor *self, struct checkpoint *checkpoint)
 {
     const struct backup *backup = &self->backup;
-    const Wafer__IndexedSave *save = snapshot->index.header->save;
-    bool is_announced = snapshot->has_new_save && save->certainty == SAVE_ANNOUNCED;
+    const Wafer__IndexedSave *save = checkpoint->index.header->save;
+    bool is_announced = checkpoint->has_new_save && save->certainty == SAVE_ANNOUNCED;
     bool is_late = backup->count > 1 || backup->was_overtaken || supervisor_is_cut_off(self);
 
-    snapshot->capture.copies = is_announced ? COPY_ALL : is_late ? COPY_REWRITTEN : COPY_CHEAP;
+    checkpoint->capture.copies = is_announced ? COPY_ALL : is_late ? COPY_REWRITTEN : COPY_CHEAP;
     /* On NFS, nothing else protects a save that is deleted before it is read. */
-    snapshot->capture.is_numbered = save && save->number != UNNUMBERED &&
-                                    !(backup->was_overtaken && tree_is_on_nfs(snapshot->tree));
-    snapshot->capture.is_strict = backup->stale_count < STRICT_TRIES && !snapshot->is_awaited &&
-                                  !self->attempt->launch->start->gang;
+    checkpoint->capture.is_numbered = save && save->number != UNNUMBERED &&
+                                      !(backup->was_overtaken && tree_is_on_nfs(checkpoint->tree));
+    checkpoint->capture.is_strict = backup->stale_count < STRICT_TRIES && !checkpoint->is_awaited &&
+                                    !self->attempt->launch->start->gang;
 }
 
-void backup_add(struct supervisor *self, struct checkpoint *snapshot)
+void backup_add(struct supervisor *self, struct checkpoint *checkpoint)
 {
     struct backup *backup = &self->backup;
 
-    backup->queue[backup->count++] = snapshot;
+    backup->queue[backup->count++] = checkpoint;
     backup->added_us = boottime_us();
     backup->must_repeat = false;
     self->is_urgent = true;
     if (self->stage != STAGE_RUN) { /* nothing writes any more */
-        on_captured(self, snapshot);
+        on_captured(self, checkpoint);
         return;
     }
-    plan_capture(self, snapshot);
-    checkpoint_select(snapshot, job_files_base(&self->outputs));
-    worker_start(&backup->capture, self->wake, checkpoint_capture, snapshot);
+    plan_capture(self, checkpoint);
+    checkpoint_select(checkpoint, job_files_base(&self->job_files));
+    worker_start(&backup->capture, self->wake, checkpoint_capture, checkpoint);
 }
 
 static void end_capture(struct supervisor *self)
 {
     struct backup *backup = &self->backup;
-    struct checkpoint *snapshot = backup->queue[backup->count - 1];
+    struct checkpoint *checkpoint = backup->queue[backup->count - 1];
 
     if (backup->capture.error == 0) {
-        on_captured(self, snapshot);
+        on_captured(self, checkpoint);
         return;
     }
-    if (snapshot->is_awaited)
+    if (checkpoint->is_awaited)
         announce_answer(self, backup->capture.diag.text);
     if (++backup->stale_count > 2 * STRICT_TRIES)
-        job_log_warn(&self->output, "the program overwrites its saves faster than they can be "
-                                    "copied; save less often, or use 'wafer ckpt announce'");
+        job_log_warn(&self->job_log, "the program overwrites its saves faster than they can be "
+                                     "copied; save less often, or use 'wafer ckpt announce'");
     if (self->attempt->launch->start->gang) { /* other hosts may have used its step */
-        backup->last_step = snapshot->report->step;
+        backup->last_step = checkpoint->report->step;
         gang_on_failure(self, backup->capture.diag.text);
     }
-    remove_snapshot(backup, backup->count - 1);
+    remove_checkpoint(backup, backup->count - 1);
 }
 
 /* ---- uploading ---- */
@@ -221,43 +222,43 @@ static void end_upload(struct supervisor *self, const char *error)
         announce_answer(self, error);
     self->backup.report = NULL;
     self->is_urgent = true;
-    remove_snapshot(&self->backup, 0);
+    remove_checkpoint(&self->backup, 0);
     prune_cache(self);
 }
 
 void backup_on_verified(struct supervisor *self)
 {
-    struct checkpoint *snapshot = self->backup.queue[0];
-    const Wafer__IndexedSave *save = snapshot->index.header->save;
-    struct job_files *outputs = &self->outputs;
+    struct checkpoint *checkpoint = self->backup.queue[0];
+    const Wafer__IndexedSave *save = checkpoint->index.header->save;
+    struct job_files *job_files = &self->job_files;
 
-    if (snapshot->stage == REPORTED)
-        job_log_note(&self->output, "stored %s as checkpoint %" PRIu64 "@%" PRIu64,
-                     snapshot->index.header->succeeded ? "the final files"
-                     : snapshot->has_new_save          ? save->path
-                                                       : "the outputs",
-                     snapshot->report->job, snapshot->report->step);
-    if (snapshot->changing && !self->backup.has_changing) {
+    if (checkpoint->stage == REPORTED)
+        job_log_note(&self->job_log, "stored %s as checkpoint %" PRIu64 "@%" PRIu64,
+                     checkpoint->index.header->succeeded ? "the final files"
+                     : checkpoint->has_new_save          ? save->path
+                                                         : "the outputs",
+                     checkpoint->report->job, checkpoint->report->step);
+    if (checkpoint->changing && !self->backup.has_changing) {
         self->backup.has_changing = true;
-        job_log_note(&self->output, "%s changed while it was being copied", snapshot->changing);
-        job_log_warn(&self->output, "an open file changes while it is copied, so checkpoints keep "
-                                    "its last stable copy, if any; the job's log names the first");
+        job_log_note(&self->job_log, "%s changed while it was being copied", checkpoint->changing);
+        job_log_warn(&self->job_log, "an open file changes while it is copied, so checkpoints keep "
+                                     "its last stable copy, if any; the job's log names the first");
     }
     self->backup.is_complete =
-        snapshot->is_final && index_is_same(&snapshot->index, &outputs->latest);
-    self->backup.verified_round = snapshot->round;
+        checkpoint->is_final && index_is_same(&checkpoint->index, &job_files->latest);
+    self->backup.verified_round = checkpoint->round;
     self->backup.was_refused = false;
-    index_donep(&outputs->settled);
-    outputs->settled = snapshot->index;
-    outputs->may_share = true;
-    snapshot->index = (struct file_index){ .header = NULL };
+    index_donep(&job_files->settled);
+    job_files->settled = checkpoint->index;
+    job_files->may_share = true;
+    checkpoint->index = (struct file_index){ .header = NULL };
     end_upload(self, NULL);
 }
 
 static void warn_of_skip(struct supervisor *self, const char *why)
 {
     if (!self->backup.skipped_round)
-        job_log_warn(&self->output,
+        job_log_warn(&self->job_log,
                      "backups are skipped while they cannot be stored, and the job's files are "
                      "only in its output directory: %s",
                      why);
@@ -268,20 +269,20 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
 {
     const Wafer__CheckpointSpec *spec = self->attempt->spec->checkpoint;
     struct backup *backup = &self->backup;
-    const struct checkpoint *snapshot = backup->queue[0];
-    bool is_skipped = why && snapshot->may_skip && error != -ESTALE;
+    const struct checkpoint *checkpoint = backup->queue[0];
+    bool is_skipped = why && checkpoint->may_skip && error != -ESTALE;
 
     if (is_skipped)
         warn_of_skip(self, why);
     else if (why)
-        job_log_note(&self->output, "cannot store checkpoint %" PRIu64 "@%" PRIu64 ": %s",
-                     snapshot->report->job, snapshot->report->step, why);
-    if (snapshot->stage != REPORTED) /* file names stay out of the journal */
+        job_log_note(&self->job_log, "cannot store checkpoint %" PRIu64 "@%" PRIu64 ": %s",
+                     checkpoint->report->job, checkpoint->report->step, why);
+    if (checkpoint->stage != REPORTED) /* file names stay out of the journal */
         report(self, KIND(FAILED),
                error == -ESTALE ? "the save is incomplete or has changed" : why);
     if (error == -ESTALE && backup->count == 1) {
-        const Wafer__IndexedSave *save = self->outputs.settled.header->save;
-        job_files_set_latest(&self->outputs, &self->outputs.settled);
+        const Wafer__IndexedSave *save = self->job_files.settled.header->save;
+        job_files_set_latest(&self->job_files, &self->job_files.settled);
         backup->save_step = save ? save->step : 0;
     }
     gang_on_failure(self, why);
@@ -305,61 +306,61 @@ void backup_on_verdict(struct supervisor *self, const Wafer__CheckpointAck *ack)
         return;
     }
     /* A piece of an earlier checkpoint may be damaged, so everything is sent again. */
-    self->outputs.may_share = false;
+    self->job_files.may_share = false;
     backup->must_repeat = !backup->was_refused || self->stage != STAGE_RUN;
     backup->was_refused = true;
     backup_on_failed(self, -EIO, "the controller did not accept it");
 }
 
-static void report_written(struct supervisor *self, struct checkpoint *snapshot)
+static void report_written(struct supervisor *self, struct checkpoint *checkpoint)
 {
-    Wafer__ResumeState *state = snapshot->report->resume;
-    Wafer__ShardState shard = backup_index_shard(snapshot);
+    Wafer__ResumeState *state = checkpoint->report->resume;
+    Wafer__ShardState shard = backup_index_shard(checkpoint);
 
-    MESSAGE_APPEND(snapshot->report, shards, MESSAGE_COPY(&shard));
-    SET(state, file_bytes, (int64_t)snapshot->file_bytes);
-    SET(state, piece_bytes, (int64_t)snapshot->piece_bytes);
-    SET(state, new_bytes, (int64_t)snapshot->new_bytes);
+    MESSAGE_APPEND(checkpoint->report, shards, MESSAGE_COPY(&shard));
+    SET(state, file_bytes, (int64_t)checkpoint->file_bytes);
+    SET(state, piece_bytes, (int64_t)checkpoint->piece_bytes);
+    SET(state, new_bytes, (int64_t)checkpoint->new_bytes);
     SET(state, outputs_only,
-        state->has_save_step && index_has_same_save(&snapshot->index, &self->outputs.settled));
-    gang_complete_report(self, snapshot->report);
-    snapshot->stage = REPORTED;
+        state->has_save_step && index_has_same_save(&checkpoint->index, &self->job_files.settled));
+    gang_complete_report(self, checkpoint->report);
+    checkpoint->stage = REPORTED;
     report(self, KIND(WRITTEN), NULL);
 }
 
-Wafer__ShardState backup_index_shard(struct checkpoint *snapshot)
+Wafer__ShardState backup_index_shard(struct checkpoint *checkpoint)
 {
     Wafer__ShardState shard = WAFER__SHARD_STATE__INIT;
 
-    shard.bytes = (int64_t)snapshot->index_bytes;
-    shard.digest = (ProtobufCBinaryData){ DIGEST_BYTES, snapshot->index_digest.bytes };
+    shard.bytes = (int64_t)checkpoint->index_bytes;
+    shard.digest = (ProtobufCBinaryData){ DIGEST_BYTES, checkpoint->index_digest.bytes };
     return shard;
 }
 
-static void begin_upload(struct supervisor *self, struct checkpoint *snapshot)
+static void begin_upload(struct supervisor *self, struct checkpoint *checkpoint)
 {
     const Wafer__Fence *fence = self->attempt->launch->start->fence;
 
-    snapshot->stage = UPLOADING;
-    self->outputs.store.may_skip = snapshot->may_skip;
-    snapshot->base = job_files_base(&self->outputs);
-    snapshot->first_piece = (struct piece){ .term = fence->term,
-                                            .epoch = fence->epoch,
-                                            .step = snapshot->report->step,
-                                            .member = self->outputs.tree.member };
+    checkpoint->stage = UPLOADING;
+    self->job_files.store.may_skip = checkpoint->may_skip;
+    checkpoint->base = job_files_base(&self->job_files);
+    checkpoint->first_piece = (struct piece){ .term = fence->term,
+                                              .epoch = fence->epoch,
+                                              .step = checkpoint->report->step,
+                                              .member = self->job_files.tree.member };
     report(self, KIND(BEGUN), NULL);
-    worker_start(&self->backup.transfer, self->wake, checkpoint_upload, snapshot);
+    worker_start(&self->backup.transfer, self->wake, checkpoint_upload, checkpoint);
 }
 
 /* The program is paused while a write that may not be skipped is being repeated. */
 static void follow_failures(struct supervisor *self)
 {
-    owned(free) char *why = transfer_failure(&self->outputs.store);
+    owned(free) char *why = transfer_failure(&self->job_files.store);
 
     if (!why == !self->suspended)
         return;
     if (why) {
-        job_log_note(&self->output, "cannot store the checkpoint of step %" PRIu64 ": %s",
+        job_log_note(&self->job_log, "cannot store the checkpoint of step %" PRIu64 ": %s",
                      self->backup.queue[0]->report->step, why);
         report(self, KIND(FAILED), why);
     }
@@ -385,7 +386,7 @@ void backup_tick(struct supervisor *self)
             backup_on_failed(self, backup->transfer.error, backup->transfer.diag.text);
     }
     if (backup->count && backup->queue[0]->stage >= UPLOADED && backup->queue[0]->skip_reason) {
-        self->outputs.may_share = false; /* the controller may have deleted earlier checkpoints */
+        self->job_files.may_share = false; /* the controller may have deleted earlier checkpoints */
         backup->was_refused = true;
         backup_on_failed(self, -EDQUOT, backup->queue[0]->skip_reason);
     }

@@ -17,7 +17,7 @@ enum { FINAL_TRIES = 3 };
 
 static bool is_announcing(const struct supervisor *self)
 {
-    return job_files_announced(&self->outputs);
+    return job_files_announced(&self->job_files);
 }
 
 static struct moment moment_of(const struct supervisor *self)
@@ -72,15 +72,15 @@ static Wafer__ResumeState *state_now(const struct supervisor *self)
 
 /* The controller accepts only rising steps, whatever the program calls its saves. */
 static Wafer__CheckpointReport *report_new(const struct supervisor *self,
-                                           struct checkpoint *snapshot)
+                                           struct checkpoint *checkpoint)
 {
     const struct backup *backup = &self->backup;
     Wafer__CheckpointReport *report = message_create(&wafer__checkpoint_report__descriptor);
-    Wafer__IndexHeader *header = snapshot->index.header;
+    Wafer__IndexHeader *header = checkpoint->index.header;
     bool is_new =
-        header->save &&
-        (snapshot->has_new_save ||
-         (!backup->has_saved && !index_has_same_save(&snapshot->index, &self->outputs.settled)));
+        header->save && (checkpoint->has_new_save ||
+                         (!backup->has_saved &&
+                          !index_has_same_save(&checkpoint->index, &self->job_files.settled)));
     uint64_t step = is_new ? header->save->step : 0;
     Wafer__Progress progress = WAFER__PROGRESS__INIT;
 
@@ -104,43 +104,43 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     return report;
 }
 
-void checkpoints_submit(struct supervisor *self, struct checkpoint *snapshot)
+void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
 {
-    if (snapshot->has_new_save)
+    if (checkpoint->has_new_save)
         move_compare_losses(self, true);
-    if (self->stage == STAGE_DONE || (snapshot->has_new_save && self->exit.loss_jumped)) {
-        checkpoint_free(snapshot);
+    if (self->stage == STAGE_DONE || (checkpoint->has_new_save && self->exit.loss_jumped)) {
+        checkpoint_free(checkpoint);
         return;
     }
-    if (self->outputs.has_dropped)
-        job_log_warn(&self->output, "checkpoint.keep drops older saves from the vault");
-    SET(snapshot->index.header, open_save, self->outputs.mark.open_save);
-    snapshot->report = report_new(self, snapshot);
-    snapshot->round = ++self->backup.round;
-    backup_add(self, snapshot);
+    if (self->job_files.has_dropped)
+        job_log_warn(&self->job_log, "checkpoint.keep drops older saves from the vault");
+    SET(checkpoint->index.header, open_save, self->job_files.mark.open_save);
+    checkpoint->report = report_new(self, checkpoint);
+    checkpoint->round = ++self->backup.round;
+    backup_add(self, checkpoint);
 }
 
-static struct checkpoint *snapshot_of(struct supervisor *self, const struct save *save)
+static struct checkpoint *checkpoint_of(struct supervisor *self, const struct save *save)
 {
     Wafer__IndexedSave described;
 
     if (save)
-        described = saves_describe(&self->outputs.saves, save, self->progress.step);
-    return job_files_checkpoint(&self->outputs, save, save ? &described : NULL, self->writers);
+        described = saves_describe(&self->job_files.saves, save, self->progress.step);
+    return job_files_checkpoint(&self->job_files, save, save ? &described : NULL, self->writers);
 }
 
 /* ---- while the program runs ---- */
 
 void checkpoints_begin(struct supervisor *self)
 {
-    struct tree *tree = &self->outputs.tree;
+    struct tree *tree = &self->job_files.tree;
     bool has_whole_seconds = tree->is_users && tree->since_ns % SECOND_NS == 0;
     int64_t tick_ns = has_whole_seconds ? 2 * SECOND_NS : CLOCK_TICK_NS;
 
-    self->outputs.saves.floor_ns = realtime_ns() + tree->clock_offset_ns - tick_ns;
-    self->outputs.saves.is_on_nfs = tree->is_users && tree_is_on_nfs(tree);
-    tree->superseded_ns = self->outputs.saves.is_on_nfs;
-    self->backup.scanner = (struct scanner){ .files = &self->outputs,
+    self->job_files.saves.floor_ns = realtime_ns() + tree->clock_offset_ns - tick_ns;
+    self->job_files.saves.is_on_nfs = tree->is_users && tree_is_on_nfs(tree);
+    tree->superseded_ns = self->job_files.saves.is_on_nfs;
+    self->backup.scanner = (struct scanner){ .files = &self->job_files,
                                              .wake = self->wake,
                                              .rest_us = boottime_us() + FIRST_SCAN_US };
 }
@@ -162,37 +162,38 @@ void checkpoints_warn_of_guess(struct supervisor *self, const char *path)
             buffer_append_text(&pattern, "*");
     }
     owned(free) char *text = buffer_text(&pattern);
-    job_log_note(&self->output, "%s may be a save; if it is, add --saves '%s'", name, text);
-    job_log_warn(&self->output,
+    job_log_note(&self->job_log, "%s may be a save; if it is, add --saves '%s'", name, text);
+    job_log_warn(&self->job_log,
                  "no file has a conventional name, so the resume point is a guess and "
                  "a torn save is not replaced; the job's log suggests --saves");
 }
 
 static void warn_of_limits(struct supervisor *self)
 {
-    const struct job_files *outputs = &self->outputs;
+    const struct job_files *job_files = &self->job_files;
 
-    if (outputs->is_shared)
-        job_log_warn(&self->output,
+    if (job_files->is_shared)
+        job_log_warn(&self->job_log,
                      "another job uses the same output directory, so nothing there is moved aside, "
                      "and a restart may find that job's saves; give each job its own directory, "
                      "such as out-${WAFER_JOB_ID}");
-    if (outputs->tree.has_other_jobs)
-        job_log_warn(&self->output,
+    if (job_files->tree.has_other_jobs)
+        job_log_warn(&self->job_log,
                      "the output directory contains that of another job, whose files "
                      "this job does not back up");
-    if (outputs->tree.omitted && !self->backup.has_omitted) {
+    if (job_files->tree.omitted && !self->backup.has_omitted) {
         self->backup.has_omitted = true;
-        job_log_note(&self->output, "cannot back up %s", outputs->tree.omitted);
-        job_log_warn(&self->output,
+        job_log_note(&self->job_log, "cannot back up %s", job_files->tree.omitted);
+        job_log_warn(&self->job_log,
                      "some files cannot be backed up; the job's log names the first");
     }
 }
 
 static void mark_open_save(struct supervisor *self)
 {
-    struct mark *mark = &self->outputs.mark;
-    uint64_t open_save = saves_being_written(&self->outputs.saves, mark->open_save, boottime_us());
+    struct mark *mark = &self->job_files.mark;
+    uint64_t open_save =
+        saves_being_written(&self->job_files.saves, mark->open_save, boottime_us());
 
     self->backup.scanner.must_mark |= open_save != mark->open_save;
     mark->open_save = open_save;
@@ -200,53 +201,53 @@ static void mark_open_save(struct supervisor *self)
 
 static void on_scanned(struct supervisor *self)
 {
-    struct job_files *outputs = &self->outputs;
-    const struct listing *listing = &outputs->saves.listing;
+    struct job_files *job_files = &self->job_files;
+    const struct listing *listing = &job_files->saves.listing;
 
     warn_of_limits(self);
     if (self->stage != STAGE_RUN)
         return;
     supervisor_read_output(self); /* what is pending is no progress after the save */
     struct moment moment = moment_of(self);
-    saves_watch(&outputs->saves, &moment);
+    saves_watch(&job_files->saves, &moment);
     mark_open_save(self);
     if (listing->data_bytes > self->backup.data_bytes) /* a growing save is no hang */
         self->blocked_us = moment.now_us;
     self->backup.data_bytes = listing->data_bytes;
     /* After repeated tries, a copy is worth the risk. */
-    if (outputs->tree.superseded_ns && listing->count > 1 && self->backup.stale_count < 3)
-        outputs->tree.superseded_ns = listing->items[1].series == listing->items[0].series
-                                          ? listing->items[1].modified_ns + 1
-                                          : 1;
+    if (job_files->tree.superseded_ns && listing->count > 1 && self->backup.stale_count < 3)
+        job_files->tree.superseded_ns = listing->items[1].series == listing->items[0].series
+                                            ? listing->items[1].modified_ns + 1
+                                            : 1;
 }
 
 void checkpoints_scan(struct supervisor *self, bool is_full)
 {
-    struct job_files *outputs = &self->outputs;
+    struct job_files *job_files = &self->job_files;
 
     scanner_wait(&self->backup.scanner);
     resumption_remove_alias(self);
     if (self->stage == STAGE_DRAIN && strays_collect(self->attempt))
-        job_log_warn(&self->output,
+        job_log_warn(&self->job_log,
                      "the program wrote files beside its private directory; they are "
                      "kept with its outputs, below " OWN_DIRECTORY "/");
     if (self->stage == STAGE_DRAIN)
-        outputs->tree.superseded_ns = 0;
-    job_files_scan(outputs, is_full);
-    outputs->is_shared |= job_files_mark(outputs, &outputs->mark, false);
+        job_files->tree.superseded_ns = 0;
+    job_files_scan(job_files, is_full);
+    job_files->is_shared |= job_files_mark(job_files, &job_files->mark, false);
     on_scanned(self);
 }
 
 static bool has_new_weights(struct supervisor *self)
 {
-    struct job_files *outputs = &self->outputs;
+    struct job_files *job_files = &self->job_files;
 
-    if (outputs->saves.waiting_us)
+    if (job_files->saves.waiting_us)
         return false;
-    index_foreach (&outputs->tree.files, file)
+    index_foreach (&job_files->tree.files, file)
         if (file->bytes && !(file->flags & FILE_OPEN) &&
-            !index_find_version(&outputs->latest, file) &&
-            format_is_weights(&outputs->saves.format, file->path))
+            !index_find_version(&job_files->latest, file) &&
+            format_is_weights(&job_files->saves.format, file->path))
             return true;
     return false;
 }
@@ -254,7 +255,7 @@ static bool has_new_weights(struct supervisor *self)
 /* Such a checkpoint takes a step number. It must leave that of the next save free. */
 static bool outputs_are_due(struct supervisor *self)
 {
-    const Wafer__IndexHeader *header = self->outputs.latest.header;
+    const Wafer__IndexHeader *header = self->job_files.latest.header;
     const struct backup *backup = &self->backup;
     int64_t waited_us = boottime_us() - (backup->added_us ? backup->added_us : self->started_us);
     uint64_t step = header->save ? header->save->step : 0;
@@ -266,7 +267,7 @@ static bool outputs_are_due(struct supervisor *self)
     if (!self->attempt->output_dir && step && backup->last_step + 1 >= 2 * step - before)
         return false;
     return waited_us > OUTPUTS_US ||
-           (waited_us > WEIGHTS_US && self->outputs.saves.format.expects_saves &&
+           (waited_us > WEIGHTS_US && self->job_files.saves.format.expects_saves &&
             !is_announcing(self) && has_new_weights(self));
 }
 
@@ -275,13 +276,13 @@ static void watch(struct supervisor *self)
     struct backup *backup = &self->backup;
     int64_t now_us = boottime_us();
     struct scanner *scanner = &backup->scanner;
-    struct saves *saves = &self->outputs.saves;
+    struct saves *saves = &self->job_files.saves;
     bool is_eager = saves->may_be_shared && saves->waiting_us;
     bool is_fresh = scanner_tick(scanner, is_eager);
 
     if (is_fresh)
         on_scanned(self);
-    else if (self->outputs.mark.open_save && scanner_is_current(scanner))
+    else if (self->job_files.mark.open_save && scanner_is_current(scanner))
         mark_open_save(self);
     if (!scanner->worker.is_busy && self->progress.has_step)
         resumption_remove_alias(self);
@@ -296,12 +297,13 @@ static void watch(struct supervisor *self)
         is_announcing(self) ? NULL : saves_find(saves, WRITERS_RUNNING, &moment);
     if (save ? !backup_make_room(self, false) : backup->count > 0 || !outputs_are_due(self))
         return;
-    struct checkpoint *snapshot = snapshot_of(self, save);
-    if (save || backup->must_repeat || !index_is_same(&snapshot->index, &self->outputs.settled)) {
-        checkpoints_submit(self, snapshot);
+    struct checkpoint *checkpoint = checkpoint_of(self, save);
+    if (save || backup->must_repeat ||
+        !index_is_same(&checkpoint->index, &self->job_files.settled)) {
+        checkpoints_submit(self, checkpoint);
     } else {
         backup->added_us = now_us;
-        checkpoint_free(snapshot);
+        checkpoint_free(checkpoint);
     }
 }
 
@@ -313,7 +315,7 @@ static const struct save *find_last_save(struct supervisor *self)
 
     return is_announcing(self) || self->exit.loss_jumped || self->backup.has_tried_last_save
                ? NULL
-               : saves_find(&self->outputs.saves, self->writers, &moment);
+               : saves_find(&self->job_files.saves, self->writers, &moment);
 }
 
 static void describe_result(struct supervisor *self, struct file_index *index)
@@ -321,21 +323,21 @@ static void describe_result(struct supervisor *self, struct file_index *index)
     Wafer__IndexHeader *header = index->header;
 
     SET(header, succeeded, true);
-    header->result = self->outputs.saves.format.expects_saves || is_announcing(self)
-                         ? saves_result(&self->outputs.saves, header->save)
+    header->result = self->job_files.saves.format.expects_saves || is_announcing(self)
+                         ? saves_result(&self->job_files.saves, header->save)
                          : text_copy("");
 }
 
 static void judge_outputs(struct supervisor *self)
 {
-    const struct tree *tree = &self->outputs.tree;
+    const struct tree *tree = &self->job_files.tree;
     bool has_exited = self->cause == WAFER__CAUSE__FINISHED || self->cause == WAFER__CAUSE__PROGRAM;
 
-    if (supervisor_has_succeeded(self) && self->outputs.saves.format.globs.count &&
-        tree->files.count && !self->outputs.saves.listing.count && !is_announcing(self))
-        job_log_warn(&self->output, "no file of the job matches --saves (checkpoint.saves)");
+    if (supervisor_has_succeeded(self) && self->job_files.saves.format.globs.count &&
+        tree->files.count && !self->job_files.saves.listing.count && !is_announcing(self))
+        job_log_warn(&self->job_log, "no file of the job matches --saves (checkpoint.saves)");
     if (has_exited && tree->is_users && !tree->files.count && !self->attempt->launch->start->gang)
-        job_log_warn(&self->output,
+        job_log_warn(&self->job_log,
                      "the program wrote nothing to its output directory, so nothing was backed up; "
                      "if it must create that directory itself, give the parent to --output-dir");
 }
@@ -360,25 +362,25 @@ static void store_at_end(struct supervisor *self)
     if (!backup->has_tried_last_save)
         judge_outputs(self);
     const struct save *save = find_last_save(self);
-    struct checkpoint *snapshot = snapshot_of(self, save);
-    const Wafer__IndexHeader *header = snapshot->index.header;
-    snapshot->is_final = !in_gang || !save || self->writers == WRITERS_EXITED;
-    if (supervisor_has_succeeded(self) && snapshot->is_final)
-        describe_result(self, &snapshot->index);
+    struct checkpoint *checkpoint = checkpoint_of(self, save);
+    const Wafer__IndexHeader *header = checkpoint->index.header;
+    checkpoint->is_final = !in_gang || !save || self->writers == WRITERS_EXITED;
+    if (supervisor_has_succeeded(self) && checkpoint->is_final)
+        describe_result(self, &checkpoint->index);
     backup->has_tried_last_save = true;
-    backup->final_count += snapshot->is_final;
-    snapshot->is_unchanged =
-        index_is_same(&snapshot->index, &self->outputs.settled) &&
+    backup->final_count += checkpoint->is_final;
+    checkpoint->is_unchanged =
+        index_is_same(&checkpoint->index, &self->job_files.settled) &&
         (is_recheck || (!backup->must_repeat &&
                         (!header->result ||
                          strcmp(header->result, header->save ? header->save->path : "") == 0)));
-    backup->is_complete &= snapshot->is_unchanged;
-    if (snapshot->is_unchanged && !in_gang) {
-        checkpoint_free(snapshot);
+    backup->is_complete &= checkpoint->is_unchanged;
+    if (checkpoint->is_unchanged && !in_gang) {
+        checkpoint_free(checkpoint);
         backup->is_complete = true;
         supervisor_finish(self);
     } else {
-        checkpoints_submit(self, snapshot);
+        checkpoints_submit(self, checkpoint);
     }
 }
 

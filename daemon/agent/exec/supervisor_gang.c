@@ -56,7 +56,7 @@ void gang_complete_report(const struct supervisor *self, Wafer__CheckpointReport
 }
 
 /* A host answers once the program may overwrite its files. */
-static void collect(struct supervisor *self, struct checkpoint *snapshot)
+static void collect(struct supervisor *self, struct checkpoint *checkpoint)
 {
     bool has_all = true, has_changed = false, is_skipped = false;
     const char *error = NULL;
@@ -68,17 +68,17 @@ static void collect(struct supervisor *self, struct checkpoint *snapshot)
         is_skipped |= part && part->skipped;
         error = part && part->error ? part->error : error;
     }
-    if (snapshot->is_unchanged && has_changed) {
-        snapshot->is_unchanged = false;
+    if (checkpoint->is_unchanged && has_changed) {
+        checkpoint->is_unchanged = false;
         self->is_urgent = true;
     }
-    if (snapshot->stage == CAPTURING || snapshot->stage == REPORTED)
+    if (checkpoint->stage == CAPTURING || checkpoint->stage == REPORTED)
         return;
-    if (error && snapshot->stage != UPLOADING)
+    if (error && checkpoint->stage != UPLOADING)
         backup_on_failed(self, is_skipped ? -EIO : -ESTALE, error);
-    else if (has_all && snapshot->is_unchanged)
+    else if (has_all && checkpoint->is_unchanged)
         backup_on_verified(self);
-    else if (has_all && !error && snapshot->is_awaited && snapshot->capture.has_copied_all)
+    else if (has_all && !error && checkpoint->is_awaited && checkpoint->capture.has_copied_all)
         announce_answer(self, NULL);
 }
 
@@ -97,11 +97,11 @@ static int find_part(struct supervisor *self, struct save *ret, struct diag *dia
     int64_t waited_us = boottime_us() - self->gang.wanted_us;
     bool is_running = self->stage == STAGE_RUN;
 
-    self->outputs.saves.has_part = self->backup.has_saved && self->backup.verified_round;
-    int r = saves_part(&self->outputs.saves, &self->outputs.tree, wanted, ret, diag);
+    self->job_files.saves.has_part = self->backup.has_saved && self->backup.verified_round;
+    int r = saves_part(&self->job_files.saves, &self->job_files.tree, wanted, ret, diag);
 
     if (r == 0 && !is_running && self->writers == WRITERS_KILLED &&
-        wanted->certainty < SAVE_MARKED && ret->modified_ns > self->outputs.saves.closed_ns)
+        wanted->certainty < SAVE_MARKED && ret->modified_ns > self->job_files.saves.closed_ns)
         r = diag_fail(diag, -EAGAIN, "a host was interrupted while it wrote %s", wanted->path);
     if (r == 0 && is_running && !self->backup.has_saved && wanted->certainty < SAVE_MARKED &&
         waited_us < FIRST_PART_US)
@@ -114,7 +114,7 @@ static void take_part(struct supervisor *self)
 {
     const Wafer__GangNote__Wanted *wanted = self->gang.wanted;
     owned(save_done) struct save save = { .path = NULL };
-    struct job_files *outputs = &self->outputs;
+    struct job_files *job_files = &self->job_files;
     Wafer__IndexedSave described;
     struct diag diag;
     struct scanner *scanner = &self->backup.scanner;
@@ -136,35 +136,36 @@ static void take_part(struct supervisor *self)
         return;
     if (wanted->save) {
         described = *wanted->save;
-        described.written_count = saves_describe(&outputs->saves, &save, 0).written_count;
+        described.written_count = saves_describe(&job_files->saves, &save, 0).written_count;
         save.modified_ns = save.count ? save.modified_ns : described.modified_ns;
     }
-    outputs->may_share &= !wanted->resend;
-    struct checkpoint *snapshot = job_files_checkpoint(
-        outputs, wanted->save ? &save : NULL, wanted->save ? &described : NULL, self->writers);
-    snapshot->round = wanted->round;
-    snapshot->is_final = wanted->final;
-    snapshot->is_unchanged = !wanted->changed && index_is_same(&snapshot->index, &outputs->settled);
-    snapshot->report = message_create(&wafer__checkpoint_report__descriptor);
-    snapshot->report->job = outputs->tree.job;
-    snapshot->report->step = wanted->step;
-    backup_add(self, snapshot);
+    job_files->may_share &= !wanted->resend;
+    struct checkpoint *checkpoint = job_files_checkpoint(
+        job_files, wanted->save ? &save : NULL, wanted->save ? &described : NULL, self->writers);
+    checkpoint->round = wanted->round;
+    checkpoint->is_final = wanted->final;
+    checkpoint->is_unchanged =
+        !wanted->changed && index_is_same(&checkpoint->index, &job_files->settled);
+    checkpoint->report = message_create(&wafer__checkpoint_report__descriptor);
+    checkpoint->report->job = job_files->tree.job;
+    checkpoint->report->step = wanted->step;
+    backup_add(self, checkpoint);
 }
 
 static void follow(struct supervisor *self)
 {
     const Wafer__GangNote__Wanted *wanted = self->gang.wanted;
     struct backup *backup = &self->backup;
-    struct checkpoint *snapshot = backup->count ? backup->queue[0] : NULL;
+    struct checkpoint *checkpoint = backup->count ? backup->queue[0] : NULL;
 
     if (!wanted || backup->capture.is_busy || backup->transfer.is_busy)
         return;
-    if (snapshot && snapshot->round == self->gang.verified_round)
+    if (checkpoint && checkpoint->round == self->gang.verified_round)
         backup_on_verified(self);
-    else if (snapshot && snapshot->round < wanted->round)
+    else if (checkpoint && checkpoint->round < wanted->round)
         backup_on_failed(self, wanted->resend ? -EIO : -ESTALE, NULL);
-    else if (snapshot && wanted->changed)
-        snapshot->is_unchanged = false;
+    else if (checkpoint && wanted->changed)
+        checkpoint->is_unchanged = false;
     if (backup->count == 0 && wanted->round > backup->round &&
         (self->stage == STAGE_DRAIN || (self->stage == STAGE_RUN && !wanted->final)))
         take_part(self);
@@ -205,13 +206,13 @@ static void note_disk(struct supervisor *self, const Wafer__GangNote__Disk *disk
 
 void gang_tick(struct supervisor *self)
 {
-    struct checkpoint *snapshot = self->backup.count ? self->backup.queue[0] : NULL;
-    bool needs_others = !snapshot || !gang_has_stored(self);
+    struct checkpoint *checkpoint = self->backup.count ? self->backup.queue[0] : NULL;
+    bool needs_others = !checkpoint || !gang_has_stored(self);
 
     if (self->attempt->first_rank > 0)
         follow(self);
-    else if (snapshot)
-        collect(self, snapshot);
+    else if (checkpoint)
+        collect(self, checkpoint);
     /* The failure of the host that has gone decides the outcome. */
     if (self->gang.is_broken && self->stage == STAGE_DRAIN && needs_others)
         supervisor_abort(self, WAFER__CAUSE__PROGRAM, NULL);
@@ -256,36 +257,36 @@ void gang_on_note(struct supervisor *self, const Wafer__GangNote *note)
 }
 
 static Wafer__GangNote__Part *describe_part(const struct supervisor *self,
-                                            struct checkpoint *snapshot)
+                                            struct checkpoint *checkpoint)
 {
     Wafer__GangNote__Part part = WAFER__GANG_NOTE__PART__INIT;
     Wafer__ShardState shard, *shards[] = { &shard };
-    bool is_safe = snapshot && snapshot->stage > CAPTURING &&
-                   (snapshot->capture.has_copied_all || snapshot->stage == UPLOADED ||
+    bool is_safe = checkpoint && checkpoint->stage > CAPTURING &&
+                   (checkpoint->capture.has_copied_all || checkpoint->stage == UPLOADED ||
                     self->stage != STAGE_RUN);
 
     if (!is_safe && !self->gang.error)
         return NULL;
-    part.member = self->outputs.tree.member;
+    part.member = self->job_files.tree.member;
     part.error = self->gang.error;
     part.has_skipped = part.skipped =
         part.error && self->backup.skipped_round == self->backup.round;
     SET(&part, round, self->backup.round);
-    SET(&part, changed, snapshot && !snapshot->is_unchanged);
-    if (snapshot && snapshot->stage == UPLOADED) {
-        shard = backup_index_shard(snapshot);
+    SET(&part, changed, checkpoint && !checkpoint->is_unchanged);
+    if (checkpoint && checkpoint->stage == UPLOADED) {
+        shard = backup_index_shard(checkpoint);
         part.shards = shards;
         part.n_shards = 1;
-        part.bytes = snapshot->file_bytes;
-        SET(&part, piece_bytes, (int64_t)snapshot->piece_bytes);
-        SET(&part, new_bytes, (int64_t)snapshot->new_bytes);
+        part.bytes = checkpoint->file_bytes;
+        SET(&part, piece_bytes, (int64_t)checkpoint->piece_bytes);
+        SET(&part, new_bytes, (int64_t)checkpoint->new_bytes);
     }
     return MESSAGE_COPY(&part);
 }
 
 Wafer__GangNote *gang_describe(const struct supervisor *self)
 {
-    struct checkpoint *snapshot = self->backup.count ? self->backup.queue[0] : NULL;
+    struct checkpoint *checkpoint = self->backup.count ? self->backup.queue[0] : NULL;
     Wafer__GangNote *note = message_create(&wafer__gang_note__descriptor);
     Wafer__GangNote__Wanted wanted = WAFER__GANG_NOTE__WANTED__INIT;
 
@@ -293,9 +294,9 @@ Wafer__GangNote *gang_describe(const struct supervisor *self)
     note->fence = MESSAGE_COPY(self->attempt->launch->start->fence);
     SET(note, failed, self->gang.has_failed);
     if (self->attempt->first_rank > 0) {
-        note->part = describe_part(self, snapshot);
+        note->part = describe_part(self, checkpoint);
         note->disk = message_create(&wafer__gang_note__disk__descriptor);
-        note->disk->member = self->outputs.tree.member;
+        note->disk->member = self->job_files.tree.member;
         note->disk->mark_ns = self->gang.mark.seen_ns;
         return note;
     }
@@ -303,13 +304,13 @@ Wafer__GangNote *gang_describe(const struct supervisor *self)
     if (self->facts.port && self->resumption.for_others)
         note->resume = MESSAGE_COPY(self->resumption.for_others);
     SET(note, verified_round, self->backup.verified_round);
-    if (!snapshot)
+    if (!checkpoint)
         return note;
-    wanted.step = snapshot->report->step;
-    wanted.final = snapshot->is_final;
-    SET(&wanted, changed, !snapshot->is_unchanged);
-    wanted.save = snapshot->has_new_save ? snapshot->index.header->save : NULL;
-    SET(&wanted, round, snapshot->round);
+    wanted.step = checkpoint->report->step;
+    wanted.final = checkpoint->is_final;
+    SET(&wanted, changed, !checkpoint->is_unchanged);
+    wanted.save = checkpoint->has_new_save ? checkpoint->index.header->save : NULL;
+    SET(&wanted, round, checkpoint->round);
     SET(&wanted, resend, self->backup.was_refused);
     note->wanted = MESSAGE_COPY(&wanted);
     return note;

@@ -35,8 +35,8 @@ int move_start_conversion(struct supervisor *self, struct diag *diag)
     program.launch = WAFER__PROGRAM__LAUNCH__per_host;
     spec.program = &program;
     attempt.spec = &spec;
-    job_log_note(&self->output, "converting the checkpoint of pool %s", self->facts.restored_pool);
-    return ranks_start(&self->ranks, &attempt, &self->facts, &self->output, diag);
+    job_log_note(&self->job_log, "converting the checkpoint of pool %s", self->facts.restored_pool);
+    return ranks_start(&self->ranks, &attempt, &self->facts, &self->job_log, diag);
 }
 
 /* A checkpoint of this pool would end all further checks, so the verdict cannot wait beyond it. */
@@ -62,7 +62,7 @@ void move_compare_losses(struct supervisor *self, bool is_saving)
 
     self->move.must_compare = false;
     if (continues && !is_drill) {
-        job_log_note(&self->output, "%s", text);
+        job_log_note(&self->job_log, "%s", text);
         return;
     }
     self->exit.has_loss_jumped = true;

@@ -14,7 +14,7 @@ static void link_alias(struct supervisor *self)
 {
     const Wafer__CheckpointFormat *rules = self->attempt->launch->format;
     const char *path = self->facts.restored;
-    struct tree *tree = &self->outputs.tree;
+    struct tree *tree = &self->job_files.tree;
 
     if (!rules || !rules->alias || tree->is_users)
         return;
@@ -26,7 +26,7 @@ static void link_alias(struct supervisor *self)
 
 void resumption_remove_alias(struct supervisor *self)
 {
-    struct tree *tree = &self->outputs.tree;
+    struct tree *tree = &self->job_files.tree;
     owned(free) char *alias = tree->ignored ? tree_path(tree, tree->ignored) : NULL;
     char target[NAME_MAX + 1] = "";
 
@@ -38,17 +38,17 @@ void resumption_remove_alias(struct supervisor *self)
 
 static void report_moves(struct supervisor *self)
 {
-    const struct aside *aside = &self->outputs.aside;
+    const struct aside *aside = &self->job_files.aside;
 
     for (size_t i = 0; i < self->resumption.warnings.count; i++)
-        job_log_warn(&self->output, "%s", self->resumption.warnings.items[i]);
+        job_log_warn(&self->job_log, "%s", self->resumption.warnings.items[i]);
     for (size_t i = 0; i < aside->count && i < MOVES_LOGGED; i++)
-        job_log_note(&self->output, "moved %s to %s: it is unfinished, outdated or rolled back",
+        job_log_note(&self->job_log, "moved %s to %s: it is unfinished, outdated or rolled back",
                      aside->items[i].from, aside->items[i].to);
     if (aside->count > MOVES_LOGGED)
-        job_log_note(&self->output, "moved %zu more files there", aside->count - MOVES_LOGGED);
+        job_log_note(&self->job_log, "moved %zu more files there", aside->count - MOVES_LOGGED);
     for (size_t i = 0; i < self->resumption.notes.count; i++)
-        job_log_note(&self->output, "%s", self->resumption.notes.items[i]);
+        job_log_note(&self->job_log, "%s", self->resumption.notes.items[i]);
 }
 
 static void use_resumption(struct supervisor *self)
@@ -62,7 +62,7 @@ static void use_resumption(struct supervisor *self)
     report_moves(self);
     /* The other hosts recognise a shared directory by a fresh mark, and a restore may take long. */
     if (start->gang)
-        job_files_mark(&self->outputs, &self->outputs.mark, false);
+        job_files_mark(&self->job_files, &self->job_files.mark, false);
     self->facts.initial = resumption->init_path;
     self->facts.restored = resumption->path;
     self->facts.resume_step = resumption->step;
@@ -79,13 +79,13 @@ static void use_resumption(struct supervisor *self)
     }
     wafer__resume_state__free_unpacked(state, NULL);
     if (start->resume)
-        job_log_note(&self->output,
+        job_log_note(&self->job_log,
                      "restored checkpoint %" PRIu64 "@%" PRIu64 "; %" PRIu64 " bytes were fetched",
-                     start->resume->job, start->resume->step, self->outputs.store.fetched_bytes);
+                     start->resume->job, start->resume->step, self->job_files.store.fetched_bytes);
     if (resumption->is_guess && self->attempt->spec->program->n_resume_args)
         checkpoints_warn_of_guess(self, resumption->path);
     if (resumption->path || resumption->init_path)
-        job_log_note(&self->output, "%s from %s", resumption->path ? "resuming" : "starting",
+        job_log_note(&self->job_log, "%s from %s", resumption->path ? "resuming" : "starting",
                      resumption->path ? resumption->path : resumption->init_path);
     supervisor_start_ranks(self);
 }
@@ -93,12 +93,12 @@ static void use_resumption(struct supervisor *self)
 static void report_wait(struct supervisor *self)
 {
     owned(free) char *why =
-        self->resumption.has_waited ? NULL : transfer_failure(&self->outputs.store);
+        self->resumption.has_waited ? NULL : transfer_failure(&self->job_files.store);
 
     if (!why)
         return;
     self->resumption.has_waited = true;
-    job_log_warn(&self->output, "the restore is waiting for the checkpoint store: %s", why);
+    job_log_warn(&self->job_log, "the restore is waiting for the checkpoint store: %s", why);
 }
 
 void resumption_tick(struct supervisor *self)
@@ -106,10 +106,10 @@ void resumption_tick(struct supervisor *self)
     const Wafer__StartJob *start = self->attempt->launch->start;
     struct worker *worker = &self->backup.transfer;
 
-    if (!self->resumption.outputs) {
+    if (!self->resumption.job_files) {
         if (!gang_is_ready_to_restore(self))
             return;
-        self->resumption.outputs = &self->outputs;
+        self->resumption.job_files = &self->job_files;
         if (start->resume || start->attempt > 1 || start->has_snapshot_job) {
             worker_start(worker, self->wake, resume_prepare, &self->resumption);
             return;
@@ -128,7 +128,7 @@ void resumption_tick(struct supervisor *self)
         return;
     }
     report_moves(self);
-    job_log_note(&self->output, "%s", worker->diag.text);
+    job_log_note(&self->job_log, "%s", worker->diag.text);
     bool is_damage = worker->error == -EBADMSG || worker->error == -ENOENT;
     owned(free) char *detail = /* file names stay out of the journal */
         text_format("cannot restore the checkpoint: %s",

@@ -52,7 +52,7 @@ struct supervisor {
     int64_t started_us, drained_us; /* when STAGE_RUN and STAGE_DRAIN began */
     struct start_facts facts;
     struct ranks ranks;
-    struct job_log output;
+    struct job_log job_log;
     struct usage usage;
     struct progress progress;
     struct curve samples; /* not yet sent to the agent */
@@ -87,7 +87,7 @@ struct supervisor {
     } move;
     char *suspended; /* why, under checkpoint.on_error: pause */
 
-    struct job_files outputs;
+    struct job_files job_files;
     struct resumption resumption;
     struct backup backup;
     int wake; /* an eventfd for the workers */
@@ -138,8 +138,8 @@ void checkpoints_begin(struct supervisor *self);
 /* Scan in this thread, which may block. */
 void checkpoints_scan(struct supervisor *self, bool is_full);
 void checkpoints_warn_of_guess(struct supervisor *self, const char *path);
-/* Make a checkpoint of the snapshot, which this takes. The queue must have room. */
-void checkpoints_submit(struct supervisor *self, struct checkpoint *snapshot);
+/* Announce the checkpoint, which this takes. The queue must have room. */
+void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint);
 
 /* supervisor_announce.c */
 void announce_on_input(struct supervisor *self);
@@ -148,13 +148,13 @@ void announce_answer(struct supervisor *self, const char *error);
 
 /* supervisor_backup.c */
 bool backup_make_room(struct supervisor *self, bool is_announced);
-void backup_add(struct supervisor *self, struct checkpoint *snapshot); /* takes it */
+void backup_add(struct supervisor *self, struct checkpoint *checkpoint); /* takes it */
 void backup_tick(struct supervisor *self);
 void backup_on_verdict(struct supervisor *self, const Wafer__CheckpointAck *ack);
-/* These end the oldest snapshot. -ESTALE: its save is not usable. `why` may be NULL. */
+/* These end the oldest checkpoint. -ESTALE: its save is not usable. `why` may be NULL. */
 void backup_on_verified(struct supervisor *self);
 void backup_on_failed(struct supervisor *self, int error, const char *why);
-Wafer__ShardState backup_index_shard(struct checkpoint *snapshot); /* borrows */
+Wafer__ShardState backup_index_shard(struct checkpoint *checkpoint); /* borrows */
 
 /* supervisor_gang.c; the first four also serve a job on one host */
 bool gang_is_ready_to_restore(struct supervisor *self);

@@ -31,7 +31,7 @@ static int64_t stalled_us(struct supervisor *self, int64_t now_us)
         if (since_us && now_us - latest(since_us, self->blocked_us) > STOPPED_US)
             return now_us - since_us;
     }
-    return alerts_check_hang(&self->progress, &self->output, self->blocked_us, now_us);
+    return alerts_check_hang(&self->progress, &self->job_log, self->blocked_us, now_us);
 }
 
 static void describe(const struct supervisor *self, Wafer__Progress *progress,
@@ -50,18 +50,19 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
 
     wafer__progress__init(progress);
     progress_report(&self->progress, progress);
-    job_log_report(&self->output, progress);
+    job_log_report(&self->job_log, progress);
     progress->endpoint = serving_endpoint(self->attempt);
-    if (!self->progress.has_step && self->backup.has_saved && self->outputs.latest.header->save)
-        progress->step = self->outputs.latest.header->save->step;
+    if (!self->progress.has_step && self->backup.has_saved && self->job_files.latest.header->save)
+        progress->step = self->job_files.latest.header->save->step;
     progress->job = launch->start->job;
     progress->fence = launch->start->fence;
     progress->time_us = launch_time_us(launch);
     progress->times = times;
     /* The private files of a program that has ended leave the disk once they are stored. */
-    if (self->outputs.room_bytes && (self->stage <= STAGE_RUN || self->outputs.store.may_skip)) {
-        SET(progress, room_bytes, self->outputs.room_bytes);
-        SET(progress, room_device, self->outputs.room_device);
+    if (self->job_files.room_bytes &&
+        (self->stage <= STAGE_RUN || self->job_files.store.may_skip)) {
+        SET(progress, room_bytes, self->job_files.room_bytes);
+        SET(progress, room_device, self->job_files.room_device);
     }
     if (self->usage.started_us)
         progress->use = (Wafer__ResourceUse *)&self->usage.use;
@@ -138,11 +139,11 @@ void status_record_end(struct supervisor *self)
     Wafer__Progress progress;
     Wafer__PhaseTimes times;
 
-    job_log_note(&self->output, "attempt %" PRIu32 " ended: %s", attempt->launch->start->attempt,
+    job_log_note(&self->job_log, "attempt %" PRIu32 " ended: %s", attempt->launch->start->attempt,
                  self->detail ? self->detail
                  : cause      ? cause->name
                               : "stopped");
-    job_log_finish(&self->output);
+    job_log_finish(&self->job_log);
     describe(self, &progress, &times);
     end.step = progress.step;
     end.times = &times;
@@ -152,7 +153,7 @@ void status_record_end(struct supervisor *self)
         end.time_us -= times.checkpoint_us; /* the host that failed first explains the others */
     progress_report_exit(&self->progress, &self->exit);
     end.exit = &self->exit;
-    SET(&self->usage.use, log_bytes, self->output.bytes);
+    SET(&self->usage.use, log_bytes, self->job_log.bytes);
     self->exit.use = progress.use;
     if (self->usage.excess)
         SET(&self->exit, over_limit, true);

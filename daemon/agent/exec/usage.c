@@ -218,7 +218,7 @@ static void check_scratch(struct usage *usage, int64_t now_us)
 
 /* ---- the attempt ---- */
 
-static void warn_of_requests(const struct attempt *attempt, struct job_log *output)
+static void warn_of_requests(const struct attempt *attempt, struct job_log *job_log)
 {
     const Wafer__RunLaunch *launch = attempt->launch;
     const Wafer__Program *program = attempt->spec->program;
@@ -226,22 +226,22 @@ static void warn_of_requests(const struct attempt *attempt, struct job_log *outp
     uint32_t gpus = *devices ? devices_count(devices) : launch->host_gpus;
 
     if (program->launch != WAFER__PROGRAM__LAUNCH__plain && gpus > attempt->local_ranks)
-        job_log_warn(output,
+        job_log_warn(job_log,
                      "the job holds %" PRIu32 " GPUs on this host but starts %" PRIu32
                      " rank%s; --ranks-per-system gpu starts one for each GPU",
                      gpus, attempt->local_ranks, attempt->local_ranks == 1 ? "" : "s");
     if (!attempt->limits.cgroup && (program->memory || program->cpus_per_task))
-        job_log_warn(output, "this host does not enforce --mem and --cpus-per-task, because it "
-                             "lacks systemd or cgroup v2");
+        job_log_warn(job_log, "this host does not enforce --mem and --cpus-per-task, because it "
+                              "lacks systemd or cgroup v2");
     if (attempt->limits.cgroup && launch->memory_bytes > attempt->limits.memory_bytes)
-        job_log_warn(output,
+        job_log_warn(job_log,
                      "the job requested %" PRIu64
                      " MiB of memory, but the share of its systems is %" PRIu64
                      " MiB; request more systems",
                      launch->memory_bytes >> 20, attempt->limits.memory_bytes >> 20);
 }
 
-void usage_start(struct usage *usage, const struct attempt *attempt, struct job_log *output)
+void usage_start(struct usage *usage, const struct attempt *attempt, struct job_log *job_log)
 {
     int64_t now_us = boottime_us();
 
@@ -251,7 +251,7 @@ void usage_start(struct usage *usage, const struct attempt *attempt, struct job_
                              .sample_us = now_us + SECOND_US / 2 };
     if (attempt->limits.memory_bytes)
         SET(&usage->use, memory_limit_bytes, attempt->limits.memory_bytes);
-    warn_of_requests(attempt, output);
+    warn_of_requests(attempt, job_log);
 }
 
 void usage_tick(struct usage *usage, int64_t now_us)
@@ -273,7 +273,7 @@ void usage_finish(struct usage *usage)
 }
 
 void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
-                    struct job_log *output)
+                    struct job_log *job_log)
 {
     Wafer__ResourceUse *use = &usage->use;
     size_t idle = 0;
@@ -291,5 +291,6 @@ void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
         SET(use, gpu_percent, (uint32_t)(usage->gpu_percent_sum / usage->gpu_samples));
     usage->idle_samples = idle ? usage->idle_samples + 1 : 0;
     if (usage->idle_samples == IDLE_SAMPLES)
-        job_log_warn(output, "no process uses %zu of the job's %zu GPUs on this host", idle, count);
+        job_log_warn(job_log, "no process uses %zu of the job's %zu GPUs on this host", idle,
+                     count);
 }

@@ -17,12 +17,12 @@ struct usage {
 };
 
 /* Also warns of requests that this host does not meet. */
-void usage_start(struct usage *usage, const struct attempt *attempt, struct job_log *output);
+void usage_start(struct usage *usage, const struct attempt *attempt, struct job_log *job_log);
 /* Take the samples that are due. */
 void usage_tick(struct usage *usage, int64_t now_us);
 /* After the last process was reaped. */
 void usage_finish(struct usage *usage);
 void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
-                    struct job_log *output);
+                    struct job_log *job_log);
 
 #endif

@@ -54,13 +54,13 @@ struct checkpoint *checkpoint_new(const struct file_index *latest, const struct 
 {
     uint32_t current = IN_TREE | (save ? IN_SAVE : 0);
     bool shifts = save && !amends(latest, files, save);
-    struct checkpoint *snapshot = NEW(struct checkpoint);
+    struct checkpoint *checkpoint = NEW(struct checkpoint);
     Wafer__IndexHeader header = *latest->header;
 
     header.previous = shifts ? header.save : header.previous;
     header.save = save ? (Wafer__IndexedSave *)save : header.save;
-    snapshot->index.header = MESSAGE_COPY(&header);
-    snapshot->has_new_save = save != NULL;
+    checkpoint->index.header = MESSAGE_COPY(&header);
+    checkpoint->has_new_save = save != NULL;
     index_foreach (latest, before) {
         const struct indexed_file *now = index_find(files, before->path, IN_TREE);
         bool is_current = now && now->version == before->version;
@@ -76,54 +76,55 @@ struct checkpoint *checkpoint_new(const struct file_index *latest, const struct 
             file.flags |= current | (now->flags & PART_OF_SAVE);
         if (is_current && now->flags & FILE_LATER && save)
             file.flags &= ~IN_SAVE;
-        index_add(&snapshot->index, &file);
+        index_add(&checkpoint->index, &file);
     }
     index_foreach (files, now)
         if (!(now->flags & FILE_SKIPPED) && !index_find_version(latest, now))
-            index_add(&snapshot->index, now)->flags |= now->flags & FILE_LATER ? IN_TREE : current;
-    index_sort(&snapshot->index);
-    snapshot->versions = memory_resize(NULL, snapshot->index.count + 1, sizeof(uint64_t));
-    index_foreach (&snapshot->index, file) {
+            index_add(&checkpoint->index, now)->flags |=
+                now->flags & FILE_LATER ? IN_TREE : current;
+    index_sort(&checkpoint->index);
+    checkpoint->versions = memory_resize(NULL, checkpoint->index.count + 1, sizeof(uint64_t));
+    index_foreach (&checkpoint->index, file) {
         file->flags &= ~FILE_LATER;
-        snapshot->versions[snapshot->version_count++] = file->version;
+        checkpoint->versions[checkpoint->version_count++] = file->version;
     }
-    return snapshot;
+    return checkpoint;
 }
 
-struct checkpoint *checkpoint_free(struct checkpoint *snapshot)
+struct checkpoint *checkpoint_free(struct checkpoint *checkpoint)
 {
-    if (!snapshot)
+    if (!checkpoint)
         return NULL;
-    index_donep(&snapshot->index);
-    wafer__checkpoint_report__free_unpacked(snapshot->report, NULL);
-    free((char *)snapshot->external.root);
-    capture_release(&snapshot->capture);
-    free(snapshot->skip_reason);
-    free(snapshot->changing);
-    free(snapshot->unstored);
-    free(snapshot->versions);
-    free(snapshot);
+    index_donep(&checkpoint->index);
+    wafer__checkpoint_report__free_unpacked(checkpoint->report, NULL);
+    free((char *)checkpoint->external.root);
+    capture_release(&checkpoint->capture);
+    free(checkpoint->skip_reason);
+    free(checkpoint->changing);
+    free(checkpoint->unstored);
+    free(checkpoint->versions);
+    free(checkpoint);
     return NULL;
 }
 
-void checkpoint_select(struct checkpoint *snapshot, const struct file_index *base)
+void checkpoint_select(struct checkpoint *checkpoint, const struct file_index *base)
 {
-    snapshot->unstored = memory_resize(NULL, snapshot->index.count + 1, sizeof(void *));
-    index_foreach (&snapshot->index, file) {
+    checkpoint->unstored = memory_resize(NULL, checkpoint->index.count + 1, sizeof(void *));
+    index_foreach (&checkpoint->index, file) {
         /* A long log is read where it is: what it holds so far does not change. */
         bool is_long_log = file->flags & FILE_APPENDED && !(file->flags & PART_OF_SAVE) &&
                            file->bytes > PIECE_BYTES_MAX;
         if (file->bytes && (file->flags & (IN_TREE | FILE_BORROWED)) == IN_TREE && !is_long_log &&
-            (snapshot->external.root || !(file->flags & FILE_EXTERNAL)) &&
+            (checkpoint->external.root || !(file->flags & FILE_EXTERNAL)) &&
             !index_find_version(base, file))
-            snapshot->unstored[snapshot->unstored_count++] = file;
+            checkpoint->unstored[checkpoint->unstored_count++] = file;
     }
 }
 
 int checkpoint_capture(void *userdata, struct diag *diag)
 {
-    struct checkpoint *snapshot = userdata;
+    struct checkpoint *checkpoint = userdata;
 
-    return cache_fill(snapshot->tree, &snapshot->external, snapshot->unstored,
-                      snapshot->unstored_count, &snapshot->capture, diag);
+    return cache_fill(checkpoint->tree, &checkpoint->external, checkpoint->unstored,
+                      checkpoint->unstored_count, &checkpoint->capture, diag);
 }

@@ -9,7 +9,7 @@
 #include "exec/files/tree.h"
 
 /* Flags of a scan, for checkpoint_new(). */
-#define FILE_SKIPPED (1U << 30) /* the version of the last snapshot stands in for it */
+#define FILE_SKIPPED (1U << 30) /* the version of the last checkpoint stands in for it */
 #define FILE_LATER   (1U << 29) /* it belongs to an incomplete save after the resume point */
 
 struct checkpoint {
@@ -22,7 +22,7 @@ struct checkpoint {
     bool is_awaited;           /* by `wafer ckpt announce` */
     bool may_skip;             /* see job_files_may_skip() */
     char *_Atomic skip_reason; /* the controller has refused it, which ends the upload; or NULL */
-    uint64_t round;            /* counts the attempt's snapshots */
+    uint64_t round;            /* counts the attempt's checkpoints */
     Wafer__CheckpointReport *report;
 
     uint64_t *versions; /* of all its files */
@@ -45,7 +45,7 @@ struct checkpoint {
  * If `save` is NULL the resume point stays. */
 struct checkpoint *checkpoint_new(const struct file_index *latest, const struct file_index *files,
                                   const Wafer__IndexedSave *save);
-struct checkpoint *checkpoint_free(struct checkpoint *snapshot); /* always NULL */
+struct checkpoint *checkpoint_free(struct checkpoint *checkpoint); /* always NULL */
 
 /* The entry of `index` that has the same bytes, or NULL. */
 struct indexed_file *index_find_version(const struct file_index *index,
@@ -55,9 +55,9 @@ bool index_is_same(const struct file_index *a, const struct file_index *b);
 bool index_has_same_save(const struct file_index *a, const struct file_index *b);
 
 /* Choose what to capture: the files that `base`, which may be NULL, does not have. */
-void checkpoint_select(struct checkpoint *snapshot, const struct file_index *base);
-/* These two block, and take a snapshot. -ESTALE: the save has changed meanwhile */
-int checkpoint_capture(void *snapshot, struct diag *diag);
-int checkpoint_upload(void *snapshot, struct diag *diag);
+void checkpoint_select(struct checkpoint *checkpoint, const struct file_index *base);
+/* These two block, and take a checkpoint. -ESTALE: the save has changed meanwhile */
+int checkpoint_capture(void *checkpoint, struct diag *diag);
+int checkpoint_upload(void *checkpoint, struct diag *diag);
 
 #endif

@@ -1,4 +1,4 @@
-/* Cuts a snapshot's files into pieces, and sends those that the vault does not have. */
+/* Cuts a checkpoint's files into pieces, and sends those that the vault does not have. */
 #include <errno.h>
 #include <string.h>
 
@@ -17,7 +17,7 @@ struct chunk { /* the source of one extent */
 };
 
 struct upload {
-    struct checkpoint *snapshot;
+    struct checkpoint *checkpoint;
     struct chunk *chunks;
     size_t count, capacity;
     size_t *batches; /* the first chunk of each piece, and then the end */
@@ -64,10 +64,10 @@ static void plan_class(struct upload *upload, enum size_class size)
 {
     uint64_t batch_bytes = PIECE_BYTES_MAX;
 
-    index_foreach (&upload->snapshot->index, file) {
+    index_foreach (&upload->checkpoint->index, file) {
         if (!file->bytes || file->flags & FILE_BORROWED || class_of(file) != size)
             continue;
-        const struct indexed_file *stored = index_find_version(upload->snapshot->base, file);
+        const struct indexed_file *stored = index_find_version(upload->checkpoint->base, file);
         if (stored && stored->extent_count) {
             file->extent_count = stored->extent_count;
             file->extents =
@@ -90,19 +90,20 @@ static void plan_class(struct upload *upload, enum size_class size)
     }
 }
 
-static bool read_chunk(const struct checkpoint *snapshot, const struct chunk *chunk, uint8_t *bytes)
+static bool read_chunk(const struct checkpoint *checkpoint, const struct chunk *chunk,
+                       uint8_t *bytes)
 {
     const struct indexed_file *file = chunk->file;
-    bool is_external = file->flags & FILE_EXTERNAL && snapshot->external.root;
-    owned(fd_close) int fd = cache_open(snapshot->tree, file);
+    bool is_external = file->flags & FILE_EXTERNAL && checkpoint->external.root;
+    owned(fd_close) int fd = cache_open(checkpoint->tree, file);
     bool is_cached = fd >= 0;
 
-    if (!is_cached && (file_is_volatile(file) || file_is_superseded(snapshot->tree, file)))
+    if (!is_cached && (file_is_volatile(file) || file_is_superseded(checkpoint->tree, file)))
         return false;
     if (!is_cached)
-        fd = capture_open(&snapshot->capture, file);
+        fd = capture_open(&checkpoint->capture, file);
     if (fd < 0)
-        fd = tree_open(is_external ? &snapshot->external : snapshot->tree, file->path);
+        fd = tree_open(is_external ? &checkpoint->external : checkpoint->tree, file->path);
     return fd >= 0 &&
            files_read_exactly(fd, (int64_t)chunk->number * PIECE_BYTES_MAX, bytes,
                               file->extents[chunk->number].bytes) == 0 &&
@@ -112,19 +113,20 @@ static bool read_chunk(const struct checkpoint *snapshot, const struct chunk *ch
 static int send_batch(void *userdata, size_t batch, struct buffer *room, struct diag *diag)
 {
     struct upload *upload = userdata;
-    struct checkpoint *snapshot = upload->snapshot;
+    struct checkpoint *checkpoint = upload->checkpoint;
     struct chunk *first = &upload->chunks[upload->batches[batch]];
     struct chunk *end = &upload->chunks[upload->batches[batch + 1]];
-    struct piece piece = snapshot->first_piece;
+    struct piece piece = checkpoint->first_piece;
     struct map packed = MAP_EMPTY;
     uint8_t *bytes = buffer_reserve(room, PIECE_BYTES_MAX);
     size_t offset = 0;
 
-    if (snapshot->skip_reason)
-        return diag_fail(diag, -EDQUOT, "%s", snapshot->skip_reason);
+    if (checkpoint->skip_reason)
+        return diag_fail(diag, -EDQUOT, "%s", checkpoint->skip_reason);
     for (struct chunk *chunk = first; chunk < end; chunk++) {
         struct extent *extent = &chunk->file->extents[chunk->number];
-        chunk->is_lost = snapshot->store->is_closed || !read_chunk(snapshot, chunk, bytes + offset);
+        chunk->is_lost =
+            checkpoint->store->is_closed || !read_chunk(checkpoint, chunk, bytes + offset);
         if (chunk->is_lost)
             continue;
         digest_of(bytes + offset, extent->bytes, &extent->digest);
@@ -152,8 +154,9 @@ static int send_batch(void *userdata, size_t batch, struct buffer *room, struct 
     }
     pthread_mutex_unlock(&upload->lock);
     map_done(&packed);
-    return piece.bytes ? transfer_put_piece(snapshot->store, &piece, bytes, first->left_bytes, diag)
-                       : 0;
+    return piece.bytes
+               ? transfer_put_piece(checkpoint->store, &piece, bytes, first->left_bytes, diag)
+               : 0;
 }
 
 /* The length of the path without the suffix of a SQLite journal. */
@@ -180,70 +183,71 @@ static void lose_pairs(struct upload *upload)
     }
 }
 
-/* A file that changed before it could be read keeps its stored version until the next snapshot. */
+/* A file that changed before it could be read keeps its stored version until the next checkpoint.
+ */
 static int drop_lost(struct upload *upload, struct diag *diag)
 {
     owned(index_done) struct file_index older = { .header = NULL };
-    struct checkpoint *snapshot = upload->snapshot;
-    Wafer__IndexHeader *header = snapshot->index.header;
+    struct checkpoint *checkpoint = upload->checkpoint;
+    Wafer__IndexHeader *header = checkpoint->index.header;
 
     lose_pairs(upload);
     for (size_t i = 0; i < upload->count; i++) {
         struct indexed_file *file = upload->chunks[i].file;
         if (!upload->chunks[i].is_lost)
             continue;
-        snapshot->was_overtaken |= !(file->flags & FILE_OPEN);
-        if (file->flags & PART_OF_SAVE && (snapshot->has_new_save || !snapshot->is_final))
+        checkpoint->was_overtaken |= !(file->flags & FILE_OPEN);
+        if (file->flags & PART_OF_SAVE && (checkpoint->has_new_save || !checkpoint->is_final))
             return diag_fail(diag, -ESTALE, "%s changed while it was being copied", file->path);
         if (file->flags & PART_OF_SAVE)
             wafer__indexed_save__free_unpacked(TAKE(header->save), NULL);
-        if (file->flags & FILE_OPEN && !snapshot->changing)
-            snapshot->changing = text_copy(file->path);
+        if (file->flags & FILE_OPEN && !checkpoint->changing)
+            checkpoint->changing = text_copy(file->path);
         const struct indexed_file *stored =
-            snapshot->base ? index_find(snapshot->base, file->path, IN_TREE) : NULL;
+            checkpoint->base ? index_find(checkpoint->base, file->path, IN_TREE) : NULL;
         if (file->flags & IN_TREE && stored && stored->extent_count)
             index_add(&older, stored)->flags = IN_TREE;
         file->flags = 0;
     }
     index_foreach (&older, file) {
-        struct indexed_file *same = index_find_version(&snapshot->index, file);
+        struct indexed_file *same = index_find_version(&checkpoint->index, file);
         if (same && same->extent_count) {
             same->flags |= IN_TREE;
             file->flags = 0;
         }
     }
     index_foreach (&older, file)
-        index_add(&snapshot->index, file);
-    index_sort(&snapshot->index);
+        index_add(&checkpoint->index, file);
+    index_sort(&checkpoint->index);
     return 0;
 }
 
-static void measure(struct checkpoint *snapshot)
+static void measure(struct checkpoint *checkpoint)
 {
     size_t count;
-    owned(free) const struct extent **extents = index_extents(&snapshot->index, &count);
+    owned(free) const struct extent **extents = index_extents(&checkpoint->index, &count);
 
-    index_foreach (&snapshot->index, file)
+    index_foreach (&checkpoint->index, file)
         if ((file->flags & (IN_TREE | FILE_BORROWED)) == IN_TREE)
-            snapshot->file_bytes += file->bytes;
+            checkpoint->file_bytes += file->bytes;
     for (size_t i = 0; i < count; i++) {
         const struct piece *piece = &extents[i]->piece;
         if (i > 0 && piece_compare(piece, &extents[i - 1]->piece) == 0)
             continue;
-        snapshot->piece_bytes += piece->bytes;
-        if (piece_compare(piece, &snapshot->first_piece) >= 0)
-            snapshot->new_bytes += piece->bytes;
+        checkpoint->piece_bytes += piece->bytes;
+        if (piece_compare(piece, &checkpoint->first_piece) >= 0)
+            checkpoint->new_bytes += piece->bytes;
     }
 }
 
 int checkpoint_upload(void *userdata, struct diag *diag)
 {
-    struct checkpoint *snapshot = userdata;
-    struct upload upload = { .snapshot = snapshot, .lock = PTHREAD_MUTEX_INITIALIZER };
+    struct checkpoint *checkpoint = userdata;
+    struct upload upload = { .checkpoint = checkpoint, .lock = PTHREAD_MUTEX_INITIALIZER };
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
 
-    if (snapshot->base)
-        index_foreach (snapshot->base, file)
+    if (checkpoint->base)
+        index_foreach (checkpoint->base, file)
             for (size_t i = 0; i < file->extent_count; i++)
                 map_put(&upload.known, key_of(&file->extents[i]), &file->extents[i]);
     for (enum size_class size = 0; size < SIZE_CLASSES; size++)
@@ -253,9 +257,9 @@ int checkpoint_upload(void *userdata, struct diag *diag)
         struct chunk *chunk = &upload.chunks[i];
         chunk->left_bytes = bytes += chunk->file->extents[chunk->number].bytes;
     }
-    int r = (snapshot->is_final ? parallel_for_each : parallel_in_background)(
+    int r = (checkpoint->is_final ? parallel_for_each : parallel_in_background)(
         upload.batch_count - 1, send_batch, &upload, diag);
-    capture_release(&snapshot->capture);
+    capture_release(&checkpoint->capture);
     if (r == 0)
         r = drop_lost(&upload, diag);
     map_done(&upload.known);
@@ -263,9 +267,9 @@ int checkpoint_upload(void *userdata, struct diag *diag)
     free(upload.batches);
     if (r < 0)
         return r;
-    measure(snapshot);
-    index_pack(&snapshot->index, &packed);
-    digest_of(buffer_data(&packed), packed.length, &snapshot->index_digest);
-    snapshot->index_bytes = packed.length;
-    return transfer_put_index(snapshot->store, snapshot->first_piece.step, &packed, diag);
+    measure(checkpoint);
+    index_pack(&checkpoint->index, &packed);
+    digest_of(buffer_data(&packed), packed.length, &checkpoint->index_digest);
+    checkpoint->index_bytes = packed.length;
+    return transfer_put_index(checkpoint->store, checkpoint->first_piece.step, &packed, diag);
 }

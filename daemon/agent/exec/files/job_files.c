@@ -5,7 +5,8 @@
 #include "base/cleanup.h"
 #include "model/message.h"
 
-void job_files_init(struct job_files *outputs, const struct attempt *attempt, struct strings globs)
+void job_files_init(struct job_files *job_files, const struct attempt *attempt,
+                    struct strings globs)
 {
     const Wafer__StartJob *start = attempt->launch->start;
     const Wafer__CheckpointSpec *spec = attempt->spec->checkpoint;
@@ -13,7 +14,7 @@ void job_files_init(struct job_files *outputs, const struct attempt *attempt, st
     bool says_it_saves = (spec && (spec->has_format || spec->output_dir)) ||
                          attempt->spec->program->n_resume_args > 0;
 
-    *outputs = (struct job_files){
+    *job_files = (struct job_files){
         .attempt = attempt,
         .tree = { .root = attempt->checkpoint_dir,
                   .scratch = attempt->scratch_dir,
@@ -29,8 +30,8 @@ void job_files_init(struct job_files *outputs, const struct attempt *attempt, st
                                .world_size = knows_ranks ? attempt->world_size : 0,
                                .expects_saves = says_it_saves || globs.count,
                                .probes = &tree_probes },
-                   .files = &outputs->tree.files,
-                   .latest = &outputs->latest },
+                   .files = &job_files->tree.files,
+                   .latest = &job_files->latest },
         .store = { .lock = PTHREAD_MUTEX_INITIALIZER,
                    .agent = -1,
                    .is_patient =
@@ -38,30 +39,30 @@ void job_files_init(struct job_files *outputs, const struct attempt *attempt, st
         .aside.attempt = start->attempt,
         .settled.header = message_create(&wafer__index_header__descriptor),
     };
-    outputs->settled.header->format = 1;
-    job_files_set_latest(outputs, &outputs->settled);
+    job_files->settled.header->format = 1;
+    job_files_set_latest(job_files, &job_files->settled);
 }
 
-void job_files_set_latest(struct job_files *outputs, const struct file_index *index)
+void job_files_set_latest(struct job_files *job_files, const struct file_index *index)
 {
-    index_copy(&outputs->latest, index);
-    index_foreach (&outputs->latest, file) {
+    index_copy(&job_files->latest, index);
+    index_foreach (&job_files->latest, file) {
         free(TAKE(file->extents));
         file->extent_count = 0;
     }
 }
 
-const char *job_files_announced(const struct job_files *outputs)
+const char *job_files_announced(const struct job_files *job_files)
 {
-    const Wafer__IndexedSave *save = outputs->latest.header->save;
+    const Wafer__IndexedSave *save = job_files->latest.header->save;
 
     return save && save->certainty == SAVE_ANNOUNCED ? save->path : NULL;
 }
 
-bool job_files_may_skip(const struct job_files *outputs, const struct file_index *index)
+bool job_files_may_skip(const struct job_files *job_files, const struct file_index *index)
 {
-    const Wafer__CheckpointSpec *spec = outputs->attempt->spec->checkpoint;
-    const struct tree *tree = &outputs->tree;
+    const Wafer__CheckpointSpec *spec = job_files->attempt->spec->checkpoint;
+    const struct tree *tree = &job_files->tree;
 
     if (!tree->is_users || path_is_within(tree->root, tree->scratch) ||
         (spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue))
@@ -73,10 +74,10 @@ bool job_files_may_skip(const struct job_files *outputs, const struct file_index
 }
 
 /* The largest save so far predicts the next ones. Without a known save, the largest file does. */
-static void measure_room(struct job_files *outputs)
+static void measure_room(struct job_files *job_files)
 {
-    const struct listing *listing = &outputs->saves.listing;
-    uint64_t bytes = outputs->room_bytes / 2;
+    const struct listing *listing = &job_files->saves.listing;
+    uint64_t bytes = job_files->room_bytes / 2;
     const char *largest = NULL;
     struct stat status;
 
@@ -85,29 +86,29 @@ static void measure_room(struct job_files *outputs)
             bytes = listing->items[i].bytes;
             largest = listing->items[i].path;
         }
-    index_foreach (&outputs->tree.files, file)
+    index_foreach (&job_files->tree.files, file)
         if (listing->count == 0 && file->bytes > bytes) {
             bytes = file->bytes;
             largest = file->path;
         }
-    owned(free) char *path = largest ? tree_path(&outputs->tree, largest) : NULL;
+    owned(free) char *path = largest ? tree_path(&job_files->tree, largest) : NULL;
     if (path && lstat(path, &status) == 0) {
-        outputs->room_device = status.st_dev;
-        outputs->room_bytes = 2 * bytes;
+        job_files->room_device = status.st_dev;
+        job_files->room_bytes = 2 * bytes;
     }
 }
 
-void job_files_scan_as(struct job_files *outputs, bool is_full, const char *announced)
+void job_files_scan_as(struct job_files *job_files, bool is_full, const char *announced)
 {
-    tree_scan(&outputs->tree, is_full);
-    format_list(&outputs->saves.format, &outputs->tree, &outputs->tree.files, announced,
-                &outputs->saves.listing);
-    measure_room(outputs);
+    tree_scan(&job_files->tree, is_full);
+    format_list(&job_files->saves.format, &job_files->tree, &job_files->tree.files, announced,
+                &job_files->saves.listing);
+    measure_room(job_files);
 }
 
-void job_files_scan(struct job_files *outputs, bool is_full)
+void job_files_scan(struct job_files *job_files, bool is_full)
 {
-    job_files_scan_as(outputs, is_full, job_files_announced(outputs));
+    job_files_scan_as(job_files, is_full, job_files_announced(job_files));
 }
 
 /* ---- the mark ---- */
@@ -122,85 +123,85 @@ static bool is_active(const struct tree *tree, const struct mark *mark)
     return !mark->has_ended && mark_end_ns(mark) > realtime_ns() + tree->clock_offset_ns;
 }
 
-static bool is_own_mark(const struct job_files *outputs, const struct mark *mark)
+static bool is_own_mark(const struct job_files *job_files, const struct mark *mark)
 {
-    const Wafer__StartJob *start = outputs->attempt->launch->start;
+    const Wafer__StartJob *start = job_files->attempt->launch->start;
 
     if (mark->job == start->job) /* another site may have had a job of this number */
         return start->attempt > 1 && mark->epoch < start->fence->epoch;
     return start->resume && !start->weights_only && mark->job == start->resume->job &&
-           !is_active(&outputs->tree, mark);
+           !is_active(&job_files->tree, mark);
 }
 
-bool job_files_were_here(const struct job_files *outputs)
+bool job_files_were_here(const struct job_files *job_files)
 {
-    return is_own_mark(outputs, &outputs->earlier);
+    return is_own_mark(job_files, &job_files->earlier);
 }
 
-static bool is_current_mark(const struct job_files *outputs, const struct mark *mark)
+static bool is_current_mark(const struct job_files *job_files, const struct mark *mark)
 {
-    const Wafer__StartJob *start = outputs->attempt->launch->start;
+    const Wafer__StartJob *start = job_files->attempt->launch->start;
     const Wafer__CheckpointState *stored = start->weights_only ? NULL : start->resume;
 
-    if (!is_own_mark(outputs, mark))
+    if (!is_own_mark(job_files, mark))
         return false;
     return !stored || stored->job != mark->job || mark->epoch >= stored->fence->epoch;
 }
 
-bool job_files_are_current(const struct job_files *outputs, const char *path)
+bool job_files_are_current(const struct job_files *job_files, const char *path)
 {
-    return path_is_within(path, PRIVATE_PREFIX) && outputs->tree.is_users
-               ? outputs->has_private_files
-               : is_current_mark(outputs, &outputs->earlier);
+    return path_is_within(path, PRIVATE_PREFIX) && job_files->tree.is_users
+               ? job_files->has_private_files
+               : is_current_mark(job_files, &job_files->earlier);
 }
 
-void job_files_claim(struct job_files *outputs)
+void job_files_claim(struct job_files *job_files)
 {
-    const struct attempt *attempt = outputs->attempt;
+    const struct attempt *attempt = job_files->attempt;
     const Wafer__StartJob *start = attempt->launch->start;
-    const Wafer__IndexHeader *header = outputs->settled.header;
-    const struct mark *earlier = &outputs->earlier;
-    struct tree *tree = &outputs->tree;
+    const Wafer__IndexHeader *header = job_files->settled.header;
+    const struct mark *earlier = &job_files->earlier;
+    struct tree *tree = &job_files->tree;
     int64_t now_ns = 0;
 
     if (attempt->output_dir) {
         struct mark private = mark_read_path(tree->scratch);
-        outputs->has_private_files = is_current_mark(outputs, &private);
+        job_files->has_private_files = is_current_mark(job_files, &private);
         tree->clock_offset_ns = mark_clock_offset_ns(attempt->output_dir, &now_ns);
-        outputs->saves.private_lag_ns = tree->clock_offset_ns;
-        outputs->saves.may_be_shared = start->gang != NULL;
+        job_files->saves.private_lag_ns = tree->clock_offset_ns;
+        job_files->saves.may_be_shared = start->gang != NULL;
         tree->root = attempt->output_dir;
         tree->private_root = attempt->checkpoint_dir;
         tree->is_users = true;
     }
-    outputs->earlier = mark_read_path(marked_directory(tree));
+    job_files->earlier = mark_read_path(marked_directory(tree));
     tree->is_leaders = tree->is_users && tree->member > 0 && earlier->job == start->job &&
                        earlier->epoch == start->fence->epoch && is_active(tree, earlier);
     if (tree->is_leaders)
         return;
     bool is_same_path = header->directory && strcmp(header->directory, tree->root) == 0;
-    bool is_foreign = earlier->job && earlier->job != start->job && !job_files_were_here(outputs);
-    outputs->is_shared =
+    bool is_foreign = earlier->job && earlier->job != start->job && !job_files_were_here(job_files);
+    job_files->is_shared =
         tree->is_users && ((header->shared && is_same_path) ||
                            (is_foreign && (is_active(tree, earlier) ||
                                            (is_same_path && earlier->seen_ns > header->since_ns))));
-    outputs->mark = (struct mark){ .job = start->job, .epoch = start->fence->epoch };
-    if (job_files_were_here(outputs)) {
-        outputs->mark.since_ns = earlier->since_ns;
-        outputs->mark.saved_ns = earlier->saved_ns;
-        outputs->mark.saved_step = earlier->saved_step;
+    job_files->mark = (struct mark){ .job = start->job, .epoch = start->fence->epoch };
+    if (job_files_were_here(job_files)) {
+        job_files->mark.since_ns = earlier->since_ns;
+        job_files->mark.saved_ns = earlier->saved_ns;
+        job_files->mark.saved_step = earlier->saved_step;
     } else {
-        outputs->mark.since_ns = now_ns;
+        job_files->mark.since_ns = now_ns;
     }
-    tree->since_ns = outputs->mark.since_ns;
-    mark_write(marked_directory(tree), &outputs->mark, tree->clock_offset_ns);
+    tree->since_ns = job_files->mark.since_ns;
+    mark_write(marked_directory(tree), &job_files->mark, tree->clock_offset_ns);
     if (tree->is_users)
-        mark_write(tree->scratch, &outputs->mark, tree->clock_offset_ns);
+        mark_write(tree->scratch, &job_files->mark, tree->clock_offset_ns);
 }
 
-bool job_files_mark(const struct job_files *outputs, struct mark *mark, bool at_once)
+bool job_files_mark(const struct job_files *job_files, struct mark *mark, bool at_once)
 {
-    const struct tree *tree = &outputs->tree;
+    const struct tree *tree = &job_files->tree;
 
     if (!mark->job)
         return false;
@@ -213,7 +214,7 @@ bool job_files_mark(const struct job_files *outputs, struct mark *mark, bool at_
     return job && job != mark->job;
 }
 
-/* ---- snapshots ---- */
+/* ---- checkpoints ---- */
 
 static void flag_save(struct file_index *files, const struct save *save, uint32_t set,
                       uint32_t cleared)
@@ -246,11 +247,11 @@ static bool is_next_directory(const struct file_index *files, const struct index
            paths_compare_numbers(file->path, save->path) > 0;
 }
 
-static void flag_incomplete(struct job_files *outputs, struct file_index *files,
+static void flag_incomplete(struct job_files *job_files, struct file_index *files,
                             const struct save *save, enum writers writers)
 {
-    const struct saves *saves = &outputs->saves;
-    const Wafer__IndexedSave *point = outputs->latest.header->save;
+    const struct saves *saves = &job_files->saves;
+    const Wafer__IndexedSave *point = job_files->latest.header->save;
     int64_t point_ns = save ? save->modified_ns : point ? point->modified_ns : 0;
     bool is_announced = save && save->certainty == SAVE_ANNOUNCED;
 
@@ -267,12 +268,12 @@ static void flag_incomplete(struct job_files *outputs, struct file_index *files,
                        is_left_out ? IN_TREE : 0);
     }
     index_foreach (files, file) {
-        const struct indexed_file *before = index_find(&outputs->latest, file->path, IN_TREE);
+        const struct indexed_file *before = index_find(&job_files->latest, file->path, IN_TREE);
         bool was_closed = before && !(before->flags & FILE_OPEN);
         bool is_half_written =
             file->flags & FILE_OPEN &&
-            (format_is_temporary(&outputs->saves.format, file->path) ||
-             (was_closed && format_is_weights(&outputs->saves.format, file->path)));
+            (format_is_temporary(&job_files->saves.format, file->path) ||
+             (was_closed && format_is_weights(&job_files->saves.format, file->path)));
         if (writers == WRITERS_RUNNING && is_half_written)
             file->flags |= FILE_SKIPPED;
         else if (save && is_next_directory(files, file, save))
@@ -281,11 +282,11 @@ static void flag_incomplete(struct job_files *outputs, struct file_index *files,
 }
 
 /* Earlier checkpoints hold the older saves for as long as checkpoint.keep retains them. */
-static void apply_keep(struct job_files *outputs, struct file_index *files,
+static void apply_keep(struct job_files *job_files, struct file_index *files,
                        const Wafer__IndexedSave *point)
 {
-    const Wafer__CheckpointSpec *spec = outputs->attempt->spec->checkpoint;
-    const struct listing *listing = &outputs->saves.listing;
+    const Wafer__CheckpointSpec *spec = job_files->attempt->spec->checkpoint;
+    const struct listing *listing = &job_files->saves.listing;
     uint32_t count = 1;
 
     if (!spec || !spec->keep || !spec->keep->has_last || !point || point->certainty < SAVE_NAMED)
@@ -298,7 +299,7 @@ static void apply_keep(struct job_files *outputs, struct file_index *files,
             ++count <= spec->keep->last)
             continue;
         flag_save(files, each, 0, IN_TREE);
-        outputs->has_dropped = true;
+        job_files->has_dropped = true;
     }
     index_sort(files);
 }
@@ -313,36 +314,36 @@ static void add_external(struct file_index *files, const struct save *save)
     index_sort(files);
 }
 
-struct checkpoint *job_files_checkpoint(struct job_files *outputs, const struct save *save,
+struct checkpoint *job_files_checkpoint(struct job_files *job_files, const struct save *save,
                                         const Wafer__IndexedSave *described, enum writers writers)
 {
     owned(index_done) struct file_index files = { .header = NULL };
 
-    index_copy(&files, &outputs->tree.files);
+    index_copy(&files, &job_files->tree.files);
     if (save && save->count && save->files[0]->flags & FILE_EXTERNAL)
         add_external(&files, save);
     if (save)
         flag_save(&files, save, PART_OF_SAVE, 0);
-    flag_incomplete(outputs, &files, save, writers);
-    apply_keep(outputs, &files, described ? described : outputs->latest.header->save);
+    flag_incomplete(job_files, &files, save, writers);
+    apply_keep(job_files, &files, described ? described : job_files->latest.header->save);
     /* A directory that has vanished as a whole was not emptied by the program. */
-    if (outputs->tree.is_missing && !save) {
-        index_foreach (&outputs->latest, file)
-            if (file->flags & IN_TREE && !index_find(&outputs->tree.files, file->path, IN_TREE))
+    if (job_files->tree.is_missing && !save) {
+        index_foreach (&job_files->latest, file)
+            if (file->flags & IN_TREE && !index_find(&job_files->tree.files, file->path, IN_TREE))
                 index_add(&files, file)->flags &= ~(IN_SAVE | IN_PREVIOUS | FILE_PARTS);
         index_sort(&files);
     }
-    struct checkpoint *snapshot = checkpoint_new(&outputs->latest, &files, described);
-    Wafer__IndexHeader *header = snapshot->index.header;
-    snapshot->tree = &outputs->tree;
-    snapshot->store = &outputs->store;
-    snapshot->may_skip = job_files_may_skip(outputs, &snapshot->index);
-    snapshot->capture.room_bytes = outputs->room_bytes;
+    struct checkpoint *checkpoint = checkpoint_new(&job_files->latest, &files, described);
+    Wafer__IndexHeader *header = checkpoint->index.header;
+    checkpoint->tree = &job_files->tree;
+    checkpoint->store = &job_files->store;
+    checkpoint->may_skip = job_files_may_skip(job_files, &checkpoint->index);
+    checkpoint->capture.room_bytes = job_files->room_bytes;
     free(header->directory);
-    header->directory = text_copy(outputs->tree.root);
+    header->directory = text_copy(job_files->tree.root);
     free(TAKE(header->result));
     UNSET(header, succeeded);
-    SET(header, since_ns, outputs->tree.since_ns);
-    SET(header, shared, outputs->is_shared);
-    return snapshot;
+    SET(header, since_ns, job_files->tree.since_ns);
+    SET(header, shared, job_files->is_shared);
+    return checkpoint;
 }

@@ -1,4 +1,4 @@
-/* job_files — what one host knows about a job's files: on disk, in the last snapshot and in the
+/* job_files — what one host knows about a job's files: on disk, in the last checkpoint and in the
  * vault. */
 #ifndef WAFERD_EXEC_FILES_JOB_FILES_H
 #define WAFERD_EXEC_FILES_JOB_FILES_H
@@ -15,7 +15,7 @@ struct job_files {
     struct saves saves;
     struct transfer store;
     struct aside aside;
-    struct file_index latest;  /* the last snapshot, without extents */
+    struct file_index latest;  /* the last checkpoint, without extents */
     struct file_index settled; /* the last one that was verified or restored */
     bool may_share;            /* its pieces are this job's, and believed to be intact */
     struct mark mark, earlier; /* this attempt's, and the one that it found */
@@ -27,37 +27,38 @@ struct job_files {
 };
 
 /* Takes `globs`, the expanded checkpoint.saves. */
-void job_files_init(struct job_files *outputs, const struct attempt *attempt, struct strings globs);
+void job_files_init(struct job_files *job_files, const struct attempt *attempt,
+                    struct strings globs);
 /* Mark the directory as this attempt's. `settled` is the checkpoint to resume from, if any. */
-void job_files_claim(struct job_files *outputs);
+void job_files_claim(struct job_files *job_files);
 /* Write `mark` if that is due or `at_once`. Returns true if another job has marked the directory.
  */
-bool job_files_mark(const struct job_files *outputs, struct mark *mark, bool at_once);
+bool job_files_mark(const struct job_files *job_files, struct mark *mark, bool at_once);
 /* Whether `earlier` is of this job, or of the one that it continues. */
-bool job_files_were_here(const struct job_files *outputs);
+bool job_files_were_here(const struct job_files *job_files);
 /* Whether the last attempt that stored files, or a later one, has used the directory of `path`. */
-bool job_files_are_current(const struct job_files *outputs, const char *path);
+bool job_files_are_current(const struct job_files *job_files, const char *path);
 
 /* Whether a failed backup of `index` is skipped: its files outlast the job in the user's own
  * directory, and checkpoint.on_error does not ask to pause or fail. */
-bool job_files_may_skip(const struct job_files *outputs, const struct file_index *index);
+bool job_files_may_skip(const struct job_files *job_files, const struct file_index *index);
 
 /* The path of the resume point if the program announces its saves, or NULL. */
-const char *job_files_announced(const struct job_files *outputs);
+const char *job_files_announced(const struct job_files *job_files);
 /* Scan the tree and list its saves. The second does not read `latest`. */
-void job_files_scan(struct job_files *outputs, bool is_full);
-void job_files_scan_as(struct job_files *outputs, bool is_full, const char *announced);
+void job_files_scan(struct job_files *job_files, bool is_full);
+void job_files_scan_as(struct job_files *job_files, bool is_full, const char *announced);
 
-static inline const struct file_index *job_files_base(const struct job_files *outputs)
+static inline const struct file_index *job_files_base(const struct job_files *job_files)
 {
-    return outputs->may_share ? &outputs->settled : NULL;
+    return job_files->may_share ? &job_files->settled : NULL;
 }
 
-/* A snapshot of the last scan. `save` and `described`, or NULL, are its new resume point. While the
- * program runs, the saves that it has not completed are left out. */
-struct checkpoint *job_files_checkpoint(struct job_files *outputs, const struct save *save,
+/* A checkpoint of the last scan. `save` and `described`, or NULL, are its new resume point. While
+ * the program runs, the saves that it has not completed are left out. */
+struct checkpoint *job_files_checkpoint(struct job_files *job_files, const struct save *save,
                                         const Wafer__IndexedSave *described, enum writers writers);
-/* Make a copy of `index` the last snapshot. */
-void job_files_set_latest(struct job_files *outputs, const struct file_index *index);
+/* Make a copy of `index` the last checkpoint. */
+void job_files_set_latest(struct job_files *job_files, const struct file_index *index);
 
 #endif

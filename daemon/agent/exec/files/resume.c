@@ -16,23 +16,23 @@
 
 enum { REWRITTEN_BYTES_MAX = 64 << 20, CLOCK_TICK_US = 11000 };
 
-static int load_index(struct job_files *outputs, struct file_index *ret, struct diag *diag)
+static int load_index(struct job_files *job_files, struct file_index *ret, struct diag *diag)
 {
-    const Wafer__StartJob *start = outputs->attempt->launch->start;
-    const Wafer__CheckpointSpec *spec = outputs->attempt->spec->checkpoint;
+    const Wafer__StartJob *start = job_files->attempt->launch->start;
+    const Wafer__CheckpointSpec *spec = job_files->attempt->spec->checkpoint;
     owned(index_done) struct file_index index = { .header = NULL };
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
     bool only_own = spec && spec->restore == WAFER__CHECKPOINT_SPEC__RESTORE__own &&
-                    !start->weights_only && !outputs->attempt->output_dir;
+                    !start->weights_only && !job_files->attempt->output_dir;
 
     for (uint32_t member = 0; member < start->resume->n_shards; member++) {
-        int r = transfer_get_shard(&outputs->store, member, &packed, diag);
+        int r = transfer_get_shard(&job_files->store, member, &packed, diag);
         if (r == 0)
             r = index_parse(&index, member, &packed, diag);
         if (r < 0)
             return r;
     }
-    index_merge(&index, outputs->tree.member, start->gang ? start->gang->member_count : 1);
+    index_merge(&index, job_files->tree.member, start->gang ? start->gang->member_count : 1);
     index_foreach (&index, file)
         if (only_own && file->flags & FILE_BORROWED && file->bytes >= SMALL_FILE_BYTES)
             file->flags = 0;
@@ -49,7 +49,7 @@ static int feed(void *extraction, const uint8_t *bytes, size_t length, struct di
 }
 
 /* A checkpoint of release 0.2.0. `ret_path` is absolute. */
-static int extract_archive(struct job_files *outputs, const char *directory, char **ret_path,
+static int extract_archive(struct job_files *job_files, const char *directory, char **ret_path,
                            uint64_t *ret_step, struct diag *diag)
 {
     owned(fd_close) int root = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -57,8 +57,8 @@ static int extract_archive(struct job_files *outputs, const char *directory, cha
     int r = 0;
 
     extraction_init(&extraction, root, false);
-    for (uint32_t i = 0; r == 0 && i < outputs->attempt->launch->start->resume->n_shards; i++)
-        r = transfer_stream_shard(&outputs->store, i, feed, &extraction, diag);
+    for (uint32_t i = 0; r == 0 && i < job_files->attempt->launch->start->resume->n_shards; i++)
+        r = transfer_stream_shard(&job_files->store, i, feed, &extraction, diag);
     if (r == 0 && !extraction.is_complete)
         r = diag_fail(diag, -EBADMSG, "the checkpoint is truncated");
     if (r == 0) {
@@ -72,50 +72,51 @@ static int extract_archive(struct job_files *outputs, const char *directory, cha
 /* An archive has no index, so it goes into an emptied private directory and becomes a new save. */
 static int resume_archive(struct resumption *self, struct diag *diag)
 {
-    struct job_files *outputs = self->outputs;
-    struct tree private = { .root = outputs->attempt->checkpoint_dir };
+    struct job_files *job_files = self->job_files;
+    struct tree private = { .root = job_files->attempt->checkpoint_dir };
     owned(save_done) struct save save = { .certainty = SAVE_GUESSED, .number = UNNUMBERED };
     int r = 0;
 
     tree_scan(&private, true);
     index_foreach (&private.files, file)
         if (r == 0 && !path_is_within(file->path, OWN_DIRECTORY))
-            r = aside_move(&outputs->aside, &private, file->path, diag);
+            r = aside_move(&job_files->aside, &private, file->path, diag);
     index_donep(&private.files);
     if (r == 0)
-        r = extract_archive(outputs, private.root, &self->path, &self->step, diag);
+        r = extract_archive(job_files, private.root, &self->path, &self->step, diag);
     if (r < 0)
         return r;
-    owned(free) char *path = tree_relative(&outputs->tree, self->path);
-    job_files_scan(outputs, true);
-    struct indexed_file *entry = index_find(&outputs->tree.files, path, IN_TREE);
+    owned(free) char *path = tree_relative(&job_files->tree, self->path);
+    job_files_scan(job_files, true);
+    struct indexed_file *entry = index_find(&job_files->tree.files, path, IN_TREE);
     if (!entry)
         return 0;
     save.path = path;
-    save_add(&save, &outputs->tree.files, entry);
-    Wafer__IndexedSave described = saves_describe(&outputs->saves, &save, 0);
+    save_add(&save, &job_files->tree.files, entry);
+    Wafer__IndexedSave described = saves_describe(&job_files->saves, &save, 0);
     described.step = self->step;
-    struct checkpoint *snapshot = job_files_checkpoint(outputs, &save, &described, WRITERS_EXITED);
-    job_files_set_latest(outputs, &snapshot->index);
-    outputs->settled.header->save = MESSAGE_COPY(&described);
-    checkpoint_free(snapshot);
+    struct checkpoint *checkpoint =
+        job_files_checkpoint(job_files, &save, &described, WRITERS_EXITED);
+    job_files_set_latest(job_files, &checkpoint->index);
+    job_files->settled.header->save = MESSAGE_COPY(&described);
+    checkpoint_free(checkpoint);
     return 0;
 }
 
 /* Initial weights stay outside the job's directories, where a program would resume from them. */
 static int restore_initial(struct resumption *self, struct diag *diag)
 {
-    struct job_files *outputs = self->outputs;
-    owned(free) char *directory = text_format("%s/init", outputs->tree.scratch);
+    struct job_files *job_files = self->job_files;
+    owned(free) char *directory = text_format("%s/init", job_files->tree.scratch);
     owned(index_done) struct file_index index = { .header = NULL };
-    struct tree tree = { .root = directory, .scratch = outputs->tree.scratch };
-    struct restore restore = { &outputs->store, &tree, .essential = FILE_VIEWS };
+    struct tree tree = { .root = directory, .scratch = job_files->tree.scratch };
+    struct restore restore = { &job_files->store, &tree, .essential = FILE_VIEWS };
     uint64_t step;
 
     mkdir(directory, 0700);
-    if (!outputs->attempt->launch->start->resume->has_file_bytes)
-        return extract_archive(outputs, directory, &self->init_path, &step, diag);
-    int r = load_index(outputs, &index, diag);
+    if (!job_files->attempt->launch->start->resume->has_file_bytes)
+        return extract_archive(job_files, directory, &self->init_path, &step, diag);
+    int r = load_index(job_files, &index, diag);
     if (r < 0)
         return r;
     const Wafer__IndexedSave *save = index.header->result ? NULL : index.header->save;
@@ -132,12 +133,12 @@ static int restore_initial(struct resumption *self, struct diag *diag)
 
 /* The scan then finds the stored paths even if they are older than this host's mark. A host that
  * shares the leader's directory takes over what the leader has restored. */
-static void expect_stored_files(struct job_files *outputs)
+static void expect_stored_files(struct job_files *job_files)
 {
-    struct tree *tree = &outputs->tree;
+    struct tree *tree = &job_files->tree;
     struct stat status;
 
-    index_foreach (&outputs->latest, file) {
+    index_foreach (&job_files->latest, file) {
         if (!(file->flags & IN_TREE))
             continue;
         struct indexed_file *known = index_add(&tree->files, file);
@@ -156,23 +157,23 @@ static void expect_stored_files(struct job_files *outputs)
  * and a save that was announced from elsewhere were never on it. */
 static int restore_outputs(struct resumption *self, struct diag *diag)
 {
-    struct job_files *outputs = self->outputs;
-    struct restore restore = { &outputs->store, &outputs->tree,
-                               outputs->is_shared ? NULL : &outputs->aside,
+    struct job_files *job_files = self->job_files;
+    struct restore restore = { &job_files->store, &job_files->tree,
+                               job_files->is_shared ? NULL : &job_files->aside,
                                .essential = PART_OF_SAVE };
 
-    expect_stored_files(outputs);
-    index_foreach (&outputs->settled, file) {
+    expect_stored_files(job_files);
+    index_foreach (&job_files->settled, file) {
         bool is_new_here =
-            file->flags & FILE_BORROWED && !index_find(&outputs->tree.files, file->path, IN_TREE);
+            file->flags & FILE_BORROWED && !index_find(&job_files->tree.files, file->path, IN_TREE);
         bool is_wanted = is_new_here || file->flags & FILE_EXTERNAL ||
-                         !job_files_are_current(outputs, file->path);
-        if (file->flags & IN_TREE && is_wanted && tree_is_responsible(&outputs->tree, file->path))
+                         !job_files_are_current(job_files, file->path);
+        if (file->flags & IN_TREE && is_wanted && tree_is_responsible(&job_files->tree, file->path))
             file->flags |= FILE_WANTED;
     }
-    int r = restore_files(&restore, &outputs->settled, diag);
+    int r = restore_files(&restore, &job_files->settled, diag);
     if (restore.damaged_count) {
-        outputs->may_share = false;
+        job_files->may_share = false;
         strings_add(&self->warnings,
                     text_format("%zu of the job's files were not restored, because their stored "
                                 "copies are damaged or missing",
@@ -192,30 +193,30 @@ static uint64_t free_bytes_of(const struct tree *tree)
                : UINT64_MAX;
 }
 
-static struct restart describe_restart(const struct job_files *outputs)
+static struct restart describe_restart(const struct job_files *job_files)
 {
-    const Wafer__StartJob *start = outputs->attempt->launch->start;
-    const Wafer__IndexedSave *point = outputs->settled.header->save;
-    const struct mark *earlier = &outputs->earlier;
-    bool is_current = job_files_are_current(outputs, "");
+    const Wafer__StartJob *start = job_files->attempt->launch->start;
+    const Wafer__IndexedSave *point = job_files->settled.header->save;
+    const struct mark *earlier = &job_files->earlier;
+    bool is_current = job_files_are_current(job_files, "");
     /* resume.from names an earlier checkpoint of the job that ran here. */
     bool goes_back = is_current && point && earlier->job != start->job && earlier->has_ended &&
                      earlier->saved_ns > point->modified_ns && earlier->saved_step > point->step;
 
-    return (struct restart){ .format = &outputs->saves.format,
-                             .listing = &outputs->saves.listing,
-                             .files = &outputs->tree.files,
-                             .stored = &outputs->settled,
+    return (struct restart){ .format = &job_files->saves.format,
+                             .listing = &job_files->saves.listing,
+                             .files = &job_files->tree.files,
+                             .stored = &job_files->settled,
                              .complete_ns = is_current ? earlier->saved_ns : 0,
                              .complete_step = earlier->saved_step,
                              .ended_ns = is_current ? mark_end_ns(earlier) : INT64_MAX,
                              .open_save = is_current ? earlier->open_save
-                                                     : outputs->settled.header->open_save,
-                             .free_bytes = free_bytes_of(&outputs->tree),
+                                                     : job_files->settled.header->open_save,
+                             .free_bytes = free_bytes_of(&job_files->tree),
                              .was_cut_off = is_current && !earlier->has_ended,
                              .is_rollback = start->rolled_back || goes_back,
                              .has_other_hosts = start->gang != NULL,
-                             .is_shared = outputs->is_shared,
+                             .is_shared = job_files->is_shared,
                              .no_guess = start->no_guess,
                              .steps_back = start->steps_back };
 }
@@ -223,24 +224,24 @@ static struct restart describe_restart(const struct job_files *outputs)
 /* Restore the stored save outside the job's directories, and resume from there. */
 static int restore_copy(struct resumption *self, struct diag *diag)
 {
-    struct job_files *outputs = self->outputs;
-    owned(free) char *directory = text_format("%s/resume", outputs->tree.scratch);
-    struct tree copy = { .root = directory, .scratch = outputs->tree.scratch };
-    struct restore restore = { &outputs->store, &copy, .essential = PART_OF_SAVE };
+    struct job_files *job_files = self->job_files;
+    owned(free) char *directory = text_format("%s/resume", job_files->tree.scratch);
+    struct tree copy = { .root = directory, .scratch = job_files->tree.scratch };
+    struct restore restore = { &job_files->store, &copy, .essential = PART_OF_SAVE };
 
-    index_foreach (&outputs->settled, file)
+    index_foreach (&job_files->settled, file)
         file->flags |= file->flags & PART_OF_SAVE ? FILE_WANTED : 0;
     mkdir(directory, 0700);
     free(self->path);
-    self->path = tree_path(&copy, outputs->settled.header->save->path);
-    int r = restore_files(&restore, &outputs->settled, diag);
+    self->path = tree_path(&copy, job_files->settled.header->save->path);
+    int r = restore_files(&restore, &job_files->settled, diag);
     index_donep(&copy.files);
     return r;
 }
 
 static void delete_torn(struct resumption *self, const char *path)
 {
-    owned(free) char *absolute = tree_path(&self->outputs->tree, path);
+    owned(free) char *absolute = tree_path(&self->job_files->tree, path);
 
     if (files_remove_tree(AT_FDCWD, absolute) == 0)
         strings_add(
@@ -248,17 +249,17 @@ static void delete_torn(struct resumption *self, const char *path)
             text_format("deleted the torn save %s, because the disk is short of room", path));
 }
 
-static int restore_versions(struct job_files *outputs, const struct choice *choice,
+static int restore_versions(struct job_files *job_files, const struct choice *choice,
                             struct diag *diag)
 {
-    struct restore restore = { &outputs->store, &outputs->tree, &outputs->aside,
+    struct restore restore = { &job_files->store, &job_files->tree, &job_files->aside,
                                .essential = PART_OF_SAVE };
 
     for (const struct action *each = choice->actions; each < choice->actions + choice->count;
          each++)
-        if (each->type == ACTION_RESTORE && tree_is_responsible(&outputs->tree, each->path))
-            index_find(&outputs->settled, each->path, IN_SAVE)->flags |= FILE_WANTED;
-    return restore_files(&restore, &outputs->settled, diag);
+        if (each->type == ACTION_RESTORE && tree_is_responsible(&job_files->tree, each->path))
+            index_find(&job_files->settled, each->path, IN_SAVE)->flags |= FILE_WANTED;
+    return restore_files(&restore, &job_files->settled, diag);
 }
 
 static bool cannot_rename(int error)
@@ -268,29 +269,29 @@ static bool cannot_rename(int error)
 
 static int carry_out(struct resumption *self, const struct choice *choice, struct diag *diag)
 {
-    struct job_files *outputs = self->outputs;
-    size_t first = outputs->aside.count;
+    struct job_files *job_files = self->job_files;
+    size_t first = job_files->aside.count;
     int r = 0;
 
     for (size_t i = 0; r == 0 && i < choice->count; i++) {
         const struct action *action = &choice->actions[i];
         if (action->type == ACTION_COPY)
             return restore_copy(self, diag);
-        if (action->type == ACTION_MOVE && tree_is_responsible(&outputs->tree, action->path))
-            r = aside_move(&outputs->aside, &outputs->tree, action->path, diag);
+        if (action->type == ACTION_MOVE && tree_is_responsible(&job_files->tree, action->path))
+            r = aside_move(&job_files->aside, &job_files->tree, action->path, diag);
     }
     if (r == 0)
-        r = restore_versions(outputs, choice, diag);
+        r = restore_versions(job_files, choice, diag);
     if (cannot_rename(r) || r == -ENOSPC) {
-        const Wafer__IndexedSave *point = outputs->settled.header->save;
+        const Wafer__IndexedSave *point = job_files->settled.header->save;
         strings_add(&self->notes, text_format("%s; it stays in place", diag->text));
         return point && choice->path && strcmp(choice->path, point->path) == 0
                    ? restore_copy(self, diag)
                    : 0;
     }
     if (r == 0 && choice->may_delete)
-        for (size_t i = first; i < outputs->aside.count; i++)
-            delete_torn(self, outputs->aside.items[i].to);
+        for (size_t i = first; i < job_files->aside.count; i++)
+            delete_torn(self, job_files->aside.items[i].to);
     return r;
 }
 
@@ -309,14 +310,15 @@ static void keep_order_of_directories(const struct tree *tree, const char *path)
 
 static int return_to_save(struct resumption *self, struct diag *diag)
 {
-    struct job_files *outputs = self->outputs;
+    struct job_files *job_files = self->job_files;
     owned(choice_done) struct choice choice = { .path = NULL };
     owned(index_done) struct file_index files = { .header = NULL };
     owned(listing_done) struct listing listing = { .count = 0 };
-    struct restart restart = describe_restart(outputs);
+    struct restart restart = describe_restart(job_files);
 
-    index_copy(&files, &outputs->tree.files); /* the actions borrow from it, and change the tree */
-    format_list(&outputs->saves.format, &outputs->tree, &files, job_files_announced(outputs),
+    index_copy(&files,
+               &job_files->tree.files); /* the actions borrow from it, and change the tree */
+    format_list(&job_files->saves.format, &job_files->tree, &files, job_files_announced(job_files),
                 &listing);
     restart.files = &files;
     restart.listing = &listing;
@@ -328,16 +330,16 @@ static int return_to_save(struct resumption *self, struct diag *diag)
     if (choice.is_older)
         strings_add(&self->warnings, text_copy("the program has failed to start from its newest "
                                                "save too often, so it resumes from an older save"));
-    if (choice.path || outputs->settled.header->succeeded)
-        self->path = tree_path(&outputs->tree, choice.path ? choice.path : "");
+    if (choice.path || job_files->settled.header->succeeded)
+        self->path = tree_path(&job_files->tree, choice.path ? choice.path : "");
     self->step = choice.step;
     self->is_guess = choice.is_guess;
     int r = choice.count ? carry_out(self, &choice, diag) : 0;
-    if (!self->leaders && (outputs->aside.count || !job_files_are_current(outputs, "")))
-        keep_order_of_directories(&outputs->tree, choice.is_guess ? NULL : self->path);
+    if (!self->leaders && (job_files->aside.count || !job_files_are_current(job_files, "")))
+        keep_order_of_directories(&job_files->tree, choice.is_guess ? NULL : self->path);
     if (restart.is_rollback)
-        outputs->mark.saved_ns = 0;
-    outputs->mark.open_save = restart.open_save; /* that save may have stayed in place */
+        job_files->mark.saved_ns = 0;
+    job_files->mark.open_save = restart.open_save; /* that save may have stayed in place */
     if (choice.is_for_all_hosts) {
         self->for_others = message_create(&wafer__gang_note__resume__descriptor);
         self->for_others->path = text_copy(choice.path ?: self->path ? "" : NULL);
@@ -379,22 +381,22 @@ static bool replace_directory(const struct tree *tree, const struct indexed_file
 
 /* ModelZoo's index and the Trainer's state name saves by their full paths. The vault still has the
  * original of each file that is corrected here. */
-static void relocate(struct job_files *outputs)
+static void relocate(struct job_files *job_files)
 {
-    const char *before = outputs->settled.header->directory;
+    const char *before = job_files->settled.header->directory;
     owned(index_done) struct file_index changed = { .header = NULL };
 
-    if (!before || strcmp(before, outputs->tree.root) == 0 || outputs->tree.is_leaders)
+    if (!before || strcmp(before, job_files->tree.root) == 0 || job_files->tree.is_leaders)
         return;
-    index_foreach (&outputs->tree.files, file)
+    index_foreach (&job_files->tree.files, file)
         if (file->flags & FILE_RESTORED && file_is_regular(file) &&
-            lists_paths(outputs->attempt->launch, basename(file->path)) &&
-            replace_directory(&outputs->tree, file, before))
+            lists_paths(job_files->attempt->launch, basename(file->path)) &&
+            replace_directory(&job_files->tree, file, before))
             index_add(&changed, file);
-    tree_scan(&outputs->tree, false);
+    tree_scan(&job_files->tree, false);
     index_foreach (&changed, file) {
-        struct indexed_file *listed = index_find_version(&outputs->latest, file);
-        struct indexed_file *now = index_find(&outputs->tree.files, file->path, IN_TREE);
+        struct indexed_file *listed = index_find_version(&job_files->latest, file);
+        struct indexed_file *now = index_find(&job_files->tree.files, file->path, IN_TREE);
         if (!listed || !now)
             continue;
         now->flags = file->flags;
@@ -406,47 +408,47 @@ static void relocate(struct job_files *outputs)
 /* ---- all of it ---- */
 
 /* The program may overwrite a resume point that this job's part of the vault does not have yet. */
-static void cache_resume_point(struct job_files *outputs)
+static void cache_resume_point(struct job_files *job_files)
 {
     owned(free) struct indexed_file **files =
-        memory_new((outputs->latest.count + 1) * sizeof(void *));
+        memory_new((job_files->latest.count + 1) * sizeof(void *));
     size_t count = 0;
 
-    index_foreach (&outputs->latest, file)
+    index_foreach (&job_files->latest, file)
         if ((file->flags & (PART_OF_SAVE | FILE_BORROWED)) == PART_OF_SAVE && file->bytes &&
-            !index_find_version(job_files_base(outputs), file))
+            !index_find_version(job_files_base(job_files), file))
             files[count++] = file;
-    struct capture capture = { .copies = COPY_ALL, .room_bytes = outputs->room_bytes };
-    cache_fill(&outputs->tree, &outputs->tree, files, count, &capture, NULL);
+    struct capture capture = { .copies = COPY_ALL, .room_bytes = job_files->room_bytes };
+    cache_fill(&job_files->tree, &job_files->tree, files, count, &capture, NULL);
     capture_release(&capture);
 }
 
 int resume_prepare(void *resumption, struct diag *diag)
 {
     struct resumption *self = resumption;
-    struct job_files *outputs = self->outputs;
-    const Wafer__StartJob *start = outputs->attempt->launch->start;
+    struct job_files *job_files = self->job_files;
+    const Wafer__StartJob *start = job_files->attempt->launch->start;
     bool resumes = start->resume && !start->weights_only;
     int r = start->resume && !resumes ? restore_initial(self, diag) : 0;
 
     if (resumes && start->resume->has_file_bytes) {
-        r = load_index(outputs, &outputs->settled, diag);
-        outputs->may_share = start->resume->job == start->job;
-        job_files_set_latest(outputs, &outputs->settled);
+        r = load_index(job_files, &job_files->settled, diag);
+        job_files->may_share = start->resume->job == start->job;
+        job_files_set_latest(job_files, &job_files->settled);
     }
-    if (r < 0 || (r = workdir_fetch(outputs, diag)) < 0)
+    if (r < 0 || (r = workdir_fetch(job_files, diag)) < 0)
         return r;
-    job_files_claim(outputs);
+    job_files_claim(job_files);
     if (resumes && !start->resume->has_file_bytes) {
         r = resume_archive(self, diag);
-    } else if (resumes || self->leaders || job_files_were_here(outputs)) {
+    } else if (resumes || self->leaders || job_files_were_here(job_files)) {
         r = restore_outputs(self, diag);
         if (r == 0)
             r = return_to_save(self, diag);
         if (r == 0)
-            relocate(outputs);
+            relocate(job_files);
     }
     if (r == 0)
-        cache_resume_point(outputs);
-    return r < 0 ? r : workdir_fill(outputs, diag);
+        cache_resume_point(job_files);
+    return r < 0 ? r : workdir_fill(job_files, diag);
 }

@@ -8,7 +8,7 @@
 #include "exec/files/job_files.h"
 
 struct resumption {
-    struct job_files *outputs;
+    struct job_files *job_files;
     bool hosts_share_disk;                  /* the caller sets these two: for the leader, ... */
     const Wafer__GangNote__Resume *leaders; /* ... and for another host, the leader's choice */
     Wafer__GangNote__Resume *for_others;    /* the leader's result, or NULL */

@@ -10,9 +10,9 @@
 #include "io/files.h"
 #include "model/code_snapshot.h"
 
-static char *staging_path(const struct job_files *outputs)
+static char *staging_path(const struct job_files *job_files)
 {
-    return text_format("%s/code", outputs->attempt->scratch_dir);
+    return text_format("%s/code", job_files->attempt->scratch_dir);
 }
 
 static int unpack(struct transfer *store, const Wafer__CodeSnapshot *snapshot, int root,
@@ -45,10 +45,10 @@ static int unpack(struct transfer *store, const Wafer__CodeSnapshot *snapshot, i
     return r;
 }
 
-int workdir_fetch(struct job_files *outputs, struct diag *diag)
+int workdir_fetch(struct job_files *job_files, struct diag *diag)
 {
-    const Wafer__CodeSnapshot *snapshot = outputs->attempt->spec->program->snapshot;
-    owned(free) char *path = staging_path(outputs);
+    const Wafer__CodeSnapshot *snapshot = job_files->attempt->spec->program->snapshot;
+    owned(free) char *path = staging_path(job_files);
     struct tree staged = { .root = path };
 
     if (!snapshot)
@@ -56,18 +56,19 @@ int workdir_fetch(struct job_files *outputs, struct diag *diag)
     owned(fd_close) int root = mkdir(path, 0700) < 0 ? -1 : open(path, O_DIRECTORY | O_CLOEXEC);
     if (root < 0 || mkdirat(root, WORKDIR_CHECKPOINTS, 0700) < 0)
         return diag_fail(diag, -errno, "cannot create %s: %s", path, strerror(errno));
-    int r = unpack(&outputs->store, snapshot, root, diag);
+    int r = unpack(&job_files->store, snapshot, root, diag);
     tree_scan(&staged, true);
-    outputs->tree.code = staged.files;
+    job_files->tree.code = staged.files;
     return r;
 }
 
-int workdir_fill(struct job_files *outputs, struct diag *diag)
+int workdir_fill(struct job_files *job_files, struct diag *diag)
 {
-    owned(free) char *path = staging_path(outputs);
-    const struct tree staged = { .root = path }, own = { .root = outputs->attempt->checkpoint_dir };
+    owned(free) char *path = staging_path(job_files);
+    const struct tree staged = { .root = path },
+                      own = { .root = job_files->attempt->checkpoint_dir };
 
-    index_foreach (&outputs->tree.code, file) {
+    index_foreach (&job_files->tree.code, file) {
         owned(fd_close) int from = tree_open_parent(&staged, file->path, false);
         owned(fd_close) int to = tree_open_parent(&own, file->path, true);
         const char *name = basename(file->path);
@@ -78,7 +79,7 @@ int workdir_fill(struct job_files *outputs, struct diag *diag)
         if (r < 0 && r != -EEXIST && r != -ENOTDIR)
             return diag_fail(diag, r, "cannot write %s: %s", file->path, strerror(-r));
     }
-    if (outputs->tree.code.count > 0)
+    if (job_files->tree.code.count > 0)
         files_remove_tree(AT_FDCWD, path);
     return 0;
 }

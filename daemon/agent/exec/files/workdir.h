@@ -11,8 +11,8 @@
 #define WORKDIR_CHECKPOINTS "wafer-ckpt" /* WAFER_CKPT_DIR, which programs expect to be empty */
 
 /* Before the outputs are restored: unpack the snapshot aside, and list it in the tree. -ENOPKG */
-int workdir_fetch(struct job_files *outputs, struct diag *diag);
+int workdir_fetch(struct job_files *job_files, struct diag *diag);
 /* Afterwards: move its files in, except where the job has written its own. */
-int workdir_fill(struct job_files *outputs, struct diag *diag);
+int workdir_fill(struct job_files *job_files, struct diag *diag);
 
 #endif
