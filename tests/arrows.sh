@@ -175,6 +175,11 @@ found=$(unlisted "$top")
 ok 'a makefile lists every source file'
 [ -z "$found" ] || echo "$found" | sed 's/^/# /'
 
+found=$(cd "$top" && find daemon cli -name '*.[ch]' | sed 's,/[^/]*$,,' | sort | uniq -c | awk '$1 > 60')
+[ -z "$found" ]
+ok 'no folder has more than 60 source files'
+[ -z "$found" ] || echo "$found" | sed 's/^/# /'
+
 # A check that finds nothing may be blind: each kind of offence, planted in a copy, is found.
 cp -R "$top/daemon" "$top/cli" "$copy/"
 chmod -R u+w "$copy"

@@ -18,6 +18,7 @@ libbase_a_SOURCES = \
   daemon/common/base/list.h \
   daemon/common/base/map.c daemon/common/base/map.h \
   daemon/common/base/memory.c daemon/common/base/memory.h \
+  daemon/common/base/mentions.c daemon/common/base/mentions.h \
   daemon/common/base/number.c daemon/common/base/number.h \
   daemon/common/base/random.c daemon/common/base/random.h \
   daemon/common/base/signature.c daemon/common/base/signature.h \

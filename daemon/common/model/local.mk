@@ -39,7 +39,6 @@ libmodel_a_SOURCES = \
   daemon/common/model/label.c daemon/common/model/label.h \
   daemon/common/model/limits.h \
   daemon/common/model/list_filter.c daemon/common/model/list_filter.h \
-  daemon/common/model/mentions.c daemon/common/model/mentions.h \
   daemon/common/model/message.c daemon/common/model/message.h \
   daemon/common/model/message_pack.c \
   daemon/common/model/percentiles.h \
@@ -52,7 +51,6 @@ libmodel_a_SOURCES = \
   daemon/common/model/provenance.c daemon/common/model/provenance.h \
   daemon/common/model/relative_time.h \
   daemon/common/model/request.c daemon/common/model/request.h \
-  daemon/common/model/s3_address.c daemon/common/model/s3_address.h \
   daemon/common/model/shape.c daemon/common/model/shape.h \
   daemon/common/model/token.h \
   daemon/common/model/transformer.c daemon/common/model/transformer.h \

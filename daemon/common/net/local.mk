@@ -12,6 +12,7 @@ libnet_a_SOURCES = \
   daemon/common/net/link.c daemon/common/net/link.h \
   daemon/common/net/listener.c daemon/common/net/listener.h \
   daemon/common/net/peer.c daemon/common/net/peer.h \
+  daemon/common/net/s3_address.c daemon/common/net/s3_address.h \
   daemon/common/net/unpack.c daemon/common/net/unpack.h
 
 NET_LIBS = libnet.a libio.a $(MODEL_LIBS) $(SYSTEMD_LIBS)

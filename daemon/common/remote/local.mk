@@ -9,4 +9,4 @@ libremote_a_SOURCES = \
   daemon/common/remote/tls.c daemon/common/remote/tls.h \
   daemon/common/remote/vault_client.c daemon/common/remote/vault_client.h \
   daemon/common/remote/vault_server.c daemon/common/remote/vault_server.h
-REMOTE_LIBS = libremote.a libvault.a libckptarchive.a libio.a $(OPENSSL_LIBS) $(CURL_LIBS) $(ZLIB_LIBS)
+REMOTE_LIBS = libremote.a libvault.a libckptarchive.a libnet.a libio.a $(OPENSSL_LIBS) $(CURL_LIBS) $(ZLIB_LIBS)

@@ -12,7 +12,7 @@
 
 #include "base/buffer.h"
 #include "base/diag.h"
-#include "model/s3_address.h"
+#include "net/s3_address.h"
 
 enum { S3_HEADERS_MAX = 3, S3_HEADER_SIZE = 64 };
 

@@ -6,7 +6,7 @@
 #include "api/session.h"
 #include "base/memory.h"
 #include "model/job.h"
-#include "model/mentions.h"
+#include "base/mentions.h"
 #include "runtime/daemon.h"
 
 /* ---- whose ---- */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/duration.h"
-#include "model/s3_address.h"
+#include "net/s3_address.h"
 #include "policy/data_rules.h"
 
 static void check_s3(struct findings *findings, const Wafer__CheckpointStore *store)

@@ -6,7 +6,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "core/placement/schedule.h"
-#include "model/mentions.h"
+#include "base/mentions.h"
 
 bool system_is_healthy(const struct system *system)
 {

@@ -26,7 +26,7 @@
 #include "core/usage/storage.h"
 #include "model/confinement.h"
 #include "model/given_up.h"
-#include "model/mentions.h"
+#include "base/mentions.h"
 #include "model/message.h"
 
 void attempt_record_end(struct core *core, Wafer__RecordKind kind, const Wafer__JobState *next,

@@ -1,6 +1,6 @@
 /* mentions — job ids inside the controller's own sentences, such as "refused to start job 7". */
-#ifndef WAFERD_MODEL_MENTIONS_H
-#define WAFERD_MODEL_MENTIONS_H
+#ifndef WAFERD_BASE_MENTIONS_H
+#define WAFERD_BASE_MENTIONS_H
 
 #include <stdbool.h>
 #include <stdint.h>

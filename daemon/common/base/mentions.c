@@ -1,4 +1,4 @@
-#include "model/mentions.h"
+#include "base/mentions.h"
 
 #include <stdlib.h>
 #include <string.h>

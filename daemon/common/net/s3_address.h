@@ -3,8 +3,8 @@
  *     https://HOST/BUCKET/PREFIX      https://BUCKET.HOST/PREFIX
  *
  * Whatever the style, other code names an object by its path: "/BUCKET/KEY". */
-#ifndef WAFERD_MODEL_S3_ADDRESS_H
-#define WAFERD_MODEL_S3_ADDRESS_H
+#ifndef WAFERD_NET_S3_ADDRESS_H
+#define WAFERD_NET_S3_ADDRESS_H
 
 #include "model/url.h"
 #include "site.pb-c.h"

@@ -1,4 +1,4 @@
-#include "model/s3_address.h"
+#include "net/s3_address.h"
 
 #include <ctype.h>
 #include <errno.h>
