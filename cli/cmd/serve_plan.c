@@ -37,6 +37,8 @@ static int read_trace(const struct command *command, const char *path, struct lo
     if (request_trace_parse((const char *)buffer_data(&bytes), bytes.length, &trace, &count,
                             &diag) < 0)
         return message_fail(command, EXIT_DATA, "%s: %s", path, diag.text);
+    if (*diag.text)
+        message_note(command, "warning: %s: %s", path, diag.text);
     shape->tokens_in = shape->tokens_out = 0;
     for (size_t i = 0; i < count; i++) {
         shape->tokens_in += trace[i].tokens_in / (double)count;

@@ -13,6 +13,7 @@ static const char *const spellings[] = {
     "time,output_tokens,input_tokens\n0,50,2500\n1.5,50,2500\n",
     "id,time,input_tokens,output_tokens\n1,0,2500,50\n2,1.5,2500,50\n",
     "time,input_tokens,output_tokens\n0,\"2,500\",50\n1.5,\"2,500\",50\n",
+    "time,in,out,prompt\n0,2500,50,a\n1.5,2500,50,b\n",
     "when,in,out\n0,2500,50\n1.5,2500,50\n",
     ("Requests\n\nTime (ms);Prompt tokens;Completion "
      "tokens\n0;2.500;50\n1500;2.500;50\nTotal;5.000;100\n"),
@@ -31,6 +32,7 @@ START_TEST(spellings_give_the_same_requests)
     ck_assert_msg(
         request_trace_parse(spellings[_i], strlen(spellings[_i]), &trace, &count, &diag) == 0, "%s",
         diag.text);
+    ck_assert_str_eq(diag.text, "");
     ck_assert_uint_eq(count, 2);
     ck_assert_double_eq_tol(trace[1].at_s, 1.5, 1e-3);
     ck_assert(trace[0].tokens_in == 2500 && trace[1].tokens_out == 50);
@@ -38,9 +40,33 @@ START_TEST(spellings_give_the_same_requests)
 }
 END_TEST
 
+/* Release 0.3.0 read these. Each has a second request of 2,500 tokens in and 50 out, after 60 s. */
+static const char *const guesses[][2] = {
+    { "time,src_len,tgt_len\n0,1,1\n60,2500,50\n", "'src_len' as input_tokens and 'tgt_len'" },
+    { "at,input_tokens,gen_len,model\n0,1,1,a\n60,2500,50,b\n", "'gen_len' as output_tokens" },
+    { "time,in,out\n45000,1,1\n45060,2500,50\n", "as seconds" },
+};
+
+START_TEST(a_guess_gets_a_warning)
+{
+    struct traced_request *trace;
+    struct diag diag = { "" };
+    size_t count;
+
+    ck_assert_int_eq(
+        request_trace_parse(guesses[_i][0], strlen(guesses[_i][0]), &trace, &count, &diag), 0);
+    ck_assert_msg(strstr(diag.text, guesses[_i][1]), "%s", diag.text);
+    ck_assert_double_eq_tol(trace[1].at_s, 60, 1e-3);
+    ck_assert(trace[1].tokens_in == 2500 && trace[1].tokens_out == 50);
+    free(trace);
+}
+END_TEST
+
 static const char *const mistakes[][2] = {
     { "", "no requests" },
     { "time,input_tokens,total_tokens\n0,1,2\n", "no column output_tokens" },
+    { "time,output_tokens,src_len\n0,1,2\n", "no column input_tokens" },
+    { "id,src_len,tgt_len\n0,1,2\n", "no column output_tokens" },
     { "time,in,prompt_tokens,out\n0,1,1,2\n", "both mean input_tokens" },
     { "time,in,out\r\n\r\n0,x,2\r\n", "line 3: input_tokens" },
     { "time,in,out\n0,2,500,50\n", "4 cells" },
@@ -68,6 +94,7 @@ int main(void)
     TCase *tcase = tcase_create("trace");
 
     tcase_add_loop_test(tcase, spellings_give_the_same_requests, 0, ELEMENTS(spellings));
+    tcase_add_loop_test(tcase, a_guess_gets_a_warning, 0, ELEMENTS(guesses));
     tcase_add_loop_test(tcase, mistakes_are_named, 0, ELEMENTS(mistakes));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);

@@ -13,9 +13,10 @@
 #include "import/csv_table.h"
 
 enum field { TIME, TOKENS_IN, TOKENS_OUT, FIELDS };
-enum { NO_COLUMN = CSV_COLUMNS_MAX, DAY_S = 86400 };
+enum { NO_COLUMN = CSV_COLUMNS_MAX, DAY_S = 86400, MONTH_DAYS = 31 };
 
 #define MILLISECOND_NAMES "timems timestampms arrivalms arrivaltimems"
+#define OTHER_NAMES       "id request requestid index total totaltokens" /* of none of the fields */
 
 static const struct {
     const char *name, *aliases;
@@ -37,7 +38,7 @@ struct reader {
     bool has_started, is_in_ms, may_be_days;
     char mark;                   /* the decimal mark, or 0 */
     bool day_first, month_first; /* some date such as 11/16/2023 has this order */
-    char *first_date;
+    char *first_date, *warning;
     struct traced_request *items;
     size_t count, capacity;
 };
@@ -45,6 +46,7 @@ struct reader {
 static void reader_donep(struct reader *reader)
 {
     free(reader->first_date);
+    free(reader->warning);
     free(reader->items);
 }
 
@@ -68,10 +70,23 @@ static const char *cell_at(const struct reader *reader, const struct csv_row *ro
     return reader->columns[field] < row->count ? row->cells[reader->columns[field]] : "";
 }
 
-static int read_header(struct reader *reader, const struct csv_row *row, struct diag *diag)
+/* Whether the first three columns may be the three fields in order. Each must have the name of its
+ * field or an unknown one, and no later column may have the name that one of them lacks. */
+static bool is_in_order(const struct csv_row *row)
 {
-    reader->header_row = row->number;
-    reader->header_cells = row->count;
+    for (size_t i = 0; i < row->used; i++) {
+        owned(free) char *simple = csv_simple_name(row->cells[i]);
+        enum field field = field_named(row->cells[i]);
+        if (i < FIELDS && (field < FIELDS ? field != i : keyword_in(simple, OTHER_NAMES)))
+            return false;
+        if (i >= FIELDS && field < FIELDS && field_named(row->cells[field]) != field)
+            return false;
+    }
+    return row->used >= FIELDS;
+}
+
+static int find_columns(struct reader *reader, const struct csv_row *row, struct diag *diag)
+{
     for (enum field field = TIME; field < FIELDS; field++)
         reader->columns[field] = NO_COLUMN;
     for (size_t i = 0; i < row->used; i++) {
@@ -82,16 +97,26 @@ static int read_header(struct reader *reader, const struct csv_row *row, struct 
         if (field < FIELDS)
             reader->columns[field] = i;
     }
-    /* Any name will do for the first column, if it precedes the two others. */
-    if (reader->columns[TIME] == NO_COLUMN && reader->columns[TOKENS_IN] == 1 &&
-        row->used == FIELDS && !keyword_in(row->cells[0], "id request request_id index"))
-        reader->columns[TIME] = 0;
     for (enum field field = FIELDS; field-- > TIME;)
         if (reader->columns[field] == NO_COLUMN)
             return diag_fail(diag, -EINVAL,
                              "the header has no column %s; name the columns time, input_tokens and "
                              "output_tokens",
                              fields[field].name);
+    return 0;
+}
+
+static int read_header(struct reader *reader, const struct csv_row *row, struct diag *diag)
+{
+    reader->header_row = row->number;
+    reader->header_cells = row->count;
+    if (!is_in_order(row) && find_columns(reader, row, diag) < 0)
+        return -EINVAL;
+    const char *in = cell_at(reader, row, TOKENS_IN), *out = cell_at(reader, row, TOKENS_OUT);
+    if (field_named(in) == FIELDS || field_named(out) == FIELDS)
+        reader->warning = text_format("reading column '%.60s' as input_tokens and '%.60s' as "
+                                      "output_tokens, by their position",
+                                      in, out);
     owned(free) char *time = csv_simple_name(cell_at(reader, row, TIME));
     reader->is_in_ms = keyword_in(time, MILLISECOND_NAMES);
     reader->may_be_days =
@@ -294,16 +319,21 @@ int request_trace_parse(const char *bytes, size_t length, struct traced_request 
     if (!reader.count)
         return diag_fail(diag, -EINVAL, "the trace has no requests");
     qsort(reader.items, reader.count, sizeof(*reader.items), by_time);
-    /* A spreadsheet saves an unformatted date as days since 1900. These are 2009 to 2064. */
-    if (reader.may_be_days && reader.items[0].at_s > 40000 &&
-        reader.items[reader.count - 1].at_s < 60000)
+    /* A spreadsheet saves an unformatted date as days since 1900. These are 2009 to 2064. A longer
+     * span than a month is more likely to be seconds since midnight. */
+    double first = reader.items[0].at_s, last = reader.items[reader.count - 1].at_s;
+    bool is_like_days = reader.may_be_days && first > 40000 && last < 60000;
+    if (is_like_days && !reader.warning)
+        reader.warning =
+            text_format("reading the time %.5f as seconds, and not as a spreadsheet's date", first);
+    if (is_like_days && last - first <= MONTH_DAYS)
         return diag_fail(diag, -EINVAL,
                          "time: %.5f could be a spreadsheet's date; format the column as a date, "
                          "or name it time_s if it has seconds",
-                         reader.items[0].at_s);
+                         first);
     for (size_t i = reader.count; i-- > 0;)
         reader.items[i].at_s -= reader.items[0].at_s;
     *ret = TAKE(reader.items);
     *ret_count = reader.count;
-    return 0;
+    return diag_fail(diag, 0, "%s", reader.warning ? reader.warning : "");
 }
