@@ -41,6 +41,10 @@ int run_wait(const struct command *command)
         exit = connection_open(command, &connection);
     if (exit)
         return exit;
+    /* In `wafer wait $id`, an empty variable would otherwise go unnoticed. */
+    if (!command->target_count && !list_has_filter(command))
+        message_note(command, "no job was given; waiting for your newest job, %s",
+                     targets.words.items[0]);
 
     struct waiter waiter = { .command = command };
     struct watch watch = {
