@@ -183,11 +183,36 @@ char *sweep_summary(const struct sweep *sweep)
     return buffer_text(&text);
 }
 
-const Wafer__Job *sweep_substitute(const struct sweep *sweep, const Wafer__Job *job)
+const Wafer__Job *sweep_substitute(const struct command *command, const Wafer__Target *target,
+                                   const struct sweep *sweep, const Wafer__Job *job)
 {
-    const Wafer__Job *task = sweep->tasks ? sweep_representative(sweep) : job;
+    bool is_given_id = target->has_job && command->target_count > 0;
 
+    if (!sweep->tasks || (is_given_id && !command_is_for_people(command)))
+        return NULL;
+    const Wafer__Job *task = sweep_representative(sweep);
     return job->state == WAFER__JOB__STATE__SUCCEEDED && task->state != job->state ? task : NULL;
+}
+
+void sweep_attach_summary(const struct sweep *sweep, Wafer__Job *job)
+{
+    if (!sweep->tasks)
+        return;
+    Wafer__Job__ArraySummary *summary = message_create(&wafer__job__array_summary__descriptor);
+    summary->failed_jobs = memory_new(sweep->tasks->n_items * sizeof(*summary->failed_jobs));
+    summary->has_active = summary->has_succeeded = summary->has_failed = true;
+    SET(summary, state, sweep_representative(sweep)->state);
+    for (size_t i = 0; i < sweep->tasks->n_items; i++) {
+        const Wafer__Job *task = sweep->tasks->items[i];
+        if (!job_state_is_terminal(task->state))
+            summary->active++;
+        else if (sweep_task_has_failed(task))
+            summary->failed_jobs[summary->n_failed_jobs++] = task->id;
+        else
+            summary->succeeded++;
+    }
+    summary->failed = (uint32_t)summary->n_failed_jobs;
+    job->array_summary = summary;
 }
 
 int sweep_note(const struct command *command, struct connection *connection,

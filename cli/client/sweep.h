@@ -31,8 +31,12 @@ bool sweep_task_has_failed(const Wafer__Job *task); /* it has ended without succ
 Wafer__Job *sweep_representative(const struct sweep *sweep);
 /* "array 7 sw: 10 succeeded, 2 failed (7_3 7_5)". The caller frees it. */
 char *sweep_summary(const struct sweep *sweep);
-/* The task to describe instead of `job`, so that the array does not look successful; or NULL. */
-const Wafer__Job *sweep_substitute(const struct sweep *sweep, const Wafer__Job *job);
+/* The task to describe instead of `job`, so that the array does not look successful; or NULL.
+ * Output for scripts always describes the job whose numeric ID was given. */
+const Wafer__Job *sweep_substitute(const struct command *command, const Wafer__Target *target,
+                                   const struct sweep *sweep, const Wafer__Job *job);
+/* Set the job's `array_summary` if the target is an array. */
+void sweep_attach_summary(const struct sweep *sweep, Wafer__Job *job);
 /* If the target is an array, print its summary on standard error. Returns the exit status of its
  * first failed task, or 0. */
 int sweep_note(const struct command *command, struct connection *connection,

@@ -188,7 +188,7 @@ static int print_start_alone(const struct command *command, const Wafer__Explana
     return 0;
 }
 
-/* Of an array, one task is explained. That is a successful one only if all are. */
+/* Of an array, one task is explained. sweep_substitute() chooses it. */
 static int ask(const struct command *command, Wafer__Target *target, struct sweep *ret_sweep,
                Wafer__Response **ret)
 {
@@ -205,7 +205,7 @@ static int ask(const struct command *command, Wafer__Target *target, struct swee
     if (exit || (exit = connection_call(connection, &request, bodies, ret)) ||
         (exit = sweep_read(connection, target, (*ret)->explanation->job, ret_sweep)))
         return exit;
-    const Wafer__Job *task = sweep_substitute(ret_sweep, (*ret)->explanation->job);
+    const Wafer__Job *task = sweep_substitute(command, target, ret_sweep, (*ret)->explanation->job);
     if (!task)
         return 0;
     *target = target_of_job(task);
@@ -230,6 +230,7 @@ int run_explain(const struct command *command)
     if (exit || (exit = ask(command, &target, &sweep, &response)))
         return exit;
     user_fill(response->explanation->job);
+    sweep_attach_summary(&sweep, response->explanation->job);
     attach_stderr_tail(command, response->explanation->job);
     item.schema = (char *)"wafer.explain/v1";
     item.item = response->explanation;

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/hint.h"
+#include "base/map.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "cli/client/connection.h"
@@ -543,10 +544,32 @@ static int add_reports(struct connection *connection, Wafer__Target *target,
     wafer__job_report__free_unpacked(report, NULL);
     for (size_t i = 0; !exit && i < ret_sweep->tasks->n_items; i++) {
         Wafer__Target task = target_of_job(ret_sweep->tasks->items[i]);
-        if (!(exit = report_ask(connection, &task, &report)))
-            MESSAGE_APPEND(list, items, report);
+        if ((exit = report_ask(connection, &task, &report)))
+            break;
+        if (i == 0)
+            sweep_attach_summary(ret_sweep, report->job);
+        MESSAGE_APPEND(list, items, report);
     }
     return exit;
+}
+
+/* `wafer report 1 2 3` names two tasks of array 1 a second time. A sum must count each once. */
+static void remove_repeats(Wafer__ReportList *list)
+{
+    struct map seen = MAP_EMPTY;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < list->n_items; i++) {
+        Wafer__JobReport *report = list->items[i];
+        if (map_get(&seen, report->job->id)) {
+            wafer__job_report__free_unpacked(report, NULL);
+            continue;
+        }
+        map_put(&seen, report->job->id, report);
+        list->items[kept++] = report;
+    }
+    list->n_items = kept;
+    map_done(&seen);
 }
 
 static int report(const struct command *command, enum report_format format)
@@ -563,6 +586,8 @@ static int report(const struct command *command, enum report_format format)
     /* Stop at the first error, because a report that omits a job would be wrong. */
     for (size_t i = 0; i < targets.count && !exit; i++)
         exit = add_reports(connection, &targets.items[i], list, &sweeps[i]);
+    if (format != REPORT_MARKDOWN) /* which has a section for each target */
+        remove_repeats(list);
     if (!exit)
         print_reports(command, list, sweeps, format);
     for (size_t i = 0; i < targets.count; i++)

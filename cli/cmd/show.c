@@ -85,17 +85,18 @@ static void add_faults(struct connection *connection, Wafer__Job *job)
     wafer__job_report__free_unpacked(report, NULL);
 }
 
-/* Where the output has room for one job only, a failed task stands for an array that has ended. */
-static int read_sweep(struct connection *connection, const Wafer__Target *target,
-                      Wafer__ShowResponse *show, struct sweep *ret)
+/* If the target is an array, read its tasks, and put the one that represents it in `show`. */
+static int read_sweep(const struct command *command, struct connection *connection,
+                      const Wafer__Target *target, Wafer__ShowResponse *show, struct sweep *ret)
 {
     int exit = sweep_read(connection, target, show->job, ret);
-    const Wafer__Job *task = sweep_substitute(ret, show->job);
+    const Wafer__Job *task = sweep_substitute(command, target, ret, show->job);
 
     if (task) {
         wafer__job__free_unpacked(show->job, NULL);
         show->job = MESSAGE_COPY(task);
     }
+    sweep_attach_summary(ret, show->job);
     return exit;
 }
 
@@ -131,7 +132,8 @@ static int show_targets(struct shown *shown, const struct targets *targets,
         int failed = connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW),
                                      &shown->responses[i]);
         if (!failed && !command_has(shown->command, FLAG_SPEC))
-            failed = read_sweep(connection, body.target, shown->responses[i]->show, &shown->sweeps[i]);
+            failed = read_sweep(shown->command, connection, body.target, shown->responses[i]->show,
+                                &shown->sweeps[i]);
         if (shown->responses[i])
             user_fill(shown->responses[i]->show->job);
         worst = worst ? worst : failed;

@@ -20,6 +20,23 @@ run 2 rerun 'sweep*' && err_has 'has failed' && run 0 cancel --now "$older" && w
     run 64 rerun --all 'sweep*' && err_has 'this affects 3 jobs'
 ok 'rerun repeats the jobs of a pattern that did not succeed'
 
+# shellcheck disable=SC2016 # for the job
+id=$(start --name trio --array 0-2 --set retry.max=0 sh -c 'test "$WAFER_ARRAY_INDEX" != 1') && ends 1 "$id" &&
+    run 1 wait && err_has 'waiting for your newest job, trio' && run 1 wait trio && ! err_has newest
+ok 'wait without an argument names the job that it chose'
+
+counts='{"state":"FAILED","active":0,"succeeded":2,"failed":1,"failed_jobs":['$((id + 1))']}'
+first=$(printf '%s\n' "$id" '"SUCCEEDED"' "$counts")
+same "$(wafer -o json show "$id" | jq -c '.item | .id, .state, .array_summary')" "$first" &&
+    same "$(wafer -o json explain "$id" | jq -c '.item.job | .id, .state, .array_summary')" "$first" &&
+    is "${id}_1" .array_summary null && is trio .id $((id + 1)) && run 0 explain "$id" && out_has "${id}_1 trio FAILED"
+ok "the JSON for an array's ID describes that job, and has a summary of the array"
+
+same "$(wafer -o json report "$id" | jq -c '.items[0].job | .id, .state, .array_summary')" "$first" &&
+    same "$(wafer -o json report "$id" $((id + 1)) $((id + 2)) | jq -c '[.total, .items[].job.id]')" "[3,$id,$((id + 1)),$((id + 2))]" &&
+    run 0 report --format csv "$id" && same "$(wafer report --format csv "$id" $((id + 1)))" "$(cat "$folder/out")"
+ok 'a report counts each task once'
+
 run 0 run --set systems.names=s2 true && run 64 run - && err_has xargs && run 64 clean && err_has "'wafer data delete'"
 ok 'common slips work, or name the right command'
 finish
