@@ -127,7 +127,8 @@ else
     ok 'a service # SKIP HAProxy is missing (scripts/install-deps serve)'
 fi
 
-sed -i 's/cs3:4:s/cs3:6:s/' "$site" && run 0 up && err_has restarting && within 20 are_up $((10 + $(wafer -o json queue show cpu | jq .item.systems))) &&
+are_up_besides_cpus() { are_up $(($1 + $(wafer -o json queue show cpu | jq .item.systems))); }
+sed -i 's/cs3:4:s/cs3:6:s/' "$site" && run 0 up && err_has restarting && within 20 are_up_besides_cpus 10 &&
     cp "$site" good && echo 'colour: red' >>"$site" && run 78 up && err_has colour && run 0 ls && cp good "$site"
 ok 'up applies a change of the site file, and rejects a mistake'
 finish
