@@ -434,6 +434,21 @@ int connection_ask(const struct command *command, Wafer__Request *request, bit_s
     return exit ? exit : connection_call(connection, request, bodies, ret);
 }
 
+int connection_try(const struct command *command, Wafer__Request *request, bit_set bodies,
+                   Wafer__Response **ret)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    int exit;
+
+    if ((exit = connection_open(command, &connection)) ||
+        (exit = connection_send(connection, request)) ||
+        (exit = connection_answer(connection, ret)))
+        return exit;
+    if (!(bodies & BIT((*ret)->body_case)))
+        response_free(TAKE(*ret));
+    return 0;
+}
+
 int connection_call_again(struct connection **connection, Wafer__Request *request, bit_set bodies,
                           Wafer__Response **ret)
 {

@@ -55,6 +55,10 @@ int connection_call(struct connection *connection, Wafer__Request *request, bit_
 /* The same, of a connection of its own: for a verb that asks one thing. */
 int connection_ask(const struct command *command, Wafer__Request *request, bit_set bodies,
                    Wafer__Response **ret);
+/* As connection_ask(), but `*ret` stays NULL without a message if the controller refuses. A role
+ * may allow submitting but not listing. */
+int connection_try(const struct command *command, Wafer__Request *request, bit_set bodies,
+                   Wafer__Response **ret);
 
 /* The same, but when the controller goes away before it answers, connect again and resend it, up
  * to five times in all. Only for requests that may arrive twice. */

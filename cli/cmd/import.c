@@ -6,6 +6,7 @@
 #include "cli/view/output.h"
 #include "import/sbatch_size.h"
 #include "model/job.h"
+#include "model/message.h"
 
 #include "base/cleanup.h"
 
@@ -16,6 +17,22 @@ static void print_comments(const struct command *command, const char *title, cha
         output_line(command, "# %s:", title);
     for (size_t i = 0; i < count; i++)
         output_line(command, "#   %s", lines[i]);
+}
+
+/* These options depend on the systems of a site, which an import does not ask for. */
+static void note_node_choice(struct import_notes *notes)
+{
+    const struct sbatch_call *call = &notes->sbatch;
+    const char *const options[][2] = { { "--nodelist=", call->nodelist },
+                                       { "--exclude=", call->exclude },
+                                       { "--constraint=", call->constraint },
+                                       { "the GPU type ", call->gpu_type } };
+
+    for (size_t i = 0; i < ELEMENTS(options); i++)
+        if (options[i][1])
+            MESSAGE_APPEND(notes, skipped,
+                           text_format("%s%.100s: set queue or systems.names, or submit the script",
+                                       options[i][0], options[i][1]));
 }
 
 int run_import(const struct command *command)
@@ -29,6 +46,7 @@ int run_import(const struct command *command)
         exit = spec_translate(command, &spec, &notes);
     if (exit)
         return exit;
+    note_node_choice(&notes);
     if (notes.format == IMPORT_SBATCH && sbatch_set_size(spec, 0, &diag) < 0) {
         exit = message_fail(command, EXIT_DATA, "%s", diag.text);
     } else if (command_is_json(command)) {

@@ -176,23 +176,15 @@ static int list_queues(const struct command *command, Wafer__Response **ret)
 
 /* ---- batch scripts ---- */
 
-/* `*ret` stays NULL if the controller refuses: a role may allow submitting but not listing. */
+/* `*ret` stays NULL if the controller refuses. */
 static int try_list_queues(const struct command *command, Wafer__Response **ret)
 {
-    owned(connection_close) struct connection *connection = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
-    int exit;
 
     request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
     request.queue_list = &body;
-    if ((exit = connection_open(command, &connection)) ||
-        (exit = connection_send(connection, &request)) ||
-        (exit = connection_answer(connection, ret)))
-        return exit;
-    if ((*ret)->body_case != WAFER__RESPONSE__BODY_QUEUES)
-        response_free(TAKE(*ret));
-    return 0;
+    return connection_try(command, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), ret);
 }
 
 /* The GPUs of the queue's largest node; 0: unknown. Systems of one GPU form a node on one host. */
@@ -246,10 +238,30 @@ static const Wafer__Queue *queue_without_gpus(const struct command *command,
     return queue;
 }
 
+/* The best queue with enough nodes that have the script's features and `gpus` GPUs, or NULL. A
+ * reservation or a fallback depends on the queue, so features do not change it then. */
+static const Wafer__Queue *queue_with_features(const struct command *command,
+                                               const Wafer__JobSpec *spec,
+                                               const Wafer__QueueList *queues,
+                                               const struct node_choice *nodes, uint32_t gpus)
+{
+    owned(free) Wafer__Queue **items = memory_new((queues->n_items + 1) * sizeof(*items));
+    Wafer__QueueList matching = { .items = items };
+    uint32_t count = spec->systems ? spec->systems->count : 1;
+
+    for (size_t i = 0; !spec->reservation && !spec->fallback && i < queues->n_items; i++)
+        if (node_choice_prefers(nodes, queues->items[i]->name, count,
+                                gpus && queues->items[i]->gpus == 1 ? gpus : 1))
+            items[matching.n_items++] = queues->items[i];
+    const Wafer__Queue *of_cpus = gpus ? NULL : choose_cpu_queue(command, &matching);
+    return of_cpus ? of_cpus : choose_queue(command, spec, &matching, gpus);
+}
+
 /* Set the queue of a script. `*ret` is NULL for the default queue, and for one that the controller
  * will report as unknown. */
 static int choose_script_queue(const struct command *command, Wafer__JobSpec *spec,
-                               const Wafer__QueueList *queues, const Wafer__Queue **ret)
+                               const Wafer__QueueList *queues, const struct node_choice *nodes,
+                               const Wafer__Queue **ret)
 {
     uint32_t most = sbatch_most_node_gpus(spec), least = sbatch_least_node_gpus(spec);
     const Wafer__Queue *queue = find_queue(queues, spec->queue);
@@ -259,23 +271,25 @@ static int choose_script_queue(const struct command *command, Wafer__JobSpec *sp
         return 0;
     if (!least && gpu_request_is_per_gpu(command))
         most = least = 1;
-    if (least && !(queue = choose_queue(command, spec, queues, most)) &&
+    queue = queue_with_features(command, spec, queues, nodes, most);
+    if (!queue && least && !(queue = choose_queue(command, spec, queues, most)) &&
         !(queue = choose_queue(command, spec, queues, least)))
         return message_fail(
             command, EXIT_DATA,
             "the script requests %u GPU%s per node, and no %squeue has such nodes" HINT
             "request fewer GPUs, or choose a queue with --partition",
             least, least == 1 ? "" : "s", spec->fallback ? "other " : "");
-    if (!least)
+    if (!queue && !least)
         queue = queue_without_gpus(command, spec, queues);
     if (spec->queue)
         message_note(
             command,
             "warning: there is no queue '%s'; using the %s%s%s (choose another with --partition)",
             spec->queue,
-            !queue  ? "default queue"
-            : least ? "GPU queue '"
-                    : "CPU queue '",
+            !queue          ? "default queue"
+            : least         ? "GPU queue '"
+            : queue->is_cpu ? "CPU queue '"
+                            : "queue '",
             queue ? queue->name : "", queue ? "'" : "");
     free(spec->queue);
     spec->queue = queue ? text_copy(queue->name) : NULL;
@@ -302,7 +316,8 @@ static void set_task_per_gpu(Wafer__JobSpec *spec, const Wafer__Queue *queue, ui
     UNSET(program, ranks_per_system);
 }
 
-static int resolve_script(const struct command *command, Wafer__JobSpec *spec, uint32_t total)
+static int resolve_script(const struct command *command, const struct node_choice *nodes,
+                          Wafer__JobSpec *spec, uint32_t total)
 {
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Program *program = spec->program;
@@ -322,7 +337,8 @@ static int resolve_script(const struct command *command, Wafer__JobSpec *spec, u
     bool has_gpus = sbatch_most_node_gpus(spec) || gpu_request_is_per_gpu(command);
     exit = has_gpus || spec->queue ? list_queues(command, &response)
                                    : try_list_queues(command, &response);
-    if (exit || (response && (exit = choose_script_queue(command, spec, response->queues, &queue))))
+    if (exit ||
+        (response && (exit = choose_script_queue(command, spec, response->queues, nodes, &queue))))
         return exit;
     if (has_gpus && queue && (exit = count_node_gpus(command, queue, &node_gpus)))
         return exit;
@@ -376,7 +392,8 @@ static void replace_request(Wafer__Program *program, int64_t micro)
         program_set_variable(program, names[i], NULL);
 }
 
-int gpu_request_resolve(const struct command *command, Wafer__JobSpec *spec)
+int gpu_request_resolve(const struct command *command, const struct node_choice *nodes,
+                        Wafer__JobSpec *spec)
 {
     owned(response_free) Wafer__Response *response = NULL;
     const char *text = command->values[FLAG_GPUS];
@@ -405,7 +422,7 @@ int gpu_request_resolve(const struct command *command, Wafer__JobSpec *spec)
     if (!text && spec->program->has_ranks_per_system && !spec->program->batch)
         total = 0; /* a job file with a fraction keeps its ranks */
     if (spec->program->batch)
-        return resolve_script(command, spec, total);
+        return resolve_script(command, nodes, spec, total);
     if (!total && !gpu_request_is_per_gpu(command))
         return 0;
     response_free(TAKE(response));

@@ -4,10 +4,13 @@
 #define WAFERD_CMD_GPU_REQUEST_H
 
 #include "cli/options/command.h"
+#include "cli/spec/node_choice.h"
 #include "job.pb-c.h"
 
 bool gpu_request_is_per_gpu(const struct command *command); /* --ranks-per-system gpu */
-/* Returns an exit status. */
-int gpu_request_resolve(const struct command *command, Wafer__JobSpec *spec);
+/* A script without a queue gets one that has the features of `nodes`, if it fits there. Returns an
+ * exit status. */
+int gpu_request_resolve(const struct command *command, const struct node_choice *nodes,
+                        Wafer__JobSpec *spec);
 
 #endif

@@ -6,14 +6,17 @@
 #include "base/hostlist.h"
 #include "batch/batch_script.h"
 #include "cli/options/message.h"
+#include "cli/spec/node_features.h"
 #include "model/limits.h"
 #include "model/message.h"
+#include "model/program_resources.h"
 
 void node_choice_donep(struct node_choice *choice)
 {
     response_free(choice->systems);
     strings_done(&choice->required);
     strings_done(&choice->excluded);
+    free(choice->has_features);
 }
 
 static bool is_among(const Wafer__System *system, const struct strings *names)
@@ -62,13 +65,19 @@ int node_choice_read(const struct command *command, const struct sbatch_call *ca
 {
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
+    bool has_names = call->nodelist || call->exclude;
 
-    if ((!call->nodelist && !call->exclude) || (spec->systems && spec->systems->n_names))
+    if ((!has_names && !call->constraint && !call->gpu_type) ||
+        (spec->systems && spec->systems->n_names))
         return 0;
     request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
     request.system_list = &body;
-    int exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &ret->systems);
-    if (exit)
+    int exit = (has_names ? connection_ask : connection_try)(
+        command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &ret->systems);
+    if (!exit && !ret->systems)
+        message_note(command, "warning: --constraint and the GPU type are ignored, because you may "
+                              "not list the systems");
+    if (exit || !ret->systems)
         return exit;
     const Wafer__SystemList *systems = ret->systems->systems;
     owned(free) char *missing = read_names(systems, call->nodelist, &ret->required);
@@ -82,6 +91,7 @@ int node_choice_read(const struct command *command, const struct sbatch_call *ca
                      missing);
     if (absent)
         message_note(command, "--exclude=%.200s: there is no such node here", absent);
+    ret->has_features = node_features_match(command, systems, call->constraint, call->gpu_type);
     if (!spec->queue)
         spec->queue = text_copy(only_queue(systems, &ret->required));
     return 0;
@@ -101,27 +111,90 @@ static int set_default_queue(const struct command *command, Wafer__JobSpec *spec
     return exit;
 }
 
+static bool is_in_queue(const Wafer__System *system, const char *queue)
+{
+    return system->pool && strcmp(system->pool, queue) == 0;
+}
+
+static bool passes_names(const struct node_choice *choice, const Wafer__System *system)
+{
+    return !is_among(system, &choice->excluded) &&
+           (!choice->required.count || is_among(system, &choice->required));
+}
+
+bool node_choice_prefers(const struct node_choice *choice, const char *queue, uint32_t nodes,
+                         uint32_t systems_per_node)
+{
+    if (!choice->has_features)
+        return false;
+    const Wafer__SystemList *systems = choice->systems->systems;
+    owned(free) const char **hosts = memory_new((systems->n_items + 1) * sizeof(*hosts));
+    size_t count = 0;
+    for (size_t i = 0; nodes && i < systems->n_items; i++) {
+        const Wafer__System *system = systems->items[i];
+        if (!choice->has_features[i] || !is_in_queue(system, queue) ||
+            !passes_names(choice, system))
+            continue;
+        size_t on_host = 0;
+        hosts[count++] = system->host ? system->host : "";
+        for (size_t j = 0; systems_per_node > 1 && j < count; j++)
+            on_host += strcmp(hosts[j], hosts[count - 1]) == 0;
+        nodes -= on_host % systems_per_node == 0;
+    }
+    return nodes == 0;
+}
+
+/* Add the queue's systems that the job may use to `ret`. Returns whether it may use all. */
+static bool list_allowed(const struct node_choice *choice, const char *queue, bool with_features,
+                         struct strings *ret)
+{
+    bool has_all = true;
+
+    for (size_t i = 0; i < choice->systems->systems->n_items; i++) {
+        const Wafer__System *system = choice->systems->systems->items[i];
+        if (!is_in_queue(system, queue))
+            continue;
+        if (passes_names(choice, system) && (!with_features || choice->has_features[i]))
+            strings_add_all(ret, system->name, NULL);
+        else
+            has_all = false;
+    }
+    return has_all;
+}
+
+/* A script whose features cannot be had still runs, as it does where they are unknown. */
+static bool can_have_features(const struct command *command, const struct node_choice *choice,
+                              const Wafer__JobSpec *spec)
+{
+    owned(strings_done) struct strings allowed = { NULL, 0 };
+    uint32_t per_node = program_systems_per_node(spec->program);
+    uint32_t systems = spec->systems ? spec->systems->count : 1;
+
+    if (!choice->has_features)
+        return false;
+    bool is_short = !node_choice_prefers(choice, spec->queue, systems / per_node, per_node);
+    if (!is_short &&
+        (list_allowed(choice, spec->queue, true, &allowed) || allowed.count <= LIMIT_SYSTEMS))
+        return true;
+    message_note(command,
+                 "warning: the constraint or GPU type is ignored, because too %s systems of queue "
+                 "%s match it",
+                 is_short ? "few" : "many", spec->queue);
+    return false;
+}
+
 int node_choice_apply(const struct command *command, const struct node_choice *choice,
                       Wafer__JobSpec *spec)
 {
     owned(strings_done) struct strings allowed = { NULL, 0 };
-    bool excludes = false;
     int exit;
 
-    if (!choice->required.count && !choice->excluded.count)
+    if (!choice->required.count && !choice->excluded.count && !choice->has_features)
         return 0;
     if (!spec->queue && (exit = set_default_queue(command, spec)))
         return exit;
-    for (size_t i = 0; i < choice->systems->systems->n_items; i++) {
-        const Wafer__System *system = choice->systems->systems->items[i];
-        if (!system->pool || strcmp(system->pool, spec->queue) != 0)
-            continue;
-        if (is_among(system, &choice->excluded))
-            excludes = true;
-        else if (!choice->required.count || is_among(system, &choice->required))
-            strings_add_all(&allowed, system->name, NULL);
-    }
-    if (!choice->required.count && !excludes)
+    if (list_allowed(choice, spec->queue, can_have_features(command, choice, spec), &allowed) &&
+        !choice->required.count)
         return 0;
     if (!spec->systems) {
         spec->systems = message_create(&wafer__systems_spec__descriptor);

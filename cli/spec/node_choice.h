@@ -1,4 +1,5 @@
-/* node_choice — --nodelist and --exclude of a batch script, which become systems.names.
+/* node_choice — --nodelist, --exclude, --constraint and the GPU type of a batch script, which
+ * become systems.names.
  *
  * A script from another site names nodes that do not exist here. Those get a note, except for a
  * --nodelist on the command line. The functions return 0, or an exit status after a message. */
@@ -11,11 +12,15 @@
 struct node_choice { /* starts zeroed */
     Wafer__Response *systems;
     struct strings required, excluded; /* the names that exist */
+    bool *has_features; /* for each system; NULL: the script requests none that exist */
 };
 
 /* If all required nodes are in one queue, it becomes that of a job that names none. */
 int node_choice_read(const struct command *command, const struct sbatch_call *call,
                      Wafer__JobSpec *spec, struct node_choice *ret);
+/* Whether the script requests features, and `queue` has so many nodes with them. */
+bool node_choice_prefers(const struct node_choice *choice, const char *queue, uint32_t nodes,
+                         uint32_t systems_per_node);
 /* Call it once the job has its queue and its size. */
 int node_choice_apply(const struct command *command, const struct node_choice *choice,
                       Wafer__JobSpec *spec);

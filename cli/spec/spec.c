@@ -11,6 +11,7 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
+#include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
 #include "cli/client/job_names.h"
@@ -237,6 +238,22 @@ static char *resolve_local_time(const char *text)
     return is_local ? slurm_time_resolve(text) : NULL;
 }
 
+/* The error of a job file cannot name the local forms, which only a flag takes. It does explain
+ * what is wrong with a time that starts like one of its own. */
+static int check_time_flag(const struct command *command, enum flag_id flag)
+{
+    const char *text = command->values[flag];
+    owned(free) char *time = text ? resolve_local_time(text) : NULL;
+
+    if (!text || !*text || time || strncasecmp(text, "now", 3) == 0 ||
+        (strspn(text, "0123456789") == 4 && text[4] == '-'))
+        return 0;
+    return message_fail(command, EXIT_DATA,
+                        "--%s: '%.100s' is not a time" HINT
+                        "use a form like 22:00, tomorrow, now+1hour or 2026-02-01T08:00",
+                        flags[flag].name, text);
+}
+
 /* NULL if the flag is absent or sets no key. As in Slurm, a bare number for --mem is MiB. */
 static char *flag_assignment(const struct command *command, enum flag_id flag)
 {
@@ -311,7 +328,8 @@ static int sets_make(const struct command *command, struct sets *ret)
     size_t count = 0;
     int failed = reference_resolve(command, &origin);
 
-    if (failed)
+    if (failed || (failed = check_time_flag(command, FLAG_BEGIN)) ||
+        (failed = check_time_flag(command, FLAG_DEADLINE)))
         return failed;
     resolved.values[FLAG_INIT_FROM] = origin;
     for (enum flag_id flag = 0; flag < FLAGS; flag++)
@@ -428,7 +446,7 @@ static int complete(const struct command *command, const struct import_notes *no
     if ((exit = resolve_dependencies(command, *ret)) ||
         (exit = batch_spec_complete(command, *ret)) ||
         (exit = node_choice_read(command, &notes->sbatch, *ret, &nodes)) ||
-        (exit = gpu_request_resolve(command, *ret)) ||
+        (exit = gpu_request_resolve(command, &nodes, *ret)) ||
         (exit = program_spec_complete(command, *ret)) || (exit = resolve_times(command, *ret)))
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     else

@@ -38,6 +38,8 @@ void import_notes_done(struct import_notes *notes)
     strings_done(&notes->sbatch.options);
     free(notes->sbatch.nodelist);
     free(notes->sbatch.exclude);
+    free(notes->sbatch.constraint);
+    free(notes->sbatch.gpu_type);
 }
 
 /* `root` is NULL if the text is not YAML. */

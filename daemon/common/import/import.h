@@ -16,8 +16,9 @@ struct sbatch_call {
     char *(*resolve_time)(const char *text); /* Slurm's local forms as RFC 3339, or NULL */
     struct strings options;                  /* a name with its dashes, then its value */
     const char *wrapped, *partition;
-    char *nodelist, *exclude; /* of the script or the command line; NULL: none */
-    bool has_nodelist_option; /* on the command line */
+    char *nodelist, *exclude;    /* of the script or the command line; NULL: none */
+    char *constraint, *gpu_type; /* likewise */
+    bool has_nodelist_option;    /* on the command line */
     bool holds, waits, only_tests, is_parsable, is_quiet, is_verbose, shows_help, shows_version;
 };
 

@@ -146,11 +146,25 @@ static bool read_count(struct script *script, const char *name, const char *valu
            (!name || as_variable(script, name, value));
 }
 
+/* TYPE, TYPE:COUNT or COUNT. The command line replaces the type of the script. */
+static void read_gpu_type(struct script *script, const char *value)
+{
+    char **type = &script->draft->notes->sbatch.gpu_type;
+    bool has_type = value[strspn(value, "0123456789")];
+
+    if (has_type || !script->line) {
+        free(*type);
+        *type = has_type && *value != ':' ? text_copy_length(value, strcspn(value, ":")) : NULL;
+    }
+}
+
 static bool as_count(struct script *script, const char *name, const char *value)
 {
     uint64_t unused;
     uint64_t *count = pattern_in(name, "*_GPUS_PER_NODE") ? &script->gpus_per_node : &unused;
 
+    if (pattern_in(name, "*_GPUS*"))
+        read_gpu_type(script, value);
     return read_count(script, name, value, count) && (*count > 0 || pattern_in(name, "*_GPUS*"));
 }
 
@@ -167,6 +181,16 @@ static void read_gpu_part(struct script *script, const char *entry)
                place_of(script).text, entry);
 }
 
+/* gpu[:TYPE][:COUNT] */
+static void read_gpus(struct script *script, const char *entry)
+{
+    const char *colon = strchr(entry, ':');
+
+    if (!read_count(script, NULL, entry, &script->gpus_per_node))
+        script->gpus_per_node = 1;
+    read_gpu_type(script, colon && script->gpus_per_node ? colon + 1 : "");
+}
+
 /* A list of NAME[:TYPE][:COUNT]. */
 static bool as_gres(struct script *script, const char *key, const char *value)
 {
@@ -178,8 +202,8 @@ static bool as_gres(struct script *script, const char *key, const char *value)
         else if (!pattern_in(each, "gpu gpu:* gres/gpu*"))
             draft_skip(script->draft, "%s--gres=%.100s: only GPUs are counted",
                        place_of(script).text, each);
-        else if (!read_count(script, NULL, each, &script->gpus_per_node))
-            script->gpus_per_node = 1;
+        else
+            read_gpus(script, each);
     return true;
 }
 
@@ -303,6 +327,26 @@ static bool as_node_names(struct script *script, const char *key, const char *va
     return true;
 }
 
+/* The caller of the importer finds out which systems have these features. */
+static bool as_constraint(struct script *script, const char *key, const char *value)
+{
+    char **constraint = &script->draft->notes->sbatch.constraint;
+
+    free(*constraint);
+    *constraint = *value ? text_copy(value) : NULL;
+    return true;
+}
+
+/* Waferd always cancels a job whose dependency can no longer be met. */
+static bool as_invalid_dependency(struct script *script, const char *key, const char *value)
+{
+    if (strcasecmp(value, "yes") != 0)
+        draft_skip(script->draft,
+                   "%s--kill-on-invalid-dep=%.20s: a job is cancelled if its dependency fails",
+                   place_of(script).text, value);
+    return true;
+}
+
 static bool as_input(struct script *script, const char *key, const char *value)
 {
     remove_sets(script->draft, key);
@@ -342,7 +386,7 @@ static bool as_mode(struct script *script, const char *mode, const char *value)
  * result. */
 static const struct option {
     const char *names, *letters;
-    translate_fn *translate; /* NULL: it does not change the result, and `text` is a note */
+    translate_fn *translate; /* NULL: it is ignored, and `text` says what happens instead */
     const char *text;        /* otherwise the key or variable */
 } options[] = {
     { "job-name", "J", as_job_name, "name" },
@@ -358,6 +402,7 @@ static const struct option {
     { "nodes", "N", as_nodes, "systems.count" },
     { "nodelist", "w", as_node_names, "nodelist" },
     { "exclude", "x", as_node_names, "exclude" },
+    { "constraint", "C", as_constraint, "" },
     { "ntasks tasks", "n", as_count, "SLURM_NTASKS" },
     { "ntasks-per-node tasks-per-node", "", as_count, "SLURM_NTASKS_PER_NODE" },
     { "ntasks-per-gpu", "", as_count, "SLURM_NTASKS_PER_GPU" },
@@ -381,6 +426,7 @@ static const struct option {
     { "no-requeue", "", as_no_requeue, "retry.max" },
     { "requeue", "", as_requeue, "retry.max=" },
     { "dependency", "d", as_dependency, "after" },
+    { "kill-on-invalid-dep", "", as_invalid_dependency, "" },
     { "exclusive", "", as_exclusive, "program.batch.exclusive" },
     { "overcommit", "O", as_overcommit, "SLURM_OVERCOMMIT" },
     { "mincpus", "", as_least_cpus, "" },
@@ -394,16 +440,24 @@ static const struct option {
     { "wrap", "", as_mode, "wrap" },
     { "help usage", "h", as_mode, "help" },
     { "version", "V", as_mode, "version" },
-    { "constraint prefer clusters switches network contiguous spread-job licenses", "CML", NULL,
-      "choose the hardware with --queue" },
-    { "tmp hint threads-per-core cores-per-socket sockets-per-node ntasks-per-core "
-      "ntasks-per-socket "
-      "core-spec extra-node-info mem-bind gres-flags cpu-freq gpu-freq",
+    { "licenses", "L", NULL,
+      "licences are not counted, so the job does not wait for one; to limit the jobs that run at "
+      "once, use --array=1-100%4 or --dependency=singleton" },
+    { "prefer", "", NULL, "preferences have no effect; --constraint selects nodes" },
+    { "clusters", "M", NULL, "the job runs at this site" },
+    { "switches network contiguous spread-job", "", NULL,
+      "nodes are not chosen by their place in the network" },
+    { "tmp", "", NULL, "free disk space is not checked or reserved" },
+    { "hint threads-per-core cores-per-socket sockets-per-node ntasks-per-core ntasks-per-socket "
+      "core-spec extra-node-info mem-bind gres-flags",
       "BS", NULL, "tasks are not bound to cores, and nodes are not chosen by these" },
-    { "qos priority nice", "q", NULL, "use --priority" },
-    { "mail-type mail-user", "", NULL, "set notify" },
-    { "time-min wckey profile acctg-freq kill-on-invalid-dep get-user-env no-kill", "k", NULL,
-      "it has no effect here" },
+    { "cpu-freq gpu-freq", "", NULL, "clock frequencies are not changed" },
+    { "qos priority nice", "q", NULL, "use 'wafer submit --priority'" },
+    { "mail-type mail-user", "", NULL, "no mail is sent; set notify in a job file" },
+    { "time-min", "", NULL, "the job waits until it can have its whole time limit" },
+    { "no-kill", "k", NULL, "the failure of one node ends the job's attempt" },
+    { "get-user-env", "", NULL, "no login shell is run; start the script with #!/bin/bash -l" },
+    { "wckey profile acctg-freq", "", NULL, "it has no effect here" },
 };
 
 /* `name` has its dashes. As in sbatch, a long name may be abbreviated. */
@@ -531,6 +585,7 @@ void sbatch_call_read_environment(struct sbatch_call *call, const char *prefix,
         { "RESERVATION", "--reservation" },
         { "TIMELIMIT", "--time" },
         { "ARRAY_INX", "--array" },
+        { "CONSTRAINT", "--constraint" },
         { "CPUS_PER_GPU", "--cpus-per-gpu" },
         { "ERROR", "--error" },
         { "EXPORT", "--export" },
