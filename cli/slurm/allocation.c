@@ -1,9 +1,11 @@
 #include "cli/slurm/allocation.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -149,6 +151,30 @@ static int run_job(struct command *command, const struct allocation *self,
     return exit;
 }
 
+/* `entry` is NAME or NAME=VALUE, and may be followed by a comma. */
+static bool has_unusual_name(const char *entry)
+{
+    while (isalnum((unsigned char)*entry) || *entry == '_')
+        entry++;
+    return !strchr("=,", *entry);
+}
+
+/* dash drops the variables whose names are not identifiers, such as A.B and exported functions.
+ * bash passes them on, but not every host has it. */
+static bool needs_bash(const struct sbatch_call *call)
+{
+    char *const *options = call->options.items;
+    bool is_needed = false;
+
+    for (char **each = environ; *each; each++)
+        is_needed |= has_unusual_name(*each);
+    for (size_t i = 0; i < call->options.count; i += 2)
+        for (const char *at = strcmp(options[i], "--export") == 0 ? options[i + 1] : NULL; at;
+             at = strchr(at, ','))
+            is_needed |= has_unusual_name(at += *at == ',');
+    return is_needed && access("/bin/bash", X_OK) == 0;
+}
+
 int allocation_run(struct command *command, const struct allocation *job,
                    struct import_notes *notes)
 {
@@ -159,7 +185,9 @@ int allocation_run(struct command *command, const struct allocation *job,
 
     if (call->wrapped)
         return slurm_fail(command, "--wrap is not supported; use sbatch");
-    buffer_append_text(&script.text, ALLOCATION_SCRIPT);
+    /* With -p, bash reads no startup file. */
+    buffer_format(&script.text, "#!%s\n" ALLOCATION_LINE,
+                  needs_bash(call) ? "/bin/bash -p" : "/bin/sh");
     if (job->is_announced && !call->is_quiet)
         buffer_append_text(&script.text,
                            "echo \"salloc: Granted job allocation $SLURM_JOB_ID\" >&2\n");

@@ -22,9 +22,9 @@
 #define BATCH_DATA_VARIABLE     "WAFER_BATCH_DATA"     /* the job declares its data */
 #define BATCH_SNAPSHOT_VARIABLE "WAFER_BATCH_SNAPSHOT" /* it runs in a copy of its directory */
 
-/* The start of the script that srun and salloc submit. Different file names keep the two streams
- * apart in the log. */
-#define ALLOCATION_SCRIPT "#!/bin/sh\n#SBATCH -o /dev/null -e /dev/./null\n"
+/* The second line of the script that srun and salloc submit. Different file names keep the two
+ * streams apart in the log. */
+#define ALLOCATION_LINE "#SBATCH -o /dev/null -e /dev/./null\n"
 
 /* Whether Slurm's commands take `name` for this system: its own, its node's or its host's. */
 bool batch_system_has_name(const Wafer__System *system, const char *name);

@@ -130,9 +130,9 @@ static void add_request(const struct core *core, const Wafer__JobSpec *spec,
     if (!program || !program->batch)
         return;
     SET(details, exclusive, program->batch->exclusive);
+    const char *newline = program->script ? strchr(program->script, '\n') : NULL;
     SET(details, is_allocation,
-        program->script &&
-            strncmp(program->script, ALLOCATION_SCRIPT, strlen(ALLOCATION_SCRIPT)) == 0);
+        newline && strncmp(newline + 1, ALLOCATION_LINE, strlen(ALLOCATION_LINE)) == 0);
 }
 
 /* Whether the job is a program whose systems are GPUs or CPUs of one host. They form one node. A
