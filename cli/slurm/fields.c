@@ -71,7 +71,9 @@ const struct field *field_after(const struct field *previous)
 
 void field_print(const struct field *field, const struct job_line *line, struct buffer *out)
 {
-    if (field->flags & (line->step ? FIELD_JOB_ONLY : FIELD_STEP_ONLY))
+    bool is_sacct_step = line->step && line->style == AS_SACCT;
+
+    if (field->flags & (is_sacct_step ? FIELD_JOB_ONLY : line->step ? 0 : FIELD_STEP_ONLY))
         return;
     if (field->print)
         field->print(line, out);

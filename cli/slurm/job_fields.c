@@ -3,6 +3,7 @@
 #include <pwd.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/duration.h"
@@ -291,15 +292,15 @@ PRINTER(name)
     put_text(line, line->step && strcmp(line->step, "batch") == 0 ? line->step : ROW->name, out);
 }
 
-/* A job has the primary group of its owner. */
+/* A job has the primary group of its owner. An owner without an account runs jobs with the group of
+ * the agent that it has started, so only that owner knows it. */
 static void put_group(const struct job_line *line, bool as_name, struct buffer *out)
 {
     const struct passwd *owner = getpwuid(ROW->uid);
-    owned(free) char *text = !owner    ? NULL
-                             : as_name ? user_group_name(owner->pw_gid)
-                                       : text_format("%u", owner->pw_gid);
+    gid_t gid = owner ? owner->pw_gid : getegid();
+    owned(free) char *text = as_name ? user_group_name(gid) : text_format("%u", gid);
 
-    put_text(line, text, out);
+    put_text(line, owner || ROW->uid == geteuid() ? text : NULL, out);
 }
 
 /* From when on only systems kept it from starting; INT64_MAX while that is not known. */

@@ -132,6 +132,7 @@ struct node_status node_status(const struct selection *selection,
             status.gpus_foreign += system->gpus[j]->foreign;
     }
     if (takes_jobs) {
+        status.is_used |= status.gpus_foreign > 0;
         status.reason = NULL;
         status.since = NULL;
     }

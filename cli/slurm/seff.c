@@ -44,11 +44,16 @@ static void print_efficiency(Wafer__JobRow *row, const Wafer__ResourceUse *use)
     size_t hosts = row->n_hosts ? row->n_hosts : 1;
     uint64_t requested = job_details(row)->node_memory_bytes * row->nodes / hosts;
     const char *end = hosts > 1 ? " (per host)\n" : "\n";
+    /* Times are shown in whole seconds, so a shorter job counts as one second. */
+    uint64_t core_ms = (use->run_ms > 1000 ? use->run_ms : 1000) * job_cpu_count(row);
+    owned(buffer_done) struct buffer core_time = BUFFER_EMPTY;
 
+    slurm_format_duration((row->elapsed_s ? row->elapsed_s : 1) * (int64_t)job_cpu_count(row),
+                          AS_SACCT, &core_time);
+    owned(free) char *core_text = buffer_text(&core_time);
     print_field(row, "CPU Utilized: ", "TotalCPU", "\n");
-    printf("CPU Efficiency: %.2f%%",
-           percent((double)use->cpu_ms, (double)use->run_ms * (double)job_cpu_count(row)));
-    print_field(row, " of ", "CPUTime", " core-walltime\n");
+    printf("CPU Efficiency: %.2f%% of %s core-walltime\n",
+           percent((double)use->cpu_ms, (double)core_ms), core_text);
     print_field(row, "Job Wall-clock time: ", "Elapsed", "\n");
     print_size("Memory Utilized: ", use->peak_memory_bytes, end);
     printf("Memory Efficiency: %.2f%%", percent((double)use->peak_memory_bytes, (double)requested));
@@ -66,7 +71,8 @@ static void print_job(Wafer__JobRow *row)
         print_field(row, "Array Job ID: ", "JobID", "\n");
     print_field(row, "Cluster: ", "Cluster", "\n");
     print_field(row, "User/Group: ", "User", "/");
-    print_field(row, "", "Group", "\n");
+    owned(free) char *group = text_of(row, "Group");
+    puts(*group ? group : "unknown");
     printf("State: %s", slurm_state_name(state));
     if (!(SLURM_ACTIVE_STATES & 1u << state))
         printf(" (exit code %d)", row->exit_code);

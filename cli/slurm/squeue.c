@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/keyword.h"
 #include "cli/slurm/fields.h"
 #include "cli/slurm/layout.h"
 #include "cli/slurm/selection.h"
@@ -13,6 +14,7 @@
 #define USUAL_FORMAT "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"
 #define LONG_FORMAT  "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R"
 #define START_FORMAT "%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20Y %R"
+#define STEP_FORMAT  "%.15i %.8j %.9P %.8u %.9M %N"
 #define ALL_FORMAT                                                                                 \
     "%a|%b|%c|%d|%e|%f|%g|%h|%i|%j|%k|%l|%m|%n|%o|%p|%q|%r|%s|%t|%u|%v|%w|%x|%y|%z|"               \
     "%A|%B|%C|%D|%E|%F|%G|%H|%I|%J|%K|%L|%M|%N|%O|%P|%Q|%R|%S|%T|%U|%V|%W|%X|%Y|%Z"
@@ -45,6 +47,7 @@ static const struct option options[] = {
     { "sort", required_argument, NULL, 'S' },
     { "start", no_argument, NULL, OPTION_START },
     { "states", required_argument, NULL, 't' },
+    { "steps", optional_argument, NULL, 's' },
     { "users", required_argument, NULL, 'u' },
     { "verbose", no_argument, NULL, 'v' },
     { NULL, 0, NULL, 0 },
@@ -54,7 +57,7 @@ struct squeue {
     struct selection jobs;
     const char *format, *order;
     char unit;
-    bool has_names, has_no_header, is_long, shows_start, expands_arrays, takes_ids;
+    bool has_names, has_no_header, is_long, shows_start, shows_steps, expands_arrays, takes_ids;
 };
 
 static int apply(void *userdata, int id, const char *value)
@@ -70,7 +73,11 @@ static int apply(void *userdata, int id, const char *value)
     case 't': return selection_add(&self->jobs, BY_STATE, value);
     case 'u': return selection_add(&self->jobs, BY_USER, value);
     case 'w': return selection_add(&self->jobs, BY_NODE, value);
-    case 'j': self->takes_ids = true; return value ? selection_add(&self->jobs, BY_JOB, value) : 0;
+    case 's':
+    case 'j':
+        self->jobs.allows_steps = self->shows_steps |= id == 's';
+        self->takes_ids = true;
+        return value ? selection_add(&self->jobs, BY_JOB, value) : 0;
     case 'O':
     case 'o':
         self->format = value;
@@ -154,12 +161,15 @@ static struct job_line *sorted_lines(const struct squeue *self, size_t *ret_coun
 
 static const struct field *field_of(const struct layout_column *column)
 {
+    if (column->name && keyword_equal(column->name, "StepID"))
+        return field_of_letter('i');
     return column->name ? field_of_squeue(column->name) : field_of_letter(column->letter);
 }
 
 static int read_format(struct squeue *self, struct layout *layout)
 {
     const char *format = self->format        ? self->format
+                         : self->shows_steps ? STEP_FORMAT
                          : self->shows_start ? START_FORMAT
                          : self->is_long     ? LONG_FORMAT
                                              : getenv("SQUEUE_FORMAT");
@@ -178,12 +188,22 @@ static int read_format(struct squeue *self, struct layout *layout)
         if (!field)
             return slurm_fail(self->jobs.command, "Invalid job format specification: %s",
                               column->name ? column->name : (char[]){ '%', column->letter, '\0' });
-        if (field->flags & FIELD_DETAILS)
+        if (field->flags & FIELD_DETAILS || self->shows_steps)
             SET(self->jobs.request, with_details, true);
         if (field->letter == 'S')
             SET(self->jobs.request, with_estimates, true);
     }
     return 0;
+}
+
+static void print_line(const struct layout *layout, const struct field *const *fields,
+                       const struct job_line *line, struct buffer *cell, struct buffer *out)
+{
+    for (size_t i = 0; i < layout->count; i++) {
+        field_print(fields[i], line, cell);
+        layout_append(layout, i, cell, out);
+    }
+    lines_flush(out);
 }
 
 static void print_table(const struct squeue *self, const struct layout *layout)
@@ -199,16 +219,21 @@ static void print_table(const struct squeue *self, const struct layout *layout)
     if (self->is_long && !self->has_no_header)
         buffer_append_text(&out, ctime(&now));
     for (size_t i = 0; !self->has_no_header && i < layout->count; i++) {
-        buffer_append_text(&cell, fields[i]->heading);
+        bool is_step_id = self->shows_steps && fields[i]->letter == 'i';
+        buffer_append_text(&cell, is_step_id ? "STEPID" : fields[i]->heading);
         layout_append(layout, i, &cell, &out);
     }
     lines_flush(&out);
-    for (const struct job_line *line = lines; line < lines + count; line++) {
-        for (size_t i = 0; i < layout->count; i++) {
-            field_print(fields[i], line, &cell);
-            layout_append(layout, i, &cell, &out);
-        }
-        lines_flush(&out);
+    for (struct job_line *line = lines; line < lines + count; line++) {
+        const char *const *steps = job_steps(line->rows[0]);
+        if (!self->shows_steps)
+            print_line(layout, fields, line, &cell, &out);
+        else if (slurm_state_of(line->rows[0]) == SLURM_RUNNING)
+            for (size_t left = steps[0] ? 1 + (steps[1] != NULL) : 0; left--;) { /* batch is last */
+                line->step = steps[left];
+                if (selection_has_step(&self->jobs, line->rows[0], line->step))
+                    print_line(layout, fields, line, &cell, &out);
+            }
     }
 }
 

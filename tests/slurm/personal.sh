@@ -5,7 +5,8 @@
 needs 'a host without an installed controller' test ! -e /run/waferd/waferd.sock
 unset WAFER_SOCKET XDG_STATE_HOME XDG_RUNTIME_DIR WAFER_RUN_NVIDIA_SMI
 trap 'wafer -q down --yes; clean' EXIT
-mkdir driver && sed 's/in 0 1 2 3 4 5 6 7/in 0 1 2 3/' "$top_srcdir/tests/peers/nvidia-smi" >driver/nvidia-smi
+export WAFER_RUN_HEALTH_INTERVAL=1s
+mkdir driver && sed 's/in 0 1 2 3 4 5 6 7; do/in 0 1 2 3; do [ $i != 3 ] || model="NVIDIA A100-SXM4-80GB"/' "$top_srcdir/tests/peers/nvidia-smi" >driver/nvidia-smi
 chmod +x driver/nvidia-smi
 PATH=$PWD/driver:$(wafer slurm-path):$PATH
 host=$(hostname)
@@ -50,6 +51,26 @@ scontrol requeue "$id" >/dev/null 2>"$folder/err" && err_has 'new id' && ends 0 
     id=$(sbatch --parsable -W --no-requeue --wrap true) && fails scontrol requeue "$id" && err_has 'wafer rerun'
 ok 'requeue submits an ended job again, unless it has --no-requeue'
 
+runs_on() { # SYSTEM WARNING OPTION...
+    system=$1 warning=$2 && shift 2 && same "$(srun "$@" printenv WAFER_SYSTEM </dev/null 2>"$folder/err")" "$system" &&
+        if [ -n "$warning" ]; then err_has "$warning"; else ! grep -q ignored "$folder/err"; fi
+}
+runs_on g4 '' -C a100 -G 1 && runs_on g4 '' --gres gpu:a100_80gb:1 && runs_on g4 '' --gpus A100:1 &&
+    runs_on g2 '' -G 1 -C 'h100&g2' && runs_on g4 "'v100' is ignored" -G 1 -C 'v100|a100' && runs_on g1 "'a10' is ignored" -G 1 -C a10 &&
+    runs_on g1 'too few' -G 1 -C a100 -x g4 && runs_on g1 brackets -G 1 -C '[a100|h100]' &&
+    sbatch -QW -C a100 --gres gpu:2 --wrap true 2>"$folder/err" && err_has 'too few' &&
+    same "$(srun -C a100 sh -c 'echo "$SLURM_JOB_PARTITION"' </dev/null)" cpu &&
+    same "$(srun -C wafer sh -c 'echo "$SLURM_JOB_PARTITION"' </dev/null)" wafer
+ok 'a constraint or a GPU type selects systems, and one that cannot be honoured gets a warning'
+
+printf '#!/bin/sh\n#SBATCH -C a100 -L matlab:2\ntrue\n' >job.sh && run 0 import job.sh && out_has '--constraint=a100' &&
+    sbatch -W job.sh >/dev/null 2>"$folder/err" && err_has 'licences are not counted'
+ok 'an import names the constraint that it leaves out, and a licence gets a note'
+
+id=$(sbatch --parsable -H --begin 2035-01-15T08:00 --wrap true) && same "$(squeue -h --start -j "$id" -o %S)" 2035-01-15T08:00:00 && scancel "$id" &&
+    id=$(sbatch --parsable -W --wrap true) && seff "$id" >report && ! grep -q 'of 00:00:00' report
+ok 'squeue --start knows of --begin, and seff of a job shorter than a second'
+
 id=$(sbatch --parsable -H --gres gpu:1 --wrap true) && fails scontrol update "job=$id" Partition=wafer && err_has 'submit it again' && scancel "$id"
 ok 'a pending job does not move to a queue without its GPUs'
 
@@ -76,6 +97,10 @@ same "$(echo piped | srun -n2 -l -i 1 cat)" '1: piped' && fails sbatch -W -i nos
 ok 'input goes to one task, and a script without its input file does not run'
 
 printf '#!/bin/bash\nsrun -n2 -o 1 -l printenv A.B\n' >job.sh && sbatch -QW --export ALL,A.B=x -o exported job.sh &&
-    same "$(cat exported)" '1: x' && sbatch -QW -o none --wrap 'echo text' && [ ! -e none ]
+    same "$(cat exported) $(srun --export=A.B=1 printenv A.B </dev/null)" '1: x 1' && sbatch -QW -o none --wrap 'echo text' && [ ! -e none ]
 ok '--export takes a name with a dot, and --output a task or none'
+
+gpu_state_is() { [ "$(sinfo -h -p gpu -o %t)" = "$1" ]; }
+within 30 gpu_state_is idle && echo 23000 >driver/used-0 && within 30 gpu_state_is mix
+ok 'a node is not idle while another process fills one of its GPUs'
 finish

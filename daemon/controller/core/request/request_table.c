@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "core/job/dependencies.h"
 #include "core/request/request.h"
 #include "core/usage/resource_use.h"
 #include "model/message.h"
@@ -84,6 +85,10 @@ static Wafer__JobRow *row_of(struct request *request, const struct job *job)
     if (asked->with_estimates)
         view_add_start(request->core, job, view);
     Wafer__JobRow *row = core_job_row(request->core, asked, &source);
+    /* Without an estimate, Slurm gives the time that the job waits for. */
+    if (row && asked->with_estimates && !row->has_started_us &&
+        job_begin_us(job) > request->core->now_us)
+        SET(row, started_us, job_begin_us(job));
     wafer__job__free_unpacked(view, NULL);
     return row;
 }
