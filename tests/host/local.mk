@@ -1,9 +1,11 @@
 # tests/host — parts by themselves, and the real process from the other side
 tests_host_tests = tests/host/test_clock tests/host/test_gpus tests/host/test_logs tests/host/test_pace \
-  tests/host/test_wafersim
+  tests/host/test_capacity tests/host/test_wafersim
 check_PROGRAMS += $(tests_host_tests)
 TESTS += $(tests_host_tests)
 EXTRA_DIST += tests/host/controller.h
+
+tests_host_test_capacity_LDADD = $(SIM_LIBS) $(CHECK_LIBS)
 
 tests_host_test_clock_LDADD = $(SIM_LIBS) $(CHECK_LIBS)
 
