@@ -27,10 +27,13 @@ static int change_job(struct selection *jobs, const char *verb, Wafer__Target *t
     Wafer__ReleaseRequest release = WAFER__RELEASE_REQUEST__INIT;
     Wafer__RequeueRequest requeue = WAFER__REQUEUE_REQUEST__INIT;
 
+    if (selection_connect(jobs))
+        return EXIT_FAILURE;
     hold.target = release.target = requeue.target = target;
     hold.has_requeue = hold.requeue = keyword_equal(verb, "requeuehold");
-    hold.has_terminate = hold.terminate = hold.requeue;
-    requeue.has_terminate = requeue.terminate = true;
+    /* A controller of 0.4.0 always terminates the script, and rejects the field. */
+    requeue.has_terminate = requeue.terminate = connection_is_current(jobs->connection);
+    hold.has_terminate = hold.terminate = hold.requeue && requeue.terminate;
     if (keyword_equal(verb, "release")) {
         request.body_case = WAFER__REQUEST__BODY_RELEASE;
         request.release = &release;

@@ -158,7 +158,7 @@ void selection_add_recent(struct selection *selection)
 
 /* ---- requests ---- */
 
-static int connect_once(struct selection *selection)
+int selection_connect(struct selection *selection)
 {
     return selection->connection ? 0 : connection_open(selection->command, &selection->connection);
 }
@@ -166,7 +166,7 @@ static int connect_once(struct selection *selection)
 int selection_call(struct selection *selection, Wafer__Request *request,
                    Wafer__Response__BodyCase body, Wafer__Response **ret)
 {
-    return connect_once(selection) ||
+    return selection_connect(selection) ||
            connection_call_again(&selection->connection, request, BODY_BIT(body), ret);
 }
 
@@ -176,7 +176,7 @@ int selection_change(struct selection *selection, Wafer__Request *request, bool 
 
     if (getenv(BATCH_VARIABLE)) /* the change may stop this job before the reply has been read */
         signal(SIGTERM, SIG_IGN);
-    if (connect_once(selection) || connection_send(selection->connection, request) ||
+    if (selection_connect(selection) || connection_send(selection->connection, request) ||
         connection_answer(selection->connection, &response))
         return EXIT_FAILURE;
     if (response->body_case != WAFER__RESPONSE__BODY_ERROR ||
@@ -195,8 +195,9 @@ static int resolve_users(struct selection *selection)
     for (; request->n_uids < selection->users.count; request->n_uids++) {
         const char *name = selection->users.items[request->n_uids];
         bool is_found;
-        if (connect_once(selection) || connection_find_user(selection->connection, name, &is_found,
-                                                            &request->uids[request->n_uids]))
+        if (selection_connect(selection) ||
+            connection_find_user(selection->connection, name, &is_found,
+                                 &request->uids[request->n_uids]))
             return EXIT_FAILURE;
         if (!is_found)
             return slurm_fail(selection->command, "Invalid user: %s", name);

@@ -58,6 +58,8 @@ int selection_add(struct selection *selection, enum filter filter, const char *l
 int selection_fetch(struct selection *selection);
 /* The filter takes the names of nodes, systems and hosts. Any other name is an error. */
 int selection_fetch_nodes(struct selection *selection);
+/* Open `connection` unless it is open. */
+int selection_connect(struct selection *selection);
 /* One request with a response of type `body`. */
 int selection_call(struct selection *selection, Wafer__Request *request,
                    Wafer__Response__BodyCase body, Wafer__Response **ret);
