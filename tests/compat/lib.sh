@@ -54,7 +54,8 @@ cd "$WAFER_CKPT_DIR" && mkdir -p state/shards && seq 30000 >state/shards/weights
     echo "wafer: step=5 loss=0.25" && wafer ckpt announce "$PWD/state" --step 5 || exit
 until [ -e "$0" ]; do sleep 0.1; done
 echo final >model'
-train() { (cd / && wafer run -q --detach "$@" -- sh -c "$trainer" "$folder/go" 2>>"$folder/err"); }
+# An approval records the source files below the working directory, so that is an empty one.
+train() { (cd /mnt && wafer run -q --detach "$@" -- sh -c "$trainer" "$folder/go" 2>>"$folder/err"); }
 has_step_5() { is "$1" '.checkpoint | .verified and .last_good_step == 5' true; }
 exports_state() { # CHECKPOINT
     rm -rf "$folder/copy" && run 0 ckpt export "$1" "$folder/copy" &&
@@ -74,4 +75,37 @@ stop_service() {
     python3 -c 'import os, socket as s, sys
 c = s.socket(s.AF_UNIX); c.connect(sys.argv[1]); os.kill(c.getsockopt(s.SOL_SOCKET, s.SO_PEERCRED), 15)' \
         "$folder/state/gateway/master" 2>/dev/null
+}
+
+# ---- the fixture of `wafer up`: the home directory is /mnt, on the host "desk" with two stand-in GPUs ----
+
+enter_home() {
+    unset WAFER_SOCKET XDG_CONFIG_HOME XDG_STATE_HOME XDG_RUNTIME_DIR
+    HOME=/mnt
+    mkdir -p "$folder/home/driver" && ip link set lo up && hostname desk && mount --bind "$folder/home" /mnt && cd /mnt &&
+        sed 's/in 0 1 2 3 4 5 6 7/in 0 1/' "$top_srcdir/tests/peers/nvidia-smi" >driver/nvidia-smi && chmod +x driver/nvidia-smi &&
+        export WAFER_RUN_NVIDIA_SMI=/mnt/driver/nvidia-smi
+}
+job_ids() { wafer -o json ls --all | jq -r '[.items[].id] | sort | join(" ")'; }
+
+# ---- the executables of several releases, installed in $top_builddir ----
+
+# As a package manager does: running processes keep their old executables.
+install_release() {
+    find "$1/" -maxdepth 1 -type f -name 'wafer*' -executable -exec cp --remove-destination -t "$top_builddir" {} + &&
+        ln -sfn "$1/policies" "$top_builddir/policies"
+}
+stop_agent() { kill "$simulators" && wait "$simulators"; }
+doctor_says() { wafer doctor --config "$folder/site.yaml" -o json >"$folder/out" 2>&1; out_has "$1"; }
+waits_for() { is "$1" .reason.code SystemUnavailable && run 0 explain -o json "$1" && out_has "($2)"; }
+ends_in_one_attempt() { exports_model "$1" && is "$1" .attempt 1; }
+
+client_works() { # BUILD JOB_WITH_A_LOG
+    top_builddir=$1
+    id=$(submit --hold "$folder/job.yaml") && run 0 update "$id" --set title=old && run 0 cancel "$id" && run 3 wait "$id" &&
+        run 0 ls --all && run 0 system ls && run 0 queue ls && run 0 quota show && run 0 events --limit 1000 || return
+    for id in $(wafer ls --all -o name); do
+        run 0 show "$id" && run 0 explain "$id" && run 0 report "$id" && run 0 ckpt ls "$id" || return
+    done
+    run 0 logs "$2" && out_has loss
 }

@@ -7,3 +7,7 @@ EXTRA_DIST += tests/compat/0.1.0.tar.gz tests/compat/0.2.0.tar.gz tests/compat/0
   tests/compat/build_releases.sh tests/compat/compare.py
 dist_check_SCRIPTS += tests/compat/bucket.sh
 EXTRA_DIST += tests/compat/0.3.0-bucket.tar.gz tests/compat/record_bucket.sh
+dist_check_SCRIPTS += tests/compat/upgrade_0.4.0.sh tests/compat/programs_0.4.0.sh tests/compat/bucket_0.4.0.sh \
+  tests/compat/personal.sh tests/compat/releases_0.4.0.sh
+EXTRA_DIST += tests/compat/0.4.0.tar.gz tests/compat/0.4.0-programs.tar.gz tests/compat/0.4.0-bucket.tar.gz \
+  tests/compat/0.4.0-personal.tar.gz tests/compat/record_personal.sh

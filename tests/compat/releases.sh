@@ -6,15 +6,6 @@ speed=1
 current=$top_builddir v1=$WAFERD_RELEASES_DIR/0.1.0/build v2=$WAFERD_RELEASES_DIR/0.2.0/build v3=$WAFERD_RELEASES_DIR/0.3.0/build
 top_builddir=$folder/bin
 mkdir "$top_builddir"
-# As a package manager does: running processes keep their old executables.
-install_release() {
-    find "$1/" -maxdepth 1 -type f -name 'wafer*' -executable -exec cp --remove-destination -t "$top_builddir" {} + &&
-        ln -sfn "$1/policies" "$top_builddir/policies"
-}
-stop_agent() { kill "$simulators" && wait "$simulators"; }
-doctor_says() { wafer doctor --config "$folder/site.yaml" -o json >"$folder/out" 2>&1; out_has "$1"; }
-waits_for() { is "$1" .reason.code SystemUnavailable && run 0 explain -o json "$1" && out_has "($2)"; }
-ends_in_one_attempt() { exports_model "$1" && is "$1" .attempt 1; }
 
 cp -R "$v2/../policies" "$folder"
 sed -i "s/uids: \[0\]/uids: [$(id -u)]/" "$folder/policies/roles.yaml"
@@ -62,20 +53,11 @@ within 20 doctor_says 'the agent on h0 is version 0.1.0' && waits_for "$(train -
     within 20 runs "$(submit --queue gpu "$folder/job.yaml")"
 ok 'an agent of 0.1.0 gets modelled jobs, but no program and no confidential job'
 
-client_works() {
-    top_builddir=$1
-    id=$(submit --hold "$folder/job.yaml") && run 0 update "$id" --set title=old && run 0 cancel "$id" && run 3 wait "$id" &&
-        run 0 ls --all && run 0 system ls && run 0 queue ls && run 0 quota show && run 0 events --limit 1000 || return
-    for id in $(wafer ls --all -o name); do
-        run 0 show "$id" && run 0 explain "$id" && run 0 report "$id" && run 0 ckpt ls "$id" || return
-    done
-    run 0 logs "$secret" && out_has loss
-}
-client_works "$v1"
+client_works "$v1" "$secret"
 ok 'the client of 0.1.0 works'
-client_works "$v2" && exports_model "$secret" && exports_state "$new@5"
+client_works "$v2" "$secret" && exports_model "$secret" && exports_state "$new@5"
 ok 'the client of 0.2.0 works, and exports old and new checkpoints'
-client_works "$v3" && exports_model "$sealed" && exports_state "$new@5"
+client_works "$v3" "$secret" && exports_model "$sealed" && exports_state "$new@5"
 ok 'the client of 0.3.0 works'
 rm -f "$folder"/documents/* # old clients print fewer keys than the current schemas require
 finish
