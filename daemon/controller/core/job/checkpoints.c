@@ -122,8 +122,11 @@ static void record_checkpoint(struct core *core, const State *next, Wafer__JobSt
         job_end_back_off(&state);
         SET(&state, version, state.version + 1);
         record.job_state = &state;
-    } else if (job && checkpoint && next->state == WAFER__CHECKPOINT__STATE__CORRUPT) {
-        /* What was committed with it is not. */
+    } else if (job && checkpoint &&
+               (next->state == WAFER__CHECKPOINT__STATE__CORRUPT ||
+                (next->state == WAFER__CHECKPOINT__STATE__DELETING &&
+                 checkpoint_to_resume(job) == &checkpoint->state))) {
+        /* The committed step falls back to that of the newest remaining checkpoint. */
         uint64_t step = checkpoint_committed_without(job, checkpoint);
         state = job->state;
         if (state.committed_step > step) {
