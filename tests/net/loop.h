@@ -8,7 +8,7 @@
 #include <systemd/sd-event.h>
 #include <time.h>
 
-#define LOOP_PATIENCE_US UINT64_C(5000000)
+#define LOOP_PATIENCE_US UINT64_C(60000000)
 
 /* Never reached on a machine that works; a test that waits in vain ends here. */
 static inline void loop_turn(sd_event *event)

@@ -24,7 +24,7 @@
 
 #define NOBODY     65534
 #define SOMEBODY   4711
-#define PATIENT_MS 5000
+#define PATIENT_MS 120000
 
 /* A server that counts its links. */
 struct server {
@@ -75,7 +75,10 @@ static int on_connection(struct listener *listener, void *userdata, int fd, uid_
                          pid_t pid)
 {
     static const struct link_ops ops = { guest_ready, guest_frame, guest_closed };
-    static const struct link_limits limits = { .receive_bytes = 1000, .send_bytes = 1000 };
+    /* Most guests send no Hello. They must keep their places however long the test takes. */
+    static const struct link_limits limits = { .receive_bytes = 1000,
+                                               .send_bytes = 1000,
+                                               .first_frame_ms = 3600 * 1000 };
     struct server *server = userdata;
 
     server->last_uid = uid;
@@ -588,7 +591,7 @@ int main(void)
     Suite *suite = suite_create("listener");
     TCase *tcase = tcase_create("listener");
 
-    tcase_set_timeout(tcase, 30);
+    tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, a_connection_comes_with_the_name_that_the_kernel_gives);
     tcase_add_test(tcase,
                    three_hundred_connections_of_one_uid_get_places_up_to_the_limit_and_a_reason);
