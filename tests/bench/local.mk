@@ -44,6 +44,8 @@ tests/bench/loop_watch.so: tests/bench/loop_watch.c tests/bench/loop_watch.h
 	$(AM_V_CCLD)$(MKDIR_P) tests/bench && \
 	$(CC) $(tests_bench_cppflags) $(WARN_CFLAGS) $(CFLAGS) -fPIC -shared -o $@ $(top_srcdir)/tests/bench/loop_watch.c -ldl
 
+extra-programs: tests/bench/loop_watch.so
+
 # A table, and bench.json. On a quiet machine, or the figures are of what else runs.
 bench: all
 	@test -n '$(CHECK_LIBS)' || { echo 'make bench needs Check 0.15 (Debian: check); install it and run configure again' >&2; exit 1; }
