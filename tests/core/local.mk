@@ -55,6 +55,16 @@ TESTS += tests/core/test_governance
 tests_core_test_governance_SOURCES = $(tests_core_scenario) tests/core/test_governance.c
 tests_core_test_governance_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
 
+check_PROGRAMS += tests/core/test_access
+TESTS += tests/core/test_access
+tests_core_test_access_SOURCES = $(tests_core_scenario) tests/core/test_access.c
+tests_core_test_access_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
+check_PROGRAMS += tests/core/test_disposal
+TESTS += tests/core/test_disposal
+tests_core_test_disposal_SOURCES = $(tests_core_scenario) tests/core/test_disposal.c
+tests_core_test_disposal_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
 check_PROGRAMS += tests/core/test_users
 TESTS += tests/core/test_users
 tests_core_test_users_SOURCES = $(tests_core_scenario) tests/core/test_users.c

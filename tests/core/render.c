@@ -287,6 +287,7 @@ static void render_agent(struct buffer *text, const Wafer__ToAgent *message)
         buffer_format(
             text, "%s%s%s %s", message->stop->save ? " save" : "", message->stop->now ? " now" : "",
             message->stop->power_off ? " power_off" : "", NAME(cause, message->stop->cause));
+        buffer_append_text(text, message->stop->requeues_script ? " with SIGTERM" : "");
     }
     if (message->ended_ack) {
         buffer_append_text(text, "ended_ack");

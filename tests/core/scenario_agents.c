@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "model/capability.h"
+#include "model/unstored.h"
 #include "scenario_inside.h"
 
 static void say(struct scenario *scenario, Wafer__ToController *message)
@@ -251,6 +252,8 @@ static void on_checkpoint(struct scenario *scenario, const char *verb)
     report.has_begun_us = report.begun_us != 0;
     if (word(scenario, "suspect", NULL))
         SET(&report, suspect, value(scenario, "suspect", 0) != 0);
+    if (value(scenario, "may_skip", 0))
+        SET(&report, may_skip, true);
     if (word(scenario, "metric", NULL))
         SET(&report, metric_micro, (int64_t)value(scenario, "metric", 0));
     if (strcmp(verb, "written") == 0) {
@@ -318,6 +321,10 @@ static void on_ended(struct scenario *scenario)
     if (word(scenario, "stepped", NULL)) {
         SET(&exit, code, 1);
         SET(&exit, stepped, value(scenario, "stepped", 0) != 0);
+        end.exit = &exit;
+    }
+    if (value(scenario, "unstored", 0)) {
+        exit.unstored = (char *)UNSTORED_RESULT;
         end.exit = &exit;
     }
     message.ended = &end;

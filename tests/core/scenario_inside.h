@@ -69,6 +69,18 @@ size_t choice(struct scenario *scenario, const char *key, const char *const *nam
               size_t otherwise);
 int64_t parse_time(const char *text);
 
+/* What history knows of a job: the newest of each in the journal. */
+struct history {
+    struct facts facts;
+    Wafer__JobState *state;
+    Wafer__CheckpointState *checkpoints[64];
+    struct fact_outcome after[64];
+};
+
+/* `facts.state` is NULL unless the job has ended. */
+void history_recall(const struct scenario *scenario, uint64_t id, struct history *ret);
+void history_donep(struct history *history);
+
 /* Hand `input` to the core, and write down all that follows. Each word must have been read. */
 void step(struct scenario *scenario);
 

@@ -13,15 +13,7 @@
 #include "model/message.h"
 #include "scenario_inside.h"
 
-/* What history knows of a job: the newest of each in the journal. */
-struct history {
-    struct facts facts;
-    Wafer__JobState *state;
-    Wafer__CheckpointState *checkpoints[64];
-    struct fact_outcome after[64];
-};
-
-static void history_donep(struct history *history)
+void history_donep(struct history *history)
 {
     wafer__job_state__free_unpacked(history->state, NULL);
 }
@@ -36,7 +28,7 @@ static void refresh(const struct scenario *scenario, Wafer__CheckpointState *ori
     }
 }
 
-static void recall(const struct scenario *scenario, uint64_t id, struct history *ret)
+void history_recall(const struct scenario *scenario, uint64_t id, struct history *ret)
 {
     const Wafer__JobState *ended = NULL;
 
@@ -138,7 +130,7 @@ static void ask(struct scenario *scenario, Wafer__Request *request, uint64_t fac
     owned(history_done) struct history history;
     struct object object;
 
-    recall(scenario, facts_job, &history);
+    history_recall(scenario, facts_job, &history);
     request->id = 1;
     scenario->input.type = INPUT_REQUEST;
     scenario->input.request.message = request;
@@ -371,6 +363,7 @@ static void on_ask(struct scenario *scenario)
     ck_assert_msg(field != NULL, "'%s' is no request", scenario->words[0]);
     word(scenario, "uid", NULL);
     word(scenario, "role", NULL);
+    uint64_t facts_job = value(scenario, "facts", 0); /* an ended job that the request is about */
     take_sets(scenario, sets);
     int r = bind_yaml_with(field->descriptor, "{}", 2, LIMIT_JOB_FILE_BYTES, sets, &body, NULL,
                            &errors);
@@ -380,7 +373,7 @@ static void on_ask(struct scenario *scenario)
     request.submit =
         (Wafer__SubmitRequest *)body; /* whichever it is: the members share one place */
     scenario->in_full = true;
-    ask(scenario, &request, 0);
+    ask(scenario, &request, facts_job);
     protobuf_c_message_free_unpacked(body, NULL);
 }
 

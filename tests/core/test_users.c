@@ -153,6 +153,16 @@ START_TEST(a_renamed_account_keeps_its_jobs)
 }
 END_TEST
 
+START_TEST(a_renaming_gives_no_access_to_the_jobs_of_a_third_account)
+{
+    set_roles(ROLES RESEARCHER("") BINDINGS("") ", renamed: [{from: anna, to: smith}]");
+    log_in("ben", "ben", "ben");
+    allowed(UID, "0s submit");
+    log_in("smith", "smith", "smith");
+    denied(UID, "0s ask show target.job=1", "");
+}
+END_TEST
+
 START_TEST(clients_see_the_uid_of_the_current_account_and_an_alias_of_the_former)
 {
     Wafer__ListRequest message = WAFER__LIST_REQUEST__INIT;
@@ -279,6 +289,7 @@ int main(void)
     tcase_add_test(tcase, a_new_account_with_an_old_uid_gets_nothing_of_the_old_one);
     tcase_add_test(tcase, a_job_from_before_any_name_belongs_to_the_first_account_seen);
     tcase_add_loop_test(tcase, a_renamed_account_keeps_its_jobs, 0, ELEMENTS(renamings));
+    tcase_add_test(tcase, a_renaming_gives_no_access_to_the_jobs_of_a_third_account);
     tcase_add_test(tcase, clients_see_the_uid_of_the_current_account_and_an_alias_of_the_former);
     tcase_add_test(tcase, a_name_in_the_policy_outlasts_a_restart_but_not_its_account);
     tcase_add_test(tcase, a_missing_group_stops_no_job_but_leaving_it_does);
