@@ -25,8 +25,10 @@ start_systems --spool "$folder/spool"
 id=$(train --set resume.from=1@5) && has_restored "$id" && id=$(train --set resume.from=2@5) && has_restored "$id"
 ok 'new jobs resume from the plain and the encrypted checkpoint'
 if [ "$(id -u)" -eq 0 ]; then
-    run 0 release -y 1 2 3 && has_restored 1 && has_restored 2 && has_restored 3
-    ok 'the held jobs resume, one under its old approval'
+    private=$folder/spool/work/0/1/ckpt
+    [ "${1:-0.2.0}" != 0.2.0 ] || (umask 077 && mkdir -p "$private/state" && echo old >"$private/state/stale") || exit 99
+    run 0 release -y 1 2 3 && has_restored 3 && has_restored 2 && has_restored 1 && [ ! -e "$folder/copy/state/stale" ]
+    ok 'the held jobs resume, one under its old approval, and an archive is not mixed with older files'
 else
     ok 'the held jobs resume # SKIP they belong to root'
 fi

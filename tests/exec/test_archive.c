@@ -75,6 +75,41 @@ START_TEST(unsafe_paths_are_rejected)
 }
 END_TEST
 
+/* Merge a file `model` into the directory `to`. Returns how many files were moved aside. */
+static size_t merge(const char *contents)
+{
+    size_t aside_count;
+
+    mkdirat(root, "from", 0700);
+    mkdirat(root, "to", 0700);
+    owned(fd_close) int from = openat(root, "from", O_DIRECTORY);
+    owned(fd_close) int to = openat(root, "to", O_DIRECTORY);
+    ck_assert_int_eq(files_replace(from, "model", contents, strlen(contents), NULL), 0);
+    ck_assert_int_eq(archive_merge(from, to, &aside_count, NULL), 0);
+    return aside_count;
+}
+
+static void assert_contents(const char *path, const char *wanted)
+{
+    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
+
+    ck_assert_int_eq(files_read_path(root, path, 100, &bytes), 0);
+    owned(free) char *text = buffer_text(&bytes);
+    ck_assert_str_eq(text, wanted);
+}
+
+START_TEST(each_merge_keeps_the_file_that_it_replaces)
+{
+    ck_assert_uint_eq(merge("one"), 0);
+    ck_assert_uint_eq(merge("two"), 1);
+    ck_assert_uint_eq(merge("two"), 0);
+    ck_assert_uint_eq(merge("three"), 1);
+    assert_contents("to/model", "three");
+    assert_contents("to/.waferd/replaced/model.aside", "one");
+    assert_contents("to/.waferd/replaced/model.aside1", "two");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("archive");
@@ -84,6 +119,7 @@ int main(void)
     tcase_add_test(tcase, files_and_links_are_extracted);
     tcase_add_test(tcase, nothing_is_written_through_a_link);
     tcase_add_loop_test(tcase, unsafe_paths_are_rejected, 0, ELEMENTS(unsafe));
+    tcase_add_test(tcase, each_merge_keeps_the_file_that_it_replaces);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

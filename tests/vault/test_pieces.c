@@ -1,10 +1,13 @@
 #include <errno.h>
 #include <string.h>
 
+#include "io/files.h"
 #include "model/message.h"
 #include "scratch.h"
 #include "tap.h"
+#include "vault/originals.h"
 #include "vault/pieces.h"
+#include "vault/reserve.h"
 #include "vault/s3.h"
 
 static struct vault *vault;
@@ -170,6 +173,56 @@ START_TEST(an_address_gives_the_bucket_and_the_region)
 }
 END_TEST
 
+/* Whether a checkpoint of the file `model`, with the contents "xxxx", is in `scratch` too. */
+static bool has_originals(void)
+{
+    Wafer__IndexHeader header = WAFER__INDEX_HEADER__INIT;
+    struct extent extent = { .piece = *PIECE(1), .bytes = 4 };
+    struct indexed_file file = { (char *)"model", .mode = S_IFREG | 0600, .flags = IN_TREE,
+                                 .bytes = 4,      .extents = &extent,     .extent_count = 1 };
+    owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
+    Wafer__ShardState shard = WAFER__SHARD_STATE__INIT, *shards[] = { &shard };
+    Wafer__CheckpointState checkpoint = WAFER__CHECKPOINT_STATE__INIT;
+    Wafer__Fence fence = WAFER__FENCE__INIT;
+    struct digest digest;
+
+    header.format = fence.term = fence.epoch = 1;
+    header.directory = scratch;
+    digest_of("xxxx", 4, &extent.digest);
+    index_pack(&(struct file_index){ &header, &file, 1, 1 }, &packed);
+    ck_assert_int_eq(
+        vault_shard_write(vault, PLACE(1), 0, buffer_data(&packed), packed.length, &digest, NULL),
+        0);
+    shard.bytes = (int64_t)packed.length;
+    shard.digest = (ProtobufCBinaryData){ DIGEST_BYTES, digest.bytes };
+    checkpoint.job = 7;
+    checkpoint.step = 1;
+    checkpoint.fence = &fence;
+    checkpoint.shards = shards;
+    checkpoint.n_shards = 1;
+    return vault_has_originals(vault, &checkpoint);
+}
+
+static const char *const originals[] = { "xxxx", "xxxy", "xxxxx", "xxx", NULL };
+
+START_TEST(a_copy_has_its_original_only_while_that_has_the_same_contents)
+{
+    owned(fd_close) int root = open(scratch, O_DIRECTORY);
+
+    if (originals[_i])
+        ck_assert_int_eq(files_replace(root, "model", originals[_i], strlen(originals[_i]), NULL),
+                         0);
+    ck_assert(has_originals() == (_i == 0));
+}
+END_TEST
+
+START_TEST(a_backup_is_refused_if_it_takes_the_room_of_the_next_saves)
+{
+    ck_assert_int_eq(vault_check_room(vault, 7, PIECE(1), 4, NULL), 0);
+    ck_assert_int_eq(vault_check_room(vault, 7, PIECE(1), UINT64_C(1) << 60, NULL), -ENOSPC);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pieces");
@@ -182,6 +235,9 @@ int main(void)
     tcase_add_test(tcase, a_piece_with_other_bytes_is_not_verified_and_cannot_be_replaced);
     tcase_add_test(tcase, a_presigned_url_has_the_documented_signature);
     tcase_add_loop_test(tcase, an_address_gives_the_bucket_and_the_region, 0, ELEMENTS(addresses));
+    tcase_add_loop_test(tcase, a_copy_has_its_original_only_while_that_has_the_same_contents, 0,
+                        ELEMENTS(originals));
+    tcase_add_test(tcase, a_backup_is_refused_if_it_takes_the_room_of_the_next_saves);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }
