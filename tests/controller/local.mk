@@ -13,7 +13,7 @@ tests_controller_tests = \
   tests/controller/test_workers
 check_PROGRAMS += $(tests_controller_tests)
 TESTS += $(tests_controller_tests)
-dist_check_SCRIPTS += tests/controller/test_start.sh
+dist_check_SCRIPTS += tests/controller/test_start.sh tests/controller/test_trimming.sh
 tests_controller_libs = $(DAEMON_LIBS) $(CHECK_LIBS)
 
 tests_controller_test_clock_LDADD = $(tests_controller_libs)

@@ -13,6 +13,8 @@ mkdir "$folder/documents"
 HOME=$folder XDG_CONFIG_HOME=$folder/config && export HOME XDG_CONFIG_HOME
 WAFER_SOCKET=$folder/none.sock && export WAFER_SOCKET # never the controller of this machine
 patience=$((60 * slowness))s
+# Add this to a lease whose expiry the test waits for, so that a busy machine does not make it expire too early.
+slack_s=$((slowness - 1))
 dir= daemon= simulators= logs=0
 evidence= after_failure=end_report
 

@@ -17,3 +17,5 @@ tests_host_test_pace_LDADD = $(SIM_LIBS) $(CHECK_LIBS)
 
 tests_host_test_wafersim_LDADD = $(SIM_LIBS) $(CHECK_LIBS)
 EXTRA_tests_host_test_wafersim_DEPENDENCIES = wafersim
+
+dist_check_SCRIPTS += tests/host/copied_spool.sh

@@ -3,9 +3,9 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/standby/heads_lib.sh"
 
-site_lines='lease: 8s
-program_lease: 30s'
-standby_lease=60 # a busy machine must not cost the leader its lease
+site_lines="lease: $((8 + slack_s))s
+program_lease: $((30 + slack_s))s"
+standby_lease=600 # a busy machine must not cost the leader its lease
 agent_says() { within 30 grep -q -e "$2" "$folder/$1.agent.log"; }
 end_agent() { kill -9 "$(pid_of "$1.agent")" && within 20 is_gone "$(pid_of "$1.agent")" && : >"$folder/$1.agent.log"; }
 has_begun() { grep -qx "$1" attempts && runs "$1"; }
@@ -24,13 +24,7 @@ etcd_start "$folder/etcd" && id=$(start --set retry.max=9 ./exclusive go) && wit
     is "$id" .attempt 1 && [ ! -e overlap ]
 ok 'a job on a head runs through a handover, although the other head has an agent of the same name'
 
-# No lease limits how long this case may take.
-end_agent b && id=$(start --set program.on_lost_contact=continue ./exclusive copied) && within 30 has_begun "$id" &&
-    end_agent a && cp -a "$folder/a.spool" "$folder/copy" &&
-    head_agent a --host local --spool "$folder/copy" && agent_says a 'another spool or machine' &&
-    end_agent a && local_agent a && agent_says a 'jobs running here: 1' && touch copied && ends 0 "$id" && is "$id" .attempt 1
-ok 'an agent on a copy of the spool is refused and leaves the program alone; the spool itself is accepted'
-id=$(start --set retry.max=9 --set retry.backoff.first=1s ./exclusive again) && within 30 has_begun "$id" &&
+end_agent b && id=$(start --set retry.max=9 --set retry.backoff.first=1s ./exclusive again) && within 30 has_begun "$id" &&
     end_agent a && mv "$folder/a.spool" "$folder/wiped" && local_agent a &&
     within 90 runs_attempt "$id" 2 && has_event "$id" 'lease expired' && touch again && ends 0 "$id" && [ ! -e overlap ]
 ok 'after a spool is wiped, the job restarts only when the lease has expired'

@@ -13,7 +13,8 @@ journal_bytes() { sql "$1" 'SELECT sum(length(records)) FROM journal'; }
 has_shrunk() { [ "$(journal_bytes "$1")" -lt $((size / 3)) ]; }
 
 mkdir "$folder/policies" && cp "$top_srcdir/policies/roles.yaml" "$folder/policies" && retention 1
-site_lines="policies_dir: $folder/policies" pools='{name: wafer, platform: cs3}, {name: gpu, platform: h100x8}'
+standby_lease=600 # no case waits for it
+site_lines="policies_dir: $folder/policies"
 etcd_start "$folder/etcd" && start_pair && add_host x && within 30 are_up 1 &&
     plain=$(start echo a-secret-argument) && ends 0 "$plain" &&
     parent=$(start sh -c 'echo r >$WAFER_CKPT_DIR/result') && ends 0 "$parent" && within 30 has_verified "$parent" 0 &&
@@ -37,20 +38,6 @@ ok 'usage and every audit entry are unchanged, and the hash chain is intact'
 end_controller b TERM && rm -r "$folder/b/snapshots" && controller b && stands_by b && end_controller a TERM && within 30 leads b &&
     has_ids "$parent" "$held" "$derived" "$task" $((task + 1)) && usage | diff totals - && next=$(start --hold true) && same "$next" 107
 ok 'state.db alone still restores the state'
-run 0 data release "$held" && within 60 has_ids "$parent" "$derived" "$task" $((task + 1)) "$next"
-ok 'a job leaves when its hold is released'
-
-# A pass that removes a later job has examined this one too.
-outlives_a_pass() { marker=$(start --hold true) && run 0 cancel "$marker" && within 60 eval '! wafer show "$marker" >/dev/null' && run 0 show "$1"; }
-child=$(start --init-from "$parent" sh -c 'echo c >$WAFER_CKPT_DIR/result') && ends 0 "$child" && within 30 has_verified "$child" 0 &&
-    within 30 wafer -q data delete -y "$parent" && outlives_a_pass "$parent" &&
-    run 0 data delete -y "$child" && within 60 has_ids "$derived" "$task" $((task + 1)) "$next"
-ok 'an ancestor stays as long as its descendant'
-add_host y gpu && within 30 are_up 2 && run 0 queue stop wafer && run 0 queue stop gpu &&
-    run 0 pilot new "$top_srcdir/examples/pilot.yaml" --set runs=1 --set candidate.systems=1 && run 0 pilot run -d example &&
-    trial=$(wafer -o json pilot status example | jq '.item.runs[0].job') && run 0 cancel -y "$trial" &&
-    outlives_a_pass "$trial"
-ok 'the runs of a pilot stay'
 python3 -c 'import sqlite3, sys
 database = sqlite3.connect(sys.argv[1])
 row = bytearray(database.execute("SELECT records FROM journal WHERE first_sequence = 1").fetchone()[0])
