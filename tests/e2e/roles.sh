@@ -51,7 +51,7 @@ as() {
     shift 2
     groups=--clear-groups
     [ "$user" -ne $bert ] || groups=--groups=7,$nlp
-    (cd / && setpriv --reuid="$user" --regid="$user" $groups "$folder/wafer" "$@" </dev/null) \
+    (cd / && setpriv --reuid="$user" --regid="$user" $groups "$folder/${tool:-wafer}" "$@" </dev/null) \
         >"$folder/out" 2>"$folder/err"
     status=$?
     [ "$status" -eq "$wanted" ] || {
@@ -224,4 +224,23 @@ site_begin && run 2 resume "$gone" --plan && err_has 'pool no longer exists' && 
 ok 'a job whose pool the site has given up waits for another'
 wafer -o json events | jq -e '[.items[] | select(.kind == "SETTINGS_CHANGED")][-1].text | test("^started with site .*roles.yaml serial 2 ")' >/dev/null
 ok 'a start with other files left its record'
+
+# Slurm's commands and `data show` read ended jobs from the history, which has its own access check.
+slurm() { (tool=$3 user=$1 status=$2 && shift 3 && ln -sf wafer "$folder/$tool" && as "$user" "$status" "$@"); } # USER STATUS COMMAND...
+is_hidden() { ! grep -q -e Secret -e private "$folder/out" "$folder/err"; }
+stop_all && sed -i 's/^speed:.*/speed: 1/' "$folder/site.yaml" && site_begin &&
+    slurm $anna 0 sbatch --parsable --hold --export=NONE -J Secret -D /private --wrap true && script=$(cat "$folder/out") &&
+    slurm $carl 1 scontrol show job "$script" && is_hidden && slurm $carl 1 scontrol update "job=$script" JobName=taken &&
+    slurm $carl 1 scontrol requeue "$script" && slurm $anna 0 scancel "$script" &&
+    within 20 slurm $anna 0 seff "$script" && slurm $anna 0 sacct -nXP -j "$script" -o JobName,WorkDir && out_has 'Secret|/private'
+ok "another user cannot change a script through Slurm's commands"
+slurm $carl 0 sacct -an && [ ! -s "$folder/out" ] && slurm $carl 0 sacct -nj "$script" && [ ! -s "$folder/out" ] &&
+    ! slurm $carl 0 seff "$script" >/dev/null && is_hidden && slurm $carl 1 scontrol requeue "$script" && is_hidden
+ok 'nor see or requeue it after its end'
+slurm $auditor 0 sacct -nXP -j "$script" -o State,WorkDir && same "$(cat "$folder/out")" 'CANCELLED|'
+ok 'an auditor sees that job without its paths'
+uses() { as "$1" 0 -o json data show notes && jq '.item.uses | length' "$folder/out"; }
+run 0 data register notes --class public && as $anna 0 submit --hold --data notes "$folder/job.yaml" &&
+    same "$(uses $anna) $(uses $carl)" '1 0'
+ok 'a dataset lists only the jobs that the caller may see'
 finish
