@@ -34,7 +34,7 @@ run 0 -o json ls --all --user "$(id -un)" && same "$(jq .total "$folder/out")" 3
     same "$(jq .total "$folder/out")" 0 && run 64 ls --user nobody-at-all && run 77 requeue absent && err_has 'use its ID'
 ok '--user filters, and a name selects only your own jobs'
 
-month=$(date +%Y-%m)
+month=$(field 1 .submitted_at | cut -c 1-7) # cluster time runs ahead of the date
 run 0 -o json usage --since "$month" --until "$month" && ! out_has '400 days' && same "$(jq .total "$folder/out")" 1 &&
     run 0 -o json audit ls --since "$(($(date +%Y) + 2))-01" && same "$(jq '.items | length' "$folder/out")" 0 && run 64 usage --since 2026-13
 ok 'YYYY-MM is a month'

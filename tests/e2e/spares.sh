@@ -21,6 +21,7 @@ site_begin
 ok 'the controller starts'
 site_systems --site "$folder/site.yaml" --pool wafer=cs3:4:s --pool weak=cs3:2:w
 
+has_spare() { [ -n "$(spares)" ]; }
 spares() { wafer -o json system ls | jq -r '[.items[] | select(.spare) | .name] | join(" ")'; }
 spare_is() { [ "$(spares)" = "$1" ]; }
 on() { field "$1" '.systems.allocated | join(" ")'; }
@@ -38,7 +39,7 @@ run 0 system fault s2 crash && within 20 again && same "$(on "$wide")" 's1 s3 s4
 ok 'a system fails under the job, which goes on with the spare in its place'
 run 0 system heal s2 && run 0 system undrain s2 && within 20 spare_is s2 && same "$(field "$late" .state)" PENDING
 ok 'the one that failed is the next spare, once it is in order'
-run 0 cancel --now "$wide" && within 20 runs "$late" && within 20 test -n "$(spares)"
+run 0 cancel --now "$wide" && within 20 runs "$late" && within 20 has_spare
 ok 'who waited starts as soon as more than a spare is free'
 
 others_down() { wafer -o json system ls | jq -r '.items[] | select(.pool == "wafer" and .state != "UP") | .name'; }

@@ -15,7 +15,7 @@ usable() { same "[$(gpus 'select(.drained | not) | .name')]" "[$1]"; }
 gpu_of_job() { wafer run -q --timeout "$patience" --set retry.max=0 "$@" printenv CUDA_VISIBLE_DEVICES; }
 up_with() { (export CUDA_VISIBLE_DEVICES="$1" && run "${2:-0}" up); }
 
-break_driver && run 0 up && err_has 'version mismatch' && usable '' && id=$(start --gpus 1 true) &&
+break_driver && run 0 up && err_has 'version mismatch' && within 30 usable '' && id=$(start --gpus 1 true) &&
     run 0 explain "$id" && out_has 'version mismatch' &&
     (export HIP_VISIBLE_DEVICES=1 && run 0 run --queue wafer sh -c 'echo "[$HIP_VISIBLE_DEVICES]"') && out_has '[1]'
 ok 'with a broken driver the GPUs show its message; other pools work, and pass on a choice of devices'
@@ -25,7 +25,7 @@ other=$(start --queue wafer ./waiter) && within 30 is "$other" .state RUNNING &&
     within 30 usable 'g1 g2 g3 g4' && touch go && ends 0 "$other" && is "$other" .attempt 1 && rm go
 ok 'the GPUs appear when the driver works, and a running job continues'
 
-echo 23000 >used-0 && echo 900 >used-1 && within 30 usable 'g2 g3 g4' && same "$(gpu_of_job)" 1 &&
+echo 900 >used-1 && echo 23000 >used-0 && within 30 usable 'g2 g3 g4' && same "$(gpu_of_job)" 1 &&
     run 0 system ls && grep -q 'g1 .*RTX 4090 .*drained .* 0 .*100% .*22.5/80.0 GiB .*another process' "$folder/out" &&
     ! out_has h100x8 && run 0 top && grep -q ' 1 .*g2 .*0.9/80.0 GiB *free' "$folder/out" &&
     same "$(gpus '.gpus[0].foreign')" 'true false false false' &&
@@ -59,12 +59,12 @@ url=$(wafer dashboard | grep -o 'http://[^/]*') && unset WAFER_RUN_HEALTH_INTERV
 ok 'CUDA_VISIBLE_DEVICES limits the GPUs, and MIG causes a warning'
 
 # The monitor's next sample is up to 10 s away, so the check before the start has to notice.
-run 0 down --yes && run 0 up && out_has "$url/" && usable 'g3 g4' && echo 23000 >used-2 && same "$(gpu_of_job)" 3 &&
+run 0 down --yes && run 0 up && out_has "$url/" && within 30 usable 'g3 g4' && echo 23000 >used-2 && same "$(gpu_of_job)" 3 &&
     usable g4 && rm used-2
 ok 'the limit and the port survive a restart; a job that finds its GPU full moves without a retry'
 
-run 0 down --yes && break_driver && run 0 up && out_has 'gpu (default): 2 GPUs' && usable '' && rm broken &&
-    run 0 down --yes && up_with 0,1,2,3 && usable 'g1 g2 g3 g4'
+run 0 down --yes && break_driver && run 0 up && out_has 'gpu (default): 2 GPUs' && within 30 usable '' && rm broken &&
+    run 0 down --yes && up_with 0,1,2,3 && within 30 usable 'g1 g2 g3 g4'
 ok 'known GPUs keep their systems while the driver is broken, and naming all GPUs ends the limit'
 
 finish

@@ -50,7 +50,7 @@ cd .. && as 5001 0 run -q --detach --wait sh -c 'yes $(seq -s, 300) | head -c 12
 ok 'logs count, and quota show lists a user who has no jobs'
 run 0 quota set user:5002 --set storage=2M && id=$(as 5002 0 run -q --detach --output-dir quota sh -c '. ./helpers; for i in 1 2; do
     head -c 3M /dev/urandom >quota/step-$i.pt; wafer ckpt announce quota/step-$i.pt --step $i || exit; await go.$i; done' && cat "$folder/out") &&
-    within 30 holds_mib 5002 3 && as 5002 0 run -q --detach true && waiting=$(cat "$folder/out") && is "$waiting" .reason.code QuotaUser &&
+    within 30 holds_mib 5002 3 && as 5002 0 run -q --detach true && waiting=$(cat "$folder/out") && within 30 is "$waiting" .reason.code QuotaUser &&
     touch go.1 go.2 && ends 0 "$id" && is "$id" .attempt 1 && logged "$id" 'backups are skipped.*of 2M of storage' && holds_mib 5002 3 &&
     run 0 quota set user:5002 --reset && ends 0 "$waiting"
 ok "at an operator's quota no job starts, and a running job with an output directory loses only its backups"

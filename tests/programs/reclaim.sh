@@ -32,15 +32,15 @@ ok 'ten jobs are stored within the limit'
 for i in $(seq 30); do start --name "sweep-$i" --output-dir "sweep-$i" ./writes 2M >/dev/null; done
 run 0 wait --name 'sweep-*' && same "$(wafer -o json ls --all --name 'sweep-*' | jq '[.items[].attempt] | add')" 30 && within 30 vault_within 21
 ok 'thirty runs that write three times the limit succeed in their first attempt, and the vault stays within it'
-checkpoints 1 0 && has_event 1 'files are in its output directory' && checkpoints 10 0 && checkpoints sweep-1 0 && [ -s plain/model.pt ] &&
-    checkpoints sweep-30 1
+within 30 checkpoints sweep-1 0 && checkpoints 1 0 && has_event 1 'files are in its output directory' && checkpoints 10 0 &&
+    [ -s plain/model.pt ] && within 30 checkpoints sweep-30 1
 ok 'the oldest copies of unchanged files go first'
 limit 9 && wanted='[2,3,4,5,6,7,8,9]' && within 30 ids --sort id
 ok 'pinned, needed and only copies stay, and so do those of failed jobs'
 
 limit 4 && succeeds_skipping() { succeeds over 1M && logged over 'backups are skipped.*at its limit'; } && within 30 succeeds_skipping &&
     checkpoints over 0 && same "$(wafer events over | grep -c WARNING)" 1 && run 0 run -q sh -c 'head -c 3M /dev/zero >$TMPDIR/x; ./writes 3M' &&
-    largest=$(last_job) && checkpoints "$largest" 1
+    largest=$(last_job) && within 30 checkpoints "$largest" 1
 ok 'over the limit, a backup is skipped with one warning, and a job without an output directory is still stored'
 run 0 ls --all --sort -size --limit 1 && out_has SIZE && grep -q "^$largest .*3.0 MiB" "$folder/out"
 ok 'ls shows and sorts by size'

@@ -3,7 +3,7 @@
 # shellcheck disable=SC1091,SC2154,SC2016 # the libraries have the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/shared_host_lib.sh"
 out_is() { same "$(cat "$folder/out")" "$1"; }
-started() { wafer -o json ls | jq '[.items[] | select(.state != "PENDING")] | length'; }
+have_started() { same "$(wafer -o json ls | jq '[.items[] | select(.state != "PENDING")] | length')" "$1"; }
 host() { wafer -o json system ls | jq -r ".hosts[0] | $1"; }
 is_empty() { [ "$(wafer -o json ls | jq '.items | length')" = 0 ]; }
 let_end() { touch go && within 30 is_empty && rm go; }
@@ -17,12 +17,12 @@ run 0 run -q --gpus 0 -c 4 sh -c 'echo "[${CUDA_VISIBLE_DEVICES-all}] $WORLD_SIZ
     same "$(cat cpu.out)" 'cpu [] 6'
 ok 'a job without GPUs is one process in the pool cpu, and sees no GPU'
 
-start --gpus 0 -c 24 --mem 8G --array 1-3 ./waits >/dev/null && start --gpus 1 ./waits >/dev/null && same "$(started)" 3 &&
+start --gpus 0 -c 24 --mem 8G --array 1-3 ./waits >/dev/null && start --gpus 1 ./waits >/dev/null && within 30 have_started 3 &&
     same "$(host .cpus_allocated)" 48 && has_cpus 16 && run 0 ls && out_has 'Resources' && let_end
 ok 'CPU jobs run while their CPUs last, beside a GPU job that requests none'
 
-first=$(start --gpus 1 --mem 200G --limit 1h ./waits) && id=$(start --gpus 1 --mem 200G ./waits) && same "$(started)" 1 &&
-    is "$id" .reason.detail 'needs 200G of memory; currently available: 50G' && is "$id" '.reason.blockers[0].id' "$first" &&
+first=$(start --gpus 1 --mem 200G --limit 1h ./waits) && id=$(start --gpus 1 --mem 200G ./waits) && within 30 have_started 1 &&
+    within 30 is "$id" .reason.detail 'needs 200G of memory; currently available: 50G' && is "$id" '.reason.blockers[0].id' "$first" &&
     is "$id" ' | .reason.est_start != null' true && let_end
 ok 'a job waits for memory, and knows for which job and how long'
 
@@ -36,11 +36,11 @@ run 65 run --gpus 5 true && err_has 'needs 5 GPUs, but pool gpu has 4' && run 65
     run 65 submit --queue cpu "$top_srcdir/tests/bench/null.yaml" && err_has 'runs only programs'
 ok 'impossible requests are rejected'
 
-"$ours/sbatch" -Q --exclusive ./waits && id=$(start --gpus 1 ./waits) && same "$(started)" 1 &&
-    is "$id" .reason.detail 'an exclusive job has the host' && let_end
+"$ours/sbatch" -Q --exclusive ./waits && id=$(start --gpus 1 ./waits) && within 30 have_started 1 &&
+    within 30 is "$id" .reason.detail 'an exclusive job has the host' && let_end
 ok 'an exclusive job is alone on the host'
 
-"$ours/sbatch" -Q --mem=0 ./waits && id=$(start --gpus 1 --mem 1G ./waits) && same "$(started)" 1 &&
+"$ours/sbatch" -Q --mem=0 ./waits && id=$(start --gpus 1 --mem 1G ./waits) && within 30 have_started 1 &&
     same "$(host '.memory_allocated_bytes / 1073741824')" 250 && let_end
 ok 'a script with --mem=0 has all of the memory'
 

@@ -27,8 +27,9 @@ run 0 -o json serve bench chat --peak --rate 200 --duration 0.2s --tokens 8/32 -
         any(.rounds[]; .rate <= 1.1 * $peak and .failed > 0)' && grep -q simulated peak.svg &&
     grep -q 'missed the limits' peak.svg && grep -q 'peak: ' peak.svg
 ok 'the peak is within 10% of a rate that overloads the service'
+shows_busy_slots() { run 0 serve show chat && out_has 'all slots were busy'; }
 run 0 serve bench chat --clients 8 --duration 0.1s --tokens 8/64 && err_has 'all slots were busy' &&
-    run 0 serve show chat && out_has 'all slots were busy'
+    within 20 shows_busy_slots
 ok 'bench and show say that requests waited for a slot'
 
 sed 's/^runs: .*/&\nserving: {rate: 5, ttft: 1ms, tpot: 1ms, duration: 0.2s, tokens: 4000\/2}/' "$top_srcdir/examples/pilot.yaml" >pilot.yaml

@@ -6,6 +6,7 @@ site_with '' --env g1:CUDA_VISIBLE_DEVICES=0,1,2,3 --env g2:CUDA_VISIBLE_DEVICES
 PATH=$(wafer slurm-path):$PATH
 script() { printf '%s\n' '#!/bin/bash' "$@" >job.sh; }
 begins() { id=$(sbatch --parsable "$@" job.sh) && within 30 logged "$id" ready; }
+ends_soon() { run 0 update "$id" --set "limit=$(($(field "$id" .elapsed_s) + 2))s"; }
 state_is() { [ "$(sacct -nXP -j "$1" -o State)" = "$2" ]; }
 on_terminal() { python3 -c 'import pty, sys; pty.spawn(["sh", "-c", sys.argv[1] + " 2>/dev/null"], stdin_read=lambda _: b"")' "$1" </dev/null | tr -d '\r'; }
 refuses() { # TEXT COMMAND...
@@ -18,11 +19,11 @@ refuses() { # TEXT COMMAND...
 script '#SBATCH --signal=B:USR1@600' "trap 'sbatch -J again --wrap true; exit' USR1" 'echo ready; sleep 999 & wait' &&
     begins && scancel "$id" && within 25 state_is "$id" CANCELLED && [ "$(last_job)" = "$id" ]
 ok 'a cancelled script does not get the signal with which it submits itself'
-begins -t 100 && within 30 run 0 update "$id" --set "limit=$(($(field "$id" .elapsed_s) + 2))s" &&
+begins -t 100 && within 30 ends_soon &&
     within 25 state_is "$id" TIMEOUT && within 30 state_is $((id + 1)) COMPLETED
 ok 'it gets that signal at its time limit, and its other processes are then stopped'
 script '#SBATCH --signal=B:USR1@1' "trap 'echo warned' USR1; trap 'echo terminated; exit' TERM" 'echo ready; while :; do sleep 1 & wait; done' &&
-    begins -t 100 && within 30 run 0 update "$id" --set "limit=$(($(field "$id" .elapsed_s) + 2))s" &&
+    begins -t 100 && within 30 ends_soon &&
     within 25 state_is "$id" TIMEOUT && same "$(grep -v Terminated "slurm-$id.out" | xargs)" 'ready warned terminated'
 ok 'SIGTERM follows after the time of --signal'
 cat >pool.py <<'END'
