@@ -51,7 +51,8 @@ for table in job event spec job_by_name; do
     ok "a damaged page of $table fails doctor, the backup and --accept-loss"
 done
 
-reset_to clean && site_begin
+# No later start waits for the lease, and the agent below must keep it.
+sed -i '/^lease:/d' "$site" && reset_to clean && site_begin
 python3 -c 'import signal, sqlite3, sys
 database = sqlite3.connect(sys.argv[1])
 database.execute("BEGIN IMMEDIATE")

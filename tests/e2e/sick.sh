@@ -77,10 +77,10 @@ run 0 wait --timeout "$patience" "$stormy" &&
 ok 'and a job ends with the undisturbed result, unless it had to leave out batches, which is on record'
 stop_all
 
-# F23, with two hosts. The lease, five seconds, is 25 minutes of the cluster.
-speed=300
+# Two hosts. Each second of the lease is five minutes of cluster time.
+speed=300 lease_s=$((5 + slack_s))
 mkdir "$folder/state" "$folder/vault"
-{ site_places && printf 'lease: 5s\npools:\n  - {name: wafer, platform: cs3}\n'; } >"$folder/site.yaml"
+{ site_places && printf 'lease: %ss\npools:\n  - {name: wafer, platform: cs3}\n' $lease_s; } >"$folder/site.yaml"
 site_begin && site_systems --pool wafer=cs3:1:a && site_systems --host h2 --pool wafer=cs3:1:b && within 20 are_up 2
 ok 'two hosts with a system each'
 job "$folder/wide.yaml" 100000000
@@ -91,7 +91,7 @@ id=$(submit "$folder/wide.yaml") && within 20 has_reached "$id" 100 && first=$(o
     run 0 system fault "$first" partition --for 2m && within 10 is_cut 1 && within 10 is_back 3 &&
     reached=$(field "$id" .progress.step) && within 20 has_reached "$id" $((reached + 100)) && is "$id" .attempt 1
 ok 'a host that is cut off for less than its lease keeps its job'
-run 0 system fault "$first" partition --for 1h && within 20 is "$id" .attempt 2 && [ "$(on "$id")" != "$first" ] &&
+run 0 system fault "$first" partition --for "$((12 * lease_s))m" && within 20 is "$id" .attempt 2 && [ "$(on "$id")" != "$first" ] &&
     has_event "$id" SYSTEM_LOST && grep -q 'the lease ends; jobs stopped: 1' "$folder/wafersim.log"
 ok 'one that is cut off for longer has stopped it, and it goes on elsewhere'
 within 30 are_up 2 && reached=$(field "$id" .progress.step) && within 20 has_reached "$id" $((reached + 100)) && is "$id" .attempt 2

@@ -3,8 +3,9 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
 
-site_with 'lease: 2s
-program_lease: 12s'
+lease_s=$((2 + slack_s / 3)) program_lease_s=$((12 + slack_s))
+site_with "lease: ${lease_s}s
+program_lease: ${program_lease_s}s"
 program waits <<'END'
 echo $$ >"pid.$WAFER_JOB_ID.$WAFER_ATTEMPT"
 echo "attempt $WAFER_ATTEMPT in $WAFER_POOL"
@@ -21,9 +22,9 @@ drained=$(system) && run 0 system drain "$drained" && runs_attempt "$id" 3 && ru
 ok 'a drained system keeps its program and gets no new one'
 hung=$(system) && run 0 system fault "$hung" hang && reaches 5 wafer && has_event "$id" "SYSTEM_HUNG.*$hung"
 ok 'a hung system is detected and left'
-run 0 system fault "$(system)" partition --for 4s && within 30 has_event "$id" HOST_HEARD && runs_attempt "$id" 5
+run 0 system fault "$(system)" partition --for "$((2 * lease_s))s" && within 30 has_event "$id" HOST_HEARD && runs_attempt "$id" 5
 ok 'a partition longer than the ordinary lease disturbs nothing'
-run 0 system fault "$(system)" partition --for 15s && reaches 6 wafer && has_event "$id" SYSTEM_LOST
+run 0 system fault "$(system)" partition --for "$((program_lease_s + 2 * lease_s))s" && reaches 6 wafer && has_event "$id" SYSTEM_LOST
 ok 'a partition longer than the program lease ends the attempt'
 run 1 run --set program.hang_timeout=1s --set 'retry.never=[SYSTEM_HUNG]' sleep 999 && is "$(last_job)" .cause SYSTEM_HUNG
 ok 'hang_timeout ends a program without progress'

@@ -4,8 +4,8 @@
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
 
 hosts=${GANG_HOSTS:-3} ranks=${GANG_RANKS:-2} quick='retry.backoff={first: 0.1s, max: 0.1s}'
-remote_site 127.0.0.1 "lease: $((8 + hosts / 2))s
-program_lease: $((12 + hosts / 2))s"
+remote_site 127.0.0.1 "lease: $((8 + slack_s + hosts / 2))s
+program_lease: $((12 + slack_s + hosts / 2))s"
 for i in $(seq 0 "$hosts"); do remote_agent "h$i-" wafer && enroll --fabric net "h$i-" "$(key_of "h$i-")" wafer; done
 within 60 are_up $((hosts + 1))
 

@@ -7,8 +7,8 @@ program finish <<'END'
 touch started && await go
 echo ran >>runs && echo weights >"$D/model" && echo 'last words'
 END
-remote_site 127.0.0.1 'lease: 8s
-program_lease: 10s' && remote_agent a wafer && enroll a "$(key_of a)" wafer && within 20 are_up 1 &&
+remote_site 127.0.0.1 "lease: $((8 + slack_s))s
+program_lease: $((10 + slack_s))s" && remote_agent a wafer && enroll a "$(key_of a)" wafer && within 20 are_up 1 &&
     id=$(start ./finish) && within 20 runs "$id" && within 20 test -e started &&
     kill -STOP "$(cat "$folder/a.pid")" && touch go && within 60 has_event "$id" 'ATTEMPT_ENDED.*lease expired'
 ok 'the attempt is lost when its lease expires'

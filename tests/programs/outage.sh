@@ -16,15 +16,15 @@ host_of() { field "$1" '.systems.allocated[0][:1]'; }
 signal_agent() { kill "-$2" "$(cat "$folder/$1.pid")"; }
 brief='' returned_at='' gang='' failing='' steady='' stopping='' limited='' fenced='' dead='' restarted=''
 
-remote_site 127.0.0.1 "lease: 6s
-program_lease: 6s
+remote_site 127.0.0.1 "lease: $((6 + slack_s))s
+program_lease: $((6 + slack_s))s
 on_lost_contact: continue
 fence_command: [$PWD/fence]" &&
     for host in a b c d e f g; do remote_agent $host wafer && enroll --fabric net $host "$(key_of $host)" wafer; done &&
     within 30 are_up 7 && gang=$(running --systems 2 ./train) && failing=$(running ./train 3) && steady=$(running ./train) &&
     stopping=$(running --set program.on_lost_contact=stop ./train) && restarted=$(host_of "$steady") &&
-    brief=$(running ./train) && limited=$(running --time 12s ./train) && kill_daemon && touch "go.$brief" && within 30 has_exited "$brief" &&
-    returned_at=$(($(date +%s) + 20)) && within 30 has_exited "$stopping" && within 30 has_exited "$limited"
+    brief=$(running ./train) && limited=$(running --time "$((12 + slack_s))s" ./train) && kill_daemon && touch "go.$brief" && within 30 has_exited "$brief" &&
+    returned_at=$(($(date +%s) + 20 + slack_s)) && within 30 has_exited "$stopping" && within 30 has_exited "$limited"
 ok 'without a controller, a program stops at its time limit, or at its lease if it asks to'
 signal_agent "$restarted" KILL && sleep "${WAFERD_OUTAGE_S:-1}" && remote_agent "$restarted" wafer && ! has_exited "$gang" &&
     touch "go.$gang" "go.$failing" "go.$stopping" && within 30 has_exited "$gang" && within 30 has_come "$returned_at" && site_begin && ends 0 "$gang" &&

@@ -6,7 +6,7 @@
 said() { grep -q -e "$2" "$folder/$1.log"; }
 audited() { wafer events | grep -q -e "REFUSED.*$1"; }
 speed=3000
-remote_site 127.0.0.1 'lease: 8s' && remote_agent a wafer && within 20 said a "wafer-enroll a $(key_of a)" &&
+remote_site 127.0.0.1 "lease: $((8 + slack_s))s" && remote_agent a wafer && within 20 said a "wafer-enroll a $(key_of a)" &&
     audited 'host a .*not enrolled' && are_up 0
 ok 'an unknown host is rejected, recorded, and told how to enrol'
 enroll a "$controller_key" wafer && within 20 audited 'another key' && enroll a "$(key_of a)" gpu &&
@@ -24,8 +24,8 @@ ok 'a remote modelled system writes and reads checkpoints and logs'
 
 stop_all
 speed=1
-remote_site 127.0.0.1 'lease: 8s
-program_lease: 10s' && remote_agent b wafer && remote_agent c wafer &&
+remote_site 127.0.0.1 "lease: $((8 + slack_s))s
+program_lease: $((10 + slack_s))s" && remote_agent b wafer && remote_agent c wafer &&
     for host in a b c; do enroll --fabric net $host "$(key_of $host)" wafer; done && within 20 are_up 3 &&
     run 0 run --timeout "$patience" --systems 3 --ranks-per-system 2 sh -c 'echo $RANK/$LOCAL_RANK/$NODE_RANK/$WORLD_SIZE $MASTER_PORT' &&
     out_has '[5] 5/1/2/6' && out_has '[2] 2/0/1/6' && same "$(cut -d' ' -f3 "$folder/out" | uniq -c | awk '{ print $1 }')" 6

@@ -6,8 +6,8 @@
 restores() { run "$1" doctor --config "$folder/site.yaml" --restore "$folder/$2"; }
 new_key() { od -An -tx1 -N32 /dev/urandom | tr -d ' \n' >"$folder/vault.key" && echo >>"$folder/vault.key" && chmod 600 "$folder/vault.key"; }
 
-new_key && remote_site 127.0.0.1 'lease: 6s
-program_lease: 6s' && remote_agent a wafer && enroll a "$(key_of a)" wafer && within 20 are_up 1 &&
+new_key && remote_site 127.0.0.1 "lease: $((6 + slack_s))s
+program_lease: $((6 + slack_s))s" && remote_agent a wafer && enroll a "$(key_of a)" wafer && within 20 are_up 1 &&
     id=$(start echo 'step 1: loss 2.5') && ends 0 "$id" && run 0 queue stop wafer &&
     unsure=$(start --set program.on_lost_contact=continue true) && stop_all && site_begin &&
     run 0 doctor --config "$folder/site.yaml" --backup "$folder/backup" && restores 1 backup && out_has "$daemon" &&

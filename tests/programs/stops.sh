@@ -3,8 +3,8 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
 
-site_with 'lease: 6s
-program_lease: 20s'
+site_with "lease: $((6 + slack_s))s
+program_lease: $((20 + slack_s))s"
 program trainer <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] || exec echo "resumed $WAFER_RESUME_STEP"
 trap 'sleep ${1:-1.5}; echo saving; echo w >"$D/step-7.pt"; exit 0' TERM

@@ -9,7 +9,7 @@ needs 'the right to create namespaces' test -n "${WAFERD_IN_NAMESPACE-}"
 patience=$((300 * slowness))s
 cp "$top_srcdir/examples/programs/train_ddp.py" .
 ip link set lo up && ip link add hub type bridge && ip address add 10.77.0.1/24 dev hub && ip link set hub up &&
-    remote_site 10.77.0.1 'program_lease: 15s'
+    remote_site 10.77.0.1 "program_lease: $((15 + slack_s))s"
 for n in 2 3; do
     remote_agent "h$n-" wafer unshare -nmT --boottime $((n * 86400)) sh -c \
         "mount -t tmpfs none $folder/vault && ip link add eth type veth peer name port$n netns $$ && ip link set lo up &&

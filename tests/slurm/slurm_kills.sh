@@ -6,7 +6,7 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/slurm_lib.sh"
 
-slurm_cluster && slurm_site 'program_lease: 15s'
+slurm_cluster && slurm_site "program_lease: $((15 + slack_s))s"
 ok 'the site starts'
 program job <<'END'
 echo "$WAFER_JOB_ID $WAFER_ATTEMPT" >>started

@@ -5,7 +5,7 @@
 patience=$((200 * slowness))s
 printf '#!/bin/sh\nexec sleep 999\n' >silent && chmod +x silent
 slurm_cluster && slurm_site "$(slurm_pool silent "$slurm_url" 'nodes: 1' | sed "s|agent: [^,]*|agent: $PWD/silent|")
-program_lease: 15s" && silent=$(start --queue silent true)
+program_lease: $((15 + slack_s))s" && silent=$(start --queue silent true)
 waiting() { id=$(start --queue gpu sh -c 'echo up; [ $WAFER_ATTEMPT -gt 1 ] || sleep 999') && within 60 logged "$id" ' up$'; }
 
 waiting && scontrol update job="$(slurm_id "$id")" EndTime=now+3 && within 120 is "$id" .state TIMEOUT

@@ -42,8 +42,8 @@ pool() {
 text='$(touch pwned) "a" `b`; c'
 cat >"$folder/site.yaml" <<END
 $(site_places)
-lease: 8s
-program_lease: 8s
+lease: $((8 + slack_s))s
+program_lease: $((8 + slack_s))s
 remote: {listen: '127.0.0.1:${remote_port:=$(free_port)}', hosts_dir: $folder/hosts}
 pools:
 - {name: wafer, platform: cs3}
@@ -99,7 +99,7 @@ ok 'a job that saves no progress ends at MaxTime'
 running=$(start --queue gpu --limit 20m ./saves) && within 60 logged "$running" ready && touch "$home/stall" &&
     id=$(start --queue gpu --limit 20m true) && within 30 test ! -e "$home/stall" &&
     pgrep -P "$daemon" -x ssh | xargs kill && touch "$home/ssh/down" && within 30 error_has gpu 'cannot use the login node' &&
-    sleep 10 && runs_attempt "$running" 1 && rm "$home/ssh/down" && ends 0 "$id" && same "$(slurm_ids "$id" | wc -l)" 1
+    sleep $((10 + slack_s)) && runs_attempt "$running" 1 && rm "$home/ssh/down" && ends 0 "$id" && same "$(slurm_ids "$id" | wc -l)" 1
 ok 'an outage of the login node changes no state and submits nothing twice'
 kill_daemon && touch "go.$running" && site_begin && ends 0 "$running" && is "$running" .attempt 1
 ok 'the agents find the relay of a restarted controller'

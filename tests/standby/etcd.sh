@@ -9,7 +9,7 @@ count_named() { wafer -o json ls --all | jq "[.items[] | select(.name == \"$1\")
 value_of() { etcd_post kv/range "{\"key\": \"$(printf /waferd/%s "$1" | base64)\"}" | jq -r '.kvs[0].value | @base64d'; }
 has_moved_from() { [ "$(value_of head)" != "$1" ]; }
 
-standby_lease=8
+standby_lease=$((8 + slack_s))
 etcd_start "$folder/etcd" && start_pair && add_host x && within 30 are_up 1 && id=$(start sh -c '. ./helpers; await go') &&
     within 30 runs "$id" && "$top_builddir/tests/standby/etcd_rows" "$folder/a.yaml"
 ok 'a row of 9 MiB is stored once, and only by the leader at the end of the journal'

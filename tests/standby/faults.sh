@@ -12,6 +12,7 @@ fi
 etcd_host=10.9.0.1 host_a=10.9.1.2 host_b=10.9.2.2
 site_lines='lease: 8s
 program_lease: 12s'
+standby_lease=5 # some faults must outlast the leases, and an early expiry is only one more fault
 net() { if [ "$1" = a ]; then echo 10.9.1; else echo 10.9.2; fi; }
 inside() { nsenter -n -t "$(pid_of "$1.net")" sh -ec "$2"; }
 ip link set lo up && ip address add $etcd_host dev lo || exit 99

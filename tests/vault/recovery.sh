@@ -17,6 +17,7 @@ is_held_for_loss() { has_event "$id" 'JOB_HELD.*no checkpoint of this job can be
 lose_pieces() { objects_of "$id" '[1-9]*' | xargs rm && ! wafer ckpt verify "$id@1" >/dev/null 2>&1 && has_event "$id" CORRUPT; }
 is_deleted() { has_event "$id" "step $1 is DELETED"; }
 
+lease_s=$((6 + slack_s)) # each restore waits for it
 s3_site "s3: '$server/wafer/site', $keys" && sed -i 's/platform: cs3/&, classes: [internal, confidential]/' "$site" &&
     use "s3: '$server/wafer/site', $keys" && run 0 data register notes --class confidential &&
     run 0 data register other --class internal && trains && early=$id &&

@@ -39,9 +39,9 @@ use() { # SETTINGS
         within 30 are_up 1
 }
 
-s3_site() { # SETTINGS
+s3_site() { # SETTINGS. A test that waits for a lease to expire sets $lease_s.
     within 20 python3 -c "import socket; socket.create_connection(('127.0.0.1', $s3_port))" &&
-        remote_site 127.0.0.1 "lease: 6s
-program_lease: 6s
+        remote_site 127.0.0.1 "lease: ${lease_s:-60}s
+program_lease: ${lease_s:-60}s
 checkpoint_store: {$1}" && { key init || :; } && add_host a && within 30 are_up 1
 }
