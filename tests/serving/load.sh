@@ -113,7 +113,7 @@ run 0 serve down chat && within 20 all_free && stop_all && speed=3000 && begin d
     wafer -o json pilot report example >"$folder/out" && json '.verdict == "REJECT" and (.reasons[0] | test("latency limits"))'
 ok 'a pilot that misses its latency limits is rejected'
 
-# NVIDIA's published tokens/s in fp8; docs/serving.md has the sources.
+# NVIDIA's published tokens/s in fp8; tests/plan/README.md has the sources.
 cp "$config" 8b.json
 jq '.hidden_size = 8192 | .intermediate_size = 28672 | .num_hidden_layers = 80 | .num_attention_heads = 64' 8b.json >70b.json
 while read -r model devices tokens concurrency published; do
