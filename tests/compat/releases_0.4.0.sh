@@ -37,7 +37,7 @@ within 20 eval '! doctor_says "is version 0.4.0" >/dev/null' && touch "$folder/g
 ok 'the new agent adopts its programs'
 
 stop_agent && stop_all &&
-    sed -i 's/^pools: \[/&{name: cpu, platform: cpu}, /' "$folder/site.yaml" && site_begin &&
+    sed -i '/^pools:/s/]$/, {name: cpu, platform: cpu}]/' "$folder/site.yaml" && site_begin &&
     start_systems --spool "$folder/spool" --pool cpu=cpu:auto && run 0 run --timeout "$patience" --gpus 0 true &&
     slurm_commands_work "$old" && client_works "$old" "$secret" && exports_model "$secret" && run 0 usage && run 0 plan "$folder/job.yaml"
 ok 'the client of 0.4.0 works, also on a site with a pool of CPUs'
