@@ -157,6 +157,19 @@ static void print_job(const struct sacct *self, Wafer__JobRow *row)
             report_print_row(report, row, *step);
 }
 
+/* Without its ID or name, a step row would only repeat its job's values. Scripts for 0.4.0 also
+ * expect one line from `sacct -n -j 7 -o State`. */
+static bool shows_steps(const struct report *report)
+{
+    for (size_t i = 0; i < report->column_count; i++)
+        if (keyword_in(report->columns[i].field->accounts, "JobID JobIDRaw JobName"))
+            return true;
+    for (size_t i = 0; i < report->jobs.steps.count; i++)
+        if (*report->jobs.steps.items[i])
+            return true;
+    return false;
+}
+
 static int list_jobs(struct sacct *self, char **operands)
 {
     struct selection *jobs = &self->report.jobs;
@@ -166,11 +179,13 @@ static int list_jobs(struct sacct *self, char **operands)
         return slurm_fail(jobs->command, "Unknown arguments: %s", *operands);
     if (!self->has_all_users && !jobs->users.count && !jobs->request->n_jobs && getuid() != 0)
         SET(jobs->request, mine, true);
+    if (!self->report.column_count &&
+        report_add_columns(&self->report, usual && *usual ? usual : USUAL_FIELDS))
+        return EXIT_FAILURE;
+    self->omits_steps |= !shows_steps(&self->report);
     if (!self->omits_steps)
         SET(jobs->request, with_details, true);
-    if ((!self->report.column_count &&
-         report_add_columns(&self->report, usual && *usual ? usual : USUAL_FIELDS)) ||
-        read_period(self) || selection_fetch(jobs))
+    if (read_period(self) || selection_fetch(jobs))
         return EXIT_FAILURE;
     report_print_header(&self->report);
     for (size_t i = 0; i < jobs->count; i++)
