@@ -229,7 +229,7 @@ static int name_task(const struct command *command, struct connection *connectio
                      Wafer__Target *target)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    int exit = target_show(connection, target, &response);
+    int exit = connection_show(connection, target, &response);
 
     output_flush();
     if (!exit)

@@ -470,6 +470,49 @@ int connection_call_again(struct connection **connection, Wafer__Request *reques
     return r < 0 ? connection_gone(*connection) : r;
 }
 
+/* The request borrows `body`. */
+static Wafer__Request show_request(Wafer__ShowRequest *body, Wafer__Target *target)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+
+    wafer__show_request__init(body);
+    body->target = target;
+    request.body_case = WAFER__REQUEST__BODY_SHOW;
+    request.show = body;
+    return request;
+}
+
+int connection_show(struct connection *connection, Wafer__Target *target, Wafer__Response **ret)
+{
+    Wafer__ShowRequest body;
+    Wafer__Request request = show_request(&body, target);
+
+    return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), ret);
+}
+
+int connection_try_show(struct connection *connection, Wafer__Target *target,
+                        Wafer__Response **ret)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__ShowRequest body;
+    Wafer__Request request = show_request(&body, target);
+    int exit = connection_send(connection, &request);
+
+    if (exit || (exit = connection_answer(connection, &response)))
+        return exit;
+    *ret = response->body_case == WAFER__RESPONSE__BODY_SHOW ? TAKE(response) : NULL;
+    return 0;
+}
+
+int connection_show_again(struct connection **connection, Wafer__Target *target,
+                          Wafer__Response **ret)
+{
+    Wafer__ShowRequest body;
+    Wafer__Request request = show_request(&body, target);
+
+    return connection_call_again(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), ret);
+}
+
 /* ---- names of users ------------------------------------------------------------------------ */
 
 int connection_find_user(struct connection *connection, const char *name, bool *ret_found,

@@ -65,6 +65,15 @@ int connection_try(const struct command *command, Wafer__Request *request, bit_s
 int connection_call_again(struct connection **connection, Wafer__Request *request, bit_set bodies,
                           Wafer__Response **ret);
 
+/* Ask for a job and its job file. */
+int connection_show(struct connection *connection, Wafer__Target *target, Wafer__Response **ret);
+/* The same, but a refusal prints no message: it sets *ret to NULL and returns 0. */
+int connection_try_show(struct connection *connection, Wafer__Target *target,
+                        Wafer__Response **ret);
+/* The same as connection_show(), with the retries of connection_call_again(). */
+int connection_show_again(struct connection **connection, Wafer__Target *target,
+                          Wafer__Response **ret);
+
 /* A user of the controller's host, by name or number. */
 int connection_find_user(struct connection *connection, const char *name, bool *ret_found,
                          uint32_t *ret_uid);

@@ -71,7 +71,7 @@ int job_names_warn(const struct command *command, const char *name)
     if (exit || !active->n_items)
         return exit;
     target.name = (char *)name;
-    if ((exit = target_show(connection, &target, &response)))
+    if ((exit = connection_show(connection, &target, &response)))
         return exit;
     uint64_t meant = job_names_id(response->show->job), previous = meant;
     for (size_t i = 0; i < active->n_items; i++) {

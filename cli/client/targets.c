@@ -113,17 +113,6 @@ static int read_newest(const struct command *command, struct words *ret)
     return 0;
 }
 
-int target_show(struct connection *connection, Wafer__Target *target, Wafer__Response **ret)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
-
-    body.target = target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), ret);
-}
-
 int reference_resolve(const struct command *command, char **text)
 {
     owned(response_free) Wafer__Response *response = NULL;
@@ -135,7 +124,7 @@ int reference_resolve(const struct command *command, char **text)
         return 0;
     int exit = job_names_warn(command, name);
     if (exit || (exit = connection_open(command, &connection)) ||
-        (exit = target_show(connection, &target, &response)))
+        (exit = connection_show(connection, &target, &response)))
         return exit;
     const Wafer__Job *job = response->show->job;
     owned(free) char *given = TAKE(*text);

@@ -34,8 +34,6 @@ int targets_read(const struct command *command, struct targets *ret);
 /* The only target of a verb that takes one, also from standard input. It borrows from the command,
  * or what was read lives as long as the process. */
 int target_read(const struct command *command, const char *text, Wafer__Target *ret);
-/* Ask the controller for the job and its job file. */
-int target_show(struct connection *connection, Wafer__Target *target, Wafer__Response **ret);
 /* If `*text` is NAME or NAME@STEP, put the ID of that job in place of the name. It may be NULL. */
 int reference_resolve(const struct command *command, char **text);
 /* JOB@STEP */

@@ -253,13 +253,8 @@ int watch_jobs(const struct watch *watch, struct connection **connection)
 int watch_settle(struct connection *connection, Wafer__Target *target)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
 
-    body.target = target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    int exit = connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), &response);
+    int exit = connection_show(connection, target, &response);
     if (exit)
         return exit;
     Wafer__Target settled = target_of_job(response->show->job);

@@ -242,17 +242,12 @@ static int collect(const struct command *command, struct connection *connection,
                    struct leaves *ret, uint64_t *ret_job, bool *ret_has_file)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
     Wafer__Target target;
     int exit = target_read(command, text, &target);
 
     if (exit)
         return exit;
-    body.target = &target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    exit = connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), &response);
+    exit = connection_show(connection, &target, &response);
     if (exit)
         return exit;
     *ret_has_file = response->show->spec;

@@ -210,19 +210,11 @@ static int check_newest(struct export *export, const char *name, Wafer__Target *
                         const Wafer__Checkpoint *newest)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
 
-    body.target = target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    int exit = connection_send(export->connection, &request);
-    if (!exit)
-        exit = connection_answer(export->connection, &response);
+    int exit = connection_try_show(export->connection, target, &response);
     if (exit)
         return exit;
-    const Wafer__Job *job =
-        response->body_case == WAFER__RESPONSE__BODY_SHOW ? response->show->job : NULL;
+    const Wafer__Job *job = response ? response->show->job : NULL;
     if (newest && !(job && result_is_unstored(job->unstored_files)))
         return 0;
     if (!job || !job->output_dir || !job->output_host)

@@ -256,16 +256,9 @@ static int read_stream(const struct command *command, const char **ret)
 /* NULL, without a message, for a role that may read a log but not show its job. */
 static Wafer__Response *find_job(struct connection *connection, Wafer__Target *target)
 {
-    owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
+    Wafer__Response *response = NULL;
 
-    body.target = target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    if (connection_send(connection, &request) || connection_answer(connection, &response))
-        return NULL;
-    return response->body_case == WAFER__RESPONSE__BODY_SHOW ? TAKE(response) : NULL;
+    return connection_try_show(connection, target, &response) ? NULL : response;
 }
 
 /* The log of an array is that of one task, so say how the others are doing. */
@@ -311,7 +304,7 @@ int run_logs(const struct command *command)
     if (!exit)
         exit = read_since(command, connection, &reader.lines.since_us);
     if (!exit && command_has(command, FLAG_FOLLOW))
-        exit = target_show(connection, &target, &found);
+        exit = connection_show(connection, &target, &found);
     if (exit)
         return exit;
 

@@ -135,7 +135,7 @@ static int rerun_array(const struct command *command, struct connection *connect
                             sweep->id);
     Wafer__Target target = target_of_job(newest);
     owned(free) char *indices = buffer_text(&list);
-    int exit = target_show(connection, &target, &response);
+    int exit = connection_show(connection, &target, &response);
     return exit ? exit : submit_again(command, response->show, indices, sweep->id);
 }
 
@@ -146,7 +146,7 @@ static int rerun_target(const struct command *command, Wafer__Target *target)
     owned(sweep_done) struct sweep sweep = { .tasks = NULL };
     int exit = connection_open(command, &connection);
 
-    if (exit || (exit = target_show(connection, target, &response)) ||
+    if (exit || (exit = connection_show(connection, target, &response)) ||
         (exit = sweep_read(connection, target, response->show->job, &sweep)))
         return exit;
     if (sweep.tasks)

@@ -50,7 +50,7 @@ static int restore_environment(const struct command *command, struct connection 
                                Wafer__Target *target)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    int exit = private_env_was_cleaned(command) ? target_show(connection, target, &response) : 0;
+    int exit = private_env_was_cleaned(command) ? connection_show(connection, target, &response) : 0;
     const Wafer__JobSpec *spec = response ? response->show->spec : NULL;
 
     return spec && spec->program ? private_env_restore(command, spec->program) : exit;

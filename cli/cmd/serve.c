@@ -351,13 +351,10 @@ static char *waiting_text(const Wafer__Service *service)
 
 static int show_job(const struct command *command, Wafer__Target *target, Wafer__Response **ret)
 {
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
+    owned(connection_close) struct connection *connection = NULL;
+    int exit = connection_open(command, &connection);
 
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    body.target = target;
-    return connection_ask(command, &request, BODY_BIT(WAFER__RESPONSE__BODY_SHOW), ret);
+    return exit ? exit : connection_show(connection, target, ret);
 }
 
 static void print_last_lines(const struct command *command, uint64_t id)

@@ -123,16 +123,10 @@ static int show_targets(struct shown *shown, const struct targets *targets,
     int worst = 0;
 
     for (size_t i = 0; i < targets->count && !connection_is_broken(connection); i++) {
-        Wafer__Request request = WAFER__REQUEST__INIT;
-        Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
-
-        body.target = &targets->items[i];
-        request.body_case = WAFER__REQUEST__BODY_SHOW;
-        request.show = &body;
-        int failed = connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW),
-                                     &shown->responses[i]);
+        Wafer__Target *target = &targets->items[i];
+        int failed = connection_show(connection, target, &shown->responses[i]);
         if (!failed && !command_has(shown->command, FLAG_SPEC))
-            failed = read_sweep(shown->command, connection, body.target, shown->responses[i]->show,
+            failed = read_sweep(shown->command, connection, target, shown->responses[i]->show,
                                 &shown->sweeps[i]);
         if (shown->responses[i])
             user_fill(shown->responses[i]->show->job);

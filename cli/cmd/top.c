@@ -200,20 +200,14 @@ static void wait_for_key(void)
 static void show_selected(struct top *top)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
     Wafer__Target target = WAFER__TARGET__INIT;
 
     if (top->view.selected >= top->shown)
         return;
     target.has_job = true;
     target.job = top->jobs->jobs->items[top->view.selected]->id;
-    body.target = &target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
     screen_clear(&top->command->out);
-    if (connection_call(top->connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), &response) ==
-        0) {
+    if (connection_show(top->connection, &target, &response) == 0) {
         user_fill(response->show->job);
         job_page_print(top->command, response->show);
     }

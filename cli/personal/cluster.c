@@ -255,19 +255,14 @@ int cluster_check(const struct command *command, struct connection *connection,
     int64_t deadline_us =
         connection_now_us() + (command->timeout_us ? command->timeout_us : CHECK_US);
     Wafer__Target target = WAFER__TARGET__INIT;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
     int exit = submit_check(connection, config, &target);
 
-    body.target = &target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
     output_flush();
     if (!exit)
         message_note(command, "checking the cluster with job %" PRIu64, target.job);
     for (; !exit; connection_pause(connection, POLL_US)) {
         owned(response_free) Wafer__Response *response = NULL;
-        exit = connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), &response);
+        exit = connection_show(connection, &target, &response);
         if (exit || (exit = check_forwarding(command, connection, pool, &target)))
             break;
         const Wafer__Job *job = response->show->job;

@@ -252,15 +252,9 @@ static int keep_waiting(struct session *session, struct probe *probe, const Wafe
 static int advance(struct session *session, struct probe *probe)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
     Wafer__Target target = target_of(probe->jobs[probe->stage]);
 
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    body.target = &target;
-    int exit =
-        connection_call(session->connection, &request, BIT(WAFER__RESPONSE__BODY_SHOW), &response);
+    int exit = connection_show(session->connection, &target, &response);
     if (exit)
         return exit;
     const Wafer__Job *job = response->show->job;

@@ -79,7 +79,7 @@ static int await_start(const struct command *command, struct connection *connect
               NULL);
     for (;; poll(NULL, 0, POLL_MS)) {
         owned(response_free) Wafer__Response *response = NULL;
-        if (target_show(connection, target, &response))
+        if (connection_show(connection, target, &response))
             return EXIT_FAILURE;
         Wafer__Job__State state = response->show->job->state;
         bool waits = state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;

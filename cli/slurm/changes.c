@@ -252,13 +252,8 @@ static int check_job_file(struct selection *jobs, const struct update *update,
                           Wafer__Target *target, struct strings *sets)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
 
-    body.target = target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    if (selection_call(jobs, &request, WAFER__RESPONSE__BODY_SHOW, &response))
+    if (selection_show(jobs, target, &response))
         return EXIT_FAILURE;
     const Wafer__JobSpec *spec = response->show->spec;
     if (update->renames && !(spec && spec->program && spec->program->batch))

@@ -230,17 +230,12 @@ static int write_script(struct scontrol *self, char **words)
 {
     const struct command *command = self->jobs.command;
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
 
     if (!words[0] || !keyword_equal(words[0], "batch_script") || !words[1])
         return slurm_fail(command, "only 'write batch_script ID [FILE]' is supported");
     if (selection_add(&self->jobs, BY_JOB, words[1]))
         return EXIT_FAILURE;
-    body.target = self->jobs.request->jobs[0];
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    if (selection_call(&self->jobs, &request, WAFER__RESPONSE__BODY_SHOW, &response))
+    if (selection_show(&self->jobs, self->jobs.request->jobs[0], &response))
         return EXIT_FAILURE;
     const Wafer__JobSpec *spec = response->show->spec;
     uint64_t id = response->show->job->id;

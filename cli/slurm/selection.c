@@ -170,6 +170,12 @@ int selection_call(struct selection *selection, Wafer__Request *request,
            connection_call_again(&selection->connection, request, BODY_BIT(body), ret);
 }
 
+int selection_show(struct selection *selection, Wafer__Target *target, Wafer__Response **ret)
+{
+    return selection_connect(selection) ||
+           connection_show_again(&selection->connection, target, ret);
+}
+
 int selection_change(struct selection *selection, Wafer__Request *request, bool allows_ended)
 {
     owned(response_free) Wafer__Response *response = NULL;

@@ -63,6 +63,8 @@ int selection_connect(struct selection *selection);
 /* One request with a response of type `body`. */
 int selection_call(struct selection *selection, Wafer__Request *request,
                    Wafer__Response__BodyCase body, Wafer__Response **ret);
+/* Ask for a job and its job file. */
+int selection_show(struct selection *selection, Wafer__Target *target, Wafer__Response **ret);
 /* A request that changes a job. With `allows_ended`, an ended or unknown job is no error. */
 int selection_change(struct selection *selection, Wafer__Request *request, bool allows_ended);
 

@@ -90,15 +90,10 @@ static bool spare_job(struct connection *connection, const Wafer__JobRow *row,
                       struct strings *paths)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ShowRequest body = WAFER__SHOW_REQUEST__INIT;
     Wafer__Target target = WAFER__TARGET__INIT;
 
     SET(&target, job, row->id);
-    body.target = &target;
-    request.body_case = WAFER__REQUEST__BODY_SHOW;
-    request.show = &body;
-    if (!ask(connection, &request, &response) || response->body_case != WAFER__RESPONSE__BODY_SHOW)
+    if (connection_try_show(connection, &target, &response) || !response)
         return false;
     const Wafer__JobSpec *spec = response->show->spec;
     if (spec && spec->program) {
