@@ -24,6 +24,7 @@
 #include "io/process.h"
 #include "io/system.h"
 #include "model/limits.h"
+#include "model/personal.h"
 #include "net/client.h"
 
 #define PATIENCE_US (5 * MINUTE_US)
@@ -372,7 +373,7 @@ static void warn_of_slurm_jobs(const struct command *command, int log, off_t off
     files_read_rest(log, LOG_BYTES, &bytes);
     owned(free) char *text = buffer_text(&bytes);
     for (char *rest = text, *line; (line = strsep(&rest, "\n"));)
-        if ((line = strstr(line, "Slurm may still have")))
+        if ((line = strstr(line, SLURM_JOB_LEFT)))
             message_note(command, "warning: %s", line);
 }
 

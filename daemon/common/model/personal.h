@@ -10,5 +10,6 @@
 #define AGENT_REFUSED    " was refused: "             /* in the reason of a system */
 
 #define FORWARDING_REFUSED "sshd did not forward a socket" /* in the error of wafer-relay */
+#define SLURM_JOB_LEFT     "Slurm may still have a job" /* in the log of a controller that stops */
 
 #endif

@@ -9,6 +9,7 @@
 #include "batch/gres.h"
 #include "log/log.h"
 #include "model/message.h"
+#include "model/personal.h"
 #include "remote/enrolment.h"
 #include "services/pools/slurm_slots.h"
 
@@ -212,8 +213,7 @@ static void log_uncancelled(const struct slurm_pools *pools)
     list_foreach (&pools->allocations, link) {
         const struct slurm_batch *batch = &CONTAINER_OF(link, struct allocation, link)->batch;
         if (slurm_batch_needs_cancel(batch))
-            log_warning("Slurm may still have a job of pool %s; on the cluster, run: "
-                        "scancel --name=%s",
+            log_warning(SLURM_JOB_LEFT " of pool %s; on the cluster, run: scancel --name=%s",
                         batch->agents.pool, batch->submission.name);
     }
 }
