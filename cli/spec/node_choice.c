@@ -67,6 +67,7 @@ int node_choice_read(const struct command *command, const struct sbatch_call *ca
     Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
     bool has_names = call->nodelist || call->exclude;
 
+    ret->has_gpu_part = call->has_gpu_part;
     if ((!has_names && !call->constraint && !call->gpu_type) ||
         (spec->systems && spec->systems->n_names))
         return 0;

@@ -13,6 +13,7 @@ struct node_choice { /* starts zeroed */
     Wafer__Response *systems;
     struct strings required, excluded; /* the names that exist */
     bool *has_features; /* for each system; NULL: the script requests none that exist */
+    bool has_gpu_part;  /* as in struct sbatch_call */
 };
 
 /* If all required nodes are in one queue, it becomes that of a job that names none. */
