@@ -63,27 +63,28 @@ static bool competes(const struct pool *pool)
     return pool->counted && !pool->stopped && scheduler_count(pool->scheduler);
 }
 
-/* Find the pool's first job. Its turn is not planned yet. */
-static void find_first(struct pool *pool)
+/* Find the pool's first job, or NULL if it needs no turn. Its turn is not planned yet. */
+static const struct job *find_first(struct pool *pool)
 {
     const struct job *head = competes(pool) ? schedule_head(pool) : NULL;
     struct turn *turn = &pool->turn;
 
     if (!head || !(entry_needs_host(&head->entry) || pool->core->exclusive_jobs)) {
         *turn = (struct turn){ .job = 0 };
-        return;
+        return NULL;
     }
     *turn = (struct turn){ .job = head->state.id,
                            .since_us =
                                turn->job == head->state.id ? turn->since_us : pool->core->now_us,
                            .priority = head->entry.bucket,
                            .has_limit = head->entry.limit_us < INT64_MAX };
+    return head;
 }
 
-static void plan_turn(struct core *core, struct pool *pool)
+static void plan_turn(struct core *core, struct pool *pool, const struct job *first)
 {
     struct turn *turn = &pool->turn;
-    const struct schedule_entry *entry = &core_job(core, turn->job)->entry;
+    const struct schedule_entry *entry = &first->entry;
     const struct lane_demand demand = entry_demand(entry);
     struct lane_place place;
     struct lanes lanes;
@@ -107,28 +108,36 @@ static bool is_same(const struct turn *a, const struct turn *b)
             a->until_us == b->until_us && memcmp(a->shared, b->shared, sizeof(a->shared)) == 0);
 }
 
-void turns_plan(struct core *core)
+/* Plan all turns. Returns the previous ones, which the caller frees. */
+static struct turn *replace_turns(struct core *core)
 {
+    struct turn *before = memory_new(core->pool_count * sizeof(*before));
+    owned(free) struct pool **order = memory_new(core->pool_count * sizeof(struct pool *));
+    owned(free) const struct job **firsts = memory_new(core->pool_count * sizeof(struct job *));
     size_t competing = 0, count = 0;
-    bool has_changed = false, had_any = false;
 
     for (size_t i = 0; i < core->pool_count; i++) {
-        competing += competes(&core->pools[i]);
-        had_any |= core->pools[i].turn.job != 0;
-    }
-    if (!competing && !had_any)
-        return;
-    owned(free) struct turn *before = memory_new(core->pool_count * sizeof(*before));
-    owned(free) struct pool **order = memory_new(core->pool_count * sizeof(struct pool *));
-    for (size_t i = 0; i < core->pool_count; i++) {
         before[i] = core->pools[i].turn;
-        find_first(&core->pools[i]);
-        if (core->pools[i].turn.job)
+        competing += competes(&core->pools[i]);
+        firsts[i] = find_first(&core->pools[i]);
+        if (firsts[i])
             order[count++] = &core->pools[i];
     }
     sort_stable(order, count, sizeof(struct pool *), by_rank);
     for (size_t i = 0; competing > 1 && i < count; i++)
-        plan_turn(core, order[i]);
+        plan_turn(core, order[i], firsts[order[i] - core->pools]);
+    return before;
+}
+
+void turns_plan(struct core *core)
+{
+    bool has_changed = false, is_needed = false;
+
+    for (size_t i = 0; i < core->pool_count; i++)
+        is_needed |= competes(&core->pools[i]) || core->pools[i].turn.job;
+    if (!is_needed)
+        return;
+    owned(free) struct turn *before = replace_turns(core);
     for (size_t i = 0; i < core->pool_count; i++)
         has_changed |= !is_same(&before[i], &core->pools[i].turn);
     for (size_t i = 0; has_changed && i < core->pool_count; i++) {
@@ -136,4 +145,22 @@ void turns_plan(struct core *core)
         if (core->pools[i].counted)
             scheduler_refill(core->pools[i].scheduler);
     }
+}
+
+struct turn *turns_imagine(struct core *core)
+{
+    struct turn *before = replace_turns(core);
+
+    for (size_t i = 0; i < core->pool_count; i++)
+        core->pools[i].lanes_us = INT64_MIN;
+    return before;
+}
+
+void turns_restore(struct core *core, struct turn *before)
+{
+    for (size_t i = 0; i < core->pool_count; i++) {
+        core->pools[i].turn = before[i];
+        core->pools[i].lanes_us = INT64_MIN;
+    }
+    free(before);
 }

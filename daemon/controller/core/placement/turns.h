@@ -28,6 +28,10 @@ struct turn {
 
 /* Plan all turns again. It runs before a pool's scheduling pass. */
 void turns_plan(struct core *core);
+/* Plan the turns for a job that is only imagined. Returns the previous ones for turns_restore(),
+ * which frees them. */
+struct turn *turns_imagine(struct core *core);
+void turns_restore(struct core *core, struct turn *before);
 /* Reserve the turns that the other pools have on `host` in the lanes of `pool`. */
 void turns_reserve(const struct pool *pool, const struct host *host, struct lane_group *group);
 /* The pool with the earliest turn that `pool` must respect on `host`, or on any host if that is

@@ -141,16 +141,21 @@ static Wafer__Plan *plan_new(struct request *request, struct job *job)
 
     wafer__plan__init(plan);
     meters_read(core); /* those that came with this job */
+    capacity_count_job(core, job, 1);
     schedule_imagine(core, job);
+    struct turn *turns = turns_imagine(core);
     plan->explanation = explanation_new(request, job, NULL);
-    plan->starts_now = job->entry.chunk && !pool->stopped && !core->journal_full &&
-                       (sharing_find_for_first(pool, job) ||
-                        scheduler_would_start(pool->scheduler, &job->entry, core->now_us));
+    plan->starts_now =
+        !pool->stopped && !core->journal_full &&
+        (sharing_find_for_first(pool, job) ||
+         (job->entry.chunk && scheduler_would_start(pool->scheduler, &job->entry, core->now_us)));
     if (!plan->starts_now)
         plan->starts_now = preemption_would_start(core, pool, job);
     if (!plan->starts_now)
         plan->stops = preemption_preview(core, pool, job, &plan->n_stops);
+    turns_restore(core, turns);
     schedule_remove(core, job);
+    capacity_count_job(core, job, -1);
     add_quotas(core, job, plan);
     plan->cost_at_most = cost_at_most(
         &job->spec->terms, capacity_weight_micro(core, job, NULL) * job_systems_wanted(job), pool);
