@@ -6,7 +6,6 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "core/check.h"
-#include "core/check.h"
 #include "core/cluster/health.h"
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
@@ -182,8 +181,17 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
             continue;
         pending += state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
         running += job_has_systems(job);
-        used += job->state.n_systems;
-        stopping += state == WAFER__JOB__STATE__STOPPING ? job->state.n_systems : 0;
+        bool is_first = true, all_stop = state == WAFER__JOB__STATE__STOPPING;
+        for (size_t j = 0; job->state.n_systems == 1 && j < job_count; j++) {
+            const struct job *other = jobs[j];
+            if (other->state.n_systems != 1 || other->state.systems[0] != job->state.systems[0] ||
+                job_quota(other, quota->kind) != quota)
+                continue;
+            is_first &= j >= i; /* a shared GPU counts once */
+            all_stop &= other->state.state == WAFER__JOB__STATE__STOPPING;
+        }
+        used += is_first ? job->state.n_systems : 0;
+        stopping += is_first && all_stop ? job->state.n_systems : 0;
         may_overbook |= job->admitted && (job->lends || job->has_claim);
         admitted += is_limited && job->admitted && !job->is_barred ? job->entry.systems : 0;
         barred += is_limited && job->admitted && job->is_barred ? job->entry.systems : 0;

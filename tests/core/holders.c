@@ -9,7 +9,7 @@
 #define NAME_BYTES 32
 
 struct holder {
-    uint32_t uid, systems;
+    uint32_t uid, systems, first_system;
     int64_t granted_us, used_us; /* of its systems; earlier attempts */
     char project[NAME_BYTES], queue[NAME_BYTES];
 };
@@ -107,10 +107,22 @@ static const struct quota_limits *limits_of(const struct holders *holders,
     return found;
 }
 
-/* Of the first day, which is in all windows until it is over. */
-static void add(const struct holder *holder, int64_t now_us, uint64_t *systems, int64_t *used_us)
+/* Whether an earlier job of the same quota shares the holder's GPU, which counts only once. */
+static bool shares_gpu(const struct holders *holders, const struct holder *holder,
+                       enum quota_kind kind)
 {
-    *systems += holder->systems;
+    for (const struct holder *other = holders->items; holder->systems && other < holder; other++)
+        if (other->systems && other->first_system == holder->first_system &&
+            is_counted(other, holder, kind))
+            return true;
+    return false;
+}
+
+/* Of the first day, which is in all windows until it is over. */
+static void add(const struct holders *holders, const struct holder *holder, enum quota_kind kind,
+                int64_t now_us, uint64_t *systems, int64_t *used_us)
+{
+    *systems += shares_gpu(holders, holder, kind) ? 0 : holder->systems;
     *used_us += holder->used_us + holder->systems * (now_us - holder->granted_us);
 }
 
@@ -132,6 +144,7 @@ const char *holders_add(struct holders *holders, const Wafer__Record *record,
     if (!state->n_systems)
         holder->used_us += holder->systems * (until_us - holder->granted_us);
     holder->systems = (uint32_t)state->n_systems;
+    holder->first_system = state->n_systems ? state->systems[0] : 0;
     if (record->kind == WAFER__RECORD_KIND__JOB_GRANTED)
         holder->granted_us = record->time_us;
     if (state->queue)
@@ -145,7 +158,8 @@ const char *holders_add(struct holders *holders, const Wafer__Record *record,
         int64_t used_us = 0;
         for (size_t i = 0; i < holders->count; i++)
             if (is_counted(&holders->items[i], holder, (enum quota_kind)kind))
-                add(&holders->items[i], record->time_us, &used, &used_us);
+                add(holders, &holders->items[i], (enum quota_kind)kind, record->time_us, &used,
+                    &used_us);
         if (limits && (kind != QUOTA_PROJECT || *holder->project) &&
             (used > limits->systems || (record->time_us < DAY_US && used_us >= limits->system_us)))
             return whose[kind];

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/random.h"
 #include "core/placement/schedule.h"
@@ -34,6 +35,7 @@ struct world {
     uint64_t job_count;
     size_t host_count;
     unsigned boot;
+    int seed;
     int64_t now_s;
     bool is_rough; /* with priorities, failures, quotas, and jobs without a limit */
     struct {
@@ -42,7 +44,8 @@ struct world {
     } first[2]; /* of each pool */
 };
 
-__attribute__((format(printf, 2, 3))) static void feed(struct world *world, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static const char *feed(struct world *world,
+                                                              const char *format, ...)
 {
     owned(free) char *words = NULL;
     va_list arguments;
@@ -56,6 +59,7 @@ __attribute__((format(printf, 2, 3))) static void feed(struct world *world, cons
     const char *answer = scenario_run(world->scenario, line);
     if (getenv("WAFERD_VERBOSE"))
         fputs(answer, stderr);
+    return answer;
 }
 
 static unsigned below(struct world *world, unsigned bound)
@@ -152,7 +156,11 @@ static void submit(struct world *world)
     if (world->is_rough)
         buffer_format(&words, " priority=p%u", 1 + below(world, 3));
     owned(free) char *text = buffer_text(&words);
+    bool is_promised = strstr(feed(world, "plan %s", text), "reply starts");
     feed(world, "submit %s retry.max=50 checkpoint.grace=%ds", text, GRACE_S);
+    ck_assert_msg(
+        !is_promised || job_has_systems(core_job(world->scenario->core, world->job_count)),
+        "seed %d: the plan said that job %" PRIu64 " starts now", world->seed, world->job_count);
     ck_assert_uint_eq(core_next_job(world->scenario->core), world->job_count + 1);
 }
 
@@ -250,13 +258,14 @@ START_TEST(no_host_is_overcommitted_and_no_job_starves)
 
     random_init(&world->random, random_mix((uint64_t)_i));
     world->scenario = scenario_new();
+    world->seed = _i;
     world->is_rough = _i % 2;
     world->host_count = 1 + below(world, ELEMENTS(hosts));
     feed(world, "restart real=1 lease=100000");
     feed(world, "rules backfill=%s%s", backfills[_i / 2 % 4],
          world->is_rough ? " by=p1 of=p3" : "");
     if (world->is_rough && below(world, 2))
-        feed(world, "quotas user:every=s5");
+        feed(world, "quotas user:every=s%u", 2 + below(world, 4));
     for (size_t i = 0; i < world->host_count; i++)
         register_host(world, i);
     for (; world->now_s < STREAM_S || ids_count(&world->scenario->core->jobs); world->now_s++) {

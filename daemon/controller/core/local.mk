@@ -16,6 +16,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/explain/blockers.c daemon/controller/core/explain/blockers.h \
   daemon/controller/core/explain/forecast.c daemon/controller/core/explain/forecast.h \
   daemon/controller/core/explain/job_rows.c \
+  daemon/controller/core/explain/gpu_forecast.c daemon/controller/core/explain/gpu_forecast.h \
   daemon/controller/core/explain/rations.c daemon/controller/core/explain/rations.h \
   daemon/controller/core/explain/reasons.c daemon/controller/core/explain/reasons.h \
   daemon/controller/core/explain/schedule_explain.c \

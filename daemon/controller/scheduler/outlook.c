@@ -202,6 +202,70 @@ void outlook_take(struct outlook *outlook, const struct schedule_entry *entry)
     count(outlook);
 }
 
+size_t outlook_domain(const struct outlook *outlook, const struct schedule_entry *entry)
+{
+    const struct lanes *lanes = &outlook->lanes;
+
+    if (outlook->there.start_us == INT64_MAX)
+        return entry->domain;
+    return outlook->is_in_lanes || !lanes->domain_count
+               ? outlook->there.domain
+               : lanes->domains[outlook->there.domain].number;
+}
+
+/* The index in outlook->lanes.domains, or their count if the domain is not there. */
+static size_t domain_index(const struct outlook *outlook, size_t domain)
+{
+    size_t at = 0;
+
+    while (at < outlook->lanes.domain_count && outlook->lanes.domains[at].number != domain)
+        at++;
+    return at;
+}
+
+int64_t outlook_find_shared(const struct outlook *outlook, const struct schedule_entry *entry,
+                            size_t domain, int64_t from_us)
+{
+    const struct lane_demand demand = entry_demand(entry);
+    const struct lanes *lanes = &outlook->lanes;
+    size_t at = domain_index(outlook, domain);
+
+    if (!lanes->domain_count)
+        return from_us;
+    if (at == lanes->domain_count || outlook->domains)
+        return INT64_MAX;
+    const struct lane_group *group = &lanes->groups[lanes->domains[at].first];
+    for (int64_t us = INT64_MIN; us != from_us;) {
+        us = from_us;
+        for (int what = 0; what < LANE_SHARED && from_us < INT64_MAX; what++)
+            if (demand.shared[what] && group->all[what] != LANE_UNCOUNTED)
+                from_us = profile_find(&group->shared[what], from_us, INT64_MAX, demand.span_us,
+                                       demand.shared[what], INT64_MAX);
+    }
+    return planned_known_us(from_us);
+}
+
+void outlook_take_shared(struct outlook *outlook, const struct schedule_entry *entry, size_t domain,
+                         int64_t start_us, int64_t held_until_us)
+{
+    const struct lane_demand demand = plan_demand(entry);
+    int64_t end_us = later_us(start_us, demand.span_us);
+    struct lanes *lanes = &outlook->lanes;
+
+    if (!lanes->domain_count) {
+        profile_add(&outlook->domains[domain].free, held_until_us, end_us, -1);
+        return;
+    }
+    struct lane_group *group = &lanes->groups[lanes->domains[domain_index(outlook, domain)].first];
+    size_t lane = group->first;
+    lane_group_reserve(group, demand.shared, start_us, end_us);
+    while (lane + 1 < group->end &&
+           profile_least(&lanes->items[lane].profile, held_until_us, end_us) <= 0)
+        lane++;
+    if (lane < group->end)
+        profile_add(&lanes->items[lane].profile, held_until_us, end_us, -1);
+}
+
 /* It has a reservation, and that is where it was. */
 static bool stands(struct outlook *outlook, const struct schedule_entry *entry)
 {

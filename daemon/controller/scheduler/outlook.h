@@ -12,6 +12,7 @@
 #define WAFERD_SCHEDULER_OUTLOOK_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct outlook;
@@ -34,5 +35,15 @@ int64_t outlook_find_earlier(struct outlook *outlook, const struct schedule_entr
 /* The one that was found last, or came next, does start, and others come behind it; also where
  * nobody knows when. */
 void outlook_take(struct outlook *outlook, const struct schedule_entry *entry);
+/* The domain of the place that was found last, or else of the entry's reservation. */
+size_t outlook_domain(const struct outlook *outlook, const struct schedule_entry *entry);
+
+/* These are for a job that shares a system which another job holds in `domain`. The first returns
+ * when the domain has its CPUs and memory, from `from_us` on; INT64_MAX if that is unknown. */
+int64_t outlook_find_shared(const struct outlook *outlook, const struct schedule_entry *entry,
+                            size_t domain, int64_t from_us);
+/* Reserve them from `start_us`, and the system from `held_until_us`, when the other jobs end. */
+void outlook_take_shared(struct outlook *outlook, const struct schedule_entry *entry, size_t domain,
+                         int64_t start_us, int64_t held_until_us);
 
 #endif

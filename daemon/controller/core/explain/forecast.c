@@ -1,11 +1,12 @@
-#include "core/job/dependencies.h"
 #include "core/explain/forecast.h"
+#include "core/job/dependencies.h"
 
 #include <stdlib.h>
 
 #include "base/later.h"
 #include "base/memory.h"
 #include "core/cluster/health.h"
+#include "core/explain/gpu_forecast.h"
 #include "core/explain/rations.h"
 #include "core/explain/reasons.h"
 #include "core/governance/approvals.h"
@@ -31,7 +32,8 @@ struct start {
 };
 
 struct forecast {
-    struct outlook **outlooks; /* of each pool; NULL: nobody asked yet */
+    struct outlook **outlooks;  /* of each pool; NULL: nobody asked yet */
+    struct gpu_forecast **gpus; /* likewise */
     size_t pool_count;
     struct start *starts;
     size_t count;
@@ -52,8 +54,11 @@ void forecast_forget(struct forecast *forecast)
 {
     if (!forecast->outlooks)
         return;
-    for (size_t i = 0; i < forecast->pool_count; i++)
+    for (size_t i = 0; i < forecast->pool_count; i++) {
         outlook_free(forecast->outlooks[i]);
+        gpu_forecast_free(forecast->gpus[i]);
+    }
+    free(forecast->gpus);
     free(forecast->outlooks);
     free(forecast->starts);
     free(forecast->now);
@@ -98,6 +103,7 @@ static void begin(const struct core *core, struct forecast *forecast)
 
     forecast->pool_count = core->pool_count;
     forecast->outlooks = memory_new(core->pool_count * sizeof(struct outlook *));
+    forecast->gpus = memory_new(core->pool_count * sizeof(struct gpu_forecast *));
     for (size_t i = 0; i < core->pool_count; i++)
         queued += core->pools[i].queued;
     forecast->starts = memory_new((queued + 1) * sizeof(*forecast->starts));
@@ -184,12 +190,15 @@ static int64_t find(const struct core *core, const struct job *job, int64_t from
 static const struct job *tell_next(const struct core *core, struct pool *pool)
 {
     struct outlook **outlook = &core->forecast->outlooks[pool - core->pools];
+    struct gpu_forecast **gpus = &core->forecast->gpus[pool - core->pools];
     int64_t start_us;
 
     if (pool->stopped)
         return NULL;
-    if (!*outlook)
+    if (!*outlook) {
         *outlook = outlook_new(pool->scheduler, core->now_us, pool->named);
+        *gpus = gpu_forecast_new(pool, *outlook);
+    }
     const struct schedule_entry *entry = outlook_next(*outlook, &start_us);
     if (!entry)
         return NULL;
@@ -205,8 +214,15 @@ static const struct job *tell_next(const struct core *core, struct pool *pool)
         start_us = outlook_find_earlier(*outlook, &taken, avoids_until_us, first_us);
         taken.choice = start_us < first_us ? NULL : entry->choice;
     }
-    if (!is_too_late(job, start_us))
+    const struct gpu_place shared = gpu_forecast_find(*gpus, job, core->now_us);
+    if (shared.start_us < INT64_MAX && shared.start_us <= start_us) {
+        start_us = shared.start_us;
+        if (!is_too_late(job, start_us))
+            gpu_forecast_join(*gpus, job, &shared);
+    } else if (!is_too_late(job, start_us)) {
+        gpu_forecast_add(*gpus, job, outlook_domain(*outlook, entry), start_us);
         outlook_take(*outlook, &taken);
+    }
     tell(start, start_us);
     return job;
 }
@@ -287,7 +303,8 @@ static int64_t dependency_settled_us(const struct core *core, const Wafer__Depen
         return core->now_us;
     if (state->status == WAFER__JOB__AFTER__STATUS__NEVER || (!array && !other))
         return INT64_MAX;
-    int64_t us = other ? settled_us(core, other, state->kind) : array_settled_us(core, array, state);
+    int64_t us =
+        other ? settled_us(core, other, state->kind) : array_settled_us(core, array, state);
     return us > INT64_MAX - state->delay_us ? INT64_MAX : us + state->delay_us;
 }
 
@@ -380,17 +397,36 @@ static void step_aside(struct forecast *forecast, struct start *start, int64_t n
     timer_set(&forecast->turns, &ration->first->turn, now_us);
 }
 
-/* It waits with the scheduler from then on, behind all who did before. */
-static int64_t take_place(const struct core *core, const struct job *job,
-                          const struct rations *rations, int64_t from_us)
+static int64_t join_gpu(const struct core *core, const struct job *job,
+                        const struct rations *rations, int64_t from_us,
+                        const struct gpu_place *place)
 {
+    if (is_too_late(job, place->start_us))
+        return place->start_us;
+    gpu_forecast_join(core->forecast->gpus[job_pool(core, job) - core->pools], job, place);
+    rations_take(core, rations, job, from_us, place->held_until_us,
+                 later_us(place->start_us, job->entry.limit_us));
+    return place->start_us;
+}
+
+/* The job waits with the scheduler from `from_us` on, behind all earlier jobs. It takes `shared`
+ * unless a free system comes first. Returns its start. */
+static int64_t take_place(const struct core *core, const struct job *job,
+                          const struct rations *rations, int64_t from_us,
+                          const struct gpu_place *shared)
+{
+    size_t pool = (size_t)(job_pool(core, job) - core->pools);
+    struct outlook *outlook = core->forecast->outlooks[pool];
     struct schedule_entry entry = job->entry;
     int64_t start_us = find(core, job, from_us, &entry);
 
+    if (shared->start_us < INT64_MAX && shared->start_us <= start_us)
+        return join_gpu(core, job, rations, from_us, shared);
     if (is_too_late(job, start_us))
         return start_us;
-    outlook_take(core->forecast->outlooks[job_pool(core, job) - core->pools], &entry);
-    rations_take(core, rations, job, from_us, later_us(start_us, entry.limit_us));
+    gpu_forecast_add(core->forecast->gpus[pool], job, outlook_domain(outlook, &entry), start_us);
+    outlook_take(outlook, &entry);
+    rations_take(core, rations, job, from_us, from_us, later_us(start_us, entry.limit_us));
     return start_us;
 }
 
@@ -427,13 +463,20 @@ static void take_turn(const struct core *core, struct start *start, int64_t now_
     }
     const struct rations rations = rations_of(core, start->job, &forecast->rations);
     struct ration *ration = rations_short(&rations, now_us, &us);
+    const struct gpu_place shared = gpu_forecast_find(
+        forecast->gpus[job_pool(core, start->job) - core->pools], start->job, now_us);
+    if (ration && shared.start_us < us && !rations_short_to_share(&rations, now_us))
+        us = shared.start_us;
     if (ration != start->ration)
         step_aside(forecast, start, now_us);
-    if (ration && us < INT64_MAX)
+    if (!ration)
+        settle(forecast, start, take_place(core, start->job, &rations, now_us, &shared), now_us);
+    else if (us == now_us && ration->first == start)
+        settle(forecast, start, join_gpu(core, start->job, &rations, now_us, &shared), now_us);
+    else if (us < INT64_MAX)
         wait_for(forecast, ration, start, us);
     else
-        settle(forecast, start, ration ? INT64_MAX : take_place(core, start->job, &rations, now_us),
-               now_us);
+        settle(forecast, start, INT64_MAX, now_us);
 }
 
 static int as_considered(const void *a, const void *b)

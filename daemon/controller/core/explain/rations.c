@@ -35,6 +35,19 @@ static void hold(const struct core *core, struct ration *ration, const struct jo
     profile_add(&ration->free, INT64_MIN, forecast_over(core, job), -(int64_t)much);
 }
 
+/* Count one system of a running job. A shared GPU counts once, until its last job ends. */
+static void hold_system(const struct core *core, struct ration *ration, const struct quota *quota,
+                        const struct job *job)
+{
+    struct job *mates[LIMIT_SHARERS];
+    int64_t from_us = INT64_MIN;
+
+    for (size_t i = 0, count = sharing_quota_mates(core, job, quota, mates); i < count; i++)
+        if (mates[i]->state.id < job->state.id && forecast_over(core, mates[i]) > from_us)
+            from_us = forecast_over(core, mates[i]);
+    profile_add(&ration->free, from_us, forecast_over(core, job), -1);
+}
+
 /* NULL: as many elements may run as there are. */
 static struct ration *of_array(const struct core *core, const struct job *job, struct ration **all)
 {
@@ -66,7 +79,7 @@ static struct ration *of_quota(const struct core *core, struct quota *quota, boo
     for (struct system *system; (system = map_next(&core->systems, &cursor));)
         system_foreach_job (system, job)
             if (job_quota(job, quota->kind) == quota)
-                hold(core, ration, job, 1);
+                hold_system(core, ration, quota, job);
     list_foreach (&quota->waiting, link) {
         const struct job *waiting = CONTAINER_OF(link, struct quota_seat, link)->job;
         if (is_barred || !waiting->is_barred)
@@ -88,6 +101,7 @@ struct rations rations_of(const struct core *core, const struct job *job, struct
     struct rations rations = { .count = 0 };
 
     add(&rations, of_array(core, job, all), 1);
+    rations.first_quota = rations.count;
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
         add(&rations, of_quota(core, job_quota(job, kind), job->is_barred, all),
             job->entry.systems);
@@ -110,12 +124,23 @@ struct ration *rations_short(const struct rations *rations, int64_t us, int64_t 
     return NULL;
 }
 
+struct ration *rations_short_to_share(const struct rations *rations, int64_t us)
+{
+    struct rations without_systems = *rations;
+    int64_t enough_us;
+
+    for (size_t i = rations->first_quota; i < rations->count; i++)
+        without_systems.much[i] = 0;
+    return rations_short(&without_systems, us, &enough_us);
+}
+
 void rations_take(const struct core *core, const struct rations *rations, const struct job *job,
-                  int64_t from_us, int64_t over_us)
+                  int64_t from_us, int64_t systems_from_us, int64_t over_us)
 {
     for (size_t i = 0; i < rations->count; i++) {
         struct ration *ration = rations->items[i];
-        profile_add(&ration->free, from_us, over_us, -(int64_t)rations->much[i]);
+        profile_add(&ration->free, i < rations->first_quota ? from_us : systems_from_us, over_us,
+                    -(int64_t)rations->much[i]);
         meter_opening_use(&ration->opening, job->entry.systems, job->entry.limit_us,
                           job_pool(core, job)->price_micro);
     }

@@ -26,6 +26,7 @@ struct rations {
     struct ration *items[1 + QUOTA_KINDS];
     uint32_t much[1 + QUOTA_KINDS]; /* what the job takes of each */
     size_t count;
+    size_t first_quota; /* the one before it is of the array */
 };
 
 /* New ones are added to `all`, and are the caller's. */
@@ -35,8 +36,11 @@ void rations_free(struct ration *all);
 /* The first that has too little at that time, and when it has enough (INT64_MAX: nobody can say);
  * NULL: none has. */
 struct ration *rations_short(const struct rations *rations, int64_t us, int64_t *ret_enough_us);
-/* The job waits with the scheduler from then on, and is over at that time. */
+/* The same for a job that joins a shared GPU, and so needs no further system of its quotas. */
+struct ration *rations_short_to_share(const struct rations *rations, int64_t us);
+/* The job waits with the scheduler from `from_us` on, and is over at `over_us`. It takes systems of
+ * its quotas from `systems_from_us`, which is later if other jobs hold its GPU. */
 void rations_take(const struct core *core, const struct rations *rations, const struct job *job,
-                  int64_t from_us, int64_t over_us);
+                  int64_t from_us, int64_t systems_from_us, int64_t over_us);
 
 #endif

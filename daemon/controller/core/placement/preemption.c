@@ -261,6 +261,19 @@ static bool is_enough(const struct search *search, const struct choice *choice)
     return !uses_short_quota(search, choice->shortfall, search->job) && has_systems(search, choice);
 }
 
+/* The systems of the quota that the victim frees. A shared GPU is freed by its last job. */
+static int64_t freed_in_quota(const struct search *search, const struct job *victim,
+                              const struct quota *quota)
+{
+    struct job *mates[LIMIT_SHARERS];
+
+    for (size_t i = 0, count = sharing_quota_mates(search->core, victim, quota, mates); i < count;
+         i++)
+        if (!is_leaving(search, mates[i]))
+            return 0;
+    return victim->entry.systems;
+}
+
 /* Count the victim in (1) or out (-1). */
 static void count_victim(const struct search *search, struct choice *choice,
                          const struct victim *victim, int change)
@@ -269,7 +282,8 @@ static void count_victim(const struct search *search, struct choice *choice,
     choice->systems += (uint32_t)change * victim->systems;
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
         if (job_quota(victim->job, kind) == job_quota(search->job, kind))
-            choice->shortfall[kind] -= change * (int64_t)victim->job->entry.systems;
+            choice->shortfall[kind] -=
+                change * freed_in_quota(search, victim->job, job_quota(search->job, kind));
 }
 
 static void take(const struct search *search, struct choice *choice, struct victim victim)
@@ -528,8 +542,10 @@ bool preemption_would_start(const struct core *core, struct pool *pool, struct j
     if (!would_try(core, pool, job) || !decide(core, job, &decision))
         return false;
     free(decision.victims.items);
-    return decision.start_us == core->now_us &&
-           (decision.victims.count || quotas_have_room(core, job));
+    /* Only the scheduler gives free systems to a queued job that is not urgent. */
+    bool may_take_free =
+        (!job->admitted || preemption_is_urgent(core, job)) && quotas_have_room(core, job);
+    return decision.start_us == core->now_us && (decision.victims.count || may_take_free);
 }
 
 uint64_t *preemption_preview(const struct core *core, struct pool *pool, struct job *job,

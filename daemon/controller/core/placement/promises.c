@@ -116,6 +116,20 @@ static bool collides(struct profile *room, const struct loan *loan, const struct
     return profile_least(room, from_us, until_us) < loan->job->entry.systems;
 }
 
+/* Since when `holder` adds to the quota's use. Until then, the jobs with lower ids on its GPU do.
+ */
+static int64_t counts_from_us(const struct core *core, const struct quota *quota,
+                              const struct loan *loan, const struct job *holder)
+{
+    struct job *mates[LIMIT_SHARERS];
+    int64_t from_us = INT64_MIN;
+
+    for (size_t i = 0, count = sharing_quota_mates(core, holder, quota, mates); i < count; i++)
+        if (mates[i] != loan->job && mates[i]->state.id < holder->state.id)
+            from_us = max_us(from_us, loan->ends->of(loan->ends->userdata, mates[i]));
+    return from_us;
+}
+
 static bool delays_in_quota(const struct core *core, const struct quota *quota,
                             const struct loan *loan)
 {
@@ -129,7 +143,8 @@ static bool delays_in_quota(const struct core *core, const struct quota *quota,
     profile_add(&room, INT64_MIN, INT64_MAX, quota->limits.systems);
     for (size_t i = 0; i < count; i++)
         if (users[i] != job && job_quota(users[i], quota->kind) == quota)
-            profile_add(&room, INT64_MIN, loan->ends->of(loan->ends->userdata, users[i]),
+            profile_add(&room, counts_from_us(core, quota, loan, users[i]),
+                        loan->ends->of(loan->ends->userdata, users[i]),
                         -(int64_t)users[i]->entry.systems);
     list_foreach (&quota->waiting, link) {
         const struct job *other = CONTAINER_OF(link, struct quota_seat, link)->job;

@@ -108,6 +108,20 @@ struct job **system_jobs(const struct system *system, struct job *ret[static LIM
     return ret;
 }
 
+size_t sharing_quota_mates(const struct core *core, const struct job *job,
+                           const struct quota *quota, struct job *ret[static LIMIT_SHARERS])
+{
+    size_t count = 0;
+
+    if (!quota || job->state.n_systems != 1 || !requested_micro(job))
+        return 0;
+    const struct system *system = core_system(core, job->state.systems[0]);
+    for (size_t i = 0; i < system->sharer_count; i++)
+        if (system->sharers[i] != job && job_quota(system->sharers[i], quota->kind) == quota)
+            ret[count++] = system->sharers[i];
+    return count;
+}
+
 /* ---- joining a used GPU ---- */
 
 static bool may_join(const struct core *core, const struct job *job, const struct system *system)
@@ -115,7 +129,7 @@ static bool may_join(const struct core *core, const struct job *job, const struc
     return system->sharer_count && system->pool == job_pool(core, job) && !system->claim &&
            sharing_admits(system, job) && system_is_healthy(system) &&
            named_allows(core, job, system) && !health_avoids(core, job, system) &&
-           reserved_is_open(system, job);
+           reserved_is_open(system, job) && (job->admitted || quotas_allow_sharing(job, system));
 }
 
 static bool is_fuller(const struct system *system, const struct system *best)
@@ -139,13 +153,22 @@ struct system *sharing_find(const struct core *core, const struct job *job, cons
     return best;
 }
 
+static bool is_first(struct pool *pool, const struct job *job)
+{
+    const struct job *head = schedule_head(pool);
+
+    if (job->admitted)
+        return head == job && quotas_have_room(pool->core, job);
+    return (!head || job_comes_before(job, head)) && schedule_is_current(pool->core, job);
+}
+
 struct system *sharing_find_for_first(struct pool *pool, const struct job *job)
 {
     const struct core *core = pool->core;
     struct system *best = NULL;
 
     if (!pool->shared || pool->stopped || !sharing_fraction_micro(pool, job) ||
-        schedule_head(pool) != job || !quotas_have_room(core, job))
+        !is_first(pool, job))
         return NULL;
     for (size_t i = 0; i < core->host_count; i++) {
         struct system *system = sharing_find(core, job, core->hosts[i]);
@@ -155,11 +178,42 @@ struct system *sharing_find_for_first(struct pool *pool, const struct job *job)
     return best;
 }
 
+/* The earliest job that can join a used GPU. */
+struct joiner {
+    struct pool *pool;
+    struct job *job;
+    struct system *system;
+};
+
+static void consider(struct joiner *joiner, struct job *job)
+{
+    if (!job || (joiner->job && job_comes_before(joiner->job, job)))
+        return;
+    struct system *system = sharing_find_for_first(joiner->pool, job);
+    if (system)
+        *joiner = (struct joiner){ joiner->pool, job, system };
+}
+
+static void consider_parked(void *userdata, struct quota *quota)
+{
+    struct joiner *joiner = userdata;
+
+    if (list_is_empty(&quota->parked))
+        return;
+    struct job *first = CONTAINER_OF(quota->parked.next, struct job, parked_link);
+    if (job_quota(first, QUOTA_QUEUE) == &joiner->pool->quota)
+        consider(joiner, first);
+}
+
 void sharing_start(struct core *core, struct pool *pool)
 {
-    struct system *system;
-
-    for (struct job *head; pool->shared && (head = schedule_head(pool)) &&
-                           (system = sharing_find_for_first(pool, head));)
-        attempt_grant(core, head, &system, 1);
+    while (pool->shared) {
+        struct joiner joiner = { .pool = pool };
+        consider(&joiner, schedule_head(pool));
+        if (!joiner.job && pool->queued > scheduler_count(pool->scheduler))
+            quotas_each(core, consider_parked, &joiner);
+        if (!joiner.job)
+            return;
+        attempt_grant(core, joiner.job, &joiner.system, 1);
+    }
 }

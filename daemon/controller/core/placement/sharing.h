@@ -6,11 +6,13 @@
  * no other. Code that acts on every job of a system uses system_foreach_job().
  *
  * A sharer joins a used GPU when it is first in its queue, or when the scheduler would give it a
- * free GPU of the same host. So it never delays a job that is ahead of it. */
+ * free GPU of the same host. One that waits for a quota joins when no earlier job waits in its
+ * queue or for that quota. So a sharer never delays a job that is ahead of it. */
 #ifndef WAFERD_CORE_SHARING_H
 #define WAFERD_CORE_SHARING_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "model/limits.h"
@@ -19,6 +21,7 @@ struct core;
 struct host;
 struct job;
 struct pool;
+struct quota;
 struct system;
 
 /* Whether each system of the pool is one GPU of an agent. */
@@ -40,12 +43,17 @@ struct job **system_jobs(const struct system *system, struct job *ret[static LIM
          **each##_next = system_jobs(system, each##_all), *(each);                                 \
          ((each) = *each##_next++);)
 
+/* Copy the other jobs on the job's GPU that count against `quota` to `ret`. Returns their number.
+ */
+size_t sharing_quota_mates(const struct core *core, const struct job *job,
+                           const struct quota *quota, struct job *ret[static LIMIT_SHARERS]);
+
 /* The fullest used GPU of the host that has room for the pending job, or NULL. */
 struct system *sharing_find(const struct core *core, const struct job *job,
                             const struct host *host);
-/* The same on any host that also has the CPUs and memory, if the job is first in its queue. */
+/* The same on any host that also has the CPUs and memory, if no job waits ahead of this one. */
 struct system *sharing_find_for_first(struct pool *pool, const struct job *job);
-/* Start jobs from the head of the queue while they fit on used GPUs. */
+/* Start the first jobs of the queue and of each quota while they fit on used GPUs. */
 void sharing_start(struct core *core, struct pool *pool);
 
 #endif

@@ -10,6 +10,7 @@
 #include "core/job/attempts.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
+#include "core/placement/sharing.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
 #include "core/usage/meters.h"
@@ -292,6 +293,26 @@ bool quotas_let_back(const struct job *job)
     return true;
 }
 
+/* Count the job's systems in (1) or out (-1). A shared GPU is used while any of the quota's jobs
+ * holds it, and it is stopping while all of them are. */
+static void count_systems(const struct core *core, struct quota *quota, const struct job *job,
+                          int change)
+{
+    struct job *mates[LIMIT_SHARERS + 1];
+    int systems = (int)job->state.n_systems, used = systems;
+    int stopping = job->state.state == WAFER__JOB__STATE__STOPPING ? systems : 0;
+    size_t count = sharing_quota_mates(core, job, quota, mates), stopping_mates = 0;
+
+    for (size_t i = 0; i < count; i++)
+        stopping_mates += mates[i]->state.state == WAFER__JOB__STATE__STOPPING;
+    if (count) {
+        used = 0;
+        stopping = stopping_mates == count ? stopping - 1 : 0;
+    }
+    quota->used += (uint32_t)(change * used);
+    quota->stopping += (uint32_t)(change * stopping);
+}
+
 void quotas_count(struct core *core, struct job *job, int change)
 {
     int64_t cost_micro =
@@ -303,9 +324,7 @@ void quotas_count(struct core *core, struct job *job, int change)
             continue;
         quota->pending += (uint64_t)(change * is_pending(job));
         quota->running += (uint64_t)(change * job_has_systems(job));
-        quota->used += (uint32_t)(change * (int)job->state.n_systems);
-        if (job->state.state == WAFER__JOB__STATE__STOPPING)
-            quota->stopping += (uint32_t)(change * (int)job->state.n_systems);
+        count_systems(core, quota, job, change);
         quota->weight_micro += change * job_weight_micro(job);
         quota->cost_micro += change * cost_micro;
         if (change > 0 && job_has_systems(job)) {
@@ -373,6 +392,19 @@ bool quotas_have_room(const struct core *core, const struct job *job)
             return false;
     }
     return true;
+}
+
+bool quotas_allow_sharing(const struct job *job, const struct system *system)
+{
+    for (int i = 0; i < QUOTA_KINDS; i++) {
+        const struct quota *quota = job_quota(job, i);
+        bool is_held = false;
+        for (size_t at = 0; at < system->sharer_count; at++)
+            is_held |= job_quota(system->sharers[at], i) == quota;
+        if (is_counted(quota) && quota_keeps(quota, quota->admitted + !is_held))
+            return false;
+    }
+    return quotas_let_back(job);
 }
 
 int64_t quota_shortfall(const struct core *core, const struct quota *quota, const struct job *job)

@@ -12,8 +12,11 @@
  * job's planned start (overtaking.h). The lender stays with the scheduler. If its turn comes before
  * the share is back, it is parked, and its share stays reserved against later jobs.
  *
+ * A GPU that several jobs of a quota share counts once. Under a quota of one system, four jobs with
+ * a quarter of a GPU run together, but two jobs with 0.6 do not.
+ *
  * Invariants
- *   - a job starts only if used + its systems <= limits.systems
+ *   - a job starts only if used + the systems that it adds <= limits.systems
  *   - before each pass: used + admitted <= limits.systems, unless all admitted jobs are barred, or
  *     one of them lends or has a claim
  *
@@ -34,6 +37,7 @@ struct core;
 struct job;
 struct pool;
 struct quota;
+struct system;
 
 enum quota_kind { QUOTA_USER, QUOTA_PROJECT, QUOTA_QUEUE, QUOTA_KINDS };
 
@@ -153,6 +157,8 @@ struct job *quotas_excess(const struct job *job);
 bool quota_is_full(const struct quota *quota, const struct job *job);
 /* Whether the pending job may start now, beside running jobs and, unless it has one, claims. */
 bool quotas_have_room(const struct core *core, const struct job *job);
+/* Whether the parked job may join the jobs on a shared GPU, without delaying an earlier job. */
+bool quotas_allow_sharing(const struct job *job, const struct system *system);
 /* How many systems the pending job lacks in the quota once all stopping jobs have ended, counting
  * the claims of others. Zero or less: none. `quota` may be NULL. */
 int64_t quota_shortfall(const struct core *core, const struct quota *quota, const struct job *job);
