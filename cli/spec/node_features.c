@@ -31,10 +31,10 @@ static bool has_word(const char *model, const char *word)
 static bool has_model(const Wafer__System *system, const char *feature)
 {
     const char *model = system->n_gpus ? system->gpus[0]->model : NULL;
-    owned(free) char *words = text_copy(model ? feature : NULL);
+    owned(free) char *words = text_copy(feature);
     size_t count = 0;
 
-    for (char *rest = words, *word; (word = strsep(&rest, "_-"));)
+    for (char *rest = words, *word; model && (word = strsep(&rest, "_-"));)
         if (*word && ++count && !has_word(model, word))
             return false;
     return count > 0;
