@@ -1,7 +1,7 @@
 #!/bin/sh
-# programs.sh [jobs|restart|checkpoint|restic|written|training|outputs|watch]...: real programs beside Slurm, torchrun, cp and restic, one JSON figure per line.
+# programs.sh [jobs|short|sleeping|restart|checkpoint|restic|written|training|outputs|watch]...: real programs beside their peers, one JSON figure per line.
 # A comparison is left out if its peer is missing: scripts/install-deps slurm torch bench, and WAFERD_TORCH_PYTHON.
-# shellcheck disable=SC1091,SC2016
+# shellcheck disable=SC1091,SC2013,SC2016,SC2086
 set -eu
 top_builddir=$(realpath "${top_builddir:-.}") top_srcdir=$(realpath "${top_srcdir:-$(dirname "$0")/../..}")
 export top_builddir top_srcdir
@@ -22,6 +22,7 @@ seconds() { began=$(now) && "$@" >/dev/null && calc "$(now) - $began"; }
 await() { timeout 600 sh -c "until $1; do sleep 0.02; done" 2>/dev/null; }
 figure() { jq -cn --arg name "$1" --argjson value "$2" --arg note "$3" --arg unit "${4:-x}" '{$name, $value, $unit, limit: null, $note}'; }
 
+our_array() { wafer run -q --detach --wait --array 1-1000 /bin/true; }
 slurm_array() { sbatch -Q -o /dev/null --array 1-1000 true.sh && await '[ "$(wc -l <slurm/done)" -ge 1000 ]'; }
 start_ms() { # the median from before the submitting command to the first command of the job
     for i in $(seq 15); do
@@ -34,7 +35,7 @@ bench_jobs() {
     slurm_is_installed || { echo '# Slurm is missing: its comparisons are skipped' >&2 && return; }
     printf '#!/bin/true\n' >true.sh
     printf '#!/bin/sh\nexec date +%%s.%%N >stamp\n' >stamp.sh && chmod +x stamp.sh
-    ours=$(for _ in 1 2 3; do seconds wafer run -q --detach --wait --array 1-1000 /bin/true; done | median)
+    ours=$(for _ in 1 2 3; do seconds our_array; done | median)
     our_start=$(start_ms wafer run -q --detach ./stamp.sh)
     slurm_start "$dir/slurm" 4 64 "JobCompType=jobcomp/filetxt
 JobCompLoc=$dir/slurm/done
@@ -47,6 +48,43 @@ SchedulerParameters=defer,batch_sched_delay=1,sched_interval=1,sched_min_interva
         "an array of 1,000 /bin/true on 256 slots: $(calc "1000 / $ours") jobs/s, Slurm $(calc "1000 / $theirs")"
     [ -z "$systemd" ] || figure program_jobs_systemd_vs_slurm "$(calc "$systemd * $theirs / 1000")" "the same with the packaged units: $systemd jobs/s"
     figure program_start_vs_slurm "$(calc "$their_start / $our_start")" "median of 15: $our_start ms, Slurm $their_start ms"
+}
+
+xargs_array() { seq 1000 | xargs -P 256 -n 1 /bin/true; }
+our_submissions() { for _ in $(seq 300); do wafer run -q --detach /bin/true; done >ids && xargs wafer wait -q <ids; }
+spooler() { TS_SOCKET=$dir/tsp.sock TMPDIR=$dir/tsp TS_SLOTS=256 tsp "$@"; }
+spooler_submissions() {
+    for _ in $(seq 300); do TS_SOCKET=$dir/tsp.sock TMPDIR=$dir/tsp tsp /bin/true; done
+    spooler -w && while spooler | grep -qE 'queued|running'; do :; done
+}
+
+# Both sides have 256 slots, and their servers are already running. The pairs alternate, without a pause.
+bench_short() {
+    for _ in 1 2 3 4 5; do echo "$(seconds our_array) $(seconds xargs_array)"; done >pairs
+    figure program_jobs_over_xargs "$(of_pairs '$1 / $2')" "an array of 1,000 /bin/true: $(of_pairs '$1') s, xargs -P $(of_pairs '$2') s; median of 5 pairs"
+    command -v tsp >/dev/null || { echo '# task-spooler is missing: program_submissions_over_tsp is skipped' >&2 && return; }
+    mkdir tsp && spooler >/dev/null
+    for _ in 1 2 3 4 5; do echo "$(seconds our_submissions) $(seconds spooler_submissions)" && spooler -C; done >pairs
+    spooler -K
+    figure program_submissions_over_tsp "$(of_pairs '$1 / $2')" \
+        "300 submissions of /bin/true until the last ends: $(of_pairs '$1') s, task-spooler $(of_pairs '$2') s; median of 5 pairs"
+}
+
+family() { echo "$1" && for child in $(cat /proc/"$1"/task/*/children); do family "$child"; done; }
+of_processes() { for pid in $pids; do cat /proc/"$pid"/$1; done; } # FILE_PATTERN
+cpu_ns() { of_processes 'task/*/schedstat' | awk '{ sum += $1 } END { printf "%.0f", sum }'; }
+
+# The processes are the controller, the agent and all of their descendants. They are measured for 60 s, from 30 s after the start.
+bench_sleeping() {
+    id=$(wafer run -q --detach --array 1-256 sh -c 'echo $PPID >>supervisors; exec sleep 999')
+    await '[ "$(wc -l <supervisors)" = 256 ]' && sleep 30
+    pids=$({ family $daemon && family "$(cut -d' ' -f1 dev/wafersim.pid)" &&
+        while read -r pid; do family "$(sed -n 's/^PPid:.//p' "/proc/$pid/status")"; done <supervisors; } | sort -u)
+    before=$(cpu_ns) && sleep 60
+    figure sleeping_256_cpu_percent "$(calc "($(cpu_ns) - $before) / 60e7")" 'of one core, in all' %
+    figure sleeping_job_memory_mb "$(of_processes smaps_rollup | awk '/^Pss:/ { sum += $2 } END { print sum * 1024 / 256e6 }')" \
+        "proportional memory for each job, with its sleep; $(for pid in $pids; do find "/proc/$pid/fd" -lname '*inotify'; done | wc -l) inotify instances in all" MB
+    wafer cancel -q --now --yes "$id" >/dev/null && await '[ "$(wafer -o json ls | jq .total)" = 0 ]'
 }
 
 restart_ms() { # the median from the kill of a rank to the first command of its successor
@@ -101,7 +139,7 @@ our_export() { wafer ckpt export -q "$id" copy && sync; }
 bench_restic() {
     restic=$("$top_srcdir/scripts/install-deps" --cache)/bench/bin/restic
     [ -x "$restic" ] || { echo '# restic is missing: its comparisons are skipped' >&2 && return; }
-    rm -rf large && head -c 2G /dev/urandom >weights
+    rm -rf large pairs && head -c 2G /dev/urandom >weights
     for _ in 1 2 3; do
         restic init >/dev/null && sync && their_store=$(seconds restic_store)
         id=$(wafer run -q --detach --wait sh -c 'ln weights $WAFER_CKPT_DIR/step-1.pt; date +%s.%N >began')
@@ -198,5 +236,5 @@ bench_watch() {
 }
 
 await 'wafer run -q true'
-[ $# -gt 0 ] || set -- jobs restart checkpoint restic written training outputs watch
+[ $# -gt 0 ] || set -- jobs short sleeping restart checkpoint restic written training outputs watch
 for part; do "bench_$part"; done
