@@ -216,6 +216,24 @@ int files_set_time(int directory, const char *name, int64_t modified_ns)
     return utimensat(directory, name, times, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
 }
 
+bool files_is_empty_directory(int directory, const char *path)
+{
+    owned(fd_close) int fd = openat(directory, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *list = fd < 0 ? NULL : fdopendir(fd);
+    const struct dirent *entry;
+
+    if (!list)
+        return false;
+    fd_take(&fd);
+    do {
+        errno = 0;
+        entry = readdir(list);
+    } while (entry && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0));
+    bool is_empty = !entry && errno == 0;
+    closedir(list);
+    return is_empty;
+}
+
 static int remove_entries(int directory, const char *path)
 {
     int fd = openat(directory, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), error = 0;

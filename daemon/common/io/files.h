@@ -55,6 +55,9 @@ int files_read_exactly(int fd, int64_t offset, void *bytes, size_t length);
 /* Set the modification time, without following a link. */
 int files_set_time(int directory, const char *name, int64_t modified_ns);
 
+/* False also if it cannot be read. */
+bool files_is_empty_directory(int directory, const char *path);
+
 /* Like rm -rf. Symbolic links are not followed, and a missing tree is not an error. */
 int files_remove_tree(int directory, const char *path);
 

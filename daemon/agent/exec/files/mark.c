@@ -1,6 +1,5 @@
 #include "exec/files/mark.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
@@ -60,19 +59,6 @@ struct mark mark_read_path(const char *path)
     return mark.job ? mark : read_file(directory, beside);
 }
 
-static bool has_entries(const char *path)
-{
-    DIR *list = opendir(path);
-    int count = 0;
-
-    if (!list)
-        return false;
-    while (count < 3 && readdir(list))
-        count++;
-    closedir(list);
-    return count == 3; /* with "." and ".." */
-}
-
 void mark_write(const char *path, struct mark *mark, int64_t offset_ns)
 {
     owned(fd_close) int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -89,7 +75,7 @@ void mark_write(const char *path, struct mark *mark, int64_t offset_ns)
     if (fsetxattr(directory, ATTRIBUTE, text, (size_t)length, 0) == 0)
         return;
     owned(free) char *beside = name_beside(path);
-    bool is_inside = has_entries(path);
+    bool is_inside = !files_is_empty_directory(AT_FDCWD, path);
     if (is_inside || mark->has_ended)
         unlinkat(directory, beside, 0);
     if (!is_inside && mark->has_ended)

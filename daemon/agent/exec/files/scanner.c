@@ -1,5 +1,7 @@
 #include "exec/files/scanner.h"
 
+#include <fcntl.h>
+#include <signal.h>
 #include <sys/inotify.h>
 
 #include "base/cleanup.h"
@@ -58,6 +60,9 @@ static void begin_scan(struct scanner *self, bool is_full)
 {
     struct job_files *files = self->files;
 
+    if (self->empty_root)
+        close(self->empty_root);
+    self->empty_root = 0;
     if (!files->tree.notifier)
         files->tree.notifier = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     self->began_us = boottime_us();
@@ -69,6 +74,29 @@ static void begin_scan(struct scanner *self, bool is_full)
     self->mark = files->mark;
     self->announced = text_copy(job_files_announced(files));
     worker_start(&self->worker, self->wake, scan, self);
+}
+
+/* F_NOTIFY has no limit per user. The supervisor already waits for SIGCHLD. Returns 0 on failure.
+ */
+static int open_signalling(const char *path)
+{
+    owned(fd_close) int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (fd < 0 || fcntl(fd, F_SETSIG, SIGCHLD) < 0 ||
+        fcntl(fd, F_NOTIFY, DN_CREATE | DN_MULTISHOT) < 0)
+        return 0;
+    return fd_take(&fd);
+}
+
+static bool stays_dormant(struct scanner *self)
+{
+    const struct job_files *files = self->files;
+
+    if (self->began_us || self->must_mark || files->tree.is_users || files->latest.count)
+        return false;
+    if (!self->empty_root)
+        self->empty_root = open_signalling(files->tree.root);
+    return self->empty_root && files_is_empty_directory(AT_FDCWD, files->tree.root);
 }
 
 bool scanner_tick(struct scanner *self, bool is_eager)
@@ -83,6 +111,10 @@ bool scanner_tick(struct scanner *self, bool is_eager)
     }
     if (self->worker.is_busy || now_us < self->rest_us)
         return false;
+    if (stays_dormant(self)) {
+        self->rest_us = now_us + REST_US;
+        return false;
+    }
     bool is_blind = tree->notifier < 0 || tree->has_unwatched;
     bool is_old = now_us - self->full_us > (is_eager || is_blind ? EAGER_US : IDLE_US);
     bool is_full = (self->needs_full || is_old || !self->began_us) && now_us >= self->full_rest_us;
@@ -90,6 +122,11 @@ bool scanner_tick(struct scanner *self, bool is_eager)
     if (is_full || self->has_changes || self->must_mark || is_overdue)
         begin_scan(self, is_full);
     return false;
+}
+
+bool scanner_is_dormant(const struct scanner *self)
+{
+    return self->empty_root;
 }
 
 bool scanner_is_current(const struct scanner *self)
