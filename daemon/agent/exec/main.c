@@ -41,8 +41,10 @@
 #include "spool/processes.h"
 #include "spool/settings.h"
 
-#define CHECK_NS       100000000 /* between two looks at the lease */
-#define LEASE_SLACK_US 2000000   /* lets the supervisor end the attempt itself */
+#define CHECK_US       100000
+#define REST_US        (5 * SECOND_US) /* the longest time between two checks */
+#define WATCHED_US     (2 * SECOND_US) /* the same under systemd, whose watchdog allows 10 s */
+#define LEASE_SLACK_US 2000000         /* lets the supervisor end the attempt itself */
 #define UNKILLABLE     "processes of the job cannot be killed"
 enum { STOPPED_CHECKS = 30, NO_GROUP = 65534 };
 
@@ -151,12 +153,26 @@ __attribute__((noreturn)) static void leave_foreign_gpu(const struct attempt *at
     _exit(EX_OK);
 }
 
+/* How long the guard may wait for a signal. The supervisor cannot signal a root guard, so the
+ * request for an epilog is polled. */
+static struct timespec rest_time(const struct attempt *attempt, bool is_stopped)
+{
+    int64_t most_us = getenv("WATCHDOG_USEC") ? WATCHED_US : REST_US;
+    int64_t us = spool_lease_us(attempt->spool[SPOOL_LEASE]) - boottime_us();
+
+    us = us < most_us - LEASE_SLACK_US ? us + LEASE_SLACK_US : most_us;
+    if (us < CHECK_US || is_stopped || attempt->settings.epilog)
+        us = CHECK_US;
+    return (struct timespec){ us / SECOND_US, us % SECOND_US * 1000 };
+}
+
 /* Returns NO_CAUSE if the supervisor ended the attempt itself. */
 static Wafer__Cause watch(const struct attempt *attempt, pid_t supervisor, const sigset_t *signals,
                           const char **ret_detail)
 {
     for (unsigned stopped_checks = 0;;) {
-        int signal = sigtimedwait(signals, NULL, &(struct timespec){ .tv_nsec = CHECK_NS }), status;
+        const struct timespec rest = rest_time(attempt, stopped_checks > 0);
+        int signal = sigtimedwait(signals, NULL, &rest), status;
         struct stat launch;
 
         watchdog_feed();
@@ -278,7 +294,7 @@ static bool discard_directory(struct attempt *attempt, const char *work, bool is
     }
     while (child > 0 && waitpid(child, &status, WNOHANG) == 0) {
         watchdog_feed();
-        usleep(CHECK_NS / 1000);
+        usleep(CHECK_US);
     }
     return status == 0;
 }

@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 
@@ -38,6 +39,7 @@
 #define SHUTDOWN_US     (90 * SECOND_US) /* to save; TimeoutStopSec also allows for the upload */
 #define LEASE_NOTICE_US MINUTE_US        /* to save before the lease ends; at most a fifth of it */
 #define SILENCE_US      (8 * SECOND_US)  /* over two heartbeats */
+#define CALM_US         (2 * SECOND_US)  /* without input, until a job counts as idle */
 enum { TICK_MS = 50, LAST_READS = 32, CLOCK_TICK_US = 11000 };
 
 /* ---- ending ---- */
@@ -341,6 +343,13 @@ static int64_t limit_end_us(const struct attempt *attempt)
                     attempt->launch->start->stop_after_us);
 }
 
+static int64_t lease_notice_us(const struct supervisor *self)
+{
+    int64_t fifth_us = self->lease.length_us / 5;
+
+    return fifth_us < LEASE_NOTICE_US ? fifth_us : LEASE_NOTICE_US;
+}
+
 /* The program must be gone when the lease ends, so it gets its signal before that. One that
  * continues is stopped only at its limit. The controller then decides whether that limit still
  * holds. */
@@ -365,7 +374,7 @@ static void watch_lease(struct supervisor *self)
                         "the time limit or deadline passed without contact with the controller");
     } else if (left_us <= 0 && self->stage < STAGE_DRAIN)
         supervisor_kill(self, WAFER__CAUSE__SYSTEM_LOST, LEASE_EXPIRED);
-    else if (left_us < LEASE_NOTICE_US && left_us < self->lease.length_us / 5)
+    else if (left_us < lease_notice_us(self))
         stop_within(self, left_us, WAFER__CAUSE__SYSTEM_LOST, LEASE_EXPIRED);
     if (self->stage == STAGE_DRAIN && self->cause == WAFER__CAUSE__SYSTEM_LOST)
         self->gang.has_failed = true;
@@ -568,9 +577,41 @@ static void read_order(struct supervisor *self)
     wafer__run_order__free_unpacked(order, NULL);
 }
 
+/* Whether only the lease and the usage samples depend on the time. Other short timers, such as that
+ * of an unterminated line, begin with some input and have expired after CALM_US. */
+static bool is_idle(const struct supervisor *self)
+{
+    const Wafer__StartJob *start = self->attempt->launch->start;
+    bool is_timed = start->gang || start->replica || self->attempt->spec->program->hang_timeout;
+    bool is_busy = self->kill_us || self->is_signalled || self->announcement ||
+                   self->backup.count || self->has_news || self->is_urgent ||
+                   self->job_log.unwritten.length;
+
+    return self->stage == STAGE_RUN && !is_timed && !is_busy &&
+           scanner_is_dormant(&self->backup.scanner) && boottime_us() - self->input_us > CALM_US;
+}
+
+/* Let an idle job sleep until something is due. Unlike the timeout of poll(), the alarm counts the
+ * time in which the host is suspended, as the lease does. */
+static bool set_alarm(struct supervisor *self)
+{
+    if (!is_idle(self))
+        return false;
+    int64_t lease_us = self->lease.end_us - lease_notice_us(self),
+            usage_us = usage_due_us(&self->usage);
+    int64_t due_us = lease_us < usage_us ? lease_us : usage_us;
+    const struct itimerspec due = { .it_value = { due_us / SECOND_US, due_us % SECOND_US * 1000 } };
+
+    if (due_us - boottime_us() < (int64_t)TICK_MS * 1000)
+        return false;
+    if (self->alarm < 0)
+        self->alarm = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+    return timerfd_settime(self->alarm, TFD_TIMER_ABSTIME, &due, NULL) == 0;
+}
+
 static void turn(struct supervisor *self, int signals)
 {
-    enum { SIGNALS, LISTENER, AGENT, ANNOUNCE, WORKERS, STREAMS };
+    enum { SIGNALS, LISTENER, AGENT, ANNOUNCE, WORKERS, ALARM, STREAMS };
     struct pollfd fds[STREAMS + 2 * LIMIT_HOST_RANKS];
     nfds_t count = STREAMS + 2 * (nfds_t)self->ranks.count;
     struct signalfd_siginfo info;
@@ -582,13 +623,17 @@ static void turn(struct supervisor *self, int signals)
     if (self->announcement)
         fds[ANNOUNCE].fd = -1;
     fds[WORKERS].fd = self->wake;
+    fds[ALARM].fd = set_alarm(self) ? self->alarm : -1;
     for (uint32_t i = 0; i < 2 * self->ranks.count; i++)
         fds[STREAMS + i].fd = self->ranks.items[i / 2].streams[i % 2].fd;
     for (nfds_t i = 0; i < count; i++)
         fds[i].events = POLLIN;
-    if (poll(fds, count, TICK_MS) < 0)
+    int ready = poll(fds, count, fds[ALARM].fd < 0 ? TICK_MS : -1);
+    if (ready < 0)
         return;
 
+    if (ready > (fds[ALARM].revents != 0))
+        self->input_us = boottime_us();
     if (fds[WORKERS].revents)
         eventfd_read(self->wake, &(eventfd_t){ 0 });
     if (fds[SIGNALS].revents && read(signals, &info, sizeof(info)) > 0 && info.ssi_signo == SIGTERM)
@@ -693,10 +738,12 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     struct supervisor self = { .attempt = attempt,
                                .agent = -1,
                                .announcer = -1,
+                               .alarm = -1,
                                .guard = getppid(),
                                .wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
                                .announce_listener = channel_listen(attempt->launch->token),
                                .sent_us = boottime_us(),
+                               .input_us = boottime_us(),
                                .exit = WAFER__PROGRAM_EXIT__INIT };
     int signal_fd = signalfd(-1, signals, SFD_NONBLOCK | SFD_CLOEXEC);
 

@@ -61,6 +61,8 @@ struct supervisor {
     int agent; /* -1: not connected */
     bool has_news, is_urgent;
     int64_t sent_us;
+    int64_t input_us; /* when the loop last had any input */
+    int alarm;        /* a timerfd that ends the wait of an idle job; -1: none yet */
 
     /* The outcome. The first cause decides. */
     Wafer__Cause cause;

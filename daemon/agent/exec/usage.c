@@ -107,7 +107,7 @@ static void check_cgroup(struct usage *usage)
     }
 }
 
-static void sample(struct usage *usage, int64_t now_us)
+static void sample(struct usage *usage, int64_t now_us, bool has_processes)
 {
     const char *cgroup = usage->attempt->limits.cgroup;
     Wafer__ResourceUse *use = &usage->use;
@@ -121,7 +121,7 @@ static void sample(struct usage *usage, int64_t now_us)
         cpu_ms = number_after(cpu, "usage_usec ") / 1000;
         memory_bytes = number_after(memory, "anon ") + number_after(memory, "\nshmem ");
     } else {
-        struct family family = family_find();
+        struct family family = has_processes ? family_find() : (struct family){ .count = 0 };
         cpu_ms = (uint64_t)((reaped.ru_utime.tv_sec + reaped.ru_stime.tv_sec) * 1000 +
                             (reaped.ru_utime.tv_usec + reaped.ru_stime.tv_usec) / 1000);
         for (size_t i = 1; i < family.count; i++)
@@ -259,17 +259,25 @@ void usage_tick(struct usage *usage, int64_t now_us)
     int64_t age_us = now_us - usage->started_us;
 
     if (now_us >= usage->sample_us) {
-        sample(usage, now_us);
+        sample(usage, now_us, true);
         usage->sample_us = now_us + (age_us < SAMPLE_US ? age_us : SAMPLE_US);
     }
     if (usage->attempt->limits.scratch_bytes && !usage->excess && now_us >= usage->disk.check_us)
         check_scratch(usage, now_us);
 }
 
+int64_t usage_due_us(const struct usage *usage)
+{
+    bool checks_first =
+        usage->attempt->limits.scratch_bytes && usage->disk.check_us < usage->sample_us;
+
+    return checks_first ? usage->disk.check_us : usage->sample_us;
+}
+
 void usage_finish(struct usage *usage)
 {
     if (usage->started_us)
-        sample(usage, boottime_us());
+        sample(usage, boottime_us(), false);
 }
 
 void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,

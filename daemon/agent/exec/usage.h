@@ -20,6 +20,8 @@ struct usage {
 void usage_start(struct usage *usage, const struct attempt *attempt, struct job_log *job_log);
 /* Take the samples that are due. */
 void usage_tick(struct usage *usage, int64_t now_us);
+/* When usage_tick() next has something to do: in at most 10 s. */
+int64_t usage_due_us(const struct usage *usage);
 /* After the last process was reaped. */
 void usage_finish(struct usage *usage);
 void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
