@@ -29,6 +29,14 @@ static uint64_t fold(uint64_t hash, const char *text)
     return hash;
 }
 
+static bool has_shebang(const char *path)
+{
+    owned(fd_close) int fd = open(path, O_RDONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+    char head[2];
+
+    return files_read_exactly(fd, 0, head, sizeof(head)) == 0 && memcmp(head, "#!", 2) == 0;
+}
+
 static uint64_t fold_script(uint64_t hash, const char *path, bool is_executable)
 {
     static const char *const sources[] = { SOURCES };
@@ -39,10 +47,11 @@ static uint64_t fold_script(uint64_t hash, const char *path, bool is_executable)
     for (size_t i = 0; i < ELEMENTS(sources); i++)
         is_source |= fnmatch(sources[i], path, 0) == 0;
     if (!(is_source || is_executable) || stat(path, &status) < 0 || !S_ISREG(status.st_mode) ||
+        !(is_source || has_shebang(path)) ||
         files_read_path(AT_FDCWD, path, SCRIPT_BYTES, &bytes) < 0)
         return hash;
     owned(free) char *text = buffer_text(&bytes);
-    return is_source || strncmp(text, "#!", 2) == 0 ? fold(hash, text) : hash;
+    return fold(hash, text);
 }
 
 static Wafer__AttemptCode *identify(const Wafer__Program *program)

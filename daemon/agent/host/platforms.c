@@ -12,6 +12,7 @@
 #include "base/digest.h"
 #include "base/memory.h"
 #include "base/strings.h"
+#include "io/clock.h"
 #include "io/files.h"
 #include "model/bind/bind.h"
 #include "model/fault.h"
@@ -203,7 +204,22 @@ void format_cache_donep(struct format_cache *cache)
     *cache = (struct format_cache){ .count = 0 };
 }
 
-/* Returns a hash of the names and contents of the format files. */
+/* File times are coarse, so a second change soon after the first may leave them the same. A file
+ * that has just changed therefore gets a new version each time. */
+static void append_version(const char *path, struct buffer *ret)
+{
+    struct stat status = { .st_ino = 0 };
+    int64_t now_ns = realtime_ns();
+
+    stat(path, &status);
+    int64_t changed_ns = timespec_ns(status.st_ctim);
+    const int64_t version[] = { (int64_t)status.st_ino, status.st_size, timespec_ns(status.st_mtim),
+                                llabs(now_ns - changed_ns) < 2 * SECOND_NS ? now_ns : changed_ns };
+    buffer_append_text(ret, path);
+    buffer_append(ret, version, sizeof(version));
+}
+
+/* Returns a hash of the names and versions of the format files. */
 static uint64_t list_formats(const char *platforms, struct strings *ret_names)
 {
     owned(free) char *directory = text_format("%s/../formats", platforms);
@@ -215,9 +231,7 @@ static uint64_t list_formats(const char *platforms, struct strings *ret_names)
         const char *name = entries[i]->d_name, *suffix = strrchr(name, '.');
         if (suffix && strcmp(suffix, ".yaml") == 0) {
             owned(free) char *path = text_format("%s/%s", directory, name);
-            owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-            file_read(path, &text, &all);
-            buffer_format(&all, "%s/%" PRIx64, name, hash64(buffer_data(&text), text.length));
+            append_version(path, &all);
             strings_add(ret_names, text_copy_length(name, (size_t)(suffix - name)));
         }
         free(entries[i]);

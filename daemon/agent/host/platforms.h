@@ -28,7 +28,7 @@ struct format_cache { /* zeroed: empty */
 void format_cache_donep(struct format_cache *cache);
 
 /* Add every valid format of that directory to `launch`, in the order of their names. The files are
- * parsed again only when one of them has changed. */
+ * read again only when one of them has changed. */
 void checkpoint_formats_read(const char *platforms, struct format_cache *cache,
                              Wafer__RunLaunch *launch);
 
