@@ -82,9 +82,10 @@ static int cannot_execute(const char *path, int error, struct diag *diag)
 }
 
 /* `pipes` are the writing ends for stdout, stderr and the errno of a failed exec, followed by
- * the descriptor for stdin, or -1. */
-__attribute__((noreturn)) static void
-become_rank(const char *path, char **arguments, char **variables, const int pipes[4], pid_t parent)
+ * the descriptor for stdin, or -1. This runs in the supervisor's memory, and must not change it. */
+__attribute__((noreturn, noinline)) static void become_rank(const char *path, char **arguments,
+                                                            const struct strings *variables,
+                                                            const int pipes[4], pid_t parent)
 {
     sigset_t none;
 
@@ -101,27 +102,37 @@ become_rank(const char *path, char **arguments, char **variables, const int pipe
         dup2(pipes[3] >= 0 ? pipes[3] : open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) >=
             0 &&
         dup2(pipes[0], STDOUT_FILENO) >= 0 && dup2(pipes[1], STDERR_FILENO) >= 0) {
-        environ = variables;
-        shell_state_set_limits(getenv(LIMITS_VARIABLE));
-        execve(path, arguments, variables);
+        shell_state_set_limits(environment_get(variables, LIMITS_VARIABLE));
+        execve(path, arguments, variables->items);
     }
     int error = errno;
     files_write_all(pipes[2], &error, sizeof(error));
     _exit(EXIT_FAILURE);
 }
 
-static int spawn(struct ranks *ranks, const char *path, char **arguments, char **variables,
-                 int input, struct diag *diag)
+/* As posix_spawn(3) does, which cannot set limits or the signal for the parent's death. */
+__attribute__((noinline)) static pid_t start_process(const char *path, char **arguments,
+                                                     const struct strings *variables,
+                                                     const int pipes[4])
+{
+    pid_t self = getpid();
+    pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
+
+    if (pid == 0) /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork) */
+        become_rank(path, arguments, variables, pipes, self);
+    return pid;
+}
+
+static int spawn(struct ranks *ranks, const char *path, char **arguments,
+                 const struct strings *variables, int input, struct diag *diag)
 {
     struct rank *rank = &ranks->items[ranks->count];
     int out[2], err[2], result[2], error;
-    pid_t self = getpid();
 
     if (pipe2(out, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0 || pipe2(result, O_CLOEXEC) < 0 ||
-        (rank->pid = fork()) < 0)
+        (rank->pid = start_process(path, arguments, variables,
+                                   (int[]){ out[1], err[1], result[1], input })) < 0)
         return diag_fail(diag, -EAGAIN, "cannot create a process: %s", strerror(errno));
-    if (rank->pid == 0)
-        become_rank(path, arguments, variables, (int[]){ out[1], err[1], result[1], input }, self);
     close(out[1]);
     close(err[1]);
     close(result[1]);
@@ -188,7 +199,7 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
                                          : path,
                          attempt->launch->pool);
         ranks->items[rank].number = attempt->first_rank + rank;
-        r = spawn(ranks, path, arguments.items, variables.items, input, diag);
+        r = spawn(ranks, path, arguments.items, &variables, input, diag);
     }
     return r;
 }
@@ -203,7 +214,7 @@ void ranks_start_task(const struct attempt *attempt, const struct start_facts *f
     environment_make(attempt, facts, &exported, 0, &variables, &unused);
     redirect_add_prefix(attempt, &arguments);
     tasks_add_server(&arguments);
-    spawn(&(struct ranks){ .items = &task }, arguments.items[0], arguments.items, variables.items,
+    spawn(&(struct ranks){ .items = &task }, arguments.items[0], arguments.items, &variables,
           client, NULL);
     fd_closep(&task.streams[0].fd);
     fd_closep(&task.streams[1].fd);
