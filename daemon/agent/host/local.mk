@@ -11,6 +11,7 @@ libsim_a_SOURCES = \
   daemon/agent/host/options.c daemon/agent/host/options.h \
   daemon/agent/host/pace.c daemon/agent/host/pace.h \
   daemon/agent/host/platforms.c daemon/agent/host/platforms.h \
+  daemon/agent/host/program_directory.c \
   daemon/agent/host/program_gpus.c \
   daemon/agent/host/program_launch.c \
   daemon/agent/host/program_leftovers.c \

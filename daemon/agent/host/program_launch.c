@@ -30,8 +30,6 @@
 #include "spool/settings.h"
 #include "spool/spool.h"
 
-#define CREATE (O_RDWR | O_CREAT | O_EXCL | O_APPEND | O_CLOEXEC)
-
 int programs_make_directory(int parent, const char *name, mode_t mode)
 {
     if (mkdirat(parent, name, mode) == 0) {
@@ -191,12 +189,6 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
     return read_spec(config, launch, diag);
 }
 
-/* Through /proc, because the spool's own path may be too long for a socket address. */
-char *launch_socket_path(const struct hosted *attempt)
-{
-    return text_format("/proc/self/fd/%d/socket", attempt->directory);
-}
-
 /* Returns a channel to the new process, or a negative errno. */
 static int spawn(const struct programs_config *config)
 {
@@ -225,25 +217,6 @@ static int spawn(const struct programs_config *config)
         .group = PROCESS_OWN_SESSION,
     });
     return pid < 0 ? pid : fd_take(&ours);
-}
-
-static int create_files(struct hosted *attempt, int *ret_launch, int *ret_state, int *ret_socket)
-{
-    int parent = attempt->programs->directory;
-    struct stat lock;
-
-    if (mkdirat(parent, attempt->name, 0700) < 0 ||
-        (attempt->directory = openat(parent, attempt->name, O_DIRECTORY | O_CLOEXEC)) < 0 ||
-        (attempt->log = openat(attempt->directory, "log", CREATE, 0600)) < 0 ||
-        (*ret_state = openat(attempt->directory, "state", CREATE, 0600)) < 0 ||
-        (*ret_launch = openat(attempt->directory, "launch", CREATE, 0600)) < 0 ||
-        flock(*ret_launch, LOCK_EX) < 0 || fstat(*ret_launch, &lock) < 0)
-        return -errno;
-    attempt->launch->has_lock_inode = true;
-    attempt->launch->lock_inode = lock.st_ino;
-    owned(free) char *path = launch_socket_path(attempt);
-    *ret_socket = channel_listen(path);
-    return *ret_socket < 0 ? *ret_socket : spool_append(*ret_launch, &attempt->launch->base);
 }
 
 /* Start wafer-run with these files. Returns the channel, or a negative errno. */
@@ -319,7 +292,7 @@ int launch_supervisor(struct hosted *attempt, struct diag *diag)
     const struct programs *programs = attempt->programs;
     const char *socket_path = programs->config->run_socket;
     owned(fd_close) int launch = -1, state = -1, listener = -1;
-    int r = create_files(attempt, &launch, &state, &listener);
+    int r = hosted_create_directory(attempt, &launch, &state, &listener);
 
     if (r < 0)
         return diag_fail(diag, r, "cannot write to the spool %s: %s", programs->config->spool,

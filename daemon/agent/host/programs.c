@@ -20,6 +20,7 @@
 #include "vault/reserve.h"
 
 #define TICK_US       100000
+#define BURST_US      (3 * SECOND_US)  /* the longest gap between starts in quick succession */
 #define DEAF_US       (40 * SECOND_US) /* after a kill order, until the guard takes over */
 #define UNKILLABLE_US (60 * SECOND_US)
 enum { TRANSFER_THREADS = 8 };
@@ -109,6 +110,15 @@ static bool is_copied_lock(const struct hosted *attempt, int lock)
            status.st_ino != attempt->launch->lock_inode;
 }
 
+/* After a power failure, a reused file may have the contents of an earlier attempt. */
+static bool is_own_end(const struct hosted *attempt, const Wafer__AttemptEnd *end)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+
+    return end && end->job == start->job && end->fence->term == start->fence->term &&
+           end->fence->epoch == start->fence->epoch;
+}
+
 /* The supervisor is gone. Without its record, the attempt has ended only when the guard has
  * released the lock and no process of the job is left. */
 static void look_for_end(struct hosted *attempt)
@@ -119,7 +129,7 @@ static void look_for_end(struct hosted *attempt)
     Wafer__RunStatus *status = spool_read_last(state, &wafer__run_status__descriptor);
     owned(free) char *mark = text_format(CONTROL_VARIABLE "=%s", attempt->launch->token);
 
-    if (status && status->end) {
+    if (status && is_own_end(attempt, status->end)) {
         set_last(attempt, status);
         return;
     }
@@ -165,11 +175,14 @@ void hosted_advance(struct hosted *attempt)
     }
     if (!attempt->is_acknowledged || attempt->log_is_dirty)
         return;
-    if (attempt->directory >= 0) {
-        unlinkat(attempt->directory, "launch", 0); /* first: without it, the rest is garbage */
-        files_remove_tree(programs->directory, attempt->name);
-    }
+    hosted_remove_directory(attempt);
     hosted_free(attempt);
+}
+
+static void end_burst(struct programs *programs)
+{
+    programs->is_in_burst = false;
+    spares_remove(programs);
 }
 
 static int on_tick(sd_event_source *source, uint64_t now_us, void *userdata)
@@ -179,7 +192,10 @@ static int on_tick(sd_event_source *source, uint64_t now_us, void *userdata)
     list_foreach_safe (&programs->attempts, link)
         hosted_advance(CONTAINER_OF(link, struct hosted, link));
     leftovers_review(programs);
-    if (!list_is_empty(&programs->attempts) || map_count(&programs->leftovers))
+    if (boottime_us() - programs->launched_us > BURST_US)
+        end_burst(programs);
+    if (!list_is_empty(&programs->attempts) || map_count(&programs->leftovers) ||
+        programs->is_in_burst)
         arm_timer(programs);
     return 0;
 }
@@ -225,7 +241,7 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
 
 static void connect_supervisor(struct hosted *attempt)
 {
-    owned(free) char *path = launch_socket_path(attempt);
+    owned(free) char *path = hosted_socket_path(attempt);
 
     attempt->channel = channel_connect(path, SOCK_NONBLOCK);
     if (attempt->channel < 0 || sd_event_add_io(attempt->programs->event, &attempt->source,
@@ -245,6 +261,8 @@ void programs_start(struct programs *programs, const Wafer__StartJob *start, con
     launch->pool = text_copy(pool);
     launch->started_us = now_us;
     launch->boottime_us = boottime_us();
+    programs->is_in_burst |= launch->boottime_us - programs->launched_us < BURST_US;
+    programs->launched_us = launch->boottime_us;
     struct hosted *attempt = hosted_new(programs, launch);
     map_put(&programs->newest, start->job, attempt);
     if (older)
@@ -342,6 +360,8 @@ static void adopt(struct programs *programs, const char *name)
         return;
     }
     struct hosted *attempt = hosted_new(programs, launch);
+    free(attempt->name); /* a power failure may have left the record in a renamed directory */
+    attempt->name = text_copy(name);
     attempt->directory = fd_take(&directory);
     attempt->log = openat(attempt->directory, "log", O_RDONLY | O_CLOEXEC);
     attempt->log_is_dirty = true;
@@ -388,6 +408,7 @@ int programs_new(sd_event *event, const struct programs_config *config, struct v
     programs->gpu_uses = memory_new((config->system_count + 1) * sizeof(*programs->gpu_uses));
     programs->created_us = boottime_us();
     list_init(&programs->attempts);
+    list_init(&programs->spares);
     vault_room(vault, &programs->vault_device, &(uint64_t){ 0 });
     int r = sd_event_add_time_relative(event, &programs->timer, CLOCK_BOOTTIME, TICK_US, 1000,
                                        on_tick, programs);
@@ -425,6 +446,7 @@ struct programs *programs_free(struct programs *programs)
     workers_free(programs->log_workers);
     list_foreach_safe (&programs->attempts, link)
         hosted_free(CONTAINER_OF(link, struct hosted, link));
+    end_burst(programs);
     sd_event_source_disable_unref(programs->timer);
     vault_log_writer_free(programs->log_writer);
     map_done(&programs->newest);

@@ -1,7 +1,7 @@
 /* programs — the agent's side of real programs: starts a supervisor for each attempt, finds them
  * again after a restart, and moves their logs and checkpoints to the vault.
  *
- * The spool directory holds `lease`, attempts/JOB.TERM.EPOCH (see exec/spool.h), `kept`, `gpus`
+ * The spool directory holds `lease`, attempts/JOB.TERM.EPOCH (see spool/spool.h), `kept`, `gpus`
  * (see gpu_order.h) and, without systemd, the jobs' scratch directories in `work`. */
 #ifndef WAFERD_SIM_PROGRAMS_H
 #define WAFERD_SIM_PROGRAMS_H

@@ -37,6 +37,12 @@ struct programs {
     struct format_cache formats;
     bool is_closing;
 
+    bool is_in_burst;    /* jobs are starting in quick succession */
+    int64_t launched_us; /* the last one, by CLOCK_BOOTTIME */
+    struct list spares;  /* empty directories; see program_directory.c */
+    size_t spare_count;
+    uint64_t last_spare;
+
     int kept;             /* the directory */
     struct map leftovers; /* by job */
     int64_t reviewed_us;
@@ -49,6 +55,7 @@ struct hosted { /* one attempt */
     Wafer__RunLaunch *launch;
     char *name;
     int directory, log;
+    bool is_reusable;      /* its directory may become a spare */
     int channel;           /* to the supervisor; -1: it has gone */
     bool awaits_gpu_check; /* wafer-run may still find that another process fills its GPUs */
     sd_event_source *source;
@@ -89,13 +96,20 @@ int launch_open_spool(struct programs *programs, struct diag *diag);
 int launch_describe(struct hosted *attempt, struct diag *diag);
 /* Create the attempt's directory and start wafer-run. */
 int launch_supervisor(struct hosted *attempt, struct diag *diag);
-char *launch_socket_path(const struct hosted *attempt);
 /* Have wafer-run remove a job's scratch directory. Returns a channel that it closes when it is
  * done, or a negative errno. On success it writes to the file `ret_result`. */
 int launch_discard(struct programs *programs, uint64_t job, uid_t uid, int *ret_result);
 
 /* Start a monitor. Returns its channel, or a negative errno. */
 int launch_monitor(const struct programs_config *config, bool with_systems);
+
+/* program_directory.c */
+/* Create the attempt's directory and its files, and write the launch record. */
+int hosted_create_directory(struct hosted *attempt, int *ret_launch, int *ret_state,
+                            int *ret_socket);
+char *hosted_socket_path(const struct hosted *attempt); /* the caller frees it */
+void hosted_remove_directory(const struct hosted *attempt);
+void spares_remove(struct programs *programs);
 
 /* program_monitor.c */
 void monitor_start(struct programs *programs);

@@ -1,8 +1,8 @@
 /* spool — the files through which an attempt survives a restart of its agent.
  *
  * The agent creates a directory JOB.TERM.EPOCH, opens the files below and passes the descriptors to
- * wafer-run, which never opens a path of the agent. The agent removes the directory once the log is
- * in the vault and the controller has acknowledged the end.
+ * wafer-run, which never opens a path of the agent. The agent removes the directory, or empties it
+ * for reuse, once the log is in the vault and the controller has acknowledged the end.
  *
  * Errors  0 or a negative errno */
 #ifndef WAFERD_SPOOL_SPOOL_H
