@@ -10,6 +10,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/progress.c daemon/agent/exec/progress.h \
   daemon/agent/exec/ranks.c daemon/agent/exec/ranks.h \
   daemon/agent/exec/scratch.c daemon/agent/exec/scratch.h \
+  daemon/agent/exec/scratch_reuse.c daemon/agent/exec/scratch_reuse.h \
   daemon/agent/exec/serving.c daemon/agent/exec/serving.h \
   daemon/agent/exec/step_counter.c daemon/agent/exec/step_counter.h \
   daemon/agent/exec/stop.c daemon/agent/exec/stop.h \

@@ -19,6 +19,7 @@
 #include "exec/environment.h"
 #include "exec/files/mark.h"
 #include "exec/isolation/redirect.h"
+#include "exec/scratch_reuse.h"
 #include "exec/strays.h"
 #include "exec/temporary.h"
 #include "io/files.h"
@@ -51,6 +52,11 @@ bool scratch_is_reserved(const char *name)
     return fnmatch("@(" TEMPORARY "|cache|.waferd-*|" UNSTORED ")", name, FNM_EXTMATCH) == 0;
 }
 
+bool scratch_is_temporary(const char *name)
+{
+    return fnmatch(TEMPORARY, name, FNM_EXTMATCH) == 0;
+}
+
 static void remove_entries(const struct attempt *attempt, bool keeps_files)
 {
     DIR *list = opendir(attempt->scratch_dir);
@@ -59,7 +65,7 @@ static void remove_entries(const struct attempt *attempt, bool keeps_files)
         return;
     for (struct dirent *entry; (entry = readdir(list));) {
         const char *name = entry->d_name;
-        if (keeps_files ? fnmatch(TEMPORARY, name, FNM_EXTMATCH) == 0 : name[0] != '.')
+        if (keeps_files ? scratch_is_temporary(name) : name[0] != '.')
             files_remove_tree(dirfd(list), name);
     }
     closedir(list);
@@ -75,31 +81,44 @@ static bool is_outdated(const struct attempt *attempt, int scratch)
            start->resume->job == start->job && start->resume->fence->epoch > mark.epoch;
 }
 
+/* It may be discarded, or become a spare, while this process waits for the lock. */
+static bool is_gone(const struct attempt *attempt, int scratch)
+{
+    owned(free) char *path = text_format("%s%s", attempt->outside, attempt->scratch_dir);
+    struct stat opened = { .st_nlink = 0 }, named;
+
+    fstat(scratch, &opened);
+    return !opened.st_nlink ||
+           (stat(path, &named) < 0 ? errno == ENOENT : named.st_ino != opened.st_ino);
+}
+
 int scratch_make(struct attempt *attempt, struct diag *diag)
 {
-    struct stat status = { .st_nlink = 0 };
-    bool is_new = false;
+    bool is_new = false, was_spare = false;
     int scratch = -1;
 
-    while (status.st_nlink == 0) { /* it may be discarded while we wait for the lock */
+    for (bool is_locked = false; !is_locked;) {
         fd_closep(&scratch);
-        is_new = mkdir(attempt->scratch_dir, 0700) == 0;
+        was_spare = scratch_take_spare(attempt);
+        is_new = was_spare || mkdir(attempt->scratch_dir, 0700) == 0;
         if ((!is_new && errno != EEXIST) || (scratch = open_scratch(attempt)) < 0)
             return diag_fail(diag, -errno, "cannot create %s: %s", attempt->scratch_dir,
                              strerror(errno));
         flock(scratch, LOCK_EX);
-        fstat(scratch, &status);
-        if (status.st_nlink == 0 && *attempt->outside)
+        is_locked = !is_gone(attempt, scratch);
+        if (!is_locked && *attempt->outside)
             return diag_fail(diag, -ESTALE, "%s was removed", attempt->scratch_dir);
     }
+    attempt->scratch_lock = scratch;
     temporary_remove(attempt);
     if (!is_new)
         remove_entries(attempt, !is_outdated(attempt, scratch));
     files_make_parents(scratch, attempt->checkpoint_dir + strlen(attempt->scratch_dir) + 1);
     if ((mkdir(attempt->checkpoint_dir, 0700) < 0 && errno != EEXIST) ||
-        mkdir(attempt->temporary_dir, 0700) < 0)
+        (mkdir(attempt->temporary_dir, 0700) < 0 && !(was_spare && errno == EEXIST)))
         return diag_fail(diag, -errno, "cannot create %s: %s", attempt->checkpoint_dir,
                          strerror(errno));
+    attempt->fingerprint = is_new ? scratch_fingerprint(attempt) : 0;
     return 0;
 }
 
@@ -221,10 +240,11 @@ int scratch_enter(struct attempt *attempt, struct diag *diag)
 void scratch_set_unstored(const struct attempt *attempt, bool is_unstored)
 {
     owned(free) char *path = text_format("%s/" UNSTORED, attempt->scratch_dir);
+    owned(free) char *stored = text_format("%s/" SCRATCH_STORED, attempt->scratch_dir);
 
-    if (is_unstored)
+    if (is_unstored && rename(stored, path) < 0)
         mknod(path, S_IFREG | 0600, 0);
-    else
+    else if (!is_unstored && rename(path, stored) < 0)
         unlink(path);
 }
 

@@ -13,10 +13,15 @@
 #include "base/diag.h"
 #include "spool/attempt.h"
 
+/* The file `unstored` has this name when it does not apply, which saves creating it again. */
+#define SCRATCH_STORED ".waferd-stored"
+
 /* Set the paths of `attempt` below `directory`, WORK/UID. */
 void scratch_name(struct attempt *attempt, const char *directory);
 /* Whether this entry of the scratch directory is for Waferd's own use. */
 bool scratch_is_reserved(const char *name);
+/* Whether it is also deleted at the end of each attempt. */
+bool scratch_is_temporary(const char *name);
 /* Create the directories, and lock them until this process exits or releases them. */
 int scratch_make(struct attempt *attempt, struct diag *diag);
 /* Enter program.workdir, create checkpoint.output_dir, and make checkpoint.dir a symbolic link to

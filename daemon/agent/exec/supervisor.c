@@ -22,6 +22,7 @@
 #include "exec/environment.h"
 #include "exec/job_log.h"
 #include "exec/scratch.h"
+#include "exec/scratch_reuse.h"
 #include "exec/supervisor_state.h"
 #include "exec/tasks.h"
 #include "exec/temporary.h"
@@ -690,7 +691,10 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
     if (is_stored(self))
         scratch_set_unstored(attempt, false);
     attempt->is_unstored = self->started_us && !is_stored(self);
-    self->kept = scratch_release(attempt, !is_last);
+    if (is_last && is_stored(self) && scratch_keep_spare(attempt))
+        self->kept = WAFER__RUN_STATUS__KEPT__NOTHING;
+    else
+        self->kept = scratch_release(attempt, !is_last);
     if (self->kept == WAFER__RUN_STATUS__KEPT__UNSTORED) {
         self->exit.unstored = scratch_describe_unstored(attempt);
         job_log_warn(&self->job_log, "files that were not stored remain in %s",

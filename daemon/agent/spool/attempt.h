@@ -22,6 +22,7 @@ struct shared {                   /* between the guard and the supervisor */
 
 struct attempt {
     int spool[SPOOL_FILES];
+    int scratch_lock; /* the scratch directory, once it is made */
     const Wafer__RunLaunch *launch;
     const Wafer__JobSpec *spec;
     const char *user, *home, *shell; /* of the job's owner */
@@ -29,6 +30,7 @@ struct attempt {
     /* Absolute paths, the same for every attempt of the job. The second is inside the first. */
     const char *scratch_dir, *checkpoint_dir;
     const char *temporary_dir;
+    uint64_t fingerprint;   /* of the scratch directory, if it was new; see exec/scratch_reuse.h */
     const char *output_dir; /* checkpoint.output_dir, absolute; or NULL */
     const char *inner_dir;  /* instead, if it is within the directory of a snapshot */
     const char *hidden_dir; /* see redirect.h */

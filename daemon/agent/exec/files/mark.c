@@ -85,6 +85,11 @@ void mark_write(const char *path, struct mark *mark, int64_t offset_ns)
     files_write_all(fd, text, (size_t)length);
 }
 
+void mark_remove(int directory)
+{
+    fremovexattr(directory, ATTRIBUTE);
+}
+
 /* Setting a directory's times makes the file server stamp it with its own clock. */
 int64_t mark_clock_offset_ns(const char *path, int64_t *ret_now_ns)
 {

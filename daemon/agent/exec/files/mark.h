@@ -28,6 +28,8 @@ struct mark mark_read(int directory);
 struct mark mark_read_path(const char *path);
 /* Sets `seen_ns`. `offset_ns` is that of mark_clock_offset_ns(). */
 void mark_write(const char *path, struct mark *mark, int64_t offset_ns);
+/* Remove the mark if it is an extended attribute. */
+void mark_remove(int directory);
 /* How far the clock of the directory's file system is ahead of this host's. `ret_now_ns` is its
  * time, which no later change of a file precedes. */
 int64_t mark_clock_offset_ns(const char *path, int64_t *ret_now_ns);
