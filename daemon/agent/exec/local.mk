@@ -34,5 +34,6 @@ EXEC_LIBS = libexec.a libfiles.a libisolation.a libspool.a libgpu.a libckptarchi
 helper_PROGRAMS += wafer-run
 wafer_run_SOURCES = daemon/agent/exec/main.c
 wafer_run_LDADD = $(EXEC_LIBS)
-# Descriptors of unused messages would have to be relocated at each start.
-wafer_run_LDFLAGS = $(AM_LDFLAGS) -Wl,--gc-sections
+# Descriptors of unused messages would have to be relocated at each start. With lazy binding, each
+# child of a launcher would resolve the same symbols again.
+wafer_run_LDFLAGS = $(AM_LDFLAGS) -Wl,--gc-sections -Wl,-z,now

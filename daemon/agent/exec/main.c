@@ -3,7 +3,9 @@
  * The guard, in this file, is root under systemd. It checks the owner, sets up limits and the
  * sandbox, runs the site's hooks, starts the supervisor, and kills whatever is left when the
  * supervisor dies or the lease expires. It opens no path of the user and does not parse the job.
- * The supervisor runs as the owner and does everything else. */
+ * The supervisor runs as the owner and does everything else.
+ *
+ * Without systemd, a launcher may fork the guards, which is cheaper than executing this program. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -345,18 +347,53 @@ static void serve_old_agent(char **argv)
     execv(path, argv);
 }
 
+static bool receive_files(int ret_spool[SPOOL_FILES])
+{
+    Wafer__RunOrder *order = NULL;
+
+    if (channel_receive(STDIN_FILENO, &wafer__run_order__descriptor, &order, ret_spool,
+                        SPOOL_FILES) < 0)
+        return false;
+    wafer__run_order__free_unpacked(order, NULL);
+    return true;
+}
+
+/* Returns only in each new guard, which no longer depends on the launcher or its channel. The
+ * launcher reads none of the files, so a guard inherits nothing of another job. If fork() fails,
+ * the agent finds the files closed, as if the guard had been killed. */
+static void serve_as_launcher(int ret_spool[SPOOL_FILES])
+{
+    const Wafer__RunStatus ready = WAFER__RUN_STATUS__INIT;
+    owned(fd_close) int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+
+    signal(SIGCHLD, SIG_IGN);
+    if (null < 0 || channel_send(STDIN_FILENO, &ready.base, NULL, 0) < 0)
+        _exit(EX_OSERR);
+    while (receive_files(ret_spool)) {
+        if (fork() == 0) {
+            setsid();
+            dup2(null, STDIN_FILENO);
+            signal(SIGCHLD, SIG_DFL);
+            return;
+        }
+        for (int i = 0; i < SPOOL_FILES; i++)
+            fd_closep(&ret_spool[i]);
+    }
+    _exit(EX_OK);
+}
+
 static bool receive(struct attempt *attempt, uid_t *ret_caller)
 {
     struct ucred peer;
     socklen_t size = sizeof(peer);
-    Wafer__RunOrder *order = NULL;
 
     if (getsockopt(STDIN_FILENO, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0 ||
-        fcntl(STDIN_FILENO, F_SETFL, 0) < 0 ||
-        channel_receive(STDIN_FILENO, &wafer__run_order__descriptor, &order, attempt->spool,
-                        SPOOL_FILES) < 0)
+        fcntl(STDIN_FILENO, F_SETFL, 0) < 0)
         return false;
-    wafer__run_order__free_unpacked(order, NULL);
+    if (getenv(LAUNCHER_VARIABLE))
+        serve_as_launcher(attempt->spool);
+    else if (!receive_files(attempt->spool))
+        return false;
     attempt->launch = spool_read_last(attempt->spool[SPOOL_LAUNCH], &wafer__run_launch__descriptor);
     *ret_caller = peer.uid;
     return attempt->launch && attempt->launch->start->has_uid;
@@ -373,18 +410,18 @@ int main(int argc, char **argv)
 
     if (argc > 4 && strcmp(argv[1], REDIRECT_OPTION) == 0)
         return redirect_main(argv + 2);
-    if (argc >= 2)
+    if (argc >= 2 && !getenv(LAUNCHER_VARIABLE))
         serve_old_agent(argv);
     signal(SIGCHLD, SIG_DFL);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);
-    gethostname(attempt.host, sizeof(attempt.host) - 1);
     if (argc < 2 || argv[1][0] != '/' || !receive(&attempt, &caller)) {
         fputs("Usage: wafer-run WORK_DIR [USER|@GROUP|+DATA_GROUP]...\n"
               "The agent starts this program; see wafer-run(8). To run a job, use 'wafer run'.\n",
               stderr);
         return EX_USAGE;
     }
+    gethostname(attempt.host, sizeof(attempt.host) - 1);
     if (attempt.launch->discard)
         discard(&attempt, argv[1]);
     if (getenv("INVOCATION_ID") && getppid() == 1) { /* the main process of a unit */

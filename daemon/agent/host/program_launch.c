@@ -189,10 +189,15 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
     return read_spec(config, launch, diag);
 }
 
-/* Returns a channel to the new process, or a negative errno. */
-static int spawn(const struct programs_config *config)
+static char *executable_path(void)
 {
-    owned(free) char *executable = installed_path("wafer-run", NULL, HELPERDIR "/wafer-run");
+    return installed_path("wafer-run", NULL, HELPERDIR "/wafer-run");
+}
+
+/* Returns a channel to the new process, or a negative errno. */
+static int spawn(const struct programs_config *config, bool is_launcher)
+{
+    owned(free) char *executable = executable_path();
     owned(fd_close) int spool = programs_make_directory(AT_FDCWD, config->spool, SPOOL_MODE);
     owned(free) char *absolute = spool < 0 ? NULL : realpath(config->spool, NULL);
     owned(free) char *work = absolute ? text_format("%s/work", absolute) : NULL;
@@ -208,6 +213,8 @@ static int spawn(const struct programs_config *config)
             /* For owner_find(), and for the libraries of the GPU driver. */
             fnmatch("@(HOME|USER|LD_LIBRARY_PATH)=*", *variable, FNM_EXTMATCH) == 0)
             strings_add(&settings, text_copy(*variable));
+    if (is_launcher)
+        strings_add(&settings, text_copy(LAUNCHER_VARIABLE "=1"));
     signal(SIGCHLD, SIG_IGN); /* the spool says how a supervisor ended */
     pid_t pid = process_start(&(struct process_options){
         .arguments = arguments,
@@ -219,6 +226,66 @@ static int spawn(const struct programs_config *config)
     return pid < 0 ? pid : fd_take(&ours);
 }
 
+static int send_files(int channel, const int fds[SPOOL_FILES])
+{
+    Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
+
+    order.has_freeze = true; /* an empty order is that of release 0.2.0 */
+    return channel_send(channel, &order.base, fds, SPOOL_FILES);
+}
+
+/* ---- the launcher ---- */
+
+void launcher_stop(struct launcher *launcher)
+{
+    fd_closep(&launcher->channel);
+    free(launcher->path);
+    *launcher = (struct launcher){ .channel = -1 };
+}
+
+/* The small buffer keeps the descriptors in transit below the kernel's limit for a user. */
+static void launcher_start(struct launcher *launcher, const struct programs_config *config)
+{
+    const struct timeval patience = { .tv_sec = 1 };
+    const int buffer_bytes = 8 << 10;
+
+    launcher_stop(launcher);
+    launcher->path = executable_path();
+    stat(launcher->path, &launcher->executable);
+    launcher->channel = spawn(config, true);
+    setsockopt(launcher->channel, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+    setsockopt(launcher->channel, SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes));
+}
+
+static bool launcher_is_current(const struct launcher *launcher)
+{
+    struct stat now;
+
+    return launcher->channel >= 0 && stat(launcher->path, &now) == 0 &&
+           now.st_ino == launcher->executable.st_ino &&
+           timespec_ns(now.st_ctim) == timespec_ns(launcher->executable.st_ctim);
+}
+
+/* False: the caller starts wafer-run itself. That of an older release never says that it is ready.
+ */
+static bool launcher_take(struct programs *programs, const int fds[SPOOL_FILES])
+{
+    struct launcher *launcher = &programs->launcher;
+    char byte;
+
+    if (programs->config->run_socket || !programs->is_in_burst)
+        return false;
+    if (!launcher_is_current(launcher))
+        launcher_start(launcher, programs->config);
+    if (!launcher->is_ready)
+        launcher->is_ready = recv(launcher->channel, &byte, 1, MSG_DONTWAIT) > 0;
+    if (launcher->is_ready && send_files(launcher->channel, fds) < 0)
+        launcher_stop(launcher);
+    return launcher->is_ready;
+}
+
+/* ---- starting wafer-run ---- */
+
 /* Start wafer-run with these files. Returns the channel, or a negative errno. */
 static int hand_over(const struct programs_config *config, bool is_monitor,
                      const int fds[SPOOL_FILES])
@@ -226,12 +293,9 @@ static int hand_over(const struct programs_config *config, bool is_monitor,
     owned(free) char *socket_path =
         config->run_socket ? text_format("%s%s", config->run_socket, is_monitor ? ".monitor" : "")
                            : NULL;
-    Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
-
-    order.has_freeze = true; /* an empty order is that of release 0.2.0 */
     owned(fd_close) int channel =
-        socket_path ? channel_connect(socket_path, SOCK_NONBLOCK) : spawn(config);
-    int r = channel < 0 ? channel : channel_send(channel, &order.base, fds, SPOOL_FILES);
+        socket_path ? channel_connect(socket_path, SOCK_NONBLOCK) : spawn(config, false);
+    int r = channel < 0 ? channel : send_files(channel, fds);
 
     return r < 0 ? r : fd_take(&channel);
 }
@@ -289,7 +353,7 @@ int launch_monitor(const struct programs_config *config, bool with_systems)
 
 int launch_supervisor(struct hosted *attempt, struct diag *diag)
 {
-    const struct programs *programs = attempt->programs;
+    struct programs *programs = attempt->programs;
     const char *socket_path = programs->config->run_socket;
     owned(fd_close) int launch = -1, state = -1, listener = -1;
     int r = hosted_create_directory(attempt, &launch, &state, &listener);
@@ -302,6 +366,8 @@ int launch_supervisor(struct hosted *attempt, struct diag *diag)
                                    [SPOOL_STATE] = state,
                                    [SPOOL_SOCKET] = listener,
                                    [SPOOL_LEASE] = programs->lease };
+    if (launcher_take(programs, fds))
+        return 0;
     owned(fd_close) int channel = hand_over(programs->config, false, fds);
     r = channel;
     if (r < 0)

@@ -183,6 +183,7 @@ static void end_burst(struct programs *programs)
 {
     programs->is_in_burst = false;
     spares_remove(programs);
+    launcher_stop(&programs->launcher);
 }
 
 static int on_tick(sd_event_source *source, uint64_t now_us, void *userdata)
@@ -404,6 +405,7 @@ int programs_new(sd_event *event, const struct programs_config *config, struct v
                                    .log_writer = vault_log_writer_new(vault),
                                    .directory = -1,
                                    .kept = -1,
+                                   .launcher.channel = -1,
                                    .lease = -1 };
     programs->gpu_uses = memory_new((config->system_count + 1) * sizeof(*programs->gpu_uses));
     programs->created_us = boottime_us();

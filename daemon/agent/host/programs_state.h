@@ -2,6 +2,8 @@
 #ifndef WAFERD_SIM_PROGRAMS_STATE_H
 #define WAFERD_SIM_PROGRAMS_STATE_H
 
+#include <sys/stat.h>
+
 #include "async/workers.h"
 #include "base/map.h"
 #include "host/platforms.h"
@@ -11,6 +13,13 @@
 struct gpu_use {
     int64_t free_by_us; /* until this CLOCK_BOOTTIME, its memory may be that of an ended attempt */
     bool is_foreign;
+};
+
+struct launcher { /* a resident wafer-run; see program_launch.c */
+    int channel;  /* -1: there is none */
+    bool is_ready;
+    char *path;
+    struct stat executable; /* as it was before the start */
 };
 
 struct programs {
@@ -39,7 +48,8 @@ struct programs {
 
     bool is_in_burst;    /* jobs are starting in quick succession */
     int64_t launched_us; /* the last one, by CLOCK_BOOTTIME */
-    struct list spares;  /* empty directories; see program_directory.c */
+    struct launcher launcher;
+    struct list spares; /* empty directories; see program_directory.c */
     size_t spare_count;
     uint64_t last_spare;
 
@@ -96,6 +106,8 @@ int launch_open_spool(struct programs *programs, struct diag *diag);
 int launch_describe(struct hosted *attempt, struct diag *diag);
 /* Create the attempt's directory and start wafer-run. */
 int launch_supervisor(struct hosted *attempt, struct diag *diag);
+/* The launcher exits once it has served the orders that it has. */
+void launcher_stop(struct launcher *launcher);
 /* Have wafer-run remove a job's scratch directory. Returns a channel that it closes when it is
  * done, or a negative errno. On success it writes to the file `ret_result`. */
 int launch_discard(struct programs *programs, uint64_t job, uid_t uid, int *ret_result);

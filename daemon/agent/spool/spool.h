@@ -29,6 +29,10 @@ enum spool_file {
 /* Set in every process of a job. Its value is the address for `wafer ckpt announce`. */
 #define CONTROL_VARIABLE "WAFER_CONTROL"
 
+/* If this is set, wafer-run is a launcher: it sends an empty RunStatus, and then forks a guard for
+ * each order that it receives. */
+#define LAUNCHER_VARIABLE "WAFER_LAUNCHER"
+
 int spool_append(int fd, const ProtobufCMessage *record);
 /* Call `each` for every complete record, oldest first. It takes the record. */
 void spool_read(int fd, const ProtobufCMessageDescriptor *type,
