@@ -225,10 +225,13 @@ is_clean() { ! grep -rqa $marker "$folder/spool" "$folder/vault" "$folder/state"
 # Kill the agent and an attempt at once.
 power_cut() {
     detach --data "$1" sh -c 'tee $TMPDIR/copy $WAFER_CKPT_DIR/copy </srv/answers; exec sleep 999' && within 30 logged "$id" $marker || return
-    guards=$(pgrep -d, -P "$agent")
+    ours="^wafer-run $(realpath "$folder")/spool/work"
     # shellcheck disable=SC2046
-    set -- "$agent" $(pgrep -P "$agent,$guards")
-    kill -STOP "$@" && { kill -KILL "$@" 2>/dev/null; wait "$agent" 2>/dev/null; ! is_clean; }
+    set -- "$agent" $(pgrep -f "$ours") $(pgrep -P "$(pgrep -d, -f "$ours")")
+    kill -STOP "$@" 2>/dev/null
+    kill -KILL "$@" 2>/dev/null
+    wait "$agent" 2>/dev/null
+    ! is_clean
 }
 orphan=$folder/spool/work/5001
 power_cut survey && install -d -o user1 "$orphan/2" "$orphan/1" && cp /srv/answers "$orphan/2" && agent &&

@@ -10,7 +10,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/pro
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/foreign_gpus.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
-  tests/programs/reclaim.sh tests/programs/full_disk.sh \
+  tests/programs/reclaim.sh tests/programs/full_disk.sh tests/programs/reuse.sh \
   tests/programs/outage.sh tests/programs/power_cut.sh tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh tests/programs/disks.sh
 EXTRA_DIST += tests/programs/shared_host_lib.sh tests/bench/mixed_host.sh
 EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/programs/differential.py \

@@ -95,7 +95,7 @@ within 20 grep -q waiting attached && kill -INT "$client"
 wait "$client"
 is "$(last_job)" .state CANCELLED
 ok 'Ctrl-C cancels the job'
-spool_is_empty() { [ -z "$(find "$dir/spool/attempts" "$dir"/spool/work/* -mindepth 1 ! -name .identity)" ]; }
+spool_is_empty() { [ -z "$(find "$dir/spool/attempts" "$dir"/spool/work/* -mindepth 1 ! -name .identity ! -path '*/.spare-*')" ]; }
 within 20 spool_is_empty
 ok 'nothing is left in the spool'
 program bytes <<'END'

@@ -79,7 +79,7 @@ install -d -o user1 elsewhere && is_refused /srv/user1/elsewhere '.* is not a di
 ok "a link in place of the job's directory is not mounted, and an error of bwrap is reported"
 
 detach sh -c 'echo started; exec sleep 4712' && within 30 logged "$id" started && rank=$(within 30 pgrep -u user1 -f '^sleep 4712') &&
-    guard=$(pgrep -n -P "$agent") && kill -KILL "$guard" && within 30 is_gone "$rank" && as_user 0 cancel --now "$id" && ends 3 "$id"
+    guard=$(parent_of "$(parent_of "$rank")") && kill -KILL "$guard" && within 30 is_gone "$rank" && as_user 0 cancel --now "$id" && ends 3 "$id"
 ok 'the sandbox ends with its guard'
 
 kill "$agent" && { wait "$agent" || :; } && stop_all

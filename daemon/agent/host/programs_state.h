@@ -65,9 +65,9 @@ struct hosted { /* one attempt */
     Wafer__RunLaunch *launch;
     char *name;
     int directory, log;
-    bool is_reusable;      /* its directory may become a spare */
     int channel;           /* to the supervisor; -1: it has gone */
     bool awaits_gpu_check; /* wafer-run may still find that another process fills its GPUs */
+    bool is_reusable;      /* its directory may become a spare */
     sd_event_source *source;
     int64_t killed_us; /* when it was ordered to die at once; 0: not */
 
