@@ -235,7 +235,8 @@ static void ask_cuda(uint64_t expected)
     void *library = dlopen("libcuda.so.1", RTLD_NOW);
     int (*init)(unsigned), (*get_count)(int *), count = 0;
 
-    if (!library && !has_nvidia_device()) {
+    /* A node of a Slurm pool is never simulated. */
+    if (!library && !has_nvidia_device() && !getenv("WAFER_BACKEND")) {
         report("gpus", PROBE_WARN, "nothing, if the pool is simulated or has other GPUs",
                "the job cannot load CUDA, and its host has no NVIDIA GPU");
         return;

@@ -24,8 +24,8 @@ run 0 run --timeout "$patience" --queue daily --limit 24h true && same "$(squeue
 ok "a job requests no more than the partition's MaxTime"
 run 0 run --timeout "$patience" --queue local echo hello && out_has hello
 ok 'a pool without url or ssh runs sbatch on this host'
-run 0 doctor --probe --timeout "$patience" gpu && grep -q '^ok  *ckpt  *pool gpu: .*restored' "$folder/out" &&
-    grep -q "^ok  *rename  *pool gpu: .*$PWD" "$folder/out" && grep -q '^warn gpus  *pool gpu: ' "$folder/out" &&
+run 1 doctor --probe --timeout "$patience" gpu && grep -q '^ok  *ckpt  *pool gpu: .*restored' "$folder/out" &&
+    grep -q "^ok  *rename  *pool gpu: .*$PWD" "$folder/out" && grep -q '^fail gpus  *pool gpu: ' "$folder/out" &&
     same "$(slurm_ids "$(last_job)" | wc -l)" 1
 ok 'the probe runs in Slurm jobs, restores its checkpoint, and finds that the node has no GPUs'
 requests() { # QUEUE OPTIONS CPUS_AND_MEMORY

@@ -255,6 +255,8 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
     set(job, "WAFER_JOB_NAME=%s", attempt->spec->name);
     set(job, "WAFER_ATTEMPT=%" PRIu32, start->attempt);
     set(job, "WAFER_POOL=%s", attempt->launch->pool);
+    if (attempt->launch->n_inherited) /* only a Slurm step passes its environment on */
+        set(job, "WAFER_BACKEND=slurm");
     set(job, "WAFER_SYSTEM=%s", start->systems[rank / attempt->ranks_per_system]);
     set(job, "WAFER_CKPT_DIR=%s%s", attempt->checkpoint_dir,
         attempt->spec->program->snapshot ? "/" WORKDIR_CHECKPOINTS : "");
