@@ -7,7 +7,7 @@ PATH=$(wafer slurm-path):$PATH
 script() { printf '%s\n' '#!/bin/bash' "$@" >job.sh; }
 begins() { id=$(sbatch --parsable "$@" job.sh) && within 30 logged "$id" ready; }
 ends_soon() { run 0 update "$id" --set "limit=$(($(field "$id" .elapsed_s) + 2))s"; }
-state_is() { [ "$(sacct -nXP -j "$1" -o State)" = "$2" ]; }
+state_is() { [ "$(sacct -nP -j "$1" -o State)" = "$2" ]; }
 on_terminal() { python3 -c 'import pty, sys; pty.spawn(["sh", "-c", sys.argv[1] + " 2>/dev/null"], stdin_read=lambda _: b"")' "$1" </dev/null | tr -d '\r'; }
 refuses() { # TEXT COMMAND...
     text=$1
