@@ -62,7 +62,7 @@ name=$(printf 'a|b\n7|COMPLETED') && id=$(sbatch --parsable -H -J "$name" --wrap
     state_is "$id" CANCELLED
 ok 'a job name adds no row or column, and an empty filter cancels nothing'
 id=$(sbatch --parsable -H -a 1-21000 --wrap true) && same "$(squeue -hr -j "$id" | wc -l) $(squeue -h -j "$id" -o %K)" '21000 1-21000' &&
-    scancel "$id" && same "$(sacct -nP -j "$id" -o State | uniq -c | xargs) $(sacct -n -s CA -S today --name wrap | wc -l)" '21000 CANCELLED 21000' &&
+    run 0 cancel -y --timeout "$patience" "$id" && same "$(sacct -nP -j "$id" -o State | uniq -c | xargs) $(sacct -n -s CA -S today --name wrap | wc -l)" '21000 CANCELLED 21000' &&
     same "$(sacct -nP -j "${id}_20999" -o JobID)" "${id}_20999"
 ok 'lists are complete beyond one page'
 refuses --container-image sbatch --container-image=x job.sh && refuses heterogeneous sbatch -N1 : -N1 job.sh &&
