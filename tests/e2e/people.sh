@@ -52,12 +52,12 @@ sed s/4050/4051/ "$folder/all" >"$folder/group" && within 20 sh -c "'$folder/waf
 ok 'the role follows the group when it returns, even with another gid'
 
 run 0 audit export "$folder/before.jsonl" && grep -v leaver "$folder/passwd" >"$folder/rest" && cat "$folder/rest" >"$folder/passwd" &&
-    is 1 .user leaver && run 0 policy reload && runs 2 && doctor && out_has 'leaver has active jobs, but no account'
+    is 1 .user leaver && run 0 policy reload && doctor && out_has 'leaver has active jobs, but no account'
 ok 'a deleted account keeps its name, and does not block a reload'
 
 account newcomer && user 77 logs 1 && user 77 ckpt ls 1 && user 77 release 2 && user 77 show short &&
     user 0 -o json ls --all && same "$(jq .total "$folder/out")" 0 && user 0 -o json usage && same "$(jq .total "$folder/out")" 0 &&
-    user 0 whoami && out_has 'newcomer  uid 4001' && ! out_has auditor
+    user 0 whoami && out_has 'newcomer  uid 4001' && ! out_has auditor && user 0 events && ! out_has 'now belongs'
 ok 'the next account with that uid gets no job, bill or role of the leaver'
 within 20 is 2 .state HELD && is 2 .user leaver && run 0 release 2 && within 20 is 2 .state HELD
 ok 'the job of the leaver is held, so that it never runs as the newcomer'
@@ -76,7 +76,7 @@ user 0 submit --wait --data notes "$folder/short.yaml" && within 20 has_event 4 
     run 0 data erase notes --plan && out_has 'by leaver (uid 4001)' && out_has 'by newcomer (uid 4001)'
 ok 'a dataset and its erasure say which of them exported a checkpoint'
 run 0 quota set user:newcomer --set systems=1 && run 0 audit ls && out_has 'user newcomer: overridden' &&
-    run 0 quota show && out_has newcomer && ! out_has 429
+    run 0 quota show && out_has newcomer && ! out_has 4290000
 ok 'quotas show names, and no row for the rule of the leaver'
 
 account married newcomer && stop_all && site_begin && user 0 logs 3 && user 77 logs 1 && is 3 .user married

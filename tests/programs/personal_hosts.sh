@@ -33,6 +33,7 @@ on_two() { run 0 run -q --snapshot --gpus 1 --set 'systems={count: 1, names: [tw
 sweep() { run 0 run -d --name "$1" --gpus 1 --array 1-4 --snapshot sh task && field "$1" .array_id; }
 four_have_saved() { for task in 1 2 3 4; do has_verified "${1}_$task" 5 || return; done; }
 resumed_count() { for task in 1 2 3 4; do wafer logs "${1}_$task"; done | grep -c "resumed on one from two"; }
+reconnects() { run 0 up --timeout "$patience" && out_has 'two: connected'; } # by default, up waits only 10 s
 agents_on_two() { [ "$(as_root two pgrep -cf '[l]ib/wafersim')" = "$1" ]; }
 workdir=/home/ada/code site=$ada/.config/waferd/one/waferd.yaml
 
@@ -70,9 +71,9 @@ run 0 down && run 0 up && out_has 'two: not connected' && out_has '2 unavailable
     run 0 doctor && out_has 'host two has no agent'
 ok 'a host that is off does not block the other'
 
-connect && run 0 up && out_has 'two: connected' && on_two true && agents_on_two 1 && same "$(as_root two pgrep -cf '^sh [t]ask')" 0 &&
+connect && reconnects && on_two true && agents_on_two 1 && same "$(as_root two pgrep -cf '^sh [t]ask')" 0 &&
     boot_two &&
-    run 0 up && on_two true && machine_boot one one && connect && run 0 up && out_has 'two: connected' && on_two true && agents_on_two 1
+    reconnects && on_two true && machine_boot one one && connect && reconnects && on_two true && agents_on_two 1
 ok 'the host returns after a cut, and after a reboot of either machine'
 
 rm "$ada/go" && id=$(sweep removed) && within 60 four_have_saved "$id" && run 64 down --host two && err_has 'stops 2 running jobs' &&
