@@ -4,6 +4,7 @@
 #include <pwd.h>
 #include <string.h>
 
+#include "api/reclaimer.h"
 #include "base/memory.h"
 #include "scratch.h"
 #include "tap.h"
@@ -266,6 +267,17 @@ START_TEST(dev_puts_everything_below_its_directory)
 }
 END_TEST
 
+START_TEST(the_vault_of_a_shared_site_never_frees_itself)
+{
+    struct settings shared = { .site = &(Wafer__Site)WAFER__SITE__INIT };
+    struct daemon daemon = { .settings = &shared };
+    struct reclaimer *reclaimer = NULL;
+
+    ck_assert_int_eq(reclaimer_new(&daemon, &reclaimer, NULL), 0);
+    ck_assert_ptr_null(reclaimer);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("settings");
@@ -283,6 +295,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_missing_user_stops_only_a_check_and_the_reload_that_adds_the_name,
                         0, ELEMENTS(lookups));
     tcase_add_test(tcase, dev_puts_everything_below_its_directory);
+    tcase_add_test(tcase, the_vault_of_a_shared_site_never_frees_itself);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -79,4 +79,10 @@ run 65 run --init-from "$id" true && err_has 'only in its output directory' && w
 ok 'no job starts from it as the final model'
 exported "$whole" copy && cmp whole/model.pt copy/model.pt
 ok 'the final checkpoint is not deleted while an older one stays'
+
+# An active task refers to the first job of its array, as a pilot or a served model does to its jobs.
+limit 40 && first=$(start --hold --array 1-2 --output-dir 'task-$WAFER_JOB_ID' ./writes 1M | head -n 1) && run 0 release "${first}_1" &&
+    ends 0 "${first}_1" && succeeds later 1M && within 30 checkpoints later 1 && limit 1 && within 30 checkpoints later 0 &&
+    checkpoints "${first}_1" 1
+ok 'the copy of a job stays while something active refers to that job'
 finish

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "store/compaction.h"
 #include "synthetic.h"
 #include "tap.h"
 
@@ -499,6 +500,21 @@ START_TEST(equal_specs_are_stored_once_while_they_are_fresh)
 }
 END_TEST
 
+/* The records before the snapshot are thinned next, so it would be their only full copy. */
+START_TEST(compaction_does_not_begin_with_a_damaged_snapshot)
+{
+    struct compaction compaction = { .snapshot = 1, .path = text_copy("/proc/self/cmdline") };
+    sqlite3 *database;
+    struct diag diag;
+
+    ck_assert_int_eq(sqlite3_open(":memory:", &database), SQLITE_OK);
+    ck_assert_int_eq(sqlite3_exec(database, "CREATE TABLE base (a, b, c)", NULL, NULL, NULL),
+                     SQLITE_OK);
+    ck_assert_int_eq(compaction_step(&compaction, database, &diag), -ENOENT);
+    sqlite3_close(database);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("history");
@@ -520,6 +536,7 @@ int main(void)
     tcase_add_test(tcase, every_kind_of_record_is_told_or_known_to_be_nobodys_business);
     tcase_add_test(tcase, history_outlives_the_process);
     tcase_add_test(tcase, equal_specs_are_stored_once_while_they_are_fresh);
+    tcase_add_test(tcase, compaction_does_not_begin_with_a_damaged_snapshot);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -1,10 +1,14 @@
 #include <errno.h>
+#include <glob.h>
 #include <string.h>
 
 #include "io/files.h"
 #include "model/message.h"
 #include "scratch.h"
 #include "tap.h"
+#include "vault/checkpoint_store.h"
+#include "vault/inside.h"
+#include "vault/metadata.h"
 #include "vault/originals.h"
 #include "vault/pieces.h"
 #include "vault/reserve.h"
@@ -223,6 +227,47 @@ START_TEST(a_backup_is_refused_if_it_takes_the_room_of_the_next_saves)
 }
 END_TEST
 
+static const struct {
+    const char *object; /* NULL: nothing is damaged */
+    int whence;         /* of the byte that is changed: the first or the last */
+} damages[] = { { NULL, 0 }, { "index-0", SEEK_SET }, { "manifest", SEEK_END } };
+
+static void damage(const char *store, const char *object, int whence)
+{
+    owned(free) char *pattern = text_format("%s/7-*/meta.1.1.1.%s", store, object);
+    glob_t found;
+
+    ck_assert_int_eq(glob(pattern, 0, NULL, &found), 0);
+    ck_assert_int_eq(chmod(found.gl_pathv[0], 0600), 0);
+    owned(fd_close) int fd = open(found.gl_pathv[0], O_WRONLY);
+    globfree(&found);
+    ck_assert_int_ge(lseek(fd, whence == SEEK_END ? -1 : 0, whence), 0);
+    ck_assert_int_eq(write(fd, "?", 1), 1);
+}
+
+START_TEST(a_lost_manifest_returns_from_the_checkpoint_store_only_if_its_copy_is_intact)
+{
+    static Wafer__CheckpointStore config = WAFER__CHECKPOINT_STORE__INIT;
+    owned(free) char *store = text_format("%s/store", scratch);
+    Wafer__PieceAccess *access = NULL;
+    struct diag diag = { 0 };
+
+    ck_assert_int_eq(mkdir(store, 0700), 0);
+    config.directory = store;
+    vault_use_store(vault, &config);
+    vault_piece_locate(vault, PLACE(1), PIECE(1), (struct piece_use){ .writes = true }, &access,
+                       &diag);
+    wafer__piece_access__free_unpacked(access, NULL);
+    ck_assert(!upload(1) && !commit(1, 1, "xxxx"));
+    ck_assert_int_eq(metadata_save(vault, PLACE(1), &diag), 0);
+    ck_assert_int_eq(vault_delete(vault, PLACE(1), NULL), 0);
+    if (damages[_i].object)
+        damage(store, damages[_i].object, damages[_i].whence);
+    ck_assert_int_eq(metadata_fetch_missing(vault, PLACE(1), &diag), 0);
+    ck_assert(place_is_committed(vault, PLACE(1)) == !damages[_i].object);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pieces");
@@ -238,6 +283,9 @@ int main(void)
     tcase_add_loop_test(tcase, a_copy_has_its_original_only_while_that_has_the_same_contents, 0,
                         ELEMENTS(originals));
     tcase_add_test(tcase, a_backup_is_refused_if_it_takes_the_room_of_the_next_saves);
+    tcase_add_loop_test(
+        tcase, a_lost_manifest_returns_from_the_checkpoint_store_only_if_its_copy_is_intact, 0,
+        ELEMENTS(damages));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }
