@@ -48,8 +48,8 @@ static const struct node_field fields[] = {
     { ALLOCATED_MEMORY, "AllocMem", "ALLOCMEM", NULL },
     { COMPLETE_STATE, "StateComplete", "STATECOMPLETE", NULL },
     { 'o', "NodeAddr", "NODE_ADDR", NULL },
-    { 'f', "Features", "AVAIL_FEATURES", "(null)" },
-    { 'b', "features_act", "ACTIVE_FEATURES", "(null)" },
+    { 'f', "Features", "AVAIL_FEATURES", NULL },
+    { 'b', "features_act", "ACTIVE_FEATURES", NULL },
     { 'p', "PriorityTier", "PRIO_TIER", "1" },
     { 'I', "PriorityJobFactor", "PRIO_JOB_FACTOR", "1" },
     { 'v', "Version", "VERSION", SLURM_RELEASE },
@@ -126,6 +126,8 @@ void node_field_print(const struct node_field *field, const struct node_line *li
     case 'z': buffer_format(out, "%u:1:1", status->cpus); break;
     case 'm': buffer_format(out, "%" PRId64, status->memory_mib); break;
     case ALLOCATED_MEMORY: buffer_format(out, "%" PRId64, status->memory_allocated_mib); break;
+    case 'f':
+    case 'b': node_format_features(status, out); break;
     case 'O': node_format_load(status, out); break;
     case 'e': node_format_free_memory(status, out); break;
     case 'E': print_text(status->reason, "none", out); break;

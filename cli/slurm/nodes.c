@@ -1,5 +1,6 @@
 #include "cli/slurm/nodes.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -8,6 +9,7 @@
 #include "cli/slurm/fields.h"
 #include "cli/slurm/layout.h"
 #include "cli/slurm/slurm.h"
+#include "gpu/vendor.h"
 
 int partitions_read(struct selection *selection, struct partitions *ret)
 {
@@ -113,7 +115,7 @@ struct node_status node_status(const struct selection *selection,
                                const Wafer__Queue *partition)
 {
     const Wafer__System *first = node->systems[0];
-    struct node_status status = { .is_down = true, .is_drained = true };
+    struct node_status status = { .is_down = true, .is_drained = true, .node = node };
     bool takes_jobs = false, is_busy = true;
 
     for (size_t i = 0; i < node->count; i++) {
@@ -140,6 +142,29 @@ struct node_status node_status(const struct selection *selection,
     read_size(selection->systems->systems, node, is_busy && status.is_used, &status);
     name_state(&status, status.is_used && (is_busy || status.cpus_allocated == status.cpus));
     return status;
+}
+
+static const char *model_of(const Wafer__System *system)
+{
+    return system->n_gpus && system->gpus[0]->model ? system->gpus[0]->model : "";
+}
+
+void node_format_features(const struct node_status *status, struct buffer *out)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; status->node && i < status->node->count; i++) {
+        const char *model = model_of(status->node->systems[i]);
+        size_t first = 0;
+        while (*model && strcmp(model_of(status->node->systems[first]), model) != 0)
+            first++;
+        if (!*model || first < i)
+            continue;
+        buffer_append_text(out, count++ ? "," : "");
+        for (const char *c = gpu_vendor.short_model(model); *c; c++)
+            buffer_format(out, "%c", isalnum((unsigned char)*c) ? tolower((unsigned char)*c) : '_');
+    }
+    buffer_append_text(out, count ? "" : "(null)");
 }
 
 void node_format_load(const struct node_status *status, struct buffer *out)
@@ -259,8 +284,11 @@ static void print_node(const struct selection *selection, const struct partition
     buffer_format(out, "NodeName=%s CoresPerSocket=1%sCPUAlloc=%u CPUEfctv=%u CPUTot=%u CPULoad=",
                   node->name, newline, status.cpus_allocated, status.cpus, status.cpus);
     node_format_load(&status, out);
-    buffer_format(out, "%sAvailableFeatures=(null)%sActiveFeatures=(null)%sGres=%s", newline,
-                  newline, newline, status.gpus ? gres : "(null)");
+    buffer_format(out, "%sAvailableFeatures=", newline);
+    node_format_features(&status, out);
+    buffer_format(out, "%sActiveFeatures=", newline);
+    node_format_features(&status, out);
+    buffer_format(out, "%sGres=%s", newline, status.gpus ? gres : "(null)");
     buffer_format(out, "%sNodeAddr=%s NodeHostName=%s Version=" SLURM_RELEASE, newline,
                   status.hostname, status.hostname);
     buffer_format(out, "%sRealMemory=%" PRId64 " AllocMem=%" PRId64 " FreeMem=", newline,

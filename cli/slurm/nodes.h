@@ -32,6 +32,7 @@ struct node_status {
     uint32_t gpus_foreign; /* not allocated, but filled by a process that is not a job */
     int64_t memory_mib, memory_allocated_mib;
     const char *hostname;
+    const struct node *node;     /* NULL in a line without nodes */
     const Wafer__HostLoad *load; /* NULL: unknown */
 };
 
@@ -39,6 +40,8 @@ struct node_status {
 struct node_status node_status(const struct selection *selection,
                                const struct partitions *partitions, const struct node *node,
                                const Wafer__Queue *partition);
+/* The models of the node's GPUs, as --constraint takes them. */
+void node_format_features(const struct node_status *status, struct buffer *out);
 void node_format_load(const struct node_status *status, struct buffer *out);
 void node_format_free_memory(const struct node_status *status, struct buffer *out);
 

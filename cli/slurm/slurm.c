@@ -93,10 +93,10 @@ int slurm_parse(const struct command *command, int argc, char **argv, const stru
     memcpy(mempcpy(all, options, count * sizeof(*all)), common, sizeof(common));
 
     while (!exit && (id = getopt_long(argc, argv, letters, all, NULL)) >= 0) {
+        if (id == OPTION_HELP || (id == '?' && optopt == 'h'))
+            return print_help(command, all);
         if (id == ':' || id == '?')
             return refuse_option(command, id, argv[optind - 1]);
-        if (id == OPTION_HELP)
-            return print_help(command, all);
         if (id == 'V')
             return puts(SLURM_VERSION), SLURM_DONE;
         exit = apply(userdata, id, optarg);

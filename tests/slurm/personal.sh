@@ -55,7 +55,8 @@ runs_on() { # SYSTEM WARNING OPTION...
     system=$1 warning=$2 && shift 2 && same "$(srun "$@" printenv WAFER_SYSTEM </dev/null 2>"$folder/err")" "$system" &&
         if [ -n "$warning" ]; then err_has "$warning"; else ! grep -q ignored "$folder/err"; fi
 }
-runs_on g4 '' -C a100 -G 1 && runs_on g4 '' --gres gpu:a100_80gb:1 && runs_on g4 '' --gpus A100:1 &&
+same "$(sinfo -h -p gpu -o %f)" h100,a100_sxm4_80gb && runs_on g4 '' -C a100_sxm4_80gb -G 1 &&
+    runs_on g4 '' --gres gpu:a100_80gb:1 && runs_on g4 '' --gpus A100:1 &&
     runs_on g2 '' -G 1 -C 'h100&g2' && runs_on g4 "'v100' is ignored" -G 1 -C 'v100|a100' && runs_on g1 "'a10' is ignored" -G 1 -C a10 &&
     runs_on g1 'too few' -G 1 -C a100 -x g4 && runs_on g1 brackets -G 1 -C '[a100|h100]' &&
     sbatch -QW -C a100 --gres gpu:2 --wrap true 2>"$folder/err" && err_has 'too few' &&
@@ -99,6 +100,9 @@ ok 'input goes to one task, and a script without its input file does not run'
 printf '#!/bin/bash\nsrun -n2 -o 1 -l printenv A.B\n' >job.sh && sbatch -QW --export ALL,A.B=x -o exported job.sh &&
     same "$(cat exported) $(srun --export=A.B=1 printenv A.B </dev/null)" '1: x 1' && sbatch -QW -o none --wrap 'echo text' && [ ! -e none ]
 ok '--export takes a name with a dot, and --output a task or none'
+
+sacct -h >help && grep -q '^Usage: sacct' help
+ok '-h prints the help of a command that has no other use for it'
 
 gpu_state_is() { [ "$(sinfo -h -p gpu -o %t)" = "$1" ]; }
 within 30 gpu_state_is idle && echo 23000 >driver/used-0 && within 30 gpu_state_is mix
