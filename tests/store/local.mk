@@ -5,6 +5,7 @@ tests_store_tests = \
   tests/store/test_damage \
   tests/store/test_snapshot \
   tests/store/test_history \
+  tests/store/test_job_index \
   tests/store/test_fault \
   tests/store/test_backup \
   tests/store/test_crash \
@@ -34,6 +35,9 @@ tests_store_test_wal_LDADD = $(TEST_STORE_LIBS)
 
 tests_store_test_snapshot_SOURCES = tests/store/test_snapshot.c $(tests_store_shared) $(tests_store_faults)
 tests_store_test_snapshot_LDADD = $(TEST_STORE_LIBS)
+
+tests_store_test_job_index_SOURCES = tests/store/test_job_index.c $(tests_store_shared)
+tests_store_test_job_index_LDADD = $(TEST_STORE_LIBS)
 
 tests_store_test_history_SOURCES = tests/store/test_history.c $(tests_store_shared)
 tests_store_test_history_LDADD = $(TEST_STORE_LIBS)

@@ -242,6 +242,38 @@ static int emit_jobs(struct store *store, const struct store_job_query *query, c
     return r;
 }
 
+/* Count the jobs submitted since `since_us`, among the `bounds->count` that match `where`. A row
+ * that is counted costs more than one that is skipped, so a job from the middle decides which side
+ * to count. If most jobs match, a plain scan is faster than a range for each bucket; the + asks for
+ * that. */
+static int count_since(sqlite3 *database, const char *where, int64_t since_us,
+                       const struct bounds *bounds, int64_t *ret, struct diag *diag)
+{
+    owned(free) char *probe = text_format(
+        "SELECT coalesce((SELECT submitted_us FROM job_index WHERE %s AND id >= %" PRIu64
+        " LIMIT 1), 0)",
+        where, bounds->first / 2 + bounds->before / 2);
+    int64_t middle_us = 0, table_count = 0;
+    int r = database_integer(database, probe, &middle_us, diag);
+
+    if (r >= 0)
+        r = database_integer(database, "SELECT coalesce(sum(count), 0) FROM job_bucket",
+                             &table_count, diag);
+    if (r < 0)
+        return r;
+    bool counts_older = middle_us >= since_us,
+         is_most = bounds->count > (uint64_t)table_count / 4 * 3;
+    owned(free) char *text =
+        text_format("SELECT count(*) FROM job_index WHERE submitted_us %s %" PRId64
+                    " AND %s%s AND %sid >= %" PRIu64,
+                    counts_older ? "<" : ">=", since_us, is_most ? "+" : "", where,
+                    is_most ? "+" : "", bounds->first);
+    r = database_integer(database, text, ret, diag);
+    if (r >= 0 && counts_older)
+        *ret = (int64_t)bounds->count - *ret;
+    return r;
+}
+
 int store_history_jobs(struct store *store, const struct store_job_query *query,
                        uint64_t *ret_total, struct diag *diag)
 {
@@ -267,10 +299,13 @@ int store_history_jobs(struct store *store, const struct store_job_query *query,
         r = emit_jobs(store, query, from, &bounds.before, &count, diag);
     if (r < 0 || !ret_total)
         return r;
-    if (count == query->limit && (query->since_us > 0 || query->before < INT64_MAX)) {
+    if (count == query->limit && query->before < INT64_MAX) {
         owned(free) char *text =
             text_format("SELECT count(*) %s AND id < %" PRIu64, from, bounds.before);
         r = database_integer(store->reader, text, &rest, diag);
+    } else if (count == query->limit && query->since_us > 0) {
+        r = count_since(store->reader, where, query->since_us, &bounds, &rest, diag);
+        rest = rest > (int64_t)count ? rest - (int64_t)count : 0;
     } else if (count == query->limit && bounds.count > count) {
         rest = (int64_t)(bounds.count - count);
     }
