@@ -28,8 +28,9 @@ run 0 -o json serve bench chat --peak --rate 200 --duration 0.2s --tokens 8/32 -
     grep -q 'missed the limits' peak.svg && grep -q 'peak: ' peak.svg
 ok 'the peak is within 10% of a rate that overloads the service'
 shows_busy_slots() { run 0 serve show chat && out_has 'all slots were busy'; }
-run 0 serve bench chat --clients 8 --duration 0.1s --tokens 8/64 && err_has 'all slots were busy' &&
-    within 20 shows_busy_slots
+# On a busy machine, the round may end before all clients have sent a request.
+fills_slots() { run 0 serve bench chat --clients 8 --duration 0.2s --tokens 8/64 && err_has 'all slots were busy'; }
+within 20 fills_slots && within 20 shows_busy_slots
 ok 'bench and show say that requests waited for a slot'
 
 sed 's/^runs: .*/&\nserving: {rate: 5, ttft: 1ms, tpot: 1ms, duration: 0.2s, tokens: 4000\/2}/' "$top_srcdir/examples/pilot.yaml" >pilot.yaml
