@@ -400,8 +400,9 @@ class Trial:
         if step is None:
             # Nothing marks a directory whose files are from two saves but have their usual sizes.
             is_hidden = fault["where"] == "between" and "{" not in self.habits.names[0]
-            # Nor a file that is merely smaller.
-            is_hidden |= fault["where"] == "within" and len(self.habits.files) == 1 and not fault["was_seen"]
+            # Nor a file that is merely smaller, if no other file is missing.
+            lacks_no_file = len(self.habits.files) == 1 or "{" not in self.habits.names[0]
+            is_hidden |= fault["where"] == "within" and lacks_no_file and not fault["was_seen"]
             assert plain_step is None, f"the job got {self.job.at['path']}; the plain copy loaded step {plain_step}"
             assert fault["kind"] != "lose_host", "the job was given a torn save; a plain copy would start from step 0"
             assert is_hidden or not self.stored_step, f"the save is torn, although step {self.stored_step} was stored"
