@@ -465,13 +465,31 @@ static struct candidate candidate_of(const struct format *format, struct indexed
                                .key = numbers.key };
 }
 
-/* A directory that continues a series is a save from its first moment, and needs its marker. */
-static void continue_series(const struct candidates *known, struct candidate *found)
+/* Whether a directory is empty, or has an entry whose name, apart from numbers, is in the other. */
+static bool begins_like(const struct file_index *files, struct indexed_file *directory,
+                        struct indexed_file *other)
+{
+    struct indexed_file *end = after_contents(files, directory);
+    struct indexed_file *other_end = after_contents(files, other);
+
+    for (struct indexed_file *own = directory + 1; own < end; own = after_contents(files, own))
+        for (struct indexed_file *its = other + 1; its < other_end;
+             its = after_contents(files, its))
+            if (paths_are_of_one_series(basename(own->path), basename(its->path)))
+                return true;
+    return end == directory + 1;
+}
+
+/* A directory that continues a series is a save from its first moment, and needs its marker. The
+ * name is not enough: beside Orbax's `100` and `200`, `2024` may hold pictures. */
+static void continue_series(const struct file_index *files, const struct candidates *known,
+                            struct candidate *found)
 {
     for (size_t i = 0; i < known->count && found->save.certainty < SAVE_MARKED; i++) {
         const struct candidate *other = &known->items[i];
         if (!other->save.is_directory || other->save.series != series_of(found) ||
-            other->save.certainty <= found->save.certainty)
+            other->save.certainty <= found->save.certainty ||
+            !begins_like(files, found->entry, other->entry))
             continue;
         found->save.certainty = other->save.certainty;
         found->save.rules = other->save.rules;
@@ -494,7 +512,7 @@ static void collect(struct format *format, const struct file_index *files, const
             found.save.certainty = guesses ? guess(format, files, &found)
                                            : recognise(format, files, announced, &found);
         if (!is_skipped && found.save.is_directory && found.save.number != UNNUMBERED)
-            continue_series(known, &found);
+            continue_series(files, known, &found);
         if (found.save.certainty) {
             found.save.series = series_of(&found);
             found.group = group_of(format, &found);
