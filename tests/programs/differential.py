@@ -375,7 +375,7 @@ class Trial:
         return is_side_file and has_warning and not has_save and not self.has_pattern
 
     def restart(self, fault):
-        """False if the trial is over: the job has no retry left, or cannot continue for a reason that the rules allow."""
+        """False if the trial is over: the job has no retry left, or cannot continue, as the rules allow."""
         for attempt in range(fault["failed_starts"] + 1):
             if attempt:
                 self.job.await_end(b"fail")
