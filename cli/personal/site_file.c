@@ -125,7 +125,7 @@ static int write_policies(const struct command *command, const struct personal *
 int site_file_check(const struct command *command, const char *path)
 {
     owned(free) char *program = controller_executable();
-    char *words[] = { program, (char *)"--check-config", (char *)"--config", (char *)path, NULL };
+    char *words[] = { program, (char *)"--check-start", (char *)"--config", (char *)path, NULL };
     owned(buffer_done) struct buffer output = BUFFER_EMPTY;
     int status =
         process_run(&(struct process_options){ .arguments = words, .errors = STDOUT_FILENO }, -1,
