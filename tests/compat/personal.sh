@@ -11,6 +11,9 @@ top_srcdir=$(realpath "$top_srcdir")
 tar --no-same-owner --xattrs -xzf "$top_srcdir/tests/compat/0.4.0-personal.tar.gz" -C "$folder" && enter_home || exit 99
 trap 'wafer -q down --yes; clean' EXIT
 
+# 0.4.0 accepted this period. A reload now rejects it, but it must not prevent a start.
+echo '{apiVersion: wafer/v1, kind: Retention, serial: 1, rules: [{class: public, checkpoints: 24M}]}' >.config/waferd/desk/retention.yaml
+
 # The snapshots are only a shortcut: the compacted journal must restore the state by itself.
 rm -r .local/state/waferd/desk/snapshots && run 0 up && out_has 'gpu (default): 2 GPUs' && err_has 'added the pool cpu' &&
     same "$(job_ids)" '2 3 4' && exports_model 2
@@ -22,4 +25,9 @@ ok 'a held script without a GPU request stays in its queue'
 run 0 audit export "$folder/audit" && run 0 audit verify "$folder/audit" released/audit && grep -q HISTORY_TRIMMED "$folder/audit" &&
     run 0 doctor
 ok 'the audit log continues the released export, and the journal is intact'
+echo '# changed' >>.config/waferd/desk/waferd.yaml && run 0 up && err_has restarting && run 78 policy reload &&
+    run 0 doctor && out_has '24M is ambiguous' && exports_model 2
+ok 'an ambiguous retention period does not prevent a restart, and doctor names it'
+run 0 down --yes && run 0 doctor && out_has 'start the controller: wafer up' && ! out_has systemctl
+ok 'doctor names the command that starts a personal controller'
 finish

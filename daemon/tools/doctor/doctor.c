@@ -106,6 +106,12 @@ static const char *by_place(const struct doctor *doctor, const char *of_site, co
     return doctor->place->speed ? of_site : of_dev;
 }
 
+/* Whether `wafer up` runs the controller. It then has a site file, but no system service. */
+static bool is_personal(const struct doctor *doctor)
+{
+    return doctor->place->settings && doctor->place->settings->single_user;
+}
+
 /* What only its owner may look into, and the owner's name. False: it cannot be looked at. */
 static bool check_directory(struct doctor *doctor, const char *check, const char *dir)
 {
@@ -598,10 +604,11 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
         const char *program = client_peer_program(client);
         bool same = strcmp(program, DAEMON_PROGRAM) == 0;
         find(doctor, "socket", OK, NULL, "%s is responding at %s", program, path);
-        find(doctor, "version", same ? OK : WARN,
-             same ? NULL
-                  : by_place(doctor, "restart it: systemctl restart waferd",
-                             "restart it: stop it, then run 'waferd --dev DIR'"),
+        const char *restart = is_personal(doctor)
+                                  ? "restart it: wafer up"
+                                  : by_place(doctor, "restart it: systemctl restart waferd",
+                                             "restart it: stop it, then run 'waferd --dev DIR'");
+        find(doctor, "version", same ? OK : WARN, same ? NULL : restart,
              "%s is installed, and %s is running", DAEMON_PROGRAM, program);
         check_slurm(doctor, client);
         check_agents(doctor, client);
@@ -619,8 +626,9 @@ static void check_socket(struct doctor *doctor, const struct store_check *state)
              (int)state->holder, diag.text);
     } else {
         find(doctor, "socket", WARN,
-             by_place(doctor, "start the controller: systemctl start waferd",
-                      "start the controller: 'waferd --dev DIR'"),
+             is_personal(doctor) ? "start the controller: wafer up"
+                                 : by_place(doctor, "start the controller: systemctl start waferd",
+                                            "start the controller: 'waferd --dev DIR'"),
              "the controller is not running: %s", diag.text);
     }
 }
