@@ -14,4 +14,9 @@ program_lease: 1h' && id=$(start ./waits) && within 30 test -e started && within
     replace_agent "$folder/spool" && within 30 grep -q 'jobs running here: 1' "$folder/wafersim.log" &&
     touch go && ends 0 "$id" && is "$id" .attempt 1
 ok 'an agent on a copy of the spool is refused and leaves the program alone; the spool itself is accepted'
+renumber() { mkdir "$1.new" && find "$1" -mindepth 1 -maxdepth 1 -exec mv -t "$1.new" {} + && mv -T "$1.new" "$1"; }
+rm go started && id=$(start ./waits) && within 30 test -e started && within 30 runs "$id" &&
+    renumber "$folder/spool/attempts" && : >"$folder/wafersim.log" && replace_agent "$folder/spool" &&
+    touch go && ends 0 "$id" && is "$id" .attempt 1 && ! grep -q 'another spool' "$folder/wafersim.log"
+ok 'a spool is accepted although its directory has a new inode number, as on overlayfs'
 finish

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <systemd/sd-id128.h>
@@ -30,11 +31,34 @@ static char *read_line(int directory, const char *path)
     return text;
 }
 
-/* The inode tells a spool from a copy of it, whose locks and sockets lead to no process. */
+/* The inode number of the directory when the spool was first seen in this place. It tells a spool
+ * from a copy, whose locks and sockets lead to no process.
+ *
+ * On overlayfs, as in containers, a directory's number changes when it leaves the kernel's cache.
+ * A file's does not. The line after the token therefore has the file's and the directory's. */
+static uint64_t first_inode(int attempts, size_t token_length)
+{
+    owned(fd_close) int fd = openat(attempts, SPOOL_ID_NAME, O_RDWR | O_CLOEXEC);
+    struct stat directory = { .st_ino = 0 }, file;
+    char recorded[ID_BYTES] = "";
+
+    fstat(attempts, &directory);
+    if (fd < 0 || fstat(fd, &file) < 0 ||
+        pread(fd, recorded, sizeof(recorded) - 1, (off_t)token_length) < 0)
+        return directory.st_ino;
+    owned(free) char *key = text_format("\n%020" PRIu64 " ", (uint64_t)file.st_ino);
+    if (strncmp(recorded, key, strlen(key)) == 0)
+        return strtoull(recorded + strlen(key), NULL, 10);
+    owned(free) char *line = text_format("%s%020" PRIu64 "\n", key, (uint64_t)directory.st_ino);
+    if ((size_t)file.st_size >= token_length &&
+        pwrite(fd, line, strlen(line), (off_t)token_length) > 0)
+        fsync(fd);
+    return directory.st_ino;
+}
+
 static char *spool_id(int attempts)
 {
     owned(free) char *token = read_line(attempts, SPOOL_ID_NAME);
-    struct stat status = { .st_ino = 0 };
     sd_id128_t random;
 
     if (!*token && sd_id128_randomize(&random) >= 0) {
@@ -46,8 +70,7 @@ static char *spool_id(int attempts)
         if (fd >= 0 && files_write_all(fd, token, strlen(token)) == 0)
             fsync(fd);
     }
-    fstat(attempts, &status);
-    return text_format("%s.%" PRIu64, token, (uint64_t)status.st_ino);
+    return text_format("%s.%" PRIu64, token, first_inode(attempts, strlen(token)));
 }
 
 /* A digest, because machine-id(5) is confidential. Machines from one image may share that ID, so
