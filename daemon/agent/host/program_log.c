@@ -2,6 +2,7 @@
  * full vault only delays lines. */
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/duration.h"
 #include "base/memory.h"
@@ -98,6 +99,13 @@ static void done(struct task *base)
     free(task);
     attempt->log_is_busy = false;
     hosted_advance(attempt);
+}
+
+bool hosted_log_may_have_grown(const struct hosted *attempt)
+{
+    struct stat status;
+
+    return fstat(attempt->log, &status) < 0 || (uint64_t)status.st_size != attempt->log_offset;
 }
 
 void hosted_ship_log(struct hosted *attempt)

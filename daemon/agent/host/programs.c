@@ -160,6 +160,9 @@ void hosted_advance(struct hosted *attempt)
 
     if (programs->is_closing)
         return;
+    /* An attempt that simply runs needs no timer: its supervisor reports. */
+    if (attempt->channel < 0 || attempt->killed_us || attempt->log_retry_us)
+        arm_timer(programs);
     if (!attempt->last && attempt->channel < 0)
         look_for_end(attempt);
     if (!attempt->last && attempt->killed_us)
@@ -195,8 +198,7 @@ static int on_tick(sd_event_source *source, uint64_t now_us, void *userdata)
     leftovers_review(programs);
     if (boottime_us() - programs->launched_us > BURST_US)
         end_burst(programs);
-    if (!list_is_empty(&programs->attempts) || map_count(&programs->leftovers) ||
-        programs->is_in_burst)
+    if (map_count(&programs->leftovers) || programs->is_in_burst)
         arm_timer(programs);
     return 0;
 }
@@ -227,7 +229,7 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
             attempt->room_bytes = status->progress->room_bytes & (INT64_MAX >> 12);
             attempt->room_device = status->progress->room_device;
         }
-        attempt->log_is_dirty = true;
+        attempt->log_is_dirty |= hosted_log_may_have_grown(attempt);
         programs->ops->on_status(programs->userdata, attempt->launch->start->job, status);
         if (status->checkpoint)
             hosted_on_report(attempt, status->checkpoint);
@@ -293,8 +295,10 @@ void programs_order(struct programs *programs, uint64_t job, const Wafer__RunOrd
 
     if (!attempt)
         return;
-    if (order->stop && order->stop->power_off && !attempt->killed_us)
+    if (order->stop && order->stop->power_off && !attempt->killed_us) {
         attempt->killed_us = boottime_us();
+        arm_timer(programs);
+    }
     hosted_send(attempt, order, NULL);
 }
 

@@ -157,5 +157,7 @@ void transfer_recall(struct hosted *attempt);
 
 /* program_log.c */
 void hosted_ship_log(struct hosted *attempt);
+/* False if the vault has all of the log. */
+bool hosted_log_may_have_grown(const struct hosted *attempt);
 
 #endif
