@@ -98,6 +98,14 @@ ok 'Ctrl-C cancels the job'
 spool_is_empty() { [ -z "$(find "$dir/spool/attempts" "$dir"/spool/work/* -mindepth 1 ! -name .identity ! -path '*/.spare-*')" ]; }
 within 20 spool_is_empty
 ok 'nothing is left in the spool'
+# The request comes in the second for which background processes may outlive the program.
+program finishes <<'END'
+echo "$WAFER_ATTEMPT" >>attempts
+[ "$WAFER_ATTEMPT" = 1 ] || exit 0
+{ while [ -e "/proc/$$" ]; do sleep 0.02; done; wafer requeue "$WAFER_JOB_ID"; exec sleep 999; } >/dev/null 2>&1 &
+END
+run 0 run ./finishes && same "$(cat attempts)" 1
+ok 'a program that has finished before the stop signal does not run again'
 program bytes <<'END'
 cat data && printf 'a prompt: ' && await logged && printf '\nno newline'
 END

@@ -23,11 +23,18 @@ static void send_to(struct stop *stop, size_t i, bool is_rank)
     kill(stop->processes[i].pid, stop->signal);
 }
 
-void stop_begin(struct stop *stop, const struct ranks *ranks, int signal, bool to_all)
+void stop_prepare(struct stop *stop)
 {
-    *stop = (struct stop){ .signal = signal, .sent_us = boottime_us() };
+    free(TAKE(stop->processes));
+    free(stop->is_signalled);
     stop->count = processes_list_descendants(&stop->processes);
     stop->is_signalled = memory_new(stop->count + 1);
+}
+
+void stop_begin(struct stop *stop, const struct ranks *ranks, int signal, bool to_all)
+{
+    stop->signal = signal;
+    stop->sent_us = boottime_us();
     for (size_t i = 0; i < stop->count; i++) {
         bool is_rank = false;
         for (uint32_t j = 0; j < ranks->count; j++)

@@ -19,6 +19,8 @@ struct stop { /* zeroed: no signal was sent */
     bool has_victim;  /* ... or does not */
 };
 
+/* List the job's processes, just before stop_begin(). This takes a while on a busy host. */
+void stop_prepare(struct stop *stop);
 void stop_begin(struct stop *stop, const struct ranks *ranks, int signal, bool to_all);
 /* `kill_us` is the end of the grace period. Returns true while a signalled process is alive. */
 bool stop_pass_on(struct stop *stop, int64_t kill_us);

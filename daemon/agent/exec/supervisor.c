@@ -144,7 +144,18 @@ void supervisor_pause(struct supervisor *self)
     processes_signal_descendants(stop ? SIGSTOP : SIGCONT);
 }
 
-static void send_stop_signal(struct supervisor *self)
+/* Whether the program has exited with code 0 on its own. On several hosts, its ranks may have done
+ * so because another host has signalled theirs. */
+static bool has_finished(struct supervisor *self)
+{
+    if (self->move.must_convert || self->attempt->launch->start->gang)
+        return false;
+    ranks_reap(&self->ranks);
+    return self->ranks.alive == 0 && !self->ranks.first_failure;
+}
+
+/* Returns false if `may_finish` is set and the program has finished before the signal. */
+static bool send_stop_signal(struct supervisor *self, bool may_finish)
 {
     static const int signals[] = {
         [WAFER__PROGRAM__SIGNAL__SIGTERM] = SIGTERM, [WAFER__PROGRAM__SIGNAL__SIGINT] = SIGINT,
@@ -155,7 +166,10 @@ static void send_stop_signal(struct supervisor *self)
     int signal = program->stop_signal < ELEMENTS(signals) ? signals[program->stop_signal] : SIGTERM;
 
     if (self->is_signalled)
-        return;
+        return true;
+    stop_prepare(&self->stop);
+    if (may_finish && has_finished(self))
+        return false;
     self->is_signalled = true;
     if (tasks_has_batch()) {
         signal = SIGTERM; /* wafer-step ignores it, and chooses the signals for the script */
@@ -166,6 +180,7 @@ static void send_stop_signal(struct supervisor *self)
     self->kill_us = 0;
     stop_begin(&self->stop, &self->ranks, signal, program->signal_all && !tasks_has_batch());
     supervisor_pause(self);
+    return true;
 }
 
 /* A stop that the supervisor times itself. A program that has ended keeps its outcome. */
@@ -180,7 +195,7 @@ static void stop_within(struct supervisor *self, int64_t limit_us, Wafer__Cause 
     if (self->stage != STAGE_RUN || (self->ranks.alive == 0 && !self->is_signalled))
         return;
     decide(self, cause, detail);
-    send_stop_signal(self);
+    send_stop_signal(self, false);
     tasks_stop_batch(cause, false);
     if (!self->kill_us || kill_us < self->kill_us)
         self->kill_us = kill_us;
@@ -200,12 +215,12 @@ static void on_stop(struct supervisor *self, const Wafer__StopJob *stop)
     }
     if (stop->now)
         self->job_files.store.is_patient = false;
-    decide(self, stop->cause, NULL);
-    if (self->stage == STAGE_RUN && stop->save && stop->cause != WAFER__CAUSE__SYSTEM_HUNG) {
-        send_stop_signal(self);
-        tasks_stop_batch(stop->cause, stop->requeues_script);
-    } else {
+    if (self->stage != STAGE_RUN || !stop->save || stop->cause == WAFER__CAUSE__SYSTEM_HUNG) {
+        decide(self, stop->cause, NULL);
         kill_processes(self, WRITERS_KILLED);
+    } else if (send_stop_signal(self, !stop->requeues_script)) {
+        decide(self, stop->cause, NULL);
+        tasks_stop_batch(stop->cause, stop->requeues_script);
     }
 }
 
