@@ -9,6 +9,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/digest.h"
+#include "base/hint.h"
 #include "base/keyword.h"
 #include "base/map.h"
 #include "base/memory.h"
@@ -20,6 +21,7 @@
 #include "cli/spec/source_search.h"
 #include "io/code_file.h"
 #include "io/files.h"
+#include "model/limits.h"
 #include "model/message.h"
 
 #define SETTINGS_FILES "*.@(yaml|yml|toml|ini|cfg|conf|gin|json)"
@@ -43,9 +45,11 @@ struct search {
     struct map packed; /* a set: the inodes of the snapshot's files */
     bool is_shell;     /* the text that is being scanned is a command line or a shell script */
     size_t text_bytes;
+    size_t list_bytes; /* of the paths and digests of the files that were found */
     /* Directories that a script enters or keeps in a variable. Each ends with a slash. */
     char *places[PLACES_MAX];
     size_t place_count;
+    struct map next_place; /* by lookup_key(): the first of `places` that has not been tried */
 };
 
 static uint64_t inode_key(const struct stat *status)
@@ -78,6 +82,7 @@ static void add(struct search *search, const char *base, const char *name, const
     if (!is_new(search, path, S_IFREG))
         return;
     Wafer__CodeFile *file = message_create(&wafer__code_file__descriptor);
+    search->list_bytes += strlen(path) + DIGEST_HEX_SIZE;
     file->path = TAKE(path);
     MESSAGE_APPEND(search->code, files, file);
 }
@@ -151,16 +156,24 @@ static void add_place(struct search *search, const char *base, const char *word)
 
 typedef void add_fn(struct search *search, const char *base, const char *word);
 
+static uint64_t lookup_key(const struct search *search, const char *word, add_fn *adder)
+{
+    return (hash64(word, strlen(word)) + 2 * (uintptr_t)adder + search->is_shell) & INT64_MAX;
+}
+
 /* Scripts are not executed, so `word` may be relative to any directory that is known so far. */
 static void add_everywhere(struct search *search, const char *base, const char *word, add_fn *adder)
 {
-    size_t count = search->place_count;
+    uint64_t key = lookup_key(search, word, adder);
+    char **end = search->places + search->place_count;
+    char **next = map_get(&search->next_place, key);
 
     adder(search, "", word);
     if (*base)
         adder(search, base, word);
-    for (size_t i = 0; i < count; i++)
-        adder(search, search->places[i], word);
+    for (char **place = next ? next : search->places; place < end; place++)
+        adder(search, *place, word);
+    map_put(&search->next_place, key, end);
 }
 
 /* `word` is a path, or the end of one. `before` is the character in front of it. */
@@ -247,7 +260,8 @@ static void scan(struct search *search, const char *base, const char *previous, 
             char before = *(word > copy ? text + (word - copy) - 1 : " ");
             if (names_places)
                 add_path(search, base, word, before, previous, add_place);
-            add_path(search, base, word, before, previous, add_script);
+            if (strpbrk(word, "./~") || before == '$' || before == '{') /* may be a path */
+                add_path(search, base, word, before, previous, add_script);
             if (names_settings(word, previous) && !is_written(text, (size_t)(word - copy)))
                 add_path(search, base, word, before, previous, add_settings);
             add_implied(search, base, word);
@@ -356,6 +370,19 @@ static int record(const struct command *command, struct search *search, Wafer__C
     return 0;
 }
 
+/* Each file leads to others, so a search from a directory such as / would read most of the host's
+ * sources. It ends once the controller would reject the request for its size. */
+static int check_size(const struct command *command, const struct search *search)
+{
+    if (search->list_bytes + search->text_bytes <= LIMIT_REQUEST_BYTES)
+        return 0;
+    return message_fail(command, EXIT_DATA,
+                        "code.files: the job's code leads to at least %zu files, which is more "
+                        "than a job can record" HINT
+                        "run it in a directory that holds only its project, instead of %s",
+                        search->code->n_files, search->workdir);
+}
+
 static int record_all(const struct command *command, Wafer__JobSpec *spec)
 {
     const Wafer__Program *program = spec->program;
@@ -385,13 +412,16 @@ static int record_all(const struct command *command, Wafer__JobSpec *spec)
             source_search(directory, &search.words, add_found, &search);
         if (i == spec->code->n_files)
             break;
-        exit = record(command, &search, spec->code->files[i]);
+        exit = check_size(command, &search);
+        if (!exit)
+            exit = record(command, &search, spec->code->files[i]);
     }
     while (search.place_count > 0)
         free(search.places[--search.place_count]);
     map_done(&search.seen);
     map_done(&search.words);
     map_done(&search.packed);
+    map_done(&search.next_place);
     return exit;
 }
 

@@ -106,6 +106,10 @@ echo "$WAFER_ATTEMPT" >>attempts
 END
 run 0 run ./finishes && same "$(cat attempts)" 1
 ok 'a program that has finished before the stop signal does not run again'
+mkdir many && deep=many/$(printf '%0200d' 0) && deep=$deep/${deep#*/}/${deep#*/} && mkdir -p "$deep" &&
+    seq -f "$deep/%g.py" 1800 | xargs touch && { echo "$deep" | tr / ' ' && seq 1800; } >many.sh &&
+    run 65 run --set 'code.files=[{path: many.sh}]' true && err_has 'more than a job can record'
+ok 'the search for source files ends when their list is too long for a job'
 program bytes <<'END'
 cat data && printf 'a prompt: ' && await logged && printf '\nno newline'
 END
