@@ -16,6 +16,7 @@
 #define LOCAL_US     (2 * MINUTE_US)  /* listing the GPUs may take a minute */
 #define ADDED_US     (15 * MINUTE_US) /* the agent is copied first */
 #define OTHERS_US    (10 * SECOND_US)
+#define RESTART_US   (2 * SECOND_US) /* the controller restarts an agent after half a second */
 #define SILENCE_US   (3 * SECOND_US)
 #define POLL_US      5000
 #define SLOW_POLL_US (SECOND_US / 10)
@@ -79,22 +80,24 @@ static char *host_failure(const Wafer__Site *site, const struct status *status, 
 }
 
 /* The controller records the agent's process before it answers a client, and removes the record
- * when that exits. */
+ * when that exits. An agent that has just crashed gets time for its restart. */
 static int check_local(const struct command *command, const Wafer__Site *site,
-                       const struct status *status, bool is_late)
+                       const struct status *status, int64_t waited_us)
 {
+    bool is_late = waited_us > (command->timeout_us ? command->timeout_us : LOCAL_US);
     owned(free) char *record = text_format("%s/wafersim.pid", site->state_dir);
     owned(free) char *refusal = host_failure(site, status, LOCAL_HOST);
 
     if (refusal)
         return message_fail(command, EXIT_UNREACHABLE, "no job can start here: %s", refusal);
-    if (!is_late && access(record, F_OK) == 0)
+    bool has_process = access(record, F_OK) == 0;
+    if (!is_late && (has_process || waited_us < RESTART_US))
         return 0;
     controller_print_log(command, site, "wafersim.log");
     return message_fail(command, EXIT_UNREACHABLE,
                         "no job can start here, because the controller's agent %s" HINT
                         "see %s/wafersim.log, and agent_options in the site file",
-                        is_late ? "has not connected" : "has exited", site->state_dir);
+                        has_process ? "has not connected" : "has exited", site->state_dir);
 }
 
 static int check_added(const struct command *command, const Wafer__Site *site,
@@ -151,8 +154,7 @@ int status_await(const struct command *command, const Wafer__Site *site, const c
         const char *awaited = NULL;
         if (site->n_agent_options && !host_is_connected(ret, LOCAL_HOST)) {
             awaited = "this host";
-            exit =
-                check_local(command, site, ret, waited_us > (timeout_us ? timeout_us : LOCAL_US));
+            exit = check_local(command, site, ret, waited_us);
         } else if (added && !host_is_connected(ret, added)) {
             awaited = added;
             exit = check_added(command, site, ret, added,

@@ -74,6 +74,10 @@ cp "$site" good && sed -i 's/cs3:4:s/cs3:none:s/' "$site" && run 69 up && err_ha
     run 0 up && err_has 'no job can start in pool far' && ! err_has waiting && cp good "$site" && run 0 up
 ok 'up reports an agent that exits, and a pool that has no agent'
 
+is_forgotten() { ! grep -qs "^$agent " "$state/wafersim.pid"; }
+agent=$(cut -d ' ' -f 1 "$state/wafersim.pid") && as_root one kill -9 "$agent" && within 30 is_forgotten && run 0 up
+ok 'up waits for the restart of an agent that has just crashed'
+
 mkdir "$disk/opt/other" && for file in "$top_builddir"/wafer?* "$top_builddir/policies"; do ln -s "/opt/waferd/${file##*/}" "$disk/opt/other"; done &&
     cp "$top_builddir/wafer" "$disk/opt/other" && run 0 up && ! err_has restarting &&
     as_ada one /opt/other/wafer up >"$folder/out" 2>"$folder/err" && err_has restarting && run 0 up && err_has restarting
