@@ -92,6 +92,22 @@ ok 'a job without files has no inotify instance'
 touch save && within 30 has_verified "$sleeper" 5 && same "$(watchers)" 1 && touch end && ends 0 "$sleeper" && is "$sleeper" .attempt 1
 ok 'its first save is backed up, and it has outlived the launcher and the agent'
 
+# ---- a power failure ----
+
+# A reused file may get its old contents back. Here one attempt gets the exit record of another.
+program marked <<'END'
+echo $PPID >"$1.supervisor"
+[ "$WAFER_ATTEMPT" != 1 ] || await "$1.end"
+END
+earlier=$(start ./marked earlier) && later=$(start ./marked later) && within 30 test -s earlier.supervisor && within 30 test -s later.supervisor &&
+    within 30 runs_attempt "$earlier" 1 && within 30 runs_attempt "$later" 1 && kill -9 "$agent" && within 30 is_gone "$agent" &&
+    guard=$(parent_of "$(cat earlier.supervisor)") && touch earlier.end && within 60 is_gone "$guard" &&
+    supervisor=$(cat later.supervisor) && guard=$(parent_of "$supervisor") && kill -STOP "$guard" && kill -9 "$supervisor" "$guard" &&
+    within 30 is_gone "$guard" && within 30 is_gone "$supervisor" &&
+    cp "$folder/spool/attempts/$earlier".*/state "$folder/spool/attempts/$later".*/ && start_agent &&
+    ends 0 "$earlier" && is "$earlier" .attempt 1 && ends 0 "$later" && is "$later" .attempt 2
+ok "a job does not end with another job's exit record"
+
 is_at_rest() { [ -z "$(find "$folder/spool/attempts" -mindepth 1 ! -name .identity)" ] && [ "$(pgrep -c -P "$agent")" -le 1 ]; }
 within 30 is_at_rest
 ok 'an idle agent has no launcher and no spare'
