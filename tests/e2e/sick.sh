@@ -73,7 +73,7 @@ is_down() { wafer -o json system ls | jq -e '[.items[] | select(.state == "DOWN"
 within 40 is_down
 ok 'with --faults systems fail by themselves'
 run 0 wait --timeout "$patience" "$stormy" &&
-    { has_event "$stormy" 'skipped batches' || same "$(digest "$stormy")" "$undisturbed_short"; }
+    { has_event "$stormy" 'skipping batches' || same "$(digest "$stormy")" "$undisturbed_short"; }
 ok 'and a job ends with the undisturbed result, unless it had to leave out batches, which is on record'
 stop_all
 
