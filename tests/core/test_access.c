@@ -212,6 +212,8 @@ START_TEST(a_program_of_a_new_account_starts_with_its_real_uid)
     attempt_send_start(core, core_job(core, 1), NULL);
     ck_assert_uint_eq(scenario->effects.count, 1);
     ck_assert_uint_eq(scenario->effects.items[0].to_agent->start->uid, 7);
+    effects_clear(core->effects);
+    core->effects = NULL;
 }
 END_TEST
 
