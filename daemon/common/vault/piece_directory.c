@@ -2,8 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/magic.h>
-#include <sys/vfs.h>
 
 #include "base/memory.h"
 #include "vault/directory.h"
@@ -11,7 +9,7 @@
 #include "vault/piece_store.h"
 #include "vault/reserve.h"
 
-enum { BLOCK_BYTES = 1 << 20, PAGE_BYTES = 4096, MAKE_TRIES = 10 };
+enum { BLOCK_BYTES = 256 << 10, CHECK_BYTES = 1 << 20, MAKE_TRIES = 10 };
 
 int piece_directory_open(struct vault *vault, uint64_t job, bool make, int *ret_fd)
 {
@@ -31,36 +29,6 @@ static int explain(int error, struct diag *diag)
 static size_t block_length(const struct piece *piece, size_t offset)
 {
     return piece->bytes - offset < BLOCK_BYTES ? piece->bytes - offset : BLOCK_BYTES;
-}
-
-/* The result is aligned for O_DIRECT. The caller frees `*ret_memory`. */
-static uint8_t *block_new(void **ret_memory)
-{
-    uint8_t *memory = *ret_memory = memory_resize(NULL, 1, BLOCK_BYTES + PAGE_BYTES);
-
-    return memory + (PAGE_BYTES - (uintptr_t)memory % PAGE_BYTES);
-}
-
-/* A piece is written and read once, so the page cache would only cost time and displace the data
- * of running jobs. Network file systems need the cache to be fast. */
-static bool bypass_cache(const struct content *content, const struct piece *piece)
-{
-    struct statfs system;
-
-    return !content->is_encrypted && piece->bytes >= BLOCK_BYTES &&
-           fstatfs(content->fd, &system) == 0 &&
-           (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC) &&
-           fcntl(content->fd, F_SETFL, O_DIRECT) == 0;
-}
-
-/* O_DIRECT refuses a block that the device cannot take whole, such as the last of a file. Returns
- * true if that block should be tried again. */
-static bool falls_back(const struct content *content, int error, bool *is_direct)
-{
-    if (error != -EINVAL || !*is_direct)
-        return false;
-    *is_direct = false;
-    return fcntl(content->fd, F_SETFL, 0) == 0;
 }
 
 static int create(struct vault *vault, uint64_t job, const struct piece *piece,
@@ -89,21 +57,17 @@ static int put(struct vault *vault, uint64_t job, const struct piece *piece,
 {
     const struct vault_place place = { job, piece->step, piece->term, piece->epoch };
     owned(content_close) struct content content = content_of_piece(vault, job, piece);
-    owned(free) void *memory = NULL;
-    uint8_t *block = block_new(&memory);
+    owned(free) uint8_t *block = memory_resize(NULL, 1, BLOCK_BYTES);
     int64_t held_bytes = -1;
     int r = place_is_committed(vault, &place) ? -EEXIST : create(vault, job, piece, &content);
-    bool is_direct = r == 0 && bypass_cache(&content, piece);
 
     for (size_t offset = 0; r == 0 && offset < piece->bytes; offset += BLOCK_BYTES) {
         size_t length = block_length(piece, offset);
-        /* Other pieces are being written meanwhile. */
-        r = vault_check_reserve(vault, job, piece->bytes - offset, &held_bytes);
+        if (offset % CHECK_BYTES == 0) /* other pieces are being written meanwhile */
+            r = vault_check_reserve(vault, job, piece->bytes - offset, &held_bytes);
         if (r == 0)
             r = io->move(io->userdata, block, length);
         if (r == 0)
-            r = content_append(&content, block, length, offset + length == piece->bytes);
-        if (falls_back(&content, r, &is_direct))
             r = content_append(&content, block, length, offset + length == piece->bytes);
     }
     if (r == 0 && fsync(content.fd) < 0)
@@ -119,8 +83,7 @@ static int get(struct vault *vault, const struct vault_place *place, const struc
                const struct vault_io *io, struct diag *diag)
 {
     owned(content_close) struct content content = content_of_piece(vault, place->job, piece);
-    owned(free) void *memory = NULL;
-    uint8_t *block = block_new(&memory);
+    owned(free) uint8_t *block = memory_resize(NULL, 1, BLOCK_BYTES);
     owned(fd_close) int directory = -1;
     char name[PIECE_NAME_SIZE];
     int r = piece_directory_open(vault, place->job, false, &directory);
@@ -130,11 +93,8 @@ static int get(struct vault *vault, const struct vault_place *place, const struc
         r = content_open(&content, directory, name, O_RDONLY);
     if (r == 0 && content.bytes != piece->bytes)
         r = -EBADMSG;
-    bool is_direct = r == 0 && bypass_cache(&content, piece);
     for (size_t offset = 0; r == 0 && offset < piece->bytes; offset += BLOCK_BYTES) {
         r = content_read(&content, offset, block, block_length(piece, offset));
-        if (falls_back(&content, r, &is_direct))
-            r = content_read(&content, offset, block, block_length(piece, offset));
         if (r == 0)
             r = io->move(io->userdata, block, block_length(piece, offset));
     }
