@@ -17,7 +17,7 @@ struct store {
     struct diag loss;           /* what the journal lacks; empty: nothing */
     struct reserve reserve;
     struct snapshots snapshots;
-    uint64_t compaction_sequence; /* of store_want_compaction(), until the writer is told; or 0 */
+    uint64_t compaction_sequence; /* a request that the writer has not received; 0: none */
     bool wants_snapshot;
     struct writer *writer;
     struct replication_end end;           /* until the first store_queue() */
