@@ -53,25 +53,28 @@ read_uptime() { IFS=. read -r uptime_s _ </proc/uptime; }
 # The limit is a few seconds longer on any machine, and at most four minutes longer on a busy one.
 within() {
     read_uptime
-    # $1 is the deadline, and $2 the next check for it and for hopelessness. COMMAND may call this function too.
-    set -- $((uptime_s + 10 + ($1 * slowness < $1 + 230 ? $1 * slowness : $1 + 230))) $((uptime_s + 3)) "$@"
+    # $1 is the deadline, and $2 counts the tries. They are no variables, because COMMAND may call this function too.
+    set -- $((uptime_s + 10 + ($1 * slowness < $1 + 230 ? $1 * slowness : $1 + 230))) 1 "$@"
     until after_three "$@" 2>/dev/null; do
         read_uptime
-        if [ "$uptime_s" -ge "$2" ]; then
-            if [ "$uptime_s" -ge "$1" ] || (shift 3 && is_hopeless "$@"); then
-                shift 3
-                "$@" 2>/dev/null && return
-                echo "# waited in vain for: $*"
-                return 1
-            fi
-            within_end_s=$1
-            shift 2
-            set -- "$within_end_s" $((uptime_s + 3)) "$@"
+        if [ "$uptime_s" -ge "$1" ] || { [ $(($2 % 20)) -eq 0 ] && (shift 3 && is_hopeless "$@"); }; then
+            shift 3
+            "$@" 2>/dev/null && return
+            echo "# waited in vain for: $*"
+            return 1
         fi
-        sleep 0.05
+        # Frequent tries would take the processors from the work that is awaited.
+        case $2 in [1-4]) sleep 0.05 ;; ? | 1[0-4]) sleep 0.1 ;; *) sleep 0.2 ;; esac
+        within_end_s=$1 within_tries=$(($2 + 1))
+        shift 2
+        set -- "$within_end_s" "$within_tries" "$@"
     done
 }
 after_three() { shift 3 && "$@"; }
+
+# plain_jq [OPTION] FILTER: jq with every number as a double. jq 1.7 keeps literals: 2.0 stays 2.0, and
+# 2.2999999999999998 differs from 2.3.
+plain_jq() { jq ${2+"$1"} "(.. | numbers) += 0 | ${2-$1}"; }
 
 # From here on, the usual checks are recorded too.
 alias '[=recorded [' test='recorded test' grep='recorded grep' cmp='recorded cmp' diff='recorded diff'

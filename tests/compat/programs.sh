@@ -10,7 +10,7 @@ start_controller && run 0 ckpt verify 1@5 && run 0 ckpt verify 2@5 && exports_st
 ok 'plain and encrypted checkpoints verify and export'
 grep -rq 29999 "$folder/vault/ckpt/1" && ! grep -rq 29999 "$folder/vault/ckpt/2"
 ok 'only the plain one is readable in the vault'
-points() { jq -c '.points[] | {step, loss}'; }
+points() { plain_jq -c '.points[] | {step, loss}'; }
 run 0 logs 4 && out_has loss=0.25 && same "$(wafer -o json metrics 4 | points)" "$(points <"$folder/released/metrics")"
 ok 'an encrypted log and a metric series are kept'
 run 0 approval show 1 && out_has APPROVED && is 5 .reason.code ApprovalNeeded && run 2 data delete -y 4 && err_has 'legal hold'

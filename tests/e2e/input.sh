@@ -95,7 +95,7 @@ ok 'several systems are drained at once'
 # replayed TEXT: the jobs and system-seconds of a trace.
 replayed() {
     printf '%b' "$1" >"$trace" &&
-        wafer replay --strict --systems 4 -o json "$trace" | jq -r '"\(.jobs) \(.items[0].measures.system_s)"'
+        wafer replay --strict --systems 4 -o json "$trace" | plain_jq -r '"\(.jobs) \(.items[0].measures.system_s)"'
 }
 same "$(replayed 'JobID|JobName|Submit|Elapsed|Timelimit|NNodes|
 7|"a|2024-01-01T08:00:00|00:01:40|Partition_Limit|2|

@@ -257,7 +257,7 @@ retry: {max: 1000, backoff: {first: 1s, max: 5s}}
 JOB
 }
 
-field() { wafer -o json show "$1" 2>/dev/null | jq -r ".item$2"; }
+field() { wafer -o json show "$1" 2>/dev/null | plain_jq -r ".item$2"; }
 is() { # JOB FIELD VALUE
     set -- "$1" "$2" "${3-}" "$(field "$1" "$2")"
     [ "$4" = "$3" ]

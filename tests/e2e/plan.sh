@@ -5,7 +5,7 @@
 
 config=$top_srcdir/examples/config-8b.json
 seeds=$top_srcdir/tests/fuzz/corpus/import
-holds() { same "$(jq "$1" "$folder/out")" true; }
+holds() { same "$(plain_jq "$1" <"$folder/out")" true; }
 export WAFER_SOCKET="$folder/none.sock"
 
 run 0 plan "$config" --compare --limit 90d -o json && holds '.parameters == 8030261248 and (.rows | length) == 8' &&

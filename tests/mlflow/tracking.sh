@@ -9,8 +9,8 @@ run_of() { wafer -o json report "$1" | jq -r '.items[0].provenance.mlflow_run'; 
 run_is() { [ "$(runs_of "$1" | jq -r '.[].info.status')" = "$2" ]; } # and there is only one
 tag() { runs_of "$1" | jq -r --arg key "$2" '.[].data.tags[] | select(.key == $key).value'; }
 is_delivered() { [ "$(tag "$1" waferd.state)" = "$2" ] && run_is "$1" "$3"; }
-losses() { mlflow_api "metrics/get-history?run_id=$(run_of "$1")&metric_key=loss&max_results=25000" | jq -c '[.metrics[] | [.step, .value]] | sort'; }
-has_all_losses() { [ "$(losses "$1")" = "$(wafer -o json metrics "$1" | jq -c '[.points[] | select(.loss) | [.step, .loss]] | sort')" ]; }
+losses() { mlflow_api "metrics/get-history?run_id=$(run_of "$1")&metric_key=loss&max_results=25000" | plain_jq -c '[.metrics[] | [.step, .value]] | sort'; }
+has_all_losses() { [ "$(losses "$1")" = "$(wafer -o json metrics "$1" | plain_jq -c '[.points[] | select(.loss) | [.step, .loss]] | sort')" ]; }
 target='quality={metric: eval_loss, target: 2}'
 
 mkdir "$folder/policies"

@@ -2,7 +2,7 @@
 # Metric series: what is recorded, and what survives restarts, backups and deletion.
 # shellcheck disable=SC1091,SC2154,SC2016,SC2317,SC2034
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
-points() { wafer -o json metrics "$1" | jq -c ".points | $2"; }
+points() { wafer -o json metrics "$1" | plain_jq -c ".points | $2"; }
 has_points() { [ "$(points "$1" length)" = "$2" ]; }
 site_with ''
 
