@@ -8,7 +8,7 @@ cp "$folder/out" "$folder/names"
 exits 0
 wrong=$?
 while read -r name; do
-    "$wafer" schema "$name" >"$folder/schema" &&
+    "$wafer" schema "$name" >"$folder/schema" && cat "$folder/schema" >>"$folder/documents/schemas" &&
         [ "$(jq -r '.title + " " + .type + " " + ."$schema"' "$folder/schema")" = \
             "$name object https://json-schema.org/draft/2020-12/schema" ] || { echo "# $name"; wrong=1; }
 done <"$folder/names"
@@ -38,7 +38,6 @@ run show show 7 --spec -o json
 exits 0
 run show show 7 -o ndjson
 exits 0
-rm -f "$folder/documents/"[12] # those were schemas
 documents_match
 
 kept=0
