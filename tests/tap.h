@@ -17,11 +17,11 @@
 #define TAP_IS_SANITIZED 0
 #endif
 
-/* Of `count` rounds that differ by their seed alone: all, but a fifth with sanitizers, where each
- * takes five times as long. The build without them runs the others. */
+/* How many of `count` rounds to run, if they differ only by their seed. A fifth runs with
+ * sanitizers, and in ./check, which sets WAFERD_FEW_SEEDS. ./check --all runs all of them. */
 static inline int tap_rounds(size_t count)
 {
-    return (int)(TAP_IS_SANITIZED ? (count + 4) / 5 : count);
+    return (int)(TAP_IS_SANITIZED || getenv("WAFERD_FEW_SEEDS") ? (count + 4) / 5 : count);
 }
 
 /* In a child that may be killed at any moment: every assertion tells Check where it is, in a file

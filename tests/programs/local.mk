@@ -1,9 +1,9 @@
 # tests/programs — real programs, from the command line. The longest come first.
-dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/programs/kills.sh \
+dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/outputs.sh tests/programs/faults.sh tests/programs/kills.sh \
   tests/programs/torch_hosts.sh tests/programs/remote.sh tests/programs/governance.sh tests/programs/cases.sh \
   tests/programs/checkpoints.sh tests/programs/run.sh tests/programs/encryption.sh tests/programs/moves.sh \
   tests/programs/series.sh tests/programs/provenance.sh tests/programs/differential.sh \
-  tests/programs/outputs.sh tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
+  tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
   tests/programs/personal_hosts.sh tests/programs/personal_repair.sh \
   tests/programs/personal.sh tests/programs/shared_host.sh \
   tests/programs/portable.sh tests/programs/environment.sh \
