@@ -49,7 +49,7 @@ id=$(start --set 'systems={count: 1, names: [g2]}' ./waiter) && within 30 is "$i
     next=$(start --set 'systems={count: 1, names: [g2]}' true) && began=$(date +%s) && touch go && ends 0 "$id" &&
     within 30 is "$next" '.state != "PENDING"' true && rm used-1 && took=$(($(date +%s) - began)) && ends 0 "$next" &&
     { [ "$took" -ge 5 ] || ! has_event "$next" 'another process'; } &&
-    is "$id" '.cost.amount | tonumber' 0
+    is "$id" '.cost.amount | tonumber == 0' true
 ok "a job's own memory is not foreign, also while the driver frees it, and its GPU costs nothing"
 
 url=$(wafer dashboard | grep -o 'http://[^/]*') && unset WAFER_RUN_HEALTH_INTERVAL &&
