@@ -53,7 +53,7 @@ read_uptime() { IFS=. read -r uptime_s _ </proc/uptime; }
 # The limit is a few seconds longer on any machine, and at most four minutes longer on a busy one.
 within() {
     read_uptime
-    # $1 is the deadline, and $2 counts the tries. They are no variables, because COMMAND may call this function too.
+    # $1 is the deadline, and $2 counts the tries. Variables would be overwritten if COMMAND calls this function.
     set -- $((uptime_s + 10 + ($1 * slowness < $1 + 230 ? $1 * slowness : $1 + 230))) 1 "$@"
     until after_three "$@" 2>/dev/null; do
         read_uptime

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """validate.py WAFER FILE... - check every JSON document in the files against `wafer schema`.
 
-A file may hold several documents; a .yaml file holds one, whose kind names the schema. What a schema leaves open for later versions is closed here: a key that
-it does not name is an error. A document that is a schema is checked against JSON Schema's own. Exit 0: all match; 1: some do not, and each is told; 77: no validator.
+A file may hold several documents. A .yaml file holds one, whose kind names the schema. A key that the schema does not
+name is an error. A document that is itself a schema must be a valid JSON Schema.
+
+Exit status: 0 if all match, 1 if some do not (each is printed), and 77 if the validator is not installed.
 """
 import json
 import re
