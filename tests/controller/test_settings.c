@@ -4,7 +4,7 @@
 #include <pwd.h>
 #include <string.h>
 
-#include "api/reclaimer.h"
+#include "api/disposal/reclaimer.h"
 #include "base/memory.h"
 #include "scratch.h"
 #include "tap.h"

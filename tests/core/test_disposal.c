@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "core/governance/disposal.h"
-#include "core/usage/reclaim.h"
+#include "core/governance/reclaim.h"
 #include "model/bind/bind.h"
 #include "policy/data_rules.h"
 #include "scenario_inside.h"

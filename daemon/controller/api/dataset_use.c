@@ -3,8 +3,8 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "api/disposal/history_walk.h"
 #include "api/history.h"
-#include "api/history_walk.h"
 #include "api/owners.h"
 #include "api/session.h"
 #include "api/sight.h"

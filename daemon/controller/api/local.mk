@@ -5,9 +5,12 @@ libapi_a_SOURCES = \
   daemon/controller/api/audit_export.c daemon/controller/api/audit_export.h \
   daemon/controller/api/checkpoint_read.c daemon/controller/api/checkpoint_read.h \
   daemon/controller/api/dataset_use.c daemon/controller/api/dataset_use.h \
-  daemon/controller/api/due_data.c daemon/controller/api/due_data.h \
-  daemon/controller/api/history_walk.c daemon/controller/api/history_walk.h \
-  daemon/controller/api/erasures.c daemon/controller/api/erasures.h \
+  daemon/controller/api/disposal/due_data.c daemon/controller/api/disposal/due_data.h \
+  daemon/controller/api/disposal/erasures.c daemon/controller/api/disposal/erasures.h \
+  daemon/controller/api/disposal/history_walk.c daemon/controller/api/disposal/history_walk.h \
+  daemon/controller/api/disposal/reclaimer.c daemon/controller/api/disposal/reclaimer.h \
+  daemon/controller/api/disposal/sweeper.c daemon/controller/api/disposal/sweeper.h \
+  daemon/controller/api/disposal/trimmer.c daemon/controller/api/disposal/trimmer.h \
   daemon/controller/api/facts.c daemon/controller/api/facts.h \
   daemon/controller/api/history.c daemon/controller/api/history.h \
   daemon/controller/api/identity.c daemon/controller/api/identity.h \
@@ -19,7 +22,4 @@ libapi_a_SOURCES = \
   daemon/controller/api/sight.c daemon/controller/api/sight.h \
   daemon/controller/api/snapshot_read.c daemon/controller/api/snapshot_read.h \
   daemon/controller/api/snapshot_write.c daemon/controller/api/snapshot_write.h \
-  daemon/controller/api/streams.c daemon/controller/api/streams.h \
-  daemon/controller/api/reclaimer.c daemon/controller/api/reclaimer.h \
-  daemon/controller/api/sweeper.c daemon/controller/api/sweeper.h \
-  daemon/controller/api/trimmer.c daemon/controller/api/trimmer.h
+  daemon/controller/api/streams.c daemon/controller/api/streams.h

@@ -414,7 +414,7 @@ bool core_limit_largest_holder(struct core *core, int64_t limit_bytes, const uin
                                const int64_t *bytes, size_t count, bool *ret_is_refused,
                                uid_t *ret_uid);
 
-/* For the vault of a personal site; see api/reclaimer.h. */
+/* For the vault of a personal site; see api/disposal/reclaimer.h. */
 struct core_space {
     int64_t used_bytes, limit_bytes; /* of the owner's quota; 0: no limit */
     int64_t room_bytes;              /* that running programs need for their saves on `device` */

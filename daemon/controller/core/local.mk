@@ -29,6 +29,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/governance/disposal.c daemon/controller/core/governance/disposal.h \
   daemon/controller/core/governance/governance.h \
   daemon/controller/core/governance/lineage.c daemon/controller/core/governance/lineage.h \
+  daemon/controller/core/governance/reclaim.c daemon/controller/core/governance/reclaim.h \
   daemon/controller/core/governance/tokens.c daemon/controller/core/governance/tokens.h \
   daemon/controller/core/governance/tracking.c daemon/controller/core/governance/tracking.h \
   daemon/controller/core/governance/trimming.c daemon/controller/core/governance/trimming.h \
@@ -122,6 +123,5 @@ libcore_a_SOURCES = \
   daemon/controller/core/usage/quotas.c daemon/controller/core/usage/quotas.h \
   daemon/controller/core/usage/resource_use.c daemon/controller/core/usage/resource_use.h \
   daemon/controller/core/usage/statistics.c daemon/controller/core/usage/statistics.h \
-  daemon/controller/core/usage/reclaim.c daemon/controller/core/usage/reclaim.h \
   daemon/controller/core/usage/storage.c daemon/controller/core/usage/storage.h
 CORE_LIBS = libcore.a libscheduler.a libplan.a $(POLICY_LIBS)

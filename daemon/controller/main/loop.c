@@ -9,11 +9,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "api/disposal/sweeper.h"
 #include "api/owners.h"
 #include "api/session.h"
 #include "api/sight.h"
 #include "api/streams.h"
-#include "api/sweeper.h"
 #include "async/workers.h"
 #include "base/duration.h"
 #include "base/memory.h"

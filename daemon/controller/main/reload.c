@@ -7,7 +7,7 @@
 #include <sysexits.h>
 #include <systemd/sd-daemon.h>
 
-#include "api/due_data.h"
+#include "api/disposal/due_data.h"
 #include "api/session.h"
 #include "async/workers.h"
 #include "base/digest.h"

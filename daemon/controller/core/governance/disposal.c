@@ -8,10 +8,10 @@
 #include "core/cluster/cluster_time.h"
 #include "core/governance/approvals.h"
 #include "core/governance/datasets.h"
+#include "core/governance/reclaim.h"
 #include "core/governance/trimming.h"
 #include "core/job/checkpoints.h"
 #include "core/job/retention.h"
-#include "core/usage/reclaim.h"
 
 /* ---- legal holds ---- */
 

@@ -1,7 +1,7 @@
 /* disposal — decides when the data of an ended job is deleted.
  *
  * A legal hold overrides an erasure, an erasure overrides a pin, and a pin overrides a retention
- * period. api/sweeper.h describes how the deletion is carried out. */
+ * period. api/disposal/sweeper.h describes how the deletion is carried out. */
 #ifndef WAFERD_CORE_DISPOSAL_H
 #define WAFERD_CORE_DISPOSAL_H
 

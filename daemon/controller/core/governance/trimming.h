@@ -1,4 +1,5 @@
-/* trimming — decides which ended jobs leave the history. api/trimmer.h describes the pass. */
+/* trimming — decides which ended jobs leave the history. api/disposal/trimmer.h describes the pass.
+ */
 #ifndef WAFERD_CORE_TRIMMING_H
 #define WAFERD_CORE_TRIMMING_H
 

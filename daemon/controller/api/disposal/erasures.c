@@ -1,4 +1,4 @@
-#include "api/erasures.h"
+#include "api/disposal/erasures.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -6,10 +6,11 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "api/disposal/history_walk.h"
+#include "api/disposal/sweeper.h"
 #include "api/facts.h"
 #include "api/owners.h"
 #include "api/session.h"
-#include "api/sweeper.h"
 #include "async/workers.h"
 #include "base/duration.h"
 #include "base/map.h"
@@ -218,18 +219,12 @@ static int add_program(struct daemon *daemon, struct survey *survey, const struc
 static int visit_next(struct daemon *daemon, struct survey *survey, struct diag *diag)
 {
     Wafer__Erasure *result = survey->result;
-    struct facts_wish wish = { .has_target = true, .target.has_job = true };
     struct facts_held held;
-    int r =
-        store_next_candidate(daemon->store, survey->next_job, result->dataset, &wish.target.job);
-    uint64_t job = wish.target.job;
+    int r = history_next(daemon->store, result->dataset, &survey->next_job, &held, diag);
 
-    if (r < 0)
-        return r == -ENOENT ? 0 : diag_fail(diag, r, "cannot read the job history");
-    survey->next_job = job + 1;
-    r = facts_find(daemon->store, &wish, &held, diag);
-    if (r < 0)
+    if (r <= 0)
         return r;
+    uint64_t job = survey->next_job - 1;
     if (!map_get(&survey->active, job) && core_derives_from(&held.facts, result->dataset)) {
         add_job(daemon, survey, job, held.facts.removed != DATA_ALL);
         if (held.facts.deleted != DATA_ALL && core_is_held(daemon->core, &held.facts))

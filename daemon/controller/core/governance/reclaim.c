@@ -1,5 +1,6 @@
-/* Chooses the checkpoints that a personal vault deletes to free space; see api/reclaimer.h. */
-#include "core/usage/reclaim.h"
+/* Chooses the checkpoints that a personal vault deletes to free space; see
+ * api/disposal/reclaimer.h. */
+#include "core/governance/reclaim.h"
 
 #include "base/memory.h"
 #include "core/governance/disposal.h"

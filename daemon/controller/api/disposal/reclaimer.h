@@ -12,8 +12,8 @@
  *
  * It measures again after each deletion. If the quota is still exceeded at the end, the core
  * refuses the backups that may be skipped. */
-#ifndef WAFERD_API_RECLAIMER_H
-#define WAFERD_API_RECLAIMER_H
+#ifndef WAFERD_API_DISPOSAL_RECLAIMER_H
+#define WAFERD_API_DISPOSAL_RECLAIMER_H
 
 #include "runtime/daemon.h"
 

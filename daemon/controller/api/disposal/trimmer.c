@@ -1,4 +1,4 @@
-#include "api/trimmer.h"
+#include "api/disposal/trimmer.h"
 
 #include <errno.h>
 

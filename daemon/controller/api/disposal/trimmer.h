@@ -3,8 +3,8 @@
  * A pass walks the history from the newest job to the oldest, so that it knows which jobs the ones
  * that stay refer to. The tasks of an array leave together. A job first loses its log through the
  * sweeper, and leaves in a later pass. The sweeper also gives the trimmer its turns. */
-#ifndef WAFERD_API_TRIMMER_H
-#define WAFERD_API_TRIMMER_H
+#ifndef WAFERD_API_DISPOSAL_TRIMMER_H
+#define WAFERD_API_DISPOSAL_TRIMMER_H
 
 #include "runtime/daemon.h"
 

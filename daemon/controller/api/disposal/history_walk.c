@@ -1,4 +1,4 @@
-#include "api/history_walk.h"
+#include "api/disposal/history_walk.h"
 
 #include <errno.h>
 
@@ -27,21 +27,27 @@ static void walk_free(void *userdata)
     free(walk);
 }
 
-/* 1: there may be more jobs; 0: the walk is over. */
-static int visit_next(struct walk *walk, struct diag *diag)
+int history_next(struct store *store, const char *dataset, uint64_t *cursor, struct facts_held *ret,
+                 struct diag *diag)
 {
-    struct store *store = walk->daemon->store;
     struct facts_wish wish = { .has_target = true, .target.has_job = true };
-    struct facts_held held;
-    int r = walk->dataset
-                ? store_next_candidate(store, walk->next_job, walk->dataset, &wish.target.job)
-                : store_history_next(store, walk->next_job, &wish.target.job);
+    int r = dataset ? store_next_candidate(store, *cursor, dataset, &wish.target.job)
+                    : store_history_next(store, *cursor, &wish.target.job);
 
     if (r < 0)
         return r == -ENOENT ? 0 : diag_fail(diag, r, "cannot read the job history");
-    walk->next_job = wish.target.job + 1;
-    r = facts_find(store, &wish, &held, diag);
-    if (r < 0)
+    *cursor = wish.target.job + 1;
+    r = facts_find(store, &wish, ret, diag);
+    return r < 0 ? r : 1;
+}
+
+/* 1: there may be more jobs; 0: the walk is over. */
+static int visit_next(struct walk *walk, struct diag *diag)
+{
+    struct facts_held held;
+    int r = history_next(walk->daemon->store, walk->dataset, &walk->next_job, &held, diag);
+
+    if (r <= 0)
         return r;
     bool is_wanted =
         held.facts.state && (!walk->dataset || core_derives_from(&held.facts, walk->dataset));

@@ -1,9 +1,10 @@
 /* history_walk — visits ended jobs a few at a time, so that clients are served meanwhile. */
-#ifndef WAFERD_API_HISTORY_WALK_H
-#define WAFERD_API_HISTORY_WALK_H
+#ifndef WAFERD_API_DISPOSAL_HISTORY_WALK_H
+#define WAFERD_API_DISPOSAL_HISTORY_WALK_H
 
 #include <stdbool.h>
 
+#include "api/facts.h"
 #include "core/core.h"
 
 struct daemon;
@@ -15,6 +16,11 @@ struct history_walk_ops {
     void (*finish)(void *userdata, const char *error);
     void (*free)(void *userdata);
 };
+
+/* Read the first ended job at or after `cursor`, and move the cursor past it. With a `dataset`,
+ * jobs that cannot derive from it are skipped. Returns 1, 0 at the end, or a negative errno. */
+int history_next(struct store *store, const char *dataset, uint64_t *cursor, struct facts_held *ret,
+                 struct diag *diag);
 
 /* Visit the jobs that have ended by now and derive from `dataset`, or all if that is NULL. */
 void history_walk(struct daemon *daemon, const char *dataset, const struct history_walk_ops *ops,

@@ -1,6 +1,6 @@
 /* due_data — how much stored data a draft of retention.yaml would delete. */
-#ifndef WAFERD_API_DUE_DATA_H
-#define WAFERD_API_DUE_DATA_H
+#ifndef WAFERD_API_DISPOSAL_DUE_DATA_H
+#define WAFERD_API_DISPOSAL_DUE_DATA_H
 
 #include "core/core.h"
 

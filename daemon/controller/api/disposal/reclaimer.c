@@ -1,4 +1,4 @@
-#include "api/reclaimer.h"
+#include "api/disposal/reclaimer.h"
 
 #include "api/facts.h"
 #include "async/workers.h"

@@ -1,12 +1,12 @@
-#include "api/sweeper.h"
+#include "api/disposal/sweeper.h"
 
 #include <errno.h>
 #include <inttypes.h>
 
-#include "api/erasures.h"
+#include "api/disposal/erasures.h"
+#include "api/disposal/reclaimer.h"
+#include "api/disposal/trimmer.h"
 #include "api/facts.h"
-#include "api/reclaimer.h"
-#include "api/trimmer.h"
 #include "async/workers.h"
 #include "base/duration.h"
 #include "base/memory.h"

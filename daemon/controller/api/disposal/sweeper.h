@@ -3,8 +3,8 @@
  * The core cannot read history, so the sweeper shows it ended jobs, a few per turn. The core
  * records DATA_DELETING for what is due. Once that is durable a worker removes the files, and the
  * core records DATA_DELETED. A pass over history at start-up resumes unfinished deletions. */
-#ifndef WAFERD_API_SWEEPER_H
-#define WAFERD_API_SWEEPER_H
+#ifndef WAFERD_API_DISPOSAL_SWEEPER_H
+#define WAFERD_API_DISPOSAL_SWEEPER_H
 
 #include "runtime/daemon.h"
 

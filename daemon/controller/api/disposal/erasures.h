@@ -3,8 +3,8 @@
  * A survey is one pass over all jobs. It either answers a client, or gives the sweeper the jobs
  * that still have data. A survey of an erased dataset that finds no data left signs the
  * certificate. */
-#ifndef WAFERD_API_ERASURES_H
-#define WAFERD_API_ERASURES_H
+#ifndef WAFERD_API_DISPOSAL_ERASURES_H
+#define WAFERD_API_DISPOSAL_ERASURES_H
 
 #include "runtime/daemon.h"
 

@@ -1,4 +1,5 @@
-/* reclaim — deletes the checkpoints that api/reclaimer.h has chosen with the queries in core.h. */
+/* reclaim — deletes the checkpoints that api/disposal/reclaimer.h has chosen with the queries in
+ * core.h. */
 #ifndef WAFERD_CORE_RECLAIM_H
 #define WAFERD_CORE_RECLAIM_H
 
