@@ -133,6 +133,13 @@ uint64_t program_memory_bytes(const Wafer__Program *program, uint32_t systems)
     return memory_bytes_of(program, host_share(program, systems));
 }
 
+bool program_requests_all_memory(const Wafer__Program *program)
+{
+    const char *size = program->batch ? program_variable(program, "SLURM_MEM_PER_NODE") : NULL;
+
+    return size && strcmp(size, "0") == 0;
+}
+
 struct node_request program_node_request(const Wafer__Program *program, uint32_t systems)
 {
     uint32_t size = program_systems_per_node(program), nodes = (systems + size - 1) / size;

@@ -27,6 +27,7 @@ uint32_t program_task_count(const Wafer__Program *program, uint32_t systems);
 /* What the program requests of a host on which it has `systems`. 0: nothing. */
 uint32_t program_cpus(const Wafer__Program *program, uint32_t systems);
 uint64_t program_memory_bytes(const Wafer__Program *program, uint32_t systems);
+bool program_requests_all_memory(const Wafer__Program *program); /* sbatch --mem=0 */
 /* The CPUs that the scheduler counts. Without a request for CPUs, each task takes one if the script
  * gives the number of its tasks, or if the job is in a pool of CPUs. */
 uint32_t program_scheduled_cpus(const Wafer__Program *program, uint32_t systems, bool in_cpu_pool);

@@ -1,7 +1,5 @@
 #include "core/cluster/capacity.h"
 
-#include <string.h>
-
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/size.h"
@@ -24,14 +22,6 @@ static int64_t least(int64_t a, int64_t b)
 static bool is_exclusive(const Wafer__JobSpec *spec)
 {
     return spec->program && spec->program->batch && spec->program->batch->exclusive;
-}
-
-/* sbatch --mem=0 */
-static bool requests_all_memory(const Wafer__Program *program)
-{
-    const char *size = program->batch ? program_variable(program, "SLURM_MEM_PER_NODE") : NULL;
-
-    return size && strcmp(size, "0") == 0;
 }
 
 static struct amounts requested(const struct pool *pool, const Wafer__JobSpec *spec,
@@ -96,7 +86,7 @@ static struct amounts demand_of(const struct core *core, const struct job *job)
         return (struct amounts){ 0, 0 };
     uint32_t systems = job_systems_wanted(job);
     struct amounts demand = requested(pool, job->spec->message, systems);
-    if (!demand.memory_mib && requests_all_memory(job->spec->message->program))
+    if (!demand.memory_mib && program_requests_all_memory(job->spec->message->program))
         demand.memory_mib = UINT32_MAX;
     demand = fitted(pool, demand, systems);
     if (first)
