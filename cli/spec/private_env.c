@@ -165,8 +165,7 @@ static void add_all(const struct command *command, struct buffer *entries)
         owned(free) char *name = text_copy_length(*variable, strcspn(*variable, "="));
         bool is_local = strcmp(name, "MLFLOW_RUN_ID") == 0 && getenv("WAFER_JOB_ID");
         /* Inside a job, the devices are that job's, and not the user's choice. */
-        is_local |= (getenv("WAFER_JOB_ID") || getenv("SLURM_JOB_ID")) &&
-                    fnmatch(DEVICE_PATTERN, name, 0) == 0;
+        is_local |= (getenv("WAFER_JOB_ID") || getenv("SLURM_JOB_ID")) && devices_is_variable(name);
         is_local |= private_env_matches(name, local_variables, ELEMENTS(local_variables));
         if (!is_local && *name && strchr(*variable, '='))
             buffer_append(entries, *variable, strlen(*variable) + 1);

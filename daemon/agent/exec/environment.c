@@ -333,7 +333,7 @@ static void set_systems(const struct attempt *attempt, uint32_t rank, struct str
     for (size_t i = 0; i < attempt->launch->n_systems; i++)
         for (size_t j = 0; j < attempt->launch->systems[i]->n_env; j++) {
             const Wafer__KeyValue *variable = attempt->launch->systems[i]->env[j];
-            bool is_list = fnmatch(DEVICE_PATTERN, variable->key, 0) == 0;
+            bool is_list = devices_is_variable(variable->key);
             const char *before = is_list ? environment_get(&own, variable->key) : NULL;
             if (before && strcmp(before, variable->value) != 0)
                 set(&own, "%s=%s,%s", variable->key, before, variable->value);

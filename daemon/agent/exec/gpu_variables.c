@@ -1,6 +1,5 @@
 #include "exec/gpu_variables.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,12 +11,14 @@
 #include "model/program_resources.h"
 #include "spool/gpus.h"
 
-/* The value of the first variable of the job's systems whose name matches, or NULL. */
-static const char *pool_value(const Wafer__RunLaunch *launch, const char *pattern)
+/* The first value that the job's systems give to `name`, or to any device variable if `name` is
+ * NULL. NULL if there is none. */
+static const char *pool_value(const Wafer__RunLaunch *launch, const char *name)
 {
     for (size_t i = 0; i < launch->n_systems; i++)
         for (size_t j = 0; j < launch->systems[i]->n_env; j++)
-            if (fnmatch(pattern, launch->systems[i]->env[j]->key, 0) == 0)
+            if (name ? strcmp(launch->systems[i]->env[j]->key, name) == 0
+                     : devices_is_variable(launch->systems[i]->env[j]->key))
                 return launch->systems[i]->env[j]->value;
     return NULL;
 }
@@ -25,8 +26,7 @@ static const char *pool_value(const Wafer__RunLaunch *launch, const char *patter
 bool gpu_variables_drop(const Wafer__RunLaunch *launch, const char *entry)
 {
     owned(free) char *name = text_copy_length(entry, strcspn(entry, "="));
-    const char *assigned =
-        fnmatch(DEVICE_PATTERN, name, 0) == 0 ? pool_value(launch, DEVICE_PATTERN) : NULL;
+    const char *assigned = devices_is_variable(name) ? pool_value(launch, NULL) : NULL;
 
     return assigned && *assigned;
 }

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/diag.h"
 #include "base/memory.h"
-#include "gpu/vendor.h"
+#include "gpu/devices.h"
 #include "io/system.h"
 #include "model/message.h"
 #include "model/program_resources.h"
@@ -123,9 +123,9 @@ static Wafer__RunLaunch *with_nodes_of(const Wafer__RunLaunch *launch, uint32_t 
             continue;
         }
         for (size_t j = 0; j < system->n_env; j++)
-            if (strcmp(system->env[j]->key, gpu_vendor.variable) == 0) {
+            if (devices_is_variable(system->env[j]->key)) {
                 free(system->env[j]->value);
-                system->env[j]->value = gpus_visible(launch, i, size);
+                system->env[j]->value = gpus_join(launch, system->env[j]->key, i, size);
             }
         copy->systems[i / size] = system;
         copy->start->systems[i / size] = copy->start->systems[i];

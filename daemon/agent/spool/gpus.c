@@ -45,7 +45,7 @@ void gpus_name(const char *text, const Wafer__RunLaunch *launch)
     }
 }
 
-char *gpus_visible(const Wafer__RunLaunch *launch, size_t first, size_t count)
+char *gpus_join(const Wafer__RunLaunch *launch, const char *name, size_t first, size_t count)
 {
     owned(buffer_done) struct buffer list = BUFFER_EMPTY;
     const char *previous = "";
@@ -53,11 +53,15 @@ char *gpus_visible(const Wafer__RunLaunch *launch, size_t first, size_t count)
     for (size_t i = first; i < first + count; i++)
         for (size_t j = 0; j < launch->systems[i]->n_env; j++) {
             const Wafer__KeyValue *variable = launch->systems[i]->env[j];
-            if (strcmp(variable->key, gpu_vendor.variable) != 0 ||
-                strcmp(variable->value, previous) == 0)
+            if (strcmp(variable->key, name) != 0 || strcmp(variable->value, previous) == 0)
                 continue;
             buffer_format(&list, "%s%s", list.length ? "," : "", variable->value);
             previous = variable->value;
         }
     return buffer_text(&list);
+}
+
+char *gpus_visible(const Wafer__RunLaunch *launch, size_t first, size_t count)
+{
+    return gpus_join(launch, gpu_vendor.variable, first, count);
 }

@@ -15,7 +15,10 @@ bool gpus_is_full(const Wafer__Gpu *gpu, struct amount limit);
  * of a query that begins with the UUID, confirms every index, and otherwise by UUID. */
 void gpus_name(const char *text, const Wafer__RunLaunch *launch);
 
-/* The device list of `count` systems from `first` on; may be empty. The caller frees it. */
+/* The values of the device variable `name` of `count` systems from `first` on, as one list. It may
+ * be empty. The caller frees it. */
+char *gpus_join(const Wafer__RunLaunch *launch, const char *name, size_t first, size_t count);
+/* The same for the variable of the GPUs that Waferd detects. */
 char *gpus_visible(const Wafer__RunLaunch *launch, size_t first, size_t count);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/digest.h"
 #include "base/duration.h"
 #include "base/number.h"
+#include "gpu/devices.h"
 #include "io/files.h"
 #include "io/shell_state.h"
 #include "model/limits.h"
@@ -63,7 +64,7 @@ static void add_environment(const struct srun *self, Wafer__TaskFrame__Start *st
         for (size_t i = 0; i < self->allocation->n_env; i++)
             is_unchanged |= self->allocation->env[i] == hash;
         if (!self->options.export || is_slurm || strncmp(name, "WAFER_", 6) == 0 ||
-            strstr(name, "_VISIBLE_DEVICES") || is_listed(self->options.export, name))
+            devices_is_variable(name) || is_listed(self->options.export, name))
             MESSAGE_APPEND(start, env, is_unchanged && !is_slurm ? TAKE(name) : text_copy(*each));
     }
 }

@@ -38,7 +38,7 @@ static void set_step_environment(const Wafer__TaskFrame__Start *start,
                                  const Wafer__RunLaunch *launch)
 {
     variables_set_node(launch, start->node);
-    variables_select_gpus(start->first_gpu, start->gpu_count);
+    variables_select_gpus(launch, start->first_gpu, start->gpu_count);
     for (size_t i = 0; i < start->n_env; i++)
         if (!strchr(start->env[i], '=') && getenv(start->env[i]))
             start->env[i] = text_format("%s=%s", start->env[i], variable_text(start->env[i]));

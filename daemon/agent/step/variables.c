@@ -72,20 +72,32 @@ void variables_set_counts(const char *names, Wafer__Allocation__Node *const *nod
     set_list(names, &list);
 }
 
-void variables_select_gpus(uint32_t first, uint32_t count)
+static void select_devices(const char *name, uint32_t first, uint32_t count)
 {
-    for (const char *const *name = device_variables; count > 0 && *name; name++) {
-        owned(free) char *copy = text_copy(getenv(*name));
-        struct buffer list = BUFFER_EMPTY;
-        char *devices[256];
-        size_t total = 0;
-        for (char *rest = copy; rest && total < ELEMENTS(devices);)
-            devices[total++] = strsep(&rest, ",");
-        for (size_t j = 0; j < count && j < total; j++)
-            buffer_format(&list, ",%s", devices[(first + j) % total]);
-        if (total > 0)
-            set_list(*name, &list);
-    }
+    owned(free) char *copy = text_copy(getenv(name));
+    struct buffer list = BUFFER_EMPTY;
+    char *devices[256];
+    size_t total = 0;
+
+    for (char *rest = copy; rest && total < ELEMENTS(devices);)
+        devices[total++] = strsep(&rest, ",");
+    for (size_t j = 0; j < count && j < total; j++)
+        buffer_format(&list, ",%s", devices[(first + j) % total]);
+    if (total > 0)
+        set_list(name, &list);
+}
+
+/* Another vendor's variable is narrowed only if the pool sets it. A script's own
+ * HIP_VISIBLE_DEVICES, for example, counts within the pool's ROCR_VISIBLE_DEVICES. */
+void variables_select_gpus(const Wafer__RunLaunch *launch, uint32_t first, uint32_t count)
+{
+    const Wafer__RunLaunch__System *system = launch->systems[0];
+
+    for (const char *const *name = device_variables; count > 0 && *name; name++)
+        select_devices(*name, first, count);
+    for (size_t i = 0; count > 0 && i < system->n_env; i++)
+        if (devices_is_variable(system->env[i]->key) && !devices_is_known(system->env[i]->key))
+            select_devices(system->env[i]->key, first, count);
 }
 
 void variables_set_node(const Wafer__RunLaunch *launch, uint32_t node)
@@ -98,7 +110,7 @@ void variables_set_node(const Wafer__RunLaunch *launch, uint32_t node)
     for (size_t i = 0; i < launch->systems[own]->n_env; i++)
         if (strcmp(launch->systems[own]->env[i]->key, "PATH") != 0) /* which leads to srun */
             setenv(launch->systems[own]->env[i]->key, launch->systems[own]->env[i]->value, true);
-    variables_select_gpus(0, variable_number("SLURM_GPUS_ON_NODE"));
+    variables_select_gpus(launch, 0, variable_number("SLURM_GPUS_ON_NODE"));
 }
 
 static const char *pattern_value(char letter)

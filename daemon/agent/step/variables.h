@@ -22,7 +22,7 @@ void variables_set_counts(const char *names, Wafer__Allocation__Node *const *nod
 /* The variables of one of this host's nodes, such as its devices. */
 void variables_set_node(const Wafer__RunLaunch *launch, uint32_t node);
 /* Keep `count` of the visible GPUs. */
-void variables_select_gpus(uint32_t first, uint32_t count);
+void variables_select_gpus(const Wafer__RunLaunch *launch, uint32_t first, uint32_t count);
 
 /* Open the file of an --output pattern, as sbatch(1) describes them. Returns -1 after a message. */
 int pattern_open(const char *pattern, bool appends);

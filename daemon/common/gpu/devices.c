@@ -10,6 +10,23 @@
 const char *const device_variables[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
                                          "ZE_AFFINITY_MASK", NULL };
 
+bool devices_is_known(const char *name)
+{
+    for (const char *const *known = device_variables; *known; known++)
+        if (strcmp(name, *known) == 0)
+            return true;
+    return false;
+}
+
+bool devices_is_variable(const char *name)
+{
+    static const char suffix[] = "_VISIBLE_DEVICES";
+    size_t length = strlen(name);
+
+    return devices_is_known(name) ||
+           (length >= strlen(suffix) && strcmp(name + length - strlen(suffix), suffix) == 0);
+}
+
 bool devices_are_valid(const char *list)
 {
     owned(free) char *copy = text_copy(list);

@@ -8,8 +8,9 @@
 
 /* Those of all vendors, which Slurm sets for a job. The list ends with NULL. */
 extern const char *const device_variables[];
-/* Most variables of this kind match it, including those that Waferd does not know. */
-#define DEVICE_PATTERN "*_VISIBLE_DEVICES"
+bool devices_is_known(const char *name); /* it is in that list */
+/* Whether `name` is known, or ends in _VISIBLE_DEVICES as most other vendors' do. */
+bool devices_is_variable(const char *name);
 
 /* Whether `list` has only indices and UUIDs of whole GPUs, and at least one. */
 bool devices_are_valid(const char *list);
