@@ -493,6 +493,7 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     SET(view, spare, system->is_spare);
     view->hostname = text_copy(system_hostname(system));
     view->node = text_copy(system_node_name(core, system));
+    view->fabric = text_copy(state->fabric);
     capable_describe(system->agent, view);
     if (system->job)
         SET(view, job, system->job->state.id);

@@ -246,6 +246,21 @@ struct lost {
     size_t count, capacity;
 };
 
+/* What the controller knows of a system that is one GPU. It is live, and starts as zero. */
+struct system_gpu {
+    /* from the agent's latest report */
+    uint64_t model_key;
+    int64_t memory_bytes, room_micro;
+    uint32_t outside_use;
+    bool has_display;
+    /* for sharing.c */
+    bool was_shared;  /* since it was last empty */
+    bool checks_room; /* the agent refused a sharer, so `room_micro` limits the next */
+    bool is_closed;   /* a sharer ran out of memory, and no other has left since */
+    uint64_t crowded_array; /* it holds at most `crowded_count` sharers if these tasks join */
+    size_t crowded_count;
+};
+
 struct system {
     Wafer__SystemState state;
     struct hash hash;
@@ -273,6 +288,7 @@ struct system {
     /* It has just failed, and may soon be back: planned with as if a job held it until then. */
     struct schedule_entry away;
     bool is_spare; /* it is idle, and kept back: spares.c */
+    struct system_gpu gpu;
 };
 
 /* Systems of one host that are kept for a job until it can start there. */
@@ -282,6 +298,7 @@ struct claim {
     struct system **systems;
     uint32_t count;
     uint32_t in_group; /* as that of a job */
+    int64_t spare_micro; /* of its GPU, during one search: sharing_awaits_claim() */
     struct list link;  /* core->claims, in the order in which they were laid */
 };
 
