@@ -24,15 +24,25 @@ struct monitor {
     size_t ids_left;
 };
 
+static bool is_cpu_pool(const struct core_pool *pool)
+{
+    return pool->figures && pool->figures->target == WAFER__PLATFORM__TARGET__cpu;
+}
+
+/* CPUs are never added to accelerators. They count only on a site that has nothing else. */
 static struct sample sample_now(const struct daemon *daemon)
 {
     struct sample sample = { .at_us = daemon_time_us(daemon) };
     uint32_t counts[SYSTEM_USES] = { 0 };
     /* The other pools of a personal controller are simulated, or count CPUs. */
     size_t pools = settings_are_personal(daemon->settings) ? 1 : daemon->settings->pool_count;
+    bool has_only_cpus = true;
 
     for (size_t i = 0; i < pools; i++)
-        core_count_systems(daemon->core, i, counts);
+        has_only_cpus &= is_cpu_pool(&daemon->settings->pools[i]);
+    for (size_t i = 0; i < pools; i++)
+        if (has_only_cpus || !is_cpu_pool(&daemon->settings->pools[i]))
+            core_count_systems(daemon->core, i, counts);
     for (size_t i = 0; i < SYSTEM_USES; i++)
         sample.systems += counts[i];
     sample.busy = counts[USE_BUSY];
