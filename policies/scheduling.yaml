@@ -6,8 +6,9 @@ backfill: easy          # none, easy, easy_sjbf or conservative
 order: fcfs             # within a priority: fcfs, sjf, wfp or policy
 # depth: 1000           # the number of jobs with a reserved start under conservative backfill
 # quotas:                      # default: no limits; `wafer quota show` prints usage
-#   - {every: user, systems: 8, pending: 1000, max_limit: 2d}
-#   - {project: nlp, systems: 24, system_hours: {max: 5000, window: 30d}}
+#   # In `pools`, list every pool of accelerators, including fallback pools, and no pool of CPUs.
+#   - {every: user, pools: [wafer, gpu], systems: 8, pending: 1000, max_limit: 2d}
+#   - {project: nlp, pools: [wafer, gpu], systems: 24, system_hours: {max: 5000, window: 30d}}
 #   - {project: vision, budget: {soft: "800.00 EUR", hard: "1000.00 EUR", window: 30d}}
 # preempt: {by: p1, of: p3}    # p0 and p1 jobs may preempt p3 jobs, which checkpoint and requeue
 # Settings for `order: policy`. The weights and half-life shown are the defaults.

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/date.h"
 #include "base/hint.h"
@@ -122,6 +123,21 @@ static void cell_of_storage(struct table *table, const Wafer__Quota *quota)
                    quota->storage_bytes ? units_bytes(quota->storage_bytes).text : NULL);
 }
 
+static void print_notes(const struct command *command, const Wafer__Quota *quota)
+{
+    owned(buffer_done) struct buffer pools = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < quota->n_pools; i++)
+        buffer_format(&pools, "%s%s", i ? ", " : "", quota->pools[i]);
+    if (pools.length)
+        output_line(command, "%s %s: SYSTEMS and HOURS count only the pool%s %.*s",
+                    kind_name(quota), quota->name, quota->n_pools == 1 ? "" : "s",
+                    (int)pools.length, buffer_data(&pools));
+    if (quota->by_hand)
+        output_line(command, "%s %s: overridden until the serial in scheduling.yaml changes",
+                    kind_name(quota), quota->name);
+}
+
 static void print_table(const struct command *command, const Wafer__QuotaList *list)
 {
     static const struct column columns[] = {
@@ -158,9 +174,7 @@ static void print_table(const struct command *command, const Wafer__QuotaList *l
     }
     table_print(table, !command_has(command, FLAG_NO_HEADER));
     for (size_t i = 0; i < list->n_items; i++)
-        if (list->items[i]->by_hand)
-            output_line(command, "%s %s: overridden until the serial in scheduling.yaml changes",
-                        kind_name(list->items[i]), list->items[i]->name);
+        print_notes(command, list->items[i]);
 }
 
 /* Put the uid of `user` into the request. It must exist, unless the request names a project too. */

@@ -177,10 +177,14 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
     for (size_t i = 0; i < job_count; i++) {
         const struct job *job = jobs[i];
         Wafer__Job__State state = job->state.state;
-        if (job_quota(job, quota->kind) != quota)
+        if (job_party_quota(job, quota->kind) != quota)
             continue;
         pending += state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
         running += job_has_systems(job);
+        assert(!job->admitted || !quota_is_spent_for(quota, job) || job_quota(job, quota->kind) ||
+               !list_is_empty(&quota->open_link));
+        if (!job_quota(job, quota->kind))
+            continue;
         bool is_first = true, all_stop = state == WAFER__JOB__STATE__STOPPING;
         for (size_t j = 0; job->state.n_systems == 1 && j < job_count; j++) {
             const struct job *other = jobs[j];

@@ -156,11 +156,14 @@ const char *holders_add(struct holders *holders, const Wafer__Record *record,
         const struct quota_limits *limits =
             limits_of(holders, rules, holder, (enum quota_kind)kind);
         int64_t used_us = 0;
+        if (!limits || !quota_counts_pool(limits, holder->queue))
+            continue;
         for (size_t i = 0; i < holders->count; i++)
-            if (is_counted(&holders->items[i], holder, (enum quota_kind)kind))
+            if (is_counted(&holders->items[i], holder, (enum quota_kind)kind) &&
+                quota_counts_pool(limits, holders->items[i].queue))
                 add(holders, &holders->items[i], (enum quota_kind)kind, record->time_us, &used,
                     &used_us);
-        if (limits && (kind != QUOTA_PROJECT || *holder->project) &&
+        if ((kind != QUOTA_PROJECT || *holder->project) &&
             (used > limits->systems || (record->time_us < DAY_US && used_us >= limits->system_us)))
             return whose[kind];
     }

@@ -66,10 +66,12 @@ static int64_t micro_of(struct quota_rule *rule, const char *text)
 
 /* `quotas user:every=s2,p10 project:nlp=s4 queue:wafer=m2h,d1h`: systems at once, pending, array,
  * maximum and default of limits; h50m,w90,b100: time of systems, and cents to be warned of and to
- * be had, in 2 days; t50m: time of systems in one day. From then on, also after a restart. */
+ * be had, in 2 days; t50m: time of systems in one day; g: only the pool gpu counts. From then on,
+ * also after a restart. */
 static void on_quotas(struct scenario *scenario)
 {
     static const char *const kinds[] = { "user", "project", "queue" };
+    static char *gpu_pool[] = { (char *)"gpu" };
     struct quota_rule *items = scenario->site.quota_items;
     struct quota_rules *quotas = &scenario->site.quotas;
 
@@ -99,6 +101,7 @@ static void on_quotas(struct scenario *scenario)
             case 'd': rule->limits.limit_default_us = parse_time(of); break;
             case 'h': rule->limits.system_us = parse_time(of), rule->limits.system_days = 2; break;
             case 't': rule->limits.system_us = parse_time(of), rule->limits.system_days = 1; break;
+            case 'g': rule->limits.pools = gpu_pool, rule->limits.pool_count = 1; break;
             case 'w': rule->limits.warn_micro = micro_of(rule, of); break;
             case 'b': rule->limits.budget_micro = micro_of(rule, of); break;
             default: ck_abort_msg("'%s' is no limit", part);

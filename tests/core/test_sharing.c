@@ -226,6 +226,7 @@ static void settle(struct world *world)
 
 static void disturb(struct world *world)
 {
+    static const char *const quotas[] = { "", ",g", ",g,h1000h" };
     uint64_t id = world->job_count - below(world, least(30, (unsigned)world->job_count));
 
     switch (below(world, 100)) {
@@ -239,6 +240,9 @@ static void disturb(struct world *world)
     case 3: feed(world, "cancel job=%" PRIu64 " uid=0", id); break;
     case 4: feed(world, "requeue job=%" PRIu64 " uid=0", id); break;
     case 5: feed(world, "plan queue=gpu program.gpu_fraction=0.25 program.memory=8G"); break;
+    case 8:
+        feed(world, "quotas user:every=s%u%s", 2 + below(world, 4), quotas[below(world, 3)]);
+        break;
     case 6:
     case 7:
         if (core_job(world->scenario->core, id))

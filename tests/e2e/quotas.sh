@@ -31,6 +31,16 @@ rules 1 'every: user, uid: 3' 'queue: gpu, systems: 1' 'user: nobody-of-this-nam
     out_has 'whole number of days'
 ok 'rules that make no sense are refused, each by its place'
 
+sed 's/^pools: .*/pools: [{name: wafer, platform: cs3}, {name: gpu, platform: h100x8}, {name: cpu, platform: cpu}]/' \
+    "$folder/site.yaml" >"$folder/mixed.yaml"
+check_mixed() { "$top_builddir/waferd" --config "$folder/mixed.yaml" --check-config >"$folder/out" 2>&1; }
+rules 1 'every: user, systems: 2' 'project: a, pools: [wafer, gpu], systems: 2' 'project: b, pools: [gpu], pending: 1' \
+    'project: c, pending: 1' 'every: queue, systems: 2' && check_mixed &&
+    out_like "quotas.0.*CPU pool cpu.*'pools: .wafer, gpu.'" && out_like 'quotas.2.*no effect' && ! out_like 'quotas.[134].*pool' &&
+    rules 1 'every: user, pools: [gpus], systems: 2' 'queue: gpu, pools: [gpu], systems: 2' && ! check_mixed &&
+    out_has "unknown pool 'gpus'" && out_has 'one queue cannot have pools'
+ok 'a rule that adds CPUs to accelerators gets a warning, and its pools must exist'
+
 rules 1 "every: user, systems: 3, pending: 2" 'project: nlp, systems: 1, max_limit: 10h, default_limit: 9h' \
     'queue: wafer, array: 4'
 site_begin

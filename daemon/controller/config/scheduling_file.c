@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
@@ -259,11 +260,56 @@ static struct quota_limits read_limits(const Wafer__QuotaRule *rule)
     struct quota_limits limits = QUOTA_LIMITS_NONE;
 
     quota_limits_take(&limits, rule);
+    limits.pools = rule->pools;
+    limits.pool_count = rule->n_pools;
     limits.warn_micro = budget && budget->soft ? budget->soft->micro : INT64_MAX;
     limits.budget_micro = budget && budget->hard ? budget->hard->micro : INT64_MAX;
     limits.currency = budget ? currency_of(budget) : NULL;
     limits.budget_days = budget ? (uint32_t)(budget->window->us / DAY_US) : 0;
     return limits;
+}
+
+/* A system of a CPU pool is one CPU, so a few CPU jobs would use up a limit that is meant for GPUs.
+ */
+static void warn_of_mixed_pools(struct findings *findings, const char *field,
+                                const struct quota_limits *limits, const struct core_pool *pools,
+                                size_t pool_count)
+{
+    owned(buffer_done) struct buffer others = BUFFER_EMPTY;
+    const char *cpu_pool = NULL;
+
+    for (size_t i = 0; i < pool_count; i++) {
+        if (!quota_counts_pool(limits, pools[i].name))
+            continue;
+        if (pools[i].figures && pools[i].figures->target == WAFER__PLATFORM__TARGET__cpu)
+            cpu_pool = pools[i].name;
+        else
+            buffer_format(&others, "%s%s", others.length ? ", " : "", pools[i].name);
+    }
+    if (!cpu_pool || !others.length)
+        return;
+    owned(free) char *text =
+        text_format("jobs in the CPU pool %s use up this quota too; to limit only accelerators, "
+                    "set 'pools: [%.*s]'",
+                    cpu_pool, (int)others.length, buffer_data(&others));
+    findings_warn(findings, field, text);
+}
+
+static void check_pools(struct findings *findings, const char *field, const struct quota_rule *rule,
+                        const struct core_pool *pools, size_t pool_count)
+{
+    const struct quota_limits *limits = &rule->limits;
+    bool limits_systems = limits->systems != QUOTA_UNLIMITED || limits->system_us != INT64_MAX;
+
+    for (size_t i = 0; i < limits->pool_count; i++)
+        if (!is_pool(pools, pool_count, limits->pools[i]))
+            findings_add(findings, field, "unknown pool '%.80s' in pools", limits->pools[i]);
+    if (limits->pool_count && rule->kind == QUOTA_QUEUE && !rule->every)
+        findings_add(findings, field, "a rule for one queue cannot have pools");
+    else if (limits->pool_count && !limits_systems)
+        findings_warn(findings, field, "pools has no effect without systems or system_hours");
+    else if (limits_systems && rule->kind != QUOTA_QUEUE)
+        warn_of_mixed_pools(findings, field, limits, pools, pool_count);
 }
 
 static bool is_same_party(const struct quota_rule *a, const struct quota_rule *b)
@@ -287,6 +333,7 @@ void scheduling_file_quotas(struct findings *findings, const Wafer__Scheduling *
         if (rule->queue && !is_pool(pools, pool_count, rule->queue))
             findings_add(findings, field, "unknown queue '%.80s'", rule->queue);
         check_windows(findings, field, rule);
+        check_pools(findings, field, &rules[i], pools, pool_count);
         const char *currency = rules[i].limits.currency;
         if (currency && !is_currency(pools, pool_count, currency))
             findings_add(findings, field, "no pool is priced in %s", currency);

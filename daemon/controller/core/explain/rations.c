@@ -102,9 +102,13 @@ struct rations rations_of(const struct core *core, const struct job *job, struct
 
     add(&rations, of_array(core, job, all), 1);
     rations.first_quota = rations.count;
-    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
-        add(&rations, of_quota(core, job_quota(job, kind), job->is_barred, all),
-            job->entry.systems);
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
+        struct quota *quota = job_party_quota(job, kind);
+        if (job_quota(job, kind))
+            add(&rations, of_quota(core, quota, job->is_barred, all), job->entry.systems);
+        else if (quota_is_spent_for(quota, job))
+            add(&rations, of_quota(core, quota, job->is_barred, all), 0);
+    }
     return rations;
 }
 

@@ -219,23 +219,24 @@ static const char *const quota_owners[] = {
 
 static bool exceeds_quota(const struct pending *pending, enum quota_kind kind)
 {
-    const struct quota *quota = job_quota(pending->job, kind);
+    const struct quota *quota = job_party_quota(pending->job, kind);
 
-    return quota && (quota->meter.spent == METER_HOURS || quota->meter.spent == METER_STORAGE ||
-                     quota_keeps(quota, wanted(pending)));
+    return (quota_is_spent_for(quota, pending->job) && quota->meter.spent != METER_BUDGET) ||
+           (job_quota(pending->job, kind) && quota_keeps(quota, wanted(pending)));
 }
 
 static char *quota_line(const struct pending *pending, enum quota_kind kind)
 {
-    const struct quota *quota = job_quota(pending->job, kind);
+    const struct quota *quota = job_party_quota(pending->job, kind);
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
     if (!quota)
         return NULL;
     const struct quota_limits *limits = &quota->limits;
-    if (limits->systems != QUOTA_UNLIMITED)
+    bool counts_systems = job_quota(pending->job, kind) != NULL;
+    if (counts_systems && limits->systems != QUOTA_UNLIMITED)
         buffer_format(&text, "%u of %u systems", quota->used, limits->systems);
-    if (limits->system_us != INT64_MAX)
+    if (counts_systems && limits->system_us != INT64_MAX)
         buffer_format(&text, "%s%lld of %lld system-hours", text.length ? ", " : "",
                       (long long)(meter_reading(pending->core, quota).system_us / HOUR_US),
                       (long long)(limits->system_us / HOUR_US));
@@ -273,7 +274,7 @@ static char *project_quota_line(const struct pending *pending,
 static bool is_budget_spent(const struct pending *pending)
 {
     for (int i = 0; i < QUOTA_KINDS; i++) {
-        const struct quota *quota = job_quota(pending->job, (enum quota_kind)i);
+        const struct quota *quota = job_party_quota(pending->job, (enum quota_kind)i);
         if (quota && quota->meter.spent == METER_BUDGET)
             return true;
     }
@@ -283,7 +284,7 @@ static bool is_budget_spent(const struct pending *pending)
 static char *budget_line(const struct pending *pending, const Wafer__Explanation *explanation)
 {
     for (int i = 0; i < QUOTA_KINDS; i++) {
-        const struct quota *quota = job_quota(pending->job, (enum quota_kind)i);
+        const struct quota *quota = job_party_quota(pending->job, (enum quota_kind)i);
         if (!quota || quota->limits.budget_micro == INT64_MAX)
             continue;
         owned(free) char *budget = meter_budget_text(pending->core, quota);

@@ -24,7 +24,7 @@ const struct pool *fallback_open(const struct core *core, const struct job *job)
     int64_t limit_us = terms->limit_us ? terms->limit_us : INT64_MAX;
 
     if (!pool || pool == job_pool(core, job) || !pool_accepts_job(pool, job) ||
-        job_systems_wanted(job) > pool->quota.limits.systems ||
+        job_systems_wanted(job) > quotas_most_systems(job, pool) ||
         limit_us > pool->quota.limits.limit_max_us)
         return NULL;
     return pool;

@@ -82,7 +82,7 @@ bool fallback_could_start_in(const struct core *core, const struct pool *pool,
     demand.systems = job_systems_wanted(job);
     demand.choice = NULL;
     return pool && !pool->stopped && pool_accepts_job(pool, job) &&
-           demand.systems <= pool->quota.limits.systems &&
+           demand.systems <= quotas_most_systems(job, pool) &&
            limit_us <= pool->quota.limits.limit_max_us &&
            groups_hold(core, pool, &demand, GROUPS_FREE);
 }

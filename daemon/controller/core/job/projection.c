@@ -55,7 +55,7 @@ static double money_left(const struct core *core, const struct job *job)
     double left = cap_micro ? (double)(cap_micro - spent_micro) : INFINITY;
 
     for (int kind = 0; kind < QUOTA_KINDS; kind++) {
-        const struct quota *quota = job_quota(job, (enum quota_kind)kind);
+        const struct quota *quota = job_party_quota(job, (enum quota_kind)kind);
         if (quota && quota->limits.budget_micro != INT64_MAX)
             left = fmin(
                 left, (double)(quota->limits.budget_micro - meter_reading(core, quota).cost_micro));

@@ -253,7 +253,7 @@ static void advise_look(struct advising *advising, const struct quota *quota)
 static void advise_budget(struct advising *advising)
 {
     for (int i = 0; i < QUOTA_KINDS; i++) {
-        const struct quota *quota = job_quota(advising->job, (enum quota_kind)i);
+        const struct quota *quota = job_party_quota(advising->job, (enum quota_kind)i);
         if (quota && quota->meter.spent == METER_BUDGET) {
             advise_look(advising, quota);
             return;
@@ -264,7 +264,7 @@ static void advise_budget(struct advising *advising)
 /* What is left of it may be enough for fewer systems. */
 static void advise_quota(struct advising *advising, enum quota_kind kind)
 {
-    const struct quota *quota = job_quota(advising->job, kind);
+    const struct quota *quota = job_party_quota(advising->job, kind);
     uint32_t most = quota->limits.systems;
 
     if (quota->meter.spent == METER_STORAGE)

@@ -84,7 +84,7 @@ static void add_quotas(const struct core *core, const struct job *job, Wafer__Pl
 {
     plan->quotas = memory_new(QUOTA_KINDS * sizeof(*plan->quotas));
     for (int i = 0; i < QUOTA_KINDS; i++) {
-        const struct quota *quota = job_quota(job, (enum quota_kind)i);
+        const struct quota *quota = job_party_quota(job, (enum quota_kind)i);
         if (quota && quota_is_limited(quota))
             plan->quotas[plan->n_quotas++] = view_quota(core, quota);
     }

@@ -206,6 +206,8 @@ Wafer__Quota *view_quota(const struct core *core, const struct quota *quota)
     SET(view, running, quota->running);
     SET(view, pending, quota->pending);
     VIEW_LIMITS(view, &quota->limits);
+    for (size_t i = 0; i < quota->limits.pool_count; i++)
+        MESSAGE_APPEND(view, pools, text_copy(quota->limits.pools[i]));
     SET(view, by_hand, quota_set_by_hand(core, quota->kind, quota->uid, quota->name) != NULL);
     view_windows(core, quota, view);
     if (quota->kind != QUOTA_QUEUE)
@@ -282,7 +284,7 @@ static bool sees_project(const struct request *request, const char *name)
     if (sees_others_of(request, name))
         return true;
     for (struct job *job; quota && (job = ids_next(&request->core->jobs, &cursor));)
-        if (job_quota(job, QUOTA_PROJECT) == quota && job->state.uid == request->uid)
+        if (job_party_quota(job, QUOTA_PROJECT) == quota && job->state.uid == request->uid)
             return true;
     return false;
 }
@@ -339,7 +341,7 @@ static void add_projects(struct listing *listing)
     size_t cursor = 0;
 
     for (struct job *job; (job = ids_next(&core->jobs, &cursor));) {
-        struct quota *quota = job_quota(job, QUOTA_PROJECT);
+        struct quota *quota = job_party_quota(job, QUOTA_PROJECT);
         if (quota && job->state.uid == request->uid)
             map_put(&own, (uintptr_t)quota, quota);
     }
@@ -488,6 +490,9 @@ static bool rule_is_right(struct request *request, const Wafer__QuotaRule *rule)
     } else if (rule->queue && rule->storage) {
         field = "storage";
         why = text_copy("storage can be limited for users and projects, not for queues");
+    } else if (rule->n_pools) {
+        field = "pools";
+        why = text_copy("pools can be changed only in scheduling.yaml");
     } else if (rule->budget) {
         field = "budget";
         why = text_copy("budgets can be changed only in scheduling.yaml");

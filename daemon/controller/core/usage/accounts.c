@@ -268,6 +268,7 @@ static bool is_meant(const struct core *core, const struct account *account,
 {
     if ((filter->project && strcmp(filter->project, account->project) != 0) ||
         (filter->pool && strcmp(filter->pool, account->pool) != 0) ||
+        (filter->pools_of && !quota_counts_pool(filter->pools_of, account->pool)) ||
         (filter->of_user && filter->uid != account->uid))
         return false;
     const struct pool *pool = filter->currency ? core_pool(core, account->pool) : NULL;

@@ -25,6 +25,7 @@
 struct account;
 struct core;
 struct job;
+struct quota_limits;
 
 /* For changes.c: the job has this state from now on; it will have another, or goes. */
 void account_join(struct core *core, struct job *job);
@@ -49,6 +50,7 @@ struct account_filter {
     const char *project, *pool, *currency;
     bool of_user;
     uid_t uid;
+    const struct quota_limits *pools_of; /* only the pools that it counts */
 };
 
 struct account_sum {

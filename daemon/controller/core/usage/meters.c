@@ -33,7 +33,8 @@ static int64_t window_begin_us(uint32_t days, int64_t us)
     return us - ((int64_t)days - 1) * DAY_US;
 }
 
-/* In the window of so many days that ends with the day of `us`. */
+/* The use in the window of `days` that ends with the day of `us`. With a currency it is for the
+ * budget, which counts every pool. */
 static struct account_sum sum_of(const struct core *core, const struct quota *quota, uint32_t days,
                                  const char *currency, int64_t us)
 {
@@ -43,6 +44,7 @@ static struct account_sum sum_of(const struct core *core, const struct quota *qu
         .of_user = quota->kind == QUOTA_USER,
         .uid = quota->uid,
         .currency = currency,
+        .pools_of = currency ? NULL : &quota->limits,
     };
 
     return accounts_sum(core, &filter, window_begin_us(days, us));
@@ -425,7 +427,7 @@ void meters_read(struct core *core)
         read_meter(core, quota);
         if (quota->meter.spent != before)
             quota_reopen(core, quota);
-        core->pass_wanted |= quota->meter.spent && !before && quota->used; /* meters_enforce() */
+        core->pass_wanted |= quota->meter.spent && !before && quota->running; /* meters_enforce() */
         tell(core, quota);
     }
     forget_sets(core);
@@ -436,10 +438,10 @@ void meters_read(struct core *core)
 static const struct quota *overrun_by(const struct core *core, const struct job *job)
 {
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
-        const struct quota *quota = job_quota(job, kind);
+        const struct quota *quota = job_party_quota(job, kind);
         if (quota && quota->meter.spent &&
             ((quota->meter.spent == METER_STORAGE && storage_stops(job)) ||
-             quota->meter.hours_left_us <= 0 ||
+             (quota->meter.hours_left_us <= 0 && job_quota(job, kind)) ||
              (quota->meter.hard_left_micro <= 0 && attempt_price(core, job))))
             return quota;
     }
@@ -471,7 +473,7 @@ void meters_enforce(struct core *core)
 
     list_foreach (&core->meters, link) {
         const struct quota *quota = CONTAINER_OF(link, struct quota, meter_link);
-        any |= quota->meter.spent && quota->used;
+        any |= quota->meter.spent && quota->running;
     }
     /* After a restart, wait for each host's report: its jobs may have ended long ago. */
     for (size_t i = 0; any && i < core->host_count; i++)

@@ -31,6 +31,24 @@ bool quota_window_fits(const Wafer__Duration *window)
     return window->us % DAY_US == 0 && window->us <= (int64_t)ACCOUNT_DAYS * DAY_US;
 }
 
+bool quota_counts_pool(const struct quota_limits *limits, const char *pool)
+{
+    for (size_t i = 0; i < limits->pool_count; i++)
+        if (strcmp(limits->pools[i], pool) == 0)
+            return true;
+    return !limits->pool_count;
+}
+
+/* The limits as they apply to the jobs of one pool. */
+static struct quota_limits limits_in_pool(struct quota_limits limits, const char *pool)
+{
+    if (!quota_counts_pool(&limits, pool)) {
+        limits.systems = QUOTA_UNLIMITED;
+        limits.system_us = INT64_MAX;
+    }
+    return limits;
+}
+
 void quota_limits_take(struct quota_limits *limits, const Wafer__QuotaRule *rule)
 {
     if (rule->has_systems)
@@ -72,6 +90,10 @@ static struct quota_limits find_limits(const struct core *core, enum quota_kind 
     struct quota_limits limits = limits_by_rules(core, kind, uid, name);
     const Wafer__QuotaRule *set = quota_set_by_hand(core, kind, uid, name);
 
+    if (kind == QUOTA_QUEUE) { /* all of its jobs are in one pool */
+        limits = limits_in_pool(limits, name);
+        limits.pool_count = 0;
+    }
     if (set)
         quota_limits_take(&limits, set);
     return limits;
@@ -92,6 +114,8 @@ void quotas_limits(const struct core *core, const struct quota_party *party,
     ret[QUOTA_PROJECT] =
         party->project ? find_limits(core, QUOTA_PROJECT, 0, party->project) : unlimited;
     ret[QUOTA_QUEUE] = party->pool ? party->pool->quota.limits : unlimited;
+    for (int i = 0; party->pool && i < QUOTA_KINDS; i++)
+        ret[i] = limits_in_pool(ret[i], party->pool->name);
 }
 
 void quota_rules_done(struct core *core)
@@ -99,6 +123,9 @@ void quota_rules_done(struct core *core)
     for (size_t i = 0; i < core->quota_rule_count; i++) {
         free((char *)core->quota_rules[i].name);
         free((char *)core->quota_rules[i].limits.currency);
+        for (size_t n = 0; n < core->quota_rules[i].limits.pool_count; n++)
+            free(core->quota_rules[i].limits.pools[n]);
+        free(core->quota_rules[i].limits.pools);
     }
     free(core->quota_rules);
 }
@@ -221,9 +248,48 @@ void quotas_leave(struct core *core, struct account *account)
         account->quotas[i] = NULL;
 }
 
-struct quota *job_quota(const struct job *job, enum quota_kind kind)
+struct quota *job_party_quota(const struct job *job, enum quota_kind kind)
 {
     return job->account->quotas[kind];
+}
+
+struct quota *job_quota(const struct job *job, enum quota_kind kind)
+{
+    struct quota *quota = job_party_quota(job, kind);
+
+    return quota && quota_counts_pool(&quota->limits, job->account->pool) ? quota : NULL;
+}
+
+/* Budgets and storage count in every pool. */
+static bool is_spent_everywhere(const struct quota *quota)
+{
+    return quota->meter.spent && quota->meter.spent != METER_HOURS;
+}
+
+bool quota_is_spent_for(const struct quota *quota, const struct job *job)
+{
+    return quota && quota->meter.spent &&
+           (is_spent_everywhere(quota) || job_quota(job, quota->kind) == quota);
+}
+
+static bool has_spent_quota(const struct job *job)
+{
+    for (int i = 0; i < QUOTA_KINDS; i++)
+        if (quota_is_spent_for(job_party_quota(job, i), job))
+            return true;
+    return false;
+}
+
+uint32_t quotas_most_systems(const struct job *job, const struct pool *pool)
+{
+    uint32_t most = pool->quota.limits.systems;
+
+    for (int i = 0; i < QUOTA_QUEUE; i++) {
+        const struct quota *quota = job_party_quota(job, i);
+        if (quota && quota->limits.systems < most && quota_counts_pool(&quota->limits, pool->name))
+            most = quota->limits.systems;
+    }
+    return most;
 }
 
 /* ---- what they use ---- */
@@ -258,10 +324,15 @@ static bool may_be_exceeded(const struct quota *quota)
     return is_counted(quota) && systems && (quota->meter.spent || quota_keeps(quota, systems));
 }
 
+static bool stops_outside_jobs(const struct quota *quota)
+{
+    return quota->limits.pool_count && is_spent_everywhere(quota);
+}
+
 /* There may be room for those that are parked, or too little for those that are not. */
 void quota_reopen(struct core *core, struct quota *quota)
 {
-    if ((may_be_exceeded(quota) || !list_is_empty(&quota->parked)) &&
+    if ((may_be_exceeded(quota) || stops_outside_jobs(quota) || !list_is_empty(&quota->parked)) &&
         list_is_empty(&quota->open_link))
         list_push_tail(&core->open_quotas, &quota->open_link);
 }
@@ -287,22 +358,25 @@ bool quotas_let_back(const struct job *job)
             continue;
         bool is_awaited =
             !list_is_empty(&quota->parked) && job_comes_before(parked_job(quota->parked.next), job);
-        if (quota->meter.spent || quota_keeps(quota, 0) || is_awaited)
+        if (quota_keeps(quota, 0) || is_awaited)
             return false;
     }
-    return true;
+    return !has_spent_quota(job);
 }
 
 /* Count the job's systems in (1) or out (-1). A shared GPU is used while any of the quota's jobs
- * holds it, and it is stopping while all of them are. */
+ * holds it, and it is stopping while all of them are. The other jobs with an id below
+ * `counted_below` are already counted. */
 static void count_systems(const struct core *core, struct quota *quota, const struct job *job,
-                          int change)
+                          int change, uint64_t counted_below)
 {
     struct job *mates[LIMIT_SHARERS + 1];
     int systems = (int)job->state.n_systems, used = systems;
     int stopping = job->state.state == WAFER__JOB__STATE__STOPPING ? systems : 0;
     size_t count = sharing_quota_mates(core, job, quota, mates), stopping_mates = 0;
 
+    while (count && mates[count - 1]->state.id >= counted_below)
+        count--;
     for (size_t i = 0; i < count; i++)
         stopping_mates += mates[i]->state.state == WAFER__JOB__STATE__STOPPING;
     if (count) {
@@ -311,6 +385,7 @@ static void count_systems(const struct core *core, struct quota *quota, const st
     }
     quota->used += (uint32_t)(change * used);
     quota->stopping += (uint32_t)(change * stopping);
+    quota->weight_micro += change * job_weight_micro(job);
 }
 
 void quotas_count(struct core *core, struct job *job, int change)
@@ -319,13 +394,13 @@ void quotas_count(struct core *core, struct job *job, int change)
         job->state.n_systems ? attempt_price(core, job) * (int64_t)job->state.n_systems : 0;
 
     for (int i = 0; i < QUOTA_KINDS; i++) {
-        struct quota *quota = job_quota(job, i);
+        struct quota *quota = job_party_quota(job, i);
         if (!quota)
             continue;
         quota->pending += (uint64_t)(change * is_pending(job));
         quota->running += (uint64_t)(change * job_has_systems(job));
-        count_systems(core, quota, job, change);
-        quota->weight_micro += change * job_weight_micro(job);
+        if (job_quota(job, i))
+            count_systems(core, quota, job, change, UINT64_MAX);
         quota->cost_micro += change * cost_micro;
         if (change > 0 && job_has_systems(job)) {
             quota_reopen(core, quota); /* in a replay it need not have been admitted */
@@ -364,6 +439,8 @@ bool quota_is_full(const struct quota *quota, const struct job *job)
     bool displaces = !list_is_empty(&quota->waiting) &&
                      job_comes_before(job, waiting_job(quota->waiting.previous));
 
+    if (!quota->narrowest) /* an outside job may be parked behind this one */
+        return is_spent_everywhere(quota);
     return quota->meter.spent || quota_keeps(quota, quota->narrowest) ||
            (!displaces && quota_keeps(quota, quota->admitted + 1));
 }
@@ -388,10 +465,10 @@ bool quotas_have_room(const struct core *core, const struct job *job)
         if (!is_counted(quota))
             continue;
         uint32_t claimed = job->has_claim ? 0 : claimed_by_others(core, quota, job);
-        if (quota->meter.spent || quota_keeps(quota, claimed + job->entry.systems))
+        if (quota_keeps(quota, claimed + job->entry.systems))
             return false;
     }
-    return true;
+    return !has_spent_quota(job);
 }
 
 bool quotas_allow_sharing(const struct job *job, const struct system *system)
@@ -485,11 +562,13 @@ struct quota *quotas_obstacle(const struct job *job)
 {
     for (int i = 0; i < QUOTA_KINDS; i++) {
         struct quota *quota = job_quota(job, i);
+        if (quota_is_spent_for(job_party_quota(job, i), job))
+            return job_party_quota(job, i);
         if (!is_counted(quota))
             continue;
         uint32_t systems = job->entry.systems + owed_before(quota, job);
-        if (quota->meter.spent || (quota_keeps(quota, quota->admitted + quota->barred + systems) &&
-                                   quota_keeps(quota, admitted_before(quota, job) + systems)))
+        if (quota_keeps(quota, quota->admitted + quota->barred + systems) &&
+            quota_keeps(quota, admitted_before(quota, job) + systems))
             return quota;
     }
     return NULL;
@@ -566,8 +645,10 @@ struct job *quotas_excess(const struct job *job)
 
 void quota_park(struct quota *quota, struct job *job)
 {
-    if (list_is_empty(&quota->parked) || job->entry.systems < quota->narrowest)
-        quota->narrowest = job->entry.systems;
+    uint32_t systems = job_quota(job, quota->kind) ? job->entry.systems : 0;
+
+    if (list_is_empty(&quota->parked) || systems < quota->narrowest)
+        quota->narrowest = systems;
     list_insert_after(place_for(&quota->parked, quota->shelved, job, parked_job),
                       &job->parked_link);
     quota->shelved = &job->parked_link;
@@ -576,7 +657,7 @@ void quota_park(struct quota *quota, struct job *job)
 void quotas_unpark(struct job *job)
 {
     for (int i = 0; i < QUOTA_KINDS; i++) {
-        struct quota *quota = job_quota(job, i);
+        struct quota *quota = job_party_quota(job, i);
         if (quota && quota->shelved == &job->parked_link)
             quota->shelved = quota->shelved->previous;
     }
@@ -642,6 +723,11 @@ char *quota_text(const struct core *core, const struct quota *quota, const struc
 
 static bool is_same_limits(const struct quota_limits *a, const struct quota_limits *b)
 {
+    if (a->pool_count != b->pool_count)
+        return false;
+    for (size_t i = 0; i < a->pool_count; i++)
+        if (strcmp(a->pools[i], b->pools[i]) != 0)
+            return false;
     return a->systems == b->systems && a->pending == b->pending && a->array == b->array &&
            a->limit_max_us == b->limit_max_us && a->limit_default_us == b->limit_default_us &&
            a->system_us == b->system_us && a->system_days == b->system_days &&
@@ -675,6 +761,10 @@ static void take_rules(struct core *core, const struct quota_rules *rules)
         core->quota_rules[i] = rules->items[i];
         core->quota_rules[i].name = text_copy(rules->items[i].name);
         core->quota_rules[i].limits.currency = text_copy(rules->items[i].limits.currency);
+        struct quota_limits *limits = &core->quota_rules[i].limits;
+        limits->pools = memory_new((limits->pool_count + 1) * sizeof(char *));
+        for (size_t n = 0; n < limits->pool_count; n++)
+            limits->pools[n] = text_copy(rules->items[i].limits.pools[n]);
     }
 }
 
@@ -697,11 +787,44 @@ static void reopen(void *core, struct quota *quota)
     quota_reopen(core, quota);
 }
 
+/* The limits may count other pools now, so the caller counts the running jobs again. */
 static void set_limits(void *core, struct quota *quota)
 {
     quota->limits = find_limits(core, quota->kind, quota->uid, quota->name);
+    quota->used = quota->stopping = 0;
+    quota->weight_micro = 0;
+    if (quota->limits.pool_count)
+        quota->narrowest = 0; /* a parked job may be outside it now */
     meter_end(quota);
     meter_begin(core, quota);
+}
+
+static void recount_systems(struct core *core)
+{
+    size_t cursor = 0;
+
+    for (struct job *job; (job = ids_next(&core->jobs, &cursor));)
+        for (int i = 0; job->state.n_systems && i < QUOTA_KINDS; i++)
+            if (job_quota(job, i))
+                count_systems(core, job_quota(job, i), job, 1, job->state.id);
+}
+
+static void place_again(struct core *core, struct job *job)
+{
+    claim_release(core, job);
+    schedule_remove(core, job);
+    schedule_add(core, job);
+}
+
+/* They are not in the quota's waiting list, so this looks at all jobs. */
+static void park_outside_jobs(struct core *core, const struct quota *quota)
+{
+    size_t cursor = 0;
+
+    for (struct job *job; (job = ids_next(&core->jobs, &cursor));)
+        if (job->admitted && job_party_quota(job, quota->kind) == quota &&
+            !job_quota(job, quota->kind))
+            place_again(core, job);
 }
 
 void quota_settle(struct core *core, struct quota *quota)
@@ -711,6 +834,8 @@ void quota_settle(struct core *core, struct quota *quota)
     owned(free) struct job **excess = NULL;
     size_t count = 0, capacity = 0;
 
+    if (stops_outside_jobs(quota))
+        park_outside_jobs(core, quota);
     if (!may_be_exceeded(quota))
         return;
     for (struct list *link = quota->waiting.previous; link != &quota->waiting;
@@ -730,11 +855,8 @@ void quota_settle(struct core *core, struct quota *quota)
             *(job->is_barred ? &barred : &admitted) -= job->entry.systems;
     }
     /* From the last on: each is the last that waits, or nearly so, and soon has its new place. */
-    for (size_t i = 0; i < count; i++) {
-        claim_release(core, excess[i]);
-        schedule_remove(core, excess[i]);
-        schedule_add(core, excess[i]);
-    }
+    for (size_t i = 0; i < count; i++)
+        place_again(core, excess[i]);
 }
 
 static int as_considered(const void *a, const void *b)
@@ -761,6 +883,7 @@ static void renew(struct core *core, const struct quota_rules *rules)
     if (rules)
         take_rules(core, rules);
     quotas_each(core, set_limits, core);
+    recount_systems(core);
     core->meters_due_us = INT64_MIN;
     qsort(admitted, count, sizeof(struct job *), as_considered);
     for (size_t i = 0; i < count; i++)

@@ -15,6 +15,10 @@
  * A GPU that several jobs of a quota share counts once. Under a quota of one system, four jobs with
  * a quarter of a GPU run together, but two jobs with 0.6 do not.
  *
+ * A rule may name the pools in which it counts systems and system-hours. A job in another pool is
+ * "outside" that quota: it has no place in its waiting list, and is parked there only while the
+ * budget or the storage is spent.
+ *
  * Invariants
  *   - a job starts only if used + the systems that it adds <= limits.systems
  *   - before each pass: used + admitted <= limits.systems, unless all admitted jobs are barred, or
@@ -55,6 +59,8 @@ struct quota_limits {
     const char *currency;             /* NULL: neither */
     uint32_t budget_days;
     int64_t storage_bytes; /* of checkpoints; 0: no limit */
+    char **pools;          /* that `systems` and `system_us` count; none: all */
+    size_t pool_count;
 };
 
 #define QUOTA_LIMITS_NONE QUOTA_LIMITS_OF(QUOTA_UNLIMITED)
@@ -81,6 +87,9 @@ struct quota_rules {
     uint64_t serial; /* of scheduling.yaml: whoever is refused is told it */
 };
 
+/* Whether systems and system-hours in that pool count. */
+bool quota_counts_pool(const struct quota_limits *limits, const char *pool);
+
 /* What the rule limits, but for its budget; the rest stays. */
 void quota_limits_take(struct quota_limits *limits, const Wafer__QuotaRule *rule);
 
@@ -99,7 +108,7 @@ struct quota_party {
 void quota_init(struct quota *quota, enum quota_kind kind, const char *name);
 void quota_rules_done(struct core *core);
 
-/* What holds for each of the party; of those that it does not have: no limit. */
+/* The limits of each member of the party, in its pool if it has one. An absent member has none. */
 void quotas_limits(const struct core *core, const struct quota_party *party,
                    struct quota_limits ret[static QUOTA_KINDS]);
 /* After what was set by hand has changed. */
@@ -129,8 +138,14 @@ void quotas_leave(struct core *core, struct account *account);
 /* If the job gave its systems back, it could have as many again at once. */
 bool quotas_let_back(const struct job *job);
 
-/* Of the account that the job has; NULL: it has none such. */
+/* The quota of the job's user, project or queue; NULL if it has no project, or its pool is gone. */
+struct quota *job_party_quota(const struct job *job, enum quota_kind kind);
+/* The same, but NULL also if that quota does not count the job's systems. */
 struct quota *job_quota(const struct job *job, enum quota_kind kind);
+/* Whether the quota is spent in a way that applies to the job. `quota` may be NULL. */
+bool quota_is_spent_for(const struct quota *quota, const struct job *job);
+/* The most systems that the job's quotas would ever allow it in `pool`. */
+uint32_t quotas_most_systems(const struct job *job, const struct pool *pool);
 
 /* ---- for schedule.c ---- */
 

@@ -71,7 +71,7 @@ char *storage_skip_reason(const struct core *core, struct job *job)
     int64_t reclaimed_bytes = job_progress(job)->reclaimed_bytes, used_bytes, limit_bytes;
 
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++) {
-        const struct quota *quota = job_quota(job, kind);
+        const struct quota *quota = job_party_quota(job, kind);
         owned(free) char *used =
             quota && storage_is_spent(core, quota) ? storage_text(core, quota) : NULL;
         if (used)
