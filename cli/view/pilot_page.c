@@ -7,7 +7,7 @@
 #include "cli/view/output.h"
 #include "cli/view/pilot_numbers.h"
 #include "evaluation/checks.h"
-#include "evaluation/costs.h"
+#include "evaluation/tariff.h"
 #include "evaluation/verdict.h"
 
 static const struct {
@@ -114,6 +114,17 @@ static void print_data_class(struct document *document, const Wafer__Pilot *pilo
                           : "");
 }
 
+static void print_omissions(struct document *document, const Wafer__PilotReport *report)
+{
+    for (size_t i = 0; i < report->n_left_out; i++) {
+        const Wafer__OmittedCost *omitted = report->left_out[i];
+        document_line(document, STYLE_ACTIVE, "Left out for %s: %s (%s, %s), because %s.",
+                      pilot_arm(report->pilot->spec, omitted->arm)->pool,
+                      cost_category_name(omitted->category), omitted->amount, omitted->source,
+                      omitted->reason);
+    }
+}
+
 static void print_decision(struct document *document, const Wafer__PilotReport *report)
 {
     const Wafer__PilotSpec *spec = report->pilot->spec;
@@ -146,6 +157,8 @@ static void print_decision(struct document *document, const Wafer__PilotReport *
         print_run_length(document, report);
     if (is_valid && report->serving)
         pilot_serving_print_summary(document, report);
+    if (is_valid)
+        print_omissions(document, report);
     for (size_t i = 0; is_valid && i < report->n_warnings; i++)
         document_line(document, STYLE_ACTIVE, "Warning: %s", report->warnings[i]);
     document_line(document, STYLE_BOLD, "Next step: %s", report->next_step);

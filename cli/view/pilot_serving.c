@@ -16,7 +16,7 @@ static double p99_of(const Wafer__Percentiles *ms)
 
 static const char *name_of(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
 {
-    return (arm == RUN_KIND(candidate) ? pilot->spec->candidate : pilot->spec->baseline)->pool;
+    return pilot_arm(pilot->spec, arm)->pool;
 }
 
 void pilot_serving_print_summary(struct document *document, const Wafer__PilotReport *report)
@@ -40,14 +40,12 @@ void pilot_serving_print_summary(struct document *document, const Wafer__PilotRe
                       number(round(p50_of(pilot_benchmark(pilot, arm)->latency_ms)), WHOLE).text,
                       cost->has_cost_per_million_tokens ? price : "");
     }
-    bool is_per_token = pilot->spec->candidate->per_million_tokens;
     if (result->has_break_even_rate)
         document_line(
             document, STYLE_NONE,
             "Above %.3g requests/s around the clock, %s would be the cheaper one, if it can "
             "serve that rate.",
-            result->break_even_rate,
-            name_of(pilot, is_per_token ? RUN_KIND(baseline) : RUN_KIND(candidate)));
+            result->break_even_rate, name_of(pilot, result->cheaper_above));
     if (pilot_benchmark_counts(pilot, RUN_KIND(candidate)))
         document_line(document, STYLE_NONE,
                       "Costs include the prompts. The quality of the answers is not compared.");

@@ -1,10 +1,13 @@
 # tests/pilot — statistics, verdicts and baselines, and pilots from the command line
 if HAVE_CHECK
-check_PROGRAMS += tests/pilot/test_statistics tests/pilot/test_verdict tests/pilot/test_sheet tests/pilot/test_trace
-TESTS += tests/pilot/test_statistics tests/pilot/test_verdict tests/pilot/test_sheet tests/pilot/test_trace
+check_PROGRAMS += tests/pilot/test_statistics tests/pilot/test_verdict tests/pilot/test_sheet tests/pilot/test_trace \
+  tests/pilot/test_costs
+TESTS += tests/pilot/test_statistics tests/pilot/test_verdict tests/pilot/test_sheet tests/pilot/test_trace \
+  tests/pilot/test_costs
 endif
 tests_pilot_test_statistics_LDADD = libevaluation.a $(MODEL_LIBS) $(CHECK_LIBS) -lm
 tests_pilot_test_verdict_LDADD = libevaluation.a $(MODEL_LIBS) $(CHECK_LIBS) -lm
+tests_pilot_test_costs_LDADD = libevaluation.a $(MODEL_LIBS) $(CHECK_LIBS) -lm
 tests_pilot_test_sheet_LDADD = $(BASELINE_LIBS) $(CHECK_LIBS) -lm
 tests_pilot_test_trace_LDADD = $(BASELINE_LIBS) $(CHECK_LIBS) -lm
 dist_check_SCRIPTS += tests/pilot/modelled.sh tests/pilot/programs.sh tests/pilot/access.sh \

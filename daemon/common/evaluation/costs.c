@@ -1,152 +1,13 @@
 #include "evaluation/costs.h"
 
-#include <string.h>
-
 #include "base/buffer.h"
 #include "base/cleanup.h"
+#include "evaluation/tariff.h"
 #include "model/message.h"
-
-enum {
-    COMPUTE = WAFER__COST_RATE__CATEGORY__compute,
-    IDLE = WAFER__COST_RATE__CATEGORY__idle,
-};
-
-struct rate {
-    double fixed_per_hour, per_hour, per_run, per_result;
-    bool is_billed;  /* imported runs state this cost */
-    bool is_assumed; /* it is a platform price that its file marks as assumed */
-    bool is_known;
-    char *note;
-};
-
-struct tariff {
-    struct rate rates[COST_CATEGORIES];
-    double utilisation;
-    double replaced_per_hour; /* the compute rate that imported costs replace, or 0 */
-};
 
 struct split {
     double fixed, variable;
 };
-
-const char *cost_category_name(Wafer__CostRate__Category category)
-{
-    static const char *const names[COST_CATEGORIES] = {
-        "compute",    "porting", "data movement", "storage",     "networking",
-        "monitoring", "support", "idle",          "supply path",
-    };
-
-    return names[category];
-}
-
-/* ---- rates ---- */
-
-/* `money` times `quantity`; 0 if it is not set, and NAN if it is in another currency. */
-static double price(const Wafer__PilotSpec *spec, const Wafer__Money *money, double quantity)
-{
-    if (!money || money->micro == 0)
-        return 0;
-    return strcmp(money->currency, spec->budget->currency) == 0 ? UNITS(money) * quantity : NAN;
-}
-
-/* Add up the entries of one category. The note is NULL if there are none. */
-static struct rate rate_of(const Wafer__PilotSpec *spec, Wafer__CostRate *const *entries,
-                           size_t count, int category, const char *source)
-{
-    owned(buffer_done) struct buffer note = BUFFER_EMPTY;
-    struct rate rate = { .is_known = false };
-
-    for (size_t i = 0; i < count; i++) {
-        const Wafer__CostRate *entry = entries[i];
-        if ((int)entry->category != category)
-            continue;
-        rate.is_known = true;
-        rate.fixed_per_hour += price(spec, entry->per_system_month, 1.0 / MONTH_HOURS);
-        rate.per_hour += price(spec, entry->per_system_hour, 1);
-        rate.per_run += price(spec, entry->per_run, 1);
-        rate.per_result += price(spec, entry->once, 1 / VALUE(spec, planned_runs));
-        if (entry->note)
-            buffer_format(&note, "%s%s", note.length ? ", " : ": ", entry->note);
-    }
-    if (!rate.is_known)
-        return rate;
-    owned(free) char *notes = buffer_text(&note);
-    rate.is_known = isfinite(rate.fixed_per_hour + rate.per_hour + rate.per_run + rate.per_result);
-    rate.note = text_format(
-        "%s%s", source, rate.is_known ? notes : ": needs the budget's currency and planned_runs");
-    return rate;
-}
-
-static const Wafer__PoolCosts *site_costs(const Wafer__Pilot *pilot, const char *pool)
-{
-    static const Wafer__PoolCosts none = WAFER__POOL_COSTS__INIT;
-
-    for (size_t i = 0; pilot->costs && i < pilot->costs->n_pools; i++)
-        if (strcmp(pilot->costs->pools[i]->pool, pool) == 0)
-            return pilot->costs->pools[i];
-    return &none;
-}
-
-static struct tariff tariff_of(const Wafer__Pilot *pilot, const struct arm *arm)
-{
-    const Wafer__PoolCosts *site = site_costs(pilot, arm->spec->pool);
-    struct tariff tariff = {
-        .utilisation = known_or(UNITS(site->utilisation), UNITS(arm->spec->utilisation)),
-    };
-    struct rate *compute = &tariff.rates[COMPUTE];
-
-    for (int i = 0; i < COST_CATEGORIES; i++) {
-        tariff.rates[i] = rate_of(pilot->spec, site->costs, site->n_costs, i, "costs.yaml");
-        if (!tariff.rates[i].note)
-            tariff.rates[i] =
-                rate_of(pilot->spec, arm->spec->costs, arm->spec->n_costs, i, "pilot file");
-    }
-    if (!isnan(arm->mean.billed)) {
-        tariff.replaced_per_hour = compute->fixed_per_hour + compute->per_hour;
-        free(compute->note);
-        *compute =
-            (struct rate){ .is_billed = true, .is_known = true, .note = text_copy("imported") };
-    } else if (!compute->note && arm->pool->has_power_price) {
-        *compute =
-            (struct rate){ .fixed_per_hour = arm->pool->ownership_price - arm->pool->power_price,
-                           .per_hour = arm->pool->power_price,
-                           .is_known = true,
-                           .note = text_copy("assumed purchase over 4 years, and power") };
-    } else if (!compute->note && arm->pool->price_micro > 0) {
-        *compute = (struct rate){ .fixed_per_hour = (double)arm->pool->price_micro / 1e6,
-                                  .is_known = true,
-                                  .is_assumed = arm->pool->price_assumed,
-                                  .note = text_copy("platform price") };
-    }
-    if (!isnan(tariff.utilisation) && compute->is_known)
-        tariff.rates[IDLE] =
-            (struct rate){ .is_known = true,
-                           .note = text_format("%g%% utilisation", tariff.utilisation * 100) };
-    return tariff;
-}
-
-double costs_serving_per_hour(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind kind)
-{
-    bool is_baseline = kind == RUN_KIND(baseline);
-    Wafer__PilotSetting__Pool pool =
-        *(is_baseline ? pilot->setting->baseline : pilot->setting->candidate);
-    const struct arm arm = { .spec = is_baseline ? pilot->spec->baseline : pilot->spec->candidate,
-                             .pool = &pool,
-                             .mean.billed = NAN };
-
-    pool.has_power_price = false;
-    if (pool.price_assumed || arm.spec->platform)
-        pool.price_micro = 0;
-    struct tariff tariff = tariff_of(pilot, &arm);
-    double sum = tariff.rates[COMPUTE].is_known ? 0 : NAN;
-    for (int i = 0; i < COST_CATEGORIES; i++) {
-        const struct rate *rate = &tariff.rates[i];
-        if (rate->is_known)
-            sum += rate->per_hour + rate->fixed_per_hour / known_or(tariff.utilisation, 1);
-        free(rate->note);
-    }
-    return sum > 0 ? sum : NAN;
-}
 
 /* ---- sums over sets of categories, which are bit masks ---- */
 
@@ -258,9 +119,9 @@ static void add_quote(Wafer__PilotReport *report, const Wafer__CostQuote *quote,
                         ? "the steps and duration_s of the candidate's runs"
                         : "tokens_per_step in the pilot file");
     add_break_even(report, quote->name,
-                   price(spec, quote->per_run, 1) +
-                       price(spec, quote->per_system_hour, baseline->mean.system_hours) +
-                       price(spec, quote->per_million_tokens, tokens / 1e6),
+                   tariff_price(spec, quote->per_run, 1) +
+                       tariff_price(spec, quote->per_system_hour, baseline->mean.system_hours) +
+                       tariff_price(spec, quote->per_million_tokens, tokens / 1e6),
                    own);
 }
 
@@ -429,6 +290,8 @@ void costs_add(Wafer__PilotReport *report, struct arm *candidate, struct arm *ba
         line->baseline_note = other.rates[i].note;
         MESSAGE_APPEND(report, costs, line);
     }
+    tariff_list_omissions(report, &own, RUN_KIND(candidate), compared);
+    tariff_list_omissions(report, &other, RUN_KIND(baseline), compared);
     add_totals(&own, compared, candidate, report->candidate);
     add_totals(&other, compared, baseline, report->baseline);
     double planned = VALUE(pilot->spec, planned_runs),

@@ -7,17 +7,8 @@
 
 #include "evaluation/arm.h"
 
-enum { MONTH_HOURS = 730 };
-
 /* Add the cost lines, totals and break-even points to the report, and fill the costs of each arm.
  */
 void costs_add(Wafer__PilotReport *report, struct arm *candidate, struct arm *baseline);
-
-/* What one system of the arm costs for each hour that it serves, in all categories that have a
- * rate. NAN unless the site or the pilot gives a compute price: an assumed price decides no
- * verdict. */
-double costs_serving_per_hour(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind kind);
-
-const char *cost_category_name(Wafer__CostRate__Category category);
 
 #endif

@@ -8,5 +8,6 @@ libevaluation_a_SOURCES = \
   daemon/common/evaluation/run_length.c daemon/common/evaluation/run_length.h \
   daemon/common/evaluation/serving.c daemon/common/evaluation/serving.h \
   daemon/common/evaluation/statistics.c daemon/common/evaluation/statistics.h \
+  daemon/common/evaluation/tariff.c daemon/common/evaluation/tariff.h \
   daemon/common/evaluation/values.h \
   daemon/common/evaluation/verdict.c daemon/common/evaluation/verdict.h

@@ -1,17 +1,12 @@
 #include "evaluation/serving.h"
 
 #include "base/cleanup.h"
-#include "evaluation/costs.h"
+#include "evaluation/tariff.h"
 
 enum { REQUESTS_LEAST = 100 };
 
 #define FOR_EACH_ARM(arm)                                                                          \
     for (Wafer__PilotRun__Kind arm = RUN_KIND(candidate); (arm) <= RUN_KIND(baseline); (arm)++)
-
-static const Wafer__PilotArm *spec_of(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
-{
-    return arm == RUN_KIND(candidate) ? pilot->spec->candidate : pilot->spec->baseline;
-}
 
 /* The benchmark of an arm if it counts, or NULL. */
 static const Wafer__ServeBench__Round *counted(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
@@ -36,9 +31,18 @@ struct hourly_cost {
     double fixed, per_rate;
 };
 
+/* What one system costs in an hour, apart from a price per token. NAN if the arm has no price. */
+static double system_cost(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    const struct tariff tariff = tariff_of_serving(pilot, arm);
+    double per_hour = tariff_per_serving_hour(&tariff);
+
+    return per_hour > 0 || pilot_arm(pilot->spec, arm)->per_million_tokens ? per_hour : NAN;
+}
+
 bool serving_has_price(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
 {
-    return spec_of(pilot, arm)->per_million_tokens || !isnan(costs_serving_per_hour(pilot, arm));
+    return !isnan(system_cost(pilot, arm));
 }
 
 static struct hourly_cost add_cost(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm,
@@ -46,27 +50,27 @@ static struct hourly_cost add_cost(const Wafer__Pilot *pilot, Wafer__PilotRun__K
 {
     static const Wafer__ServeBench__Round none = WAFER__SERVE_BENCH__ROUND__INIT;
     const Wafer__ServeBench__Round *round = counted(pilot, arm) ? counted(pilot, arm) : &none;
-    const Wafer__PilotArm *spec = spec_of(pilot, arm);
+    const Wafer__PilotArm *spec = pilot_arm(pilot->spec, arm);
     const Wafer__TokenPrice *price = spec->per_million_tokens;
     Wafer__ServingResult__Arm *result = message_create(&wafer__serving_result__arm__descriptor);
     double rate = UNITS(pilot->spec->serving->rate), millions_in = VALUE(round, tokens_in) / 1e6,
            millions_out = VALUE(round, tokens_out) / 1e6;
-    struct hourly_cost cost = { 0, 0 };
+    double systems = known_or(VALUE(round, systems), known_or(VALUE(spec, systems), 1));
+    double per_system = system_cost(pilot, arm);
+    struct hourly_cost cost = { .fixed = systems * per_system };
 
     if (price) {
         double all = known_or(UNITS(price->all), 0);
         double input = all + known_or(UNITS(price->input), 0);
         double output = all + known_or(UNITS(price->output), 0);
+        owned(free) char *fees = text_format(", plus %.0f a month", cost.fixed * MONTH_HOURS);
         cost.per_rate = 3600 * (input * millions_in + output * millions_out);
-        result->price_note = text_format(
-            "%g per million input tokens and %g per million output tokens", input, output);
-    } else {
-        double systems = known_or(VALUE(round, systems), known_or(VALUE(spec, systems), 1));
-        double per_hour = costs_serving_per_hour(pilot, arm);
-        cost.fixed = systems * per_hour;
-        if (!isnan(per_hour))
-            result->price_note = text_format("%.2f per system-hour for %g system%s", per_hour,
-                                             systems, systems == 1 ? "" : "s");
+        result->price_note =
+            text_format("%g per million input tokens and %g per million output tokens%s", input,
+                        output, cost.fixed > 0 ? fees : "");
+    } else if (!isnan(per_system)) {
+        result->price_note = text_format("%.2f per system-hour for %g system%s", per_system,
+                                         systems, systems == 1 ? "" : "s");
     }
     double per_hour = cost.fixed + cost.per_rate * rate;
     PUT(result, cost_per_million_tokens, per_hour / (3600 * rate * millions_out));
@@ -75,13 +79,28 @@ static struct hourly_cost add_cost(const Wafer__Pilot *pilot, Wafer__PilotRun__K
     return cost;
 }
 
+/* For a pilot of only serving. One that also trains lists what its cost per run leaves out. */
+static void list_omissions(Wafer__PilotReport *report)
+{
+    const Wafer__PilotSpec *spec = report->pilot->spec;
+
+    FOR_EACH_ARM(arm)
+    {
+        const struct tariff tariff = tariff_of_serving(report->pilot, arm);
+        tariff_list_omissions(report, &tariff, arm, ~0U);
+    }
+    for (size_t i = 0; i < spec->n_quotes; i++)
+        ADD_WARNING(report, "The quote %s is left out, because quotes apply only to training.",
+                    spec->quotes[i]->name);
+}
+
 /* ---- checks ---- */
 
 /* Why the arm has no benchmark that counts, or NULL. The caller frees it. */
 static char *missing_benchmark(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
 {
     const Wafer__ServeBench__Round *round = pilot_benchmark(pilot, arm);
-    const char *name = spec_of(pilot, arm)->pool;
+    const char *name = pilot_arm(pilot->spec, arm)->pool;
 
     if (counted(pilot, arm))
         return NULL;
@@ -141,7 +160,7 @@ static char *missing_input(const Wafer__Pilot *pilot, const char *subject)
     FOR_EACH_ARM(arm)
     if (!serving_has_price(pilot, arm))
         return text_format("The %s is unknown, because %s has no price.", subject,
-                           spec_of(pilot, arm)->pool);
+                           pilot_arm(pilot->spec, arm)->pool);
     return text_format("The %s is unknown, because a benchmark lacks the measurement.", subject);
 }
 
@@ -181,7 +200,7 @@ static void add_warnings(Wafer__PilotReport *report)
         ADD_WARNING(report,
                     "Requests to %s waited for a free slot in the gateway, so its latency may "
                     "be that of --slots and not that of the server.",
-                    spec_of(pilot, arm)->pool);
+                    pilot_arm(pilot->spec, arm)->pool);
 }
 
 void serving_add(Wafer__PilotReport *report)
@@ -195,6 +214,11 @@ void serving_add(Wafer__PilotReport *report)
 
     report->serving = result;
     PUT(result, break_even_rate, even > 0 ? even : NAN);
+    if (result->has_break_even_rate)
+        SET(result, cheaper_above,
+            own.per_rate < other.per_rate ? RUN_KIND(candidate) : RUN_KIND(baseline));
+    if (!pilot_trains(pilot->spec))
+        list_omissions(report);
     check_limits(pilot, result);
     check_ratio(pilot, result, "latency_ratio", "ratio of median latencies",
                 median_latency_ms(counted(pilot, RUN_KIND(candidate))) /
@@ -243,7 +267,7 @@ char *serving_next_step(const Wafer__PilotReport *report)
                                command);
         return text_format("Set 'hardware: true' for pool %s in waferd.yaml and repeat the "
                            "benchmark, or measure a real server: wafer serve bench URL %s",
-                           spec_of(pilot, arm)->pool, command);
+                           pilot_arm(pilot->spec, arm)->pool, command);
     }
     return text_copy("Add the missing compute rate to costs.yaml, or register a pilot in which "
                      "each arm has per_million_tokens or a compute cost.");

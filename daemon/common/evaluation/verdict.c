@@ -8,6 +8,7 @@
 #include "evaluation/measure.h"
 #include "evaluation/run_length.h"
 #include "evaluation/serving.h"
+#include "evaluation/tariff.h"
 #include "model/job.h"
 #include "model/message.h"
 

@@ -40,6 +40,11 @@ bool pilot_target_is_met(const Wafer__PilotQuality *quality, double value)
     return pilot_quality_sign(quality) * (value - (double)quality->target->micro / 1e6) <= 0;
 }
 
+const Wafer__PilotArm *pilot_arm(const Wafer__PilotSpec *spec, Wafer__PilotRun__Kind arm)
+{
+    return arm == RUN_KIND(candidate) ? spec->candidate : spec->baseline;
+}
+
 const Wafer__Baseline *pilot_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
 {
     return arm == RUN_KIND(candidate) ? pilot->imported_candidate : pilot->imported;

@@ -36,7 +36,9 @@ const char *pilot_metric_name(const Wafer__PilotQuality *quality);
 int pilot_quality_sign(const Wafer__PilotQuality *quality);
 bool pilot_target_is_met(const Wafer__PilotQuality *quality, double value);
 
-/* `arm` is candidate or baseline. NULL: it has no imported runs. */
+/* `arm` is candidate or baseline, here and below. */
+const Wafer__PilotArm *pilot_arm(const Wafer__PilotSpec *spec, Wafer__PilotRun__Kind arm);
+/* NULL: it has no imported runs. */
 const Wafer__Baseline *pilot_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
 /* The benchmark of an arm, or NULL. */
 const Wafer__ServeBench__Round *pilot_benchmark(const Wafer__Pilot *pilot,
