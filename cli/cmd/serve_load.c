@@ -82,18 +82,26 @@ static int run_load(const struct command *command, const char *const words[stati
 /* Warn of what makes a round measure something other than the server at the requested load. */
 static void warn_of_rounds(const struct command *command, const Wafer__ServeBench *bench)
 {
-    const Wafer__ServeBench__Round *cut = NULL, *queued = NULL;
+    const Wafer__ServeBench__Round *cut = NULL, *queued = NULL, *hidden = NULL;
 
     for (size_t i = 0; i < bench->n_rounds; i++) {
         cut = !cut && bench->rounds[i]->short_answers ? bench->rounds[i] : cut;
         queued = !queued && bench->rounds[i]->queued ? bench->rounds[i] : queued;
+        hidden = !hidden && bench->rounds[i]->has_tokens_hidden ? bench->rounds[i] : hidden;
     }
+    if (hidden)
+        message_note(command,
+                     "warning: the server billed %.0f reasoning tokens per answer that it did not "
+                     "send; speeds count only the tokens that arrived",
+                     hidden->tokens_hidden);
     if (cut)
         message_note(command,
                      "warning: the answers had %.0f of the %.0f requested tokens, so they do not "
-                     "count as meeting the limits; make the server obey ignore_eos, or request "
-                     "fewer tokens",
-                     cut->tokens_out, cut->tokens_requested);
+                     "count as meeting the limits; %s",
+                     bench_tokens_delivered(cut), cut->tokens_requested,
+                     cut->has_tokens_hidden
+                         ? "choose a number of tokens that the reasoning does not use up"
+                         : "make the server obey ignore_eos, or request fewer tokens");
     if (queued)
         message_note(
             command,
@@ -122,7 +130,7 @@ static void print_rounds(const struct command *command, const Wafer__ServeBench 
                      100 * (double)round->within_limits / (double)round->requests);
         table_format(table, STYLE_NONE, "%.1f", round->concurrency);
         table_format(table, round->short_answers ? STYLE_BAD : STYLE_NONE,
-                     round->has_tokens_out ? "%.0f/%.0f" : "-", round->tokens_out,
+                     round->has_tokens_out ? "%.0f/%.0f" : "-", bench_tokens_delivered(round),
                      round->tokens_requested);
         table_format(table, STYLE_NONE, "%.0f", round->tokens_per_s);
         table_cell(table, STYLE_NONE, percentiles_text(round->ttft_ms).text);

@@ -115,7 +115,10 @@ static void print_measures(struct document *document, const Wafer__PilotReport *
     ROW("tokens per prompt", VALUE(own, tokens_in), VALUE(other, tokens_in), PLAIN);
     ROW("tokens requested per answer", VALUE(own, tokens_requested), VALUE(other, tokens_requested),
         PLAIN);
-    ROW("tokens delivered per answer", VALUE(own, tokens_out), VALUE(other, tokens_out), PLAIN);
+    ROW("tokens delivered per answer", VALUE(own, tokens_out) - own->tokens_hidden,
+        VALUE(other, tokens_out) - other->tokens_hidden, PLAIN);
+    if ((own && own->has_tokens_hidden) || (other && other->has_tokens_hidden))
+        ROW("hidden reasoning tokens per answer", own->tokens_hidden, other->tokens_hidden, PLAIN);
     ROW("output tokens per second", own->tokens_per_s, other->tokens_per_s, WHOLE);
     ROW(cost, VALUE(report->serving->candidate, cost_per_million_tokens),
         VALUE(report->serving->baseline, cost_per_million_tokens), MONEY);

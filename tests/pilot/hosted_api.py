@@ -3,6 +3,8 @@
 fast and slow obey ignore_eos, and differ in speed. strict rejects ignore_eos and max_tokens.
 brief ends every answer after 6 tokens. bare sends all tokens in one chunk, without usage.
 flaky fails every second request.
+hidden bills 90% of an answer as reasoning that it does not send, and apart does so outside completion_tokens.
+mute sends nothing of an answer. open sends its reasoning.
 """
 
 import itertools
@@ -24,6 +26,23 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         self.reply(200, '{"data": [{"id": "small"}]}')
 
+    def reason(self, kind, limit):
+        """The last token arrives at least 0.4 s after the first."""
+        thoughts = limit if kind == "mute" else limit * 9 // 10
+        usage = {"prompt_tokens": 1000, "completion_tokens": limit, "total_tokens": 1000 + limit}
+        if kind == "apart":
+            usage["completion_tokens"] -= thoughts
+        else:
+            usage["completion_tokens_details"] = {"reasoning_tokens": thoughts}
+        word = "" if kind == "mute" else "word"
+        first = {"choices": [{"delta": {"reasoning_content" if kind == "open" else "content": word}}]}
+        last = {"choices": [{"delta": {"content": word}, "finish_reason": "length"}], "usage": usage}
+        self.send_response(200)
+        self.end_headers()
+        for chunk, pause in (first, 0.4), (last, 0):
+            self.wfile.write(f"data: {json.dumps(chunk)}\n\n".encode())
+            time.sleep(pause)
+
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         kind = self.path.split("/")[1]
@@ -36,6 +55,8 @@ class Handler(BaseHTTPRequestHandler):
         chunk = {"choices": [{"delta": {"content": "word"}, "finish_reason": "length" if is_full else "stop"}]}
         if kind != "bare":
             chunk["usage"] = {"prompt_tokens": 1000, "completion_tokens": limit if is_full else 6}
+        if kind in ("hidden", "apart", "mute", "open"):
+            return self.reason(kind, limit)
         time.sleep(2 if kind == "slow" else 0)
         return self.reply(200, f"data: {json.dumps(chunk)}\n\ndata: [DONE]\n\n")
 

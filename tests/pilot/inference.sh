@@ -49,6 +49,20 @@ run 1 -o json serve bench "$(url brief)" --peak --duration 2s --slo ttft=1m && h
     run 0 -o json serve bench "$(url bare)" --rate 1 --duration 0.1s && holds '.rounds[0] | .tokens_out == 128 and (.short_answers | not)'
 ok 'short answers have no peak load, and a full answer needs no usage'
 
+once() { run 0 -o json serve bench "$(url "$1")" --rate 1 --duration 0.1s --tokens 16/200; }
+# The time between the first and the last token, as the benchmark computes it, lies within the whole answer.
+spread() { holds ".rounds[0] | .requests == 1 and ((.ttft_ms.p50 + .tpot_ms.p50 * ($1 - 1)) / .latency_ms.p50 | . > $2 and . < 1.05)"; }
+once hidden && err_has '180 reasoning tokens' && spread 20 0.3 &&
+    holds '.rounds[0] | .tokens_out == 200 and .tokens_hidden == 180 and (.short_answers | not) and .tokens_per_s <= 20 / 0.4' &&
+    once apart && holds '.rounds[0] | .tokens_out == 200 and .tokens_hidden == 180' &&
+    once open && holds '.rounds[0].tokens_hidden == null' && spread 200 0.3 &&
+    once mute && holds '.rounds[0] | .short_answers and .within_limits == 0' && err_has 'reasoning does not use up'
+ok 'speeds count only the tokens that arrived'
+
+brief thinks && bench thinks candidate hidden && out_has '20/200' &&
+    reports thinks '(.serving.candidate.cost_per_month | round) == 5125 and (.warnings[0] | test("180 were reasoning"))'
+ok 'hidden reasoning is part of the cost'
+
 printf '%s\n' 'apiVersion: wafer/v1' 'kind: Pilot' 'name: least' 'candidate: {platform: cs3}' 'baseline: {pool: gpu}' \
     'serving: {rate: 5, ttft: 1m, tpot: 1m, duration: 0.1s}' >"$folder/least.yaml" && run 0 pilot new "$folder/least.yaml" &&
     err_has 'candidate has no price' && err_has unclassified && bench least candidate fast && bench least baseline fast &&

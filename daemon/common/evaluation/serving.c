@@ -116,7 +116,7 @@ static char *missing_benchmark(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind 
                            name);
     return text_format("The benchmark of %s does not count: its answers had %.0f of the %.0f "
                        "requested tokens.",
-                       name, round->tokens_out, round->tokens_requested);
+                       name, bench_tokens_delivered(round), round->tokens_requested);
 }
 
 static Wafer__PilotCheck *add_check(Wafer__ServingResult *result, const char *name, double estimate,
@@ -186,6 +186,23 @@ static double median_latency_ms(const Wafer__ServeBench__Round *round)
     return round && round->latency_ms ? round->latency_ms->p50 : NAN;
 }
 
+static void warn_of_benchmark(Wafer__PilotReport *report, Wafer__PilotRun__Kind arm)
+{
+    const Wafer__ServeBench__Round *round = counted(report->pilot, arm);
+    const char *name = pilot_arm(report->pilot->spec, arm)->pool;
+
+    if (was_throttled(round))
+        ADD_WARNING(report,
+                    "Requests to %s waited for a free slot in the gateway, so its latency may "
+                    "be that of --slots and not that of the server.",
+                    name);
+    if (round && round->has_tokens_hidden)
+        ADD_WARNING(report,
+                    "Of the %.0f tokens in an answer of %s, %.0f were reasoning that it did not "
+                    "send. They count for its cost, but not for its speed.",
+                    round->tokens_out, name, round->tokens_hidden);
+}
+
 static void add_warnings(Wafer__PilotReport *report)
 {
     const Wafer__Pilot *pilot = report->pilot;
@@ -196,11 +213,7 @@ static void add_warnings(Wafer__PilotReport *report)
                     "The baseline misses the latency limits at this rate, so it may need more "
                     "systems than its cost includes.");
     FOR_EACH_ARM(arm)
-    if (was_throttled(counted(pilot, arm)))
-        ADD_WARNING(report,
-                    "Requests to %s waited for a free slot in the gateway, so its latency may "
-                    "be that of --slots and not that of the server.",
-                    pilot_arm(pilot->spec, arm)->pool);
+    warn_of_benchmark(report, arm);
 }
 
 void serving_add(Wafer__PilotReport *report)
@@ -263,8 +276,9 @@ char *serving_next_step(const Wafer__PilotReport *report)
             return text_format("Run: wafer serve bench SERVICE|URL %s", command);
         if (pilot_benchmark_is_short(pilot, arm))
             return text_format("Make the server give full answers, and repeat: wafer serve bench "
-                               "SERVICE|URL %s. Or register a pilot with fewer serving.tokens.",
-                               command);
+                               "SERVICE|URL %s. Or register a pilot with %s serving.tokens.",
+                               command,
+                               pilot_benchmark(pilot, arm)->has_tokens_hidden ? "other" : "fewer");
         return text_format("Set 'hardware: true' for pool %s in waferd.yaml and repeat the "
                            "benchmark, or measure a real server: wafer serve bench URL %s",
                            pilot_arm(pilot->spec, arm)->pool, command);

@@ -40,6 +40,11 @@ bool pilot_target_is_met(const Wafer__PilotQuality *quality, double value);
 const Wafer__PilotArm *pilot_arm(const Wafer__PilotSpec *spec, Wafer__PilotRun__Kind arm);
 /* NULL: it has no imported runs. */
 const Wafer__Baseline *pilot_imported(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
+/* The mean number of tokens that arrived in an answer. */
+static inline double bench_tokens_delivered(const Wafer__ServeBench__Round *round)
+{
+    return round->tokens_out - round->tokens_hidden;
+}
 /* The benchmark of an arm, or NULL. */
 const Wafer__ServeBench__Round *pilot_benchmark(const Wafer__Pilot *pilot,
                                                 Wafer__PilotRun__Kind arm);

@@ -30,14 +30,15 @@ struct bench {
     struct traced_request *trace;
     size_t trace_count;
     struct buffer values[MEASURES]; /* of the current round: doubles, in milliseconds */
+    double tokens_unanswered;       /* of the current round: in answers that were all hidden */
 };
 
 struct request {
     struct call call; /* first */
     double planned_s, first_s, last_s;
     struct traced_request size;
-    json_int_t chunks, tokens, prompt_tokens;
-    bool has_finished, has_error, has_reached_limit;
+    json_int_t chunks, tokens, prompt_tokens, reasoning_tokens, total_tokens;
+    bool has_finished, has_error, has_reached_limit, has_reasoning_text;
 };
 
 static void read_reply(struct request *request, const char *text, size_t length)
@@ -49,8 +50,14 @@ static void read_reply(struct request *request, const char *text, size_t length)
     const char *finish = json_string_value(json_object_get(choice, "finish_reason"));
     size_t bytes = 0;
 
-    for (size_t i = 0; i < ELEMENTS(texts); i++)
-        bytes += json_string_length(json_object_get(json_object_get(choice, "delta"), texts[i]));
+    for (size_t i = 0; i < ELEMENTS(texts); i++) {
+        size_t part =
+            json_string_length(json_object_get(json_object_get(choice, "delta"), texts[i]));
+        size_t whole =
+            json_string_length(json_object_get(json_object_get(choice, "message"), texts[i]));
+        bytes += part;
+        request->has_reasoning_text |= i > 0 && part + whole > 0;
+    }
     if (bytes)
         request->last_s = now_s();
     if (bytes && !request->chunks++)
@@ -61,6 +68,9 @@ static void read_reply(struct request *request, const char *text, size_t length)
     request->has_reached_limit |= finish && !strcmp(finish, "length");
     json_unpack(reply, "{s{sI}}", "usage", "completion_tokens", &request->tokens);
     json_unpack(reply, "{s{sI}}", "usage", "prompt_tokens", &request->prompt_tokens);
+    json_unpack(reply, "{s{sI}}", "usage", "total_tokens", &request->total_tokens);
+    json_unpack(reply, "{s{s{sI}}}", "usage", "completion_tokens_details", "reasoning_tokens",
+                &request->reasoning_tokens);
 }
 
 /* A reply that is a JSON document, and not a stream, stays in the buffer. */
@@ -110,6 +120,29 @@ static void add_value(struct bench *bench, enum measure measure, double seconds)
     buffer_append(&bench->values[measure], &(double){ 1000 * seconds }, sizeof(double));
 }
 
+/* The output tokens that the server bills. OpenAI counts reasoning in completion_tokens, but some
+ * APIs count it only in total_tokens. Without `usage`, a chunk counts as one token, although some
+ * APIs send several in one. */
+static double billed_tokens(const struct request *request)
+{
+    double beyond_prompt = (double)request->total_tokens - (double)request->prompt_tokens;
+    double stated = fmax((double)request->tokens, request->prompt_tokens ? beyond_prompt : 0);
+
+    if (stated > 0)
+        return stated;
+    return request->has_reached_limit ? request->size.tokens_out : (double)request->chunks;
+}
+
+/* The billed tokens that were spent on reasoning whose text was not sent. */
+static double hidden_tokens(const struct request *request, double billed)
+{
+    double beyond_completion = request->total_tokens ? billed - (double)request->tokens : 0;
+
+    if (request->has_reasoning_text)
+        return 0;
+    return fmin(billed, fmax(0, fmax((double)request->reasoning_tokens, beyond_completion)));
+}
+
 static void count(struct bench *bench, struct request *request, Wafer__ServeBench__Round *round)
 {
     const struct call *call = &request->call;
@@ -125,18 +158,21 @@ static void count(struct bench *bench, struct request *request, Wafer__ServeBenc
                                                       : text_copy("the reply ended early");
         return;
     }
-    /* Without `usage`, a chunk counts as one token, although some APIs send several in one. */
-    double tokens = request->tokens              ? (double)request->tokens
-                    : request->has_reached_limit ? request->size.tokens_out
-                                                 : (double)request->chunks;
+    double billed = billed_tokens(request), hidden = hidden_tokens(request, billed);
+    double tokens = billed - hidden;
     double ttft_s = request->first_s - request->planned_s;
     double tpot_s = (request->last_s - request->first_s) / fmax(1, tokens - 1);
     round->tokens_in +=
         request->prompt_tokens ? (double)request->prompt_tokens : request->size.tokens_in;
-    round->tokens_out += tokens;
+    round->tokens_out += billed;
+    round->tokens_hidden += hidden;
     round->tokens_requested += request->size.tokens_out;
-    round->within_limits += request->chunks ? ttft_s <= bench->ttft_s && tpot_s <= bench->tpot_s
-                                            : latency_s <= bench->ttft_s + bench->tpot_s * tokens;
+    if (hidden > 0 && tokens == 0)
+        bench->tokens_unanswered += hidden;
+    else
+        round->within_limits += request->chunks
+                                    ? ttft_s <= bench->ttft_s && tpot_s <= bench->tpot_s
+                                    : latency_s <= bench->ttft_s + bench->tpot_s * tokens;
     add_value(bench, LATENCY, latency_s);
     if (request->chunks)
         add_value(bench, TTFT, ttft_s);
@@ -154,18 +190,22 @@ static Wafer__Percentiles *take_values(struct buffer *values)
     return result;
 }
 
-/* Turn the sums of tokens into means. Short answers are less work, so they meet no limit. */
-static void average_tokens(Wafer__ServeBench__Round *round)
+/* Turn the sums of tokens into means. Short answers are less work, so they meet no limit. Hidden
+ * reasoning counts as work, unless none of the answer arrived. */
+static void average_tokens(const struct bench *bench, Wafer__ServeBench__Round *round)
 {
     double answers = (double)(round->requests - round->failed);
 
-    SET(round, short_answers, round->tokens_out < FULL_ANSWER_SHARE * round->tokens_requested);
+    SET(round, short_answers,
+        round->tokens_out - bench->tokens_unanswered < FULL_ANSWER_SHARE * round->tokens_requested);
     if (round->short_answers)
         round->within_limits = 0;
     if (answers == 0)
         return;
     SET(round, tokens_in, round->tokens_in / answers);
     SET(round, tokens_out, round->tokens_out / answers);
+    if (round->tokens_hidden > 0)
+        SET(round, tokens_hidden, round->tokens_hidden / answers);
     SET(round, tokens_requested, round->tokens_requested / answers);
 }
 
@@ -177,6 +217,7 @@ static Wafer__ServeBench__Round *run_round(struct bench *bench)
     unsigned short seed[3] = { 1, 2, 3 }; /* every round has the same pattern of arrivals */
     double start_s = now_s();
 
+    bench->tokens_unanswered = 0;
     for (;;) {
         double at_s = now_s() - start_s;
         if (bench->trace)
@@ -205,10 +246,10 @@ static Wafer__ServeBench__Round *run_round(struct bench *bench)
     double elapsed_s = fmax(now_s() - start_s, bench->trace ? 0 : bench->seconds);
     if (bench->rate > 0)
         SET(round, rate, bench->rate);
-    round->tokens_per_s = round->tokens_out / elapsed_s;
+    round->tokens_per_s = (round->tokens_out - round->tokens_hidden) / elapsed_s;
     round->has_queued = true;
     round->model = utf8_escape(api_model, strnlen(api_model, MODEL_NAME_BYTES));
-    average_tokens(round);
+    average_tokens(bench, round);
     round->concurrency /= elapsed_s;
     round->ttft_ms = take_values(&bench->values[TTFT]);
     round->tpot_ms = take_values(&bench->values[TPOT]);
