@@ -16,6 +16,7 @@
 #include "cli/text/table.h"
 #include "cli/view/bench_plot.h"
 #include "cli/view/output.h"
+#include "model/message.h"
 #include "model/pilot.h"
 
 enum { RATE_MAX = 100000 };
@@ -170,7 +171,7 @@ static int measure(const struct command *command, struct load_shape *shape, Prot
 {
     const char *trace = command->values[FLAG_TRACE], *rate_text = command->values[FLAG_RATE];
     bool finds_peak = command_has(command, FLAG_PEAK);
-    int64_t duration_us = trace ? DURATION_MAX_US : 30 * SECOND_US;
+    int64_t duration_us = trace ? DURATION_MAX_US : BENCH_DEFAULT_US;
     char *end = NULL;
     double rate = rate_text ? strtod(rate_text, &end) : finds_peak;
     int exit = load_shape_read(command, shape);
@@ -223,20 +224,81 @@ static void tell_if_uncounted(const struct command *command, const Wafer__Pilot 
                          "warning: this benchmark does not count for the %s, because %s; it may be "
                          "repeated",
                          pilot_kind_name(arm),
-                         pilot_benchmark_is_short(pilot, arm)
+                         pilot_benchmark(pilot, arm)->rate_limited
+                             ? "it hit the server's rate limit"
+                         : pilot_benchmark_is_short(pilot, arm)
                              ? "its answers are too short"
                              : "its pool lacks 'hardware: true' in waferd.yaml");
     }
+}
+
+/* Requests may cost money, so ask first whether their result could be stored. A controller of
+ * release 0.5.0 or earlier does not know this question. *ret_is_old is then set, and the check uses
+ * only what the pilot itself shows. */
+static int check_storable(const struct command *command, struct connection *connection,
+                          const Wafer__Pilot *pilot, Wafer__PilotBenchRequest body,
+                          bool *ret_is_old)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ServeBench__Round empty = WAFER__SERVE_BENCH__ROUND__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_PILOT_BENCH;
+    request.pilot_bench = &body;
+    body.round = &empty;
+    SET(&body, check_only, true);
+    int exit = connection_send(connection, &request);
+    if (exit || (exit = connection_answer(connection, &response)) ||
+        response->body_case != WAFER__RESPONSE__BODY_ERROR)
+        return exit;
+    if (strcmp(response->error->code, "E_REQUEST") != 0)
+        return message_refused(command, response->error);
+    if (pilot->state != WAFER__PILOT__STATE__OPEN)
+        return message_fail(command, EXIT_NOTHING_MATCHED, "pilot %s has ended", pilot->name);
+    if (body.has_arm && pilot_benchmark_counts(pilot, body.arm))
+        return message_fail(command, EXIT_NOTHING_MATCHED,
+                            "the pilot already has a benchmark of this arm");
+    *ret_is_old = true;
+    return 0;
+}
+
+static int store_round(const struct command *command, Wafer__PilotBenchRequest body,
+                       const Wafer__ServeBench *bench, bool is_old_controller)
+{
+    owned(response_free) Wafer__Response *stored = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ServeBench__Round round = *bench->rounds[0];
+
+    if (round.rate_limited && is_old_controller) /* it would reject the arm for good */
+        return message_fail(command, EXIT_WOULD_FAIL,
+                            "the benchmark hit the server's rate limit, so the pilot records "
+                            "nothing" HINT "raise the limit, and repeat it");
+    if (round.failed == round.requests && !round.rate_limited) /* such as with a wrong key */
+        return message_fail(command, EXIT_WOULD_FAIL,
+                            "no request succeeded, so the pilot records nothing");
+    if (is_old_controller) {
+        round.n_failures = 0;
+        round.has_tokens_hidden = false;
+    }
+    request.body_case = WAFER__REQUEST__BODY_PILOT_BENCH;
+    request.pilot_bench = &body;
+    body.round = &round;
+    body.has_simulated = body.simulated = body.has_arm && bench->simulated;
+    int exit = connection_ask(command, &request, PILOTS, &stored);
+    if (!exit && stored->pilots->n_items)
+        tell_if_uncounted(command, stored->pilots->items[0], body.service);
+    return exit;
 }
 
 static int measure_for_pilot(const struct command *command, struct load_shape *shape,
                              ProtobufCMessage **ret)
 {
     owned(connection_close) struct connection *connection = NULL;
-    owned(response_free) Wafer__Response *found = NULL, *stored = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
+    owned(response_free) Wafer__Response *found = NULL;
+    owned(free) char *source = source_name(command->targets[0]);
     Wafer__PilotBenchRequest body = WAFER__PILOT_BENCH_REQUEST__INIT;
     struct command fixed = *command;
+    bool is_old_controller = false;
 
     for (enum flag_id flag = FLAG_RATE; flag <= FLAG_NO_STREAM; flag++)
         if (command_has(command, flag))
@@ -252,10 +314,16 @@ static int measure_for_pilot(const struct command *command, struct load_shape *s
         exit = pilot_fetch(&fixed, &connection, &found);
     if (exit)
         return exit;
-    const Wafer__PilotServing *limits = found->pilots->items[0]->spec->serving;
+    const Wafer__Pilot *pilot = found->pilots->items[0];
+    const Wafer__PilotServing *limits = pilot->spec->serving;
     if (!limits)
         return message_fail(command, EXIT_DATA,
                             "the pilot has no latency limits" HINT "set serving in its file");
+    body.name = pilot->name;
+    body.service = source;
+    exit = check_storable(command, connection, pilot, body, &is_old_controller);
+    if (exit)
+        return exit;
     owned(free) char *rate = text_format("%f", (double)limits->rate->micro / 1e6);
     owned(free) char *slo = text_format("ttft=%fs,tpot=%fs", (double)limits->ttft->us / 1e6,
                                         (double)limits->tpot->us / 1e6);
@@ -269,20 +337,7 @@ static int measure_for_pilot(const struct command *command, struct load_shape *s
     exit = measure(&fixed, shape, ret);
     if (exit || !*ret)
         return exit;
-    request.body_case = WAFER__REQUEST__BODY_PILOT_BENCH;
-    request.pilot_bench = &body;
-    body.name = found->pilots->items[0]->name;
-    owned(free) char *source = source_name(command->targets[0]);
-    body.service = source;
-    body.round = ((Wafer__ServeBench *)*ret)->rounds[0];
-    body.has_simulated = body.simulated = body.has_arm && ((Wafer__ServeBench *)*ret)->simulated;
-    if (body.round->failed == body.round->requests) /* such as with a wrong key or model */
-        return message_fail(command, EXIT_WOULD_FAIL,
-                            "no request succeeded, so the pilot records nothing");
-    exit = connection_ask(command, &request, PILOTS, &stored);
-    if (!exit && stored->pilots->n_items)
-        tell_if_uncounted(command, stored->pilots->items[0], source);
-    return exit;
+    return store_round(command, body, (Wafer__ServeBench *)*ret, is_old_controller);
 }
 
 int run_serve_bench(const struct command *command)

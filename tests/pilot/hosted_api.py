@@ -4,6 +4,8 @@ fast and slow obey ignore_eos, and differ in speed. strict rejects ignore_eos an
 brief ends every answer after 6 tokens. bare sends all tokens in one chunk, without usage.
 flaky fails every second request.
 hidden bills 90% of an answer as reasoning that it does not send, and apart does so outside completion_tokens.
+trial has a rate limit after 3 requests, and spent from the start. busy answers 429 as Waferd's gateway does.
+GET /count gives the number of requests so far.
 mute sends nothing of an answer. open sends its reasoning.
 """
 
@@ -13,18 +15,21 @@ import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-flaky_requests = itertools.count()
+flaky_requests, trial_requests = itertools.count(), itertools.count()
+requests = []
 
 
 class Handler(BaseHTTPRequestHandler):
     def reply(self, status, text):
         self.send_response(status)
+        if self.path.startswith("/busy/"):
+            self.send_header("wafer-queue-ms", "0")
         self.send_header("Content-Length", str(len(text)))
         self.end_headers()
         self.wfile.write(text.encode())
 
     def do_GET(self):
-        self.reply(200, '{"data": [{"id": "small"}]}')
+        self.reply(200, str(len(requests)) if self.path == "/count" else '{"data": [{"id": "small"}]}')
 
     def reason(self, kind, limit):
         """The last token arrives at least 0.4 s after the first."""
@@ -46,6 +51,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         kind = self.path.split("/")[1]
+        requests.append(kind)
+        if kind == "spent" or (kind == "trial" and next(trial_requests) >= 3) or (kind == "busy" and len(requests) % 2):
+            return self.reply(429, '{"message": "Requests per minute limit exceeded"}')
         if kind == "strict" and ("ignore_eos" in body or "max_tokens" in body):
             return self.reply(422, '{"error": {"message": "unsupported parameter"}}')
         if kind == "flaky" and next(flaky_requests) % 2:

@@ -35,9 +35,24 @@ brief dear serving.cost_ratio=0.3 serving.latency_ratio=1000 && bench dear candi
 ok 'a candidate that costs too much is rejected'
 
 brief flaky serving.rate=50 serving.duration=0.5s && bench flaky candidate flaky 1 &&
-    reports flaky '.verdict == "REJECT" and (.reasons[0] | test("[0-9]+ of the [0-9]+ requests failed"))' &&
+    reports flaky '.verdict == "REJECT" and (.reasons[0] | test("[0-9]+ of the [0-9]+ requests failed .[0-9]+ with HTTP 500"))' &&
     ! says flaky 'limits for TTFT'
 ok 'a rejection says that requests failed'
+
+brief limited serving.rate=50 serving.duration=0.5s && bench limited candidate trial 1 &&
+    out_has 'HTTP 429: Requests per minute' && err_has 'rate limit' &&
+    reports limited '.verdict == "EXTEND" and (.reasons[0] | test("rate limit .HTTP 429")) and (.next_step | test("rate limit raised"))' &&
+    bench limited candidate spent 1 && says limited 'EXTEND.*rate limit' && bench limited candidate fast &&
+    reports limited '.serving.checks[0].result == "PASS" and (.warnings[0] | test("api .* discarded: 2"))' &&
+    brief full serving.rate=50 serving.duration=0.5s && bench full candidate busy 1 &&
+    reports full '.verdict == "REJECT" and (.reasons[0] | test("with HTTP 429"))'
+ok 'the rate limit of an API gives no verdict, but a full gateway does'
+
+sent() { curl -sf --noproxy '*' "http://127.0.0.1:$port/count"; }
+before=$(sent) && bench limited candidate fast 2 && err_has 'already has a benchmark' &&
+    brief late serving.duration=2h end=now+1hours && bench late candidate fast 2 && err_has 'would end before' &&
+    run 0 pilot close limited && bench limited baseline fast 2 && err_has 'has ended' && same "$(sent)" "$before"
+ok 'no request is sent if its result could not be stored'
 
 brief short && bench short candidate brief && out_has '6/200' && err_has 'had 6 of the 200' && err_has 'does not count' &&
     reports short '.verdict == "EXTEND" and (.reasons[0] | test("6 of the 200")) and .pilot.candidate_serving.within_limits == 0' &&

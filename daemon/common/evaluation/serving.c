@@ -1,5 +1,6 @@
 #include "evaluation/serving.h"
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "evaluation/tariff.h"
 
@@ -106,6 +107,11 @@ static char *missing_benchmark(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind 
         return NULL;
     if (!round)
         return text_format("The latency of serving has not been measured on %s.", name);
+    if (round->rate_limited)
+        return text_format("The benchmark of %s does not count: a rate limit (HTTP 429) refused "
+                           "%llu of its %llu requests.",
+                           name, (unsigned long long)round->rate_limited,
+                           (unsigned long long)round->requests);
     if (!pilot_benchmark_is_short(pilot, arm))
         return text_format("The benchmark of %s does not count: its pool is simulated, so the "
                            "server ran on ordinary hosts.",
@@ -132,6 +138,26 @@ static Wafer__PilotCheck *add_check(Wafer__ServingResult *result, const char *na
     return check;
 }
 
+/* A sentence to append to another. The caller frees it. */
+static char *failures_text(const Wafer__ServeBench__Round *round)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    buffer_format(&text, " %llu of the %llu requests failed", (unsigned long long)round->failed,
+                  (unsigned long long)round->requests);
+    for (size_t i = 0; i < round->n_failures; i++) {
+        const Wafer__ServeBench__Failures *failures = round->failures[i];
+        buffer_format(&text, "%s%llu ", i ? ", " : " (", (unsigned long long)failures->count);
+        if (failures->status == 0 || failures->status == 200)
+            buffer_append_text(&text, failures->status ? "during the answer" : "without a reply");
+        else
+            buffer_format(&text, "with HTTP %u", failures->status);
+    }
+    buffer_format(&text, "%s, and a failed request misses the limits.",
+                  round->n_failures ? ")" : "");
+    return buffer_text(&text);
+}
+
 static void check_limits(const Wafer__Pilot *pilot, Wafer__ServingResult *result)
 {
     const Wafer__ServeBench__Round *round = counted(pilot, RUN_KIND(candidate));
@@ -143,9 +169,7 @@ static void check_limits(const Wafer__Pilot *pilot, Wafer__ServingResult *result
         return;
     }
     check->result = serving_is_slow(round) ? RESULT(FAIL) : RESULT(PASS);
-    owned(free) char *failures =
-        text_format(" %llu of the %llu requests failed, and a failed request misses the limits.",
-                    (unsigned long long)round->failed, (unsigned long long)round->requests);
+    owned(free) char *failures = failures_text(round);
     check->text = text_format("%s%.1f%% of requests met the latency limits; 99%% must.%s",
                               serving_is_slow(round) ? "Only " : "", 100 * share,
                               round->failed ? failures : "");
@@ -190,7 +214,12 @@ static void warn_of_benchmark(Wafer__PilotReport *report, Wafer__PilotRun__Kind 
 {
     const Wafer__ServeBench__Round *round = counted(report->pilot, arm);
     const char *name = pilot_arm(report->pilot->spec, arm)->pool;
+    uint32_t discarded = arm == RUN_KIND(candidate) ? report->pilot->candidate_serving_discarded
+                                                    : report->pilot->baseline_serving_discarded;
 
+    if (discarded)
+        ADD_WARNING(report, "Earlier benchmarks of %s that did not count and were discarded: %u.",
+                    name, discarded);
     if (was_throttled(round))
         ADD_WARNING(report,
                     "Requests to %s waited for a free slot in the gateway, so its latency may "
@@ -274,6 +303,10 @@ char *serving_next_step(const Wafer__PilotReport *report)
             text_format("--pilot %s --arm %s", pilot->name, pilot_kind_name(arm));
         if (!pilot_benchmark(pilot, arm))
             return text_format("Run: wafer serve bench SERVICE|URL %s", command);
+        if (pilot_benchmark(pilot, arm)->rate_limited)
+            return text_format("Have the rate limit raised to %g requests/s and their tokens, and "
+                               "repeat: wafer serve bench URL %s",
+                               UNITS(pilot->spec->serving->rate), command);
         if (pilot_benchmark_is_short(pilot, arm))
             return text_format("Make the server give full answers, and repeat: wafer serve bench "
                                "SERVICE|URL %s. Or register a pilot with %s serving.tokens.",

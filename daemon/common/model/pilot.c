@@ -78,8 +78,9 @@ bool pilot_benchmark_counts(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm
 {
     bool is_untested =
         arm == RUN_KIND(candidate) ? pilot->serving_untested : pilot->baseline_serving_untested;
+    const Wafer__ServeBench__Round *round = pilot_benchmark(pilot, arm);
 
-    return pilot_benchmark(pilot, arm) && !is_untested && !pilot_benchmark_is_short(pilot, arm);
+    return round && !round->rate_limited && !is_untested && !pilot_benchmark_is_short(pilot, arm);
 }
 
 /* Older clients need `quality` and `thresholds` in every pilot, so their absence is all zeros. */

@@ -6,6 +6,7 @@
 #ifndef WAFERD_MODEL_PILOT_H
 #define WAFERD_MODEL_PILOT_H
 
+#include "base/duration.h"
 #include "model/bind/bind.h"
 #include "pilot.pb-c.h"
 
@@ -14,9 +15,13 @@
 #define LIMIT_BASELINE_RUNS  2000
 #define LIMIT_BASELINE_TEXT  128 /* bytes of a run's name or dataset */
 #define LIMIT_PILOTS_PER_UID 200
+#define LIMIT_BENCH_STATUSES 16 /* of the failures that a pilot stores */
 
 /* A price below this share of a system's cost of ownership is probably that of one device. */
 #define ONE_DEVICE_PRICE_SHARE 0.75
+
+/* The duration of a benchmark that sets none. */
+#define BENCH_DEFAULT_US (30 * SECOND_US)
 
 /* Answers with less than this share of the requested tokens are not the requested work. */
 #define FULL_ANSWER_SHARE 0.9
@@ -50,8 +55,8 @@ const Wafer__ServeBench__Round *pilot_benchmark(const Wafer__Pilot *pilot,
                                                 Wafer__PilotRun__Kind arm);
 /* Whether the arm has a benchmark whose answers were much shorter than requested. */
 bool pilot_benchmark_is_short(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
-/* Whether it has one that counts: of full answers, and not from a real server in a simulated pool.
- * Only a benchmark that does not count may be replaced. */
+/* Whether it has one that counts: of full answers, without an external rate limit, and not from a
+ * real server in a simulated pool. Only a benchmark that does not count may be replaced. */
 bool pilot_benchmark_counts(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
 
 /* Whether the pilot compares training runs. Otherwise it compares only serving. */

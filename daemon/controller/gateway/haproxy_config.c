@@ -78,7 +78,8 @@ void haproxy_add_frontend(const struct haproxy *self, const struct gateway_route
                       errors[i].status >= 500   ? "server_error"
                       : errors[i].status == 429 ? "rate_limit_error"
                                                 : "invalid_request_error",
-                      errors[i].code, errors[i].status == 429 ? " hdr Retry-After 1" : "");
+                      errors[i].code,
+                      errors[i].status == 429 ? " hdr Retry-After 1 hdr wafer-queue-ms 0" : "");
     buffer_format(text,
                   "backend unknown\n"
                   "  http-request deny deny_status 404\n"

@@ -25,7 +25,7 @@ enum { WITHOUT_IGNORE_EOS = 1, WITH_COMPLETION_TOKENS = 2, WITHOUT_USAGE = 4, DI
 
 struct bench {
     double rate, clients, seconds, tokens_in, tokens_out, ttft_s, tpot_s;
-    bool streams;
+    bool streams, is_external;
     unsigned dialect;
     struct traced_request *trace;
     size_t trace_count;
@@ -143,6 +143,26 @@ static double hidden_tokens(const struct request *request, double billed)
     return fmin(billed, fmax(0, fmax((double)request->reasoning_tokens, beyond_completion)));
 }
 
+static void count_failure(const struct bench *bench, const struct request *request,
+                          Wafer__ServeBench__Round *round)
+{
+    const struct call *call = &request->call;
+    size_t at = 0;
+
+    if (!round->failed++)
+        round->first_error = call->status != 200  ? call_error(call)
+                             : request->has_error ? text_copy("an error after status 200")
+                                                  : text_copy("the reply ended early");
+    if (call->status == HTTP_RATE_LIMITED && bench->is_external && !call->is_from_gateway)
+        SET(round, rate_limited, round->rate_limited + 1);
+    while (at < round->n_failures && round->failures[at]->status != call->status)
+        at++;
+    if (at == round->n_failures)
+        MESSAGE_APPEND(round, failures, message_create(&wafer__serve_bench__failures__descriptor));
+    round->failures[at]->status = (uint32_t)call->status;
+    round->failures[at]->count++;
+}
+
 static void count(struct bench *bench, struct request *request, Wafer__ServeBench__Round *round)
 {
     const struct call *call = &request->call;
@@ -152,10 +172,7 @@ static void count(struct bench *bench, struct request *request, Wafer__ServeBenc
     round->concurrency += latency_s;
     round->queued += call->queue_ms >= QUEUED_MS;
     if (call->status != 200 || request->has_error || !request->has_finished) {
-        if (!round->failed++)
-            round->first_error = call->status != 200  ? call_error(call)
-                                 : request->has_error ? text_copy("an error after status 200")
-                                                      : text_copy("the reply ended early");
+        count_failure(bench, request, round);
         return;
     }
     double billed = billed_tokens(request), hidden = hidden_tokens(request, billed);
@@ -305,7 +322,8 @@ static void read_trace(struct bench *bench, const char *path)
 ProtobufCMessage *bench_run(char **arguments)
 {
     Wafer__ServeBench *result = message_create(&wafer__serve_bench__descriptor);
-    struct bench bench = { .streams = strstr(arguments[2], "stream") };
+    struct bench bench = { .streams = strstr(arguments[2], "stream"),
+                           .is_external = strstr(arguments[2], "external") };
     double *numbers[] = { &bench.rate,       &bench.clients, &bench.seconds, &bench.tokens_in,
                           &bench.tokens_out, &bench.ttft_s,  &bench.tpot_s };
 
@@ -314,7 +332,7 @@ ProtobufCMessage *bench_run(char **arguments)
     if (*arguments[1])
         read_trace(&bench, arguments[1]);
     srand48(getpid());
-    if (strstr(arguments[2], "external"))
+    if (bench.is_external)
         choose_dialect(&bench);
     result->schema = text_copy("wafer.serve.bench/v1");
     result->simulated = api_is_simulated;

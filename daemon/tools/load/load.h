@@ -9,11 +9,14 @@
 #include "base/buffer.h"
 #include "service.pb-c.h"
 
+enum { HTTP_RATE_LIMITED = 429 };
+
 struct call {
     struct buffer reply;
     long status;                        /* 0: the reply is missing or incomplete */
     const char *error;                  /* with status 0 */
     long queue_ms;                      /* in Waferd's gateway */
+    bool is_from_gateway;               /* the reply passed through that gateway */
     void (*on_data)(struct call *call); /* may be NULL */
 };
 

@@ -64,9 +64,12 @@ static bool on_data(struct http_client *client, const char *bytes, size_t length
 static void on_header(struct http_client *client, const char *line)
 {
     static const char name[] = "wafer-queue-ms:";
+    struct call *call = client->userdata;
 
-    if (strncasecmp(line, name, strlen(name)) == 0)
-        ((struct call *)client->userdata)->queue_ms = strtol(line + strlen(name), NULL, 10);
+    if (strncasecmp(line, name, strlen(name)) != 0)
+        return;
+    call->is_from_gateway = true;
+    call->queue_ms = strtol(line + strlen(name), NULL, 10);
 }
 
 void call_start(struct call *call, const char *path, const json_t *body)
@@ -115,10 +118,15 @@ struct call *call_next(double timeout_s)
 char *call_error(const struct call *call)
 {
     json_auto_t *reply = json_loadb((char *)buffer_data(&call->reply), call->reply.length, 0, NULL);
-    const char *message = "no valid reply";
+    const char *message =
+        call->status == HTTP_RATE_LIMITED ? "too many requests" : "no valid reply";
 
     if (!call->status)
         return text_copy(call->error);
+    /* OpenAI nests the message. Other APIs have it at the top, under one of these keys. */
+    static const char *const keys[] = { "detail", "error", "message" };
+    for (size_t i = 0; i < ELEMENTS(keys); i++)
+        json_unpack(reply, "{ss}", keys[i], &message);
     json_unpack(reply, "{s{ss}}", "error", "message", &message);
     owned(free) char *safe = utf8_escape(message, strnlen(message, ERROR_BYTES));
     return text_format("HTTP %ld: %s", call->status, safe);

@@ -508,6 +508,20 @@ static uint32_t systems_of(const struct core *core, const struct service *servic
     return (uint32_t)systems;
 }
 
+/* Whether a benchmark that starts now would end before the pilot does. False: refused. */
+static bool has_time_for_benchmark(struct request *request, const Wafer__Pilot *pilot)
+{
+    const Wafer__PilotServing *serving = pilot->spec->serving;
+    int64_t duration_us = serving && serving->duration ? serving->duration->us : BENCH_DEFAULT_US;
+
+    if (duration_us < pilot->spec->end->us - request->core->now_us)
+        return true;
+    refuse(request, 0, "E_ENDED", EXIT_STATE, NULL,
+           text_format("pilot %s would end before the benchmark does" HINT "register a new pilot",
+                       pilot->name));
+    return false;
+}
+
 /* Each arm has one benchmark that counts, so that a bad result cannot be replaced. An external arm
  * takes any URL or any service of the caller. */
 void on_pilot_bench(struct request *request)
@@ -539,10 +553,25 @@ void on_pilot_bench(struct request *request)
         refuse(request, 0, "E_STATE", EXIT_STATE, NULL, text_copy(problem));
         return;
     }
+    if (asked->check_only) {
+        if (has_time_for_benchmark(request, pilot))
+            answer_pilots(request, asked->name);
+        return;
+    }
     const struct pool *pool = is_declared ? NULL : core_pool(request->core, arm->pool);
     bool is_simulated = service ? service->state->current->simulated != NULL : asked->simulated;
     bool is_untested = pool && !is_simulated && !pool->is_hardware;
     round.first_error = NULL;
+    if (round.n_failures > LIMIT_BENCH_STATUSES)
+        round.n_failures = LIMIT_BENCH_STATUSES;
+    if (service) { /* its status 429 means that it is overloaded, which is a result */
+        round.has_rate_limited = false;
+        round.rate_limited = 0;
+    }
+    if (is_candidate && pilot->candidate_serving)
+        SET(&next, candidate_serving_discarded, pilot->candidate_serving_discarded + 1);
+    if (!is_candidate && pilot->baseline_serving)
+        SET(&next, baseline_serving_discarded, pilot->baseline_serving_discarded + 1);
     round.systems = pool ? systems_of(request->core, service) : 0;
     round.has_systems = round.systems > 0;
     *(is_candidate ? &next.candidate_serving : &next.baseline_serving) = &round;
