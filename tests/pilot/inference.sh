@@ -26,9 +26,11 @@ brief guide && out_has 'next: wafer serve bench URL --pilot guide --arm candidat
 ok 'two benchmarks and two prices give a verdict, with the cost of a million tokens'
 
 brief busy serving.rate=200 serving.duration=0.7s 'candidate.per_million_tokens=0.01 EUR' &&
-    bench busy candidate fast && bench busy baseline slow && reports busy '.verdict == "APPROVE"' &&
+    run 0 serve bench "$(url fast)" --pilot busy --arm candidate --model tiny && bench busy baseline slow &&
+    reports busy '.verdict == "APPROVE" and (.warnings[0] | test("tiny on api, and small on h100x8")) and
+        (.next_step | test("model tiny can replace small.*consent, because internal data.*Then move"))' &&
     run 0 pilot report busy --format html && out_has '<svg' && run 65 baseline import busy "$top_srcdir/examples/baseline.csv"
-ok 'enough requests give an approval'
+ok 'enough requests give an approval, which names other models and data that would leave'
 
 brief dear serving.cost_ratio=0.3 serving.latency_ratio=1000 && bench dear candidate fast && bench dear baseline fast &&
     reports dear '.verdict == "REJECT" and (.reasons[0] | test("costs per token is 0.351"))'

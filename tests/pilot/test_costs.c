@@ -19,8 +19,8 @@ enum kind { TRAINING, SERVING, BOTH, KINDS };
     " setting: {classified: true, stops_early: false, programs_differ: false,"                     \
     "  candidate: {platform: api, systems: 1, price_micro: 0, simulated: false},"                  \
     "  baseline: {platform: gpu, systems: 1, price_micro: 0, simulated: false}},"                  \
-    " spec: {apiVersion: wafer/v1, kind: Pilot, name: p, runs: 2, budget: 0 EUR, job: {},"         \
-    "  end: '2027-01-01T00:00:00Z', "
+    " spec: {apiVersion: wafer/v1, kind: Pilot, name: p, runs: 2, budget: 0 EUR,"                  \
+    "  job: {apiVersion: wafer/v1, kind: Job, name: p}, end: '2027-01-01T00:00:00Z', "
 #define TRAINS                                                                                     \
     "quality: {target: 2.5, margin: 0.05},"                                                        \
     " thresholds: {time_ratio: 1, cost_ratio: 1, error_rate: 0.5}, "
@@ -236,6 +236,19 @@ START_TEST(the_monthly_fee_of_an_api_decides_the_verdict)
 }
 END_TEST
 
+START_TEST(without_a_fee_the_same_api_is_approved)
+{
+    owned(pilot_free) Wafer__Pilot *pilot =
+        parse(API("") "baseline: {pool: gpu, platform: gpu,"
+                      " costs: [{category: compute, per_system_hour: 20 EUR}]}}}");
+    owned(pilot_report_free) Wafer__PilotReport *report = evaluate(pilot);
+
+    ck_assert_int_eq(report->verdict, VERDICT(APPROVE));
+    ck_assert_str_eq(report->next_step, "Move this workload to api."); /* the data is public */
+    ck_assert_int_eq(report->serving->cheaper_above, RUN_KIND(baseline));
+}
+END_TEST
+
 START_TEST(of_two_apis_the_lower_token_price_wins_above_the_break_even_rate)
 {
     owned(pilot_free) Wafer__Pilot *pilot =
@@ -257,6 +270,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_raised_amount_raises_the_total_or_is_listed_as_left_out, 0,
                         SEEDS * KINDS);
     tcase_add_test(tcase, the_monthly_fee_of_an_api_decides_the_verdict);
+    tcase_add_test(tcase, without_a_fee_the_same_api_is_approved);
     tcase_add_test(tcase, of_two_apis_the_lower_token_price_wins_above_the_break_even_rate);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);

@@ -1,5 +1,7 @@
 #include "evaluation/serving.h"
 
+#include <string.h>
+
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "evaluation/tariff.h"
@@ -232,11 +234,25 @@ static void warn_of_benchmark(Wafer__PilotReport *report, Wafer__PilotRun__Kind 
                     round->tokens_out, name, round->tokens_hidden);
 }
 
+bool serving_models_differ(const Wafer__Pilot *pilot)
+{
+    const Wafer__ServeBench__Round *own = counted(pilot, RUN_KIND(candidate));
+    const Wafer__ServeBench__Round *other = counted(pilot, RUN_KIND(baseline));
+
+    return own && other && own->model && other->model && strcmp(own->model, other->model) != 0;
+}
+
 static void add_warnings(Wafer__PilotReport *report)
 {
     const Wafer__Pilot *pilot = report->pilot;
     const Wafer__ServeBench__Round *baseline = counted(pilot, RUN_KIND(baseline));
 
+    if (serving_models_differ(pilot))
+        ADD_WARNING(report,
+                    "The arms name different models: %s on %s, and %s on %s. The verdict assumes "
+                    "that they answer equally well.",
+                    pilot->candidate_serving->model, pilot->spec->candidate->pool,
+                    pilot->baseline_serving->model, pilot->spec->baseline->pool);
     if (baseline && serving_is_slow(baseline))
         ADD_WARNING(report,
                     "The baseline misses the latency limits at this rate, so it may need more "

@@ -18,6 +18,9 @@ void serving_add_conditions(Wafer__PilotReport *report);
 char *serving_next_step(const Wafer__PilotReport *report);
 
 bool serving_has_price(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm);
+/* Whether both benchmarks count, and name different models. Vendors spell one model in several
+ * ways, so this changes no verdict. */
+bool serving_models_differ(const Wafer__Pilot *pilot);
 /* Whether fewer than 99% of a benchmark's requests met the latency limits. */
 bool serving_is_slow(const Wafer__ServeBench__Round *round);
 

@@ -297,16 +297,35 @@ static void reject(Wafer__PilotReport *report, const struct arm *baseline)
             : text_format("Keep this workload %s%s.", place, baseline->spec->pool);
 }
 
+/* Whether data with a class other than public would go to a system outside this site. */
+static bool data_would_leave(const Wafer__Pilot *pilot)
+{
+    bool is_public = pilot->data_class && strcmp(pilot->data_class, "public") == 0;
+
+    return pilot->spec->candidate->platform && pilot_is_classified(pilot) && !is_public;
+}
+
+/* The next step begins with the questions that Waferd cannot answer. */
 static void approve(Wafer__PilotReport *report, const struct arm *candidate,
                     const struct arm *baseline)
 {
+    const Wafer__Pilot *pilot = report->pilot;
+    owned(buffer_done) struct buffer step = BUFFER_EMPTY;
     bool has_conditions = find_conditions(report, candidate, baseline);
 
+    if (serving_models_differ(pilot))
+        buffer_format(&step, "Check that the model %s can replace %s. ",
+                      pilot->candidate_serving->model, pilot->baseline_serving->model);
+    if (data_would_leave(pilot))
+        buffer_format(&step,
+                      "Get the data owner's consent, because %s data would leave this site. ",
+                      pilot->data_class ? pilot->data_class : "classified");
+    const char *move = step.length ? "Then move" : "Move";
+    buffer_format(&step, "%s this workload to %s%s.",
+                  has_conditions ? "Resolve the listed conditions before moving" : move,
+                  pool_word(candidate), candidate->spec->pool);
     report->verdict = has_conditions ? VERDICT(CONDITIONAL) : VERDICT(APPROVE);
-    report->next_step =
-        text_format("%s this workload to %s%s.",
-                    has_conditions ? "Resolve these conditions before moving" : "Move",
-                    pool_word(candidate), candidate->spec->pool);
+    report->next_step = buffer_text(&step);
 }
 
 static void await_serving(Wafer__PilotReport *report)
