@@ -16,6 +16,12 @@
 
 enum { IGNORED_SHOWN = 10 };
 
+static void baseline_free(Wafer__Baseline *runs)
+{
+    wafer__baseline__free_unpacked(runs, NULL);
+}
+OWNED_DEFINE(baseline_free, Wafer__Baseline *);
+
 /* Add the runs of a file or an MLflow experiment to *runs, which may be NULL. */
 static int read_runs(const struct command *command, const Wafer__Pilot *pilot, const char *source,
                      Wafer__Baseline **runs)
@@ -166,7 +172,7 @@ int run_baseline_import(const struct command *command)
                             pilot->name);
     bool is_candidate = arm == RUN_KIND(candidate);
     Wafer__Baseline **runs = is_candidate ? &pilot->imported_candidate : &pilot->imported;
-    wafer__baseline__free_unpacked(TAKE(*runs), NULL); /* in this copy only */
+    owned(baseline_free) Wafer__Baseline *earlier = TAKE(*runs); /* from this copy only */
     exit = from_mlflow ? read_runs(command, pilot, command->values[FLAG_MLFLOW], runs)
                        : read_files(command, pilot, runs);
     if (exit || !*runs)
@@ -177,6 +183,12 @@ int run_baseline_import(const struct command *command)
         exit = store(&connection, pilot, is_candidate);
     if (exit)
         return exit;
+    if (earlier)
+        message_note(command,
+                     "warning: this import %s the %zu row%s of the %s from %s; to add rows, give "
+                     "the earlier files too",
+                     stores ? "replaced" : "would replace", earlier->n_runs,
+                     earlier->n_runs == 1 ? "" : "s", pilot_kind_name(arm), earlier->source);
     warn_if_invalid(command, pilot);
     if (command_is_for_people(command) && !command_has(command, FLAG_QUIET))
         baseline_page_print(command, *runs);

@@ -94,6 +94,7 @@ priced met && run 0 pilot import met "$trial" --arm candidate &&
     with_drills met 3 && reports met '.verdict == "REJECT" and (.reasons[0] | test("fallback drill .moved"))' &&
     run 65 pilot import met "$folder/drills.csv" --arm candidate && err_has 'only drills' &&
     sed '1s/$/,restarts/; 2s/$/,1/' "$trial" >"$folder/resumed.csv" && run 0 pilot import met "$folder/resumed.csv" --arm candidate &&
+    err_has 'replaced the 7 rows of the candidate from' && err_has drills.csv &&
     reports met '.checks[4].result == "PASS" and .runs[0].restarts == 1'
 ok 'each condition of an external candidate can be met'
 

@@ -221,10 +221,10 @@ static void check_imported_drill(Wafer__PilotReport *report, const struct arm *c
             check, text_copy(kind == RUN_KIND(crash_drill)
                                  ? "The crash drill is not tested. Interrupt one candidate run, "
                                    "resume it from its checkpoint, and import its joined log, or "
-                                   "its row with restarts=1."
+                                   "its row with restarts=1, together with the earlier files."
                                  : "The fallback drill is not tested. Finish one candidate run on "
                                    "the baseline from its checkpoint, and import its row with "
-                                   "drill=fallback."));
+                                   "drill=fallback, together with the earlier files."));
         return;
     }
     Wafer__RunResult drill = *found;

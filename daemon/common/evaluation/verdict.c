@@ -267,7 +267,7 @@ static char *follow_up(const Wafer__PilotReport *report)
             "Decide on other grounds, or register a pilot with other limits.",
             LIMIT_PILOT_RUNS);
     if (!report->has_runs_needed && !report->pilot->n_runs && pilot_job_count(report->pilot) == 0)
-        return text_copy("Add the missing measurements, and import the runs again.");
+        return text_copy("Add the missing measurements, and import all files of the arm again.");
     if (report->pilot->imported_candidate)
         return text_format("Register a follow-up, and import at least %u new runs for each arm.",
                            report->has_runs_needed ? report->runs_needed : spec->runs);
