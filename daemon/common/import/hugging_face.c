@@ -1,6 +1,7 @@
 /* A Hugging Face config.json. The shape is read from the keys, so a new model with the usual keys
- * needs no change here. A size that nothing here reads is an error, because it may add weights.
- * An absent key takes the default of its model type. */
+ * needs no change here. A size that nothing here reads may add weights: it is an error in a model
+ * of an unknown type, and gets a warning in a known one. An absent key takes the default of its
+ * model type. */
 #include <inttypes.h>
 #include <math.h>
 #include <string.h>
@@ -165,17 +166,25 @@ static bool is_transformer(const struct config *c)
     return false;
 }
 
-static void refuse_unread_sizes(const struct config *c)
+/* A user who gives the parameter count of such a model gets a rough estimate of that size. */
+static void check_unread_sizes(const struct config *c)
 {
+    bool only_warns = c->defaults && !draft_is_overridden(c->draft, "workload.model.params");
+
     for (size_t i = 0; i < c->keys->count && !c->draft->errors->count; i++) {
         const struct node *node = c->keys->items[i];
         bool is_seen = false;
         for (size_t j = 0; j < c->draft->n_seen; j++)
             is_seen |= c->draft->seen[j] == node;
-        if (!is_seen && is_enabled(node) && pattern_in(node->key, size_keys) &&
-            !pattern_in(node->key, harmless_keys) &&
-            !pattern_in(node->key, text(c, "code.known")) &&
-            !(node->text && keyword_in(node->text, "true")))
+        bool is_unread = !is_seen && is_enabled(node) && pattern_in(node->key, size_keys) &&
+                         !pattern_in(node->key, harmless_keys) &&
+                         !pattern_in(node->key, text(c, "code.known")) &&
+                         !(node->text && keyword_in(node->text, "true"));
+        if (is_unread && only_warns)
+            draft_skip(c->draft,
+                       "%.60s: this key is not known, so any weights that it adds are not counted",
+                       node->key);
+        else if (is_unread)
             refuse_unknown(c, node,
                            "this size is not understood (remove it if it adds no weights)");
     }
@@ -476,7 +485,7 @@ static void read_shape(struct config *c)
         read_uneven_layers(c);
     if (!has_encoder && find(c, "code.head_matrices"))
         widen(c, "ffn", (double)number(c, "code.head_matrices") * pow((double)c->hidden, 2), 2);
-    refuse_unread_sizes(c);
+    check_unread_sizes(c);
     if (!c->defaults && !*c->is_unknown)
         draft_skip(c->draft,
                    "model_type: the defaults of '%.60s' are not known; check the parameter count",
