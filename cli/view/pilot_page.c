@@ -228,7 +228,7 @@ static void print_arms(struct document *document, const Wafer__PilotReport *repo
         ROW("checkpoint time", checkpoint_s, SECONDS);
     }
     owned(free) char *final = text_format("final %s", pilot_metric_name(spec->quality));
-    pair_row(document, STYLE_NONE, "energy to target (kWh)", VALUE(own, energy_kwh),
+    pair_row(document, STYLE_NONE, "assumed energy to target (kWh)", VALUE(own, energy_kwh),
              VALUE(other, energy_kwh), PLAIN);
     ROW(final, quality, LOSS);
     ROW("tokens per second", tokens_per_s, WHOLE);
@@ -249,6 +249,9 @@ static void print_arms(struct document *document, const Wafer__PilotReport *repo
         "include unsuccessful runs and exclude queueing.",
         pilot_metric_name(spec->quality),
         pilot_quality_sign(spec->quality) < 0 ? ">=" : "<=", UNITS(spec->quality->target));
+    if (own->has_energy_kwh || other->has_energy_kwh)
+        document_line(document, STYLE_FAINT,
+                      "Energy is not measured. It assumes the power in each platform's file.");
     document_line(document, STYLE_FAINT, "Step latency includes checkpoint stalls.%s",
                   own->mean->has_compile_s
                       ? " Compile, load and checkpoint times are for a whole run. A run that finds "

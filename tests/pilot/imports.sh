@@ -20,12 +20,13 @@ ok 'a pilot without a pool names the arm that it lacks'
 run 0 pilot import two "$gpus" --arm baseline && reports two '.verdict == "CONDITIONAL" and (.simulated | not) and
     [.checks[].result] == ["PASS", "PASS", "PASS", "PASS", "NOT_TESTED", "NOT_TESTED"] and
     (.checks[0].estimate * 100 | round) == 59 and (.candidate.price_per_hour | round) == 90 and all(.warnings[]; test("baseline.systems=2"))' &&
+    run 0 pilot report two && out_has 'assumed energy' && ! out_has 'spends n/a' &&
     run 0 pilot report two --format html && out_has '<svg' && run 0 -o json ls --all && holds '.total == 0'
 ok 'two files give a report, and no job runs'
 
 run 0 pilot import two "$trial" --arm candidate --map cost= && reports two '.verdict == "EXTEND" and
     (.reasons[0] | test("candidate has no compute cost. Import cost")) and .pilot.imported_candidate.replaced == 1' &&
-    run 0 pilot import two "$trial" --arm candidate --map time_to_target_s= --map duration_s= &&
+    run 0 pilot import two "$trial" --arm candidate --map time_to_target_s= --map duration_s= --map step_latency_ms= &&
     reports two '.reasons[0] | test("candidate runs have no time")'
 ok 'a missing measurement is named, and a replaced import is counted'
 
