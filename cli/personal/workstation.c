@@ -16,6 +16,7 @@
 #include "model/job_name.h"
 #include "model/message.h"
 #include "model/personal.h"
+#include "policy/data_rules.h"
 
 enum { NAME_BYTES = 48 }; /* the names of its systems are longer */
 
@@ -216,6 +217,35 @@ static void warn_of_host(const struct command *command, const Wafer__SshHost *ho
                      host->name);
 }
 
+/* Zones contain pools and not hosts, so a new host may get any data that its pools accept. */
+static void tell_zones(const struct command *command, const Wafer__Site *site,
+                       const Wafer__SshHost *host)
+{
+    static const char prefix[] = "--pool=";
+    owned(free) char *text = text_of_file("%s/labels.yaml", site->policies_dir);
+    struct bind_errors errors = { .count = 0 };
+    ProtobufCMessage *file = NULL;
+
+    if (*text)
+        bind_yaml(&wafer__labels__descriptor, text, strlen(text), strlen(text), &file, NULL,
+                  &errors);
+    const Wafer__Labels *labels = (Wafer__Labels *)file;
+    for (size_t i = 0; !errors.count && i < host->n_agent_options; i++) {
+        if (strncmp(host->agent_options[i], prefix, strlen(prefix)) != 0)
+            continue;
+        const char *rest = host->agent_options[i] + strlen(prefix);
+        owned(free) char *pool = text_copy_length(rest, strcspn(rest, "="));
+        int zone = zone_of_pool(labels, pool);
+        if (zone == ZONE_NONE) /* the controller reports this, as it does an invalid file */
+            continue;
+        owned(free) char *ceiling = data_label_text(zone_ceiling(zone_at(labels, zone)));
+        message_note(command, "%s joins pool %s in zone %s, which accepts data up to %s",
+                     host->name, pool, zone_at(labels, zone)->name, ceiling);
+    }
+    bind_errors_done(&errors);
+    protobuf_c_message_free_unpacked(file, NULL);
+}
+
 static void take_out(Wafer__Site *site, const char *name)
 {
     size_t kept = 0, count = site->n_ssh_hosts;
@@ -255,6 +285,8 @@ int workstation_add(const struct command *command, const struct personal *person
     if (!host->has_same_paths)
         SET(host, same_paths, strstr(answer, "\nwaferd-shares-home=") != NULL);
     warn_of_host(command, host, answer);
+    if (site->policies_dir)
+        tell_zones(command, site, host);
     login_listen(site, true);
     *ret_name = host->name;
     for (size_t i = 0; i < site->n_ssh_hosts; i++)

@@ -42,6 +42,7 @@ machine_boot one one && start_sshd one && boot_two AllowTcpForwarding=no && run 
 ok 'up names the setting of sshd that refuses forwarding, and the host can be removed'
 
 printf '%s: %ss\n' lease $((10 + slack_s)) program_lease $((10 + slack_s)) >>"$site" && boot_two && run 0 up --host two &&
+    err_has 'two joins pool gpu in zone site, which accepts data up to restricted' &&
     out_has '4 GPUs: 2 of this host, 2 of two' && out_has 'two: connected' &&
     err_has 'does not share your home' && run 0 run -q --snapshot --queue cpu --set 'systems={count: 1, names: [two-c1]}' hostname && out_has two
 ok 'one command adds the GPUs and CPUs of a host'
