@@ -191,7 +191,7 @@ START_TEST(a_role_that_only_shows_a_project_does_not_make_a_member)
 {
     run("0s submit" STRANGER);
     ck_assert_ptr_null(core_job(core, 1)->spec->message->project);
-    expect("0s submit project=nlp" STRANGER, "E_DENIED", "use --project");
+    expect("0s submit project=nlp" STRANGER, "E_DENIED", "WAFER_PROJECT with one of");
 }
 END_TEST
 

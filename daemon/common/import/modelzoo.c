@@ -186,7 +186,7 @@ static void read_labels(struct draft *draft, const struct node *labels)
             strspn(label, NAME_CHARACTERS) == length && strcspn(label, ".") >= length)
             draft_set_text(draft, key, label + length + 1);
         else
-            draft_skip(draft, "job_labels: '%.60s'; add it with --label", label);
+            draft_skip(draft, "job_labels: '%.60s'; add it with --set labels.KEY=VALUE", label);
     }
 }
 

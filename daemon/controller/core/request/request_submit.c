@@ -201,6 +201,8 @@ char *submission_clearance_text(const struct request *request, const char *proje
 
 static char *project_refusal(const struct request *request, const char *project)
 {
+    static const char advice[] =
+        HINT "use 'wafer run --project', 'sbatch --account' or WAFER_PROJECT with one of: ";
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     const char *first = rights_project(request->rights, NULL);
 
@@ -211,7 +213,7 @@ static char *project_refusal(const struct request *request, const char *project)
     if (!first && !project)
         buffer_append_text(&text, HINT "you are a member of none; ask an administrator");
     for (const char *own = first; own; own = rights_project(request->rights, own))
-        buffer_format(&text, "%s%s", own == first ? HINT "use --project with one of: " : ", ", own);
+        buffer_format(&text, "%s%s", own == first ? advice : ", ", own);
     return buffer_text(&text);
 }
 
