@@ -6,7 +6,7 @@ flaky fails every second request.
 hidden bills 90% of an answer as reasoning that it does not send, and apart does so outside completion_tokens.
 trial has a rate limit after 3 requests, and spent from the start. busy answers 429 as Waferd's gateway does.
 GET /count gives the number of requests so far.
-mute sends nothing of an answer. open sends its reasoning.
+mute sends nothing of an answer. open sends its reasoning, and inline does so in the content.
 """
 
 import itertools
@@ -39,7 +39,7 @@ class Handler(BaseHTTPRequestHandler):
             usage["completion_tokens"] -= thoughts
         else:
             usage["completion_tokens_details"] = {"reasoning_tokens": thoughts}
-        word = "" if kind == "mute" else "word"
+        word = {"mute": "", "inline": "<think>"}.get(kind, "word")
         first = {"choices": [{"delta": {"reasoning_content" if kind == "open" else "content": word}}]}
         last = {"choices": [{"delta": {"content": word}, "finish_reason": "length"}], "usage": usage}
         self.send_response(200)
@@ -63,7 +63,7 @@ class Handler(BaseHTTPRequestHandler):
         chunk = {"choices": [{"delta": {"content": "word"}, "finish_reason": "length" if is_full else "stop"}]}
         if kind != "bare":
             chunk["usage"] = {"prompt_tokens": 1000, "completion_tokens": limit if is_full else 6}
-        if kind in ("hidden", "apart", "mute", "open"):
+        if kind in ("hidden", "apart", "mute", "open", "inline"):
             return self.reason(kind, limit)
         time.sleep(2 if kind == "slow" else 0)
         return self.reply(200, f"data: {json.dumps(chunk)}\n\ndata: [DONE]\n\n")

@@ -73,6 +73,7 @@ once hidden && err_has '180 reasoning tokens' && spread 20 0.3 &&
     holds '.rounds[0] | .tokens_out == 200 and .tokens_hidden == 180 and (.short_answers | not) and .tokens_per_s <= 20 / 0.4' &&
     once apart && holds '.rounds[0] | .tokens_out == 200 and .tokens_hidden == 180' &&
     once open && holds '.rounds[0].tokens_hidden == null' && spread 200 0.3 &&
+    once inline && holds '.rounds[0].tokens_hidden == null' &&
     once mute && holds '.rounds[0] | .short_answers and .within_limits == 0' && err_has 'reasoning does not use up'
 ok 'speeds count only the tokens that arrived'
 

@@ -58,6 +58,7 @@ static void read_reply(struct request *request, const char *text, size_t length)
         bytes += part;
         request->has_reasoning_text |= i > 0 && part + whole > 0;
     }
+    request->has_reasoning_text |= memmem(text, length, "<think>", 7) != NULL; /* in `content` */
     if (bytes)
         request->last_s = now_s();
     if (bytes && !request->chunks++)
@@ -133,14 +134,16 @@ static double billed_tokens(const struct request *request)
     return request->has_reached_limit ? request->size.tokens_out : (double)request->chunks;
 }
 
-/* The billed tokens that were spent on reasoning whose text was not sent. */
+/* The billed tokens that were spent on reasoning whose text was not sent. Each chunk that arrived
+ * has at least one token. */
 static double hidden_tokens(const struct request *request, double billed)
 {
     double beyond_completion = request->total_tokens ? billed - (double)request->tokens : 0;
 
     if (request->has_reasoning_text)
         return 0;
-    return fmin(billed, fmax(0, fmax((double)request->reasoning_tokens, beyond_completion)));
+    double reasoning = fmax((double)request->reasoning_tokens, beyond_completion);
+    return fmax(0, fmin(reasoning, billed - (double)request->chunks));
 }
 
 static void count_failure(const struct bench *bench, const struct request *request,
