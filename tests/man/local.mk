@@ -1,2 +1,3 @@
 # tests/man — the man pages against the programs and the schemas
-dist_check_SCRIPTS += tests/man/lint.sh tests/man/guides.sh
+dist_check_SCRIPTS += tests/man/lint.sh tests/man/guides.sh tests/man/hints.sh
+EXTRA_DIST += tests/man/hints.py

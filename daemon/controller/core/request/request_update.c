@@ -190,7 +190,7 @@ static bool queue_may_change(struct request *request, const struct job *job, con
     if (job->state.attempt || job_is_moved(job))
         return refuse_field(request, job, "queue",
                             text_copy("cannot be changed once the job has started" HINT
-                                      "use 'wafer resume --queue'"));
+                                      "use 'wafer resume --pool'"));
     if (from && to && from->is_cpu != to->is_cpu)
         return refuse_field(request, job, "queue",
                             text_copy("a job cannot move to or from a queue of CPUs" HINT
