@@ -6,7 +6,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/outputs.sh tests/pr
   tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
   tests/programs/personal_hosts.sh tests/programs/personal_repair.sh \
   tests/programs/personal.sh tests/programs/shared_host.sh \
-  tests/programs/portable.sh tests/programs/environment.sh \
+  tests/programs/portable.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/foreign_gpus.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
@@ -16,5 +16,5 @@ EXTRA_DIST += tests/programs/shared_host_lib.sh tests/bench/mixed_host.sh
 EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/programs/differential.py \
   tests/programs/differential_disk.py \
   tests/programs/generated.py tests/programs/s3_proxy.py tests/peers/nvidia-smi tests/peers/broken_host.c \
-  tests/peers/machine.sh tests/peers/without_syscall.py \
+  tests/peers/machine.sh tests/peers/without_syscall.py tests/programs/crowd.py tests/peers/p384.cnf \
   tests/peers/minio.sh tests/service/isolation.sh tests/bench/personal.sh

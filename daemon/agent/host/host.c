@@ -14,6 +14,7 @@
 #include "base/later.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/random.h"
 #include "engine/lease.h"
 #include "engine/samples.h"
 #include "host/logs.h"
@@ -78,6 +79,7 @@ struct host {
     bool is_terminated;   /* with --once: Slurm has sent SIGTERM */
     int connect_error;    /* logged already */
     int64_t backoff_us;
+    struct random random;
     struct lease lease;
     int64_t program_lease_us;
 
@@ -145,9 +147,12 @@ static void arm_heartbeat(struct host *host)
 
 /* --- the link --- */
 
+/* The delay is random, so that agents which lost the controller together do not return together. */
 static void link_schedule(struct host *host)
 {
-    timer_in(host->on_connect, host->backoff_us);
+    uint64_t half_us = (uint64_t)host->backoff_us / 2;
+
+    timer_in(host->on_connect, (int64_t)(half_us + random_below(&host->random, half_us)));
     host->backoff_us *= 2;
     if (host->backoff_us > BACKOFF_MAX_US)
         host->backoff_us = BACKOFF_MAX_US;
@@ -794,6 +799,7 @@ int host_new(sd_event *event, const struct host_config *config, struct host **re
         return diag_fail(diag, r, "cannot set up the event loop and its threads: %s",
                          strerrordesc_np(-r));
 
+    random_init(&host->random, boot_id.qwords[0]);
     agent.boot_id = sd_id128_to_string(boot_id, host->boot_id);
     agent.progress_us = PROGRESS_US;
     agent.samples = &host->samples;

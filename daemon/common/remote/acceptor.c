@@ -1,5 +1,7 @@
 #include "remote/acceptor.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -9,7 +11,11 @@
 #include "remote/tcp.h"
 
 #define HANDSHAKE_US (10 * SECOND_US)
-enum { HANDSHAKES_MAX = 512, ACCEPTS_PER_TENTH = 50 };
+enum {
+    HANDSHAKES_MAX = 512,
+    ACCEPTS_PER_TENTH = 50,
+    QUEUED_MAX_MS = (TLS_CONNECT_S - 1) * 1000, /* leaves a second for the reply to arrive */
+};
 
 struct acceptor {
     sd_event_source *source;
@@ -62,14 +68,39 @@ static int on_timeout(sd_event_source *source, uint64_t now_us, void *userdata)
     return 0;
 }
 
+/* Whether the client's first message has waited so long that the client is about to give up. */
+static bool is_stale(int fd)
+{
+    struct tcp_info info = { .tcpi_last_data_recv = 0 };
+
+    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){ sizeof(info) });
+    return info.tcpi_last_data_recv > QUEUED_MAX_MS;
+}
+
+/* Under overload, the oldest connections in the kernel's queue are all about to time out. A key
+ * exchange for each of them would use all the time and complete no handshake. */
+static int accept_fresh(int listener)
+{
+    for (int i = 0; i < SOMAXCONN; i++) {
+        owned(fd_close) int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd < 0 || !is_stale(fd))
+            return fd_take(&fd);
+    }
+    return -1;
+}
+
+/* Begins one handshake and computes its key exchange at once. The event loop serves every other
+ * ready connection before it calls this again, so started handshakes finish first. */
 static int on_connection(sd_event_source *source, int listener, uint32_t events, void *userdata)
 {
     struct acceptor *acceptor = userdata;
     sd_event *event = sd_event_source_get_event(source);
-    int fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = accept_fresh(listener);
 
     if (fd < 0)
         return 0;
+    if (acceptor->count == HANDSHAKES_MAX) /* idle connections must not lock agents out */
+        tls_free(handshake_free(CONTAINER_OF(acceptor->handshakes.next, struct handshake, link)));
     struct handshake *handshake = NEW(struct handshake);
     handshake->acceptor = acceptor;
     handshake->tls = tls_accept(acceptor->identity, fd);
@@ -79,8 +110,8 @@ static int on_connection(sd_event_source *source, int listener, uint32_t events,
         sd_event_add_time_relative(event, &handshake->timer, CLOCK_MONOTONIC, HANDSHAKE_US, 0,
                                    on_timeout, handshake) < 0)
         tls_free(handshake_free(handshake));
-    else if (acceptor->count > HANDSHAKES_MAX) /* idle connections must not lock agents out */
-        tls_free(handshake_free(CONTAINER_OF(acceptor->handshakes.next, struct handshake, link)));
+    else
+        on_io(handshake->io, fd, EPOLLIN, handshake);
     return 0;
 }
 

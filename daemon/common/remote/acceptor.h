@@ -1,5 +1,6 @@
 /* acceptor — a TCP listener that completes TLS handshakes on the event loop. The number and the
- * duration of unfinished handshakes are limited. */
+ * duration of unfinished handshakes are limited. If clients arrive faster than their handshakes
+ * can be computed, they wait in the kernel's queue, and those that wait too long must try again. */
 #ifndef WAFERD_REMOTE_ACCEPTOR_H
 #define WAFERD_REMOTE_ACCEPTOR_H
 

@@ -21,7 +21,7 @@
 #include "net/unpack.h"
 #include "remote/tcp.h"
 
-enum { CONNECT_S = 5, FAILOVER_MS = 5000, PROTOCOL_BYTES = 12 };
+enum { FAILOVER_MS = 5000, PROTOCOL_BYTES = 12 };
 
 /* ALPN names, in the order of enum tls_service. */
 static const uint8_t protocols[] = "\013wafer-agent\013wafer-vault";
@@ -185,7 +185,7 @@ int tls_handshake(struct tls *tls, struct tls_peer *ret)
 static int connect_one(const struct tls_target *target, enum tls_service service, struct tls **ret,
                        struct diag *diag)
 {
-    int fd = tcp_connect(target->address, CONNECT_S, diag);
+    int fd = tcp_connect(target->address, TLS_CONNECT_S, diag);
     struct tls_peer peer = { .key = "" };
 
     if (fd < 0)

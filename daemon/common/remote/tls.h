@@ -17,6 +17,8 @@
 struct tls_identity; /* may be shared by threads */
 struct tls;          /* one connection */
 
+enum { TLS_CONNECT_S = 5 }; /* a client waits this long for each step of its handshake */
+
 enum tls_service { TLS_AGENT, TLS_VAULT };
 
 struct tls_peer {
