@@ -73,6 +73,65 @@ START_TEST(the_limits_of_the_agents_own_unit_do_not_count)
 }
 END_TEST
 
+static const struct {
+    const char *table, *quota, *memory;
+    struct capacity expected;
+} tables[] = {
+    { "9:memory:/job\n4:cpu,cpuacct:/job\n1:name=systemd:/job\n", "150000", "4096", { 2, 4096 } },
+    { "9:memory:/job\n4:cpuacct,cpu:/job\n", "-1", "9223372036854771712", { HOST_CPUS, 65536 } },
+    { "9:memory:/docker/1f\n4:cpuset:/job\n", "150000", "4096", { HOST_CPUS, 65536 } },
+    { "9:memory:/job\n4:cpu:/job\n0::/unified\n", "400000", "4096", { 3, 4096 } },
+    { "0::/unified\n", "100000", "4096", { 3, 8192 } },
+    { "\nnonsense\n1:cpu", "100000", "4096", { HOST_CPUS, HOST_BYTES } },
+};
+
+START_TEST(the_lowest_limit_of_both_cgroup_versions_counts)
+{
+    const struct limits none = { NULL, NULL };
+    owned(free) char *unified =
+        make_cgroup(scratch, "unified", (struct limits){ "300000 100000", "8192" });
+    owned(free) char *cpus = make_cgroup(scratch, "cpu", none);
+    owned(free) char *cpu = make_cgroup(cpus, "job", none);
+    owned(free) char *memories = make_cgroup(scratch, "memory", none);
+    owned(free) char *memory = make_cgroup(memories, "job", none);
+    struct capacity capacity = { HOST_CPUS, HOST_BYTES };
+
+    put_line(cpu, "cpu.cfs_quota_us", tables[_i].quota);
+    put_line(cpu, "cpu.cfs_period_us", "100000");
+    put_line(memories, "memory.limit_in_bytes", "65536");
+    put_line(memory, "memory.limit_in_bytes", tables[_i].memory);
+    capacity_limit_by_table(tables[_i].table, scratch, &capacity);
+    ck_assert_uint_eq(capacity.cpus, tables[_i].expected.cpus);
+    ck_assert_uint_eq(capacity.memory_bytes, tables[_i].expected.memory_bytes);
+}
+END_TEST
+
+static const struct {
+    const char *variables[3];
+    uint32_t cpus, mebibytes;
+} allocations[] = {
+    { { "SLURM_CPUS_ON_NODE=1", "SLURM_MEM_PER_NODE=500" }, 1, 500 },
+    { { "SLURM_CPUS_ON_NODE=4", "SLURM_MEM_PER_CPU=100" }, 4, 400 },
+    { { "SLURM_CPUS_ON_NODE=4", "SLURM_MEM_PER_GPU=300", "SLURM_GPUS_ON_NODE=2" }, 4, 600 },
+    { { "SLURM_CPUS_ON_NODE=4", "SLURM_MEM_PER_NODE=0" }, 4, 1000 },
+    { { "SLURM_CPUS_ON_NODE=128", "SLURM_MEM_PER_NODE=2000" }, HOST_CPUS, 1000 },
+    { { "SLURM_JOB_ID=7", "SLURM_MEM_PER_NODE=500" }, HOST_CPUS, 1000 }, /* salloc's shell */
+    { { "SLURM_CPUS_ON_NODE=-2" }, HOST_CPUS, 1000 },
+};
+
+START_TEST(a_slurm_allocation_limits_the_capacity)
+{
+    struct capacity capacity = { HOST_CPUS, UINT64_C(1000) << 20 };
+
+    clearenv();
+    for (size_t i = 0; i < 3 && allocations[_i].variables[i]; i++)
+        putenv((char *)allocations[_i].variables[i]);
+    capacity_limit_by_slurm(&capacity);
+    ck_assert_uint_eq(capacity.cpus, allocations[_i].cpus);
+    ck_assert_uint_eq(capacity.memory_bytes >> 20, allocations[_i].mebibytes);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("capacity");
@@ -82,6 +141,9 @@ int main(void)
     tcase_add_loop_test(tcase, the_capacity_is_the_lowest_limit_of_a_cgroup_and_its_ancestors, 0,
                         ELEMENTS(trees));
     tcase_add_test(tcase, the_limits_of_the_agents_own_unit_do_not_count);
+    tcase_add_loop_test(tcase, the_lowest_limit_of_both_cgroup_versions_counts, 0,
+                        ELEMENTS(tables));
+    tcase_add_loop_test(tcase, a_slurm_allocation_limits_the_capacity, 0, ELEMENTS(allocations));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -23,6 +23,7 @@
 #include "model/message.h"
 #include "plan/machine.h"
 #include "remote/enrolment.h"
+#include "spool/capacity.h"
 
 #define PROGRAM "wafersim " PACKAGE_VERSION
 
@@ -99,19 +100,21 @@ static int find_gpus(const struct options *options, struct agent_pool *pool, Waf
 }
 
 /* Fill in the CPUs and memory that no option gives. They stay 0 on a host that only simulates
- * systems, and inside a Slurm job, where Slurm has allocated them. */
+ * systems, and on a node of a Slurm pool, where Slurm has allocated them to one job. */
 static void find_capacity(struct options *options, struct agent_pool *pools)
 {
     const Wafer__HostFacts *facts = options->programs.facts;
+    struct capacity capacity = { facts->cpus, facts->memory_bytes };
     bool counts = options->cpus || options->memory_bytes;
 
+    capacity_limit_by_slurm(&capacity);
     for (size_t i = 0; i < options->pool_count && !options->once; i++)
         counts |= pools[i].platform->target == WAFER__PLATFORM__TARGET__gpu ||
                   pools[i].platform->target == WAFER__PLATFORM__TARGET__cpu;
     if (counts && !options->cpus)
-        options->cpus = facts->cpus;
+        options->cpus = capacity.cpus;
     if (counts && !options->memory_bytes)
-        options->memory_bytes = (int64_t)facts->memory_bytes;
+        options->memory_bytes = (int64_t)capacity.memory_bytes;
     for (size_t i = 0; i < options->pool_count; i++)
         if (options->pools[i].is_per_cpu && options->cpus < pools[i].count)
             pools[i].count = options->cpus ? (unsigned)options->cpus : 1;

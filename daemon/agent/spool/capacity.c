@@ -7,7 +7,29 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "io/system.h"
+
+/* 0: the file is missing, or says "max" or "-1". */
+static uint64_t read_limit(const char *directory, const char *name)
+{
+    owned(free) char *text = text_of_file("%s/%s", directory, name);
+
+    return *text == '-' ? 0 : number_after(text, "");
+}
+
+/* In these two, 0 means no limit. */
+static void limit_memory(uint64_t bytes, struct capacity *capacity)
+{
+    if (bytes && bytes < capacity->memory_bytes)
+        capacity->memory_bytes = bytes;
+}
+
+static void limit_cpus(uint64_t quota, uint64_t period, struct capacity *capacity)
+{
+    if (quota && period && (quota - 1) / period < capacity->cpus)
+        capacity->cpus = (uint32_t)((quota - 1) / period + 1);
+}
 
 void capacity_limit(const char *cgroup, struct capacity *capacity)
 {
@@ -15,23 +37,53 @@ void capacity_limit(const char *cgroup, struct capacity *capacity)
 
     for (char *end = path + strlen(path); end && end != path; end = strrchr(path, '/')) {
         *end = '\0';
-        owned(free) char *memory = text_of_file("%s/memory.max", path);
         owned(free) char *cpu = text_of_file("%s/cpu.max", path); /* QUOTA PERIOD, or max PERIOD */
-        uint64_t bytes = number_after(memory, "");
-        uint64_t quota = number_after(cpu, ""), period = number_after(cpu, " ");
-        if (bytes && bytes < capacity->memory_bytes)
-            capacity->memory_bytes = bytes;
-        if (quota && period && (quota + period - 1) / period < capacity->cpus)
-            capacity->cpus = (uint32_t)((quota + period - 1) / period);
+        limit_cpus(number_after(cpu, ""), number_after(cpu, " "), capacity);
+        limit_memory(read_limit(path, "memory.max"), capacity);
+        limit_cpus(read_limit(path, "cpu.cfs_quota_us"), read_limit(path, "cpu.cfs_period_us"),
+                   capacity);
+        limit_memory(read_limit(path, "memory.limit_in_bytes"), capacity);
     }
 }
 
-static char *own_cgroup(void)
+/* A line is ID:CONTROLLERS:PATH, without controllers for version 2. A container may have only its
+ * own cgroup, at the mount point, which capacity_limit() then reads as an ancestor of PATH. */
+void capacity_limit_by_table(const char *table, const char *mount, struct capacity *capacity)
 {
-    owned(free) char *text = text_of_file("/proc/self/cgroup");
-    const char *line = strstr(text, "0::/");
+    owned(free) char *copy = text_copy(table);
 
-    return line ? text_format("/sys/fs/cgroup%.*s", (int)strcspn(line + 3, "\n"), line + 3) : NULL;
+    for (char *rest = copy, *path; (path = strsep(&rest, "\n"));) {
+        strsep(&path, ":");
+        char *controllers = strsep(&path, ":");
+        for (const char *name; path && (name = strsep(&controllers, ","));) {
+            owned(free) char *cgroup = text_format("%s/%s%s", mount, name, path);
+            if (!*name || strcmp(name, "cpu") == 0 || strcmp(name, "memory") == 0)
+                capacity_limit(cgroup, capacity);
+        }
+    }
+}
+
+static uint64_t number_of(const char *variable)
+{
+    const char *text = getenv(variable);
+    uint64_t number = 0;
+
+    return text && number_parse_whole(text, UINT32_MAX, &number) == 0 ? number : 0;
+}
+
+/* Slurm sets SLURM_CPUS_ON_NODE only on an allocated node, and not in the shell of salloc. */
+void capacity_limit_by_slurm(struct capacity *capacity)
+{
+    uint64_t cpus = number_of("SLURM_CPUS_ON_NODE"), mebibytes = number_of("SLURM_MEM_PER_NODE");
+
+    if (!cpus)
+        return;
+    if (!mebibytes)
+        mebibytes = cpus * number_of("SLURM_MEM_PER_CPU");
+    if (!mebibytes)
+        mebibytes = number_of("SLURM_GPUS_ON_NODE") * number_of("SLURM_MEM_PER_GPU");
+    limit_cpus(cpus, 1, capacity);
+    limit_memory(mebibytes > UINT32_MAX ? 0 : mebibytes << 20, capacity);
 }
 
 struct capacity capacity_detect(const char *unit)
@@ -43,10 +95,13 @@ struct capacity capacity_detect(const char *unit)
                                : sysconf(_SC_NPROCESSORS_ONLN)),
         .memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE),
     };
-    owned(free) char *cgroup =
-        unit ? text_copy_length(unit, (size_t)(strrchr(unit, '/') - unit)) : own_cgroup();
+    owned(free) char *table = text_of_file("/proc/self/cgroup");
+    owned(free) char *parent =
+        unit ? text_copy_length(unit, (size_t)(strrchr(unit, '/') - unit)) : NULL;
 
-    if (cgroup)
-        capacity_limit(cgroup, &capacity);
+    if (parent)
+        capacity_limit(parent, &capacity);
+    else
+        capacity_limit_by_table(table, "/sys/fs/cgroup", &capacity);
     return capacity;
 }

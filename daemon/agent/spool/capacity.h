@@ -9,9 +9,13 @@ struct capacity {
     uint64_t memory_bytes;
 };
 
-/* Lower `capacity` to the cpu.max and memory.max of the cgroup v2 directory `cgroup` and of all its
- * ancestors. */
+/* Lower `capacity` to the limits of the cgroup directory `cgroup`, of version 1 or 2, and of all
+ * its ancestors. */
 void capacity_limit(const char *cgroup, struct capacity *capacity);
+/* The same for each cgroup in `table`, the text of /proc/PID/cgroup. They are below `mount`. */
+void capacity_limit_by_table(const char *table, const char *mount, struct capacity *capacity);
+/* Lower it to the Slurm allocation that the environment describes, if there is one. */
+void capacity_limit_by_slurm(struct capacity *capacity);
 /* What the CPU affinity and the cgroups of this process allow. `unit` is the cgroup of a systemd
  * unit that programs do not share, so only its ancestors count; or NULL. */
 struct capacity capacity_detect(const char *unit);
