@@ -96,9 +96,8 @@ ok 'a job may notify any URL'
 cp "$top_srcdir/tests/peers/without_syscall.py" "$disk/opt" && state=$disk/home/copy/.local/state/waferd/a
 up_without() { as_ada one python3 /opt/without_syscall.py "$1" wafer up >"$folder/out" 2>"$folder/err"; }
 snapshots() { find "$state/snapshots" -type f -size +0 -newer good | grep -q .; }
-pidfd_open=434 close_range=436
-! up_without $pidfd_open && err_has 'needs Linux 5.3' && test ! -e "$state/wafersim.pid" &&
-    echo 'snapshot_every: 1000' >>"$disk/home/copy/.config/waferd/a/waferd.yaml" && up_without $close_range && touch good &&
+close_range=436
+echo 'snapshot_every: 1000' >>"$disk/home/copy/.config/waferd/a/waferd.yaml" && up_without $close_range && touch good &&
     run 0 run true && run 0 run -d --hold --array 1-1000 true && cancel_all && within 60 snapshots
-ok 'an old kernel is named, and Linux 5.4 is enough'
+ok 'Linux 5.4 is enough'
 finish

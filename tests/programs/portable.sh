@@ -1,5 +1,6 @@
 #!/bin/sh
-# An ordinary user runs the archive of `make portable` in a root that has only Debian's essential programs.
+# An ordinary user runs the archive of `make portable` in a root that has only Debian's essential programs,
+# and with only the system calls of RHEL 8.
 # shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; the user's shell expands its own
 unshare -n -m true 2>/dev/null || { echo '1..0 # SKIP namespaces need root' && exit; }
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
@@ -21,7 +22,7 @@ chown -R 61235:61235 "$root/home/ada"
 
 # login COMMANDS: a session of its own, whose processes get SIGHUP at its end.
 login() {
-    unshare -n -m sh -ec 'ip link set lo up; mount --rbind /proc "$1/proc"; mount --rbind /dev "$1/dev"
+    python3 "$top_srcdir/tests/peers/without_syscall.py" rhel8 unshare -n -m sh -ec 'ip link set lo up; mount --rbind /proc "$1/proc"; mount --rbind /dev "$1/dev"
         exec env -i HOME=/home/ada PATH=/home/ada/waferd/bin:/usr/bin "$(command -v setsid)" -w \
             "$(command -v chroot)" --userspec 61235:61235 "$1" bash -ec "trap \"trap : HUP; kill -HUP 0\" EXIT; cd; $2"' \
         - "$root" "$1" >"$folder/out" 2>"$folder/err" </dev/null
@@ -35,6 +36,15 @@ has_saved() { login 'wafer ckpt ls disturbed' && out_has VERIFIED; }
 within 60 has_saved && login 'wafer down --yes; wafer up' &&
     login "wafer wait --timeout $patience; wafer show -o cols=attempt --no-header" && tail -n 1 "$folder/out" | grep -qw 2
 ok 'its job outlives the session, and resumes after down and up'
+# The next controller adopts the agent, which is not its child, and must still notice its end.
+agent_file=$(find "$root/home/ada" -name wafersim.pid)
+agent_pid() { cut -d' ' -f1 "$agent_file"; }
+has_new_agent() { [ "$(agent_pid)" != "$agent" ] && [ -n "$(agent_pid)" ]; }
+login 'wafer run -d --name crashed sh -c "echo started >>starts; until [ -e gate ]; do sleep 0.1; done"' &&
+    within 30 test -s "$root/home/ada/starts" && agent=$(agent_pid) && controller=$(parent_of "$agent") && kill -9 "$controller" &&
+    within 20 is_gone "$controller" && login 'wafer up' && same "$(agent_pid)" "$agent" && kill -9 "$agent" && within 30 has_new_agent &&
+    login "touch gate; wafer wait --timeout $patience crashed" && same "$(cat "$root/home/ada/starts")" started
+ok 'a job outlives a crash of the controller, and then of the agent'
 login 'wafer run --name plain --checkpoint-format file ./charlm LICENSE 600 50
     for name in plain disturbed; do wafer ckpt export $name $name; done' &&
     cmp "$root/home/ada/plain/model.weights" "$root/home/ada/disturbed/model.weights"
@@ -42,4 +52,9 @@ ok 'the weights are those of an undisturbed run'
 login 'PATH=$(wafer slurm-path):$PATH; sbatch --wait --output=batch.out --wrap "srun echo from a step"; cat batch.out; sacct -X -n -o state' &&
     out_has 'from a step' && out_has COMPLETED
 ok "the archive has Slurm's commands"
+agent=$(agent_pid) && login 'wafer down' && is_gone "$agent"
+ok 'down ends the agent'
+login 'SLURM_CPUS_ON_NODE=1 SLURM_MEM_PER_NODE=500 wafer up; PATH=$(wafer slurm-path):$PATH; sinfo -h -N -o "%c CPUs %m MiB"' &&
+    out_has '1 CPUs 500 MiB'
+ok 'inside a Slurm allocation, the site offers only that'
 finish

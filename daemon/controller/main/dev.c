@@ -29,6 +29,8 @@
 #define RESTART_MAX_US UINT64_C(8000000)
 #define ADOPT_US       UINT64_C(10000000) /* what is alive tries to connect at least every second */
 #define END_MS         3000               /* for wafersim to end when asked to */
+#define WATCH_US       UINT64_C(250000)   /* between checks of wafersim, without a pidfd */
+#define END_STEP_MS    10
 #define TIMER_SLACK_US 1000
 
 extern char **environ;
@@ -39,7 +41,8 @@ struct dev {
     char **arguments; /* NULL ends them */
     size_t argument_count;
     pid_t pid; /* 0: it does not run */
-    int pidfd;
+    uint64_t start_ticks;
+    int pidfd; /* -1: the kernel has none, as that of RHEL 8 */
     uint64_t restart_us;
     sd_event_source *exit, *timer;
 };
@@ -108,24 +111,42 @@ static int find_program(char **ret, struct diag *diag)
 
 /* ---- which process it is ---- */
 
-/* When a process began, in clock ticks since boot: with its number, it names one process for good.
- * 0: there is none. */
-static uint64_t start_ticks(pid_t pid)
-{
-    owned(free) char *path = text_format("/proc/%d/stat", (int)pid);
-    owned(fclose) FILE *file = fopen(path, "re");
-    char text[1024];
-    uint64_t start = 0;
+struct process_facts {
+    uint64_t start_ticks; /* since boot; with the pid, it identifies a process. 0: unknown */
+    bool is_zombie;
+};
 
-    if (!file || !fgets(text, sizeof(text), file))
-        return 0;
+static struct process_facts read_process(pid_t pid)
+{
+    owned(free) char *text = text_of_file("/proc/%d/stat", (int)pid);
     const char *rest = strrchr(text, ')'); /* a program's name may hold anything */
-    if (!rest || sscanf(rest,
-                        ") %*c %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s "
-                        "%*s %*s %*s %" SCNu64,
-                        &start) != 1)
-        return 0;
-    return start;
+    uint64_t start = 0;
+    int threads = 0;
+    char state = 0;
+
+    if (rest)
+        sscanf(rest,
+               ") %c %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s "
+               "%d %*s %" SCNu64,
+               &state, &threads, &start);
+    return (struct process_facts){ start, state == 'Z' && threads <= 1 };
+}
+
+static bool has_ended(const struct dev *dev)
+{
+    const struct process_facts facts = read_process(dev->pid);
+
+    if (!facts.start_ticks) /* or we have no descriptor left to read it with */
+        return kill(dev->pid, 0) < 0;
+    return facts.is_zombie || (dev->start_ticks && facts.start_ticks != dev->start_ticks);
+}
+
+static void send_signal(const struct dev *dev, int signal)
+{
+    if (dev->pidfd >= 0)
+        syscall(SYS_pidfd_send_signal, dev->pidfd, signal, NULL, 0);
+    else if (!has_ended(dev)) /* its pid may belong to another process by now */
+        kill(dev->pid, signal);
 }
 
 /* "PID START DEVICE INODE": the last two are of the file itself, as who runs on a copy of the
@@ -145,7 +166,7 @@ static pid_t recorded_process(const char *pid_path)
         fscanf(file, "%d %" SCNu64 " %" SCNu64 " %" SCNu64, &pid, &start, &device, &inode) != 4 ||
         pid <= 0 || start == 0 || device != st.st_dev || inode != st.st_ino)
         return 0;
-    return start_ticks(pid) == start ? pid : 0;
+    return read_process(pid).start_ticks == start ? pid : 0;
 }
 
 static void record_process(const struct dev *dev)
@@ -157,7 +178,7 @@ static void record_process(const struct dev *dev)
 
     if (!file || fstat(fd, &st) < 0 ||
         fprintf(file, "%d %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", (int)dev->pid,
-                start_ticks(dev->pid), (uint64_t)st.st_dev, (uint64_t)st.st_ino) < 0)
+                dev->start_ticks, (uint64_t)st.st_dev, (uint64_t)st.st_ino) < 0)
         log_warning("%s cannot be written: %s; a restart will not find wafersim", dev->pid_path,
                     strerror(errno));
     if (file)
@@ -206,10 +227,8 @@ static void report_end(pid_t pid)
                     WEXITSTATUS(status));
 }
 
-static int on_exit_of(sd_event_source *source, int fd, uint32_t events, void *userdata)
+static void on_end(struct dev *dev)
 {
-    struct dev *dev = userdata;
-
     report_end(dev->pid);
     forget_process(dev);
     if (agents_registered(dev->daemon->agents) == 0)
@@ -218,16 +237,36 @@ static int on_exit_of(sd_event_source *source, int fd, uint32_t events, void *us
     dev->restart_us *= 2; /* until it registers */
     if (dev->restart_us > RESTART_MAX_US)
         dev->restart_us = RESTART_MAX_US;
+}
+
+static int on_pidfd(sd_event_source *source, int fd, uint32_t events, void *userdata)
+{
+    on_end(userdata);
     return 0;
 }
 
+static int on_watch_timer(sd_event_source *source, uint64_t usec, void *userdata)
+{
+    if (has_ended(userdata)) {
+        on_end(userdata);
+        return 0;
+    }
+    sd_event_source_set_time_relative(source, WATCH_US);
+    return sd_event_source_set_enabled(source, SD_EVENT_ONESHOT);
+}
+
+/* The process may be that of an earlier controller, so SIGCHLD would not report its end. */
 static int watch_process(struct dev *dev, pid_t pid)
 {
-    dev->pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* glibc has wrappers only from 2.36 */
-    if (dev->pidfd < 0)
-        return -errno;
+    sd_event *event = dev->daemon->event;
+
     dev->pid = pid;
-    return sd_event_add_io(dev->daemon->event, &dev->exit, dev->pidfd, EPOLLIN, on_exit_of, dev);
+    dev->pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* glibc has wrappers only from 2.36 */
+    dev->start_ticks = read_process(pid).start_ticks;
+    if (dev->pidfd >= 0)
+        return sd_event_add_io(event, &dev->exit, dev->pidfd, EPOLLIN, on_pidfd, dev);
+    return sd_event_add_time_relative(event, &dev->exit, CLOCK_MONOTONIC, WATCH_US, TIMER_SLACK_US,
+                                      on_watch_timer, dev);
 }
 
 /* Our environment, but for what the service manager meant for us alone. The caller frees it; its
@@ -294,7 +333,7 @@ static int on_timer(sd_event_source *source, uint64_t usec, void *userdata)
     } else if (agents_registered(dev->daemon->agents) == 0) {
         log_warning("wafersim (process %d) from an earlier run did not connect: terminating it",
                     (int)dev->pid);
-        syscall(SYS_pidfd_send_signal, dev->pidfd, SIGKILL, NULL, 0);
+        send_signal(dev, SIGKILL);
     }
     return 0;
 }
@@ -352,42 +391,46 @@ static void add_arguments(struct dev *dev, const struct options *options)
         add_option(dev, "--pool", pool_option(&options->pools[i]));
 }
 
-/* Was it started with what we would start it with? */
+/* Whether the process has the options that we would give it. What precedes them does not count: in
+ * the portable archive, that is the dynamic loader with options of its own. */
 static bool is_as_wanted(const struct dev *dev, pid_t pid)
 {
     owned(free) char *path = text_format("/proc/%d/cmdline", (int)pid);
     owned(fclose) FILE *file = fopen(path, "re");
     owned(free) char *argument = NULL;
-    size_t count = 0, size = 0;
+    size_t count = 1, size = 0;
 
-    while (file && getdelim(&argument, &size, '\0', file) > 0)
-        if (count == dev->argument_count || strcmp(argument, dev->arguments[count++]) != 0)
+    while (file && getdelim(&argument, &size, '\0', file) > 0) {
+        if (count < dev->argument_count && strcmp(argument, dev->arguments[count]) == 0)
+            count++;
+        else if (count > 1)
             return false;
+    }
     return count == dev->argument_count;
+}
+
+/* Returns whether the process has ended within END_MS. */
+static bool end_with(const struct dev *dev, int signal)
+{
+    struct pollfd ended = { .fd = dev->pidfd, .events = POLLIN }; /* poll() ignores -1 */
+
+    send_signal(dev, signal);
+    for (int waited_ms = 0; waited_ms < END_MS; waited_ms += END_STEP_MS)
+        if (poll(&ended, 1, END_STEP_MS) > 0 || has_ended(dev))
+            return true;
+    return false;
 }
 
 static void end_process(struct dev *dev)
 {
-    struct pollfd ended = { .fd = dev->pidfd, .events = POLLIN };
-
-    syscall(SYS_pidfd_send_signal, dev->pidfd, SIGTERM, NULL, 0);
-    if (poll(&ended, 1, END_MS) <= 0) {
-        syscall(SYS_pidfd_send_signal, dev->pidfd, SIGKILL, NULL, 0);
-        poll(&ended, 1, END_MS);
-    }
+    if (!end_with(dev, SIGTERM))
+        end_with(dev, SIGKILL);
     waitpid(dev->pid, NULL, WNOHANG);
     forget_process(dev);
 }
 
 static int begin(struct dev *dev, struct diag *diag)
 {
-    owned(fd_close) int own = (int)syscall(SYS_pidfd_open, getpid(), 0);
-
-    if (own < 0)
-        return diag_fail(diag, -errno,
-                         "cannot watch the local agent: pidfd_open: %s; this needs Linux 5.3 or "
-                         "later, and a container that allows that system call",
-                         strerror(errno));
     int r = sd_event_add_time_relative(dev->daemon->event, &dev->timer, CLOCK_MONOTONIC, ADOPT_US,
                                        TIMER_SLACK_US, on_timer, dev);
     if (r < 0)
