@@ -2,8 +2,13 @@
 
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/random.h>
 #include <sys/types.h>
+
+#include "cli/options/message.h"
+#include "io/private_mount.h"
+#include "model/program.h"
 
 int submission_cancel(const struct command *command, Wafer__Target *target, const char *reason)
 {
@@ -28,4 +33,17 @@ void submission_key(char ret[static SUBMISSION_KEY_SIZE])
     }
     for (size_t i = 0; i < sizeof(bytes); i++)
         snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
+}
+
+void submission_check_mount(const struct command *command, const Wafer__JobSpec *spec)
+{
+    bool needs_mount = spec && spec->program && spec->checkpoint && spec->checkpoint->output_dir &&
+                       !program_names_output_dir(spec->program);
+    int r = needs_mount && !command->ssh_host ? private_mount_check() : 0;
+
+    if (r < 0)
+        message_note(command,
+                     "warning: a drill or pilot run with an output directory needs a private "
+                     "mount, which this machine forbids (%s). On such a host it will fail; %s",
+                     strerrordesc_np(-r), PRIVATE_MOUNT_REMEDY);
 }

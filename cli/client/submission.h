@@ -9,6 +9,10 @@
 /* A new one that nobody can guess. */
 void submission_key(char ret[static SUBMISSION_KEY_SIZE]);
 
+/* Before a drill or pilot run of `spec`, which may be NULL: warn if it needs a private mount that
+ * this machine forbids. The job's host may differ, so this refuses nothing. */
+void submission_check_mount(const struct command *command, const Wafer__JobSpec *spec);
+
 /* Cancel what this command has submitted, over a new connection. `reason` may be NULL. */
 int submission_cancel(const struct command *command, Wafer__Target *target, const char *reason);
 

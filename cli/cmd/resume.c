@@ -56,6 +56,17 @@ static int restore_environment(const struct command *command, struct connection 
     return spec && spec->program ? private_env_restore(command, spec->program) : exit;
 }
 
+static int check_drill(const struct command *command, struct connection *connection,
+                       Wafer__Target *target)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit = connection_show(connection, target, &response);
+
+    if (!exit)
+        submission_check_mount(command, response->show->spec);
+    return exit;
+}
+
 static int resume(const struct command *command, Wafer__ResumeRequest__Move move)
 {
     char key[SUBMISSION_KEY_SIZE];
@@ -98,6 +109,8 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     request.body_case = WAFER__REQUEST__BODY_RESUME;
     request.resume = &body;
     exit = connection_open(command, &connection);
+    if (!exit && body.drill)
+        exit = check_drill(command, connection, &target);
     if (!exit && !plans)
         exit = restore_environment(command, connection, &target);
     if (!exit)

@@ -8,6 +8,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/list_poll.h"
+#include "cli/client/submission.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/table.h"
@@ -279,6 +280,8 @@ static int launch(const struct command *command, struct connection **connection,
     request.body_case = WAFER__REQUEST__BODY_PILOT_LAUNCH;
     request.pilot_launch = &body;
     body.name = pilot->name;
+    if (pilot->n_runs < pilot->jobs_planned)
+        submission_check_mount(command, pilot->spec->job);
     for (body.index = (uint32_t)pilot->n_runs; body.index < pilot->jobs_planned; body.index++) {
         owned(response_free) Wafer__Response *response = NULL;
         int exit = connection_call_again(connection, &request,

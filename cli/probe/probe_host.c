@@ -21,6 +21,7 @@
 #include "cli/text/units.h"
 #include "io/clock.h"
 #include "io/files.h"
+#include "io/private_mount.h"
 #include "io/system.h"
 #include "model/bind/bind.h"
 
@@ -186,6 +187,19 @@ static void check_directory(const char *directory)
     unlink(renamed);
 }
 
+static void check_mount(void)
+{
+    int r = private_mount_check();
+
+    if (r < 0)
+        report("mount", PROBE_WARN, PRIVATE_MOUNT_REMEDY,
+               "the job cannot make a private mount (%s), so drills and pilot runs with "
+               "--output-dir fail",
+               strerror(-r));
+    else
+        report("mount", PROBE_OK, NULL, "drills and pilot runs can make their private mount");
+}
+
 /* ---- GPUs ---- */
 
 /* The codes are those of CUresult in cuda.h. */
@@ -332,6 +346,7 @@ int probe_host(const char *stage)
     check_memory();
     check_home();
     check_directory(directory ? directory : "/");
+    check_mount();
     if (gpus)
         check_gpus(gpus);
     return save_sample();

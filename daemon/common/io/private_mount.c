@@ -1,0 +1,49 @@
+#include "io/private_mount.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/wait.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+
+static bool write_setting(const char *name, const char *text)
+{
+    owned(free) char *path = text_format("/proc/self/%s", name);
+    owned(fd_close) int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+    return fd >= 0 && write(fd, text, strlen(text)) >= 0;
+}
+
+static bool enter_namespace(void)
+{
+    owned(free) char *user = text_format("%u %u 1", geteuid(), geteuid());
+    owned(free) char *group = text_format("%u %u 1", getegid(), getegid());
+
+    bool has_entered =
+        unshare(CLONE_NEWNS) == 0 ||
+        (unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0 && write_setting("setgroups", "deny") &&
+         write_setting("uid_map", user) && write_setting("gid_map", group));
+    return has_entered && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0;
+}
+
+int private_mount(const char *source, const char *target)
+{
+    return enter_namespace() && mount(source, target, NULL, MS_BIND, NULL) == 0 ? 0 : -errno;
+}
+
+int private_mount_check(void)
+{
+    pid_t child = fork();
+    int status = 0;
+
+    if (child == 0)
+        _exit(enter_namespace() ? 0 : errno);
+    while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
+        continue;
+    return WIFEXITED(status) ? -WEXITSTATUS(status) : 0;
+}

@@ -1,0 +1,17 @@
+/* private_mount — a bind mount that only this process and its descendants see. Without root it
+ * needs a user namespace in which mounting is allowed, which Ubuntu 24.04 does not give by default.
+ */
+#ifndef WAFERD_IO_PRIVATE_MOUNT_H
+#define WAFERD_IO_PRIVATE_MOUNT_H
+
+#define PRIVATE_MOUNT_REMEDY                                                                       \
+    "pass ${WAFER_OUTPUT_DIR} to the program as its output directory, or have root allow user "    \
+    "namespaces (on Ubuntu: sysctl kernel.apparmor_restrict_unprivileged_userns=0)"
+
+/* Mount the directory `source` over `target`. The process must have one thread. Returns 0 or a
+ * negative errno. */
+int private_mount(const char *source, const char *target);
+/* Try such a mount in a child process. Returns 0 if it works or cannot be tried. */
+int private_mount_check(void);
+
+#endif
