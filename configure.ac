@@ -53,6 +53,9 @@ AS_IF([test "$enable_fuzzing" = yes],
 AC_SUBST([SAN_CFLAGS])
 AM_CONDITIONAL([FUZZING],[test "$enable_fuzzing" = yes])
 
+# tests/service/oldest_libraries.sh checks the source against these versions.
+AC_CHECK_FUNC([closefrom],[],
+  [AC_MSG_ERROR([glibc 2.34 or later is needed; on an older system, use the portable archive])])
 PKG_PROG_PKG_CONFIG
 PKG_CHECK_MODULES([SYSTEMD],[libsystemd >= 249])
 PKG_CHECK_MODULES([PROTOBUF_C],[libprotobuf-c >= 1.3.3])

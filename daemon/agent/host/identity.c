@@ -65,7 +65,7 @@ static char *spool_id(int attempts)
         owned(fd_close) int fd =
             openat(attempts, SPOOL_ID_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         free(token);
-        token = text_copy(SD_ID128_TO_STRING(random));
+        token = text_copy(sd_id128_to_string(random, (char[SD_ID128_STRING_MAX]){ 0 }));
         /* On a full disk it lasts only for this process, and the next one waits for the lease. */
         if (fd >= 0 && files_write_all(fd, token, strlen(token)) == 0)
             fsync(fd);
