@@ -14,7 +14,7 @@ AM_LDFLAGS = $(SAN_CFLAGS)
 
 BUILT_SOURCES =
 CLEANFILES =
-EXTRA_DIST = .clang-format .clang-tidy .ruff.toml .shellcheckrc .ci/run .github/workflows/ci.yml docs scripts \
+EXTRA_DIST = .clang-format .clang-tidy .ruff.toml .shellcheckrc .ci/run .github/workflows docs scripts \
   CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md quickstart
 # Not among the others: to make, `check` is what runs the tests.
 dist-hook:

@@ -1,0 +1,47 @@
+# Attaches the portable archive and the Debian packages to the release of a tag such as v1.2.3.
+# This workflow passes actionlint, but has not run on GitHub, and nothing has been built for arm64.
+name: Release
+
+on:
+  push:
+    tags: ['v[0-9]*']
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    container: debian:12
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v5
+      - run: scripts/install-deps build chart packages
+      - run: scripts/release "${GITHUB_REF_NAME#v}" release
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.runner }}
+          path: release/
+          if-no-files-found: error
+
+  attach:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          merge-multiple: true
+      - run: sha256sum -- *.tar.gz *.deb >SHA256SUMS
+      - run: |
+          gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 ||
+            gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md.'
+          gh release upload "$GITHUB_REF_NAME" --clobber -- *.tar.gz *.deb SHA256SUMS
