@@ -8,7 +8,6 @@
 
 #include "cli/options/message.h"
 #include "io/private_mount.h"
-#include "model/program.h"
 
 int submission_cancel(const struct command *command, Wafer__Target *target, const char *reason)
 {
@@ -38,7 +37,7 @@ void submission_key(char ret[static SUBMISSION_KEY_SIZE])
 void submission_check_mount(const struct command *command, const Wafer__JobSpec *spec)
 {
     bool needs_mount = spec && spec->program && spec->checkpoint && spec->checkpoint->output_dir &&
-                       !program_names_output_dir(spec->program);
+                       private_mount_is_needed(spec->program);
     int r = needs_mount && !command->ssh_host ? private_mount_check() : 0;
 
     if (r < 0)

@@ -11,6 +11,17 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 
+bool private_mount_is_needed(const Wafer__Program *program)
+{
+    bool found = program->script && strstr(program->script, OUTPUT_DIR_VARIABLE);
+
+    for (size_t i = 0; i < program->n_command; i++)
+        found |= strstr(program->command[i], OUTPUT_DIR_VARIABLE) != NULL;
+    for (size_t i = 0; i < program->n_env; i++)
+        found |= strstr(program->env[i]->value, OUTPUT_DIR_VARIABLE) != NULL;
+    return !found;
+}
+
 static bool write_setting(const char *name, const char *text)
 {
     owned(free) char *path = text_format("/proc/self/%s", name);

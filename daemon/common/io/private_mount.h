@@ -4,10 +4,18 @@
 #ifndef WAFERD_IO_PRIVATE_MOUNT_H
 #define WAFERD_IO_PRIVATE_MOUNT_H
 
+#include <stdbool.h>
+
+#include "job.pb-c.h"
+
+#define OUTPUT_DIR_VARIABLE "WAFER_OUTPUT_DIR"
 #define PRIVATE_MOUNT_REMEDY                                                                       \
     "pass ${WAFER_OUTPUT_DIR} to the program as its output directory, or have root allow user "    \
     "namespaces (on Ubuntu: sysctl kernel.apparmor_restrict_unprivileged_userns=0)"
 
+/* Whether a drill or pilot run of `program` needs such a mount over its output directory. It does
+ * not if its command, script or environment names OUTPUT_DIR_VARIABLE. */
+bool private_mount_is_needed(const Wafer__Program *program);
 /* Mount the directory `source` over `target`. The process must have one thread. Returns 0 or a
  * negative errno. */
 int private_mount(const char *source, const char *target);

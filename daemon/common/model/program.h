@@ -5,7 +5,6 @@
 #include <fnmatch.h>
 #include <stdbool.h>
 #include <stddef.h>
-#include <string.h>
 
 #include "base/memory.h"
 #include "job.pb-c.h"
@@ -34,20 +33,5 @@ static inline bool env_name_suggests_secret(const char *name)
 
 /* checkpoint.output_dir with the working directory, or NULL. The caller frees it. */
 char *program_output_dir(const Wafer__JobSpec *spec);
-
-#define OUTPUT_DIR_VARIABLE "WAFER_OUTPUT_DIR"
-
-/* Whether its command, script or environment names that variable. If not, a drill or pilot run of
- * it needs a private mount over the user's output directory. */
-static inline bool program_names_output_dir(const Wafer__Program *program)
-{
-    bool found = program->script && strstr(program->script, OUTPUT_DIR_VARIABLE);
-
-    for (size_t i = 0; i < program->n_command; i++)
-        found |= strstr(program->command[i], OUTPUT_DIR_VARIABLE) != NULL;
-    for (size_t i = 0; i < program->n_env; i++)
-        found |= strstr(program->env[i]->value, OUTPUT_DIR_VARIABLE) != NULL;
-    return found;
-}
 
 #endif

@@ -11,7 +11,6 @@
 #include "io/system.h"
 #include "model/file_index.h"
 #include "model/pilot.h"
-#include "model/program.h"
 #include "spool/processes.h"
 
 #define ADVICE       "pass ${" OUTPUT_DIR_VARIABLE "} to the program as its output directory"
@@ -32,7 +31,7 @@ int redirect_prepare(struct attempt *attempt, struct diag *diag)
     const char *users = TAKE(attempt->output_dir);
     owned(free) char *directory = getcwd(NULL, 0);
 
-    if (program_names_output_dir(attempt->spec->program))
+    if (!private_mount_is_needed(attempt->spec->program))
         return 0;
     if (!directory || path_is_within(directory, users))
         return diag_fail(diag, -EINVAL,
