@@ -81,6 +81,49 @@ START_TEST(a_gpu_is_full_above_its_limit)
 }
 END_TEST
 
+START_TEST(only_compute_processes_count_beside_a_desktop)
+{
+    Wafer__Gpu gpu = { .uuid = (char *)"GPU-aaaa", .total_mib = 20475 };
+    const struct amount none = { 0, 0 };
+
+    gpu_vendor.parse_use("GPU-aaaa, 7, 3534\n", &gpu);
+    ck_assert(!gpus_needs_processes(&gpu, none) && gpus_is_full(&gpu, none));
+    gpu_vendor.parse_modes("GPU-aaaa, Enabled, Default\n", &gpu);
+    gpu_vendor.parse_modes("GPU-aaaa, Disabled, Default\n", &gpu); /* the monitor sleeps */
+    ck_assert(gpus_needs_processes(&gpu, none));
+    ck_assert(!gpus_needs_processes(&gpu, (struct amount){ 0, 10 }));
+    SET(&gpu, compute_mib,
+        gpu_vendor.parse_processes(
+            "GPU-aaaa, 160\nGPU-bbbb, 9000\nGPU-aaaa, [N/A]\r\nGPU-aaaa, 183", &gpu));
+    ck_assert_uint_eq(gpu.compute_mib, 343);
+    ck_assert(!gpus_is_full(&gpu, none) && gpus_outside_use(&gpu) == 0);
+}
+END_TEST
+
+static const struct {
+    const char *use, *modes;
+    int64_t room_micro;
+    uint32_t outside_use;
+} samples[] = {
+    { "GPU-a, 100, 0", "GPU-a, Disabled, Default", 1000000, 0 }, /* an idle L40S */
+    { "GPU-a, 10, 6000", "", 750000, 1 },
+    { "GPU-a, 100, 25000", "", 0, 2 },
+    { "GPU-a, 0, 0", "GPU-a, Disabled, Exclusive_Process", 0, 0 },
+    { "GPU-a, 0, [N/A]", "GPU-a, [N/A], [N/A]", 1000000, 0 }, /* a DGX Spark */
+    { "Failed to initialize NVML", "", 1000000, 2 },
+};
+
+START_TEST(a_sample_gives_the_room_and_the_outside_use)
+{
+    Wafer__Gpu gpu = { .uuid = (char *)"GPU-a", .total_mib = 24000 };
+
+    gpu_vendor.parse_use(samples[_i].use, &gpu);
+    gpu_vendor.parse_modes(samples[_i].modes, &gpu);
+    ck_assert_int_eq(gpus_room_micro(&gpu), samples[_i].room_micro);
+    ck_assert_uint_eq(gpus_outside_use(&gpu), samples[_i].outside_use);
+}
+END_TEST
+
 static const struct {
     const char *text, *list;
     unsigned count, first_number;
@@ -114,6 +157,8 @@ START_TEST(lists_and_models_are_recognised)
     ck_assert(!devices_are_valid("MIG-aa") && !devices_are_valid("$RANK"));
     ck_assert_str_eq(gpu_vendor.platform_of("gpu:a100_80gb:4"), "a100x8");
     ck_assert_str_eq(gpu_vendor.platform_of("NVIDIA RTX A1000"), "h100x8");
+    ck_assert_uint_eq(gpu_vendor.parse_count("0a1b2c3d-1111-2222-3333-444444444444, 0, 1\n", NULL),
+                      1); /* a Jetson */
     ck_assert(!gpu_vendor.is_driver_error("No devices were found"));
 }
 END_TEST
@@ -126,6 +171,8 @@ int main(void)
     tcase_add_test(tcase, each_gpu_has_its_own_model_memory_and_mig_mode);
     tcase_add_loop_test(tcase, a_gpu_is_full_above_its_limit, 0, ELEMENTS(uses));
     tcase_add_loop_test(tcase, a_chosen_gpu_keeps_the_number_of_its_system, 0, ELEMENTS(choices));
+    tcase_add_test(tcase, only_compute_processes_count_beside_a_desktop);
+    tcase_add_loop_test(tcase, a_sample_gives_the_room_and_the_outside_use, 0, ELEMENTS(samples));
     tcase_add_test(tcase, lists_and_models_are_recognised);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);

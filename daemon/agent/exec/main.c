@@ -137,7 +137,7 @@ __attribute__((noreturn)) static void refuse(const struct attempt *attempt, cons
 }
 
 /* Nothing has run, so the attempt does not count, and the job's files stay as they are. */
-__attribute__((noreturn)) static void leave_foreign_gpu(const struct attempt *attempt, int index)
+__attribute__((noreturn)) static void leave_used_gpu(const struct attempt *attempt, int index)
 {
     const Wafer__RunLaunch *launch = attempt->launch;
     Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
@@ -226,12 +226,13 @@ __attribute__((noreturn)) static void guard(struct attempt *attempt, const struc
     attempt->shared = shared;
     if (limits_apply(attempt, work, &diag) < 0)
         end_with(attempt, WAFER__CAUSE__LAUNCH_REFUSED, diag.text);
-    const char *broken = gpu_tool_prepare(attempt, &diag);
+    bool is_tool_slow;
+    const char *broken = gpu_tool_prepare(attempt, &is_tool_slow, &diag);
     if (broken)
         end_on(attempt, WAFER__CAUSE__SYSTEM_FAILED, diag.text, broken);
-    int foreign = gpu_tool_find_foreign(attempt);
-    if (foreign >= 0)
-        leave_foreign_gpu(attempt, foreign);
+    int unavailable = gpu_tool_find_unavailable(attempt, is_tool_slow);
+    if (unavailable >= 0)
+        leave_used_gpu(attempt, unavailable);
     if (!run_hook(attempt, "prolog", attempt->settings.prolog))
         refuse(attempt, "the site's prolog failed");
     if (unit_restrict(attempt, &diag) < 0 ||

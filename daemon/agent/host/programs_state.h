@@ -13,6 +13,9 @@
 struct gpu_use {
     int64_t free_by_us; /* until this CLOCK_BOOTTIME, its memory may be that of an ended attempt */
     bool is_foreign;
+    uint32_t outside_use; /* as in SystemGpu, when it last had no job */
+    int64_t room_micro;   /* as in SystemGpu, ... */
+    int64_t room_us;      /* ... as of this CLOCK_BOOTTIME; 0: unknown */
 };
 
 struct launcher { /* a resident wafer-run; see program_launch.c */
@@ -128,9 +131,10 @@ void monitor_start(struct programs *programs);
 
 /* program_gpus.c */
 void gpu_use_on_sample(struct programs *programs, const Wafer__HostFacts *facts);
-/* Mark the systems whose GPUs wafer-run must find free. */
+/* Mark the systems whose GPUs wafer-run must find free, or with room for the job's fraction. */
 void gpu_use_on_launch(struct hosted *attempt);
-void gpu_use_on_end(const struct hosted *attempt);
+/* If other jobs may be why wafer-run refused a GPU, this says so in the attempt's end. */
+void gpu_use_on_end(struct hosted *attempt);
 void gpu_use_report(const struct programs *programs, Wafer__HostHealth *health);
 /* Whether the latest sample has a GPU that did not work when the host was examined. */
 bool gpu_use_has_new_gpu(const struct programs *programs);

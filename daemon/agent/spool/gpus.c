@@ -8,17 +8,53 @@
 #include "base/memory.h"
 #include "gpu/vendor.h"
 
-enum { DESKTOP_MIB = 2 << 10, ASSUMED_TOTAL_MIB = 80 << 10 };
+#define WHOLE_MICRO INT64_C(1000000)
+enum { FULL_LEAST_MIB = 2 << 10, ASSUMED_TOTAL_MIB = 80 << 10, IDLE_MIB = 512, HEAVY_PERCENT = 50 };
+enum { USE_NONE, USE_LIGHT, USE_HEAVY };
+
+static uint64_t counted_mib(const Wafer__Gpu *gpu)
+{
+    return gpu->has_compute_mib ? gpu->compute_mib : gpu->memory_mib;
+}
+
+bool gpus_needs_processes(const Wafer__Gpu *gpu, struct amount limit)
+{
+    if (gpu->missing || gpu->mig)
+        return false;
+    return !gpu->has_memory_mib || (gpu->display && !limit.percent && !limit.bytes);
+}
 
 bool gpus_is_full(const Wafer__Gpu *gpu, struct amount limit)
 {
     uint64_t total_mib = gpu->total_mib ? gpu->total_mib : ASSUMED_TOTAL_MIB;
+    uint64_t used_mib = counted_mib(gpu);
 
     if (limit.percent)
-        return gpu->memory_mib * 100 > total_mib * limit.percent;
+        return limit.percent < 100 && used_mib * 100 > total_mib * limit.percent;
     if (limit.bytes)
-        return gpu->memory_mib << 20 > (uint64_t)limit.bytes;
-    return gpu->memory_mib > DESKTOP_MIB && gpu->memory_mib * 10 > total_mib;
+        return used_mib << 20 > (uint64_t)limit.bytes;
+    return used_mib > FULL_LEAST_MIB && used_mib * 10 > total_mib;
+}
+
+/* An idle L40S reports a load of 100%, so the load counts only with memory in use. */
+uint32_t gpus_outside_use(const Wafer__Gpu *gpu)
+{
+    if (!gpu->has_percent)
+        return USE_HEAVY;
+    if (counted_mib(gpu) < IDLE_MIB)
+        return USE_NONE;
+    return gpu->percent < HEAVY_PERCENT ? USE_LIGHT : USE_HEAVY;
+}
+
+int64_t gpus_room_micro(const Wafer__Gpu *gpu)
+{
+    if (gpu->exclusive)
+        return 0;
+    if (!gpu->has_memory_mib || !gpu->total_mib)
+        return WHOLE_MICRO;
+    if (gpu->memory_mib > gpu->total_mib)
+        return 0;
+    return (int64_t)(gpu->total_mib - gpu->memory_mib) * WHOLE_MICRO / (int64_t)gpu->total_mib;
 }
 
 static bool has_same_index(const char *text, const Wafer__Gpu *gpu)

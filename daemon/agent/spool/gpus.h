@@ -7,9 +7,17 @@
 #include "run.pb-c.h"
 #include "spool/settings.h"
 
-/* Whether more of the GPU's memory is in use than `limit` allows. The default is a tenth, but at
- * least 2 GiB, so that a desktop does not count. */
+/* Whether the GPU needs `compute_mib`. A desktop's memory is no sign of a colleague, and a DGX
+ * Spark reports no total. An explicit `limit` applies to all memory in use, where that is known. */
+bool gpus_needs_processes(const Wafer__Gpu *gpu, struct amount limit);
+/* Whether more memory is in use than `limit` allows. The default is a tenth, but at least 2 GiB.
+ * This and the next count `compute_mib` if it is present. */
 bool gpus_is_full(const Wafer__Gpu *gpu, struct amount limit);
+/* SystemGpu.outside_use, for a GPU without jobs. */
+uint32_t gpus_outside_use(const Wafer__Gpu *gpu);
+/* The largest fraction, in millionths, that can join the jobs on the GPU. It is the whole GPU if
+ * the memory is unknown. */
+int64_t gpus_room_micro(const Wafer__Gpu *gpu);
 
 /* The loss of a GPU renumbers those after it. Name the systems' GPUs by index if `text`, the output
  * of a query that begins with the UUID, confirms every index, and otherwise by UUID. */

@@ -12,6 +12,7 @@
 #include "model/message.h"
 
 #define CSV_FORMAT "--format=csv,noheader,nounits"
+enum { UUID_LENGTH = 36 };
 
 /* Only `nvidia-smi -q` has the minor numbers. A GPU's name and MIG mode come before its UUID. So do
  * the sizes of its MIG instances, which is why only the first size after a UUID counts. */
@@ -78,6 +79,30 @@ static void parse_use(const char *text, Wafer__Gpu *gpu)
     gpu->has_memory_mib = read_cell(&rest, UINT32_MAX, &gpu->memory_mib);
 }
 
+/* A monitor that sleeps is not active, but its desktop keeps its memory. So `display` stays set. */
+static void parse_modes(const char *text, Wafer__Gpu *gpu)
+{
+    owned(free) char *cells = cells_of(text, gpu);
+
+    if (!cells)
+        return;
+    SET(gpu, display, gpu->display || strstr(cells, "Enabled"));
+    SET(gpu, exclusive, strstr(cells, "Exclusive") != NULL);
+}
+
+/* Under WSL2 no process has a figure, so the sum is 0. */
+static uint64_t parse_processes(const char *text, const Wafer__Gpu *gpu)
+{
+    uint64_t sum_mib = 0, mib;
+
+    for (; *gpu->uuid && (text = strstr(text, gpu->uuid)); text += strlen(gpu->uuid)) {
+        owned(free) char *cells = cells_of(text, gpu);
+        if (read_cell(&(char *){ cells }, UINT32_MAX, &mib))
+            sum_mib += mib;
+    }
+    return sum_mib;
+}
+
 /* The cell is gpu_recovery_action or pstate. */
 static char *parse_recovery(const char *text, const Wafer__Gpu *gpu)
 {
@@ -91,6 +116,12 @@ static char *parse_recovery(const char *text, const Wafer__Gpu *gpu)
     return is_unknown || is_healthy ? NULL : text_copy(value);
 }
 
+/* A Jetson's UUID has no prefix. */
+static bool begins_with_uuid(const char *line)
+{
+    return strncmp(line, "GPU-", 4) == 0 || strspn(line, "0123456789abcdef-") == UUID_LENGTH;
+}
+
 static uint32_t parse_count(const char *text, const char *uuid)
 {
     owned(free) char *copy = text_copy(text);
@@ -99,7 +130,7 @@ static uint32_t parse_count(const char *text, const char *uuid)
     for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
         if (uuid && strcmp(strsep(&(char *){ line }, ","), uuid) == 0)
             break;
-        count += strncmp(line, "GPU-", 4) == 0;
+        count += begins_with_uuid(line);
     }
     return count;
 }
@@ -150,10 +181,14 @@ const struct gpu_vendor gpu_vendor = {
     .tool = "nvidia-smi",
     .list_query = { "-q" },
     .use_query = { "--query-gpu=uuid,utilization.gpu,memory.used", CSV_FORMAT },
+    .mode_query = { "--query-gpu=uuid,display_active,compute_mode", CSV_FORMAT },
+    .process_query = { "--query-compute-apps=gpu_uuid,used_memory", CSV_FORMAT },
     .recovery_queries = { { "--query-gpu=uuid,gpu_recovery_action", CSV_FORMAT },
                           { "--query-gpu=uuid,pstate", CSV_FORMAT } },
     .parse_list = parse_list,
     .parse_use = parse_use,
+    .parse_modes = parse_modes,
+    .parse_processes = parse_processes,
     .parse_recovery = parse_recovery,
     .parse_count = parse_count,
     .is_driver_error = is_driver_error,

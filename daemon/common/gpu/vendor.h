@@ -21,6 +21,7 @@ struct gpu_vendor {
 
     const char *tool;
     const char *list_query[GPU_QUERY_WORDS], *use_query[GPU_QUERY_WORDS];
+    const char *mode_query[GPU_QUERY_WORDS], *process_query[GPU_QUERY_WORDS];
     /* The second is for a driver that rejects the first. */
     const char *recovery_queries[GPU_RECOVERY_QUERIES][GPU_QUERY_WORDS];
 
@@ -28,6 +29,10 @@ struct gpu_vendor {
     void (*parse_list)(const char *text, Wafer__HostFacts *facts);
     /* Update `gpu` from the output of `use_query`. */
     void (*parse_use)(const char *text, Wafer__Gpu *gpu);
+    /* The same for `mode_query`. A GPU that is not listed keeps its modes. */
+    void (*parse_modes)(const char *text, Wafer__Gpu *gpu);
+    /* The memory of the GPU's compute processes, from the output of `process_query`. */
+    uint64_t (*parse_processes)(const char *text, const Wafer__Gpu *gpu);
     /* What the driver wants done to `gpu`, such as "Reset", or NULL. The caller frees it. */
     char *(*parse_recovery)(const char *text, const Wafer__Gpu *gpu);
     /* How many GPUs the output of a use or recovery query has before the one with `uuid`, which

@@ -18,6 +18,7 @@
 #include "spool/gpus.h"
 
 #define START_QUERY_US (5 * SECOND_US)
+#define FIRST_QUERY_US (15 * SECOND_US)
 enum { RECHECK_US = 200000, MESSAGE_BYTES = 160 };
 
 /* The tool needs only the control node, so a host without the other one looks healthy. */
@@ -101,23 +102,48 @@ void gpu_tool_list(const struct host_settings *settings, Wafer__HostFacts *facts
     create_compute_node(settings, facts);
 }
 
-static void read_use(const struct host_settings *settings, const char *text, Wafer__Gpu *gpu)
+static void read_modes(const struct host_settings *settings, int64_t timeout_us,
+                       Wafer__Gpu *const *gpus, size_t count)
 {
-    gpu_vendor.parse_use(text, gpu);
-    gpu->has_full = gpu->has_memory_mib;
-    gpu->full = gpus_is_full(gpu, settings->foreign_gpu_memory);
+    owned(free) char *text = NULL;
+
+    run_query(settings, gpu_vendor.mode_query, timeout_us, &text, NULL);
+    for (size_t i = 0; i < count; i++)
+        gpu_vendor.parse_modes(text, gpus[i]);
 }
 
-/* Returns how many of the listed GPUs are in the sample. */
-static size_t read_uses(const struct host_settings *settings, Wafer__HostFacts *facts)
+/* Update the GPUs from `text`, the output of the use query, and from their processes if needed.
+ * Returns how many of them are listed. */
+static size_t read_uses(const struct host_settings *settings, const char *text, int64_t timeout_us,
+                        Wafer__Gpu *const *gpus, size_t count)
 {
-    size_t count = 0;
+    owned(free) char *processes = NULL;
+    bool has_processes = false;
+    size_t listed = 0;
 
-    for (size_t i = 0; i < facts->n_gpus; i++) {
-        read_use(settings, facts->gpu_sample, facts->gpus[i]);
-        count += !facts->gpus[i]->missing;
+    for (size_t i = 0; i < count; i++) {
+        Wafer__Gpu *gpu = gpus[i];
+        gpu_vendor.parse_use(text, gpu);
+        bool needs_processes = gpus_needs_processes(gpu, settings->foreign_gpu_memory);
+        /* A lost GPU makes the tool fail, but it still lists the processes of the others. */
+        if (needs_processes && !processes)
+            has_processes =
+                run_query(settings, gpu_vendor.process_query, timeout_us, &processes, NULL) == 0 ||
+                gpu_vendor.is_driver_error(processes);
+        gpu->has_compute_mib = needs_processes && has_processes;
+        gpu->compute_mib = gpu->has_compute_mib ? gpu_vendor.parse_processes(processes, gpu) : 0;
+        gpu->has_full = gpu->has_memory_mib || gpu->has_compute_mib;
+        gpu->full = gpus_is_full(gpu, settings->foreign_gpu_memory);
+        listed += !gpu->missing;
     }
-    return count;
+    return listed;
+}
+
+static size_t read_sample(const struct host_settings *settings, Wafer__HostFacts *facts)
+{
+    read_modes(settings, settings->hook_timeout_us, facts->gpus, facts->n_gpus);
+    return read_uses(settings, facts->gpu_sample, settings->hook_timeout_us, facts->gpus,
+                     facts->n_gpus);
 }
 
 void gpu_tool_sample(const struct host_settings *settings, Wafer__HostFacts *facts)
@@ -125,9 +151,9 @@ void gpu_tool_sample(const struct host_settings *settings, Wafer__HostFacts *fac
     free(facts->gpu_sample);
     SET(facts, sampled_us, boottime_us());
     facts->gpu_sample = ask(settings, gpu_vendor.use_query, facts);
-    if (read_uses(settings, facts) < gpu_vendor.parse_count(facts->gpu_sample, NULL)) {
+    if (read_sample(settings, facts) < gpu_vendor.parse_count(facts->gpu_sample, NULL)) {
         gpu_tool_list(settings, facts);
-        read_uses(settings, facts);
+        read_sample(settings, facts);
     }
     owned(free) char *states = ask_recovery(settings, settings->hook_timeout_us);
     for (size_t i = 0; states && i < facts->n_gpus; i++) {
@@ -170,15 +196,24 @@ char *gpu_tool_fault(const Wafer__RunLaunch *launch, size_t index, const Wafer__
     return is_listed && lacks_compute_node() ? compute_node_fault() : NULL;
 }
 
+/* The agent has no sample just after its start, so that attempt waits longer for one. */
+static int64_t start_timeout_us(const struct attempt *attempt)
+{
+    return attempt->launch->gpu_sample ? START_QUERY_US : FIRST_QUERY_US;
+}
+
 /* Without persistence mode the driver takes seconds for each GPU. The latest sample then applies.
  */
-const char *gpu_tool_prepare(const struct attempt *attempt, struct diag *diag)
+const char *gpu_tool_prepare(const struct attempt *attempt, bool *ret_is_slow, struct diag *diag)
 {
     const Wafer__RunLaunch *launch = attempt->launch;
+    int64_t began_us = boottime_us();
 
+    *ret_is_slow = false;
     if (!launch->n_systems || !launch->systems[0]->gpu)
         return NULL;
     owned(free) char *states = ask_recovery(&attempt->settings, START_QUERY_US);
+    *ret_is_slow = launch->gpu_sample && boottime_us() - began_us >= START_QUERY_US;
     if (states || launch->gpu_sample)
         gpus_name(states ? states : launch->gpu_sample, launch);
     for (size_t i = 0; states && i < launch->n_systems; i++) {
@@ -193,30 +228,47 @@ const char *gpu_tool_prepare(const struct attempt *attempt, struct diag *diag)
     return NULL;
 }
 
-/* Returns the index of the first system whose GPU should be free but is full, or -1. */
-static int find_full_gpu(const struct attempt *attempt)
+/* Sample the GPUs that the agent wants checked. Without an answer they keep the agent's verdict. */
+static void sample_own_gpus(const struct attempt *attempt)
 {
     const Wafer__RunLaunch *launch = attempt->launch;
+    owned(free) Wafer__Gpu **gpus = memory_new((launch->n_systems + 1) * sizeof(Wafer__Gpu *));
     owned(free) char *text = NULL;
+    size_t count = 0;
 
-    for (size_t i = 0; i < launch->n_systems; i++) {
-        if (!launch->systems[i]->has_gpu_free_by_us)
-            continue;
-        if (!text)
-            run_query(&attempt->settings, gpu_vendor.use_query, START_QUERY_US, &text, NULL);
-        read_use(&attempt->settings, text, launch->systems[i]->gpu);
-        if (launch->systems[i]->gpu->full)
-            return (int)i;
-    }
-    return -1;
+    for (size_t i = 0; i < launch->n_systems; i++)
+        if (launch->systems[i]->has_gpu_free_by_us)
+            gpus[count++] = launch->systems[i]->gpu;
+    if (!count || run_query(&attempt->settings, gpu_vendor.use_query, start_timeout_us(attempt),
+                            &text, NULL) == -ETIMEDOUT)
+        return;
+    if (!launch->gpu_sample)
+        read_modes(&attempt->settings, start_timeout_us(attempt), gpus, count);
+    read_uses(&attempt->settings, text, start_timeout_us(attempt), gpus, count);
 }
 
-int gpu_tool_find_foreign(const struct attempt *attempt)
+static bool is_unavailable(const Wafer__RunLaunch *launch, const Wafer__RunLaunch__System *system)
 {
+    if (!system->has_gpu_free_by_us)
+        return false;
+    return system->joins_gpu ? gpus_room_micro(system->gpu) < launch->start->gpu_fraction_micro
+                             : system->gpu->full;
+}
+
+int gpu_tool_find_unavailable(const struct attempt *attempt, bool is_slow)
+{
+    const Wafer__RunLaunch *launch = attempt->launch;
+
     for (;; usleep(RECHECK_US)) {
         int64_t sampled_us = boottime_us();
-        int index = find_full_gpu(attempt);
-        if (index < 0 || sampled_us >= attempt->launch->systems[index]->gpu_free_by_us)
-            return index;
+        size_t i = 0;
+        if (!is_slow)
+            sample_own_gpus(attempt);
+        while (i < launch->n_systems && !is_unavailable(launch, launch->systems[i]))
+            i++;
+        if (i == launch->n_systems)
+            return -1;
+        if (is_slow || sampled_us >= launch->systems[i]->gpu_free_by_us)
+            return (int)i;
     }
 }

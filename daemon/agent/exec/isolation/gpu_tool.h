@@ -12,10 +12,12 @@ void gpu_tool_sample(const struct host_settings *settings, Wafer__HostFacts *fac
 char *gpu_tool_fault(const Wafer__RunLaunch *launch, size_t index, const Wafer__HostFacts *facts);
 
 /* Before an attempt: set its CUDA_VISIBLE_DEVICES. Returns the name of a system whose GPU has
- * failed since the monitor's latest sample, with the reason in `diag`, or NULL. */
-const char *gpu_tool_prepare(const struct attempt *attempt, struct diag *diag);
-/* Before an attempt: the index of a system whose GPU another process fills, or -1. It waits for an
- * earlier job's memory to be freed. Without an answer from the tool, the GPUs count as free. */
-int gpu_tool_find_foreign(const struct attempt *attempt);
+ * failed since the monitor's latest sample, with the reason in `diag`, or NULL. `*ret_is_slow` is
+ * always set, and says that the tool should not be asked again. */
+const char *gpu_tool_prepare(const struct attempt *attempt, bool *ret_is_slow, struct diag *diag);
+/* Before an attempt: the index of a system whose GPU another process fills, or that has no room for
+ * a joining fraction; otherwise -1. It waits for an earlier job's memory to be freed. Without an
+ * answer from the tool, only a GPU that the agent knows to be foreign or exclusive counts. */
+int gpu_tool_find_unavailable(const struct attempt *attempt, bool is_slow);
 
 #endif
