@@ -323,6 +323,13 @@ static void on_ended(struct scenario *scenario)
         SET(&exit, stepped, value(scenario, "stepped", 0) != 0);
         end.exit = &exit;
     }
+    if (value(scenario, "oom", 0)) {
+        SET(&exit, code, 1);
+        SET(&exit, out_of_memory, true);
+        end.exit = &exit;
+    }
+    if (value(scenario, "gpu_in_use", 0))
+        SET(&end, gpu_in_use, true);
     if (value(scenario, "unstored", 0)) {
         exit.unstored = (char *)UNSTORED_RESULT;
         end.exit = &exit;

@@ -93,6 +93,7 @@ static void check_host(const struct world *world, size_t index)
             uint32_t system = job->state.systems[i];
             ck_assert_uint_le(eighths[system] += own->eighths, EIGHTHS);
             ck_assert(!owners[system] || owners[system] == own->uid);
+            ck_assert(!sharing_runs_alone(job) || core_system(core, system)->sharer_count == 1);
             owners[system] = own->uid;
         }
     }
@@ -186,11 +187,21 @@ static bool report(struct world *world)
             continue;
         uint64_t link = job_host(world->scenario->core, job)->link;
         bool is_stopping = job->state.state == WAFER__JOB__STATE__STOPPING;
-        if (own->epoch != job->state.epoch) {
+        bool joins = core_system(world->scenario->core, job->state.systems[0])->sharer_count > 1;
+        if (world->is_rough && joins && own->epoch != job->state.epoch && below(world, 4) == 0) {
+            feed(world,
+                 "ended job=%" PRIu64 " epoch=%" PRIu64 " link=%" PRIu64
+                 " cause=LAUNCH_REFUSED started=0 gpu_in_use=1",
+                 id, job->state.epoch, link);
+        } else if (own->epoch != job->state.epoch) {
             own->epoch = job->state.epoch;
             own->end_s = world->now_s + own->run_s;
             feed(world, "started job=%" PRIu64 " epoch=%" PRIu64 " link=%" PRIu64, id, own->epoch,
                  link);
+        } else if (world->is_rough && own->eighths < EIGHTHS && below(world, 200) == 0) {
+            feed(world,
+                 "ended job=%" PRIu64 " epoch=%" PRIu64 " link=%" PRIu64 " cause=PROGRAM oom=1", id,
+                 own->epoch, link);
         } else if (world->now_s >= own->end_s || (is_stopping && below(world, 2))) {
             feed(world, "ended job=%" PRIu64 " epoch=%" PRIu64 " link=%" PRIu64 " cause=%s", id,
                  own->epoch, link, world->now_s >= own->end_s ? "FINISHED" : "CANCELLED");

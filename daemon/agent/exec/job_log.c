@@ -156,13 +156,30 @@ static void log_pending(struct job_log *job_log, struct stream *stream, bool has
     stream->due_us = 0;
 }
 
+/* The messages of Python, C++, PyTorch on a CPU, CUDA and JAX. */
+static bool says_out_of_memory(const char *line)
+{
+    static const char *const signs[] = { "MemoryError",
+                                         "std::bad_alloc",
+                                         "can't allocate memory",
+                                         "CUDA out of memory",
+                                         "CUDA error: out of memory",
+                                         "RESOURCE_EXHAUSTED: Out of memory" };
+
+    if (!strstr(line, "emory") && !strstr(line, "bad_alloc")) /* most lines */
+        return false;
+    for (size_t i = 0; i < ELEMENTS(signs); i++)
+        if (strstr(line, signs[i]))
+            return true;
+    return false;
+}
+
 static void parse_line(struct job_log *job_log, struct stream *stream)
 {
     *buffer_reserve(&stream->line, 1) = '\0';
     const char *line = (char *)buffer_data(&stream->line);
 
-    if (stream->is_error && (strstr(line, "MemoryError") || strstr(line, "std::bad_alloc") ||
-                             strstr(line, "can't allocate memory")))
+    if (stream->is_error && says_out_of_memory(line))
         stream->saw_out_of_memory = true;
     if (*line)
         job_log->on_line(job_log->userdata, stream->rank, line);

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/list.h"
+#include "base/map.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "model/message.h"
@@ -73,12 +74,26 @@ static void follow_foreign_use(struct core *core, const struct system *system, b
     }
 }
 
-static bool has_foreign_gpu(const Wafer__HostHealth *health, const char *system)
+/* The system's first GPU, or NULL. */
+static const Wafer__SystemGpu *find_gpu(const Wafer__HostHealth *health, const char *system)
 {
     for (size_t i = 0; i < health->n_gpus; i++)
-        if (health->gpus[i]->gpu->foreign && strcmp(health->gpus[i]->system, system) == 0)
-            return true;
-    return false;
+        if (strcmp(health->gpus[i]->system, system) == 0)
+            return health->gpus[i];
+    return NULL;
+}
+
+static void follow_gpu(struct core *core, struct system_gpu *gpu, const Wafer__SystemGpu *report)
+{
+    const char *model = report->gpu->model ? report->gpu->model : "";
+    int64_t room_micro = report->has_room_micro ? report->room_micro : WEIGHT_ONE;
+
+    core->pass_wanted |= gpu->checks_room && room_micro > gpu->room_micro;
+    gpu->room_micro = room_micro;
+    gpu->model_key = hash64(model, strlen(model));
+    gpu->memory_bytes = report->gpu->memory_bytes;
+    gpu->outside_use = report->outside_use;
+    gpu->has_display = report->display;
 }
 
 void host_checks_reported(struct core *core, struct host *host, const Wafer__HostHealth *health)
@@ -86,9 +101,12 @@ void host_checks_reported(struct core *core, struct host *host, const Wafer__Hos
     wafer__host_health__free_unpacked(host->health, NULL);
     host->health = MESSAGE_COPY(health);
     list_foreach_safe (&host->hosted, link) {
-        const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        bool is_foreign = has_foreign_gpu(health, system->state.name);
+        struct system *system = CONTAINER_OF(link, struct system, agent_link);
+        const Wafer__SystemGpu *gpu = find_gpu(health, system->state.name);
+        bool is_foreign = gpu && gpu->gpu->foreign;
         const char *fault = NULL;
+        if (gpu)
+            follow_gpu(core, &system->gpu, gpu);
         for (size_t i = 0; !fault && i < health->n_faults; i++)
             if (strcmp(health->faults[i]->key, system->state.name) == 0)
                 fault = health->faults[i]->value;

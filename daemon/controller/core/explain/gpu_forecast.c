@@ -59,7 +59,7 @@ struct gpu_forecast *gpu_forecast_new(const struct pool *pool, struct outlook *o
         list_foreach (&core->hosts[i]->systems, link) {
             const struct system *system = CONTAINER_OF(link, struct system, host_link);
             if (system->pool != pool || !system->sharer_count || system->claim ||
-                !system_is_healthy(system))
+                sharing_is_closed(system) || !system_is_healthy(system))
                 continue;
             struct used_gpu *gpu = add_gpu(forecast, system->job, i, core->now_us);
             system_foreach_job (system, job)
@@ -87,7 +87,7 @@ static int64_t fraction_micro(const struct gpu_forecast *forecast, const struct 
     const struct pool *pool = forecast->pool;
 
     if (forecast->sharers == FORECAST_SHARERS || pool->grouped || pool->is_reserved ||
-        job->entry.choice)
+        job->entry.choice || sharing_runs_alone(job))
         return 0;
     return sharing_fraction_micro(pool, job);
 }

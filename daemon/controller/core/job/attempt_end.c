@@ -284,7 +284,7 @@ static bool failed_at_start_up(const struct job *job, const Wafer__OutcomeState 
         return false;
     if (exit->over_limit) /* it would only reach the limit again */
         return !checkpoint_advances(job, job->state.resume_step);
-    if (!exit->has_code || job->state.attempt != (suspect ? 2 : 1))
+    if (!exit->has_code || job->state.attempt != 1U + (suspect != NULL) + sharing_runs_alone(job))
         return false;
     if (!exit->has_stepped)
         return outcome->step == 0;
@@ -394,6 +394,29 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     if (next->state == WAFER__JOB__STATE__HELD)
         SET(attempt, held, true);
     attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* Whether a job that ran out of memory on a shared GPU gets one more attempt. A batch script is not
+ * retried for its own failure, but this one may be another job's. */
+static bool may_run_alone(const struct core *core, const struct job *job)
+{
+    const struct job_terms *terms = &job->spec->terms;
+
+    return !sharing_runs_alone(job) && terms->retry_max > 0 &&
+           recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM)->action != RECOVERY_FAIL &&
+           (job->spec->message->program->batch ||
+            !(terms->retry_never >> WAFER__CAUSE__PROGRAM & 1));
+}
+
+static void requeue_alone(struct core *core, struct job *job, Wafer__JobState *next,
+                          const char *text, Wafer__AttemptState *attempt)
+{
+    owned(free) char *both =
+        text_format("%s%sthe GPU was shared, so the job is requeued to run on one of its own",
+                    text ? text : "", text ? "; " : "");
+
+    SET(next->used, runs_alone, true);
+    wait_again(core, job, next, WAFER__CAUSE__PREEMPTED, true, both, attempt);
 }
 
 /* The training went wrong: it goes on from before that, if it may. */
@@ -620,7 +643,9 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         SET(&over.state, failed_us, since_us);
     if (ended_us < core->now_us)
         SET(&over.state, known_us, core->now_us);
-    if (job->spec->message->program)
+    bool was_crowded = sharing_on_end(core, job, ending->is_gpu_in_use, ending->exit) &&
+                       cause == WAFER__CAUSE__PROGRAM;
+    if (job->spec->message->program && !was_crowded)
         suspects_on_end(core, job, &over.state, ending->exit);
     next = job->state;
     close_attempt(core, job, &decided, &over.state, &next, &outcome, &used);
@@ -630,7 +655,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
                                                                      : &job_progress(job)->use);
     if (use.peak_memory_bytes)
         used.use = &use;
-    avoid(core, job, failed, &over.state, &next, &avoided);
+    if (!was_crowded && !(ending->is_gpu_in_use && !ending->system))
+        avoid(core, job, failed, &over.state, &next, &avoided);
     SET(&over.state, last_step, outcome.step);
     if (cause == WAFER__CAUSE__DIVERGED)
         divergence_doubt_systems(core, job);
@@ -647,6 +673,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         other = projection_destination(core, job);
     if (other)
         fall_back(core, job, &next, other, text, &over.state);
+    else if (was_crowded && may_run_alone(core, job))
+        requeue_alone(core, job, &next, text, &over.state);
     else if (final == WAFER__JOB__STATE__FAILED)
         fail(core, job, &next, text, &over.state);
     else if (final >= 0)

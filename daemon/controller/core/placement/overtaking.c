@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/sort.h"
 #include "core/explain/forecast.h"
+#include "core/job/attempts.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 
@@ -70,6 +71,8 @@ static void consider(struct candidates *candidates, struct job *job)
 {
     bool displaces = priority_of(job) < candidates->displacing;
 
+    if (sharing_awaits_claim(candidates->core, job))
+        return;
     if (job->entry.systems > (displaces ? obtainable(candidates) : candidates->free) ||
         (!displaces && !quotas_have_room(candidates->core, job)) ||
         (candidates->count && is_alike(candidates->jobs[candidates->count - 1], job)))
@@ -155,6 +158,11 @@ static bool try_job(struct core *core, struct job *job, bool has_passed)
         core->pass_wanted = true;
         return true;
     }
+    /* Its user's claim may have started since sharing_start(). */
+    if ((systems[0] = sharing_find_for_first(job_pool(core, job), job))) {
+        attempt_grant(core, job, systems, 1);
+        return true;
+    }
     if (job->admitted && (!has_passed || !preemption_is_urgent(core, job)) &&
         quotas_have_room(core, job) && schedule_choose(core, job, CHOOSE_FREE, systems))
         return false; /* the scheduler decides */
@@ -171,6 +179,7 @@ bool overtake_one(struct core *core, struct pool *pool, bool has_passed)
 
     if (pool->stopped)
         return false;
+    sharing_reset_claims(core);
     add_queued(&candidates);
     if ((core->quota_rule_count || core->level_count) &&
         pool->queued > scheduler_count(pool->scheduler)) {

@@ -58,6 +58,12 @@ static size_t reservation_count(const struct pool *pool)
     return rules->depth ? rules->depth : SIZE_MAX;
 }
 
+/* The scheduler plans a whole GPU for such a job, but it will get a part of a claimed one. */
+static bool awaits_claim(const struct pool *pool, const struct schedule_entry *entry)
+{
+    return sharing_awaits_claim(pool->core, CONTAINER_OF(entry, const struct job, entry));
+}
+
 /* Plans the first `count` jobs both ways. Jobs beyond the reservations count only if they could
  * start now. */
 static bool delays_in_pool(struct comparison *comparison, const struct pool *pool, size_t count)
@@ -65,8 +71,11 @@ static bool delays_in_pool(struct comparison *comparison, const struct pool *poo
     int64_t now_us = pool->core->now_us;
     size_t reservations = reservation_count(pool);
 
+    sharing_reset_claims(pool->core);
     for (const struct schedule_entry *entry = scheduler_first(pool->scheduler); entry && count--;
          entry = scheduler_after(pool->scheduler, entry)) {
+        if (awaits_claim(pool, entry))
+            continue;
         struct lane_demand demand = entry_demand(entry);
         struct lane_place before, after;
         uint32_t open;
@@ -218,8 +227,13 @@ static bool start_delays_in_pool(const struct core *core, const struct loan *loa
 
     if (!ahead || head == loan->job)
         return false;
-    if (scheduler_rules(pool->scheduler)->backfill == SCHEDULE_BACKFILL_NONE)
-        return head && scheduler_ahead(pool->scheduler, &head->entry, ahead) < ahead;
+    if (scheduler_rules(pool->scheduler)->backfill == SCHEDULE_BACKFILL_NONE) {
+        const struct schedule_entry *first = head ? &head->entry : NULL;
+        sharing_reset_claims(core);
+        while (first && first != &loan->job->entry && awaits_claim(pool, first))
+            first = scheduler_after(pool->scheduler, first);
+        return first && scheduler_ahead(pool->scheduler, first, ahead) < ahead;
+    }
     owned(comparison_done) struct comparison comparison = {
         .replans = preemption_is_urgent(core, loan->job), .horizon_us = INT64_MAX
     };

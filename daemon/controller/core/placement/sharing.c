@@ -10,6 +10,7 @@
 #include "core/job/attempts.h"
 #include "core/placement/named.h"
 #include "core/placement/places.h"
+#include "core/placement/preemption.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -29,6 +30,11 @@ bool sharing_is_possible(const struct pool *pool)
 int64_t sharing_fraction_micro(const struct pool *pool, const struct job *job)
 {
     return requested_micro(job) && sharing_is_possible(pool) ? requested_micro(job) : 0;
+}
+
+bool sharing_runs_alone(const struct job *job)
+{
+    return job_used(&job->state)->runs_alone;
 }
 
 int64_t sharing_used_micro(const struct system *system)
@@ -122,14 +128,91 @@ size_t sharing_quota_mates(const struct core *core, const struct job *job,
     return count;
 }
 
+/* ---- the GPU's memory ---- */
+
+bool sharing_is_closed(const struct system *system)
+{
+    return system->sharer_count && (system->gpu.is_closed || sharing_runs_alone(system->job));
+}
+
+static bool has_memory_for(const struct system *system, const struct job *job)
+{
+    const struct system_gpu *gpu = &system->gpu;
+    bool is_crowded = job->array && job->array->id == gpu->crowded_array &&
+                      system->sharer_count >= gpu->crowded_count;
+
+    return !sharing_is_closed(system) && !is_crowded &&
+           (!gpu->checks_room || requested_micro(job) <= gpu->room_micro);
+}
+
+bool sharing_on_end(struct core *core, const struct job *job, bool was_refused,
+                    const Wafer__ProgramExit *exit)
+{
+    struct system *system = core_system(core, job->state.systems[0]);
+    struct system_gpu *gpu = &system->gpu;
+
+    if (!system->sharer_count)
+        return false;
+    size_t others = system->sharer_count - 1;
+    bool was_shared = gpu->was_shared || (others && !was_refused);
+    bool lacked_memory = was_shared && exit && exit->out_of_memory && !exit->over_limit;
+    if (was_refused)
+        gpu->room_micro = 0; /* until the next report */
+    else
+        gpu->is_closed = lacked_memory;
+    if (lacked_memory && job->array) {
+        gpu->crowded_array = job->array->id;
+        gpu->crowded_count = others;
+    }
+    gpu->checks_room = others && was_refused;
+    gpu->is_closed &= others > 0;
+    gpu->was_shared = others && was_shared;
+    return lacked_memory;
+}
+
+/* ---- joining a claimed GPU ---- */
+
+void sharing_reset_claims(const struct core *core)
+{
+    list_foreach (&core->claims, link) {
+        struct claim *claim = CONTAINER_OF(link, struct claim, link);
+        int64_t micro = sharing_fraction_micro(job_pool(core, claim->job), claim->job);
+        bool is_open =
+            micro && preemption_is_urgent(core, claim->job) && !sharing_runs_alone(claim->job);
+        claim->spare_micro = is_open ? WEIGHT_ONE - micro : 0;
+    }
+}
+
+bool sharing_awaits_claim(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+    int64_t micro = sharing_fraction_micro(pool, job);
+
+    if (!micro || pool->grouped || sharing_runs_alone(job) || !preemption_is_urgent(core, job))
+        return false;
+    list_foreach (&core->claims, link) {
+        struct claim *claim = CONTAINER_OF(link, struct claim, link);
+        const struct job *owner = claim->job;
+        if (claim->spare_micro < micro || claim->systems[0]->pool != pool ||
+            owner->state.uid != job->state.uid ||
+            owner->spec->terms.priority > job->spec->terms.priority ||
+            !named_allows(core, job, claim->systems[0]))
+            continue;
+        claim->spare_micro -= micro;
+        return true;
+    }
+    return false;
+}
+
 /* ---- joining a used GPU ---- */
 
 static bool may_join(const struct core *core, const struct job *job, const struct system *system)
 {
     return system->sharer_count && system->pool == job_pool(core, job) && !system->claim &&
-           sharing_admits(system, job) && system_is_healthy(system) &&
-           named_allows(core, job, system) && !health_avoids(core, job, system) &&
-           reserved_is_open(system, job) && (job->admitted || quotas_allow_sharing(job, system));
+           sharing_admits(system, job) && has_memory_for(system, job) &&
+           system_is_healthy(system) && named_allows(core, job, system) &&
+           !health_avoids(core, job, system) && reserved_is_open(system, job) &&
+           (job->admitted || quotas_allow_sharing(job, system));
 }
 
 static bool is_fuller(const struct system *system, const struct system *best)
@@ -143,7 +226,8 @@ struct system *sharing_find(const struct core *core, const struct job *job, cons
 
     /* Systems in a group share more than this module looks at. */
     if (!sharing_fraction_micro(job_pool(core, job), job) || job->entry.systems != 1 ||
-        job_pool(core, job)->grouped || schedule_is_put_off(core, job) || !host_answers(host))
+        sharing_runs_alone(job) || job_pool(core, job)->grouped || schedule_is_put_off(core, job) ||
+        !host_answers(host))
         return NULL;
     list_foreach (&host->systems, link) {
         struct system *system = CONTAINER_OF(link, struct system, host_link);

@@ -7,7 +7,13 @@
  *
  * A sharer joins a used GPU when it is first in its queue, or when the scheduler would give it a
  * free GPU of the same host. One that waits for a quota joins when no earlier job waits in its
- * queue or for that quota. So a sharer never delays a job that is ahead of it. */
+ * queue or for that quota. So a sharer never delays a job that is ahead of it.
+ *
+ * Fractions say nothing certain about memory, so two more rules close a used GPU:
+ *   - The agent refuses a sharer if its fraction of the memory is not free. The GPU then admits
+ * only what the agent's samples leave room for, until a sharer leaves.
+ *   - If a sharer runs out of memory, the GPU admits none until another leaves. The tasks of its
+ *     array then only replace each other there. The failed job is requeued once, to run alone. */
 #ifndef WAFERD_CORE_SHARING_H
 #define WAFERD_CORE_SHARING_H
 
@@ -16,6 +22,7 @@
 #include <stdint.h>
 
 #include "model/limits.h"
+#include "record.pb-c.h"
 
 struct core;
 struct host;
@@ -28,6 +35,8 @@ struct system;
 bool sharing_is_possible(const struct pool *pool);
 /* The job's fraction in that pool, in millionths. 0: it takes whole systems there. */
 int64_t sharing_fraction_micro(const struct pool *pool, const struct job *job);
+/* Whether the job has a fraction, but gets a GPU to itself because it has run out of memory. */
+bool sharing_runs_alone(const struct job *job);
 int64_t sharing_used_micro(const struct system *system);
 
 /* For changes.c, as the next. Whether a record may give the system to the job. */
@@ -53,6 +62,19 @@ struct system *sharing_find(const struct core *core, const struct job *job,
                             const struct host *host);
 /* The same on any host that also has the CPUs and memory, if no job waits ahead of this one. */
 struct system *sharing_find_for_first(struct pool *pool, const struct job *job);
+/* Whether no job can join those on the GPU until one of them ends. */
+bool sharing_is_closed(const struct system *system);
+/* Call before the end of an attempt is recorded. `was_refused` means that the agent found no room.
+ * Returns true if the job ran out of memory on a GPU that it has shared. */
+bool sharing_on_end(struct core *core, const struct job *job, bool was_refused,
+                    const Wafer__ProgramExit *exit);
+
+/* Begin a walk over the queue with the next function. */
+void sharing_reset_claims(const struct core *core);
+/* Whether the job can join the GPU that an urgent sharer has claimed, and so needs no victim. Call
+ * it once for each job, in queue order: it deducts the job's fraction from that claim. */
+bool sharing_awaits_claim(const struct core *core, const struct job *job);
+
 /* Start the first jobs of the queue and of each quota while they fit on used GPUs. */
 void sharing_start(struct core *core, struct pool *pool);
 
