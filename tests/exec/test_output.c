@@ -7,6 +7,7 @@
 #include "exec/alerts.h"
 #include "exec/job_log.h"
 #include "exec/progress.h"
+#include "exec/usage.h"
 #include "host/platforms.h"
 #include "model/message.h"
 #include "scratch.h"
@@ -228,6 +229,38 @@ START_TEST(an_edited_format_applies_to_the_next_job)
 }
 END_TEST
 
+/* The program's CPU time after 1, 4, 8 and 16 seconds. */
+static const struct {
+    uint32_t reserved;
+    uint64_t cpu_s[4];
+    const char *warning;
+} cpu_uses[] = {
+    { 1, { 16, 64, 128, 256 }, "uses about 16 CPUs but has reserved 1" },
+    { 4, { 1, 4, 8, 72 }, "uses about 8 CPUs but has reserved 4" },
+    { 1, { 3, 6, 10, 18 }, NULL }, /* a burst at the start */
+    { 4, { 6, 24, 48, 96 }, NULL },
+    { 0, { 16, 64, 128, 256 }, NULL },
+};
+
+START_TEST(a_job_far_beyond_its_cpus_gets_one_warning)
+{
+    static const uint64_t run_s[] = { 1, 4, 8, 16 };
+    Wafer__StartJob start = { .has_cpus = true, .cpus = cpu_uses[_i].reserved };
+    Wafer__RunLaunch launch = { .start = &start };
+    const struct attempt attempt = { .launch = &launch };
+    struct usage usage = { .attempt = &attempt };
+    unsigned count = 0;
+
+    for (size_t i = 0; i < ELEMENTS(run_s); i++) {
+        usage.use.run_ms = run_s[i] * 1000;
+        owned(free) char *warning = usage_judge_cpus(&usage, cpu_uses[_i].cpu_s[i] * 1000);
+        ck_assert(!warning || (cpu_uses[_i].warning && strstr(warning, cpu_uses[_i].warning)));
+        count += warning != NULL;
+    }
+    ck_assert_uint_eq(count, cpu_uses[_i].warning != NULL);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("output");
@@ -237,6 +270,7 @@ int main(void)
     tcase_add_loop_test(tcase, shipped_formats_read_step_and_loss, 0, ELEMENTS(reports));
     tcase_add_loop_test(tcase, only_certain_readings_stop_a_job, 0, ELEMENTS(stories));
     tcase_add_test(tcase, an_edited_format_applies_to_the_next_job);
+    tcase_add_loop_test(tcase, a_job_far_beyond_its_cpus_gets_one_warning, 0, ELEMENTS(cpu_uses));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

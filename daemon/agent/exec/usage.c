@@ -31,6 +31,8 @@ enum {
     WRITE_BYTES_PER_US = 4000, /* no program is assumed to fill a disk faster */
     IDLE_GPU_MIB = 64,         /* a CUDA context takes more */
     IDLE_SAMPLES = 60,
+    CPU_PERIOD_MS = 3000,     /* a shorter burst, as while modules load, is harmless */
+    CPU_EXCESS_PERCENT = 175, /* of the reserved CPUs */
 };
 
 /* ---- processes ---- */
@@ -89,6 +91,12 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static uint64_t cpu_ms_of(const struct rusage *times)
+{
+    return (uint64_t)((times->ru_utime.tv_sec + times->ru_stime.tv_sec) * 1000 +
+                      (times->ru_utime.tv_usec + times->ru_stime.tv_usec) / 1000);
+}
+
 static void check_cgroup(struct usage *usage)
 {
     const struct limits *limits = &usage->attempt->limits;
@@ -122,8 +130,7 @@ static void sample(struct usage *usage, int64_t now_us, bool has_processes)
         memory_bytes = number_after(memory, "anon ") + number_after(memory, "\nshmem ");
     } else {
         struct family family = has_processes ? family_find() : (struct family){ .count = 0 };
-        cpu_ms = (uint64_t)((reaped.ru_utime.tv_sec + reaped.ru_stime.tv_sec) * 1000 +
-                            (reaped.ru_utime.tv_usec + reaped.ru_stime.tv_usec) / 1000);
+        cpu_ms = cpu_ms_of(&reaped);
         for (size_t i = 1; i < family.count; i++)
             add_process(family.pids[i], &cpu_ms, &memory_bytes);
         free(family.pids);
@@ -136,6 +143,37 @@ static void sample(struct usage *usage, int64_t now_us, bool has_processes)
         larger(use->peak_memory_bytes, larger(memory_bytes, (uint64_t)reaped.ru_maxrss << 10));
     if (cgroup && !usage->excess)
         check_cgroup(usage);
+}
+
+/* A cgroup also counts the supervisor, which hashes and copies checkpoints on several threads. */
+static uint64_t program_cpu_ms(const struct usage *usage)
+{
+    struct rusage own;
+
+    getrusage(RUSAGE_SELF, &own);
+    uint64_t own_ms = usage->attempt->limits.cgroup ? cpu_ms_of(&own) : 0;
+    return larger(usage->use.cpu_ms, own_ms) - own_ms;
+}
+
+/* A job that reserves no CPUs, as most GPU jobs do, has made no promise. */
+char *usage_judge_cpus(struct usage *usage, uint64_t cpu_ms)
+{
+    const Wafer__RunLaunch *launch = usage->attempt->launch;
+    uint32_t reserved = launch->start->has_cpus ? launch->start->cpus : launch->cpus;
+    uint64_t period_ms = usage->use.run_ms - usage->cpus.run_ms;
+
+    if (!reserved || usage->cpus.has_warned || period_ms < CPU_PERIOD_MS)
+        return NULL;
+    uint64_t percent = (larger(cpu_ms, usage->cpus.cpu_ms) - usage->cpus.cpu_ms) * 100 / period_ms;
+    usage->cpus.run_ms = usage->use.run_ms;
+    usage->cpus.cpu_ms = cpu_ms;
+    usage->cpus.has_warned = percent > (uint64_t)reserved * CPU_EXCESS_PERCENT;
+    if (!usage->cpus.has_warned)
+        return NULL;
+    return text_format("the job uses about %" PRIu64 " CPUs but has reserved %" PRIu32
+                       ", which can slow other jobs; reserve more with --cpus-per-task, or limit "
+                       "its threads, for example with OMP_NUM_THREADS",
+                       (percent + 50) / 100, reserved);
 }
 
 /* ---- files ---- */
@@ -246,6 +284,7 @@ void usage_start(struct usage *usage, const struct attempt *attempt, struct job_
     int64_t now_us = boottime_us();
 
     *usage = (struct usage){ .attempt = attempt,
+                             .job_log = job_log,
                              .use = WAFER__RESOURCE_USE__INIT,
                              .started_us = now_us,
                              .sample_us = now_us + SECOND_US / 2 };
@@ -260,6 +299,9 @@ void usage_tick(struct usage *usage, int64_t now_us)
 
     if (now_us >= usage->sample_us) {
         sample(usage, now_us, true);
+        owned(free) char *warning = usage_judge_cpus(usage, program_cpu_ms(usage));
+        if (warning)
+            job_log_warn(usage->job_log, "%s", warning);
         usage->sample_us = now_us + (age_us < SAMPLE_US ? age_us : SAMPLE_US);
     }
     if (usage->attempt->limits.scratch_bytes && !usage->excess && now_us >= usage->disk.check_us)

@@ -6,9 +6,14 @@
 
 struct usage {
     const struct attempt *attempt;
+    struct job_log *job_log;
     Wafer__ResourceUse use;
     int64_t started_us, sample_us; /* 0 before the start; when the next sample is due */
     uint64_t gpu_samples, gpu_percent_sum, idle_samples;
+    struct {
+        uint64_t run_ms, cpu_ms; /* of the program, when the current period began */
+        bool has_warned;
+    } cpus;
     struct {
         int64_t check_us, walk_us, rest_us; /* the next check; the latest and earliest next walk */
         uint64_t free_bytes, room_bytes;    /* of the file system; at least left to the job */
@@ -20,6 +25,9 @@ struct usage {
 void usage_start(struct usage *usage, const struct attempt *attempt, struct job_log *job_log);
 /* Take the samples that are due. */
 void usage_tick(struct usage *usage, int64_t now_us);
+/* Give `cpu_ms`, the program's CPU time as of `use.run_ms`. Returns a warning, once, if it has
+ * lately used far more CPUs than the job has reserved; otherwise NULL. The caller frees it. */
+char *usage_judge_cpus(struct usage *usage, uint64_t cpu_ms);
 /* When usage_tick() next has something to do: in at most 10 s. */
 int64_t usage_due_us(const struct usage *usage);
 /* After the last process was reaped. */
