@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "exec/environment.h"
@@ -49,6 +50,38 @@ static bool assigns_other_list(const char *text, const char *held)
     return false;
 }
 
+/* Whether `text` has Docker's option for all GPUs of the host, outside a comment. */
+static bool requests_all_gpus(const char *text)
+{
+    owned(free) char *copy = text_copy(text);
+
+    for (char *rest = copy, *line; strstr(text, "docker") && (line = strsep(&rest, "\n"));) {
+        const char *option = line[strspn(line, " \t")] == '#' ? NULL : strstr(line, "--gpus");
+        const char *value = option ? option + strlen("--gpus") : "";
+        if (strncmp(value + strspn(value, "= \"'"), "all", 3) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The container is a child of Docker's daemon, so it does not inherit the job's variables. */
+static void warn_of_docker(const Wafer__Program *program, const char *holds,
+                           struct job_log *job_log)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < program->n_command; i++)
+        buffer_format(&text, "%s ", program->command[i]);
+    buffer_format(&text, "\n%s", program->script ? program->script : "");
+    owned(free) char *all = buffer_text(&text);
+    if (requests_all_gpus(all) && !strstr(all, gpu_vendor.variable))
+        job_log_warn(
+            job_log,
+            "'docker run --gpus all' can use the GPUs of other jobs, but the job holds %s; "
+            "give the container no other",
+            holds);
+}
+
 /* Whether a list that the user chose allows the GPUs that the job holds. */
 static bool allows(const char *list, const Wafer__RunLaunch *launch, const char *held)
 {
@@ -75,6 +108,7 @@ void gpu_variables_warn(const struct attempt *attempt, const struct strings *exp
 
     for (size_t i = 0; i < program->n_command; i++)
         overrides |= assigns_other_list(program->command[i], held);
+    warn_of_docker(program, holds, job_log);
     if (!chosen && *held) /* a shell's value says nothing about a job without GPUs */
         chosen = environment_get(exported, name);
     if (overrides)
@@ -84,7 +118,8 @@ void gpu_variables_warn(const struct attempt *attempt, const struct strings *exp
                      name, holds);
     else if (chosen && !allows(chosen, launch, held))
         job_log_warn(job_log,
-                     "your %s is ignored, because the job holds %s; to choose a GPU, add "
-                     "--set 'systems={count: 1, names: [NAME]}' with a name from 'wafer system ls'",
+                     "your %s is ignored, because the job holds %s; to choose a GPU, use "
+                     "--gpus MODEL:N, or --set 'systems={count: 1, names: [NAME]}' with a name "
+                     "from 'wafer system ls'",
                      name, holds);
 }
