@@ -65,8 +65,24 @@ ok 'the limit of locked memory is never lowered'
 where='touch $TMPDIR/x && echo ${#TMPDIR} $(stat -Lc %a $TMPDIR) $(realpath $TMPDIR) $TMPDIR'
 own=$PWD/the-temporary-directory-of-the-user
 mkdir "$own" && (export TMPDIR=$own && run 0 run -q sh -c "$where") && read -r length mode path link <"$folder/out" &&
-    [ "$length" -le 39 ] && same "$mode ${path%/*}" "700 $own" && [ -z "$(ls -A "$own")" ] && [ ! -L "$link" ]
+    [ "$length" -le 39 ] && same "$mode ${path%/*/*}" "700 $own" && [ -z "$(ls -A "$own")" ] && [ ! -L "${link%/*}" ]
 ok "TMPDIR is short and private, lies below the user's, and is removed"
+copies='echo result >$TMPDIR/model && cp -r $TMPDIR copied && stat -c %F $TMPDIR $HOME $PWD $WAFER_CKPT_DIR | uniq && mv $TMPDIR moved'
+for setting in 'unset TMPDIR' "export TMPDIR=$own"; do
+    rm -rf copied moved && (eval "$setting" && run 0 run -q sh -c "$copies") &&
+        same "$(cat "$folder/out" copied/model moved/model | xargs)" 'directory result result'
+    ok "TMPDIR is a directory, which can be copied and moved (${setting%%=*})"
+done
+program idles <<'END'
+link=${TMPDIR%/*} && [ -L "$link" ] && echo kept >"$TMPDIR/file" && mkdir cleaned || exit 1
+if command -v systemd-tmpfiles >/dev/null; then # on a copy of the link, with its times
+    cp -a "$link" cleaned && echo "e $PWD/cleaned - - - 1us" | systemd-tmpfiles --clean - && [ -L "cleaned/${link##*/}" ] &&
+        echo "e $1 - - - 1us" | systemd-tmpfiles --clean - || exit 2
+fi
+rm "$link" && await "$TMPDIR" && cat "$TMPDIR/file"
+END
+(export TMPDIR=$own && run 0 run -q --timeout "$patience" ./idles "$own") && out_has kept
+ok 'systemd-tmpfiles leaves TMPDIR alone, and a deleted link is restored'
 (export TMPDIR=$PWD/missing && run 0 run sh -c "$where") && err_has "cannot use TMPDIR $PWD/missing"
 ok 'a job runs on a host without that directory'
 

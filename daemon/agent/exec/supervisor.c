@@ -347,7 +347,11 @@ static void watch_ranks(struct supervisor *self)
 
 static void watch_usage(struct supervisor *self)
 {
-    usage_tick(&self->usage, boottime_us());
+    int64_t now_us = boottime_us();
+
+    if (now_us >= usage_due_us(&self->usage))
+        temporary_renew(self->attempt);
+    usage_tick(&self->usage, now_us);
     if (self->usage.excess)
         supervisor_kill(self, WAFER__CAUSE__PROGRAM, self->usage.excess);
 }
