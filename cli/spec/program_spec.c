@@ -339,6 +339,13 @@ void program_spec_add_shell_state(const struct command *command, Wafer__JobSpec 
 
     if (!spec->program || command->ssh_host || command_has(command, FLAG_KEY))
         return;
+    for (size_t i = 0; i < spec->program->n_env; i++) {
+        Wafer__KeyValue *variable = spec->program->env[i];
+        if (strcmp(variable->key, LIMITS_VARIABLE) != 0)
+            continue;
+        owned(free) char *given = variable->value;
+        variable->value = shell_state_fill_limits(given);
+    }
     shell_state_read(&state);
     for (size_t i = 0; i < state.count; i++)
         set_variable(spec->program, state.items[i], false);

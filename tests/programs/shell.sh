@@ -59,6 +59,12 @@ ok 'a request with --key is the same from every shell'
 run 0 run -q --env WAFER_UMASK=007 --env WAFER_LIMITS=nofile=x,,stack,nofile=99999999999 sh -c 'umask; ulimit -Sn' &&
     same "$(xargs <"$folder/out")" "0007 $(ulimit -Hn)"
 ok 'a job may set its own, and a limit is capped at the hard one'
+propagates() (ulimit -Sn 300 -St 3000 && sbatch -Q --wait -o limits "$@" --wrap 'ulimit -Sn; ulimit -St' && xargs <limits)
+same "$(propagates --propagate)" '300 3000' && same "$(propagates --propagate=NOFILE,RSS)" "300 $(ulimit -St)" &&
+    propagates --propagate=NONE | grep -v '^300 ' | grep -q " $(ulimit -St)\$" && ! propagates --propagate=SPEED 2>/dev/null
+ok 'sbatch --propagate chooses the limits that a script gets from the shell'
+run 1 run sh -c 'sh -c "kill -XCPU \$\$"; exit' && err_has 'code 152: SIGXCPU, the limit on CPU time'
+ok 'a job that exceeds its CPU time names that limit'
 (ulimit -Sl 4 && run 0 run -q bash -c 'ulimit -Sl') && same "$(cat "$folder/out")" "$(ulimit -Sl)"
 ok 'the limit of locked memory is never lowered'
 

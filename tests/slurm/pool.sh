@@ -1,4 +1,4 @@
-#!/bin/sh
+#!/bin/bash
 # A job in a Slurm pool gets what a plain srun task gets, and requests only the GPUs that it uses.
 # shellcheck disable=SC1091,SC2154,SC2016,SC2034 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/slurm_lib.sh"
@@ -36,6 +36,10 @@ ok 'a job on two nodes with a shared TMPDIR has the CPUs and variables of a plai
 is_clean() { [ -z "$(ls shared)" ]; }
 within 60 is_clean
 ok 'it leaves nothing in TMPDIR'
+
+limits() { id=$(ulimit -St 3000 && start --queue four "$@" sh -c 'ulimit -St') && ends 0 "$id" && wafer logs --bare --stream out "$id"; }
+same "$(limits)" "$(ulimit -St)" && same "$(limits --env WAFER_LIMITS=cpu=4000)" 4000
+ok "the submitter's limits do not lower those that Slurm gave, but explicit ones do"
 
 requests() { # GPUS NODES_AND_GRES
     id=$(start --queue four ${1:+--gpus "$1"} true) && ends 0 "$id" &&

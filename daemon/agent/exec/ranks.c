@@ -85,7 +85,8 @@ static int cannot_execute(const char *path, int error, struct diag *diag)
  * the descriptor for stdin, or -1. This runs in the supervisor's memory, and must not change it. */
 __attribute__((noreturn, noinline)) static void become_rank(const char *path, char **arguments,
                                                             const struct strings *variables,
-                                                            const int pipes[4], pid_t parent)
+                                                            const int pipes[4], bool is_in_slurm,
+                                                            pid_t parent)
 {
     sigset_t none;
 
@@ -102,7 +103,7 @@ __attribute__((noreturn, noinline)) static void become_rank(const char *path, ch
         dup2(pipes[3] >= 0 ? pipes[3] : open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) >=
             0 &&
         dup2(pipes[0], STDOUT_FILENO) >= 0 && dup2(pipes[1], STDERR_FILENO) >= 0) {
-        shell_state_set_limits(environment_get(variables, LIMITS_VARIABLE));
+        shell_state_set_limits(environment_get(variables, LIMITS_VARIABLE), is_in_slurm);
         execve(path, arguments, variables->items);
     }
     int error = errno;
@@ -113,25 +114,25 @@ __attribute__((noreturn, noinline)) static void become_rank(const char *path, ch
 /* As posix_spawn(3) does, which cannot set limits or the signal for the parent's death. */
 __attribute__((noinline)) static pid_t start_process(const char *path, char **arguments,
                                                      const struct strings *variables,
-                                                     const int pipes[4])
+                                                     const int pipes[4], bool is_in_slurm)
 {
     pid_t self = getpid();
     pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
 
     if (pid == 0) /* NOLINTNEXTLINE(clang-analyzer-unix.Vfork) */
-        become_rank(path, arguments, variables, pipes, self);
+        become_rank(path, arguments, variables, pipes, is_in_slurm, self);
     return pid;
 }
 
 static int spawn(struct ranks *ranks, const char *path, char **arguments,
-                 const struct strings *variables, int input, struct diag *diag)
+                 const struct strings *variables, int input, bool is_in_slurm, struct diag *diag)
 {
     struct rank *rank = &ranks->items[ranks->count];
     int out[2], err[2], result[2], error;
 
     if (pipe2(out, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0 || pipe2(result, O_CLOEXEC) < 0 ||
         (rank->pid = start_process(path, arguments, variables,
-                                   (int[]){ out[1], err[1], result[1], input })) < 0)
+                                   (int[]){ out[1], err[1], result[1], input }, is_in_slurm)) < 0)
         return diag_fail(diag, -EAGAIN, "cannot create a process: %s", strerror(errno));
     close(out[1]);
     close(err[1]);
@@ -199,7 +200,8 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
                                          : path,
                          attempt->launch->pool);
         ranks->items[rank].number = attempt->first_rank + rank;
-        r = spawn(ranks, path, arguments.items, &variables, input, diag);
+        r = spawn(ranks, path, arguments.items, &variables, input, attempt->launch->n_inherited > 0,
+                  diag);
     }
     return r;
 }
@@ -215,7 +217,7 @@ void ranks_start_task(const struct attempt *attempt, const struct start_facts *f
     redirect_add_prefix(attempt, &arguments);
     tasks_add_server(&arguments);
     spawn(&(struct ranks){ .items = &task }, arguments.items[0], arguments.items, &variables,
-          client, NULL);
+          client, attempt->launch->n_inherited > 0, NULL);
     fd_closep(&task.streams[0].fd);
     fd_closep(&task.streams[1].fd);
 }

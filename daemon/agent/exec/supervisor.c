@@ -245,6 +245,17 @@ static bool may_need_plain_launch(const struct supervisor *self)
            !self->progress.loss_count && !self->job_files.saves.listing.count;
 }
 
+/* The soft limit whose signal has ended a rank, or a command of its shell. NULL if there is none.
+ */
+static const char *exceeded_limit(int status)
+{
+    int signal = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - 128;
+
+    return signal == SIGXCPU   ? "SIGXCPU, the limit on CPU time (ulimit -t)"
+           : signal == SIGXFSZ ? "SIGXFSZ, the limit on file size (ulimit -f)"
+                               : NULL;
+}
+
 static void on_rank_failure(struct supervisor *self)
 {
     const struct rank *rank = self->ranks.first_failure;
@@ -265,7 +276,7 @@ static void on_rank_failure(struct supervisor *self)
         (may_be_killed && processes_oom_kills(self->attempt->cgroup) > self->oom_kills);
     const char *why = self->usage.excess         ? self->usage.excess
                       : self->exit.out_of_memory ? "out of memory"
-                                                 : NULL;
+                                                 : exceeded_limit(rank->status);
     owned(free) char *detail = why ? text_format("%s: %s", failure, why) : TAKE(failure);
     decide(self, WAFER__CAUSE__PROGRAM, detail);
     if (!why && may_need_plain_launch(self))

@@ -379,7 +379,7 @@ static void pass_shell_state(void)
     shell_state_read(&state);
     for (size_t i = 0; i < state.count; i++)
         putenv(state.items[i]);
-    shell_state_set_limits("nofile=unlimited");
+    shell_state_set_limits("nofile=unlimited", false);
 }
 
 int srun_main(int argc, char **argv)

@@ -57,7 +57,7 @@ __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start 
     for (size_t i = 0; i < start->n_env; i++)
         putenv(start->env[i]);
     shell_state_set_umask(getenv(UMASK_VARIABLE));
-    shell_state_set_limits(getenv(LIMITS_VARIABLE));
+    shell_state_set_limits(getenv(LIMITS_VARIABLE), false);
     if (start->directory && chdir(start->directory) < 0)
         err(EXIT_FAILURE, "cannot enter %s", start->directory);
     if (!command) {

@@ -290,6 +290,22 @@ static bool as_requeue(struct script *script, const char *key, const char *value
     return true;
 }
 
+/* The client gives each name the limit of the submitting shell; see io/shell_state.h. */
+static bool as_propagate(struct script *script, const char *name, const char *value)
+{
+    bool is_all = !*value || keyword_equal(value, "all");
+    owned(free) char *names =
+        text_copy(is_all ? "as,core,cpu,data,fsize,memlock,nofile,nproc,stack" : value);
+
+    for (char *at = names; *at; at++)
+        *at = (char)tolower((unsigned char)*at);
+    owned(free) char *copy = text_copy(names);
+    for (char *rest = copy, *each; (each = strsep(&rest, ","));)
+        if (!keyword_in(each, "none as core cpu data fsize memlock nofile nproc rss stack"))
+            return false;
+    return as_variable(script, name, names);
+}
+
 /* With =user or =mcs, a job shares its nodes. */
 static bool as_exclusive(struct script *script, const char *key, const char *value)
 {
@@ -381,7 +397,8 @@ static bool as_mode(struct script *script, const char *mode, const char *value)
 /* On a command line, these take a value only after "=". */
 #define FLAG_NAMES                                                                                 \
     "no-requeue requeue exclusive overcommit oversubscribe verbose contiguous spread-job nice "    \
-    "get-user-env no-kill ignore-pbs hold wait test-only parsable quiet help usage version"
+    "get-user-env no-kill propagate ignore-pbs hold wait test-only parsable quiet help usage "     \
+    "version"
 #define FLAG_LETTERS "OsvkHWQhV"
 
 /* For #SBATCH lines and the command line. Any other option is an error, because it might change the
@@ -425,6 +442,7 @@ static const struct option {
     { "open-mode", "", as_open_mode, "program.batch.append" },
     { "export", "", as_text, "program.batch.export" },
     { "signal", "", as_signal, "program.stop_signal" },
+    { "propagate", "", as_propagate, "WAFER_LIMITS" },
     { "no-requeue", "", as_no_requeue, "retry.max" },
     { "requeue", "", as_requeue, "retry.max=" },
     { "dependency", "d", as_dependency, "after" },

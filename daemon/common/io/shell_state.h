@@ -2,9 +2,13 @@
  *
  * They travel as variables, as in Slurm, so that an older controller or agent passes them over:
  *
- *     WAFER_UMASK=0027  WAFER_LIMITS=core=0,nofile=1024,stack=unlimited  WAFER_TMPDIR=/scratch */
+ *     WAFER_UMASK=0027  WAFER_LIMITS=core=0,nofile=1024,stack=unlimited  WAFER_TMPDIR=/scratch
+ *
+ * Limits that the user has not asked for end with `captured=1`, which older agents ignore. */
 #ifndef WAFERD_IO_SHELL_STATE_H
 #define WAFERD_IO_SHELL_STATE_H
+
+#include <stdbool.h>
 
 #include "base/strings.h"
 
@@ -14,10 +18,13 @@
 
 /* Add this process's state, as NAME=VALUE. */
 void shell_state_read(struct strings *ret);
+/* Give each name without a value, as in "stack,core=0", this process's limit. The caller frees. */
+char *shell_state_fill_limits(const char *text);
 
 /* These ignore NULL, and whatever they cannot parse. The owner keeps all permissions. */
 void shell_state_set_umask(const char *text);
-/* Each is capped at the hard limit. It allocates nothing, so it is safe after a fork. */
-void shell_state_set_limits(const char *text);
+/* Each is capped at the hard limit. With `keeps_higher`, captured limits only raise the present
+ * ones. It allocates nothing, so it is safe after a fork. */
+void shell_state_set_limits(const char *text, bool keeps_higher);
 
 #endif
