@@ -61,6 +61,25 @@ partial lightning 'epoch=0-step=10.ckpt: epoch=0-step=10.ckpt last.ckpt' 'echo a
 partial modelzoo 'checkpoint_10.mdl: checkpoint_10.mdl checkpoints_index.yaml' \
     'echo a >checkpoint_10.mdl; echo "- $D/checkpoint_10.mdl" >checkpoints_index.yaml' 'echo a >checkpoint_20.mdl'
 
+# The first attempt stores last.pkl, and then rewrites it with fewer bytes.
+program shrinks <<'END'
+[ "$WAFER_ATTEMPT" = 1 ] || exec echo "resumed from $(cat "$WAFER_RESUME_FROM")"
+echo wafer: step=10 && echo 'a whole save' >"$WAFER_OUTPUT_DIR/last.pkl" && await "$WAFER_OUTPUT_DIR.go"
+echo wafer: step=20 && sleep 0.2 && echo 'a wh' >"$WAFER_OUTPUT_DIR/last.pkl" && eval "$1"
+END
+shrinks() { rm -rf shrunk* && id=$(start --output-dir shrunk ./shrinks "$1") && within 30 has_verified "$id" 1 && touch shrunk.go; }
+for ending in 'sleep 3; exit 1' 'kill -9 $$'; do
+    shrinks "$ending" && ends 0 "$id" && is "$id" .attempt 2 && logged "$id" 'resumed from a whole save' &&
+        same "$(cat shrunk/.waferd/attempt-*/last.pkl.aside)" 'a wh'
+    ok "a save that shrinks in place does not replace its backup before: $ending"
+done
+shrinks 'for i in $(seq 21 9999); do echo wafer: step=$i; [ ! -e shrunk.end ] || exit 1; sleep 0.1; done' &&
+    within 30 has_verified "$id" 20 && touch shrunk.end && ends 0 "$id" && logged "$id" 'resumed from a wh$'
+ok 'it counts once the program has reported a later step'
+shrinks 'trap "exit 1" TERM; echo ready; await never' && within 30 logged "$id" ready && run 0 requeue "$id" && ends 0 "$id" &&
+    logged "$id" 'resumed from a wh$'
+ok 'it counts if the program exits after the stop signal'
+
 head -c 3000000 /dev/urandom >weights
 run 0 run --checkpoint-format file --set checkpoint.dir=out/ \
     sh -c 'echo a >out/step-1.pt; echo b >out/step-2.pt; cp weights out/final; : >out/empty' &&

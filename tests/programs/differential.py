@@ -347,9 +347,22 @@ class Trial:
                  for path in saves.paths(number)]
         return [os.path.relpath(path, self.plain.out) for path in paths + list(Path(saves.folder).glob("*.tmp"))]
 
-    def compare_at_restart(self):
+    def shrunk_saves(self, fault):
+        """After a failure, a save that has shrunk in place cannot be told from a torn one."""
+        saves = Saves(self.habits, self.plain.out)
+        if fault["kind"] in STOPS or "{" in self.habits.names[0] or not self.habits.varies:
+            return []
+        paths = [os.path.relpath(path, self.plain.out) for number in saves.numbers() for path in saves.paths(number)]
+        files = [file.relative_to(self.plain.out) for path in paths
+                 for file in [self.plain.out / path, *(self.plain.out / path).rglob("*")] if file.is_file()]
+        has_shrunk = any((self.job.out / file).is_file() and
+                         (self.plain.out / file).stat().st_size < (self.job.out / file).stat().st_size for file in files)
+        return paths if has_shrunk else []
+
+    def compare_at_restart(self, fault):
         different = differences(read_tree(self.plain.out), read_tree(self.job.out))
-        torn = [path for path in self.torn_saves() if any(Path(name).is_relative_to(path) for name in different)]
+        torn = [path for path in self.torn_saves() or self.shrunk_saves(fault)
+                if any(Path(name).is_relative_to(path) for name in different)]
         wrong = {name: how for name, how in different.items() if not any(map(Path(name).is_relative_to, torn))}
         assert not wrong, f"unlike after a plain restart, the job finds {wrong}"
         if torn:
@@ -383,7 +396,7 @@ class Trial:
             if fault["kind"] == "lose_host" and not attempt:
                 self.compare_after_loss()
             else:
-                self.compare_at_restart()
+                self.compare_at_restart(fault)
         self.start_plain()
         self.job.advance("loaded")
         step, plain_step = self.job.at["step"], self.plain.at["step"]

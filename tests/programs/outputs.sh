@@ -65,7 +65,8 @@ ok 'the cache goes when the job ends'
 program outruns <<'END'
 echo $PPID >supervisor && await "$1.1" && cp large "$1/$2" && echo 'wafer: step=10' && await "$1.2"
 case $2 in step*) rm "$1/$2" ;; *) cp weights "$1/$2" ;; esac
-touch "$1.done" && exec sleep 999
+touch "$1.done" && [ "$2" = last.pt ] || exec sleep 999
+for step in $(seq 11 9999); do echo "wafer: step=$step" && sleep 0.1; done # a smaller save counts after a later step
 END
 head -c 70M /dev/urandom >large
 holds() { find "/proc/$(cat supervisor)/fd" -lname "$PWD/$1" | grep -q .; }

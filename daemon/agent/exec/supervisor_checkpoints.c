@@ -199,6 +199,17 @@ static void mark_open_save(struct supervisor *self)
     mark->open_save = open_save;
 }
 
+/* A program that ends after the stop signal has not failed, whatever its status. */
+static void mark_unfinished_save(struct supervisor *self)
+{
+    struct moment moment = moment_of(self);
+    bool has_failed = self->writers != WRITERS_EXITED && !self->is_signalled;
+    uint64_t save = has_failed ? saves_left_unfinished(&self->job_files.saves, &moment) : 0;
+
+    if (save)
+        self->job_files.mark.open_save = save;
+}
+
 static void on_scanned(struct supervisor *self)
 {
     struct job_files *job_files = &self->job_files;
@@ -234,6 +245,8 @@ void checkpoints_scan(struct supervisor *self, bool is_full)
     if (self->stage == STAGE_DRAIN)
         job_files->tree.superseded_ns = 0;
     job_files_scan(job_files, is_full);
+    if (self->stage == STAGE_DRAIN)
+        mark_unfinished_save(self);
     job_files->is_shared |= job_files_mark(job_files, &job_files->mark, false);
     on_scanned(self);
 }

@@ -98,6 +98,10 @@ enum shortfall { LACKS_NOTHING, LACKS_BYTES, LACKS_FILES };
 enum shortfall save_shortfall(const struct save *save, const struct listing *listing,
                               const struct file_index *stored);
 
+/* Whether it has no number, has overwritten its stored version, and is smaller with no proof that
+ * it is whole. An exception in pickle.dump() leaves such a file, and closes it. */
+bool save_has_shrunk_in_place(const struct save *save, const struct file_index *stored);
+
 /* -EAGAIN: it is certainly incomplete, and `diag` says why */
 int format_check(const struct format *format, const void *tree, const struct save *save,
                  struct diag *diag);

@@ -193,6 +193,12 @@ static enum shortfall shortfall_in_place(const struct save *save, const struct f
     return has_shrunk ? LACKS_BYTES : LACKS_NOTHING;
 }
 
+bool save_has_shrunk_in_place(const struct save *save, const struct file_index *stored)
+{
+    return save->number == UNNUMBERED && !save->is_zip && stored->header->save &&
+           shortfall_in_place(save, stored) == LACKS_BYTES;
+}
+
 static size_t save_file_count(const struct save *save)
 {
     size_t count = 0;

@@ -21,7 +21,7 @@ struct mark {
     int64_t saved_ns;    /* saves up to this time were seen complete */
     uint64_t saved_step; /* of the last of them */
     bool has_ended;
-    uint64_t open_save; /* the save_id() of a save that was being written at the last scan, or 0 */
+    uint64_t open_save; /* the save_id() of a save that was open or cut short at the last scan */
 };
 
 struct mark mark_read(int directory);

@@ -91,7 +91,8 @@ static enum shortfall shortfall_of(const struct restart *restart, const struct s
 }
 
 /* Only the save that was written last can be unfinished without proof. Compressed and pruned saves
- * vary in size, so a smaller one is unfinished only if it was still being written. */
+ * vary in size, so a smaller one is unfinished only if the attempt's mark says so. An attempt
+ * that was cut off could not mark a save that had shrunk in place. */
 static bool is_complete(const struct restart *restart, const struct save *save)
 {
     if (!save->is_whole)
@@ -106,7 +107,8 @@ static bool is_complete(const struct restart *restart, const struct save *save)
     if (format_proves(restart->format, save) && !restart->has_other_hosts)
         return true; /* that check covers only this host's ranks */
     enum shortfall shortfall = shortfall_of(restart, save);
-    bool was_cut_short = restart->open_save == save_id(save) && !save->is_zip;
+    bool was_cut_short = (restart->open_save == save_id(save) && !save->is_zip) ||
+                         (restart->was_cut_off && save_has_shrunk_in_place(save, restart->stored));
     return shortfall == LACKS_NOTHING || (shortfall == LACKS_BYTES && !was_cut_short) ||
            is_named_as_latest(restart, save);
 }

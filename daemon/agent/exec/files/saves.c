@@ -111,6 +111,11 @@ static bool has_settled(const struct saves *saves, const struct save *save,
     enum shortfall shortfall = shortfall_of(saves, save);
     if (shortfall == LACKS_FILES)
         return quiet_us > PARTIAL_QUIET_US || (has_moved_on && (is_quiet || is_starved));
+    /* The program may be exiting after a failed write. One without steps can only be waited for. */
+    bool has_survived =
+        moment->advanced_us ? has_moved_on : moment->now_us - saves->waiting_us > PARTIAL_QUIET_US;
+    if (save_has_shrunk_in_place(save, saves->latest) && !has_survived)
+        return false;
     if (shortfall == LACKS_BYTES) /* another rank may still be writing its part */
         return is_quiet || (has_moved_on && (is_starved || !saves->may_be_shared));
     if (is_complete_here && !is_first)
@@ -130,6 +135,16 @@ static bool was_complete(const struct saves *saves, const struct save *save, enu
     if (was_watched && (saves->watched.is_ready || has_settled(saves, save, moment)))
         return true;
     return shortfall_of(saves, save) == LACKS_NOTHING;
+}
+
+uint64_t saves_left_unfinished(const struct saves *saves, const struct moment *moment)
+{
+    const struct save *newest = next_new(saves, NULL);
+
+    return newest && save_has_shrunk_in_place(newest, saves->latest) &&
+                   !was_complete(saves, newest, WRITERS_FAILED, moment)
+               ? save_id(newest)
+               : 0;
 }
 
 const struct save *saves_find(struct saves *saves, enum writers writers,

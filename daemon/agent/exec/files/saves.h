@@ -2,7 +2,7 @@
  *
  * Without a marker, a closed file may be a failed save or the first of several. Such a save counts
  * once the program has moved on: it reported a later step, left the save alone for a while, began
- * another one, or exited.
+ * another one, or exited. Time alone is not enough for a save that has shrunk in place.
  *
  * Pure: the time and the program's step are arguments. */
 #ifndef WAFERD_EXEC_FILES_SAVES_H
@@ -49,6 +49,9 @@ void saves_watch(struct saves *saves, const struct moment *moment);
 /* The save_id() of the newest save if the program may still be writing it, or else 0. `before` is
  * the last result, which may be that of an earlier attempt. */
 uint64_t saves_being_written(const struct saves *saves, uint64_t before, int64_t now_us);
+/* After a failure: the save_id() of the newest save if it has shrunk in place and the program had
+ * not moved on, or else 0. */
+uint64_t saves_left_unfinished(const struct saves *saves, const struct moment *moment);
 
 /* Whether the program has written it since the resume point. */
 bool saves_is_new(const struct saves *saves, const struct save *save);
