@@ -63,6 +63,10 @@ agent=$(cut -d ' ' -f 1 "$folder"/.local/state/waferd/*/wafersim.pid) && kill "$
     same "$(wafer -o json ls --all | jq -c '[.items[].state] | unique')" '["SUCCEEDED"]'
 ok 'jobs that share a GPU survive a restart of the agent'
 
+"$ours/sbatch" -Q -W -o /dev/null --array 1-60%4 --wrap 'echo x >>runs; [ $((SLURM_ARRAY_TASK_ID % 20)) -lt 12 ]'
+within 30 is_empty && same "$(wc -l <runs)" 60 && same "$(wafer -o json system ls | jq '[.items[] | select(.quarantined)] | length')" 0
+ok 'a run of failed tasks does not make a CPU look broken'
+
 # As release 0.4.0 wrote it.
 rm "${site%/*}/.cpu-pool" && sed -i '/--pool=cpu=/d; /name: "\{0,1\}cpu/d; /platform: "\{0,1\}cpu/d' "$site" && cp "$site" without.yaml &&
     run 0 up && err_has 'added the pool cpu' && out_has 'cpu: 64 CPUs' &&

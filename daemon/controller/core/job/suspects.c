@@ -56,12 +56,29 @@ static struct system *suspect_system(const struct core *core, const Wafer__Suspe
     return core_system(core, i == 0 ? suspect->system : suspect->others[i - 1]);
 }
 
-static bool is_suspect(const Wafer__SuspectState *suspect, uint32_t number)
+static bool has_failed_on(const Wafer__SuspectState *suspect, uint32_t number)
 {
     for (size_t i = 0; i < suspect->n_others; i++)
         if (suspect->others[i] == number)
             return true;
     return number == suspect->system;
+}
+
+/* The CPUs of a host, and its simulated systems, are only slots: no job is bound to one. */
+static bool is_same_device(const struct system *one, const struct system *other)
+{
+    bool has_devices = one->pool && (pool_gpus(one->pool) || one->pool->is_hardware);
+
+    return one == other || (!has_devices && one->pool == other->pool && one->agent == other->agent);
+}
+
+static bool is_suspect(const struct core *core, const Wafer__SuspectState *suspect,
+                       const struct system *system)
+{
+    for (size_t i = 0; i <= suspect->n_others; i++)
+        if (is_same_device(suspect_system(core, suspect, i), system))
+            return true;
+    return false;
 }
 
 /* The suspect with the most failures in a row. */
@@ -86,7 +103,7 @@ static enum evidence find_peers(const struct core *core, const struct job *job,
 
     for (const struct system *each; (each = map_next(&core->systems, &cursor));) {
         const struct job *other = each->job;
-        if (each->pool != pool || other == job || is_suspect(suspect, each->state.number))
+        if (each->pool != pool || other == job || is_suspect(core, suspect, each))
             continue;
         if (each->success_key == key &&
             each->success_us >= suspect->failed_us - suspect->run_us - SECOND_US)
@@ -128,8 +145,10 @@ static void confirm(struct core *core, const struct job *job)
     const Wafer__SuspectState *suspect = job_used(&job->state)->suspect;
     struct system *system = suspect && suspect->retried ? find_culprit(core, job, suspect) : NULL;
 
-    if (system && system->pool && system->job != job &&
-        system->state.trusted_us < suspect->failed_us &&
+    for (size_t i = 0; system && i < job->state.n_systems; i++)
+        if (is_same_device(system, core_system(core, job->state.systems[i])))
+            return;
+    if (system && system->pool && system->state.trusted_us < suspect->failed_us &&
         system->state.quarantined_until_us < suspect->failed_us)
         health_distrust(core, system, "jobs fail there at once, but run on other systems");
 }
@@ -251,12 +270,14 @@ static void retry_elsewhere(struct core *core, struct job *job, Wafer__SuspectSt
 
     for (; count <= suspect.n_others; count++)
         systems[count] = suspect_system(core, &suspect, count)->state.number;
-    /* Other systems that this kind of job has just failed on are no better. */
+    /* Other slots of the same host are no better, nor are systems that peers have just failed on.
+     */
     for (uint32_t number = 1; number < core->next_system && count < LIMIT_AVOIDS; number++) {
         const struct system *each = core_system(core, number);
         const struct job *failed =
             each && each->quick_failures >= STREAK ? core_job(core, each->failed_job) : NULL;
-        if (failed && !is_suspect(&suspect, number) && peer_key(failed) == peer_key(job))
+        if (each && !has_failed_on(&suspect, number) &&
+            (is_suspect(core, &suspect, each) || (failed && peer_key(failed) == peer_key(job))))
             systems[count++] = number;
     }
     bool has_no_choice = count + job_systems_wanted(job) > job_pool(core, job)->systems;

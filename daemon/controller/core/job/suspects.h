@@ -6,7 +6,7 @@
  * A job that fails quickly while peers do well elsewhere waits a few seconds for its outcome. If
  * its system has by then failed three jobs in a row, it is retried once on another; otherwise it
  * fails. The system is quarantined only when such a retry works, so a broken script quarantines
- * nothing.
+ * nothing. For CPUs and simulated systems, "elsewhere" is another host.
  *
  * The rank that fails first says nothing about which system is broken: it may use all GPUs of the
  * job, or have lost a peer. A failure therefore counts against all systems of the job, and the
