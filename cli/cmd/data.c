@@ -158,6 +158,8 @@ static int call(const struct command *command, Wafer__Request *request,
                               &response);
     if (exit)
         return exit;
+    if (response->warning)
+        message_note(command, "warning: %s", response->warning);
     if (response->body_case == WAFER__RESPONSE__BODY_APPROVALS) {
         for (size_t i = 0; i < response->approvals->n_items; i++)
             print_request(command, response->approvals->items[i]);

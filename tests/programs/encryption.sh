@@ -55,6 +55,18 @@ run 0 data register notes --class internal && id=$(start --data notes ./later) &
     run 0 data classify notes --class confidential --reason test && touch raised && ends 0 "$id" &&
     within 20 has_verified "$id" 0 && logged "$id" early && is_readable "$id" && within 20 is_hidden "$dir"
 ok 'raising the class of a running job encrypts what it writes from then on'
+program writes <<'END'
+touch "$1.$WAFER_ATTEMPT" && echo wrote && [ "$WAFER_ATTEMPT" = 2 ] || await never
+END
+run 0 data register diary --class internal && id=$(umask 002 && start --data diary --set retry.max=0 ./writes restarts) &&
+    final=$(start --data diary --output-dir results ./writes ends) && within 20 logged "$id" wrote && within 20 logged "$final" wrote &&
+    run 0 data classify diary --class confidential --reason test && err_has "job $id is requeued, and may have left readable files in $PWD" &&
+    err_has "job $final is cancelled" && err_has 'in its output directory results' && ends 0 "$id" && same "$(stat -c %a restarts.1 restarts.2 | xargs)" '664 600' &&
+    within 20 is "$final" .state CANCELLED && is "$final" .attempt 1
+ok 'a raised class restarts a job with a private umask, and ends one that cannot restart'
+id=$(start --data diary ./writes stays) && within 20 logged "$id" wrote && run 0 data classify diary --category personal --reason test &&
+    ! err_has "job $id" && is "$id" .state RUNNING && run 0 cancel "$id"
+ok 'a job that is protected already keeps running'
 stop_all
 
 speed=3000

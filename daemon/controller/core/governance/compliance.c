@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/list.h"
 #include "base/memory.h"
@@ -15,6 +16,7 @@
 #include "core/job/attempts.h"
 #include "core/placement/schedule.h"
 #include "model/confinement.h"
+#include "model/view.h"
 #include "policy/data_rules.h"
 
 /* ---- placement ---- */
@@ -34,6 +36,23 @@ const Wafer__Confinement *job_confinement(const struct core *core, const struct 
     return labels && labels->n_confine && job->spec->message && job->spec->message->program
                ? confinement_of(labels, job_data_label(core, job))
                : NULL;
+}
+
+bool job_needs_private_files(const struct core *core, const struct job *job)
+{
+    return job->spec->message && job->spec->message->program &&
+           results_are_classified(job_data_label(core, job).level);
+}
+
+/* Whether its latest attempt started without that protection. Release 0.5.0 did not record this,
+ * but a label never falls below the one at submission. */
+static bool has_run_unprotected(const struct core *core, const struct job *job)
+{
+    struct data_label submitted = job->state.data ? data_label_of(job->state.data->label)
+                                                  : declared_label(job->spec->message);
+
+    return job->state.epoch && job_needs_private_files(core, job) &&
+           !job_used(&job->state)->classified && !results_are_classified(submitted.level);
 }
 
 bool job_may_span_hosts(const struct core *core, const struct job *job)
@@ -250,6 +269,21 @@ static void expire(struct core *core)
         compliance_decide(core, approval_find(core, due[i]), APPROVAL(EXPIRED), NULL);
 }
 
+/* Why a job that has run without the protection of its new class cannot start again, or NULL. */
+static const char *restart_obstacle(const struct core *core, const struct job *job)
+{
+    const Wafer__JobSpec *spec = job->spec->message;
+
+    if (!has_run_unprotected(core, job))
+        return NULL;
+    if (spec->checkpoint && spec->checkpoint->output_dir)
+        return "the job's output directory is not encrypted";
+    if (spec->program->interactive)
+        return "an interactive job cannot restart";
+    return spec->program->batch && !job->spec->terms.retry_max ? "the script has --no-requeue"
+                                                               : NULL;
+}
+
 static char *stop_reason(const struct core *core, const struct job *job)
 {
     const struct pool *pool = job_pool(core, job);
@@ -263,14 +297,23 @@ static char *stop_reason(const struct core *core, const struct job *job)
     uint64_t confinement = confinement_hash(job_confinement(core, job));
     if (!why && confinement && confinement != job_used(&job->state)->confinement)
         return text_copy("the job's confinement has changed");
+    if (!why && has_run_unprotected(core, job))
+        return text_format("the data is now %s, so the job's files must be private",
+                           level_name(job_data_label(core, job).level));
     return !why && job_lacks_approval(core, job) ? job_approval_text(core, job) : why;
 }
 
 static void review_job(struct core *core, struct job *job, bool requeue)
 {
     const struct pool *pool = job_pool(core, job);
+    const char *obstacle = job_has_systems(job) ? restart_obstacle(core, job) : NULL;
 
-    if (clearance_is_lost(core, job)) {
+    if (obstacle) {
+        owned(free) char *why = text_format("the data is now %s, and %s",
+                                            level_name(job_data_label(core, job).level), obstacle);
+        if (is_running(job) || attempt_stops_to_wait(core, job))
+            attempt_stop(core, job, WAFER__CAUSE__CANCELLED, false, job_grace_us(job), why, NULL);
+    } else if (clearance_is_lost(core, job)) {
         hold(core, job,
              user_is_replaced(core, job->state.uid)
                  ? (char *)"its owner's uid now belongs to another account"
@@ -286,6 +329,56 @@ static void review_job(struct core *core, struct job *job, bool requeue)
             schedule_review(core, job);
         effect_changed(core, job);
     }
+}
+
+static void describe_job(const struct core *core, const struct job *job, struct buffer *text)
+{
+    const Wafer__JobSpec *spec = job->spec->message;
+    const char *output_dir = spec->checkpoint ? spec->checkpoint->output_dir : NULL;
+    bool is_active = job_has_systems(job);
+
+    buffer_format(text, "job %" PRIu64 " %s", job->state.id,
+                  !is_active                     ? "is waiting"
+                  : restart_obstacle(core, job)  ? "is cancelled, because it cannot restart"
+                  : clearance_is_lost(core, job) ? "is stopped and held"
+                                                 : "is requeued");
+    if (!has_run_unprotected(core, job))
+        return;
+    if (spec->program->snapshot && !output_dir)
+        return; /* it works in a private directory */
+    buffer_format(text, ", and may have left readable files in %s",
+                  spec->program->workdir ? spec->program->workdir : "its owner's home");
+    if (output_dir)
+        buffer_format(text, " and in its output directory %s", output_dir);
+}
+
+char *compliance_describe_change(const struct core *core, const char *dataset)
+{
+    enum { JOBS_NAMED = 50 };
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    owned(free) uint64_t *ids = NULL;
+    size_t count = 0, capacity = 0, cursor = 0;
+
+    for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
+        if (job_state_is_terminal(job->state.state) || !lineage_has(job_lineage(job), dataset))
+            continue;
+        owned(free) char *why = job_has_systems(job) ? stop_reason(core, job) : NULL;
+        if (!why && !has_run_unprotected(core, job))
+            continue;
+        ARRAY_RESERVE(ids, count, capacity);
+        ids[count++] = job->state.id;
+    }
+    if (!count)
+        return NULL;
+    qsort(ids, count, sizeof(*ids), by_number);
+    for (size_t i = 0; i < count && i < JOBS_NAMED; i++) {
+        buffer_append_text(&text, i ? "; " : "");
+        describe_job(core, core_job(core, ids[i]), &text);
+    }
+    if (count > JOBS_NAMED)
+        buffer_format(&text, "; %zu more jobs are affected, see 'wafer data show %s'",
+                      count - JOBS_NAMED, dataset);
+    return buffer_text(&text);
 }
 
 /* Close the approvals that cover no job any more, because the job has changed or ended. */

@@ -15,6 +15,9 @@ bool pool_accepts_job(const struct pool *pool, const struct job *job);
 
 void compliance_note_job(struct core *core, const struct job *job);
 void compliance_note_dataset(struct core *core, const char *name);
+/* What a change of the dataset does to its active jobs, and where they have written without
+ * protection. Call it before compliance_settle(). NULL if it affects none. The caller frees. */
+char *compliance_describe_change(const struct core *core, const char *dataset);
 /* Expire, request and close approvals, and stop the jobs that may no longer run. */
 void compliance_settle(struct core *core);
 
@@ -27,6 +30,8 @@ void governance_free(struct core *core);
 
 /* NULL if the job is not confined. */
 const Wafer__Confinement *job_confinement(const struct core *core, const struct job *job);
+/* Whether it runs a program on confidential or restricted data; see StartJob.classified. */
+bool job_needs_private_files(const struct core *core, const struct job *job);
 bool job_may_span_hosts(const struct core *core, const struct job *job);
 
 #endif

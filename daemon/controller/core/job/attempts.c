@@ -114,6 +114,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     UNSET(&used, stepped_us);
     UNSET(&used, awaits_elapsed);
     used.has_continues = used.continues = fencing_is_needed(core, job, systems[0]->agent);
+    used.has_classified = used.classified = job_needs_private_files(core, job);
     UNSET(&used, confinement);
     if (job_confinement(core, job)) {
         SET(&used, confinement, confinement_hash(job_confinement(core, job)));
@@ -253,7 +254,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     if (job->spec->message->program) {
         SET(&start, pieces, true);
         start.confinement = (Wafer__Confinement *)job_confinement(core, job);
-        if (job_object(core, job).level >= WAFER__LABEL__LEVEL__confidential)
+        if (job_needs_private_files(core, job))
             SET(&start, classified, true);
         start.has_approved = start.approved = job_approvers_needed(core, job) > 0;
         start.has_quota_left_bytes = storage_left(core, job, &start.quota_left_bytes);

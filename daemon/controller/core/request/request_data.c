@@ -8,6 +8,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "core/governance/approvals.h"
+#include "core/governance/compliance.h"
 #include "core/governance/datasets.h"
 #include "core/job/deliveries.h"
 #include "policy/data_rules.h"
@@ -354,7 +355,12 @@ void on_dataset_classify(struct request *request)
         request_lowering(request, before);
         return;
     }
-    if (!message_is_equal(&next->base, &before->base))
+    bool has_changed = !message_is_equal(&next->base, &before->base);
+    if (has_changed)
         dataset_record(request->core, change, request->uid);
     answer_dataset(request, change->name);
+    owned(free) char *affected =
+        has_changed ? compliance_describe_change(request->core, change->name) : NULL;
+    if (affected)
+        effect_warn(request->core, affected);
 }
