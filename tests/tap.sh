@@ -72,8 +72,7 @@ within() {
 }
 after_three() { shift 3 && "$@"; }
 
-# plain_jq [OPTION] FILTER: jq with every number as a double. jq 1.7 keeps literals: 2.0 stays 2.0, and
-# 2.2999999999999998 differs from 2.3.
+# plain_jq [OPTION] FILTER: jq with every number as a double. jq 1.7 keeps literals, so 2.0 stays 2.0.
 plain_jq() { jq ${2+"$1"} "(.. | numbers) += 0 | ${2-$1}"; }
 
 # From here on, the usual checks are recorded too.

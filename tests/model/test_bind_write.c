@@ -198,6 +198,28 @@ static const struct {
     { "after:\n  - {}\n  - afterok: \"3\"\n", "{\"afterok\":\"3\",\"afterany\":null,", NULL },
 };
 
+static const struct {
+    double value;
+    const char *json;
+} doubles[] = {
+    { 2.3, "\"speed\":2.3," },
+    { 0.1 + 0.2, "\"speed\":0.30000000000000004," },
+    { 1.0 / 3, "\"speed\":0.3333333333333333," },
+    { 100, "\"speed\":100.0," },
+    { 1e-7, "\"speed\":1e-7," },
+};
+
+START_TEST(a_double_has_the_fewest_digits_that_keep_its_value)
+{
+    Wafer__System system = WAFER__SYSTEM__INIT;
+
+    system.has_speed = true;
+    system.speed = doubles[_i].value;
+    owned(free) char *json = bind_json_text(&system.base, false);
+    ck_assert_msg(strstr(json, doubles[_i].json), "%s", json);
+}
+END_TEST
+
 START_TEST(each_kind_of_value_has_its_form)
 {
     owned(free) char *text =
@@ -371,6 +393,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_valid_message_passes_the_check_of_what_came_packed, 0,
                         ELEMENTS(types));
     tcase_add_loop_test(tcase, each_kind_of_value_has_its_form, 0, ELEMENTS(forms));
+    tcase_add_loop_test(tcase, a_double_has_the_fewest_digits_that_keep_its_value, 0,
+                        ELEMENTS(doubles));
     tcase_add_test(tcase, what_another_program_left_in_a_message_is_still_shown);
     tcase_add_loop_test(tcase, a_packed_message_is_held_to_the_rules_of_a_file, 0,
                         ELEMENTS(spoilt));

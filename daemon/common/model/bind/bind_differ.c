@@ -10,7 +10,7 @@ static char *text_of(const json_t *value)
         return text_copy("default");
     if (json_is_string(value))
         return text_copy(json_string_value(value));
-    return json_dumps(value, JSON_ENCODE_ANY);
+    return json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
 }
 
 static bool is_scalar(const json_t *value)

@@ -1,6 +1,7 @@
 #include "model/bind/bind_print.h"
 
 #include <assert.h>
+#include <float.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -97,14 +98,27 @@ static void print_hex(struct buffer *buffer, const ProtobufCBinaryData *bytes)
     buffer_append(buffer, "\"", 1);
 }
 
-/* jansson writes numbers the same way in every locale. */
-static void print_double(struct buffer *buffer, double value)
+static bool reads_back(const char *text, double value, bool is_float)
 {
-    json_t *number = json_real(value);
-    owned(free) char *text =
-        number ? json_dumps(number, JSON_ENCODE_ANY | JSON_REAL_PRECISION(17)) : NULL;
+    json_auto_t *number = json_loads(text, JSON_DECODE_ANY, NULL);
 
-    json_decref(number);
+    return is_float ? (float)json_number_value(number) == (float)value
+                    : json_number_value(number) == value;
+}
+
+/* With the fewest digits that give the same value, so 2.3 is not 2.2999999999999998. jansson
+ * writes and reads numbers the same way in every locale. */
+static void print_double(struct buffer *buffer, double value, bool is_float)
+{
+    json_auto_t *number = json_real(value);
+    owned(free) char *text = NULL;
+
+    for (int digits = is_float ? FLT_DIG : DBL_DIG; number && digits <= DBL_DECIMAL_DIG; digits++) {
+        free(text);
+        text = json_dumps(number, JSON_ENCODE_ANY | JSON_REAL_PRECISION(digits));
+        if (!text || reads_back(text, value, is_float))
+            break;
+    }
     buffer_append_text(buffer, text ? text : "null");
 }
 
@@ -143,8 +157,8 @@ void print_value(struct buffer *buffer, const ProtobufCFieldDescriptor *field, c
         buffer_append(buffer, "\"", quotes);
         break;
     }
-    case PROTOBUF_C_TYPE_FLOAT: print_double(buffer, *(const float *)value); break;
-    case PROTOBUF_C_TYPE_DOUBLE: print_double(buffer, *(const double *)value); break;
+    case PROTOBUF_C_TYPE_FLOAT: print_double(buffer, *(const float *)value, true); break;
+    case PROTOBUF_C_TYPE_DOUBLE: print_double(buffer, *(const double *)value, false); break;
     case PROTOBUF_C_TYPE_BOOL:
         buffer_append_text(buffer, *(const protobuf_c_boolean *)value ? "true" : "false");
         break;
