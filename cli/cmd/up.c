@@ -115,6 +115,19 @@ struct additions {
     const char *host;
 };
 
+static int update_gpus(const struct command *command, const struct personal *personal,
+                       Wafer__Site **site, bool *ret_changed)
+{
+    Wafer__Site *next = MESSAGE_COPY(*site);
+    int exit = local_gpus_update(command, next, controller_pid(*site), ret_changed);
+
+    if (!exit && *ret_changed)
+        *ret_changed = site_file_adopt(command, personal, site, next, "gpu");
+    else
+        wafer__site__free_unpacked(next, NULL);
+    return exit;
+}
+
 /* Read or generate the site file, and bring it up to date. */
 static int prepare_site(const struct command *command, const struct personal *personal,
                         Wafer__Site **ret, struct additions *ret_added)
@@ -123,9 +136,8 @@ static int prepare_site(const struct command *command, const struct personal *pe
     int exit = site_file_read(command, personal, true, ret);
 
     if (exit || (exit = moved_home_follow(command, personal, *ret)) ||
-        (exit = cpu_pool_upgrade(command, personal, *ret)) ||
-        (!is_new &&
-         (exit = local_gpus_update(command, *ret, controller_pid(*ret), &has_changed))) ||
+        (exit = cpu_pool_upgrade(command, personal, ret)) ||
+        (!is_new && (exit = update_gpus(command, personal, ret, &has_changed))) ||
         (exit = cluster_add(command, *ret, &ret_added->cluster)) ||
         (exit = workstation_add(command, personal, *ret, &ret_added->host)))
         return exit;

@@ -32,7 +32,7 @@ static bool lacks_pool(const Wafer__Site *site)
 }
 
 int cpu_pool_upgrade(const struct command *command, const struct personal *personal,
-                     Wafer__Site *site)
+                     Wafer__Site **site)
 {
     static const char text[] =
         "`wafer up` does not add the pool cpu again while this file exists.\n";
@@ -40,14 +40,18 @@ int cpu_pool_upgrade(const struct command *command, const struct personal *perso
 
     if (access(marker, F_OK) == 0)
         return 0;
-    if (lacks_pool(site)) {
-        cpu_pool_append(site);
-        int exit = site_file_write(command, personal, site);
+    if (lacks_pool(*site)) {
+        Wafer__Site *next = MESSAGE_COPY(*site);
+        cpu_pool_append(next);
+        SET(next->pools[next->n_pools - 1], on_request, true);
+        if (!site_file_adopt(command, personal, site, next, NAME))
+            return 0;
+        int exit = site_file_write(command, personal, *site);
         if (exit)
             return exit;
         message_note(command,
-                     "added the pool cpu, where sbatch scripts without a GPU request now run; the "
-                     "previous site file is %s.old",
+                     "added the pool cpu, for jobs with --gpus 0 or --partition cpu; the previous "
+                     "site file is %s.old",
                      personal->site_file);
     }
     files_replace(AT_FDCWD, marker, text, strlen(text), &(struct replace_options){ 0 });

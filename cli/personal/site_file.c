@@ -122,7 +122,8 @@ static int write_policies(const struct command *command, const struct personal *
     return exit ? exit : write_text(command, quota_path, quota_text, true);
 }
 
-int site_file_check(const struct command *command, const char *path)
+/* Returns the controller's exit status or a negative errno. The caller frees `*ret_errors`. */
+static int run_check(const char *path, char **ret_errors)
 {
     owned(free) char *program = controller_executable();
     char *words[] = { program, (char *)"--check-start", (char *)"--config", (char *)path, NULL };
@@ -130,11 +131,19 @@ int site_file_check(const struct command *command, const char *path)
     int status =
         process_run(&(struct process_options){ .arguments = words, .errors = STDOUT_FILENO }, -1,
                     OUTPUT_BYTES, &output);
-    owned(free) char *text = buffer_text(&output);
+
+    *ret_errors = status < 0 ? text_format("cannot run %s: %s", program, strerror(-status))
+                             : buffer_text(&output);
+    return status;
+}
+
+int site_file_check(const struct command *command, const char *path)
+{
+    owned(free) char *text = NULL;
+    int status = run_check(path, &text);
 
     if (status < 0)
-        return message_fail(command, EXIT_INTERNAL, "cannot run %s: %s", program,
-                            strerror(-status));
+        return message_fail(command, EXIT_INTERNAL, "%s", text);
     for (char *rest = text, *line; status && (line = strsep(&rest, "\n")) && *line;)
         message_fail(command, EXIT_CONFIG, "%s", line);
     return status ? EXIT_CONFIG : 0;
@@ -146,6 +155,35 @@ static int write_site(const struct command *command, const char *path, const Waf
     owned(free) char *text = text_format("%s%s", heading, yaml);
 
     return write_text(command, path, text, false);
+}
+
+static bool accepts_pool(const struct command *command, const struct personal *personal,
+                         const Wafer__Site *site, const char *pool)
+{
+    owned(free) char *fresh = text_format("%s.new", personal->site_file);
+    owned(free) char *errors = NULL, *earlier_errors = NULL;
+
+    if (write_site(command, fresh, site))
+        return false;
+    int status = run_check(fresh, &errors);
+    unlink(fresh);
+    const char *first = errors + (strncmp(errors, "waferd: ", 8) == 0 ? 8 : 0);
+    /* If the present file is wrong too, the start reports that. */
+    if (status && run_check(personal->site_file, &earlier_errors) == 0)
+        message_note(command, "warning: the pool %s was not added: %.*s", pool,
+                     (int)strcspn(first, "\n"), first);
+    return status == 0;
+}
+
+bool site_file_adopt(const struct command *command, const struct personal *personal,
+                     Wafer__Site **site, Wafer__Site *next, const char *pool)
+{
+    bool is_accepted = accepts_pool(command, personal, next, pool);
+
+    wafer__site__free_unpacked(is_accepted ? *site : next, NULL);
+    if (is_accepted)
+        *site = next;
+    return is_accepted;
 }
 
 int site_file_write(const struct command *command, const struct personal *personal,

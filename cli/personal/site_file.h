@@ -18,5 +18,10 @@ int site_file_check(const struct command *command, const char *path);
 
 char *site_file_socket_directory(const char *state_dir); /* the caller frees it */
 char *controller_executable(void);                       /* the caller frees it */
+/* `next` is `*site` with a pool that the user has not asked for, which must not keep the site from
+ * starting. It replaces `*site` if the controller accepts it; otherwise it is freed, with a
+ * warning. For example, a site with zones rejects a pool that is in none. */
+bool site_file_adopt(const struct command *command, const struct personal *personal,
+                     Wafer__Site **site, Wafer__Site *next, const char *pool);
 
 #endif

@@ -24,7 +24,7 @@ int partitions_read(struct selection *selection, struct partitions *ret)
     ret->count = ret->response->queues->n_items;
     ret->usual = command_setting(selection->command, SETTING_QUEUE)->value;
     for (size_t i = 0; !ret->usual && i < ret->count; i++)
-        if (ret->items[i]->is_cpu) /* where a script goes that requests no GPU */
+        if (ret->items[i]->is_cpu && !ret->items[i]->on_request) /* for scripts without GPUs */
             ret->usual = ret->items[i]->name;
     if (!ret->usual)
         ret->usual = ret->count ? ret->items[0]->name : "";

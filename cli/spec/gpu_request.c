@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cleanup.h"
 #include "base/decimal.h"
@@ -59,14 +60,15 @@ static const Wafer__Queue *choose_queue(const struct command *command, const Waf
     return best;
 }
 
-/* The first queue of CPUs that can start jobs, or else any. NULL if there is none. */
+/* The first queue of CPUs that can start jobs, or else any. NULL if there is none. `is_requested`
+ * if the user has asked for CPUs. */
 static const Wafer__Queue *choose_cpu_queue(const struct command *command,
-                                            const Wafer__QueueList *queues)
+                                            const Wafer__QueueList *queues, bool is_requested)
 {
     const Wafer__Queue *best = NULL;
 
     for (size_t i = 0; i < queues->n_items; i++)
-        if (queues->items[i]->is_cpu &&
+        if (queues->items[i]->is_cpu && (is_requested || !queues->items[i]->on_request) &&
             (!best || preference(command, queues->items[i]) > preference(command, best)))
             best = queues->items[i];
     return best;
@@ -85,7 +87,7 @@ static int use_no_gpu(const struct command *command, Wafer__JobSpec *spec,
                             queue->name);
     if (spec->queue)
         return 0;
-    if (!(queue = choose_cpu_queue(command, queues)))
+    if (!(queue = choose_cpu_queue(command, queues, true)))
         return message_fail(command, EXIT_DATA,
                             "--gpus 0: this site has no pool of CPUs" HINT
                             "an operator can add one; see waferd.yaml(5)");
@@ -230,7 +232,7 @@ static const Wafer__Queue *queue_without_gpus(const struct command *command,
                                               const Wafer__JobSpec *spec,
                                               const Wafer__QueueList *queues)
 {
-    const Wafer__Queue *queue = choose_cpu_queue(command, queues);
+    const Wafer__Queue *queue = choose_cpu_queue(command, queues, false);
 
     if (!queue || !queue->systems || spec->reservation || spec->fallback ||
         (spec->systems && spec->systems->n_names) || command_setting(command, SETTING_QUEUE)->value)
@@ -253,8 +255,28 @@ static const Wafer__Queue *queue_with_features(const struct command *command,
         if (node_choice_prefers(nodes, queues->items[i]->name, count,
                                 gpus && queues->items[i]->gpus == 1 ? gpus : 1))
             items[matching.n_items++] = queues->items[i];
-    const Wafer__Queue *of_cpus = gpus ? NULL : choose_cpu_queue(command, &matching);
+    const Wafer__Queue *of_cpus = gpus ? NULL : choose_cpu_queue(command, &matching, false);
     return of_cpus ? of_cpus : choose_queue(command, spec, &matching, gpus);
+}
+
+/* A trainer that finds no GPU often falls back to CPUs without an error. `queue` is NULL for the
+ * default. Tools that call sbatch take any output as an error, so only a terminal gets the note. */
+static void note_absent_gpu(const struct command *command, const Wafer__QueueList *queues,
+                            const Wafer__Queue *queue)
+{
+    bool site_has_gpus = false;
+
+    for (size_t i = 0; i < queues->n_items; i++)
+        site_has_gpus |= queues->items[i]->gpus && queues->items[i]->systems;
+    if (!site_has_gpus || !isatty(STDERR_FILENO))
+        return;
+    if (!queue)
+        queue = find_queue(queues, command_setting(command, SETTING_QUEUE)->value);
+    if (!queue)
+        queue = queues->items[0];
+    if (!queue->gpus)
+        message_note(command, "the job gets no GPU in queue %s; to request one, add --gres=gpu:1",
+                     queue->name);
 }
 
 /* Set the queue of a script. `*ret` is NULL for the default queue, and for one that the controller
@@ -291,6 +313,8 @@ static int choose_script_queue(const struct command *command, Wafer__JobSpec *sp
             : queue->is_cpu ? "CPU queue '"
                             : "queue '",
             queue ? queue->name : "", queue ? "'" : "");
+    if (!least)
+        note_absent_gpu(command, queues, queue);
     free(spec->queue);
     spec->queue = queue ? text_copy(queue->name) : NULL;
     *ret = queue;

@@ -22,6 +22,9 @@ exports_model 3 && run 0 logs 3 && out_has 'restored step-5.pt with LR=0.5'
 ok "the job that was running resumes with its submitter's environment"
 run 0 release 4 && run 0 wait --timeout "$patience" 4 && same "$(cat batch.out)" gpu
 ok 'a held script without a GPU request stays in its queue'
+mkdir tools && ln -s "$top_builddir/wafer" tools/sbatch && tools/sbatch -Q -W -o new.out --wrap 'echo $SLURM_JOB_PARTITION' &&
+    same "$(cat new.out)" gpu
+ok 'so does a new one'
 run 0 audit export "$folder/audit" && run 0 audit verify "$folder/audit" released/audit && grep -q HISTORY_TRIMMED "$folder/audit" &&
     run 0 doctor
 ok 'the audit log continues the released export, and the journal is intact'

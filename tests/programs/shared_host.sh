@@ -17,6 +17,13 @@ run 0 run -q --gpus 0 -c 4 sh -c 'echo "[${CUDA_VISIBLE_DEVICES-all}] $WORLD_SIZ
     same "$(cat cpu.out)" 'cpu [] 6'
 ok 'a job without GPUs is one process in the pool cpu, and sees no GPU'
 
+on_terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$@" >"$folder/out" </dev/null; }
+on_terminal "$ours/sbatch" -W -o /dev/null --wrap true && out_has 'gets no GPU in queue cpu' &&
+    on_terminal "$ours/sbatch" -W -o /dev/null -p cpu --wrap true && out_has Submitted && ! out_has 'no GPU' &&
+    on_terminal "$ours/sbatch" -W -o /dev/null --gres=gpu:1 --wrap true && out_has Submitted && ! out_has 'no GPU' &&
+    [ -z "$("$ours/sbatch" -W -o /dev/null --wrap true 2>&1 >/dev/null)" ]
+ok 'a terminal is told that a script without a GPU request gets none'
+
 start --gpus 0 -c 24 --mem 8G --array 1-3 ./waits >/dev/null && start --gpus 1 ./waits >/dev/null && within 30 have_started 3 &&
     same "$(host .cpus_allocated)" 48 && has_cpus 16 && run 0 ls && out_has 'Resources' && let_end
 ok 'CPU jobs run while their CPUs last, beside a GPU job that requests none'
@@ -70,12 +77,18 @@ ok 'a run of failed tasks does not make a CPU look broken'
 # As release 0.4.0 wrote it.
 rm "${site%/*}/.cpu-pool" && sed -i '/--pool=cpu=/d; /name: "\{0,1\}cpu/d; /platform: "\{0,1\}cpu/d' "$site" && cp "$site" without.yaml &&
     run 0 up && err_has 'added the pool cpu' && out_has 'cpu: 64 CPUs' &&
+    "$ours/sbatch" -Q -W -o kept.out --wrap 'echo $SLURM_JOB_PARTITION $CUDA_VISIBLE_DEVICES' && same "$(cat kept.out)" 'gpu 0' &&
+    "$ours/sinfo" -h -o %P | grep -qx 'gpu\*' && run 0 run -q --gpus 0 printenv WAFER_POOL && out_is cpu &&
     cp without.yaml "$site" && run 0 up && ! grep -q 'cpu:' "$folder/out" && run 65 run --gpus 0 true && err_has 'no pool of CPUs' &&
     "$ours/sbatch" -Q -W -o gpu.out --wrap 'echo $SLURM_JOB_PARTITION' && same "$(cat gpu.out)" gpu
-ok 'up adds the pool to an older site once, and scripts get a GPU again without it'
+ok 'up adds the pool to an older site once, and scripts there keep their GPU'
 
 # As release 0.4.0 wrote it on a host without a driver.
-sed -i '/--pool=gpu=/d; /name: "\{0,1\}gpu/d; /platform: "\{0,1\}h100/d; /per_gpu:/d' "$site" && ! grep -q gpu "$site" &&
+sed -i '/--pool=gpu=/d; /name: "\{0,1\}gpu/d; /platform: "\{0,1\}h100/d; /per_gpu:/d' "$site" && ! grep -q gpu "$site" && rm "${site%/*}/.cpu-pool" &&
+    echo '{apiVersion: wafer/v1, kind: Labels, serial: 1, zones: [{name: lab, pools: [wafer]}], export_zone: lab}' >"${site%/*}/labels.yaml" &&
+    run 0 up && err_has 'pool cpu was not added' && err_has 'is in no zone' && err_has 'pool gpu was not added' && run 0 run true
+ok 'a site with zones starts without the pools that are in none'
+run 0 down --yes && rm "${site%/*}/labels.yaml" &&
     run 0 up && out_has 'gpu (default): 4 GPUs' && run 0 run -q printenv WAFER_POOL && out_is gpu
 ok 'up adds the pool gpu to a site without it, as the default'
 

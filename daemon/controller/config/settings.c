@@ -443,6 +443,7 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
             settings->pools[i].gpus = slurm_gres_gpus(site->pools[i]->slurm->gres);
         set_pool_users(&settings->pools[i], site->pools[i]->slurm);
         settings->pools[i].is_hardware = site->pools[i]->hardware;
+        settings->pools[i].on_request = site->pools[i]->on_request;
         if (site->pools[i]->per_gpu) {
             machine_keep_one_device(settings->platforms[i]);
             settings->pools[i].price_micro = site->single_user ? 0 : settings->platforms[i]->price_per_hour->micro;

@@ -78,6 +78,7 @@ struct core *core_new(const struct core_config *config)
         if (pool->user_count)
             pool->users = memory_copy(config->pools[i].users, pool->user_count * sizeof(uint32_t));
         pool->is_hardware = config->pools[i].is_hardware;
+        pool->on_request = config->pools[i].on_request;
         pool->classes = config->pools[i].classes;
         pool->mtbf_us = config->pools[i].mtbf_us;
         pool->figures = config->pools[i].figures ? MESSAGE_COPY(config->pools[i].figures) : NULL;

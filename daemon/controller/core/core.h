@@ -50,6 +50,7 @@ struct core_pool {
     uint32_t gpus;                  /* of one system; 0: as its platform says */
     const Wafer__Platform *figures; /* its platform file; NULL: nothing is estimated */
     bool is_hardware;               /* programs run on the real platform */
+    bool on_request;                /* see Pool.on_request */
     uint32_t *users;                /* the only owners whose jobs run here; NULL: all */
     size_t user_count;
 };

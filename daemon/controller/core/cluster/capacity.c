@@ -286,6 +286,8 @@ void capacity_view_queue(const struct pool *pool, Wafer__Queue *view)
     if (!pool->is_cpu)
         return;
     SET(view, is_cpu, true);
+    if (pool->on_request)
+        SET(view, on_request, true);
     for (size_t i = 0; i < core->host_count; i++) {
         const struct group *group = &core->hosts[i]->groups[0];
         int64_t idle = group->supply[pool - core->pools].free;

@@ -349,6 +349,7 @@ struct pool {
     uint32_t *users; /* NULL: all */
     size_t user_count;
     bool is_hardware;
+    bool on_request;
     uint64_t returning; /* live: the last job that left its systems to move here */
     struct scheduler *scheduler;
     struct list parked;   /* job->parked_link, by id: something of their own keeps them */
