@@ -19,7 +19,8 @@
 #include "model/message.h"
 #include "net/channel.h"
 
-#define RESTART_US (5 * SECOND_US)
+#define RESTART_US   (5 * SECOND_US)
+#define GPU_CHECK_US (30 * SECOND_US) /* a later attempt is in its prolog */
 enum { PROBE_S = 50, FIRST_CHECK_MS = 5000 };
 
 static Wafer__HostFacts *await_facts(int channel)
@@ -150,10 +151,29 @@ static Wafer__HostLoad *host_load_new(void)
     return load;
 }
 
+/* The controller counts a listed attempt as started, so one that wafer-run may still refuse for its
+ * GPU would use up an attempt number. For an unlisted one it only repeats the start order. */
+static void omit_unchecked(const struct programs *programs, Wafer__Report *report)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < report->n_running; i++) {
+        const struct hosted *attempt = map_get(&programs->newest, report->running[i]->job);
+        if (attempt && attempt->awaits_gpu_check && !attempt->launch->start->gang &&
+            boottime_us() < attempt->launch->boottime_us + GPU_CHECK_US)
+            wafer__running_job__free_unpacked(report->running[i], NULL);
+        else
+            report->running[kept++] = report->running[i];
+    }
+    report->n_running = kept;
+}
+
 void programs_report(const struct programs *programs, Wafer__Report *report)
 {
     if (report->registration)
         report->identity = MESSAGE_COPY(programs->identity);
+    else
+        omit_unchecked(programs, report);
     for (size_t i = 0; i < report->n_running; i++) {
         const struct hosted *attempt = map_get(&programs->newest, report->running[i]->job);
         if (attempt && attempt->channel >= 0) { /* so its launch is of this boot */

@@ -224,6 +224,8 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     if (job->spec->message->program)
         SET(&start, uid, core_user_uid(core, job->state.uid));
     const Wafer__UsedState *used = job_used(&job->state);
+    if (sharing_fraction_micro(job_pool(core, job), job))
+        SET(&start, gpu_fraction_micro, sharing_fraction_micro(job_pool(core, job), job));
     if (used->previous_step)
         SET(&start, previous_step, used->previous_step);
     uint32_t retries =
