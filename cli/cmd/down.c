@@ -236,6 +236,22 @@ static int remove_host(const struct command *command, const struct personal *per
     return 0;
 }
 
+/* Whether the controller refuses every request, because its disk has no room for any record. */
+static bool is_out_of_space(const struct command *command)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
+    request.queue_list = &body;
+    return !connection_open(command, &connection) && !connection_send(connection, &request) &&
+           !connection_answer(connection, &response) &&
+           response->body_case == WAFER__RESPONSE__BODY_ERROR &&
+           strcmp(response->error->code, "E_FULL") == 0;
+}
+
 static int stop_all(const struct command *command, const struct personal *personal,
                     const Wafer__Site *site)
 {
@@ -247,6 +263,11 @@ static int stop_all(const struct command *command, const struct personal *person
     else
         message_note(command, "warning: the controller does not respond, so its jobs cannot be "
                               "stopped; running programs continue");
+    if (exit && is_out_of_space(command)) {
+        message_note(command, "warning: the controller's disk is full, so its jobs cannot be "
+                              "stopped; running programs continue");
+        exit = 0;
+    }
     if (exit || (exit = controller_stop(command, site)))
         return exit;
     siblings_record_jobs(personal, unfinished);

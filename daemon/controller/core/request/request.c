@@ -550,6 +550,13 @@ static void attach_warning(struct request *request, size_t first)
     free(request->warning);
 }
 
+/* `wafer down` stops the queues and requeues the running jobs, and `wafer up` starts the queues. */
+static bool is_part_of_down(const struct core *core, const Wafer__Request *message)
+{
+    return core->config.is_personal && (message->body_case == WAFER__REQUEST__BODY_QUEUE ||
+                                        message->body_case == WAFER__REQUEST__BODY_REQUEUE);
+}
+
 void request_handle(struct core *core, const struct input *input)
 {
     const struct verb verb = verb_of(input->request.message->body_case);
@@ -574,7 +581,8 @@ void request_handle(struct core *core, const struct input *input)
                text_copy("this controller does not support the request"));
         return;
     }
-    if (core->journal_full && verb.makes_journal_longer && !asked.is_dry_run) {
+    if (core->journal_full && verb.makes_journal_longer && !asked.is_dry_run &&
+        !is_part_of_down(core, request.message)) {
         refuse(&request, 0, "E_FULL", EX_TEMPFAIL, NULL,
                text_copy("the controller's disk is full" HINT
                          "only cancel, release and ckpt prune are served; "
