@@ -6,6 +6,7 @@
 #include "vault/directory.h"
 
 enum { MARGIN_MIN_BYTES = 12 << 20, MARGIN_MAX_BYTES = 256 << 20, PIECE_BYTES = 1 << 20 };
+enum { CHECKPOINT_INODES = 64, LOG_INODES = 32 }; /* that these leave free */
 
 static uint64_t margin_bytes(enum space_use use, uint64_t total_bytes)
 {
@@ -27,7 +28,9 @@ bool space_room(int fd, enum space_use use, uint64_t *ret_room_bytes, uint64_t *
     *ret_total_bytes = (uint64_t)status.f_blocks * status.f_frsize;
     uint64_t free_bytes = (uint64_t)status.f_bavail * status.f_frsize;
     uint64_t margin = margin_bytes(use, *ret_total_bytes);
-    *ret_room_bytes = free_bytes > margin ? free_bytes - margin : 0;
+    bool has_inodes = status.f_files == 0 ||
+                      status.f_favail > (use == SPACE_LOG ? LOG_INODES : CHECKPOINT_INODES);
+    *ret_room_bytes = has_inodes && free_bytes > margin ? free_bytes - margin : 0;
     return true;
 }
 
