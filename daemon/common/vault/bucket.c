@@ -112,7 +112,7 @@ static int session_begin(const Wafer__CheckpointStore *config, const char *path,
 /* ---- requests ---- */
 
 struct call {
-    const char *method, *path;
+    const char *name, *method, *path;
     const char *query;         /* may be NULL */
     const struct buffer *body; /* may be NULL */
     size_t limit_bytes;        /* of the reply */
@@ -160,7 +160,8 @@ static int send_once(const Wafer__CheckpointStore *config, struct call *call, st
         headers = s3_body_headers(call->body);
     owned(free) char *url = s3_presign(&session.signer, call->method, session.path,
                                        call->query ? call->query : "", &headers);
-    const struct s3_request request = { .method = call->method,
+    const struct s3_request request = { .name = call->name,
+                                        .method = call->method,
                                         .url = url,
                                         .headers = &headers,
                                         .proxy = config->proxy,
@@ -204,16 +205,18 @@ static int ask_bucket(const Wafer__CheckpointStore *config, struct call *call, c
     *ret = buffer_text(&reply);
     if (r == -ENOENT || (r == 0 && !strstr(*ret, root)))
         return diag_fail(diag, -EIO,
-                         "checkpoint_store.s3 does not answer as a bucket does; if the host name "
-                         "contains the bucket, set 'addressing_style: virtual'");
+                         "%s: checkpoint_store.s3 does not answer as a bucket does; if the host "
+                         "name contains the bucket, set 'addressing_style: virtual'",
+                         call->name);
     return r;
 }
 
 int bucket_check(const Wafer__CheckpointStore *config, const char *folder, struct diag *diag)
 {
     owned(free) char *text = NULL;
-    int r = ask_bucket(config, &(struct call){ "GET", folder, .query = "&versioning=" },
-                       "<VersioningConfiguration", &text, diag);
+    int r = ask_bucket(
+        config, &(struct call){ "GetBucketVersioning", "GET", folder, .query = "&versioning=" },
+        "<VersioningConfiguration", &text, diag);
 
     if (r == 0 && (strstr(text, ">Enabled</Status>") || strstr(text, ">Suspended</Status>")))
         return diag_fail(diag, -ENOTSUP,
@@ -286,7 +289,7 @@ int bucket_list(const Wafer__CheckpointStore *config, const char *folder, const 
         owned(free) char *query =
             text_format("%s%s&delimiter=%%2F&list-type=2&prefix=%s%s",
                         token ? "&continuation-token=" : "", after, escaped, start);
-        int r = ask_bucket(config, &(struct call){ "GET", folder, .query = query },
+        int r = ask_bucket(config, &(struct call){ "ListObjectsV2", "GET", folder, .query = query },
                            "<ListBucketResult", &text, diag);
         if (r < 0)
             return r;
@@ -297,7 +300,7 @@ int bucket_list(const Wafer__CheckpointStore *config, const char *folder, const 
         owned(free) char *last = token;
         token = s3_next_element(&(const char *){ text }, "NextContinuationToken");
         if (!token || (last && strcmp(token, last) == 0))
-            return diag_fail(diag, -EIO, "the S3 server's listing is incomplete");
+            return diag_fail(diag, -EIO, "ListObjectsV2: the S3 server's listing is incomplete");
     }
 }
 
@@ -305,7 +308,8 @@ int bucket_put(const Wafer__CheckpointStore *config, const char *path, const str
                struct diag *diag)
 {
     owned(buffer_done) struct buffer reply = BUFFER_EMPTY;
-    int r = send_call(config, &(struct call){ "PUT", path, .body = bytes }, &reply, diag);
+    int r =
+        send_call(config, &(struct call){ "PutObject", "PUT", path, .body = bytes }, &reply, diag);
 
     return r == -ENOENT ? -EIO : r;
 }
@@ -313,7 +317,8 @@ int bucket_put(const Wafer__CheckpointStore *config, const char *path, const str
 int bucket_get(const Wafer__CheckpointStore *config, const char *path, size_t limit_bytes,
                struct buffer *ret, struct diag *diag)
 {
-    return send_call(config, &(struct call){ "GET", path, .limit_bytes = limit_bytes }, ret, diag);
+    return send_call(config, &(struct call){ "GetObject", "GET", path, .limit_bytes = limit_bytes },
+                     ret, diag);
 }
 
 static int remove_singly(const Wafer__CheckpointStore *config, const char *folder,
@@ -323,7 +328,8 @@ static int remove_singly(const Wafer__CheckpointStore *config, const char *folde
 
     for (size_t i = 0; i < count; i++) {
         owned(free) char *path = text_format("%s/%s", folder, names[i]);
-        int r = send_call(config, &(struct call){ "DELETE", .path = path }, &reply, diag);
+        int r = send_call(config, &(struct call){ "DeleteObject", "DELETE", .path = path }, &reply,
+                          diag);
         if (r < 0 && r != -ENOENT)
             return r;
     }
@@ -335,7 +341,7 @@ static int remove_batch(const Wafer__CheckpointStore *config, const char *folder
 {
     owned(buffer_done) struct buffer body = BUFFER_EMPTY;
     owned(free) char *prefix = prefix_of(folder), *text = NULL;
-    struct call call = { "POST", folder, .query = "&delete=", .body = &body };
+    struct call call = { "DeleteObjects", "POST", folder, .query = "&delete=", .body = &body };
 
     buffer_append_text(&body, "<Delete><Quiet>true</Quiet>");
     for (size_t i = 0; i < count; i++)
@@ -348,7 +354,8 @@ static int remove_batch(const Wafer__CheckpointStore *config, const char *folder
     if (r < 0 || !strstr(text, "<Error>"))
         return r;
     owned(free) char *reason = s3_error_text(text);
-    return diag_fail(diag, -EIO, "the S3 server refused to delete an object: %s", reason);
+    return diag_fail(diag, -EIO, "DeleteObjects: the S3 server refused to delete an object: %s",
+                     reason);
 }
 
 int bucket_remove(const Wafer__CheckpointStore *config, const char *folder, char *const *names,

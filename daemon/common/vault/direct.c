@@ -92,7 +92,8 @@ static int explain(int error, struct diag *diag)
 static int read_object(const Wafer__PieceAccess *access, const struct buffer *expected,
                        struct buffer *ret, struct diag *diag)
 {
-    const struct s3_request request = { .method = "GET",
+    const struct s3_request request = { .name = "GetObject",
+                                        .method = "GET",
                                         .url = access->get_url,
                                         .proxy = access->proxy,
                                         .ca = access->ca.data,
@@ -136,7 +137,8 @@ static int send_object(const Wafer__PieceAccess *access, const struct buffer *by
                        const uint32_t *crc, struct s3_reply *ret, struct diag *diag)
 {
     const struct s3_headers headers = s3_piece_headers(bytes->length, crc);
-    const struct s3_request request = { .method = "PUT",
+    const struct s3_request request = { .name = "PutObject",
+                                        .method = "PUT",
                                         .url = access->put_url,
                                         .headers = &headers,
                                         .proxy = access->proxy,

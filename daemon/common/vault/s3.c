@@ -293,8 +293,8 @@ static int explain_status(struct s3_reply *reply, struct buffer *body, struct di
                      is_elsewhere ? reply->region : "");
 }
 
-int s3_send(const struct s3_request *request, struct s3_reply *ret, struct buffer *ret_body,
-            struct diag *diag)
+static int exchange_once(const struct s3_request *request, struct s3_reply *ret,
+                         struct buffer *ret_body, struct diag *diag)
 {
     struct http_client *client = thread_client();
     const char *headers[1 + S3_HEADERS_MAX + 1] = { "Content-Type:" }; /* sends none */
@@ -335,6 +335,14 @@ int s3_send(const struct s3_request *request, struct s3_reply *ret, struct buffe
                          request->proxy ? " through the proxy" : "",
                          http_client_error(client, result));
     return 0;
+}
+
+int s3_send(const struct s3_request *request, struct s3_reply *ret, struct buffer *ret_body,
+            struct diag *diag)
+{
+    int r = exchange_once(request, ret, ret_body, diag);
+
+    return r < 0 ? diag_prefix(diag, r, "%s", request->name) : 0;
 }
 
 bool s3_should_retry(int error, unsigned tries)

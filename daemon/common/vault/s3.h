@@ -1,7 +1,7 @@
 /* s3 — a blocking client of S3. Every request uses a presigned URL (signature version 4), so a host
  * that transfers pieces needs no credentials.
  *
- * Errors  0, or a negative errno with the reason in `diag`, which never holds a URL
+ * Errors  0, or a negative errno with the reason in `diag`, which names the request and never a URL
  *         -ENOENT: no such object; -EEXIST: it exists; -EBUSY: the server is overloaded;
  *         -ETIMEDOUT; -EAGAIN: another failure that may pass; -EIO */
 #ifndef WAFERD_VAULT_S3_H
@@ -42,6 +42,7 @@ char *s3_presign(const struct s3_signer *signer, const char *method, const char 
                  const char *query, const struct s3_headers *headers);
 
 struct s3_request {
+    const char *name; /* for errors: the operation in AWS's reference, such as GetObject */
     const char *method, *url;
     const struct s3_headers *headers; /* that `url` was signed with, or NULL */
     const char *proxy;                /* or NULL */
