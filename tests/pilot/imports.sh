@@ -81,6 +81,11 @@ new board && run 0 pilot import board "$folder/wandb.csv" --arm candidate && err
     run 0 pilot import board "$folder/board.csv" --arm baseline --map quality=Value && err_has 'without the start-up' &&
     reports board '.candidate.mean.outside_steps_s == 100 and .baseline.mean.time_to_target_s == 400 and .runs[1].time_estimated'
 ok 'a TensorBoard download gives an estimated time, and a mapped _step counts steps'
+resumed_at() { printf '%s\n' 'Wall time,Step,Value' 1759900000,100,3 1759900200,300,2.6 "1759900300,$1,2.8" 1759900600,400,2.2 >"$folder/board.csv"; }
+new resumed && resumed_at 100 && run 65 pilot import resumed "$folder/board.csv" --arm baseline --map quality=Value && err_has 'the step goes back' &&
+    resumed_at 200 && run 0 pilot import resumed "$folder/board.csv" --arm baseline --map quality=Value && err_has 'read 4 rows as the history of one run' &&
+    reports resumed '.baseline.mean.step_latency_ms == 2000'
+ok 'the download of a resumed run is one run, but two runs from the first step are not'
 
 free=$(for category in porting data_movement storage networking monitoring support supply_path; do
     printf '{category: %s, per_run: 1 EUR},' "$category"

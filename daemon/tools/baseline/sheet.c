@@ -206,13 +206,23 @@ static int add_steps(const struct import *import, double first_step, double firs
     return 0;
 }
 
+/* A resumed run repeats the steps since its checkpoint, at a later time. A second run in the same
+ * file would begin at the first step again. */
+static bool is_resumption(const struct sheet *sheet, const struct point *first,
+                          const struct point *before, const struct point *point)
+{
+    return point->step > first->step &&
+           seconds_at(sheet, point->row, FIELD_CLOCK) > seconds_at(sheet, before->row, FIELD_CLOCK);
+}
+
 /* Each field has its last value. The rows may be in descending order. */
 static int read_history(const struct import *import, const struct sheet *sheet,
                         const struct point *points, size_t count, Wafer__BaselineRun *run,
                         struct diag *diag)
 {
     bool is_reversed = points[0].step > points[count - 1].step, is_reached = false;
-    double step = -INFINITY, first_step = NAN, first_s = NAN;
+    const struct point *first = &points[is_reversed ? count - 1 : 0], *before = first;
+    double first_step = NAN, first_s = NAN;
 
     for (size_t i = 0; i < count; i++) {
         const struct point *point = &points[is_reversed ? count - 1 - i : i];
@@ -221,12 +231,14 @@ static int read_history(const struct import *import, const struct sheet *sheet,
             run->failed = false; /* an earlier NaN was a missing value */
         if (read_row(import, sheet, point->row, run, diag) < 0)
             return -EINVAL;
-        if (point->step < step || run->duration_s < before_s)
+        bool goes_back = point->step < before->step && !is_resumption(sheet, first, before, point);
+        if (goes_back || run->duration_s < before_s)
             return diag_fail(diag, -EINVAL,
                              "row %zu: the %s goes back within the history of one run; name each "
                              "run in a column 'run', or give one file for each run",
-                             sheet->rows[point->row].number, point->step < step ? "step" : "time");
-        step = point->step;
+                             sheet->rows[point->row].number, goes_back ? "step" : "time");
+        before = point;
+        double step = point->step;
         if (isnan(first_s) && run->has_duration_s) {
             first_step = step;
             first_s = run->duration_s;
@@ -241,7 +253,7 @@ static int read_history(const struct import *import, const struct sheet *sheet,
     }
     if (!counts_steps(import, sheet))
         return 0;
-    return add_steps(import, first_step, first_s, step, run, diag);
+    return add_steps(import, first_step, first_s, before->step, run, diag);
 }
 
 /* A clock does not say when the run began, so it gives only the latency of a step. */
