@@ -547,6 +547,12 @@ int connection_find_user(struct connection *connection, const char *name, bool *
         *ret_found = true;
         *ret_uid = response->accounts->users[0]->id;
     }
+    /* The portable archive cannot load every NSS module, and then knows no name for the caller. */
+    const char *own = connection->ssh ? NULL : getenv("USER");
+    if (!exit && !*ret_found && own && strcmp(own, name) == 0) {
+        *ret_found = true;
+        *ret_uid = geteuid();
+    }
     return exit;
 }
 
