@@ -55,6 +55,18 @@ touch unconfirmed && trains && same "$(piece_requests 'GET 200')" 1
 ok 'a piece whose checksum the server ignores is read back'
 touch no-checksums && trains && same "$(piece_requests 'GET 200')" 1 && exports "$id"
 ok 'a server without checksums has its pieces read back'
+rm no-checksums unconfirmed && touch unconditional && doctor 1 && out_has 'allow_overwrite): PutObject: the S3 server answered 501' &&
+    use "s3: '$server/wafer/site', $keys, allow_overwrite: true" && doctor 0 && trains && exports "$id"
+ok 'a server without conditional writes is named, and works with allow_overwrite'
+waived="s3: '$server/wafer/site', $keys, allow_overwrite: true, allow_unknown_versioning: true"
+echo denied >versioning && doctor 1 && out_has 'allow_unknown_versioning): GetBucketVersioning: the S3 server answered 403' &&
+    use "$waived" && doctor 0 && run 0 data register notes --class internal && trains --set 'data.inputs=[{id: notes}]' && exports "$id"
+ok 'a key that cannot read the versioning is named, and works with allow_unknown_versioning'
+echo Enabled >versioning && doctor 1 && out_has 'the S3 bucket has versioning'
+ok 'a bucket that reports versioning is still refused'
+echo denied >versioning && use "$waived" && run 0 data erase notes --yes --timeout "$patience" && out_has CERTIFIED && has_no_objects "$id" &&
+    same "$(grep -c "store $server/wafer/site, which may keep deleted objects" "$folder/out")" 1
+ok 'the erasure certificate lists that store as not erased'
 stop_all && sed -i "s|s3: '[^']*'|s3: 's3://wafer'|" "$site" && ! wafer doctor --config "$site" >found 2>&1 && grep -q 'must name the server' found
 ok 'an s3:// address gets advice'
 finish

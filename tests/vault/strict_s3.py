@@ -11,6 +11,8 @@ logged to `requests`. Files in the current directory change its behaviour:
     no-checksums   it does not implement x-amz-checksum-*
     unconfirmed    it accepts a checksum without confirming it
     no-batch       it does not implement DeleteObjects
+    unconditional  it does not implement If-None-Match, as Backblaze B2
+    versioning     the bucket's versioning status, or "denied", as for an object key of Cloudflare R2
 """
 
 import base64
@@ -123,7 +125,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def use_bucket(self, bucket, query, body):
         if "versioning" in query:
-            return b"<VersioningConfiguration/>"
+            status = setting("versioning").strip()
+            if status == "denied":
+                raise S3Error(403, "AccessDenied", "Access Denied")
+            element = status and f"<Status>{status}</Status>"
+            return f"<VersioningConfiguration>{element}</VersioningConfiguration>".encode()
         if "delete" not in query:
             return self.list_bucket(bucket, query)
         if setting("no-batch"):
@@ -143,6 +149,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             pathlib.Path("flip").unlink()
             body = bytes([body[0] ^ 1]) + body[1:]
         self.check_body(body)
+        if self.headers["If-None-Match"] and setting("unconditional"):
+            raise S3Error(501, "NotImplemented", "A header you provided is not implemented.")
         if self.headers["If-None-Match"] and file.exists():
             raise S3Error(412, "PreconditionFailed", "The object exists.")
         file.parent.mkdir(parents=True, exist_ok=True)

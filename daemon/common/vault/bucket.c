@@ -116,7 +116,9 @@ struct call {
     const char *query;         /* may be NULL */
     const struct buffer *body; /* may be NULL */
     size_t limit_bytes;        /* of the reply */
-    long status;               /* the result */
+    bool is_optional;          /* a refusal is expected, and is not worth another try */
+    long status;               /* this and the next are results */
+    bool is_unavailable;
 };
 
 static size_t bucket_length(const char *path)
@@ -171,9 +173,14 @@ static int send_once(const Wafer__CheckpointStore *config, struct call *call, st
                                         .limit_bytes = call->limit_bytes };
     r = s3_send(&request, &reply, ret, diag);
     call->status = reply.status;
+    bool has_learned = learn(&session, call->path, &reply);
+    /* AWS also says AccessDenied of a request that was signed with the wrong time. */
+    call->is_unavailable = reply.is_unavailable && !has_learned;
+    if (call->is_optional && call->is_unavailable)
+        return -EIO;
     if (r == -EAGAIN && reply.status / 100 == 4)
         s3_credentials_doubt();
-    return learn(&session, call->path, &reply) && r < 0 ? -EAGAIN : r;
+    return has_learned && r < 0 ? -EAGAIN : r;
 }
 
 static int send_call(const Wafer__CheckpointStore *config, struct call *call, struct buffer *ret,
@@ -214,10 +221,16 @@ static int ask_bucket(const Wafer__CheckpointStore *config, struct call *call, c
 int bucket_check(const Wafer__CheckpointStore *config, const char *folder, struct diag *diag)
 {
     owned(free) char *text = NULL;
-    int r = ask_bucket(
-        config, &(struct call){ "GetBucketVersioning", "GET", folder, .query = "&versioning=" },
-        "<VersioningConfiguration", &text, diag);
+    struct call call = { "GetBucketVersioning", "GET", folder,
+                         .query = "&versioning=", .is_optional = config->allow_unknown_versioning };
+    int r = ask_bucket(config, &call, "<VersioningConfiguration", &text, diag);
 
+    if (call.is_unavailable && call.is_optional)
+        return 0;
+    if (call.is_unavailable)
+        return diag_prefix(diag, r,
+                           "cannot tell whether the bucket keeps deleted objects (see "
+                           "checkpoint_store.allow_unknown_versioning)");
     if (r == 0 && (strstr(text, ">Enabled</Status>") || strstr(text, ">Suspended</Status>")))
         return diag_fail(diag, -ENOTSUP,
                          "the S3 bucket has versioning, so deleted checkpoints would remain; use "
@@ -229,7 +242,7 @@ int bucket_sign(const Wafer__CheckpointStore *config, const char *path, size_t p
                 const uint32_t *crc32, Wafer__PieceAccess *ret, struct diag *diag)
 {
     owned(session_done) struct session session = { .origin = NULL };
-    const struct s3_headers headers = s3_piece_headers(put_bytes, crc32);
+    const struct s3_headers headers = s3_piece_headers(put_bytes, crc32, config->allow_overwrite);
     int r = known_facts().has_answered ? 0 : bucket_check(config, path, diag);
 
     if (r < 0 && !known_facts().has_answered)
@@ -243,6 +256,7 @@ int bucket_sign(const Wafer__CheckpointStore *config, const char *path, size_t p
         ret->put_url = s3_presign(&session.signer, "PUT", session.path, "", &headers);
         SET(ret, signs_crc32, true);
         SET(ret, read_back, config->read_back);
+        ret->has_may_overwrite = ret->may_overwrite = config->allow_overwrite;
     }
     ret->proxy = text_copy(config->proxy);
     ret->has_ca = session.ca.length > 0;

@@ -22,7 +22,8 @@ unsigned bucket_url_lifetime_s(const Wafer__CheckpointStore *config);
 int bucket_sign(const Wafer__CheckpointStore *config, const char *path, size_t put_bytes,
                 const uint32_t *crc32, Wafer__PieceAccess *ret, struct diag *diag);
 
-/* -ENOTSUP: the bucket of `folder` keeps deleted objects */
+/* With allow_unknown_versioning, it also succeeds if the server will not say.
+ * -ENOTSUP: the bucket of `folder` keeps deleted objects */
 int bucket_check(const Wafer__CheckpointStore *config, const char *folder, struct diag *diag);
 /* The objects and folders directly in `folder` whose names begin with `start`. */
 int bucket_list(const Wafer__CheckpointStore *config, const char *folder, const char *start,

@@ -136,7 +136,7 @@ struct upload {
 static int send_object(const Wafer__PieceAccess *access, const struct buffer *bytes,
                        const uint32_t *crc, struct s3_reply *ret, struct diag *diag)
 {
-    const struct s3_headers headers = s3_piece_headers(bytes->length, crc);
+    const struct s3_headers headers = s3_piece_headers(bytes->length, crc, access->may_overwrite);
     const struct s3_request request = { .name = "PutObject",
                                         .method = "PUT",
                                         .url = access->put_url,
@@ -165,7 +165,8 @@ static int send_with_checksum(const struct upload *upload, struct s3_reply *ret,
     return send_object(access, upload->bytes, &crc, ret, diag);
 }
 
-/* Returns 1 if the store has verified the bytes. -EEXIST: nothing is ever replaced */
+/* Returns 1 if the store has verified the bytes. -EEXIST: the object exists, and may not be
+ * replaced */
 static int write_object(const struct upload *upload, const Wafer__PieceAccess *access,
                         struct diag *diag)
 {
@@ -185,6 +186,9 @@ static int write_object(const struct upload *upload, const Wafer__PieceAccess *a
     r = send_object(access, upload->bytes, NULL, &reply, diag);
     if (has_tried && r == 0)
         refuses_checksums = true;
+    if (reply.status == 501 && !access->may_overwrite)
+        diag_prefix(diag, r,
+                    "the server may lack If-None-Match (see checkpoint_store.allow_overwrite)");
     return r;
 }
 

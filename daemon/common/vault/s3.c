@@ -42,13 +42,14 @@ static void add_checksum(struct s3_headers *headers, const char *name, const voi
                sodium_bin2base64(text, sizeof(text), sum, length, sodium_base64_VARIANT_ORIGINAL));
 }
 
-struct s3_headers s3_piece_headers(size_t bytes, const uint32_t *crc32)
+struct s3_headers s3_piece_headers(size_t bytes, const uint32_t *crc32, bool may_overwrite)
 {
     struct s3_headers headers = { .count = 0 };
     owned(free) char *length = text_format("%zu", bytes);
 
     add_header(&headers, "content-length", length);
-    add_header(&headers, "if-none-match", "*");
+    if (!may_overwrite)
+        add_header(&headers, "if-none-match", "*");
     if (crc32)
         add_checksum(&headers, CHECKSUM_HEADER, &(uint32_t){ htobe32(*crc32) }, sizeof(*crc32));
     return headers;
@@ -286,6 +287,8 @@ static int explain_status(struct s3_reply *reply, struct buffer *body, struct di
     owned(free) char *text = s3_error_text(document);
 
     set_region(reply, region);
+    reply->is_unavailable =
+        reply->status == 405 || reply->status == 501 || strcmp(code, "AccessDenied") == 0;
     bool is_elsewhere = reply->status / 100 == 3 && *reply->region;
     return diag_fail(diag, error_of(reply->status, code), "the S3 server answered %ld%s%s%s%s",
                      reply->status, *text ? " " : "", text,

@@ -23,8 +23,9 @@ struct s3_headers {
     size_t count;
 };
 
-/* Of a PUT that can only create an object of this size. `crc32` may be NULL. */
-struct s3_headers s3_piece_headers(size_t bytes, const uint32_t *crc32);
+/* Of a PUT of this size, which can only create the object unless `may_overwrite` is set. `crc32`
+ * may be NULL. */
+struct s3_headers s3_piece_headers(size_t bytes, const uint32_t *crc32, bool may_overwrite);
 /* Of any other request with a body. */
 struct s3_headers s3_body_headers(const struct buffer *body);
 
@@ -59,6 +60,7 @@ struct s3_reply {
     time_t date_s;
     char region[S3_REGION_SIZE]; /* of the bucket */
     bool has_verified;           /* the server confirmed the request's checksum */
+    bool is_unavailable;         /* the server lacks the operation, or the key's policy denies it */
 };
 
 /* Replaces the contents of `ret_body`. */

@@ -111,6 +111,26 @@ void piece_access_prepare(struct daemon *daemon)
     vault_set_site_id(daemon->vault, hash64(signer.key, strlen(signer.key)));
 }
 
+static void clear_if_listed(void *note, const char *line)
+{
+    if (strcmp(note, line) == 0)
+        *(char *)note = '\0';
+}
+
+/* Every later erasure certificate lists the store, even after the site has stopped using it. */
+static int note_unknown_versioning(const struct daemon *daemon, struct diag *diag)
+{
+    const Wafer__CheckpointStore *store = store_of(daemon);
+
+    if (!store || !store->s3 || !store->allow_unknown_versioning)
+        return 0;
+    owned(free) char *note = text_format(
+        "the checkpoint store %s, which may keep deleted objects (allow_unknown_versioning)",
+        store->s3);
+    int r = store_backups(daemon->settings->state_dir, clear_if_listed, note, diag);
+    return r < 0 || !*note ? r : store_note_copy(daemon->settings->state_dir, note, diag);
+}
+
 /* The socket outlasts the controller, so that agents wait for it, and the setting, so that they
  * still find earlier pieces. */
 int piece_access_begin(struct daemon *daemon, struct diag *diag)
@@ -118,9 +138,10 @@ int piece_access_begin(struct daemon *daemon, struct diag *diag)
     owned(free) char *path = vault_access_socket(daemon->vault);
 
     piece_access_prepare(daemon);
-    if (unlink(path) < 0 && !store_of(daemon))
-        return 0;
-    int r = channel_listen(path);
+    int r = note_unknown_versioning(daemon, diag);
+    if (r < 0 || (unlink(path) < 0 && !store_of(daemon)))
+        return r;
+    r = channel_listen(path);
     if (r >= 0 && chmod(path, 0600) < 0)
         r = -errno;
     if (r >= 0)
