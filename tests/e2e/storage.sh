@@ -18,8 +18,9 @@ begin quota && run 0 quota set "$me" --set storage=2M && run 0 submit --set proj
 ok 'a job that fills the storage quota of its user returns to pending'
 within 20 agree "$me" 1 && agree project:nlp 1
 ok 'user and project are charged the size of its checkpoints'
-run 0 cancel 1 && kill_daemon && begin quota && run 0 submit "$folder/short.yaml" && is 2 .reason.code QuotaUser
-ok 'checkpoints of an ended job count, also after a restart'
+run 0 cancel 1 && kill_daemon && begin quota && run 0 submit "$folder/short.yaml" && is 2 .reason.code QuotaUser &&
+    err_has 'of 2M of storage, so the job waits'
+ok 'checkpoints of an ended job count, also after a restart, and the submission says so'
 run 0 quota set project:nlp --set storage=2M && run 0 quota set "$me" --reset && run 0 wait --timeout "$patience" 2 &&
     run 0 submit --set project=nlp "$folder/short.yaml" && is 3 .reason.code QuotaProject
 ok 'a project quota blocks only that project'

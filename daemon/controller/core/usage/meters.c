@@ -519,6 +519,17 @@ static char *overrun_text(const struct core *core, const struct quota *quota,
                        needed_text, unit, whose, left_text);
 }
 
+static char *full_storage_text(const struct core *core, const struct quota *quota)
+{
+    if (!storage_is_spent(core, quota))
+        return NULL;
+    owned(free) char *whose = subject(core, quota->kind, quota->uid, quota->name);
+    owned(free) char *used = storage_text(core, quota);
+    return text_format("%s has used %s, so the job waits; free storage with "
+                       "'wafer ckpt prune --all ID'",
+                       whose, used);
+}
+
 char *meter_overrun_warning(const struct core *core, const struct quota_party *party,
                             const struct job_terms *terms, uint32_t systems, uint64_t job_count)
 {
@@ -532,7 +543,7 @@ char *meter_overrun_warning(const struct core *core, const struct quota_party *p
     const struct meter_reading need = { saturate((__int128)system_us * job_count),
                                         saturate((__int128)cost_micro * job_count) };
     quotas_limits(core, party, limits);
-    for (enum quota_kind kind = 0; kind < QUOTA_KINDS && system_us && !warning; kind++) {
+    for (enum quota_kind kind = 0; kind < QUOTA_KINDS && !warning; kind++) {
         if (!is_metered(&limits[kind]))
             continue;
         /* A party without jobs has no quota object. */
@@ -541,7 +552,9 @@ char *meter_overrun_warning(const struct core *core, const struct quota_party *p
                                      .limits = limits[kind],
                                      .name = kind == QUOTA_QUEUE ? party->pool->name
                                                                  : (char *)party->project };
-        warning = overrun_text(core, &quota, &need);
+        warning = full_storage_text(core, &quota);
+        if (!warning && system_us)
+            warning = overrun_text(core, &quota, &need);
     }
     return warning;
 }

@@ -78,8 +78,8 @@ char *meter_text(const struct core *core, const struct quota *quota);
 char *meter_budget_text(const struct core *core, const struct quota *quota);
 /* What a budget of the party warns of; NULL: nothing. The caller frees. */
 char *meter_warning(const struct core *core, const struct quota_party *party);
-/* A warning if `job_count` such jobs would reach a hard limit of the party before their time limit;
- * otherwise NULL. The caller frees. */
+/* A warning if `job_count` such jobs would reach a hard limit of the party before their time limit,
+ * or if its storage quota is spent; otherwise NULL. The caller frees. */
 char *meter_overrun_warning(const struct core *core, const struct quota_party *party,
                             const struct job_terms *terms, uint32_t systems, uint64_t job_count);
 
