@@ -5,6 +5,7 @@ SH_LOG_COMPILER = $(top_srcdir)/tests/run-script
 if HAVE_CHECK
 include tests/dst/local.mk
 endif
+include tests/combinations/local.mk
 include tests/programs/local.mk
 include tests/slurm/local.mk
 include tests/standby/local.mk

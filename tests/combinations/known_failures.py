@@ -1,0 +1,75 @@
+"""The checks that are known to fail. A row fails if such a check passes, so a fix must remove its entry here.
+
+An entry has the names of the checks, a test for the rows in which they fail, and the reason.
+It must hold for every seed.
+"""
+
+
+def has_output_dir(row):
+    return row.files == "output-dir" or (row.files == "tmpdir" and row.policy != "restricted")
+
+
+def skips_backups(row):
+    return row.vault == "full" and has_output_dir(row)
+
+
+def runs_on_added_host(row):
+    return row.where == "added-host" and row.on != "simulated"
+
+
+def ends_on_other_host(row):
+    return row.where in ("added-host", "slurm") and (row.on == "simulated") == (row.event == "fallback")
+
+
+def loses_backup(row):
+    is_freed = row.vault == "freed" and has_output_dir(row) and row.where != "site" and not ends_on_other_host(row)
+    return is_freed or skips_backups(row)
+
+
+KNOWN_FAILURES = [
+    (
+        "steps",
+        lambda row: row.how == "array" and row.files == "snapshot" and row.event == "torn-save",
+        "A directory such as out2 is taken for the save, in place of the last.pkl in it.",
+    ),
+    (
+        "steps",
+        lambda row: row.event == "cancel" and skips_backups(row),
+        "A resumed job ignores a save that has no backup.",
+    ),
+    (
+        "next",
+        lambda row: row.next in ("export", "init-from") and loses_backup(row),
+        "A model without a backup cannot be exported, and no job can start from it.",
+    ),
+    (
+        "next",
+        lambda row: row.how == "array" and row.next == "init-from",
+        "--init-from rejects an array task such as 7_2.",
+    ),
+    (
+        "succeeds",
+        lambda row: row.on == "fraction" and row.event == "fallback",
+        "wafer fallback refuses to move a fraction of a GPU to a pool without GPUs.",
+    ),
+    (
+        "succeeds",
+        lambda row: row.where == "site" and row.on == "two-gpus" and row.how == "sbatch",
+        "A script's node gets GPUs on two hosts of a fabric, and the job is held.",
+    ),
+    (
+        "steps devices",
+        lambda row: row.where == "site" and row.on == "two-gpus",
+        "A job that fits one host of a fabric is split across two.",
+    ),
+    (
+        "steps bystander",
+        lambda row: row.event == "away" and runs_on_added_host(row),
+        "An added host stops its jobs while the controller's machine sleeps.",
+    ),
+    (
+        "says-so",
+        lambda row: row.files == "snapshot" and row.next == "after",
+        "A job that depends on a snapshot job is not told that the outputs are only in the vault.",
+    ),
+]

@@ -1,0 +1,258 @@
+"""The dimensions of the test, the set-up of each value, and the pairs that Waferd does not support."""
+
+import sites
+from job import MODEL, Program, exported, read
+from sites import BIN, CONTROL, PATIENCE_S, PROJECT, wait_for
+
+# ---- How: submits the job, and returns the finished command ----
+
+
+def wafer_run(job, *flags):
+    flags = ["--name", "train", "--launch", "plain", *job.devices.flags, *job.flags, *flags]
+    return job.site.wafer("run", "--detach", *flags, *job.command, check=False)
+
+
+def job_file(job):
+    job.write_file()
+    return job.site.wafer("submit", "job.yaml", check=False)
+
+
+def batch_script(job):
+    """sbatch has no options for Waferd's own features. `wafer submit` takes the same script with them."""
+    directive = job.devices.directive
+    (PROJECT / "job.sh").write_text(f"#!/bin/sh\n#SBATCH -J train {directive or ''}\n{' '.join(job.command)}\n")
+    flags = job.flags + ([] if directive else job.devices.flags)
+    command = ["wafer", "submit", *flags] if flags else [BIN / "slurm-bin/sbatch"]
+    return job.site.call(*command, "job.sh", check=False)
+
+
+def array(job):
+    return wafer_run(job, "--array", "1-2")
+
+
+# ---- Files ----
+
+
+def output_directory(job):
+    job.directory, job.has_output_dir = "out", True
+    directory = "out${WAFER_ARRAY_INDEX}" if job.row.how == "array" else "out"
+    job.add({"checkpoint.output_dir": directory}, "--output-dir", directory)
+
+
+def snapshot(job):
+    job.directory, job.has_snapshot = "out", True
+    job.add({"program.snapshot": {}}, "--snapshot")
+
+
+def temporary_directory(job):
+    job.styles.append("scratch")
+    if job.row.policy != "restricted":
+        output_directory(job)
+
+
+# ---- Policy ----
+
+
+def quota(job):
+    """It has room for the bystander, one task and an urgent job."""
+    job.site.set_quota(systems=4, default_limit="1h", max_limit="2h", system_hours={"max": 100, "window": "30d"})
+
+
+def restricted_data(job):
+    job.site.accept_restricted_data()
+    job.site.wafer("data", "register", "survey", "--class", "restricted", user=job.site.operator)
+    job.add({"data.inputs": [{"id": "survey"}]}, "--data", "survey")
+
+
+# ---- Vault: up to the `yield` before the submission, and the rest after the job has succeeded ----
+
+
+def roomy_vault(job):
+    yield
+
+
+def full_vault(job):
+    job.site.fill_vault()
+    yield
+
+
+def freed_vault(job):
+    yield
+    job.site.free_vault(job.task.id)
+
+
+# ---- Event: up to the `yield` before the submission, and the rest while the program waits after step 3 ----
+
+
+def no_event(job):
+    yield
+
+
+def crash(job, order="crash"):
+    job.add({"retry.backoff.first": "1s"})
+    if job.row.how == "sbatch":  # by default, a script that fails is not run again
+        job.add({"retry.max": 3})
+    yield
+    job.task.order(3, order)
+    job.task.wait_until("to crash", lambda: job.task.trace("crashes"))
+
+
+def torn_save(job):
+    job.styles.append("rewrite")
+    yield from crash(job, "tear")
+
+
+def cancel_and_resume(job):
+    yield
+    job.site.wafer("cancel", job.task.id)
+    job.task.becomes("CANCELLED")
+    # Exit status 75 means that the last checkpoint is still being verified.
+    wait_for("resume to accept the job", lambda: job.site.wafer("resume", job.task.id, check=False).returncode != 75)
+    job.task.id = newest_job(job.site)
+
+
+def preemption(job):
+    yield
+    site = job.site
+    idle = [s["name"] for s in site.systems() if s["pool"] == job.devices.pool and s["state"] == "UP" and not s["job"]]
+    if idle:
+        site.wafer("system", "drain", *idle, user=site.operator)
+    flags = ["--priority", "p1", *site.one_system(job.devices.pool), "--timeout", f"{PATIENCE_S}s"]
+    site.wafer("run", "--name", "urgent", *flags, "true", user=site.neighbour)
+    if idle:
+        site.wafer("system", "undrain", *idle, user=site.operator)
+    restarts(job)
+
+
+def controller_away(job):
+    yield
+    with job.site.controller_away():
+        job.task.order(3)
+        job.site.let_run(job.task)
+
+
+def fallback(job):
+    pool = "gpu" if job.devices.pool == "wafer" else "wafer"
+    job.add({"fallback.pool": pool}, "--fallback", pool)
+    yield
+    job.site.wafer("fallback", job.task.id)
+    restarts(job)
+
+
+def restarts(job):
+    job.task.wait_until("to restart", lambda: len(job.task.trace("starts")) > 1)
+
+
+# ---- Next: up to the first `yield` while the program waits after step 5; the second gives the model that it got ----
+
+
+def newest_job(site):
+    return max(item["id"] for item in site.query("ls", "--all")["items"])
+
+
+def follow(job, script, *flags):
+    """Submits a second job, which copies the model to the returned file."""
+    copy = CONTROL / "followed"
+    pool = job.task.show()["queue"]
+    flags = [*flags, *job.site.one_system(pool)]
+    job.site.wafer("run", "--detach", "--name", "next", *flags, "sh", "-c", f"{script} >{copy}")
+    return Program(job.site, "next", newest_job(job.site)), copy
+
+
+def export(job):
+    yield
+    yield exported(job.site, job.task.id, job.stored_model(job.task))
+
+
+def init_from(job):
+    yield
+    script = 'find "$WAFER_INIT_FROM" -name model.pt | xargs -r cat'  # the model, or a directory that has it
+    follower, copy = follow(job, script, "--init-from", job.task.id)
+    follower.becomes("SUCCEEDED")
+    yield read(copy)
+
+
+def dependent_job(job):
+    """Without a directory of the user, the model is only in the vault. The job must then only start after the end."""
+    model = f"out{job.task.index}/{MODEL}"
+    script = f"cat {model}" if job.directory == "out" else f"grep finishes {CONTROL}/{job.task.name}.trace"
+    follower, copy = follow(job, script, "--after", f"afterok:{job.task.id}")
+    yield
+    follower.becomes("SUCCEEDED")
+    yield read(copy) if job.directory == "out" else job.model(job.task)
+
+
+def rerun(job):
+    yield
+    job.site.wafer("rerun", "--all", job.task.id)
+    again = Program(job.site, job.task.name, newest_job(job.site))
+    again.becomes("SUCCEEDED")
+    starts = [start["step"] for start in again.trace("starts") if start["job"] == str(again.id)]
+    yield job.model(again) if set(starts) == {"0"} else f"a run that started at the steps {starts}"
+
+
+# The names of the values must differ across all dimensions.
+DIMENSIONS = {
+    "where": {
+        "personal": sites.Personal,
+        "upgraded": sites.Upgraded,
+        "added-host": sites.AddedHost,
+        "site": sites.Site,
+        "slurm": sites.SlurmPool,
+    },
+    "how": {
+        "run": wafer_run,
+        "job-file": job_file,
+        "sbatch": batch_script,
+        "array": array,
+    },
+    "on": {
+        "simulated": lambda job: job.request("wafer", 0, ["--queue", "wafer"], directive="--partition=wafer"),
+        "two-gpus": lambda job: job.request("gpu", 2, ["--gpus", "2"], {"systems.count": 2}, "--gres=gpu:2"),
+        "fraction": lambda job: job.request("gpu", 1, ["--gpus", "0.5"], {"program.gpu_fraction": 0.5}),
+        "cpus": lambda job: job.request("cpu", 0, ["--gpus", "0"], directive="--partition=cpu"),
+    },
+    "files": {
+        "output-dir": output_directory,
+        "ckpt-dir": lambda job: None,
+        "snapshot": snapshot,
+        "tmpdir": temporary_directory,
+    },
+    "vault": {
+        "roomy": roomy_vault,
+        "full": full_vault,
+        "freed": freed_vault,
+    },
+    "policy": {
+        "no-policy": lambda job: None,
+        "quota": quota,
+        "restricted": restricted_data,
+    },
+    "event": {
+        "no-event": no_event,
+        "crash": crash,
+        "torn-save": torn_save,
+        "cancel": cancel_and_resume,
+        "preemption": preemption,
+        "away": controller_away,
+        "fallback": fallback,
+    },
+    "next": {
+        "export": export,
+        "init-from": init_from,
+        "after": dependent_job,
+        "rerun": rerun,
+    },
+}
+
+# Waferd does not support these pairs, and a submission must say so with these words. Each gets one row that checks
+# only that. No other row has them. The values are in the order of their dimensions.
+UNSUPPORTED = {
+    ("slurm", "fraction"): "cannot share a GPU",
+    ("site", "full"): "of storage",
+    ("output-dir", "restricted"): "cannot have an output directory",
+    ("snapshot", "after"): "snapshot",
+}
+
+# Simulated systems exist only on the controller's host. Such a row does not count for the other pairs of its site.
+BYPASSING = {("added-host", "simulated"), ("slurm", "simulated")}
