@@ -62,6 +62,12 @@ up --replicas 1 && within 20 is_whole && cp starts starts.before && rm unblock &
     says one && cmp starts starts.before
 ok 'a request that stalls gets 504, and a server that passes its test is kept'
 
+# The pause stands for a host that is busy with other handshakes. The burst needs a new connection.
+front=$(parent_of "$(sed -n "s/^$(service '.replicas[0].job') //p" starts | tail -n 1)") && kill -STOP "$front" && { (sleep 6; kill -CONT "$front") & } &&
+    curl -sf --noproxy '*' -Z --parallel-immediate -H "Authorization: Bearer $OPENAI_API_KEY" -d '{}' --fail-early \
+        "$url/completions?[1-8]" >/dev/null 2>&1
+ok 'the only replica keeps its requests while its host is too busy to accept connections'
+
 up --stall-timeout 10m --replicas 3 --slots 1 && within 20 is_whole && occupy 3 '{"user": "silent"}' &&
     kill "$clients" && clients= && says one
 ok 'a client that leaves frees its slot'

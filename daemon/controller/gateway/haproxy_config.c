@@ -182,6 +182,7 @@ void haproxy_add_backends(const struct haproxy *self, const char *service, struc
         "  option redispatch 1\n"
         "  balance leastconn\n"
         "  retries 10\n"
+        "  timeout connect 15s\n" /* one failure marks a replica down, and its host may be busy */
         "  retry-on conn-failure 503\n"
         "  http-request set-timeout server 'str(%s:timeout),map_str_int(%s/access.map,0)'\n"
         "  http-request replace-path ^/[^/]+(/.*) \\1\n"
