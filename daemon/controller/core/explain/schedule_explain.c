@@ -83,6 +83,8 @@ char *schedule_need_text(const struct core *core, const struct job *job, uint32_
     char fraction[DECIMAL_TEXT_SIZE];
 
     decimal_format(sharing_fraction_micro(pool, job), fraction);
+    if (sharing_fraction_micro(pool, job) && sharing_runs_alone(job))
+        return text_copy("needs a GPU of its own after running out of memory on a shared one");
     if (!*names && sharing_fraction_micro(pool, job))
         return text_format("needs %s of a GPU", fraction);
     if (!*names && pool && pool->is_cpu && wanted == 1 && entry_cpus(&job->entry))
@@ -118,6 +120,13 @@ static void explain_resources(const struct core *core, const struct job *job, ui
                              : text_format("%s, %u free", need, free);
     if (ret->is_brief)
         return;
+    const struct system *full = sharing_find_without_memory(core, job);
+    if (full) {
+        owned(free) char *detail = ret->detail;
+        ret->detail = text_format("%s; %s cannot take another job now, because of its memory or "
+                                  "its compute mode",
+                                  detail, full->state.name);
+    }
     const struct job *blocker =
         is_short ? blocker_sharing(core, job, wanted) : blocker_running(core, job, wanted);
     ret->blocker_job = blocker ? blocker->state.id : 0;

@@ -145,6 +145,21 @@ static bool has_memory_for(const struct system *system, const struct job *job)
            (!gpu->checks_room || requested_micro(job) <= gpu->room_micro);
 }
 
+const struct system *sharing_find_without_memory(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+    bool may_share = sharing_fraction_micro(pool, job) && pool->shared && !sharing_runs_alone(job);
+
+    for (size_t i = 0; may_share && i < core->host_count; i++)
+        list_foreach (&core->hosts[i]->systems, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, host_link);
+            if (system->pool == pool && system->sharer_count && sharing_admits(system, job) &&
+                named_allows(core, job, system) && !has_memory_for(system, job))
+                return system;
+        }
+    return NULL;
+}
+
 bool sharing_on_end(struct core *core, const struct job *job, bool was_refused,
                     const Wafer__ProgramExit *exit)
 {

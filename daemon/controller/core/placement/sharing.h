@@ -64,6 +64,8 @@ struct system *sharing_find(const struct core *core, const struct job *job,
 struct system *sharing_find_for_first(struct pool *pool, const struct job *job);
 /* Whether no job can join those on the GPU until one of them ends. */
 bool sharing_is_closed(const struct system *system);
+/* A used GPU that the pending job's fraction fits on, but that is closed to it; or NULL. */
+const struct system *sharing_find_without_memory(const struct core *core, const struct job *job);
 /* Call before the end of an attempt is recorded. `was_refused` means that the agent found no room.
  * Returns true if the job ran out of memory on a GPU that it has shared. */
 bool sharing_on_end(struct core *core, const struct job *job, bool was_refused,
