@@ -2,7 +2,7 @@
 
 fast and slow obey ignore_eos, and differ in speed. strict rejects ignore_eos and max_tokens.
 brief ends every answer after 6 tokens. bare sends all tokens in one chunk, without usage.
-flaky fails every second request.
+flaky fails every second request. base has no chat template, and answers only /completions.
 hidden bills 90% of an answer as reasoning that it does not send, and apart does so outside completion_tokens.
 trial has a rate limit after 3 requests, and spent from the start. busy answers 429 as Waferd's gateway does.
 GET /count gives the number of requests so far.
@@ -56,11 +56,15 @@ class Handler(BaseHTTPRequestHandler):
             return self.reply(429, '{"message": "Requests per minute limit exceeded"}')
         if kind == "strict" and ("ignore_eos" in body or "max_tokens" in body):
             return self.reply(422, '{"error": {"message": "unsupported parameter"}}')
+        if kind == "base" and "prompt" not in body:
+            return self.reply(400, '{"error": {"message": "the model has no chat template"}}')
         if kind == "flaky" and next(flaky_requests) % 2:
             return self.reply(500, '{"error": {"message": "overloaded"}}')
         limit = body.get("max_tokens") or body["max_completion_tokens"]
         is_full = kind == "strict" or (kind != "brief" and body.get("ignore_eos"))
         chunk = {"choices": [{"delta": {"content": "word"}, "finish_reason": "length" if is_full else "stop"}]}
+        if kind == "base":
+            chunk["choices"][0]["text"] = chunk["choices"][0].pop("delta")["content"]
         if kind != "bare":
             chunk["usage"] = {"prompt_tokens": 1000, "completion_tokens": limit if is_full else 6}
         if kind in ("hidden", "apart", "mute", "open", "inline"):

@@ -67,6 +67,8 @@ run 1 -o json serve bench "$(url brief)" --peak --duration 2s --slo ttft=1m && h
 ok 'short answers have no peak load, and a full answer needs no usage'
 
 once() { run 0 -o json serve bench "$(url "$1")" --rate 1 --duration 0.1s --tokens 16/200; }
+once base && holds '.rounds[0] | .failed == 0 and .tokens_out == 200 and .ttft_ms.p50 > 0'
+ok 'a base model is measured through /completions'
 # The time between the first and the last token, as the benchmark computes it, lies within the whole answer.
 spread() { holds ".rounds[0] | .requests == 1 and ((.ttft_ms.p50 + .tpot_ms.p50 * ($1 - 1)) / .latency_ms.p50 | . > $2 and . < 1.05)"; }
 once hidden && err_has '180 reasoning tokens' && spread 20 0.3 &&

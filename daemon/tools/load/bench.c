@@ -20,8 +20,15 @@ enum { OPEN_MAX = 4096, PEAK_ROUNDS = 24, MODEL_NAME_BYTES = 200 };
 enum measure { TTFT, TPOT, LATENCY, MEASURES };
 #define PEAK_PRECISION 1.1
 
-/* Some hosted APIs reject a field that others need. A dialect is a set of these bits. */
-enum { WITHOUT_IGNORE_EOS = 1, WITH_COMPLETION_TOKENS = 2, WITHOUT_USAGE = 4, DIALECTS = 8 };
+/* Some hosted APIs reject a field that others need, and a model without a chat template rejects
+ * every chat request. A dialect is a set of these bits. */
+enum {
+    WITHOUT_IGNORE_EOS = 1,
+    WITH_COMPLETION_TOKENS = 2,
+    WITHOUT_USAGE = 4,
+    WITHOUT_CHAT = 8,
+    DIALECTS = 16,
+};
 
 struct bench {
     double rate, clients, seconds, tokens_in, tokens_out, ttft_s, tpot_s;
@@ -48,7 +55,7 @@ static void read_reply(struct request *request, const char *text, size_t length)
     const json_t *choice = json_array_get(json_object_get(reply, "choices"), 0);
     const json_t *error = json_object_get(reply, "error");
     const char *finish = json_string_value(json_object_get(choice, "finish_reason"));
-    size_t bytes = 0;
+    size_t bytes = request->call.on_data ? json_string_length(json_object_get(choice, "text")) : 0;
 
     for (size_t i = 0; i < ELEMENTS(texts); i++) {
         size_t part =
@@ -103,9 +110,12 @@ static void send_request(const struct bench *bench, struct traced_request size, 
     for (unsigned i = 0; i < WORDS_LEAST || i + TASK_TOKENS < size.tokens_in; i++)
         buffer_append(&prompt, words + 4 * (lrand48() % 16), 4);
     buffer_append_text(&prompt, task);
-    json_auto_t *body = json_pack("{sss[{ssss%}]sisb}", "model", api_model, "messages", "role",
-                                  "user", "content", buffer_data(&prompt), prompt.length, limit,
-                                  (int)size.tokens_out, "stream", bench->streams);
+    bool is_chat = !(bench->dialect & WITHOUT_CHAT);
+    json_t *text = json_stringn((char *)buffer_data(&prompt), prompt.length);
+    json_auto_t *body =
+        json_pack("{sssosisb}", "model", api_model, is_chat ? "messages" : "prompt",
+                  is_chat ? json_pack("[{ssso}]", "role", "user", "content", text) : text, limit,
+                  (int)size.tokens_out, "stream", bench->streams);
     if (bench->streams && !(bench->dialect & WITHOUT_USAGE))
         json_object_set_new(body, "stream_options", json_pack("{sb}", "include_usage", true));
     if (!(bench->dialect & WITHOUT_IGNORE_EOS))
@@ -113,7 +123,7 @@ static void send_request(const struct bench *bench, struct traced_request size, 
     request->size = size;
     request->planned_s = planned_s;
     request->call.on_data = bench->streams ? on_events : NULL;
-    call_start(&request->call, "/chat/completions", body);
+    call_start(&request->call, is_chat ? "/chat/completions" : "/completions", body);
 }
 
 static void add_value(struct bench *bench, enum measure measure, double seconds)
@@ -335,8 +345,7 @@ ProtobufCMessage *bench_run(char **arguments)
     if (*arguments[1])
         read_trace(&bench, arguments[1]);
     srand48(getpid());
-    if (bench.is_external)
-        choose_dialect(&bench);
+    choose_dialect(&bench);
     result->schema = text_copy("wafer.serve.bench/v1");
     result->simulated = api_is_simulated;
     if (strstr(arguments[2], "peak"))
