@@ -11,3 +11,5 @@ dist_check_SCRIPTS += tests/compat/upgrade_0.4.0.sh tests/compat/programs_0.4.0.
   tests/compat/personal.sh tests/compat/releases_0.4.0.sh
 EXTRA_DIST += tests/compat/0.4.0.tar.gz tests/compat/0.4.0-programs.tar.gz tests/compat/0.4.0-bucket.tar.gz \
   tests/compat/0.4.0-personal.tar.gz tests/compat/record_personal.sh
+dist_check_SCRIPTS += tests/compat/pilots.sh
+EXTRA_DIST += tests/compat/0.5.0-pilots.tar.gz tests/compat/record_pilots.sh
