@@ -53,7 +53,9 @@ ok 'an oversized body gets 413'
 
 curl -s --noproxy '*' -Z --parallel-immediate -H "Authorization: Bearer $OPENAI_API_KEY" -d '{"user": "blocked"}' \
     "$url/completions?[1-40]" >replies 2>/dev/null &
-within 20 has '.traffic.overloaded > 0' && gets 429 && json '.error.type == "rate_limit_error"' && touch unblock && wait $! &&
+within 20 has '.traffic.overloaded > 0' && gets 429 && json '.error.type == "rate_limit_error"' &&
+    run 1 -o json serve bench "$url" --model any --rate 1 --duration 0.1s &&
+    json '.rounds[0] | .failures == [{status: 429, count: 1}] and .rate_limited == null' && touch unblock && wait $! &&
     has '.traffic | .errors == 0 and .requests > 33 and .queue_ms.p99 > 1000' && api "$full" /metrics &&
     grep -q '^waferd_service_requests_total{service="chat",result="overloaded"} [1-9]' "$folder/out"
 ok 'overload gets 429, and the queue wait is measured'

@@ -320,9 +320,10 @@ char *serving_next_step(const Wafer__PilotReport *report)
         if (!pilot_benchmark(pilot, arm))
             return text_format("Run: wafer serve bench SERVICE|URL %s", command);
         if (pilot_benchmark(pilot, arm)->rate_limited)
-            return text_format("Have the rate limit raised to %g requests/s and their tokens, and "
-                               "repeat: wafer serve bench URL %s",
-                               UNITS(pilot->spec->serving->rate), command);
+            return text_format(
+                "Have the rate limit raised, so that it allows %g such requests/s, and "
+                "repeat: wafer serve bench URL %s",
+                UNITS(pilot->spec->serving->rate), command);
         if (pilot_benchmark_is_short(pilot, arm))
             return text_format("Make the server give full answers, and repeat: wafer serve bench "
                                "SERVICE|URL %s. Or register a pilot with %s serving.tokens.",
