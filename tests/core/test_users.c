@@ -17,7 +17,7 @@
 #define ASSERT_STATE(id, name)                                                                     \
     ck_assert_int_eq(core_job(core, id)->state.state, WAFER__JOB__STATE__##name)
 
-enum { UID = 7, STAFF = 50 };
+enum { UID = 7, NEW_UID = 8, STAFF = 50 };
 
 static struct scenario *scenario;
 static struct core *core;
@@ -57,11 +57,16 @@ static void denied(uid_t uid, const char *line, const char *reason)
     ck_assert_msg(strstr(answer, " E_DENIED") && strstr(answer, reason), "%s: %s", line, answer);
 }
 
-static void log_in(const char *name, const char *home, const char *group)
+static void log_in_as(uid_t uid, const char *name, const char *home, const char *group)
 {
     scenario->input =
-        (struct input){ .type = INPUT_LOGIN, .login = &(struct login){ UID, name, home, group } };
+        (struct input){ .type = INPUT_LOGIN, .login = &(struct login){ uid, name, home, group } };
     step(scenario);
+}
+
+static void log_in(const char *name, const char *home, const char *group)
+{
+    log_in_as(UID, name, home, group);
 }
 
 static void find_name(bool is_group, const char *text, uint32_t number)
@@ -150,6 +155,33 @@ START_TEST(a_renamed_account_keeps_its_jobs)
         allowed(UID, "0s ask show target.job=1");
     }
     ck_assert_str_eq(core_user(core, UID)->name, "smith");
+}
+END_TEST
+
+/* Bit 0 of the case: the entry is added late. Bit 1: ben has the old uid by then. */
+START_TEST(a_new_uid_gets_the_jobs_of_the_old_one_only_from_the_policy)
+{
+    log_in("anna", "anna", "anna");
+    allowed(UID, "0s submit");
+    if (_i & 1) {
+        log_in_as(NEW_UID, "anna", "anna", "anna");
+        denied(NEW_UID, "0s ask show target.job=1", "");
+    }
+    if (_i & 2)
+        log_in("ben", "ben", "ben");
+    set_roles(ROLES RESEARCHER("") BINDINGS("") ", renamed: [{from: anna, to: anna, from_uid: 7}]");
+    log_in_as(9, "carl", "carl", "carl");
+    denied(9, "0s ask show target.job=1", "");
+    for (int i = 0; i < 2; i++) {
+        log_in_as(NEW_UID, "anna", "anna", "anna");
+        allowed(NEW_UID, "0s ask show target.job=1");
+        ck_assert_uint_eq(core_user_uid(core, core_job(core, 1)->state.uid), NEW_UID);
+        ck_assert(core_has_former_users(core));
+        denied(UID, "0s ask show target.job=1", "");
+        restart(); /* without the entry */
+    }
+    log_in("ben", "ben", "ben");
+    denied(UID, "0s ask show target.job=1", "");
 }
 END_TEST
 
@@ -289,6 +321,7 @@ int main(void)
     tcase_add_test(tcase, a_new_account_with_an_old_uid_gets_nothing_of_the_old_one);
     tcase_add_test(tcase, a_job_from_before_any_name_belongs_to_the_first_account_seen);
     tcase_add_loop_test(tcase, a_renamed_account_keeps_its_jobs, 0, ELEMENTS(renamings));
+    tcase_add_loop_test(tcase, a_new_uid_gets_the_jobs_of_the_old_one_only_from_the_policy, 0, 4);
     tcase_add_test(tcase, a_renaming_gives_no_access_to_the_jobs_of_a_third_account);
     tcase_add_test(tcase, clients_see_the_uid_of_the_current_account_and_an_alias_of_the_former);
     tcase_add_test(tcase, a_name_in_the_policy_outlasts_a_restart_but_not_its_account);

@@ -22,6 +22,7 @@ struct recorded_export {
 struct users_table {
     struct map by_alias, policy_names; /* durable */
     struct map by_id, by_uid;          /* the second has only current accounts */
+    bool has_other_ids;                /* some account's id differs from its uid */
 };
 
 struct gids {

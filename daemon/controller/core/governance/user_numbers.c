@@ -45,7 +45,7 @@ bool core_has_former_users(const struct core *core)
 {
     const struct users_table *table = &core->governance.users;
 
-    return map_count(&table->by_alias) > map_count(&table->by_uid);
+    return table->has_other_ids || map_count(&table->by_alias) > map_count(&table->by_uid);
 }
 
 uint32_t core_user_number(const Wafer__UserState *user)

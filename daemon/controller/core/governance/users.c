@@ -17,10 +17,11 @@ void user_change(struct core *core, const Wafer__UserState *next)
     hash_exchange(core, before ? &before->base : NULL, &copy->base);
     map_put(&table->by_alias, copy->alias, copy);
     map_put(&table->by_id, copy->id, copy);
+    if (before && map_get(&table->by_uid, before->uid) == before)
+        map_remove(&table->by_uid, before->uid);
     if (!copy->is_former)
         map_put(&table->by_uid, copy->uid, copy);
-    else if (map_get(&table->by_uid, copy->uid) == before)
-        map_remove(&table->by_uid, copy->uid);
+    table->has_other_ids |= copy->id != copy->uid;
     wafer__user_state__free_unpacked(before, NULL);
     core->governance.review_owners |= copy->is_former;
 }
@@ -157,15 +158,26 @@ static bool is_name(const char *text, const char *name)
     return text && strcmp(text, name) == 0;
 }
 
-/* Whether the name is the account's own, or roles.yaml says that it is. */
-static bool is_known_as(const struct core *core, const Wafer__UserState *user, const char *name)
+/* Whether roles.yaml says that the account now logs in like this. */
+static bool is_renamed_to(const struct core *core, const Wafer__UserState *user,
+                          const struct login *login)
 {
     const Wafer__Roles *file = access_file(core->access);
 
-    for (size_t i = 0; i < file->n_renamed; i++)
-        if (is_name(file->renamed[i]->from, user->name) && is_name(file->renamed[i]->to, name))
+    for (size_t i = 0; i < file->n_renamed; i++) {
+        const Wafer__Renaming *entry = file->renamed[i];
+        if (is_name(entry->from, user->name) && is_name(entry->to, login->name) &&
+            user->uid == (entry->has_from_uid ? entry->from_uid : login->uid))
             return true;
-    return is_name(name, user->name);
+    }
+    return false;
+}
+
+static bool is_same_account(const struct core *core, const Wafer__UserState *user,
+                            const struct login *login)
+{
+    return (user->uid == login->uid && is_name(login->name, user->name)) ||
+           is_renamed_to(core, user, login);
 }
 
 /* The recorded account that the login is, or NULL for a new one. `usermod -l` keeps the home
@@ -173,20 +185,42 @@ static bool is_known_as(const struct core *core, const Wafer__UserState *user, c
 static const Wafer__UserState *find_account(const struct core *core, const struct login *login,
                                             const Wafer__UserState *current)
 {
+    bool may_be_other = core_has_former_users(core) || access_file(core->access)->n_renamed;
     const Wafer__UserState *oldest = NULL, *user;
     size_t cursor = 0;
 
-    while (core_has_former_users(core) &&
-           (user = map_next(&core->governance.users.by_alias, &cursor)))
-        if (user->uid == login->uid && is_known_as(core, user, login->name) &&
-            (!oldest || user->alias < oldest->alias))
+    while (may_be_other && (user = map_next(&core->governance.users.by_alias, &cursor)))
+        if (is_same_account(core, user, login) && (!oldest || user->alias < oldest->alias))
             oldest = user;
     if (oldest || !current)
         return oldest;
-    return is_known_as(core, current, login->name) || is_name(login->home, current->name) ||
+    return is_same_account(core, current, login) || is_name(login->home, current->name) ||
                    is_name(login->group, current->name)
                ? current
                : NULL;
+}
+
+/* What an administrator should know of the login, or NULL. The caller frees it. */
+static char *change_text(const struct core *core, const struct login *login,
+                         const Wafer__UserState *known, const Wafer__UserState *current)
+{
+    const Wafer__UserState *namesake = core_user_named(core, login->name);
+    unsigned uid = login->uid;
+
+    if (known && known->uid != uid)
+        return text_format("%s (uid %u) is now %s (uid %u)", known->name, known->uid, login->name,
+                           uid);
+    if (known && !is_name(login->name, known->name))
+        return text_format("uid %u: %s was renamed to %s", uid, known->name, login->name);
+    if (current)
+        return text_format("uid %u now belongs to %s, who gets no access to the jobs of %s; if "
+                           "they are one person, see `renamed` in waferd.policies(5)",
+                           uid, login->name, current->name);
+    if (namesake)
+        return text_format("%s now has uid %u, and gets no access to the jobs of uid %u; if they "
+                           "are one person, see `renamed` in waferd.policies(5)",
+                           login->name, uid, namesake->uid);
+    return NULL;
 }
 
 void users_on_login(struct core *core, const struct login *login)
@@ -194,14 +228,15 @@ void users_on_login(struct core *core, const struct login *login)
     const struct users_table *table = &core->governance.users;
     const Wafer__UserState *current = map_get(&table->by_uid, login->uid);
     const Wafer__UserState *known = find_account(core, login, current);
-    Wafer__UserState former, next = WAFER__USER_STATE__INIT, *users[] = { &next, &former };
+    Wafer__UserState former, next = WAFER__USER_STATE__INIT, vacancy = next, *users[3] = { &next };
     Wafer__Record record = WAFER__RECORD__INIT;
-    owned(free) char *text = NULL;
+    owned(free) char *vacancy_name = NULL;
+    uint32_t new_alias = FIRST_ALIAS + (uint32_t)map_count(&table->by_alias);
 
     if (!core_tracks_uid(core, login->uid) ||
         (known && known == current && is_name(login->name, known->name)))
         return;
-    next.alias = known ? known->alias : FIRST_ALIAS + (uint32_t)map_count(&table->by_alias);
+    next.alias = known ? known->alias : new_alias;
     next.id = known ? known->id : current ? next.alias : login->uid;
     next.uid = login->uid;
     next.name = (char *)login->name;
@@ -210,14 +245,15 @@ void users_on_login(struct core *core, const struct login *login)
     if (current && known != current) {
         former = *current;
         former.is_former = true;
-        record.n_users = 2;
+        users[record.n_users++] = &former;
     }
-    if (known && !is_name(next.name, known->name))
-        text = text_format("uid %u: %s was renamed to %s", next.uid, known->name, next.name);
-    else if (current)
-        text = text_format("uid %u now belongs to %s, who gets no access to the jobs of %s; if "
-                           "they are one person, see `renamed` in waferd.policies(5)",
-                           next.uid, next.name, current->name);
+    if (known && !known->is_former && known->uid != login->uid) {
+        vacancy.id = vacancy.alias = new_alias;
+        vacancy.uid = known->uid;
+        vacancy.name = vacancy_name = text_format("uid %u", known->uid);
+        users[record.n_users++] = &vacancy;
+    }
+    owned(free) char *text = change_text(core, login, known, current);
     record.kind = text ? WAFER__RECORD_KIND__USER_CHANGED : WAFER__RECORD_KIND__NAME_RECORDED;
     record.text = text;
     core_record(core, &record);

@@ -12,6 +12,9 @@
  * leaves and ben gets 1001. Anna's jobs keep the id 1001, and clients see them under 4290000001.
  * Ben's jobs have the id 4290000002, and clients see them under 1001.
  *
+ * An account keeps its id when roles.yaml gives it a new uid. An entry named "uid N" then takes the
+ * old uid, so that nobody who uses that uid later gets the account's id.
+ *
  * Root, the controller's own user and uids without a name have no entry: their id is their uid.
  * The functions for the shell are in core.h. */
 #ifndef WAFERD_GOVERNANCE_USERS_H
