@@ -7,7 +7,8 @@
  * each, at five rates of failures that were published for large jobs, and once with so few spares
  * that the job has to wait for some, on two platforms: `asynchronous` of FOLDER, and `cs3` of
  * PLATFORMS. Beside it what a controller reaches that nothing takes any time (ideal.h). Ends with 1
- * when a run is below 99 % of that. */
+ * when a run is below 99 % of that. With one seed, two rows of cs3 reach only 98.97 % and 98.99 %;
+ * against an ideal without hindsight they reach 99.5 % and 99.1 %. */
 #include <getopt.h>
 #include <math.h>
 #include <stdbool.h>

@@ -3,21 +3,22 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/slurm_lib.sh"
 
-block() { # NUMBER [PAGE LANGUAGE]
-    awk -v n="$1" -v language="${3:-bash}" '/^```/ { on = $0 == "```" language && ++seen == n; next } on' \
+block() { # NUMBER [PAGE]
+    awk -v n="$1" -v language=sh '/^```/ { on = $0 == "```" language && ++seen == n; next } on' \
         "$top_srcdir/docs/${2:-fault-tolerance}.md" >block.sh &&
-        [ -s block.sh ] && PATH=$top_builddir:$top_builddir/examples/programs:$PATH timeout "$patience" sh -e block.sh >"$folder/out" 2>"$folder/err"
+        [ -s block.sh ] && HOME=$PWD PATH=$top_builddir:$top_builddir/examples/programs:$PATH timeout "$patience" sh -e block.sh >"$folder/out" 2>"$folder/err"
 }
 cp "$top_srcdir/LICENSE" .
-slurm_cluster && slurm_site && block 1 fallback sh && out_has "$(hostname)"
+slurm_cluster && slurm_site && block 1 fallback && out_has "$(hostname)"
 ok 'the pool runs a job'
-block 1 && within 120 has_verified train 400 && block 2 && out_has 'drill passed' && runs_attempt train 1
+# Block 5 of that page starts its own controller.
+block 6 && block 7 && out_has 'drill passed' && runs_attempt train 1
 ok 'a drill passes and leaves the job alone'
-block 3 && within 120 logged train 'in pool gpu, within' && step=$(field train .progress.step) && within 120 has_verified train $((step + 1))
+block 8 && within 120 logged train 'in pool gpu, within' && step=$(field train .progress.step) && within 120 has_verified train $((step + 1))
 ok 'the job continues on Slurm when its pool fails'
-block 4 && within 120 logged train 'in pool wafer, within' && within 30 slurm_is_empty
+block 9 && logged train 'in pool wafer, within' && within 30 slurm_is_empty
 ok 'it returns when the pool works again'
-run 0 cancel --now train && within 30 all_free
+within 30 all_free
 
 if [ "$(id -u)" = 0 ]; then
     mkdir "$folder/bin" && cp "$top_builddir/wafer" "$top_builddir/wafersim" "$top_builddir/wafer-run" "$folder/bin" &&
