@@ -22,6 +22,7 @@ exports_model 3 && run 0 logs 3 && out_has 'restored step-5.pt with LR=0.5'
 ok "the job that was running resumes with its submitter's environment"
 run 0 release 4 && run 0 wait --timeout "$patience" 4 && same "$(cat batch.out)" gpu
 ok 'a held script without a GPU request stays in its queue'
+# shellcheck disable=SC2016 # the job expands it
 mkdir tools && ln -s "$top_builddir/wafer" tools/sbatch && tools/sbatch -Q -W -o new.out --wrap 'echo $SLURM_JOB_PARTITION' &&
     same "$(cat new.out)" gpu
 ok 'so does a new one'
