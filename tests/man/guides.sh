@@ -45,6 +45,10 @@ guide docs/fault-tolerance.md
 guide docs/operations.md
 guide docs/pilot.md
 
+ASAN_OPTIONS="$quick_asan" "$top_srcdir/scripts/tour" "$top_builddir" "$folder/tour" >"$folder/out" 2>&1 &&
+    [ "$(wc -l <"$folder/out")" -lt 95 ]
+ok 'the story of ./quickstart has the right results, and is short'
+
 has_systems() { wafer -o name system ls | grep -q .; }
 
 for example in "$top_srcdir"/examples/*.yaml "$top_srcdir"/examples/programs/*.yaml; do
