@@ -2,7 +2,7 @@
 helperdir = $(libexecdir)/waferd
 helper_PROGRAMS =
 
-DAEMON_LIBS = libmain.a libgateway.a libhttp.a libapi.a libstandby.a libservices.a libmlflow.a libslurm.a \
+DAEMON_LIBS = libmain.a libgateway.a libhttp.a libapi.a libstandby.a libservices.a libmlflow.a libslurm.a libssh.a \
   libruntime.a libconfig.a libnotify.a libasync.a libstore.a $(REMOTE_LIBS) liblog.a libnet.a libio.a $(CORE_LIBS) \
   $(MICROHTTPD_LIBS) $(CURL_LIBS) $(SYSTEMD_LIBS) $(SQLITE_LIBS) $(ZLIB_LIBS) -lpthread
 
@@ -41,6 +41,7 @@ include daemon/controller/runtime/local.mk
 include daemon/controller/scheduler/local.mk
 include daemon/controller/services/local.mk
 include daemon/controller/slurm/local.mk
+include daemon/controller/ssh/local.mk
 include daemon/controller/standby/local.mk
 include daemon/controller/store/local.mk
 include daemon/tools/admin/local.mk

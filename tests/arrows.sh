@@ -39,14 +39,15 @@ host    async io plan remote spool archive engine net vault log gpu model base
 async   model base
 config  plan core scheduler policy net notify batch model base
 runtime config core store vault log model base
-slurm   async io batch gpu model base
+ssh     io base
+slurm   ssh async io batch gpu model base
 step    spool remote io net batch gpu model base
 replica model base
 load    import io model base
 gateway runtime config async core net io log base
 relay   remote net model base
 mlflow  vault io model base
-services mlflow slurm remote runtime config async core store vault net notify log batch gpu model base
+services mlflow slurm ssh remote runtime config async core store vault net notify log batch gpu model base
 standby remote io runtime config store vault log model base
 api     standby services runtime config async core policy store vault net log model base
 doctor  main standby remote io policy runtime config store vault net model base
@@ -73,7 +74,7 @@ openssl/      replica vault standby remote
 sodium.h      step remote base vault notify
 yaml.h        model
 jansson.h     vault load replica standby baseline http mlflow slurm model
-systemd/      standby http slurm remote net notify log host async runtime services api main
+systemd/      standby http slurm ssh remote net notify log host async runtime services api main
 pthread.h     main io replica vault standby remote store services exec exec/files async
 curl/         io load mlflow async
 zlib.h        store vault replay

@@ -42,13 +42,13 @@ static int ask_cluster(const struct command *command, const Wafer__SlurmPool *sl
 
     for (size_t i = 0; i < slurm->n_env; i++) {
         owned(free) char *pair = text_format("%s=%s", slurm->env[i]->key, slurm->env[i]->value);
-        buffer_append_text(&script, "export ");
-        login_quote(&script, pair);
+        shell_quote(&script, "export ", pair);
         buffer_append_text(&script, "\n");
     }
     buffer_append_text(&script, probe);
     owned(free) char *text = buffer_text(&script);
-    int status = login_run(slurm->ssh, slurm->ssh_options, slurm->n_ssh_options, text, ret);
+    const struct ssh_login login = { slurm->ssh, slurm->ssh_options, slurm->n_ssh_options };
+    int status = login_run(&login, text, ret);
     if (status == 0 && strstr(*ret, "\nwaferd-home="))
         return 0;
     return message_fail(command, EXIT_UNREACHABLE, "cannot run sinfo on %s%s%s%s",
@@ -176,10 +176,9 @@ int cluster_add(const struct command *command, Wafer__Site *site, const Wafer__P
     int exit = read_flags(command, slurm);
     if (exit || (exit = ask_cluster(command, slurm, &text)))
         return exit;
-    const char *home = strchr(strstr(text, "\nwaferd-home="), '=') + 1;
+    owned(free) char *home = ssh_value(text, "\nwaferd-home=");
     if (!slurm->output_dir)
-        slurm->output_dir =
-            text_format("%.*s/.cache/waferd/output", (int)strcspn(home, "\n"), home);
+        slurm->output_dir = text_format("%s/.cache/waferd/output", home);
     if ((exit = choose_nodes(command, text, slurm->partition, &nodes)))
         return exit;
     if (!slurm->partition)

@@ -16,37 +16,21 @@
 
 enum { ANSWER_MS = 60000, ANSWER_BYTES = 4 << 20, FIRST_PORT = 10000, PORTS = 8000 };
 
-/* The script travels on standard input, so the account's shell, which may be csh, never sees it. */
-int login_run(const char *destination, char *const *options, size_t option_count,
-              const char *script, char **ret)
+int login_run(const struct ssh_login *login, const char *script, char **ret)
 {
     owned(strings_done) struct strings words = { NULL, 0 };
     owned(buffer_done) struct buffer output = BUFFER_EMPTY;
-    owned(free) char *text = text_format("{ %s\n} </dev/null\n", script);
+    owned(free) char *text = text_format("{ %s%s\n} </dev/null\n", SSH_SCRIPT_START, script);
     owned(fd_close) int input = memfd_create("script", MFD_CLOEXEC);
 
-    if (destination) {
-        strings_add_all(&words, "ssh", NULL);
-        for (size_t i = 0; i < option_count; i++)
-            strings_add_all(&words, options[i], NULL);
-        strings_add_all(&words, "-T", "-oBatchMode=yes", "-oConnectTimeout=20",
-                        "-oRemoteCommand=none", "--", destination, NULL);
-    }
-    strings_add_all(&words, "bash", "-l", "-s", NULL);
+    ssh_command_add(&words, login, NULL);
+    strings_add_all(&words, SSH_LOGIN_SHELL, NULL);
     int r = input < 0 ? -errno : files_write_all(input, text, strlen(text));
     if (r == 0 && lseek(input, 0, SEEK_SET) == 0)
         r = process_run(&(struct process_options){ .arguments = words.items, .input = input },
                         ANSWER_MS, ANSWER_BYTES, &output);
     *ret = buffer_text(&output);
     return r;
-}
-
-void login_quote(struct buffer *script, const char *text)
-{
-    buffer_append_text(script, "'");
-    for (const char *c = text; *c; c++)
-        buffer_format(script, "%c%s", *c, *c == '\'' ? "\\''" : "");
-    buffer_append_text(script, "'");
 }
 
 /* A port that is free now, and that other users are unlikely to choose. */

@@ -5,15 +5,12 @@
 
 #include <stdbool.h>
 
-#include "base/buffer.h"
+#include "base/ssh_command.h"
 #include "site.pb-c.h"
 
-/* Run `script` in a login shell of bash at `destination` (NULL: here). `*ret` gets its standard
- * output, and the caller frees it. Returns the result of process_run(). */
-int login_run(const char *destination, char *const *options, size_t option_count,
-              const char *script, char **ret);
-/* Append `text` as one literal word of the shell. */
-void login_quote(struct buffer *script, const char *text);
+/* Run `script` in a login shell of bash at the destination. `*ret` gets its standard output, and
+ * the caller frees it. Returns the result of process_run(). */
+int login_run(const struct ssh_login *login, const char *script, char **ret);
 
 /* Add `remote` to the site if it is missing, and return the port. A relay needs only the loopback
  * address. */

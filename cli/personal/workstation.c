@@ -32,17 +32,6 @@ static const char probe[] =
     "echo waferd-gpus=; w_tool=${" GPU_TOOL_SETTING ":-$w_tool}\n"
     "! command -v \"$w_tool\" >/dev/null || \"$w_tool\" \"$w_query\" 2>&1; :";
 
-static char *answer_of(const char *text, const char *key)
-{
-    owned(free) char *label = text_format("\nwaferd-%s=", key);
-    const char *found = strstr(text, label);
-
-    if (!found)
-        return NULL;
-    found += strlen(label);
-    return text_copy_length(found, strcspn(found, "\n"));
-}
-
 /* "ada@ws2.example.org" and "ssh://ws2:2222" are ws2. An IPv4 address stays whole. */
 static char *name_of(const char *destination)
 {
@@ -82,12 +71,12 @@ static int ask_host(const struct command *command, const struct personal *person
 {
     owned(buffer_done) struct buffer script = BUFFER_EMPTY;
 
-    buffer_append_text(&script, "w_site=");
-    login_quote(&script, personal->site_file);
+    shell_quote(&script, "w_site=", personal->site_file);
     buffer_format(&script, " w_tool=%s w_query=%s\n%s", gpu_vendor.tool, gpu_vendor.list_query[0],
                   probe);
     owned(free) char *text = buffer_text(&script);
-    int status = login_run(host->ssh, host->ssh_options, host->n_ssh_options, text, ret);
+    const struct ssh_login login = { host->ssh, host->ssh_options, host->n_ssh_options };
+    int status = login_run(&login, text, ret);
     if (status == 0 && strstr(*ret, GPUS_LABEL))
         return 0;
     return message_fail(command, EXIT_UNREACHABLE,
@@ -115,7 +104,8 @@ static char *own_machine(const struct utsname *own)
 static int check_machine(const struct command *command, const Wafer__Site *site,
                          Wafer__SshHost *host, const char *answer)
 {
-    owned(free) char *cpu = answer_of(answer, "cpu"), *machine = answer_of(answer, "machine");
+    owned(free) char *cpu = ssh_value(answer, "\nwaferd-cpu=");
+    owned(free) char *machine = ssh_value(answer, "\nwaferd-machine=");
     struct utsname own;
 
     uname(&own);

@@ -24,6 +24,7 @@ libbase_a_SOURCES = \
   daemon/common/base/signature.c daemon/common/base/signature.h \
   daemon/common/base/size.c daemon/common/base/size.h \
   daemon/common/base/sort.c daemon/common/base/sort.h \
+  daemon/common/base/ssh_command.c daemon/common/base/ssh_command.h \
   daemon/common/base/strings.c daemon/common/base/strings.h \
   daemon/common/base/svg.c daemon/common/base/svg.h \
   daemon/common/base/timers.c daemon/common/base/timers.h \

@@ -13,8 +13,8 @@
 #include "batch/batch_script.h"
 #include "slurm/batch.h"
 #include "slurm/listing.h"
-#include "slurm/login.h"
-#include "slurm/shell.h"
+#include "ssh/login.h"
+#include "ssh/shell.h"
 
 #define COMMAND_US   (3 * MINUTE_US)
 #define COPY_US      (15 * MINUTE_US)
@@ -125,7 +125,7 @@ static void on_checked(void *userdata, int status, char *output)
 {
     struct commands *self = userdata;
     struct slurm_transport *transport = &self->transport;
-    owned(free) char *uid = login_value(output, "waferd-uid=");
+    owned(free) char *uid = ssh_value(output, "waferd-uid=");
 
     if (status != 0 || !uid) {
         fail_login(self, "cannot use the login node", output);
@@ -200,7 +200,7 @@ static void check_session(struct commands *self)
 static void on_copied(void *userdata, int status, char *output)
 {
     struct commands *self = userdata;
-    owned(free) char *directory = login_value(output, "waferd-agent=");
+    owned(free) char *directory = ssh_value(output, "waferd-agent=");
 
     shell_close(self->copier);
     if (status != 0 || !directory) {
@@ -248,7 +248,7 @@ static void on_submitted(void *userdata, int status, char *output)
 {
     int64_t id = status == 0 ? listing_job_id(output) : 0;
     owned(free) char *label = text_format("%" PRId64 ";", id);
-    owned(free) char *cluster = id ? login_value(output, label) : NULL;
+    owned(free) char *cluster = id ? ssh_value(output, label) : NULL;
     bool is_refused = status > 0 && (status < 128 || status == 255) && !listing_is_unclear(output);
     struct diag fault = login_fault(is_refused ? "Slurm reports" : "sbatch failed", output);
 
@@ -331,7 +331,7 @@ static void on_listed(void *userdata, int status, char *output)
         bool is_known =
             status == 0 && listing_status(output, batch->submission.name, &found, &fault) == 0;
         owned(free) char *label = text_format("waferd-output-%" PRId64 "=", batch->status.id);
-        owned(free) char *lines = login_value(output, label);
+        owned(free) char *lines = ssh_value(output, label);
         if (lines && *lines)
             batch->output = login_fault("its output ends with", lines);
         slurm_batch_on_status(batch, is_known ? &found : NULL, &fault);

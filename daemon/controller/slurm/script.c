@@ -4,10 +4,10 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
+#include "base/ssh_command.h"
 #include "batch/batch_script.h"
 #include "gpu/devices.h"
 #include "slurm/batch.h"
-#include "slurm/shell.h"
 
 /* The program gets the variables that the set-up command has changed. */
 static const char setup[] =

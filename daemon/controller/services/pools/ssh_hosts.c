@@ -16,8 +16,8 @@
 #include "model/program.h"
 #include "model/program_resources.h"
 #include "runtime/daemon.h"
-#include "slurm/login.h"
-#include "slurm/shell.h"
+#include "ssh/login.h"
+#include "ssh/shell.h"
 
 #define TICK_US      SECOND_US
 #define COPY_US      (15 * MINUTE_US)
@@ -118,7 +118,7 @@ static void on_agent_ended(void *userdata, int status, char *output)
 static void on_prepared(void *userdata, int status, char *output)
 {
     struct ssh_host *host = userdata;
-    owned(free) char *uid = login_value(output, "waferd-uid=");
+    owned(free) char *uid = ssh_value(output, "waferd-uid=");
     owned(buffer_done) struct buffer script = BUFFER_EMPTY;
 
     if (status != 0 || !uid) {
@@ -129,7 +129,7 @@ static void on_prepared(void *userdata, int status, char *output)
     }
     host->uid = (uint32_t)strtoul(uid, NULL, 10);
     free(host->address);
-    host->address = login_value(output, "waferd-address=");
+    host->address = ssh_value(output, "waferd-address=");
     buffer_format(&script, "w_tool=%s\n%s", gpu_vendor.tool, agent_script_start);
     shell_quote(&script, " --host ", host->config->name);
     shell_quote(&script, " --controller-key ", host->all->controller_key);
@@ -170,7 +170,7 @@ static void on_copied(void *userdata, int status, char *output)
     struct ssh_host *host = userdata;
 
     shell_close(host->copier);
-    host->agent_dir = status == 0 ? login_value(output, "waferd-agent=") : NULL;
+    host->agent_dir = status == 0 ? ssh_value(output, "waferd-agent=") : NULL;
     if (host->agent_dir)
         prepare(host);
     else

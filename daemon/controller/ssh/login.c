@@ -1,4 +1,4 @@
-#include "slurm/login.h"
+#include "ssh/login.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -9,27 +9,26 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "io/system.h"
-#include "slurm/shell.h"
 
 enum { MESSAGE_BYTES = 280 };
 
-/* ssh uses the first value of an option, so the user's options override these. */
 static void append_ssh(struct buffer *command, const struct ssh_login *login, const char *forward)
 {
-    buffer_append_text(command, " ssh");
-    for (size_t i = 0; i < login->option_count; i++)
-        shell_quote(command, " ", login->options[i]);
-    buffer_append_text(command, " -T -x -a -o BatchMode=yes -o ConnectTimeout=20 "
-                                "-o ServerAliveInterval=15 -o RemoteCommand=none");
-    shell_quote(command, " -R ", forward);
-    shell_quote(command, " -- ", login->destination);
+    owned(strings_done) struct strings words = { NULL, 0 };
+
+    ssh_command_add(&words, login, forward);
+    for (size_t i = 0; i < words.count; i++)
+        shell_quote(command, " ", words.items[i]);
 }
 
 void login_append_shell(struct buffer *command, const struct ssh_login *login, const char *forward)
 {
-    if (login->destination)
-        append_ssh(command, login, forward);
-    buffer_append_text(command, login->destination ? " bash -l -s" : "sh");
+    if (!login->destination) {
+        buffer_append_text(command, "sh");
+        return;
+    }
+    append_ssh(command, login, forward);
+    shell_quote(command, " ", SSH_LOGIN_SHELL);
 }
 
 void login_append_copy(struct buffer *script, const struct ssh_login *login,
@@ -41,10 +40,7 @@ void login_append_copy(struct buffer *script, const struct ssh_login *login,
     shell_quote(script, "", program);
     shell_quote(script, " ", platforms_dir);
     shell_quote(script, " ", directory ? directory : ".cache/waferd");
-    if (login->destination)
-        append_ssh(script, login, NULL);
-    else
-        buffer_append_text(script, " sh -c");
+    append_ssh(script, login, NULL);
 }
 
 char *login_socket_path(void)
@@ -69,12 +65,4 @@ struct diag login_fault(const char *what, char *output)
     owned(free) char *text = utf8_escape(output + skipped, length - skipped);
     diag_fail(&fault, -EIO, "%s: %s", what, *text ? text : "no message");
     return fault;
-}
-
-char *login_value(const char *output, const char *label)
-{
-    const char *found = strstr(output, label);
-
-    return found ? text_copy_length(found + strlen(label), strcspn(found, "\n") - strlen(label))
-                 : NULL;
 }

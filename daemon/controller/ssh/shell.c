@@ -1,4 +1,4 @@
-#include "slurm/shell.h"
+#include "ssh/shell.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/list.h"
 #include "base/memory.h"
+#include "base/ssh_command.h"
 #include "io/process.h"
 
 enum { READ_BYTES = 64 << 10, OUTPUT_BYTES = 16 << 20 };
@@ -32,19 +33,6 @@ struct shell {
     struct list scripts;            /* the first is running */
     struct buffer output;
 };
-
-void shell_quote(struct buffer *script, const char *prefix, const char *text)
-{
-    if (!text)
-        return;
-    buffer_format(script, "%s'", prefix);
-    for (; *text; text++)
-        if (*text == '\'')
-            buffer_append_text(script, "'\\''");
-        else
-            buffer_append(script, text, 1);
-    buffer_append_text(script, "'");
-}
 
 static struct script *first_script(const struct shell *shell)
 {
@@ -185,8 +173,8 @@ void shell_run(struct shell *shell, const char *text, shell_done_fn *done, void 
 
     *script = (struct script){ .done = done, .userdata = userdata };
     /* Because of the braces, no part of a script runs unless all of it has arrived. */
-    buffer_format(&script->unsent, "{ %s\n} 3<&0 </dev/null 2>&1; echo \"%s $?\"\n", text,
-                  shell->mark);
+    buffer_format(&script->unsent, "{ %s%s\n} 3<&0 </dev/null 2>&1; echo \"%s $?\"\n",
+                  SSH_SCRIPT_START, text, shell->mark);
     list_push_tail(&shell->scripts, &script->link);
     if (shell_is_open(shell))
         send_script(shell);

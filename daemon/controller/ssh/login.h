@@ -1,16 +1,11 @@
 /* login — commands that reach another machine through ssh, and what they print. They run in a
  * shell of shell.h. */
-#ifndef WAFERD_SLURM_LOGIN_H
-#define WAFERD_SLURM_LOGIN_H
+#ifndef WAFERD_SSH_LOGIN_H
+#define WAFERD_SSH_LOGIN_H
 
 #include "base/buffer.h"
 #include "base/diag.h"
-
-struct ssh_login {
-    const char *destination; /* NULL: this machine */
-    char *const *options;    /* of ssh */
-    size_t option_count;
-};
+#include "base/ssh_command.h"
 
 /* Append a command that starts a shell there. If `forward` is not NULL, it is the argument of
  * ssh -R. */
@@ -24,7 +19,5 @@ char *login_socket_path(void);
 
 /* `what`, and the end of `output` on one line. Modifies `output`. */
 struct diag login_fault(const char *what, char *output);
-/* The rest of the line after `label`, or NULL. The caller frees it. */
-char *login_value(const char *output, const char *label);
 
 #endif

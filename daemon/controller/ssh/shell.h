@@ -1,13 +1,11 @@
 /* shell — a long-lived shell process, local or behind ssh, that runs scripts one after another.
  * The scripts travel on its standard input, so no other shell parses them and ps does not show
  * them. */
-#ifndef WAFERD_SLURM_SHELL_H
-#define WAFERD_SLURM_SHELL_H
+#ifndef WAFERD_SSH_SHELL_H
+#define WAFERD_SSH_SHELL_H
 
 #include <stdbool.h>
 #include <systemd/sd-event.h>
-
-#include "base/buffer.h"
 
 enum {
     SHELL_LOST = -1,     /* the shell ended or timed out; the script may have run */
@@ -31,8 +29,5 @@ void shell_close(struct shell *shell);
 
 /* Scripts share their variables. In a script, descriptor 3 hangs up when the shell is closed. */
 void shell_run(struct shell *shell, const char *script, shell_done_fn *done, void *userdata);
-
-/* Append `prefix` as it is, and `text` as one literal word. Appends nothing if `text` is NULL. */
-void shell_quote(struct buffer *script, const char *prefix, const char *text);
 
 #endif

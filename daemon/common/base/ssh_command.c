@@ -1,0 +1,45 @@
+#include "base/ssh_command.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+
+void ssh_command_add(struct strings *words, const struct ssh_login *login, const char *forward)
+{
+    if (!login->destination) {
+        strings_add_all(words, "sh", "-c", NULL);
+        return;
+    }
+    strings_add_all(words, "ssh", NULL);
+    /* ssh uses the first value of an option, so the user's options override ours. */
+    for (size_t i = 0; i < login->option_count; i++)
+        strings_add_all(words, login->options[i], NULL);
+    strings_add_all(words, "-T", "-x", "-a", "-oBatchMode=yes", "-oConnectTimeout=20",
+                    "-oServerAliveInterval=15", "-oRemoteCommand=none", NULL);
+    if (forward)
+        strings_add_all(words, "-R", forward, NULL);
+    strings_add_all(words, "--", login->destination, NULL);
+}
+
+void shell_quote(struct buffer *script, const char *prefix, const char *text)
+{
+    if (!text)
+        return;
+    buffer_format(script, "%s'", prefix);
+    for (; *text; text++)
+        if (*text == '\'')
+            buffer_append_text(script, "'\\''");
+        else
+            buffer_append(script, text, 1);
+    buffer_append_text(script, "'");
+}
+
+char *ssh_value(const char *output, const char *label)
+{
+    const char *found = strstr(output, label);
+
+    if (!found)
+        return NULL;
+    found += strlen(label);
+    return text_copy_length(found, strcspn(found, "\n"));
+}
