@@ -11,6 +11,7 @@
 #include "cli/view/job_text.h"
 #include "model/job.h"
 #include "model/message.h"
+#include "model/program.h"
 #include "model/program_resources.h"
 
 /* Remove what belonged to the earlier submission. */
@@ -29,31 +30,6 @@ static void forget_submission(const struct command *command, Wafer__JobSpec *spe
         program_set_variable(spec->program, ENVIRONMENT_FILE_VARIABLE, NULL);
         program_set_variable(spec->program, ENVIRONMENT_NAMES_VARIABLE, NULL);
         free(TAKE(spec->program->env_file));
-    }
-}
-
-/* `--name VALUE` and `name=VALUE` replace the value that the command has. The rest is appended. */
-static void change_arguments(Wafer__Program *program, const char *const *words, size_t count)
-{
-    char ***old = program->script ? &program->args : &program->command;
-    size_t *old_count = program->script ? &program->n_args : &program->n_command;
-    size_t searched = *old_count;
-
-    for (size_t i = 0; i < count; i++) {
-        size_t length = strcspn(words[i], "=") + 1, at = 0; /* with the '=' or the end */
-        bool is_assignment = words[i][length - 1] == '=';
-        bool has_value = !is_assignment && strncmp(words[i], "--", 2) == 0 && i + 1 < count &&
-                         strncmp(words[i + 1], "--", 2) != 0;
-        while (at < searched && strncmp((*old)[at], words[i], length) != 0)
-            at++;
-        if ((is_assignment || has_value) && at + has_value < searched) {
-            free((*old)[at + has_value]);
-            i += has_value;
-            (*old)[at + has_value] = text_copy(words[i]);
-        } else {
-            *old = memory_resize(*old, *old_count + 1, sizeof(char *));
-            (*old)[(*old_count)++] = text_copy(words[i]);
-        }
     }
 }
 
@@ -88,7 +64,8 @@ static int submit_again(const struct command *command, const Wafer__ShowResponse
     if (earlier->job->has_resumed_from && spec->resume)
         free(TAKE(spec->resume->from));
     if (spec->program)
-        change_arguments(spec->program, command->targets + first_word, command->after_dashes);
+        program_change_arguments(spec->program, command->targets + first_word,
+                                 command->after_dashes);
     if (indices) {
         const char *limit = spec->array ? strchr(spec->array, '%') : NULL;
         char *tasks = text_format("%s%s", indices, limit ? limit : "");

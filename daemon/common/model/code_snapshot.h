@@ -9,6 +9,8 @@
 #include "model/file_index.h"
 #include "record.pb-c.h"
 
+#define WORKDIR_CHECKPOINTS "wafer-ckpt" /* WAFER_CKPT_DIR, which programs expect to be empty */
+
 enum { CODE_PIECE_BYTES = 1 << 20, CODE_BYTES_MAX = 256 << 20, CODE_FILES_MAX = 100000 };
 
 /* The size of the snapshot that this record charges to a user, or 0. */

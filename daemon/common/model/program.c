@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/digest.h"
 #include "base/memory.h"
 #include "model/bind/bind.h"
@@ -237,4 +238,51 @@ char *program_output_dir(const Wafer__JobSpec *spec)
     if (!path || path[0] == '/' || path[0] == '~' || !spec->program->workdir)
         return text_copy(path);
     return text_format("%s/%s", spec->program->workdir, path);
+}
+
+void program_change_arguments(Wafer__Program *program, const char *const *words, size_t count)
+{
+    char ***old = program->script ? &program->args : &program->command;
+    size_t *old_count = program->script ? &program->n_args : &program->n_command;
+    size_t searched = *old_count;
+
+    for (size_t i = 0; i < count; i++) {
+        size_t length = strcspn(words[i], "=") + 1, at = 0; /* with the '=' or the end */
+        bool is_assignment = words[i][length - 1] == '=';
+        bool has_value = !is_assignment && strncmp(words[i], "--", 2) == 0 && i + 1 < count &&
+                         strncmp(words[i + 1], "--", 2) != 0;
+        while (at < searched && strncmp((*old)[at], words[i], length) != 0)
+            at++;
+        if ((is_assignment || has_value) && at + has_value < searched) {
+            free((*old)[at + has_value]);
+            i += has_value;
+            (*old)[at + has_value] = text_copy(words[i]);
+        } else {
+            *old = memory_resize(*old, *old_count + 1, sizeof(char *));
+            (*old)[(*old_count)++] = text_copy(words[i]);
+        }
+    }
+}
+
+bool path_stays_inside(const char *path)
+{
+    if (!path)
+        return true;
+    owned(free) char *padded = text_format("/%s/", path);
+    bool is_own_variable = strncmp(path, "${WAFER_", strlen("${WAFER_")) == 0;
+
+    return path[0] != '/' && path[0] != '~' && (path[0] != '$' || is_own_variable) &&
+           !strstr(padded, "/../");
+}
+
+bool program_outputs_are_private(const Wafer__JobSpec *spec)
+{
+    if (!spec || !spec->program || !spec->program->snapshot)
+        return false;
+    const Wafer__CheckpointSpec *checkpoint = spec->checkpoint;
+    const Wafer__Batch *batch = spec->program->batch;
+
+    return (!checkpoint ||
+            (path_stays_inside(checkpoint->output_dir) && path_stays_inside(checkpoint->dir))) &&
+           (!batch || (path_stays_inside(batch->output) && path_stays_inside(batch->error)));
 }

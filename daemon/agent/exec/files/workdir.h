@@ -7,8 +7,7 @@
 #define WAFERD_EXEC_FILES_WORKDIR_H
 
 #include "exec/files/job_files.h"
-
-#define WORKDIR_CHECKPOINTS "wafer-ckpt" /* WAFER_CKPT_DIR, which programs expect to be empty */
+#include "model/code_snapshot.h"
 
 /* Before the outputs are restored: unpack the snapshot aside, and list it in the tree. -ENOPKG */
 int workdir_fetch(struct job_files *job_files, struct diag *diag);
