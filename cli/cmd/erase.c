@@ -84,7 +84,8 @@ static char *waiting_text(const Wafer__Erasure *erasure)
                            erasure->active[0], erasure->n_active > 1 ? " and others" : "");
     return text_copy(erasure->remaining
                          ? "waiting for checkpoints and logs to be deleted"
-                         : "waiting up to 15 seconds for the hosts to confirm the deletion");
+                         : "waiting up to 15 seconds for the hosts to confirm the deletion; a host "
+                           "of 'wafer up --host' must first reconnect or be removed");
 }
 
 /* Print it unless it is the same as `*last`. */

@@ -62,6 +62,7 @@ struct start_facts {
 /* How long the program may take to save and exit after its stop signal. */
 int64_t attempt_grace_us(const struct attempt *attempt);
 
-#define LEASE_EXPIRED "the program lease expired without contact to the controller"
+#define LEASE_EXPIRED                                                                              \
+    "stopped because the host had no contact with the controller until its lease expired"
 
 #endif

@@ -205,6 +205,7 @@ struct core *core_free(struct core *core)
     timers_done(&core->retries);
     hashes_free(core->hashes);
     wafer__fallback__free_unpacked(core->fallback, NULL);
+    free(core->start_failures);
     free(core);
     return NULL;
 }
@@ -240,6 +241,7 @@ static void adjust_speed(struct core *core)
 
 static void step_end(struct core *core)
 {
+    fencing_settle(core);
     pilots_settle(core);
     services_settle(core);
     dependencies_settle(core);

@@ -66,7 +66,7 @@ struct core_config {
     int64_t lease_us;              /* real time: a silent link is lost after lease and margin */
     uint32_t speed;                /* of the cluster clock whenever it is not frozen */
     bool programs_continue;        /* the default of program.on_lost_contact */
-    bool remote_hosts_stop;        /* that default does not apply on a remote host */
+    bool has_added_hosts;          /* of `wafer up --host`; that default does not apply there */
     const char *own_host;          /* has its spool on the controller's local disk; may be NULL */
     bool has_only_own_host;        /* no host can join but the controller's own */
     bool slows_for_programs;       /* the core sets the speed to 1 while a program is active */

@@ -73,7 +73,9 @@ static struct core *new_core(const struct settings *settings)
         .program_lease_us = settings->program_lease_us,
         .programs_continue = settings->site && settings->site->on_lost_contact ==
                                                    WAFER__PROGRAM__LOST_CONTACT__continue,
-        .remote_hosts_stop = settings->site && settings->site->n_ssh_hosts,
+        .has_added_hosts = settings->site && settings->site->n_ssh_hosts &&
+                           !(settings->site->has_on_lost_contact &&
+                             settings->site->on_lost_contact == WAFER__PROGRAM__LOST_CONTACT__stop),
         .own_host = own_host(settings),
         /* An agent counts its lease from before we heard from it, so that it has always run out
          * first; this is for clocks that run at unlike speeds, and for stopping. */

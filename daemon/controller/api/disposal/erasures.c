@@ -41,7 +41,7 @@ struct survey {
     uint64_t next_job;
     struct map active; /* a set: derived jobs that were in memory */
     struct map named;  /* a set: hashes of the hosts and directories in the result */
-    bool awaits_hosts;
+    bool awaits_hosts, awaits_absent_host;
     Wafer__Erasure *result;
 };
 
@@ -163,6 +163,17 @@ static bool is_slurm_pool(const struct settings *settings, const char *name)
     return false;
 }
 
+/* A host of `wafer up --host` may run a program without a lease (core/cluster/fencing.h). */
+static bool may_still_run_programs(const struct daemon *daemon, const char *host)
+{
+    const Wafer__Site *site = daemon->settings->site;
+
+    for (size_t i = 0; site && i < site->n_ssh_hosts; i++)
+        if (strcmp(site->ssh_hosts[i]->name, host) == 0)
+            return !agents_is_connected(daemon->agents, host);
+    return false;
+}
+
 static void add_hosts(void *userdata, const Wafer__AttemptState *attempt)
 {
     const struct visit *visit = userdata;
@@ -180,6 +191,7 @@ static void add_hosts(void *userdata, const Wafer__AttemptState *attempt)
         if (host && agents_confirm_removal(visit->daemon->agents, host, attempt->job))
             continue;
         survey->awaits_hosts |= host != NULL;
+        survey->awaits_absent_host |= host && may_still_run_programs(visit->daemon, host);
         add_once(survey, text_format("not confirmed by %s %s: its scratch and spool files",
                                      host ? "host" : "the host of the removed system",
                                      host ? host : attempt->systems[i]));
@@ -388,6 +400,8 @@ static void advance(struct erasures *erasures, struct survey *survey)
     owned(free) char *shared = standby_path(daemon->settings, "");
     if (r >= 0)
         r = store_backups(shared, add_copy, survey->result, &diag);
+    if (survey->awaits_absent_host)
+        erasures->hosts_until_us = daemon_mono_us() + HOSTS_WAIT_US;
     if (survey->awaits_hosts && !survey->result->remaining &&
         daemon_mono_us() < erasures->hosts_until_us) {
         erasures->is_due = true;

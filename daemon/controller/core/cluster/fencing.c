@@ -1,26 +1,37 @@
 #include "core/cluster/fencing.h"
 
 #include "base/memory.h"
+#include "core/cluster/hosts_inside.h"
 #include "core/job/gang.h"
+#include "core/job/late.h"
 #include "core/job/program_reports.h"
+#include "core/placement/named.h"
+#include "core/placement/schedule.h"
+#include "model/program.h"
 
 static bool asks_to_continue(const Wafer__Program *program)
 {
     return program && program->on_lost_contact == WAFER__PROGRAM__LOST_CONTACT__continue;
 }
 
+static bool policy_stops(const struct core *core, const struct job *job)
+{
+    const Wafer__Labels *labels = core->governance.labels;
+
+    return labels && labels->has_stop_on_lost_contact &&
+           job_object(core, job).level >= labels->stop_on_lost_contact;
+}
+
 bool fencing_is_needed(const struct core *core, const struct job *job, const struct host *host)
 {
     const Wafer__Program *program = job->spec->message ? job->spec->message->program : NULL;
-    const Wafer__Labels *labels = core->governance.labels;
 
-    if (!program || (labels && labels->has_stop_on_lost_contact &&
-                     job_object(core, job).level >= labels->stop_on_lost_contact))
+    if (!program || policy_stops(core, job))
         return false;
     if (program->has_on_lost_contact)
         return asks_to_continue(program);
     return core->config.programs_continue &&
-           !(core->config.remote_hosts_stop && host && host->state.address);
+           !(core->config.has_added_hosts && host && host->state.address);
 }
 
 void fencing_granted(struct core *core, struct job *job)
@@ -34,6 +45,66 @@ void fencing_granted(struct core *core, struct job *job)
 bool fencing_holds(const struct core *core, const struct system *system, const struct job *job)
 {
     return job_used(&job->state)->continues && !gang_system(core, job, system->agent)->member_end;
+}
+
+bool fencing_is_independent(const struct core *core, const struct job *job)
+{
+    if (!core->config.has_added_hosts || !job_has_systems(job) ||
+        !program_outputs_are_private(job->spec->message))
+        return false;
+    const struct pool *pool = job_pool(core, job);
+
+    return pool && !pool->is_slurm && gang_leader(core, job)->state.address &&
+           !gang_has_several(core, job) && !job->spec->message->program->has_on_lost_contact &&
+           !job_is_replica(core, job) && !policy_stops(core, job) &&
+           job_object(core, job).level < WAFER__LABEL__LEVEL__confidential;
+}
+
+static bool has_room(const struct core *core, const struct job *job, uint32_t taken)
+{
+    uint32_t free_count = 0;
+    size_t cursor = 0;
+
+    for (const struct system *each; (each = map_next(&core->systems, &cursor));)
+        free_count += schedule_is_free(each, job_pool(core, job)) && named_allows(core, job, each);
+    return free_count >= taken + job_systems_wanted(job) &&
+           schedule_supply(core, job).free >= job_systems_wanted(job);
+}
+
+/* The free systems go first to the jobs whose attempts were given up before. */
+static bool can_run_elsewhere(const struct core *core, const struct job *job)
+{
+    uint32_t taken = 0;
+    size_t cursor = 0;
+
+    if (!has_room(core, job, 0))
+        return false;
+    for (const struct job *other; (other = ids_next(&core->jobs, &cursor));)
+        if (late_is_open(other) && other->state.state == WAFER__JOB__STATE__PENDING &&
+            job_pool(core, other) == job_pool(core, job) && has_room(core, other, 0))
+            taken += job_systems_wanted(other);
+    return has_room(core, job, taken);
+}
+
+/* A job with a fallback pool moves there only once it is pending. */
+static bool must_give_up(const struct core *core, const struct job *job)
+{
+    return !fencing_is_independent(core, job) || job->state.state == WAFER__JOB__STATE__STOPPING ||
+           job->spec->message->fallback || can_run_elsewhere(core, job);
+}
+
+void fencing_settle(struct core *core)
+{
+    for (size_t i = 0; core->config.has_added_hosts && i < core->host_count; i++) {
+        const struct host *host = core->hosts[i];
+        list_foreach (&host->hosted, link) {
+            struct system *system = CONTAINER_OF(link, struct system, agent_link);
+            system_foreach_job (system, job)
+                if (host->lost && !job_used(&job->state)->continues &&
+                    !gang_has_several(core, job) && must_give_up(core, job))
+                    system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST, CONTACT_LOST);
+        }
+    }
 }
 
 static char *waiting_text(const struct host *host)
@@ -58,6 +129,10 @@ void fencing_warn(struct core *core, const struct host *host)
 
 char *fencing_text(const struct core *core, const struct job *job)
 {
+    if (fencing_is_independent(core, job) && gang_leader(core, job)->lost)
+        return text_format("host %s is out of contact and may still run the program; the job "
+                           "resumes elsewhere when a system is free",
+                           gang_leader(core, job)->state.name);
     for (size_t i = 0; job_used(&job->state)->continues && i < job->state.n_systems; i++) {
         const struct system *system = core_system(core, job->state.systems[i]);
         if (system->agent->lost && fencing_holds(core, system, job))

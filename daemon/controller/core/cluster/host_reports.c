@@ -183,6 +183,15 @@ static void end_attempt(struct core *core, struct job *job, const Wafer__Attempt
         ending.cause = WAFER__CAUSE__CONFIG;
         ending.detail = "the agent is too old to run programs; restart wafersim";
     }
+    owned(free) char *on_host = NULL;
+    if (job->spec->message->program && end->cause == WAFER__CAUSE__CONFIG && end->detail &&
+        core->host_count > 1 && !gang_has_several(core, job))
+        ending.detail = on_host =
+            text_format("on host %s: %s", gang_leader(core, job)->state.name, end->detail);
+    /* The controller still counted on an attempt whose lease has expired, so it was itself away. */
+    ending.is_excused = end->cause == WAFER__CAUSE__SYSTEM_LOST && core->config.has_added_hosts &&
+                        job->spec->message->program && !gang_has_several(core, job) &&
+                        job_pool(core, job) && !job_pool(core, job)->is_slurm;
     if (end->started)
         attempt_started(core, job, end->started_us); /* its own word for that was lost */
     /* The failed system must not be granted again before its own report says what it is. */

@@ -396,18 +396,30 @@ static void host_lose(struct core *core, struct host *host)
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
         system_foreach_job (system, job)
-            if (!fencing_holds(core, system, job))
-                system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST,
-                               "contact was lost and the lease expired");
-        system_set(core, system, WAFER__SYSTEM__STATE__LOST,
-                   "contact was lost and the lease expired");
+            if (!fencing_holds(core, system, job) && !fencing_is_independent(core, job))
+                system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST, CONTACT_LOST);
+        system_set(core, system, WAFER__SYSTEM__STATE__LOST, CONTACT_LOST);
     }
     fencing_warn(core, host);
     host_recall_others(core, host);
 }
 
+/* A timer that is this late shows that the controller was not running, as in a paused virtual
+ * machine. Its hosts could not reach it, so their leases begin again, as after a restart. During
+ * the suspension of a laptop, the monotonic clock stands still by itself. */
+static void forgive_absence(struct core *core)
+{
+    if (!core->config.has_added_hosts ||
+        host_next_lease(core) >= core->mono_us - core->config.lease_margin_us)
+        return;
+    for (size_t i = 0; i < core->host_count; i++)
+        if (!core->hosts[i]->lost)
+            core->hosts[i]->contact_mono_us = core->mono_us;
+}
+
 void host_check_leases(struct core *core)
 {
+    forgive_absence(core);
     for (size_t i = 0; i < core->host_count; i++) {
         struct host *host = core->hosts[i];
         if (host->state.is_fabric)

@@ -4,6 +4,8 @@
 
 #include "core/cluster/hosts.h"
 
+#define CONTACT_LOST "contact was lost and the lease expired"
+
 struct host *host_of(const struct core *core, uint64_t link);
 /* The part of its job that ran on its host is known to be dead. */
 void system_end_job(struct core *core, struct system *system, struct job *job, Wafer__Cause cause,

@@ -235,7 +235,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     /* A guessed resume point may be why it fails. The last attempt is a plain restart. */
     if (used->load_failures && job->state.failures >= retries + attempt_extra_tries(job, retries))
         SET(&start, no_guess, true);
-    if (used->continues) {
+    if (used->continues || fencing_is_independent(core, job)) {
         int64_t left_us = job_limit_left_us(job);
         int64_t until_deadline_us =
             cluster_time_due_us(core, job->state.submitted_us, job->spec->terms.deadline_us) -

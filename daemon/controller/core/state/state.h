@@ -479,6 +479,8 @@ struct core {
     struct map dependencies;  /* id of a job -> of each in its state.after */
     struct news *news;        /* of this step, for them */
     size_t news_count, news_capacity;
+    struct start_failure *start_failures; /* of start_failures.c */
+    size_t start_failure_count;
     struct list open_arrays;   /* array->open_link */
     struct map user_quotas;    /* by uid */
     struct map project_quotas; /* hash of its name -> the first such */

@@ -489,6 +489,16 @@ void agents_dismiss(struct agents *agents, uint64_t link)
         dismiss(agent);
 }
 
+bool agents_is_connected(const struct agents *agents, const char *host)
+{
+    list_foreach (&agents->links, link) {
+        const struct agent_link *agent = CONTAINER_OF(link, struct agent_link, list_link);
+        if (agent->host && strcmp(agent->host, host) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool agents_confirm_removal(const struct agents *agents, const char *host, uint64_t job)
 {
     list_foreach (&agents->links, link) {

@@ -34,6 +34,7 @@ uint64_t agents_link_for_tasks(const struct agents *agents, const char *host);
 bool agents_send_task(struct agents *agents, uint64_t link, Wafer__TaskMessage *task);
 size_t agents_registered(const struct agents *agents);
 
+bool agents_is_connected(const struct agents *agents, const char *host);
 /* Whether the host is connected and reports that it has no file of the job. */
 bool agents_confirm_removal(const struct agents *agents, const char *host, uint64_t job);
 
