@@ -120,7 +120,8 @@ END
 run 0 run --systems 2 bash -c true && err_has 'the shell runs 2 times' &&
     run 0 run --systems 2 sh -c 'echo $RANK' && ! err_has 'the shell runs' && run 0 run sh -c true && ! err_has 'the shell runs'
 ok 'a shell that will run several times is announced'
-run 1 run sh -c 'echo $RANK; exit 1' && out_has 0 && err_has 'try --launch plain' && run 1 run --launch plain false && ! err_has 'try --launch' &&
+run 1 run sh -c 'echo $RANK; echo no process group >&2; exit 1' && out_has 0 && err_has 'try --launch plain' &&
+    run 1 run sh -c 'echo ModuleNotFoundError >&2; exit 1' && ! err_has 'try --launch' && run 1 run --launch plain false && ! err_has 'try --launch' &&
     run 1 run sh -c 'echo step 1 loss 2; exit 1' && ! err_has 'try --launch'
 ok 'a single rank keeps RANK, and its early failure suggests --launch plain'
 finish

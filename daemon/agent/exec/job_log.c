@@ -181,6 +181,9 @@ static void parse_line(struct job_log *job_log, struct stream *stream)
 
     if (stream->is_error && says_out_of_memory(line))
         stream->saw_out_of_memory = true;
+    if (stream->is_error && !stream->saw_ranks)
+        stream->saw_ranks = strcasestr(line, "rank") || strstr(line, "WORLD_SIZE") ||
+                            strcasestr(line, "distributed") || strcasestr(line, "process group");
     if (*line)
         job_log->on_line(job_log->userdata, stream->rank, line);
 }
@@ -308,7 +311,9 @@ void job_log_close(struct job_log *job_log, struct stream *stream)
     buffer_done(&stream->held);
     buffer_done(&stream->line);
     buffer_done(&stream->redraw);
-    *stream = (struct stream){ .fd = -1, .saw_out_of_memory = stream->saw_out_of_memory };
+    *stream = (struct stream){ .fd = -1,
+                               .saw_out_of_memory = stream->saw_out_of_memory,
+                               .saw_ranks = stream->saw_ranks };
 }
 
 static void release_tail(struct job_log *job_log)

@@ -65,6 +65,18 @@ static int write_script(const char *path, const char *script, struct diag *diag)
     return 0;
 }
 
+/* An activated environment puts its directory first in PATH. */
+static int not_in_path(const char *name, const char *search, struct diag *diag)
+{
+    owned(free) char *first = text_copy_length(search, strcspn(search, ":"));
+
+    if (*first == '/' && access(first, F_OK) < 0)
+        return diag_fail(diag, -ENOENT, "cannot execute %s: %s (this host has no %s; PATH is %s)",
+                         name, strerror(ENOENT), first, search);
+    return diag_fail(diag, -ENOENT, "cannot execute %s: %s (PATH is %s)", name, strerror(ENOENT),
+                     search);
+}
+
 /* The kernel reports a missing interpreter as if the script itself were missing. */
 static int cannot_execute(const char *path, int error, struct diag *diag)
 {
@@ -189,8 +201,7 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
         owned(free) char *path =
             strchr(name, '/') ? text_copy(name) : executable_find(search, name);
         if (!path)
-            return diag_fail(diag, -ENOENT, "cannot execute %s: %s (PATH is %s)", name,
-                             strerror(ENOENT), search);
+            return not_in_path(name, search, diag);
         if (rank == 0)
             job_log_note(job_log,
                          "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",

@@ -237,6 +237,13 @@ int scratch_enter(struct attempt *attempt, struct diag *diag)
 
 /* ---- the end ---- */
 
+bool scratch_is_unstored(const struct attempt *attempt)
+{
+    owned(fd_close) int scratch = open_scratch(attempt);
+
+    return is_unstored(scratch);
+}
+
 void scratch_set_unstored(const struct attempt *attempt, bool is_unstored)
 {
     owned(free) char *path = text_format("%s/" UNSTORED, attempt->scratch_dir);

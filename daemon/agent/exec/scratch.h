@@ -29,6 +29,7 @@ int scratch_make(struct attempt *attempt, struct diag *diag);
 int scratch_enter(struct attempt *attempt, struct diag *diag);
 
 void scratch_set_unstored(const struct attempt *attempt, bool is_unstored);
+bool scratch_is_unstored(const struct attempt *attempt);
 /* Delete what is not needed any more. `keeps_cache` if the job may run again. */
 Wafer__RunStatus__Kept scratch_release(const struct attempt *attempt, bool keeps_cache);
 /* For ProgramExit.unstored. The caller frees it. */

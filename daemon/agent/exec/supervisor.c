@@ -279,7 +279,7 @@ static void on_rank_failure(struct supervisor *self)
                                                  : exceeded_limit(rank->status);
     owned(free) char *detail = why ? text_format("%s: %s", failure, why) : TAKE(failure);
     decide(self, WAFER__CAUSE__PROGRAM, detail);
-    if (!why && may_need_plain_launch(self))
+    if (!why && rank->streams[1].saw_ranks && may_need_plain_launch(self))
         job_log_note(&self->job_log, "if this command works in your shell, try --launch plain, "
                                      "which does not set RANK and WORLD_SIZE");
 }
@@ -491,6 +491,7 @@ void supervisor_start_ranks(struct supervisor *self)
     checkpoints_begin(self);
     self->attempt->shared->has_no_processes = false;
     usage_start(&self->usage, self->attempt, &self->job_log);
+    bool was_unstored = scratch_is_unstored(self->attempt);
     scratch_set_unstored(self->attempt, true);
     self->started_us = self->blocked_us = boottime_us();
     int r =
@@ -501,6 +502,8 @@ void supervisor_start_ranks(struct supervisor *self)
         r = self->move.must_convert
                 ? move_start_conversion(self, &diag)
                 : ranks_start(&self->ranks, self->attempt, &self->facts, &self->job_log, &diag);
+    if (r < 0 && !self->ranks.alive && !was_unstored) /* no process has changed a file */
+        scratch_set_unstored(self->attempt, false);
     if (r < 0) /* a shortage on the host may pass; a wrong command will not */
         supervisor_abort(self,
                          r == -EADDRINUSE || r == -EAGAIN || r == -ENOMEM || r == -ENOSPC
@@ -720,7 +723,7 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
     job_files_mark(&self->job_files, &self->job_files.mark, true);
     if (is_stored(self))
         scratch_set_unstored(attempt, false);
-    attempt->is_unstored = self->started_us && !is_stored(self);
+    attempt->is_unstored = self->started_us && !is_stored(self) && scratch_is_unstored(attempt);
     if (is_last && is_stored(self) && scratch_keep_spare(attempt))
         self->kept = WAFER__RUN_STATUS__KEPT__NOTHING;
     else

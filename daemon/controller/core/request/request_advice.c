@@ -415,7 +415,12 @@ static void advise_ended(struct advising *advising)
     advise_logs(advising);
     if (!can(advising, WAFER__ROLE__ACTION__resume))
         return;
-    if (view->cause == WAFER__CAUSE__CONFIG || view->cause == WAFER__CAUSE__COMPILE ||
+    if (view->cause == WAFER__CAUSE__CONFIG && view->detail && strstr(view->detail, "cannot execute"))
+        add(advising,
+            text_copy("if the command is right, install it at that path on the host and run the "
+                      "job again"),
+            text_format("wafer rerun %s", label_of(advising).text));
+    else if (view->cause == WAFER__CAUSE__CONFIG || view->cause == WAFER__CAUSE__COMPILE ||
         view->cause == WAFER__CAUSE__UNSUPPORTED_OPERATOR)
         add(advising, text_copy("edit the job file and submit it again"),
             text_format("wafer show --spec %s", label_of(advising).text));
