@@ -45,6 +45,24 @@ static char *name_of(const char *destination)
                             strspn(host, "0123456789.") == length ? length : strcspn(host, ".:/"));
 }
 
+/* Adding a host again detects its GPUs anew, but keeps what earlier commands have set. */
+static void keep_settings(const Wafer__Site *site, Wafer__SshHost *host)
+{
+    for (size_t i = 0; i < site->n_ssh_hosts; i++) {
+        const Wafer__SshHost *old = site->ssh_hosts[i];
+        if (strcmp(old->name, host->name) != 0 || strcmp(old->ssh, host->ssh) != 0)
+            continue;
+        if (!host->has_same_paths && old->same_paths)
+            SET(host, same_paths, true);
+        if (!host->agent_dir)
+            host->agent_dir = text_copy(old->agent_dir);
+        if (!host->spool_dir)
+            host->spool_dir = text_copy(old->spool_dir);
+        for (size_t j = host->n_ssh_options ? old->n_ssh_options : 0; j < old->n_ssh_options; j++)
+            MESSAGE_APPEND(host, ssh_options, text_copy(old->ssh_options[j]));
+    }
+}
+
 static int read_flags(const struct command *command, Wafer__SshHost *host)
 {
     struct flag_values sets = command_values(command, FLAG_SET);
@@ -262,6 +280,7 @@ int workstation_add(const struct command *command, const struct personal *person
     owned(ssh_host_free) Wafer__SshHost *host = message_create(&wafer__ssh_host__descriptor);
     owned(free) char *answer = NULL;
     int exit = read_flags(command, host);
+    keep_settings(site, host);
     if (exit || (exit = ask_host(command, personal, host, &answer)) ||
         (exit = check_machine(command, site, host, answer)))
         return exit;

@@ -83,10 +83,14 @@ remote='sh -c '\''IFS= read -r dir && read -r code && cd && eval "$code"'\'
 report='cd -- "$dir" && bin/wafersim --version && echo "waferd-agent=$PWD"'
 request() { printf '%s\n' "${target#\~/}/agent-$version" "$*"; }
 
-found=$(request 'if [ -e "$dir/lib/wafersim" ]; then' "$report; fi" | "$@" "$remote")
+found=$(request 'if [ -e "$dir/lib/wafersim" ]; then' "$report; fi; :" | "$@" "$remote")
 case $found in *waferd-agent=*) printf '%s\n' "$found" && exit ;; esac
 {
     request 'umask 077; new=$dir.$$; mkdir -p -- "$new" && tar -xzmof - -C "$new" &&' \
         '{ [ -e "$dir/lib/wafersim" ] || { rm -rf -- "$dir"; mv -T -- "$new" "$dir"; }; }; rm -rf -- "$new";' "$report"
     tar -chf - -C "$stage" . | gzip -1
-} | "$@" "$remote"
+} | "$@" "$remote" || {
+    status=$? # 255 is a failure of ssh itself
+    [ $status = 255 ] || echo "The file system of $target there may be full or noexec; choose another with --set agent_dir=DIR"
+    exit $status
+}
