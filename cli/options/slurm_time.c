@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
@@ -60,6 +61,22 @@ static const char *clock_of_word(const char *text)
     return text;
 }
 
+/* The rest of `text`, if it begins or ends with the word `day`; otherwise NULL. The caller frees
+ * it.
+ */
+static char *without_day(const char *text, const char *day)
+{
+    size_t length = strlen(day), rest = strlen(text) - length;
+
+    if (strlen(text) < length)
+        return NULL;
+    if (strncasecmp(text, day, length) == 0)
+        return text_copy(text + length + (rest > 1 && strchr(" -", text[length])));
+    if (strcasecmp(text + rest, day) == 0)
+        return text_copy_length(text, rest - (rest > 1 && strchr(" -", text[rest - 1])));
+    return NULL;
+}
+
 static bool parse_calendar(const char *text, time_t now, enum time_direction direction, time_t *ret)
 {
     static const char *const clocks[] = { "%H:%M",       "%H:%M:%S", "%I:%M %p",
@@ -84,20 +101,17 @@ static bool parse_calendar(const char *text, time_t now, enum time_direction dir
 
     localtime_r(&now, &time);
     time.tm_hour = time.tm_min = time.tm_sec = 0;
-    size_t word = strcspn(text, " -");
-    bool is_tomorrow = word == strlen("tomorrow") && strncasecmp(text, "tomorrow", word) == 0;
-    const char *clock = is_tomorrow && text[word] ? text + word + 1 : text;
+    owned(free) char *tomorrow = without_day(text, "tomorrow"), *today = without_day(text, "today");
+    const char *clock = tomorrow ? tomorrow : today ? today : text;
     bool is_clock = matches(clock_of_word(clock), clocks, &time);
-    if (clock != text && !is_clock)
-        return false;
-    if (!is_clock && !is_tomorrow && strcasecmp(text, "today") != 0 && !matches(text, dates, &time))
+    if (!is_clock && (clock == text ? !matches(text, dates, &time) : *clock != '\0'))
         return false;
     time.tm_isdst = -1;
     struct tm same_day = time;
     *ret = mktime(&same_day);
     if (same_day.tm_mday != time.tm_mday) /* such as February 30 */
         return false;
-    if (is_tomorrow || (is_clock && direction == TIME_FUTURE && *ret < now)) {
+    if (tomorrow || (is_clock && !today && direction == TIME_FUTURE && *ret < now)) {
         time.tm_mday++;
         *ret = mktime(&time);
     }

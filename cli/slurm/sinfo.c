@@ -36,7 +36,24 @@ static const struct node_field *field_of(const struct layout_column *column)
     return node_field_find(column->letter, column->name);
 }
 
-static void count_node(struct node_line *line, const struct node *node,
+/* Whether the node is a system, such as a simulated one, whose host has the CPUs as another node.
+ */
+static bool is_part_of_node(const struct selection *selection, const struct node *node)
+{
+    const char *host = node->systems[0]->host;
+
+    if (!host || strcmp(node->name, node->systems[0]->name) != 0)
+        return false;
+    for (size_t i = 0; i < selection->node_count; i++) {
+        const struct node *other = &selection->nodes[i];
+        if (strcmp(other->name, other->systems[0]->name) != 0 && other->systems[0]->host &&
+            strcmp(other->systems[0]->host, host) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void count_node(const struct sinfo *self, struct node_line *line, const struct node *node,
                        const struct node_status *status)
 {
     for (size_t i = 0; node->count > 1 && i < line->names.count; i++)
@@ -46,6 +63,8 @@ static void count_node(struct node_line *line, const struct node *node,
     line->nodes.total++;
     line->nodes.allocated += status->is_used;
     line->nodes.idle += !status->is_used && !status->reason;
+    if (!self->is_by_partition && !self->is_by_node && is_part_of_node(&self->selection, node))
+        return;
     line->cpus.total += status->cpus;
     line->cpus.allocated += status->cpus_allocated;
     line->cpus.idle += status->reason ? 0 : status->cpus - status->cpus_allocated;
@@ -79,7 +98,7 @@ static void add_node(struct sinfo *self, size_t partition, const struct node *no
         free(alone.key);
     }
     if (node)
-        count_node(&self->groups[at].line, node, status);
+        count_node(self, &self->groups[at].line, node, status);
 }
 
 static bool is_wanted(const char *name, char *const *wanted, size_t count)

@@ -166,6 +166,10 @@ static const struct field *field_of(const struct layout_column *column)
     return column->name ? field_of_squeue(column->name) : field_of_letter(column->letter);
 }
 
+/* As in Slurm, an unknown field of --Format is an empty column after an error message. Open
+ * OnDemand asks for fields of later releases. */
+static const struct field unknown_field = { .heading = "", .constant = "" };
+
 static int read_format(struct squeue *self, struct layout *layout)
 {
     const char *format = self->format        ? self->format
@@ -183,11 +187,17 @@ static int read_format(struct squeue *self, struct layout *layout)
                                                               layout, &diag) < 0)
         return slurm_fail(self->jobs.command, "%s", diag.text);
     for (size_t i = 0; i < layout->count; i++) {
-        const struct layout_column *column = &layout->columns[i];
+        struct layout_column *column = &layout->columns[i];
         const struct field *field = field_of(column);
-        if (!field)
-            return slurm_fail(self->jobs.command, "Invalid job format specification: %s",
-                              column->name ? column->name : (char[]){ '%', column->letter, '\0' });
+        if (!field) {
+            int exit =
+                slurm_fail(self->jobs.command, "Invalid job format specification: %s",
+                           column->name ? column->name : (char[]){ '%', column->letter, '\0' });
+            if (!column->name)
+                return exit;
+            column->width = 0;
+            continue;
+        }
         if (field->flags & FIELD_DETAILS || self->shows_steps)
             SET(self->jobs.request, with_details, true);
         if (field->letter == 'S')
@@ -215,7 +225,7 @@ static void print_table(const struct squeue *self, const struct layout *layout)
     time_t now = self->jobs.now_us / SECOND_US;
 
     for (size_t i = 0; i < layout->count; i++)
-        fields[i] = field_of(&layout->columns[i]);
+        fields[i] = field_of(&layout->columns[i]) ? field_of(&layout->columns[i]) : &unknown_field;
     if (self->is_long && !self->has_no_header)
         buffer_append_text(&out, ctime(&now));
     for (size_t i = 0; !self->has_no_header && i < layout->count; i++) {

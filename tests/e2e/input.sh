@@ -69,7 +69,7 @@ spec "$job" --begin now+100days && same "$(days_until_begin)" 100 &&
 ok 'a start time may be relative'
 begins_at() { TZ=Asia/Tokyo spec "$job" --begin "$1" && out_has "$(date -u -d "TZ=\"Asia/Tokyo\" $2" +"$3")"; }
 begins_at 22:00 22:00 T%H:%M:00Z && begins_at tomorrow 'tomorrow 0:00' T%H:%M:00Z && begins_at 'tomorrow 9am' 'tomorrow 9:00' T%H:%M:00Z &&
-    begins_at '2035-01-15 08:00' '2035-01-15 08:00' %FT%TZ && run 65 submit "$job" --begin 'tomorrow night' &&
+    begins_at noon-tomorrow 'tomorrow 12:00' T%H:%M:00Z && begins_at '2035-01-15 08:00' '2035-01-15 08:00' %FT%TZ && run 65 submit "$job" --begin 'tomorrow night' &&
     err_has '22:00, tomorrow' && run 65 submit "$job" --begin 1030
 ok 'a start time may be a local time'
 spec "$job" -a 1,4-8:4 --set workload.steps=1 && id=${id%_*} && run 0 cancel "${id}_1" &&

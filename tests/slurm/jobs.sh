@@ -66,7 +66,7 @@ id=$(sbatch --parsable -H -a 1-21000 --wrap true) && same "$(squeue -hr -j "$id"
     same "$(sacct -nP -j "${id}_20999" -o JobID)" "${id}_20999"
 ok 'lists are complete beyond one page'
 refuses --container-image sbatch --container-image=x job.sh && refuses heterogeneous sbatch -N1 : -N1 job.sh &&
-    refuses --json squeue --json && refuses nosuch squeue -O nosuch && refuses %i sinfo -o %i &&
+    refuses --json squeue --json && refuses %? squeue -o %? && refuses %i sinfo -o %i &&
     refuses Nice scontrol update job=1 Nice=5 && refuses --units sacct --units=X && refuses afterburst sbatch -d afterburstbuffer:1 job.sh &&
     refuses --multi-prog srun --multi-prog x
 ok 'an unsupported option is an error that names it'
