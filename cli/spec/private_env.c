@@ -31,6 +31,11 @@ static const char *const local_variables[] = {
     "MASTER_PORT", "PET_*",      "TORCHELASTIC_*",
 };
 
+/* These settings of Slurm's commands are the user's choice, and describe no job. SLURM_JWT, a
+ * credential, must never be among them. */
+static const char *const slurm_settings[] = { "SLURM_KILL_BAD_EXIT", "SLURM_LABELIO",
+                                              "SLURM_MPI_TYPE", "SLURM_TIME_FORMAT" };
+
 /* Atomically, with mode 0600. Without `replace`, an existing file stays as it is. */
 static int write_private(const struct command *command, const char *path, const void *bytes,
                          size_t length, bool replace)
@@ -166,7 +171,8 @@ static void add_all(const struct command *command, struct buffer *entries)
         bool is_local = strcmp(name, "MLFLOW_RUN_ID") == 0 && getenv("WAFER_JOB_ID");
         /* Inside a job, the devices are that job's, and not the user's choice. */
         is_local |= (getenv("WAFER_JOB_ID") || getenv("SLURM_JOB_ID")) && devices_is_variable(name);
-        is_local |= private_env_matches(name, local_variables, ELEMENTS(local_variables));
+        is_local |= private_env_matches(name, local_variables, ELEMENTS(local_variables)) &&
+                    !private_env_matches(name, slurm_settings, ELEMENTS(slurm_settings));
         if (!is_local && *name && strchr(*variable, '='))
             buffer_append(entries, *variable, strlen(*variable) + 1);
     }

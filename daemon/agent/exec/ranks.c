@@ -23,6 +23,7 @@
 #include "io/system.h"
 #include "net/channel.h"
 #include "spool/limits.h"
+#include "spool/mpi.h"
 
 enum { PORTS_PER_JOB = 16, SHEBANG_BYTES = 256 };
 
@@ -160,6 +161,24 @@ static int spawn(struct ranks *ranks, const char *path, char **arguments,
     return length == sizeof(error) ? cannot_execute(path, error, diag) : 0;
 }
 
+/* The first host warns, with the command and the PATH of its first process. */
+static void warn_of_mpi(const struct attempt *attempt, const struct strings *variables,
+                        struct job_log *job_log)
+{
+    const Wafer__Gang *gang = attempt->launch->start->gang;
+    const Wafer__Program *program = attempt->spec->program;
+    uint32_t copies = program->launch == WAFER__PROGRAM__LAUNCH__per_rank ? attempt->world_size
+                      : gang                                              ? gang->member_count
+                                                                          : 1;
+    owned(free) char *warning = attempt->first_rank || program->batch
+                                    ? NULL
+                                    : mpi_warning(program->command, program->n_command,
+                                                  environment_get(variables, "PATH"), copies);
+
+    if (warning)
+        job_log_warn(job_log, "%s", warning);
+}
+
 int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct start_facts *facts,
                 struct job_log *job_log, struct diag *diag)
 {
@@ -210,6 +229,8 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
                          : wrapper_count ? arguments.items[wrapper_count]
                                          : path,
                          attempt->launch->pool);
+        if (rank == 0)
+            warn_of_mpi(attempt, &variables, job_log);
         ranks->items[rank].number = attempt->first_rank + rank;
         r = spawn(ranks, path, arguments.items, &variables, input, attempt->launch->n_inherited > 0,
                   diag);

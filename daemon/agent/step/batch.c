@@ -116,6 +116,7 @@ static void describe_job(const Wafer__RunLaunch *launch)
     setenv("SLURM_CLUSTER_NAME", "waferd", true);
     setenv("SLURM_JOB_NAME", variable_text("WAFER_JOB_NAME"), false);
     setenv("SLURM_SUBMIT_DIR", variable_text("PWD"), false);
+    setenv("SLURM_TMPDIR", variable_text("TMPDIR"), false);
     setenv("ENVIRONMENT", "BATCH", true);
     if (start->attempt > 1)
         variables_set("SLURM_RESTART_COUNT", "%u", start->attempt - 1);

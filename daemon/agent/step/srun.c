@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/digest.h"
 #include "base/duration.h"
+#include "base/keyword.h"
 #include "base/number.h"
 #include "gpu/devices.h"
 #include "io/files.h"
@@ -60,12 +61,13 @@ static void add_environment(const struct srun *self, Wafer__TaskFrame__Start *st
     for (char **each = environ; *each; each++) {
         owned(free) char *name = text_copy_length(*each, strcspn(*each, "="));
         bool is_slurm = strncmp(name, "SLURM", 5) == 0, is_unchanged = false;
+        bool is_of_node = !is_slurm || keyword_in(name, "SLURM_JOB_GPUS SLURM_TMPDIR");
         uint64_t hash = hash64(*each, strlen(*each));
         for (size_t i = 0; i < self->allocation->n_env; i++)
             is_unchanged |= self->allocation->env[i] == hash;
         if (!self->options.export || is_slurm || strncmp(name, "WAFER_", 6) == 0 ||
             devices_is_variable(name) || is_listed(self->options.export, name))
-            MESSAGE_APPEND(start, env, is_unchanged && !is_slurm ? TAKE(name) : text_copy(*each));
+            MESSAGE_APPEND(start, env, is_unchanged && is_of_node ? TAKE(name) : text_copy(*each));
     }
 }
 
@@ -80,6 +82,7 @@ static void describe_step(const struct srun *self)
             setenv(name, value, true);
     }
     unsetenv("SLURM_TASK_PID");
+    unsetenv("SLURM_STEP_GPUS");
     variables_set("SLURM_STEP_ID SLURM_STEPID", "%u", step->id);
     variables_set("SLURM_STEP_NUM_TASKS", "%u", step->task_count);
     variables_set("SLURM_STEP_NUM_NODES", "%u", step->node_count);
@@ -397,6 +400,7 @@ int srun_main(int argc, char **argv)
         err(EXIT_FAILURE, "error: cannot enter %s", self.options.directory);
     self.allocation = allocation_read_file("allocation", &wafer__allocation__descriptor);
     srun_place(&self.options, self.allocation, &self.step);
+    srun_warn_of_mpi(&self.options, self.step.task_count);
     int signals = signals_open();
     start_tasks(&self);
     if (self.options.has_terminal)

@@ -13,7 +13,7 @@ struct srun_options { /* 0 or NULL: not given */
     int64_t limit_us;
     const char *nodelist, *exclude, *directory, *export, *input, *patterns[2];
     bool has_relative, labels, is_unbuffered, kills_on_bad_exit, overlaps, appends, is_cyclic,
-        shares_gpus, has_terminal, keeps_job_size, is_immediate, is_verbose;
+        shares_gpus, has_terminal, keeps_job_size, is_immediate, is_verbose, declines_mpi;
     uint32_t immediate_s;
     char **command;
     size_t word_count;
@@ -26,6 +26,8 @@ struct step {
 };
 
 void srun_parse(int argc, char **argv, struct srun_options *ret);
+/* Warn if the step's tasks expect PMI. */
+void srun_warn_of_mpi(const struct srun_options *options, uint32_t task_count);
 
 /* Choose the nodes. As in Slurm, this waits while other steps hold the job's CPUs. */
 void srun_place(const struct srun_options *options, const Wafer__Allocation *allocation,

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "batch/batch_script.h"
 #include "batch/srun_option.h"
+#include "spool/mpi.h"
 #include "step/srun.h"
 #include "step/variables.h"
 
@@ -58,7 +59,7 @@ static bool apply(struct srun_options *options, enum srun_id id, const char *val
         options->is_cyclic = fnmatch("cyclic*", value, 0) == 0;
         return options->is_cyclic || fnmatch("block*", value, 0) == 0 || *value == '*';
     case SRUN_JOB_ID: return strcmp(value, variable_text("SLURM_JOB_ID")) == 0;
-    case SRUN_MPI: return keyword_equal(value, "none");
+    case SRUN_MPI: return options->declines_mpi = keyword_equal(value, "none");
     case SRUN_OPEN_MODE: return (options->appends = *value == 'a') || *value == 't';
     case SRUN_NODELIST: options->nodelist = value; break;
     case SRUN_EXCLUDE: options->exclude = value; break;
@@ -98,6 +99,7 @@ void srun_parse(int argc, char **argv, struct srun_options *ret)
         .shares_gpus = keyword_equal(variable_text("SLURM_GPU_BIND"), "none"),
         .is_cyclic = strncmp(variable_text("SLURM_DISTRIBUTION"), "cyclic", 6) == 0,
         .kills_on_bad_exit = variable_number("SLURM_KILL_BAD_EXIT"),
+        .labels = getenv("SLURM_LABELIO") && !keyword_in(variable_text("SLURM_LABELIO"), "0 no"),
         .overlaps = getenv("SLURM_OVERLAP") || getenv("SLURM_STEP_ID"),
     };
     while ((r = srun_option_next(&cursor, &option, &value, &diag)) > 0) {
@@ -123,4 +125,21 @@ void srun_parse(int argc, char **argv, struct srun_options *ret)
         if (strcmp(ret->command[i], ":") == 0)
             errx(EXIT_FAILURE,
                  "error: heterogeneous steps (':') are not supported in a Waferd job");
+}
+
+void srun_warn_of_mpi(const struct srun_options *options, uint32_t task_count)
+{
+    const char *type = variable_text("SLURM_MPI_TYPE");
+
+    /* mpirun starts its own daemons with srun. */
+    if (options->declines_mpi ||
+        keyword_in(basename(options->command[0]), "orted prted hydra_pmi_proxy hydra_bstrap_proxy"))
+        return;
+    owned(free) char *warning =
+        mpi_warning(options->command, options->word_count, variable_text("PATH"), task_count);
+    if (*type && !keyword_equal(type, "none"))
+        warnx("warning: SLURM_MPI_TYPE=%s is ignored, because Waferd has no PMI; " MPI_REMEDY,
+              type);
+    else if (warning)
+        warnx("warning: %s", warning);
 }

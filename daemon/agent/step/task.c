@@ -39,10 +39,14 @@ static void set_step_environment(const Wafer__TaskFrame__Start *start,
 {
     variables_set_node(launch, start->node);
     variables_select_gpus(launch, start->first_gpu, start->gpu_count);
+    variables_list_gpus("SLURM_STEP_GPUS", launch);
+    owned(free) char *gpus = text_copy(getenv("SLURM_STEP_GPUS"));
     for (size_t i = 0; i < start->n_env; i++)
         if (!strchr(start->env[i], '=') && getenv(start->env[i]))
             start->env[i] = text_format("%s=%s", start->env[i], variable_text(start->env[i]));
     clearenv();
+    if (gpus)
+        setenv("SLURM_STEP_GPUS", gpus, true);
     variables_set("SLURM_TASK_PID", "%d", getpid());
 }
 

@@ -100,6 +100,28 @@ void variables_select_gpus(const Wafer__RunLaunch *launch, uint32_t first, uint3
             select_devices(system->env[i]->key, first, count);
 }
 
+void variables_list_gpus(const char *name, const Wafer__RunLaunch *launch)
+{
+    const Wafer__RunLaunch__System *system = launch->systems[0];
+    struct buffer list = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < system->n_env; i++) {
+        const char *key = system->env[i]->key;
+        if (*variable_text(key) &&
+            (list.length ? devices_is_known(key) : devices_is_variable(key))) {
+            buffer_clear(&list);
+            buffer_append_text(&list, variable_text(key));
+        }
+    }
+    /* A system that is a whole host may set no such variable. */
+    for (uint32_t i = 0, count = list.length ? 0 : variable_number("SLURM_GPUS_ON_NODE"); i < count;
+         i++)
+        buffer_format(&list, ",%u", i);
+    unsetenv(name);
+    if (list.length)
+        set_list(name, &list);
+}
+
 void variables_set_node(const Wafer__RunLaunch *launch, uint32_t node)
 {
     uint32_t own = node - (launch->start->gang ? launch->start->gang->first_system : 0);
@@ -111,6 +133,7 @@ void variables_set_node(const Wafer__RunLaunch *launch, uint32_t node)
         if (strcmp(launch->systems[own]->env[i]->key, "PATH") != 0) /* which leads to srun */
             setenv(launch->systems[own]->env[i]->key, launch->systems[own]->env[i]->value, true);
     variables_select_gpus(launch, 0, variable_number("SLURM_GPUS_ON_NODE"));
+    variables_list_gpus("SLURM_JOB_GPUS", launch);
 }
 
 static const char *pattern_value(char letter)

@@ -23,6 +23,8 @@ void variables_set_counts(const char *names, Wafer__Allocation__Node *const *nod
 void variables_set_node(const Wafer__RunLaunch *launch, uint32_t node);
 /* Keep `count` of the visible GPUs. */
 void variables_select_gpus(const Wafer__RunLaunch *launch, uint32_t first, uint32_t count);
+/* Set `name` to the visible GPUs, or unset it if there are none. */
+void variables_list_gpus(const char *name, const Wafer__RunLaunch *launch);
 
 /* Open the file of an --output pattern, as sbatch(1) describes them. Returns -1 after a message. */
 int pattern_open(const char *pattern, bool appends);
