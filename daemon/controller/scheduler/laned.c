@@ -12,7 +12,7 @@
 #define RESCAN_US 1000000
 
 enum {
-    HOST_CANDIDATES = 1000, /* that backfill tries while jobs need host counters */
+    HOST_CANDIDATES = 1000, /* that backfill tries in a fabric, or while jobs need host counters */
     MISFITS = 32,
     HOLES = 32,
 };
@@ -47,6 +47,9 @@ struct lane_demand entry_demand(const struct schedule_entry *entry)
                                              entry_host_memory_mib(entry),
                                              entry->is_exclusive ? LANE_HOST_PLACES : 1 },
                                  .one_group = entry->one_group,
+                                 .one_host = entry->one_host,
+                                 .node_systems = entry->node_systems,
+                                 .job = entry->number,
                                  .span_us = entry->limit_us,
                                  .reservation = entry->reservation,
                                  .choice = entry->choice };
@@ -579,6 +582,7 @@ static bool needs_at_least(const struct schedule_entry *entry, const struct sche
     return entry->workers >= other->workers && entry->memory_mib >= other->memory_mib &&
            entry->limit_us >= other->limit_us && entry->systems == other->systems &&
            entry->of_host == other->of_host && entry->one_group >= other->one_group &&
+           entry->one_host >= other->one_host && entry->node_systems == other->node_systems &&
            entry->is_exclusive >= other->is_exclusive && entry->reservation == other->reservation &&
            !other->choice;
 }
@@ -589,7 +593,7 @@ static bool start_candidate(struct planning *planning, struct schedule_entry *en
 {
     size_t kept = 0;
 
-    if (!entry_needs_host(entry))
+    if (!entry_needs_host(entry) && !planning->plan.lanes.has_fabric)
         return start_now(planning, entry);
     for (size_t i = 0; i < misfits->count; i++)
         if (needs_at_least(entry, &misfits->items[i]))
@@ -611,7 +615,8 @@ static void backfill(struct planning *planning, const struct schedule_entry *fir
     struct scheduler *scheduler = planning->pass->scheduler;
     struct waiting_filter filter = filter_of(planning);
     struct waiting_place at = waiting_place_of(first);
-    size_t most = scheduler->needing_host ? HOST_CANDIDATES : SIZE_MAX;
+    size_t most =
+        scheduler->needing_host || planning->plan.lanes.has_fabric ? HOST_CANDIDATES : SIZE_MAX;
     struct misfits misfits;
     struct holes holes;
 

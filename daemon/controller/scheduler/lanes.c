@@ -56,6 +56,7 @@ struct lane_group *lanes_copy_group(struct lanes *lanes, const struct lanes *fro
         if (group->all[what] != LANE_UNCOUNTED)
             profile_copy(&group->shared[what], &from->groups->shared[what]);
     }
+    group->host = from->groups->host;
     lane->idle = from->items->idle;
     profile_copy(&lane->profile, &from->items->profile);
     return group;

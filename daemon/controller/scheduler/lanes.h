@@ -10,6 +10,8 @@
  * if no group is large enough. For several an early time is found, not always the earliest: to look
  * at all takes too long where there are many groups.
  *
+ * In a fabric, each host is a group. A job takes whole nodes of a host there: node_offers.h.
+ *
  * Units      microseconds of cluster time (`_us`); INT64_MAX is never
  * Ownership  windows are the caller's, and outlive the lanes */
 #ifndef WAFERD_SCHEDULER_LANES_H
@@ -72,6 +74,7 @@ struct lane_gain {
 struct lane_group {
     size_t domain;     /* in lanes->domains */
     size_t first, end; /* its lanes */
+    size_t host;       /* the caller's number for a host of a fabric, from 1; 0: it is none */
     int64_t all[LANE_SHARED];
     struct profile shared[LANE_SHARED]; /* what is free of it, if it is counted */
     int64_t idle[LANE_SHARED];          /* now */
@@ -83,6 +86,9 @@ struct lane_domain {
     size_t first, end;    /* its groups */
     struct profile total; /* of its systems, as soon as somebody asks for several groups */
 };
+
+/* How much the job would dislike so many systems of that host. The host with the least wins. */
+typedef unsigned (*lane_cost_fn)(const void *userdata, uint64_t job, size_t host, uint32_t systems);
 
 struct lanes { /* domains by rising numbers */
     struct lane *items;
@@ -98,20 +104,36 @@ struct lanes { /* domains by rising numbers */
     size_t *gained;        /* groups where anybody may find more than when he looked last */
     size_t gained_count, gained_capacity;
     int64_t now_us, forgotten_us;
-    bool has_windows; /* some lane has */
+    bool has_windows;  /* some lane has */
+    bool has_fabric;   /* a job may not fit although enough systems of a fabric are idle */
+    lane_cost_fn cost; /* NULL: a job has no preference among hosts */
+    const void *cost_userdata;
 };
 
 /* What a job asks of them. */
 struct lane_demand {
     uint32_t systems;
     int64_t shared[LANE_SHARED]; /* of all its systems */
-    bool one_group;
+    bool one_group;                   /* does not apply in a fabric, where the next two do */
+    bool one_host;                    /* all its systems are on one host */
+    uint32_t node_systems;            /* of each node of a batch script; 0: it has no nodes */
+    uint64_t job;                     /* for lanes->cost */
     int64_t span_us;                  /* INT64_MAX: nobody knows when it ends */
     uint8_t reservation;              /* it runs within a window of it; 0: outside of all windows */
     const struct lane_choice *choice; /* it runs on these only; NULL: on any */
     bool at_once;                     /* it starts now: on what is idle */
     bool anyhow;                      /* windows are not looked at */
 };
+
+/* In a fabric, the job takes a multiple of this number of each host. */
+static inline uint32_t lane_demand_unit(const struct lane_demand *demand)
+{
+    if (demand->one_host)
+        return demand->systems;
+    return demand->node_systems && demand->systems % demand->node_systems == 0
+               ? demand->node_systems
+               : 1;
+}
 
 /* Where a job could start. */
 struct lane_place {

@@ -112,7 +112,12 @@ int64_t lane_shared_room(const struct lane_group *group, const struct lane_deman
             room = most < room ? most : room;
         }
     }
-    return room;
+    return room && group->host ? room - room % lane_demand_unit(demand) : room;
+}
+
+static bool may_span(const struct lane_group *group, const struct lane_demand *demand)
+{
+    return group->host ? lane_demand_unit(demand) < demand->systems : !demand->one_group;
 }
 
 /* How many systems the job could have there. */
@@ -228,7 +233,8 @@ static const struct profile *total_of(const struct lanes *lanes, struct lane_dom
 }
 
 /* The first time that is found by strides that double, and then halve: there may be an earlier one,
- * but to look at all takes long where there are many groups. */
+ * but to look at all takes long where there are many groups. No stride passes the edge of a window.
+ */
 static int64_t find_in_groups(const struct lanes *lanes, struct lane_domain *domain,
                               const struct lane_demand *demand, int64_t from_us, int64_t before_us)
 {
@@ -236,14 +242,19 @@ static int64_t find_in_groups(const struct lanes *lanes, struct lane_domain *dom
     int64_t us = from_us, missed_us = from_us;
     size_t stride = 1;
 
-    for (;; stride *= 2) {
+    for (;;) {
         us = profile_find(total, us, before_us, demand->span_us, demand->systems, INT64_MAX);
         if (us == INT64_MAX)
             return us;
         if (room_of_all(lanes, domain, demand, us) >= demand->systems)
             break;
         missed_us = us;
+        int64_t edge_us = lanes->has_windows ? lanes_next_edge(lanes, us) : INT64_MAX;
         us = profile_after(total, us, stride);
+        if (edge_us < us)
+            us = edge_us;
+        else
+            stride *= 2;
     }
     while ((stride /= 2)) {
         int64_t earlier_us = profile_after(total, missed_us, stride);
@@ -305,9 +316,9 @@ static bool fit_in(const struct lanes *lanes, size_t first, size_t end,
                                     group };
         return true;
     }
-    for (size_t i = first; i < end && !demand->one_group; i++) {
+    for (size_t i = first; i < end; i++) {
         const struct lane_domain *domain = &lanes->domains[i];
-        if (domain->end - domain->first > 1 &&
+        if (domain->end - domain->first > 1 && may_span(&lanes->groups[domain->first], demand) &&
             room_of_all(lanes, domain, demand, from_us) >= demand->systems) {
             *ret = (struct lane_place){ from_us, domain->number, LANE_GROUPS };
             return true;
@@ -339,12 +350,14 @@ static int64_t find_in_domain(const struct lanes *lanes, struct lane_domain *dom
                               size_t *ret_group)
 {
     int64_t best_us = INT64_MAX;
-    bool is_enough = domain->end - domain->first == 1 || demand->one_group;
+    const struct lane_group *first = &lanes->groups[domain->first];
+    bool is_enough = domain->end - domain->first == 1 || !may_span(first, demand);
 
     for (size_t i = domain->first; i < domain->end; i++) {
         const struct lane_group *group = &lanes->groups[i];
         int64_t us = find_in_group(lanes, group, demand, from_us, before_us);
-        is_enough |= could_hold(lanes, group, demand);
+        /* In a fabric, a job that may span hosts does not wait for a single one. */
+        is_enough = is_enough || (!group->host && could_hold(lanes, group, demand));
         if (us < best_us) {
             best_us = before_us = us;
             *ret_group = i;
@@ -442,7 +455,7 @@ bool lanes_find_now(const struct lanes *lanes, const struct lane_demand *demand,
         sum = room + (group->domain == domain ? sum : 0);
         domain = group->domain;
         if (room < demand->systems) {
-            if (best_room == INT64_MAX && !demand->one_group && sum >= demand->systems) {
+            if (best_room == INT64_MAX && sum >= demand->systems && may_span(group, demand)) {
                 *ret = (struct lane_place){ lanes->now_us, lanes->domains[domain].number,
                                             LANE_GROUPS };
                 found = true;

@@ -1,5 +1,6 @@
 /* What jobs take of lanes, and give back. */
 #include "scheduler/lanes_inside.h"
+#include "scheduler/node_offers.h"
 
 #define FORGET_EVERY_US MINUTE_US
 
@@ -114,15 +115,71 @@ static void take_of_groups(struct lanes *lanes, const struct lane_domain *domain
     }
 }
 
+/* The hosts of a fabric that have room for the job from `from_us` on. Returns their number. */
+static size_t find_offers(const struct lanes *lanes, const struct lane_domain *domain,
+                          const struct lane_demand *demand, int64_t from_us, struct node_offer *ret)
+{
+    uint32_t unit = lane_demand_unit(demand);
+    size_t count = 0;
+
+    for (size_t i = domain->first; i < domain->end; i++) {
+        const struct lane_group *group = &lanes->groups[i];
+        int64_t room = lane_systems_room(lanes, group, demand, from_us), idle = 0;
+        if (room < unit)
+            continue;
+        for (size_t at = group->first; at < group->end; at++)
+            idle += lanes->items[at].idle;
+        ret[count++] = (struct node_offer){
+            .group = i,
+            .room = (uint32_t)room,
+            .idle = (uint32_t)idle,
+            .cost = lanes->cost ? lanes->cost(lanes->cost_userdata, demand->job, group->host, unit)
+                                : 0,
+        };
+    }
+    return count;
+}
+
+/* A job that is to start now prefers idle systems to those of a job that has outlasted its limit.
+ */
+static void take_of_hosts(struct lanes *lanes, const struct lane_domain *domain,
+                          const struct lane_demand *demand, int64_t from_us,
+                          struct lane_shares *ret)
+{
+    owned(free) struct node_offer *offers =
+        memory_new((domain->end - domain->first) * sizeof(*offers));
+    struct lane_demand idle = *demand;
+
+    idle.at_once |= from_us <= lanes->now_us;
+    size_t count = find_offers(lanes, domain, &idle, from_us, offers);
+    if (!node_offers_accept(offers, count, demand)) {
+        count = find_offers(lanes, domain, demand, from_us, offers);
+        bool fits = node_offers_accept(offers, count, demand);
+        assert(fits);
+    }
+    for (size_t i = 0; i < count; i++)
+        if (offers[i].taken)
+            take_of_group(lanes, offers[i].group, demand, from_us, offers[i].taken, ret);
+}
+
 void lanes_take(struct lanes *lanes, const struct lane_demand *demand,
                 const struct lane_place *place, struct lane_shares *ret)
 {
+    bool is_one = place->group != LANE_GROUPS;
+    const struct lane_domain *domain = &lanes->domains[is_one ? lanes->groups[place->group].domain
+                                                              : lanes_domain(lanes, place->domain)];
+    /* The search has compared the hosts only by time, which is all that matters for a later start
+     * on one host. */
+    bool is_settled =
+        is_one && place->start_us > lanes->now_us && lane_demand_unit(demand) == demand->systems;
+
     ret->count = 0;
-    if (place->group != LANE_GROUPS)
+    if (lanes->groups[domain->first].host && !is_settled)
+        take_of_hosts(lanes, domain, demand, place->start_us, ret);
+    else if (is_one)
         take_of_group(lanes, place->group, demand, place->start_us, demand->systems, ret);
     else
-        take_of_groups(lanes, &lanes->domains[lanes_domain(lanes, place->domain)], demand,
-                       place->start_us, ret);
+        take_of_groups(lanes, domain, demand, place->start_us, ret);
 }
 
 /* How many of the job's systems are in the group of the share `first`; behind them is `ret_end`. */

@@ -8,6 +8,7 @@ libscheduler_a_SOURCES = \
   daemon/controller/scheduler/lanes.c daemon/controller/scheduler/lanes.h daemon/controller/scheduler/lanes_inside.h \
   daemon/controller/scheduler/lanes_find.c \
   daemon/controller/scheduler/lanes_take.c \
+  daemon/controller/scheduler/node_offers.c daemon/controller/scheduler/node_offers.h \
   daemon/controller/scheduler/outlook.c daemon/controller/scheduler/outlook.h \
   daemon/controller/scheduler/profile.c daemon/controller/scheduler/profile.h \
   daemon/controller/scheduler/scheduler.c daemon/controller/scheduler/scheduler.h \

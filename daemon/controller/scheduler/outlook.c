@@ -256,13 +256,13 @@ void outlook_take_shared(struct outlook *outlook, const struct schedule_entry *e
         profile_add(&outlook->domains[domain].free, held_until_us, end_us, -1);
         return;
     }
-    struct lane_group *group = &lanes->groups[lanes->domains[domain_index(outlook, domain)].first];
-    size_t lane = group->first;
+    const struct lane_domain *where = &lanes->domains[domain_index(outlook, domain)];
+    struct lane_group *group = &lanes->groups[where->first];
+    size_t lane = group->first, end = lanes->groups[where->end - 1].end; /* a fabric has several */
     lane_group_reserve(group, demand.shared, start_us, end_us);
-    while (lane + 1 < group->end &&
-           profile_least(&lanes->items[lane].profile, held_until_us, end_us) <= 0)
+    while (lane + 1 < end && profile_least(&lanes->items[lane].profile, held_until_us, end_us) <= 0)
         lane++;
-    if (lane < group->end)
+    if (lane < end)
         profile_add(&lanes->items[lane].profile, held_until_us, end_us, -1);
 }
 

@@ -35,8 +35,8 @@
  * alone keep does not hold up the queue: the next is taken for the first as well. (What a site
  * keeps back is called a reservation too: it has nothing to do with those of the scheduler.)
  *
- * While jobs wait that request CPUs or memory, idle systems do not tell which of them can start, so
- * backfill tries only the first 1,000 candidates.
+ * In a fabric, and while jobs wait that request CPUs or memory, idle systems do not tell which jobs
+ * can start, so backfill tries only the first 1,000 candidates.
  *
  * A job without a limit is planned with as if it took longer than any other, so that those who wait
  * for it have their places behind it. Nobody is told these, and they are planned anew at every end.
@@ -91,13 +91,15 @@ struct schedule_entry {
     bool of_host : 1;      /* which of the two kinds */
     bool is_exclusive : 1; /* no other job runs on its host */
     bool one_group : 1;    /* its systems are all in one */
+    bool one_host : 1;     /* in a fabric, its systems are all on one host */
     uint8_t reservation; /* it runs in windows of this one only, as lanes number them; 0: in none */
     uint16_t bucket;     /* of the lowest first */
     bool is_running : 1; /* the scheduler's, as all from `domain` on */
     uint16_t preferred : 15; /* 1 + the domain to use if it can start there at once; 0: none */
     int64_t score;           /* policy; with wfp it is the scheduler's, of this pass */
     const struct lane_choice *choice; /* it runs on these systems only; NULL: on any */
-    uint32_t domain;                  /* where it runs, or where its reservation is */
+    uint32_t node_systems : 12;       /* of each node of a batch script; 0: it has no nodes */
+    uint32_t domain : 20;             /* where it runs, or where its reservation is */
     uint32_t returns;                 /* while it runs: how many systems are free when it ends */
     union {
         int64_t planned_us; /* while it waits: its reservation, or INT64_MAX */
