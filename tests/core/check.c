@@ -157,7 +157,7 @@ static void add_running(void *userdata, const struct job *job, uint32_t systems,
  * groups than when its jobs began: they end in the next records. */
 static void check_groups(const struct host *host)
 {
-    for (size_t i = 0; host->link && i <= host->state.n_groups; i++) {
+    for (size_t i = 0; host->link && i < host->groups->count; i++) {
         int64_t shared[LANE_SHARED], used[LANE_SHARED] = { 0 };
         group_shared(&host->groups[i], shared);
         group_each(&host->groups[i], add_running, used);

@@ -69,3 +69,8 @@ check_PROGRAMS += tests/core/test_users
 TESTS += tests/core/test_users
 tests_core_test_users_SOURCES = $(tests_core_scenario) tests/core/test_users.c
 tests_core_test_users_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
+check_PROGRAMS += tests/core/test_fabric
+TESTS += tests/core/test_fabric
+tests_core_test_fabric_SOURCES = $(tests_core_scenario) tests/core/test_fabric.c
+tests_core_test_fabric_LDADD = $(CORE_LIBS) $(CHECK_LIBS)

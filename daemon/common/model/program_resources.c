@@ -57,6 +57,25 @@ uint32_t program_systems_per_node(const Wafer__Program *program)
                                                               : 1;
 }
 
+uint32_t program_whole_nodes(const Wafer__JobSpec *spec)
+{
+    const Wafer__Batch *batch = spec->program ? spec->program->batch : NULL;
+
+    if (!batch || !batch->exclusive || !batch->systems_per_node || !spec->systems ||
+        !spec->systems->has_min)
+        return 0;
+    return spec->systems->count / batch->systems_per_node;
+}
+
+void program_resize_nodes(Wafer__Program *program, uint32_t gpus)
+{
+    if (program->ranks_per_system)
+        program->ranks_per_system =
+            (program->ranks_per_system * program_systems_per_node(program) + gpus - 1) / gpus;
+    SET(program->batch, systems_per_node, gpus);
+    program_set_variable(program, "SLURM_GPUS_ON_NODE", text_format("%u", gpus));
+}
+
 uint32_t program_task_count(const Wafer__Program *program, uint32_t systems)
 {
     uint32_t ranks = systems * (program->ranks_per_system ? program->ranks_per_system : 1);

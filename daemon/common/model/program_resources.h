@@ -23,6 +23,11 @@ void program_set_variable(Wafer__Program *program, const char *name, char *value
  * this is no batch script. */
 uint32_t program_batch_number(const Wafer__Program *program, const char *name);
 uint32_t program_systems_per_node(const Wafer__Program *program);
+/* The nodes of an exclusive script that takes the usable GPUs of whole hosts, or 0 for any other
+ * job. Its systems.count and systems.min give the largest and the smallest size of these nodes. */
+uint32_t program_whole_nodes(const Wafer__JobSpec *spec);
+/* Change such a script's request to nodes of `gpus` GPUs. */
+void program_resize_nodes(Wafer__Program *program, uint32_t gpus);
 uint32_t program_task_count(const Wafer__Program *program, uint32_t systems);
 /* What the program requests of a host on which it has `systems`. 0: nothing. */
 uint32_t program_cpus(const Wafer__Program *program, uint32_t systems);

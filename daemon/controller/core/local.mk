@@ -60,6 +60,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/pilot/pilots.c daemon/controller/core/pilot/pilots.h \
   daemon/controller/core/placement/capable.c daemon/controller/core/placement/capable.h \
   daemon/controller/core/placement/claims.c daemon/controller/core/placement/claims.h \
+  daemon/controller/core/placement/fabric.c daemon/controller/core/placement/fabric.h \
   daemon/controller/core/placement/named.c daemon/controller/core/placement/named.h \
   daemon/controller/core/placement/overtaking.c daemon/controller/core/placement/overtaking.h \
   daemon/controller/core/placement/places.c daemon/controller/core/placement/places.h \

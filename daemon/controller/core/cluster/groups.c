@@ -22,18 +22,23 @@ static void release_states(Wafer__GroupState **states, size_t count)
     free(states);
 }
 
+static void group_init(const struct core *core, struct host *host, struct group *group)
+{
+    *group = (struct group){ .host = host, .pool_count = core->pool_count, .version = 1 };
+    list_init(&group->systems);
+    group->supply = memory_new(core->pool_count * sizeof(struct supply));
+    group->lanes = memory_new(core->pool_count * sizeof(struct group_lanes));
+}
+
 static struct group *groups_new(const struct core *core, struct host *host)
 {
     struct group *groups = memory_new((host->state.n_groups + 1) * sizeof(*groups));
 
     for (size_t i = 0; i <= host->state.n_groups; i++) {
-        groups[i] = (struct group){ .host = host, .number = (uint32_t)i };
-        list_init(&groups[i].systems);
-        groups[i].supply = memory_new(core->pool_count * sizeof(struct supply));
-        groups[i].lanes = memory_new(core->pool_count * sizeof(struct group_lanes));
-        groups[i].pool_count = core->pool_count;
-        groups[i].version = 1;
+        group_init(core, host, &groups[i]);
+        groups[i].number = (uint32_t)i;
     }
+    groups->count = host->state.n_groups + 1;
     const Wafer__HostCapacity *capacity = host->state.capacity;
     uint64_t memory_mib = capacity ? capacity->memory_bytes >> MIB_BITS : 0;
     if (memory_mib && capacity->cpus) {
@@ -43,9 +48,9 @@ static struct group *groups_new(const struct core *core, struct host *host)
     return groups;
 }
 
-static void release(struct group *groups, size_t count)
+static void release(struct group *groups)
 {
-    for (size_t i = 0; groups && i <= count; i++) {
+    for (size_t i = 0; groups && i < groups->count; i++) {
         for (size_t pool = 0; pool < groups[i].pool_count; pool++)
             lanes_done(&groups[i].lanes[pool].lanes);
         free(groups[i].lanes);
@@ -58,41 +63,74 @@ void groups_change(struct core *core, struct host *host, const Wafer__HostState 
 {
     Wafer__GroupState **states = memory_new((next->n_groups + 1) * sizeof(*states));
     struct group *before = host->groups;
-    size_t count = host->state.n_groups;
 
     for (size_t i = 0; i < next->n_groups; i++) /* they may be the host's own */
         states[i] = MESSAGE_COPY(next->groups[i]);
-    release_states(host->state.groups, count);
+    release_states(host->state.groups, host->state.n_groups);
     host->state.groups = states;
     host->state.n_groups = next->n_groups;
     host->groups = groups_new(core, host);
     list_foreach (&host->systems, link) {
         struct system *system = CONTAINER_OF(link, struct system, host_link);
         schedule_count(core, system, -1);
-        group_follow(system);
+        group_follow(core, system);
         schedule_count(core, system, 1);
         schedule_refill(system);
     }
     if (!before || before->cpus != host->groups->cpus ||
         before->host_memory_mib != host->groups->host_memory_mib)
         capacity_recount(core, host);
-    release(before, count);
+    release(before);
     for (size_t i = 0; i < core->pool_count; i++)
         core->pools[i].review_wanted = true; /* what never fitted may fit */
 }
 
 void groups_free(struct host *host)
 {
-    release(host->groups, host->state.n_groups);
+    release(host->groups);
     release_states(host->state.groups, host->state.n_groups);
     wafer__host_capacity__free_unpacked(host->state.capacity, NULL);
 }
 
-void group_follow(struct system *system)
+static void group_move(struct group *to, struct group *from)
+{
+    *to = *from;
+    list_init(&to->systems);
+    list_foreach_safe (&from->systems, link) {
+        list_remove(link);
+        list_push_tail(&to->systems, link);
+        CONTAINER_OF(link, struct system, group_link)->group = to;
+    }
+}
+
+/* The group of a fabric's host, which is added if it is new. These groups follow the order of the
+ * hosts, so that a snapshot gives the same placements. */
+static struct group *group_of_agent(const struct core *core, struct host *fabric, struct host *agent)
+{
+    size_t at = fabric->state.n_groups + 1;
+
+    while (at < fabric->groups->count && fabric->groups[at].agent->index < agent->index)
+        at++;
+    if (at < fabric->groups->count && fabric->groups[at].agent == agent)
+        return &fabric->groups[at];
+    struct group *groups = memory_new((fabric->groups->count + 1) * sizeof(*groups));
+    for (size_t i = 0; i < fabric->groups->count; i++)
+        group_move(&groups[i < at ? i : i + 1], &fabric->groups[i]);
+    free(fabric->groups);
+    fabric->groups = groups;
+    fabric->groups->count++;
+    group_init(core, fabric, &groups[at]);
+    groups[at].agent = agent;
+    return &groups[at];
+}
+
+void group_follow(const struct core *core, struct system *system)
 {
     struct host *host = system->host;
     uint32_t number = system->state.group <= host->state.n_groups ? system->state.group : 0;
-    struct group *group = &host->groups[number];
+    struct group *group = system->agent == host || (system->pool && system->pool->is_slurm)
+                              ? &host->groups[number]
+                              : group_of_agent(core, host, system->agent);
 
     if (system->group == group)
         return;
@@ -196,7 +234,12 @@ uint32_t group_limit(const struct group *group, const struct lane_demand *demand
         int64_t most = left > 0 ? left * demand->systems / demand->shared[what] : 0;
         room = most < room ? most : room;
     }
-    return (uint32_t)room;
+    return (uint32_t)(room && group->agent ? room - room % lane_demand_unit(demand) : room);
+}
+
+bool groups_may_span(const struct host *host, const struct lane_demand *demand)
+{
+    return host->state.is_fabric ? lane_demand_unit(demand) < demand->systems : !demand->one_group;
 }
 
 /* Of those that the job may have. */
@@ -226,6 +269,8 @@ static uint32_t room_of(const struct group *group, size_t pool, const struct lan
     int64_t used[LANE_SHARED] = { 0 };
     const struct group_lanes *copy = &group->lanes[pool];
 
+    if (group->agent) /* which shares nothing */
+        return group_limit(group, demand, used, systems);
     if (systems && when == GROUPS_FREE && copy->version == group->version) {
         const struct lane_group *known = copy->lanes.groups; /* quicker than to add it up */
         for (int what = 0; what < LANE_SHARED; what++)
@@ -243,9 +288,9 @@ static bool host_holds(const struct host *host, size_t pool, const struct lane_d
 
     if (supply_when(&host->supply[pool], when) < demand->systems)
         return false;
-    for (size_t i = 0; i <= host->state.n_groups; i++) {
+    for (size_t i = 0; i < host->groups->count; i++) {
         uint32_t here = room_of(&host->groups[i], pool, demand, when);
-        room = demand->one_group ? here : room + here;
+        room = groups_may_span(host, demand) ? room + here : here;
         if (room >= demand->systems)
             return true;
     }
@@ -255,9 +300,12 @@ static bool host_holds(const struct host *host, size_t pool, const struct lane_d
 bool groups_hold(const struct core *core, const struct pool *pool, const struct lane_demand *demand,
                  enum groups_when when)
 {
+    struct lane_demand binding = *demand;
+
+    binding.one_host &= when == GROUPS_FREE;
     for (size_t i = 0; i < core->host_count; i++)
         if ((when != GROUPS_FREE || host_answers(core->hosts[i])) &&
-            host_holds(core->hosts[i], (size_t)(pool - core->pools), demand, when))
+            host_holds(core->hosts[i], (size_t)(pool - core->pools), &binding, when))
             return true;
     return false;
 }
@@ -288,7 +336,7 @@ static uint32_t widest_group(const struct core *core, const struct pool *pool,
     uint32_t widest = 0;
 
     for (size_t i = 0; i < core->host_count; i++)
-        for (size_t at = 0; at <= core->hosts[i]->state.n_groups; at++) {
+        for (size_t at = 0; at < core->hosts[i]->groups->count; at++) {
             uint32_t systems = systems_of(&core->hosts[i]->groups[at], place, demand, when);
             widest = systems > widest ? systems : widest;
         }
@@ -309,12 +357,16 @@ void groups_short(const struct core *core, const struct pool *pool,
                   const struct lane_demand *demand, enum groups_when when,
                   struct group_shortage *ret)
 {
-    struct lane_demand anywhere = *demand, no_host = *demand;
+    struct lane_demand anywhere = *demand, no_host = *demand, split = *demand;
 
-    anywhere.one_group = false;
+    anywhere.one_group = split.one_host = false;
+    split.node_systems = 0;
     no_host.shared[LANE_CPUS] = no_host.shared[LANE_HOST_MEMORY] = 0;
     *ret = (struct group_shortage){ .of = SHORT_TOGETHER };
-    if (is_short(core, pool, demand, when, LANE_MEMORY)) {
+    if (groups_hold(core, pool, &split, when)) {
+        ret->of = SHORT_OF_NODES;
+        ret->most = widest_group(core, pool, demand, when);
+    } else if (is_short(core, pool, demand, when, LANE_MEMORY)) {
         ret->of = SHORT_OF_MEMORY;
         ret->most = most_of(core, pool, demand, when, LANE_MEMORY);
     } else if (is_short(core, pool, demand, when, LANE_WORKERS)) {
@@ -373,6 +425,12 @@ char *group_shortage_text(const struct lane_demand *demand, enum groups_when whe
         return text_copy(demand->shared[LANE_HOST] == LANE_HOST_PLACES
                              ? "needs a host without other jobs, because it is exclusive"
                              : "an exclusive job has the host");
+    case SHORT_OF_NODES:
+        if (lane_demand_unit(demand) < demand->systems)
+            return text_format("needs %u nodes, each with %u systems on one host",
+                               demand->systems / demand->node_systems, demand->node_systems);
+        return text_format("needs %u systems on one host; %s %lld", demand->systems, there[when],
+                           (long long)shortage->most);
     case SHORT_TOGETHER: break;
     }
     return text_format("needs %u systems, MemoryX and input workers together, which no %s has",

@@ -4,7 +4,10 @@
  * A host names its groups when it registers; they are numbered from 1, and called HOST.NUMBER. The
  * systems that are in none are group 0 here, which shares the host's CPUs and memory if the host
  * counts them (capacity.h). A job takes of each group in proportion to the systems that it has
- * there: lane_part(). */
+ * there: lane_part().
+ *
+ * A fabric has no named groups. Each of its hosts is a group that shares nothing, and that users
+ * do not see as one. The slots of a Slurm pool stay in group 0, because Slurm places them. */
 #ifndef WAFERD_CORE_GROUPS_H
 #define WAFERD_CORE_GROUPS_H
 
@@ -25,6 +28,10 @@ struct supply {
     uint32_t healthy;  /* up and not drained */
     uint32_t free;     /* healthy, of no job, and kept for none */
     uint32_t expected; /* of a host: healthy, or just failed and perhaps back in a moment */
+    /* For fabric.h. In the widest supply of a pool, the last two are sums over its hosts. */
+    uint32_t lasting;      /* of a group: healthy, no spare, and not held by a service */
+    uint32_t members;      /* of a fabric: its hosts that have systems of the pool */
+    uint64_t lasting_hash; /* of a host: changes with the set of its lasting systems */
 };
 
 /* A group as places.c last described it for one pool. To walk all systems in each pass would take
@@ -38,7 +45,9 @@ struct group_lanes {
 
 struct group {
     struct host *host;
-    uint32_t number;
+    struct host *agent; /* the host of a fabric that this group stands for, or NULL */
+    uint32_t number;    /* 0: it has no name */
+    size_t count;       /* in group 0: all groups of the host, with those that have an agent */
     uint32_t cpus, host_memory_mib; /* both 0 if they are not counted */
     struct list systems;   /* system->group_link, by number */
     struct supply *supply; /* of each pool; follows the systems */
@@ -50,8 +59,10 @@ struct group {
 /* For changes.c: the host has the groups of `next` from now on, and its systems are in those. */
 void groups_change(struct core *core, struct host *host, const Wafer__HostState *next);
 void groups_free(struct host *host);
-/* The system is in the group that its state says. */
-void group_follow(struct system *system);
+/* Move the system to the group that its state says. In a fabric, this may move all groups. */
+void group_follow(const struct core *core, struct system *system);
+/* Whether the job may take systems of several groups of the host. */
+bool groups_may_span(const struct host *host, const struct lane_demand *demand);
 
 /* Each job that has systems of the group, or for which some are kept, how many, and until when. */
 typedef void (*group_fn)(void *userdata, const struct job *job, uint32_t systems, int64_t until_us);
@@ -67,12 +78,14 @@ const struct group *group_named(const struct core *core, const char *name);     
 const struct pool *group_pool(const struct core *core, const struct group *group); /* likewise */
 Wafer__Group *view_group(const struct group *group); /* NULL: of those that are in none */
 
-/* Of so many systems of the group, how many the job could have with what is not used. */
+/* Of so many systems of the group, how many the job could have with what is not used. On a host of
+ * a fabric, these are whole nodes. */
 uint32_t group_limit(const struct group *group, const struct lane_demand *demand,
                      const int64_t used[static LANE_SHARED], uint32_t systems);
 
 /* Is there a place for such a job in the pool: if all worked and were free, if those that work
- * were, or as it is now? Windows are not looked at. */
+ * were, or as it is now? Windows are not looked at. `one_host` counts only for the last question,
+ * because such a job is split if no host can hold it. */
 enum groups_when { GROUPS_ALL, GROUPS_HEALTHY, GROUPS_FREE };
 uint32_t supply_when(const struct supply *supply, enum groups_when when);
 bool groups_hold(const struct core *core, const struct pool *pool, const struct lane_demand *demand,
@@ -89,8 +102,9 @@ struct group_shortage {
         SHORT_OF_HOST_MEMORY,
         SHORT_OF_CPUS_AND_MEMORY,
         SHORT_OF_HOST, /* the job is exclusive, or one that runs there is */
+        SHORT_OF_NODES, /* the systems are on too many hosts of a fabric */
     } of;
-    int64_t most; /* in the best place: MiB, workers, CPUs, or systems of one group */
+    int64_t most; /* in the best place: MiB, workers, CPUs, or systems of one group or host */
 };
 void groups_short(const struct core *core, const struct pool *pool,
                   const struct lane_demand *demand, enum groups_when when,

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "core/governance/compliance.h"
 #include "core/job/attempts.h"
+#include "core/placement/fabric.h"
 #include "core/placement/schedule.h"
 
 enum { MAX_MOVES = 4, DRILL_TOLERANCE_MICRO = 250000 };
@@ -81,6 +82,7 @@ bool fallback_could_start_in(const struct core *core, const struct pool *pool,
 
     demand.systems = job_systems_wanted(job);
     demand.choice = NULL;
+    demand.one_host = pool && fabric_fits_one_host(pool, job, demand.systems);
     return pool && !pool->stopped && pool_accepts_job(pool, job) &&
            demand.systems <= quotas_most_systems(job, pool) &&
            limit_us <= pool->quota.limits.limit_max_us &&

@@ -88,12 +88,28 @@ static void add_addresses(const struct host *host, struct strings *addresses)
         strings_add(addresses, text_copy(host->health->addresses[i]));
 }
 
+/* An exclusive script's spec is changed to the nodes that it got. Returns the new bytes or NULL. */
+static uint8_t *resize_nodes(const struct job *job, Wafer__StartJob *start)
+{
+    uint32_t nodes = program_whole_nodes(job->spec->message);
+
+    if (!nodes || job->state.n_systems < nodes)
+        return NULL;
+    Wafer__JobSpec *spec = MESSAGE_COPY(job->spec->message);
+    program_resize_nodes(spec->program, (uint32_t)job->state.n_systems / nodes);
+    start->spec.data = memory_new(wafer__job_spec__get_packed_size(spec));
+    start->spec.len = wafer__job_spec__pack(spec, start->spec.data);
+    wafer__job_spec__free_unpacked(spec, NULL);
+    return start->spec.data;
+}
+
 void gang_send_start(struct core *core, const struct job *job, const Wafer__StartJob *start,
                      const struct host *only)
 {
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     Wafer__Gang gang = WAFER__GANG__INIT;
     Wafer__StartJob own = *start;
+    owned(free) uint8_t *resized = resize_nodes(job, &own);
     owned(strings_done) struct strings addresses = { NULL, 0 };
 
     for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i)) {

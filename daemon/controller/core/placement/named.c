@@ -287,14 +287,15 @@ static bool others_work(const struct core *core, const struct job *job)
     struct lane_demand demand = entry_demand(&job->entry);
 
     demand.systems = schedule_systems_for(core, job);
+    demand.one_host = false; /* which follows from this choice */
     for (size_t i = 0; i < core->host_count; i++) {
         const struct host *host = core->hosts[i];
         uint32_t room = 0;
-        for (size_t at = 0; at <= host->state.n_groups && room < demand.systems; at++) {
+        for (size_t at = 0; at < host->groups->count && room < demand.systems; at++) {
             uint32_t systems = 0;
             list_foreach (&host->groups[at].systems, link)
                 systems += is_for(core, job, CONTAINER_OF(link, struct system, group_link));
-            room = (demand.one_group ? 0 : room) +
+            room = (groups_may_span(host, &demand) ? room : 0) +
                    group_limit(&host->groups[at], &demand, unused, systems);
         }
         if (room >= demand.systems)
@@ -338,6 +339,7 @@ static struct lane_choice *choose_now(const struct core *core, const struct job 
     struct lane_demand demand = entry_demand(&job->entry);
     demand.systems = schedule_systems_for(core, job);
     demand.choice = rather;
+    demand.one_host = false;
     if (!rather->count || !groups_hold(core, job_pool(core, job), &demand, GROUPS_FREE))
         return choice;
     if (!choice) {

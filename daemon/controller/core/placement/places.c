@@ -1,6 +1,7 @@
 #include "core/placement/places.h"
 
 #include "core/cluster/hosts.h"
+#include "core/placement/fabric.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -53,12 +54,15 @@ static void fill_lanes(struct pool *pool, const struct group *group, bool avoide
         if (pool->is_reserved)
             windows = reserved_windows_of(system);
         system->lane = lane_of(lanes, &windows, system);
-        if (ends && job && holder == &job->entry)
-            lane_free_from(&lanes->items[system->lane], ends->of(ends->userdata, job), 1);
-        else if (holder)
-            lane_free_from(&lanes->items[system->lane], holder->end_us, 1);
-        else if (host_answers(host))
-            lane_idle(&lanes->items[system->lane], 1);
+        if (!holder) {
+            lane_idle(&lanes->items[system->lane], host_answers(host));
+            continue;
+        }
+        int64_t end_us =
+            ends && job && holder == &job->entry ? ends->of(ends->userdata, job) : holder->end_us;
+        /* A job that waited for a service to end would let other jobs fill the remaining hosts. */
+        if (end_us < PROFILE_ENDLESS_US || !fabric_is_serving(system) || !fabric_matters(pool))
+            lane_free_from(&lanes->items[system->lane], end_us, 1);
     }
 }
 
@@ -70,7 +74,10 @@ static struct lane_group *add_group(const struct group *group, const struct plac
 
     group_shared(group, shared);
     struct holding holding = { lanes_add_group(lanes, group->host->index, shared), ends };
-    group_each(group, hold, &holding);
+    if (group->agent)
+        holding.group->host = group->agent->index + 1;
+    else
+        group_each(group, hold, &holding);
     return holding.group;
 }
 
@@ -124,17 +131,28 @@ static void copy_group(struct pool *pool, const struct group *group, struct lane
     lanes_copy_group(lanes, &copy->lanes);
 }
 
+static unsigned host_cost(const void *userdata, uint64_t id, size_t host, uint32_t systems)
+{
+    const struct core *core = userdata;
+    const struct job *job = core_job(core, id);
+
+    return job ? schedule_host_cost(core, job, core->hosts[host - 1], systems) : 0;
+}
+
 void places_fill(struct pool *pool, const struct place_ends *ends, struct lanes *lanes)
 {
     size_t index = (size_t)(pool - pool->core->pools);
     bool is_plain = !ends && !pool->is_reserved && !pool->named;
 
+    lanes->has_fabric = fabric_matters(pool);
+    lanes->cost = host_cost;
+    lanes->cost_userdata = pool->core;
     for (size_t i = 0; i < pool->core->host_count; i++)
-        for (size_t at = 0; at <= pool->core->hosts[i]->state.n_groups; at++) {
+        for (size_t at = 0; at < pool->core->hosts[i]->groups->count; at++) {
             const struct group *group = &pool->core->hosts[i]->groups[at];
             if (!group->supply[index].known)
                 continue;
-            if (is_plain && group->cpus) {
+            if (is_plain && (group->cpus || (group->agent && lanes->has_fabric))) {
                 copy_group(pool, group, lanes);
             } else {
                 group->lanes[index].version = 0; /* this changes system->lane */
@@ -153,7 +171,8 @@ static void fill(void *pool, struct lanes *lanes)
 /* An exclusive job affects even the jobs that request nothing of its host. */
 bool places_need_lanes(const struct pool *pool)
 {
-    return pool->is_reserved || pool->grouped || (pool->counted && pool->core->exclusive_jobs);
+    return pool->is_reserved || pool->grouped || fabric_matters(pool) ||
+           (pool->counted && pool->core->exclusive_jobs);
 }
 
 void places_change(struct pool *pool)

@@ -12,10 +12,12 @@
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/placement/claims.h"
+#include "core/placement/fabric.h"
 #include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
+#include "scheduler/node_offers.h"
 
 /* ---- whom to stop ---- */
 
@@ -150,7 +152,8 @@ static bool is_usable(const struct search *search, const struct choice *choice,
                       const struct system *system)
 {
     return system->pool == search->pool && system->group->host == choice->host &&
-           system->group->number >= choice->first && system->group->number < choice->end &&
+           system->group >= &choice->host->groups[choice->first] &&
+           system->group < &choice->host->groups[choice->end] &&
            !system->is_spare && system_is_healthy(system) &&
            lane_choice_has(search->job->entry.choice, system->state.number) &&
            reserved_is_open(system, search->job);
@@ -239,7 +242,8 @@ static bool has_systems(const struct search *search, const struct choice *choice
     const struct pool *pool = search->pool;
     uint32_t wanted = search->job->entry.systems, room = 0;
 
-    if (choice->systems < wanted || !(pool->grouped || pool->counted || pool->shared))
+    if (choice->systems < wanted ||
+        !(pool->grouped || pool->counted || pool->shared || choice->host->state.is_fabric))
         return choice->systems >= wanted;
     for (size_t i = choice->first; i < choice->end; i++)
         room += room_in(search, choice, &choice->host->groups[i]);
@@ -336,15 +340,12 @@ static bool choose(const struct search *search, struct choice *choice)
 
 /* ---- where ---- */
 
-/* Add systems of the group: free ones, then those of stopping jobs, then those of victims. Returns
- * the new length of `systems`. */
+/* Add `left` systems of the group: free ones, then those of stopping jobs, then those of victims.
+ * Returns the new length of `systems`. */
 static uint32_t add_of_group(const struct search *search, const struct choice *choice,
-                             const struct group *group, struct system **systems, uint32_t count)
+                             const struct group *group, uint32_t left, struct system **systems,
+                             uint32_t count)
 {
-    uint32_t left = search->job->entry.systems - count;
-    uint32_t room = room_in(search, choice, group);
-
-    left = room < left ? room : left;
     for (int round = 0; round < 3; round++)
         list_foreach (&group->systems, link) {
             struct system *system = CONTAINER_OF(link, struct system, group_link);
@@ -361,11 +362,23 @@ static uint32_t add_of_group(const struct search *search, const struct choice *c
 /* The systems that the job gets. */
 static void pick(const struct search *search, const struct choice *choice, struct system **ret)
 {
-    uint32_t count = 0;
+    const struct lane_demand demand = entry_demand(&search->job->entry);
+    const struct group *groups = &choice->host->groups[choice->first];
+    size_t group_count = choice->end - choice->first;
+    owned(free) struct node_offer *offers = memory_new(group_count * sizeof(*offers));
+    bool has_hosts = choice->host->state.is_fabric && fabric_matters(search->pool);
+    uint32_t count = 0, left = demand.systems;
 
     mark(&choice->victims, true);
-    for (size_t i = choice->first; i < choice->end; i++)
-        count = add_of_group(search, choice, &choice->host->groups[i], ret, count);
+    for (size_t i = 0; i < group_count; i++) {
+        offers[i].room = offers[i].idle = room_in(search, choice, &groups[i]);
+        offers[i].taken = has_hosts ? 0 : offers[i].room < left ? offers[i].room : left;
+        left -= offers[i].taken;
+    }
+    if (has_hosts)
+        node_offers_accept(offers, group_count, &demand);
+    for (size_t i = 0; i < group_count; i++)
+        count = add_of_group(search, choice, &groups[i], offers[i].taken, ret, count);
     mark(&choice->victims, false);
     assert(count == search->job->entry.systems);
 }
@@ -431,23 +444,54 @@ static void try_place(const struct search *search, struct host *host, size_t fir
     keep_if(choose(search, &choice) && is_better(&choice, best), &choice, best);
 }
 
+static void keep_if_allowed(const struct search *search, const struct choice *choice,
+                            struct choice *best)
+{
+    keep_if(choice->host && is_better(choice, best) && keeps_promises(search, choice), choice, best);
+}
+
+static bool is_wide_enough(const struct search *search, const struct group *group)
+{
+    return group->supply[search->pool - search->core->pools].healthy >= search->job->entry.systems;
+}
+
 /* One group is preferred to several if it costs no more. */
+static void try_groups(const struct search *search, struct host *host, struct choice *best)
+{
+    struct choice choice = { .host = NULL };
+    size_t end = host->groups->count;
+
+    for (size_t at = 0; at < end && end > 1; at++)
+        if (is_wide_enough(search, &host->groups[at]))
+            try_place(search, host, at, at + 1, &choice);
+    if (end == 1 || !search->job->entry.one_group)
+        try_place(search, host, 0, end, &choice);
+    keep_if_allowed(search, &choice, best);
+}
+
+/* For a job that needs one host, each host of the fabric is a place of its own. */
+static void try_fabric(const struct search *search, struct host *fabric, struct choice *best)
+{
+    const struct lane_demand demand = entry_demand(&search->job->entry);
+    size_t step = groups_may_span(fabric, &demand) ? fabric->groups->count : 1;
+
+    for (size_t at = 0; at < fabric->groups->count; at += step) {
+        struct choice choice = { .host = NULL };
+        if (step > 1 || is_wide_enough(search, &fabric->groups[at]))
+            try_place(search, fabric, at, at + step, &choice);
+        keep_if_allowed(search, &choice, best);
+    }
+}
+
 static void try_host(const struct search *search, struct host *host, struct choice *best)
 {
-    const struct schedule_entry *entry = &search->job->entry;
-    struct choice choice = { .host = NULL };
-    size_t end = host->state.n_groups + 1;
-
     if (!host_answers(host) ||
-        schedule_supply_on(search->core, search->job, host).healthy < entry->systems)
+        schedule_supply_on(search->core, search->job, host).healthy < search->job->entry.systems)
         return;
-    for (size_t at = 0; at < end && end > 1; at++)
-        if (host->groups[at].supply[search->pool - search->core->pools].healthy >= entry->systems)
-            try_place(search, host, at, at + 1, &choice);
-    if (end == 1 || !entry->one_group)
-        try_place(search, host, 0, end, &choice);
-    keep_if(choice.host && is_better(&choice, best) && keeps_promises(search, &choice), &choice,
-            best);
+    if (host->state.is_fabric && !search->pool->is_slurm)
+        try_fabric(search, host, best);
+    else
+        try_groups(search, host, best);
 }
 
 /* False if displacing all candidates would still leave a quota short. */

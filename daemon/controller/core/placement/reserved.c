@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "core/cluster/health.h"
+#include "core/placement/fabric.h"
 #include "core/placement/places.h"
 #include "core/state/state.h"
 
@@ -481,7 +482,7 @@ bool reserved_bars(const struct core *core, const struct job *job, int64_t *ret_
         if (!reserved || strcmp(reserved->state->pool, pool->name) != 0)
             continue;
         bool keeps = reserved->number == own || job->entry.systems > left_for(core, reserved, job);
-        if (!keeps && !job->is_choosy)
+        if (!keeps && !job->is_choosy && !fabric_follows_windows(pool, job))
             continue;
         const struct lane_windows *windows = windows_of(core, pool, UINT64_C(1) << i);
         for (size_t at = 0; at < windows->count; at++) {

@@ -12,6 +12,7 @@
 #include "core/job/dependencies.h"
 #include "core/job/origins.h"
 #include "core/placement/claims.h"
+#include "core/placement/fabric.h"
 #include "core/placement/named.h"
 #include "core/placement/overtaking.h"
 #include "core/placement/places.h"
@@ -20,6 +21,7 @@
 #include "core/placement/spares.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
+#include "model/program_resources.h"
 
 /* So many that wait for a repair are passed over in search of the first that does not. */
 enum { GROUPED_ASKED = 64 };
@@ -103,7 +105,7 @@ struct job *schedule_head(struct pool *pool)
 
     /* Where systems are in groups there may be enough, and yet no place. While one has only just
      * failed nobody looks so closely. */
-    bool looks = may_pass && (pool->grouped || pool->counted) &&
+    bool looks = may_pass && (pool->grouped || pool->counted || fabric_matters(pool)) &&
                  pool->widest.expected == pool->widest.healthy;
     for (int i = 0; looks && first && i < GROUPED_ASKED; i++) {
         if (schedule_has_place(core, pool, job_of(first), first->systems, GROUPS_HEALTHY))
@@ -121,6 +123,7 @@ static void set_demand(const struct core *core, struct job *job)
     const struct job_terms *terms = &job->spec->terms;
 
     job->entry.one_group = terms->one_group;
+    job->entry.node_systems = fabric_node_systems(job, job_systems_wanted(job));
     capacity_set_demand(core, job);
 
     const Wafer__OutcomeState *last = job->spec->message->program ? job->state.outcome : NULL;
@@ -247,13 +250,21 @@ static void set_terms(struct core *core, const struct pool *pool, struct job *jo
         job->entry.score = score_entry(core, &job->entry);
 }
 
-/* Is it to be barred, as of now? Its entry is filled in. What it avoids hangs on windows too: it is
- * reviewed when they may say something else. */
+/* How the entry's systems may lie on the hosts of a fabric. */
+static void set_hosts(const struct pool *pool, struct job *job)
+{
+    job->entry.node_systems = fabric_node_systems(job, job->entry.systems);
+    job->entry.one_host = fabric_fits_one_host(pool, job, job->entry.systems);
+}
+
+/* Is it to be barred, as of now? Its entry is filled in. Windows also decide what it avoids, and
+ * whether one host can hold it, so it is reviewed when they may say something else. */
 static bool is_shut_out(const struct core *core, struct pool *pool, const struct job *job)
 {
     int64_t turn_us = INT64_MAX;
     bool is_barred = pool->is_reserved && !job->has_claim &&
-                     (quotas_limit(job) || job->is_choosy) && reserved_bars(core, job, &turn_us);
+                     (quotas_limit(job) || job->is_choosy || fabric_follows_windows(pool, job)) &&
+                     reserved_bars(core, job, &turn_us);
 
     if (turn_us < pool->turn_us)
         pool->turn_us = turn_us;
@@ -264,7 +275,11 @@ static bool is_stranded(const struct core *core, const struct pool *pool, const 
 {
     if (pool->stopped || !pool->widest.expected)
         return quotas_limit(job); /* nothing starts in this pool, but a quota spans pools */
-    return job->entry.systems > pool->widest.expected &&
+    /* While a system has only just failed, a script waits for it in the queue. */
+    bool lacks_nodes = job->entry.node_systems > 1 && fabric_matters(pool) &&
+                       pool->widest.expected == pool->widest.healthy &&
+                       !schedule_has_place(core, pool, job, job->entry.systems, GROUPS_HEALTHY);
+    return (job->entry.systems > pool->widest.expected || lacks_nodes) &&
            schedule_shrinks_us(core, job) == INT64_MAX;
 }
 
@@ -283,6 +298,7 @@ void schedule_describe(struct core *core, struct job *job)
     set_demand(core, job);
     set_terms(core, job_pool(core, job), job);
     job->entry.systems = schedule_wants(core, job, &supply);
+    set_hosts(job_pool(core, job), job);
 }
 
 static void expect_backoff_end(const struct core *core, struct pool *pool, const struct job *job)
@@ -302,6 +318,7 @@ static void place(struct core *core, struct pool *pool, struct job *job)
     const struct reason *obstacle = schedule_bar(core, job, pool);
     if (!job->has_claim) /* which is for as many as it was laid for */
         job->entry.systems = schedule_wants(core, job, &supply);
+    set_hosts(pool, job);
     job->is_barred = is_shut_out(core, pool, job);
     schedule_look_widest(core, pool);
     struct quota *quota = obstacle ? NULL : quotas_obstacle(job);
@@ -405,7 +422,8 @@ bool schedule_is_current(const struct core *core, const struct job *job)
            !schedule_bar(core, job, job_pool(core, job)) &&
            schedule_wants(core, job, &supply) == job->entry.systems &&
            reserved_number(core, job) == job->entry.reservation &&
-           planned_limit_us(job) == job->entry.limit_us;
+           planned_limit_us(job) == job->entry.limit_us &&
+           fabric_fits_one_host(job_pool(core, job), job, job->entry.systems) == job->entry.one_host;
 }
 
 /* Whether a queued job would be queued again unchanged, and so keeps its reservation. */
@@ -606,7 +624,10 @@ static void fill_quota(struct core *core, struct quota *quota)
         if (quota_is_full(quota, job))
             return;
         job->is_barred = is_shut_out(core, job_pool(core, job), job);
-        if (quotas_obstacle(job) == quota) {
+        /* A lower limit gives an exclusive script fewer GPUs. */
+        bool has_shrunk = program_whole_nodes(job->spec->message) &&
+                          schedule_systems_for(core, job) < job->entry.systems;
+        if (quotas_obstacle(job) == quota && !has_shrunk) {
             if (job->entry.systems < narrowest)
                 narrowest = job->entry.systems;
             continue;
@@ -643,6 +664,7 @@ void schedule_pass(struct core *core)
     for (size_t i = 0; i < core->pool_count; i++) {
         if (core->pools[i].is_laned != places_need_lanes(&core->pools[i]))
             places_change(&core->pools[i]);
+        fabric_review(&core->pools[i]);
         review_all(core, &core->pools[i]);
         unpark(core, &core->pools[i]);
     }

@@ -64,6 +64,9 @@ enum choose_from { CHOOSE_FREE = 1, CHOOSE_SPARES = 2 }; /* or both */
  * are not enough. */
 bool schedule_choose(const struct core *core, const struct job *job, unsigned from,
                      struct system **ret);
+/* How much the job would dislike so many free systems of `agent`, a host of a fabric. */
+unsigned schedule_host_cost(const struct core *core, const struct job *job, const struct host *agent,
+                            uint32_t systems);
 bool schedule_is_free(const struct system *system, const struct pool *pool);
 bool pool_takes(const struct pool *pool, Wafer__Label__Level level);
 /* Of one pool (NULL: nothing), the most that one host has of each. */

@@ -1,11 +1,14 @@
 /* Which systems a job gets: those that schedule.h finds for it. */
 #include <assert.h>
+#include <stdlib.h>
 
+#include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/placement/named.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"
+#include "scheduler/node_offers.h"
 
 /* Why a job would rather have another one. */
 enum reluctance { FINE, SLOW, SUSPECT, FAILED, RELUCTANCES };
@@ -57,28 +60,99 @@ uint32_t schedule_better(const struct core *core, const struct job *job)
     return count;
 }
 
-/* What the job may have of the group, beside `systems`, until it has all that it wants. */
+/* A program's files are still on the hosts of its last attempt. */
+static bool has_run_on(const struct job *job, const struct system *system)
+{
+    const Wafer__OutcomeState *last = job->spec->message->program ? job->state.outcome : NULL;
+
+    for (size_t i = 0; last && i < last->n_systems; i++)
+        if (last->systems[i] == system->state.number)
+            return true;
+    return false;
+}
+
+/* The worst of the systems that it would get counts first, and then where its last attempt ran. */
+unsigned schedule_host_cost(const struct core *core, const struct job *job, const struct host *agent,
+                            uint32_t systems)
+{
+    const struct pool *pool = job_pool(core, job);
+    uint32_t free[RELUCTANCES] = { 0 }, count = 0;
+    bool has_run = false;
+    unsigned worst = FINE;
+
+    list_foreach (&agent->hosted, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, agent_link);
+        has_run |= has_run_on(job, system);
+        if (schedule_is_free(system, pool))
+            free[reluctance(core, job, system)]++;
+    }
+    for (unsigned next = FINE; next < RELUCTANCES && count < systems; count += free[next++])
+        worst = free[next] ? next : worst;
+    return 2 * worst + !has_run;
+}
+
+/* Write at most `most` systems of the group that the job may have to `ret`. Returns how many. */
 static uint32_t choose_of_group(const struct pool *pool, const struct job *job,
-                                const struct group *group, unsigned from, struct system **systems,
-                                uint32_t count)
+                                const struct group *group, unsigned from, uint32_t most,
+                                struct system **ret)
 {
     const struct lane_demand demand = entry_demand(&job->entry);
     int64_t used[LANE_SHARED];
+    uint32_t count = 0;
 
     group_used(group, used);
-    uint32_t left = group_limit(group, &demand, used, job->entry.systems - count);
+    most = group_limit(group, &demand, used, most);
     list_foreach (&group->systems, link) {
         struct system *system = CONTAINER_OF(link, struct system, group_link);
         bool is_such = (from & CHOOSE_FREE && schedule_is_free(system, pool)) ||
                        (from & CHOOSE_SPARES && system->is_spare);
-        if (left && is_such && system->pool == pool &&
+        if (count < most && is_such && system->pool == pool &&
             lane_choice_has(job->entry.choice, system->state.number) &&
-            named_allows(pool->core, job, system) && reserved_is_open(system, job)) {
-            systems[count++] = system;
-            left--;
-        }
+            named_allows(pool->core, job, system) && reserved_is_open(system, job))
+            ret[count++] = system;
     }
     return count;
+}
+
+static bool choose_of_groups(const struct pool *pool, const struct job *job, const struct host *host,
+                             unsigned from, struct system **ret)
+{
+    uint32_t count = 0;
+
+    for (size_t at = 0; at < host->groups->count && count < job->entry.systems; at++) {
+        if (job->entry.one_group)
+            count = 0;
+        count += choose_of_group(pool, job, &host->groups[at], from, job->entry.systems - count,
+                                 ret + count);
+    }
+    return count == job->entry.systems;
+}
+
+static bool choose_of_fabric(const struct pool *pool, const struct job *job,
+                             const struct host *fabric, unsigned from, struct system **ret)
+{
+    const struct lane_demand demand = entry_demand(&job->entry);
+    owned(free) struct node_offer *offers = memory_new(fabric->groups->count * sizeof(*offers));
+    size_t count = 0;
+
+    for (size_t at = 0; at < fabric->groups->count; at++) {
+        const struct group *group = &fabric->groups[at];
+        uint32_t free = group->supply[pool - pool->core->pools].free;
+        uint32_t room = group->agent && (free || from & CHOOSE_SPARES)
+                            ? choose_of_group(pool, job, group, from, demand.systems, ret)
+                            : 0;
+        if (room)
+            offers[count++] = (struct node_offer){
+                at, room, free,
+                schedule_host_cost(pool->core, job, group->agent, lane_demand_unit(&demand)), 0
+            };
+    }
+    if (!node_offers_accept(offers, count, &demand))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        ret += choose_of_group(pool, job, &fabric->groups[offers[i].group], from, offers[i].taken,
+                               ret);
+    return true;
 }
 
 bool schedule_choose(const struct core *core, const struct job *job, unsigned from,
@@ -88,26 +162,11 @@ bool schedule_choose(const struct core *core, const struct job *job, unsigned fr
 
     for (size_t i = 0; i < core->host_count; i++) {
         const struct host *host = core->hosts[i];
-        uint32_t count = 0;
-        for (size_t at = 0; host_answers(host) && at <= host->state.n_groups; at++) {
-            if (job->entry.one_group)
-                count = 0;
-            count = choose_of_group(pool, job, &host->groups[at], from, ret, count);
-            if (count == job->entry.systems)
-                return true;
-        }
-    }
-    return false;
-}
-
-/* A program's files are still on the hosts of its last attempt. */
-static bool has_run_on(const struct job *job, const struct system *system)
-{
-    const Wafer__OutcomeState *last = job->spec->message->program ? job->state.outcome : NULL;
-
-    for (size_t i = 0; last && i < last->n_systems; i++)
-        if (last->systems[i] == system->state.number)
+        if (host_answers(host) && host->supply[pool - core->pools].known &&
+            (host->state.is_fabric && !pool->is_slurm ? choose_of_fabric(pool, job, host, from, ret)
+                                                      : choose_of_groups(pool, job, host, from, ret)))
             return true;
+    }
     return false;
 }
 

@@ -4,9 +4,11 @@
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/placement/capable.h"
+#include "core/placement/fabric.h"
 #include "core/placement/named.h"
 #include "core/placement/schedule_inside.h"
 #include "core/placement/spares.h"
+#include "model/program_resources.h"
 
 bool schedule_is_free(const struct system *system, const struct pool *pool)
 {
@@ -55,6 +57,7 @@ void schedule_count(struct core *core, struct system *system, int change)
     capable_count(system);
     supply->known += (uint32_t)change;
     in_group->known += (uint32_t)change;
+    fabric_count(core, system, change);
     if (system->group->number)
         system->pool->grouped += (size_t)change;
     if (system->group->cpus)
@@ -105,6 +108,8 @@ static void widen(struct supply *widest, const struct host *host, struct supply 
     widest->known = here.known > widest->known ? here.known : widest->known;
     widest->healthy = here.healthy > widest->healthy ? here.healthy : widest->healthy;
     widest->expected = here.expected > widest->expected ? here.expected : widest->expected;
+    widest->members += here.members;
+    widest->lasting_hash ^= here.lasting_hash;
     if (host_answers(host) && here.free > widest->free)
         widest->free = here.free;
 }
@@ -169,6 +174,7 @@ int64_t schedule_shrinks_us(const struct core *core, const struct job *job)
     Wafer__Cause cause = job->state.has_cause ? job->state.cause : WAFER__CAUSE__NO_CAUSE;
 
     if (!job->state.attempt || job->spec->terms.systems_min >= job_systems_wanted(job) ||
+        program_whole_nodes(job->spec->message) ||
         recovery_rule(&core->recovery, cause)->action != RECOVERY_SHRINK)
         return INT64_MAX;
     return later_us(fewest_since_us(core, job), core->recovery.shrink_us);
@@ -205,6 +211,8 @@ uint32_t schedule_wants(const struct core *core, const struct job *job, const st
 {
     const struct pool *pool = job_pool(core, job);
 
+    if (pool && program_whole_nodes(job->spec->message))
+        return fabric_whole_systems(pool, job);
     if (schedule_shrinks_us(core, job) <= core->now_us)
         return schedule_fewer(core, job, supply);
     /* A pool that is too small for the count gives the job as many as it has, unless `resume
@@ -221,7 +229,8 @@ bool schedule_has_place(const struct core *core, const struct pool *pool, const 
     struct lane_demand demand = entry_demand(&job->entry);
 
     demand.systems = systems;
-    return !(pool->grouped ||
+    demand.node_systems = fabric_node_systems(job, systems);
+    return !(pool->grouped || fabric_matters(pool) ||
              (pool->counted && (entry_needs_host(&job->entry) || core->exclusive_jobs))) ||
            groups_hold(core, pool, &demand, when);
 }

@@ -26,6 +26,7 @@
 #include "model/bind/bind.h"
 #include "model/confinement.h"
 #include "model/job.h"
+#include "model/program_resources.h"
 #include "plan/advice.h"
 #include "policy/data_rules.h"
 
@@ -382,8 +383,11 @@ static bool check_capacity(struct request *request, const struct candidate *job)
 /* The part of the job's size that `changed` covers. */
 static struct quota_demand demand_of(const struct candidate *job, unsigned changed)
 {
+    /* An exclusive script takes only as many GPUs as its quotas allow. */
+    uint32_t systems = program_whole_nodes(job->spec) ? job->systems_min : job->systems;
+
     return (struct quota_demand){
-        .systems = changed & (USES_POOL | USES_SYSTEMS) ? job->systems : 0,
+        .systems = changed & (USES_POOL | USES_SYSTEMS) ? systems : 0,
         .limit_us = changed & (USES_POOL | USES_LIMIT) ? quota_limit_us(job->terms) : 0,
     };
 }

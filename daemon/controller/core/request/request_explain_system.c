@@ -138,7 +138,10 @@ static void add_group(struct fitting *fitting, const struct pool *pool)
                             (long long)demand.shared[what],
                             what == LANE_CPUS ? "CPUs" : "MiB of memory", (long long)left));
     }
-    if (demand.one_group && free < demand.systems)
+    if (group->agent && free && free < lane_demand_unit(&demand))
+        add(fitting, text_format("the job needs %u systems on one host, and %s has %u free",
+                                 lane_demand_unit(&demand), group->agent->state.name, free));
+    if (demand.one_group && !group->agent && free < demand.systems)
         add(fitting, text_format("the job needs %u systems in one group, and %s has %u free",
                                  demand.systems, name, free));
 }

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/job/origins.h"
+#include "core/placement/fabric.h"
 #include "core/serving/service.h"
 #include "plan/serving.h"
 
@@ -102,8 +103,11 @@ void services_apply(struct core *core, const Wafer__ServiceState *state,
 {
     struct services *all = &core->services;
 
-    if (state)
+    if (state) {
+        fabric_count_all(core, -1);
         service_change(core, state);
+        fabric_count_all(core, 1);
+    }
     for (size_t i = 0; model && i < all->model_count; i++)
         if (message_is_equal(&all->models[i]->base, &model->base))
             return;

@@ -475,7 +475,7 @@ void system_change(struct core *core, const Wafer__SystemState *next)
     system->agent->unchecked -= before.has_unchecked_us;
     system_state_done(&before);
     core_name_system(core, system);
-    group_follow(system);
+    group_follow(core, system);
     schedule_count(core, system, 1);
     schedule_refill(system);
     if (!system_is_healthy(system)) {
