@@ -13,6 +13,7 @@
 #include "cli/client/connection.h"
 #include "cli/options/command.h"
 #include "cli/options/message.h"
+#include "cli/spec/exclusive.h"
 #include "import/sbatch_size.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -303,6 +304,10 @@ static int choose_script_queue(const struct command *command, Wafer__JobSpec *sp
             least, least == 1 ? "" : "s", spec->fallback ? "other " : "");
     if (!queue && !least)
         queue = queue_without_gpus(command, spec, queues);
+    int exit =
+        queue && queue->is_cpu ? exclusive_choose_queue(command, spec, nodes, queues, &queue) : 0;
+    if (exit)
+        return exit;
     if (spec->queue)
         message_note(
             command,

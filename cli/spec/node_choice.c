@@ -117,7 +117,7 @@ static bool is_in_queue(const Wafer__System *system, const char *queue)
     return system->pool && strcmp(system->pool, queue) == 0;
 }
 
-static bool passes_names(const struct node_choice *choice, const Wafer__System *system)
+bool node_choice_allows(const struct node_choice *choice, const Wafer__System *system)
 {
     return !is_among(system, &choice->excluded) &&
            (!choice->required.count || is_among(system, &choice->required));
@@ -134,7 +134,7 @@ bool node_choice_prefers(const struct node_choice *choice, const char *queue, ui
     for (size_t i = 0; nodes && i < systems->n_items; i++) {
         const Wafer__System *system = systems->items[i];
         if (!choice->has_features[i] || !is_in_queue(system, queue) ||
-            !passes_names(choice, system))
+            !node_choice_allows(choice, system))
             continue;
         size_t on_host = 0;
         hosts[count++] = system->host ? system->host : "";
@@ -155,7 +155,7 @@ static bool list_allowed(const struct node_choice *choice, const char *queue, bo
         const Wafer__System *system = choice->systems->systems->items[i];
         if (!is_in_queue(system, queue))
             continue;
-        if (passes_names(choice, system) && (!with_features || choice->has_features[i]))
+        if (node_choice_allows(choice, system) && (!with_features || choice->has_features[i]))
             strings_add_all(ret, system->name, NULL);
         else
             has_all = false;

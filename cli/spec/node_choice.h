@@ -22,6 +22,8 @@ int node_choice_read(const struct command *command, const struct sbatch_call *ca
 /* Whether the script requests features, and `queue` has so many nodes with them. */
 bool node_choice_prefers(const struct node_choice *choice, const char *queue, uint32_t nodes,
                          uint32_t systems_per_node);
+/* Whether --nodelist and --exclude let the job use the system. */
+bool node_choice_allows(const struct node_choice *choice, const Wafer__System *system);
 /* Call it once the job has its queue and its size. */
 int node_choice_apply(const struct command *command, const struct node_choice *choice,
                       Wafer__JobSpec *spec);

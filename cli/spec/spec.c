@@ -20,6 +20,7 @@
 #include "cli/options/message.h"
 #include "cli/options/slurm_time.h"
 #include "cli/spec/batch_spec.h"
+#include "cli/spec/exclusive.h"
 #include "cli/spec/gpu_request.h"
 #include "cli/spec/model_files.h"
 #include "cli/spec/node_choice.h"
@@ -451,7 +452,8 @@ static int complete(const struct command *command, const struct import_notes *no
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     else
         fill_defaults(command, *ret);
-    if (!exit && (exit = node_choice_apply(command, &nodes, *ret)))
+    if (!exit && ((exit = node_choice_apply(command, &nodes, *ret)) ||
+                  (exit = exclusive_take_gpus(command, *ret))))
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     return exit;
 }

@@ -43,9 +43,19 @@ run 65 run --gpus 5 true && err_has 'needs 5 GPUs, but pool gpu has 4' && run 65
     run 65 submit --queue cpu "$top_srcdir/tests/bench/null.yaml" && err_has 'runs only programs'
 ok 'impossible requests are rejected'
 
-"$ours/sbatch" -Q --exclusive ./waits && id=$(start --gpus 1 ./waits) && within 30 have_started 1 &&
+"$ours/sbatch" -Q --exclusive -p cpu ./waits && id=$(start --gpus 1 ./waits) && within 30 have_started 1 &&
     within 30 is "$id" .reason.detail 'an exclusive job has the host' && let_end
 ok 'an exclusive job is alone on the host'
+
+exclusive_gets() {
+    expected=$1 && shift && "$ours/sbatch" -Q -W -o all.out --exclusive "$@" --wrap 'echo $SLURM_JOB_PARTITION $SLURM_GPUS_ON_NODE $CUDA_VISIBLE_DEVICES' &&
+        same "$(cat all.out)" "$expected"
+}
+exclusive_gets 'gpu 4 0,1,2,3' && exclusive_gets 'gpu 4 0,1,2,3' --gres=gpu:1 && exclusive_gets cpu -p cpu && exclusive_gets 'gpu 2 0,1' -N 2 &&
+    exclusive_gets cpu -N 5 && run 0 system drain g2 --reason test && exclusive_gets 'gpu 3 0,2,3' && run 0 system undrain g2
+ok 'and gets its usable GPUs, unless it names the queue of CPUs'
+same "$("$ours/sinfo" -h -o %C)" 0/64/0/64
+ok "sinfo counts the host's CPUs once"
 
 "$ours/sbatch" -Q --mem=0 ./waits && id=$(start --gpus 1 --mem 1G ./waits) && within 30 have_started 1 &&
     same "$(host '.memory_allocated_bytes / 1073741824')" 250 && let_end
