@@ -169,6 +169,7 @@ for pending in 1000 10000 100000 1000000; do
 done
 keep pass_groups_ "$here/passes" 100000 128
 keep pass_hosts_ "$here/shared_hosts" 100000
+keep pass_fabric_ "$here/shared_hosts" 100000 fabric
 # Real workloads are not part of this: their figures are only there where the folder is.
 traces=
 [ -z "${WAFERD_ORACLE_DIR-}" ] || traces=$(dirname "$WAFERD_ORACLE_DIR")
@@ -233,6 +234,8 @@ figure sched_end_100k_ms "$(value pass_100000_end_median_ms)" ms null \
     "a pass after one job ends; worst $(value pass_100000_end_worst_ms); 1k pending $(value pass_1000_end_median_ms), 10k $(value pass_10000_end_median_ms), 1M $(value pass_1000000_end_median_ms)"
 figure sched_hosts_end_100k_ms "$(value pass_hosts_end_median_ms)" ms null \
     "256 hosts, EASY backfill, jobs that request CPUs and memory: the core's step after one job ends; worst $(value pass_hosts_end_worst_ms); with GPU jobs pending on the same hosts $(value pass_hosts_two_pools_end_median_ms)"
+figure sched_fabric_end_100k_ms "$(value pass_fabric_end_median_ms)" ms null \
+    "a fabric of 256 hosts with eight GPUs, EASY backfill, scripts of 1 to 16 GPUs: the core's step after one job ends; worst $(value pass_fabric_end_worst_ms)"
 figure sched_groups_100k_ms "$(value pass_groups_full_median_ms)" ms null \
     "the same in 128 groups with MemoryX and input workers; worst $(value pass_groups_full_worst_ms)"
 figure sched_groups_arrival_100k_ms "$(value pass_groups_arrival_median_ms)" ms null \
@@ -282,6 +285,7 @@ say 'real programs'
 "$jobs/idle.sh" >>"$dir/figures" || die 'failed: idle.sh'
 "$jobs/slurm_commands.sh" >>"$dir/figures" || die 'failed: slurm_commands.sh'
 "$jobs/mixed_host.sh" >>"$dir/figures" || die 'failed: mixed_host.sh'
+"$jobs/gpu_cluster.sh" >>"$dir/figures" || die 'failed: gpu_cluster.sh'
 "$jobs/isolation.sh" >>"$dir/figures" || die 'failed: isolation.sh'
 "$jobs/serving.sh" >>"$dir/figures" || die 'failed: serving.sh'
 "$jobs/fallback.sh" >>"$dir/figures" || die 'failed: fallback.sh'

@@ -1,8 +1,11 @@
-/* shared_hosts PENDING [conservative]: 256 hosts with 64 CPUs, 256 GiB and four GPUs each, and so
- * many pending jobs that request CPUs and memory. How long is the core's step when one job ends,
- * with the pass and the starts that follow?
+/* shared_hosts PENDING [fabric] [conservative]: 256 hosts with 64 CPUs, 256 GiB and four GPUs each,
+ * and so many pending jobs that request CPUs and memory. How long is the core's step when one job
+ * ends, with the pass and the starts that follow?
  *
- * It is measured with CPU jobs alone, and again with GPU jobs pending on the same hosts. */
+ * It is measured with CPU jobs alone, and again with GPU jobs pending on the same hosts.
+ *
+ * With `fabric`, the hosts form one fabric and have only eight GPUs each. The jobs are the scripts
+ * of gpu_cluster.sh. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,7 +19,7 @@
 #include "model/message.h"
 #include "plan/cpu_platform.h"
 
-enum { HOSTS = 256, CPUS = 64, GIB = 256, GPUS = 4, EVENTS = 1000 };
+enum { HOSTS = 256, CPUS = 64, GIB = 256, GPUS = 4, FABRIC_GPUS = 8, EVENTS = 1000 };
 
 struct attempt {
     uint64_t job, epoch, link;
@@ -30,6 +33,7 @@ struct site {
     struct attempt *running;
     size_t running_count, running_capacity;
     int64_t now_us;
+    bool is_fabric;
 };
 
 /* How long the step took, in ms. It includes the further passes that the core asks for. */
@@ -74,10 +78,11 @@ static void add_host(struct site *site, unsigned number)
     report->capacity = message_create(&wafer__host_capacity__descriptor);
     report->capacity->cpus = CPUS;
     report->capacity->memory_bytes = (uint64_t)GIB << 30;
-    for (unsigned i = 0; i < GPUS + CPUS; i++) {
+    report->fabric = site->is_fabric ? text_copy("f") : NULL;
+    for (unsigned i = 0; i < (site->is_fabric ? FABRIC_GPUS : GPUS + CPUS); i++) {
         Wafer__HostedSystem *system = message_create(&wafer__hosted_system__descriptor);
         system->name = text_format("h%u-%u", number, i);
-        system->pool = text_copy(i < GPUS ? "gpu" : "cpu");
+        system->pool = text_copy(site->is_fabric || i < GPUS ? "gpu" : "cpu");
         system->platform = text_copy(system->pool);
         MESSAGE_APPEND(report, systems, system);
     }
@@ -85,7 +90,18 @@ static void add_host(struct site *site, unsigned number)
     wafer__to_controller__free_unpacked(message, NULL);
 }
 
-/* 1 to 16 CPUs and 1 to 64 GiB, for a quarter of an hour to a day. */
+/* Jobs of 1, 2, 4, 8 and 16 GPUs are 45%, 20%, 15%, 15% and 5%. */
+static char *script_keys(struct site *site)
+{
+    unsigned share = (unsigned)random_below(&site->random, 100);
+    unsigned gpus = share < 45 ? 1 : share < 65 ? 2 : share < 80 ? 4 : FABRIC_GPUS;
+
+    return text_format("systems: {count: %u}, program: {script: '#!/bin/sh', launch: plain, "
+                       "batch: {systems_per_node: %u}}",
+                       share < 95 ? gpus : 2 * gpus, gpus);
+}
+
+/* A script, or 1 to 16 CPUs and 1 to 64 GiB, for a quarter of an hour to a day. */
 static void submit(struct site *site, const char *queue)
 {
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -94,10 +110,13 @@ static void submit(struct site *site, const char *queue)
     unsigned cpus = 1 + (unsigned)random_below(&site->random, 16);
     unsigned gib = 1 + (unsigned)random_below(&site->random, 64);
     unsigned minutes = 15 * (1 + (unsigned)random_below(&site->random, 96));
+    owned(free) char *keys =
+        site->is_fabric
+            ? script_keys(site)
+            : text_format("program: {command: [p], cpus_per_task: %u, memory: %uG}", cpus, gib);
     owned(free) char *text =
-        text_format("{apiVersion: wafer/v1, kind: Job, name: j, queue: %s, limit: %um, program: "
-                    "{command: [p], cpus_per_task: %u, memory: %uG}}",
-                    queue, minutes, cpus, gib);
+        text_format("{apiVersion: wafer/v1, kind: Job, name: j, queue: %s, limit: %um, %s}", queue,
+                    minutes, keys);
 
     if (job_spec_read(text, strlen(text), NULL, &body.spec, &errors) < 0)
         give_up("%s", errors.items[0].text);
@@ -109,15 +128,12 @@ static void submit(struct site *site, const char *queue)
     wafer__job_spec__free_unpacked(body.spec, NULL);
 }
 
-static double end_one(struct site *site)
+static double end_on_host(struct site *site, struct attempt attempt)
 {
-    size_t which = random_below(&site->random, site->running_count);
-    const struct attempt attempt = site->running[which];
     Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
     Wafer__AttemptEnd end = WAFER__ATTEMPT_END__INIT;
     Wafer__Fence fence = WAFER__FENCE__INIT;
 
-    site->running[which] = site->running[--site->running_count];
     fence.term = core_term(site->core);
     fence.epoch = attempt.epoch;
     end.job = attempt.job;
@@ -127,6 +143,22 @@ static double end_one(struct site *site)
     end.started = true;
     message.ended = &end;
     return step(site, (struct input){ .type = INPUT_AGENT, .agent = { attempt.link, &message } });
+}
+
+/* The time includes the reports of all the job's hosts. */
+static double end_one(struct site *site)
+{
+    uint64_t job = site->running[random_below(&site->random, site->running_count)].job;
+    double spent_ms = 0;
+
+    for (size_t i = site->running_count; i-- > 0;) {
+        const struct attempt attempt = site->running[i];
+        if (attempt.job != job)
+            continue;
+        site->running[i] = site->running[--site->running_count];
+        spent_ms += end_on_host(site, attempt);
+    }
+    return spent_ms;
 }
 
 static void time_ends(struct site *site, const char *name)
@@ -152,23 +184,26 @@ int main(int argc, char **argv)
         .pool_count = ELEMENTS(pools),
         .version = "bench",
         .lease_us = HOUR_US,
-        .schedule = { argc > 2 ? SCHEDULE_BACKFILL_CONSERVATIVE : SCHEDULE_BACKFILL_EASY,
+        .schedule = { strcmp(argv[argc - 1], "conservative") == 0 ? SCHEDULE_BACKFILL_CONSERVATIVE
+                                                                  : SCHEDULE_BACKFILL_EASY,
                       SCHEDULE_ORDER_FCFS, 1000 },
     };
-    struct site site = { .core = core_new(&config) };
+    struct site site = { .core = core_new(&config),
+                         .is_fabric = argc > 2 && strcmp(argv[2], "fabric") == 0 };
 
     if (!pending)
-        give_up("usage: shared_hosts PENDING [conservative]");
+        give_up("usage: shared_hosts PENDING [fabric] [conservative]");
     random_init(&site.random, random_mix(1));
     core_recover(site.core, 0, 0, &site.records, &site.effects);
     for (unsigned i = 1; i <= HOSTS; i++)
         add_host(&site, i);
     for (size_t count = 0; count < pending + site.running_count; count++)
-        submit(&site, "cpu");
+        submit(&site, site.is_fabric ? "gpu" : "cpu");
     time_ends(&site, "end");
-    for (size_t i = 0; i < (size_t)HOSTS * GPUS; i++)
+    for (size_t i = 0; !site.is_fabric && i < (size_t)HOSTS * GPUS; i++)
         submit(&site, "gpu");
-    time_ends(&site, "two_pools_end");
+    if (!site.is_fabric)
+        time_ends(&site, "two_pools_end");
     core_free(site.core);
     wafer__platform__free_unpacked(cpu, NULL);
     free(site.running);

@@ -28,6 +28,9 @@ is_gone() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 parent_of() { sed -n 's/^PPid:.//p' "/proc/$1/status"; }
 exported() { rm -rf "$2" && run 0 ckpt export "$1" "$2"; }
 
+# draw N: set $drawn to a number below N. $seed gives the same numbers in every shell.
+draw() { seed=$(((seed * 1103515245 + 12345) % 2147483648)) && drawn=$((seed / 65536 % $1)); }
+
 # site_with LINES AGENT_OPTION...: a site with preemption and the pools of --dev.
 site_with() {
     mkdir -p "$folder/policies"

@@ -26,6 +26,3 @@ SelectTypeParameters=CR_CPU_Memory
 DefMemPerCPU=1
 ${1-}"
 }
-
-# draw N: set $drawn to a number below N. $seed gives the same numbers in every shell.
-draw() { seed=$(((seed * 1103515245 + 12345) % 2147483648)) && drawn=$((seed / 65536 % $1)); }
