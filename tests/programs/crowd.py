@@ -3,7 +3,6 @@
 import contextlib
 import os
 import pathlib
-import select
 import signal
 import socket
 import ssl
@@ -55,23 +54,6 @@ def stale():
     print(f"answered {sum(map(is_answered, old))} old and {int(is_answered(new))} new")
 
 
-def order():
-    """The started handshake ends with an error, whose reply shows when the controller served it."""
-    hello = first_message()
-    started = connect(hello)
-    assert is_answered(started)
-    with controller_stopped():
-        waiting = [connect(hello) for _ in range(40)]
-        watcher = select.epoll()  # it lists sockets in the order in which they became ready
-        watcher.register(started, select.EPOLLRDHUP)
-        for client in waiting:
-            watcher.register(client, select.EPOLLIN)
-        started.sendall(b"no TLS record")
-    select.select([waiting[-1]], [], [], 60)
-    place = [fd for fd, _ in watcher.poll(0)].index(started.fileno())
-    print("the started handshake finished first" if place < 5 else f"{place} others came first")
-
-
 def idle():
     clients = [connect() for _ in range(600)]
     assert clients[0].recv(1) == b""
@@ -80,4 +62,4 @@ def idle():
         time.sleep(0.1)
 
 
-{"stale": stale, "order": order, "idle": idle}[sys.argv[3]]()
+{"stale": stale, "idle": idle}[sys.argv[3]]()

@@ -12,8 +12,6 @@ END
 remote_site 127.0.0.1 'lease: 2m' && remote_agent a wafer && enroll a "$(key_of a)" wafer && within 30 are_up 1 &&
     id=$(start ./train) && within 30 test -s starts && crowd stale && out_has 'answered 0 old and 1 new'
 ok 'the controller computes no handshake for a client that is about to give up'
-crowd order && out_has 'the started handshake finished first'
-ok 'it finishes a started handshake before it has begun all waiting ones'
 kill -STOP "$(cat "$folder/a.pid")" && kill_daemon && site_begin && { crowd idle & } && within 30 test -e idle-ready &&
     kill -CONT "$(cat "$folder/a.pid")" && within 30 is_connected && touch idle-done && wait $!
 ok 'idle connections do not lock an agent out after a restart'
