@@ -8,6 +8,7 @@ if grep -q '__[at]san_init' "$top_builddir/wafer"; then echo '1..0 # SKIP a copi
 . "$top_srcdir/tests/peers/machine.sh"
 machine_new one 61235 && machine_new two 61236 && sshd_prepare "$folder/ssh"
 ada=$folder/one/home/ada far=$folder/two/home/ada
+echo 'readonly TMOUT=1' >>"$far/.profile" # as hardened sites have; it must not end the agent
 mkdir "$ada/.ssh" "$ada/code" && cp "$folder/ssh/key" "$ada/.ssh/id_ed25519"
 printf '%s\n' 'Host two alias' 'HostName 192.168.77.2' 'Host self' 'HostName 192.168.77.1' 'Host *' 'StrictHostKeyChecking accept-new' \
     'LogLevel error' 'ConnectTimeout 5' 'ServerAliveInterval 2' >"$ada/.ssh/config"

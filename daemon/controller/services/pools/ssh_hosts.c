@@ -52,7 +52,6 @@ struct ssh_hosts {
 /* After a network failure, the agent of the last session may still hold the spool. The key is
  * written by a built-in command, so it is in no process's arguments. */
 static const char prepare_script[] =
-    "unset TMOUT\n"
     "cd && ls \"$w_agent/lib/wafersim\" >/dev/null &&\n"
     "(umask 077 && mkdir -p -- \"$w_dir\" && echo \"$w_key\" >\"$w_dir/key\") && cd -- \"$w_dir\" "
     "&&\n"
@@ -71,10 +70,12 @@ static const char agent_script_start[] =
     "mv -f agent.log agent.log.old 2>/dev/null\n"
     "\"$w_agent/bin/wafersim\" --platforms \"$w_agent/platforms\" --controller \"$PWD/relay\" "
     "--key-file \"$PWD/key\" --spool \"$PWD/spool\" --linger 30s";
-static const char agent_script_end[] = " >agent.log 2>&1 3<&- &\n"
-                                       "w_pid=$!; echo $w_pid >pid\n"
-                                       "{ read -r <&3; kill $w_pid; } >/dev/null 2>&1 &\n"
-                                       "wait $w_pid; kill $!; tail -n 2 agent.log";
+/* A profile may set a read-only TMOUT, after which `read` returns a status above 128. */
+static const char agent_script_end[] =
+    " >agent.log 2>&1 3<&- &\n"
+    "w_pid=$!; echo $w_pid >pid\n"
+    "{ while read -r <&3; [ $? -gt 128 ]; do :; done; kill $w_pid; } >/dev/null 2>&1 &\n"
+    "wait $w_pid; kill $!; tail -n 2 agent.log";
 
 static struct ssh_login login_of(const Wafer__SshHost *config)
 {
