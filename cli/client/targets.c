@@ -113,23 +113,37 @@ static int read_newest(const struct command *command, struct words *ret)
     return 0;
 }
 
-int reference_resolve(const struct command *command, char **text)
+static int resolve(const struct command *command, bool resolves_tasks, char **text)
 {
     owned(response_free) Wafer__Response *response = NULL;
     owned(free) char *name = *text ? text_copy_length(*text, strcspn(*text, "@")) : NULL;
     owned(connection_close) struct connection *connection = NULL;
     Wafer__Target target;
 
-    if (!name || job_target_parse(name, &target) < 0 || !target.name)
+    if (!name || job_target_parse(name, &target) < 0)
         return 0;
-    int exit = job_names_warn(command, name);
+    bool is_task = resolves_tasks && target.has_index && !target.has_attempt;
+    if (!target.name && !is_task)
+        return 0;
+    int exit = is_task ? 0 : job_names_warn(command, name);
     if (exit || (exit = connection_open(command, &connection)) ||
         (exit = connection_show(connection, &target, &response)))
         return exit;
     const Wafer__Job *job = response->show->job;
     owned(free) char *given = TAKE(*text);
-    *text = text_format("%" PRIu64 "%s", job_names_id(job), given + strlen(name));
+    *text =
+        text_format("%" PRIu64 "%s", is_task ? job->id : job_names_id(job), given + strlen(name));
     return 0;
+}
+
+int reference_resolve(const struct command *command, char **text)
+{
+    return resolve(command, false, text);
+}
+
+int checkpoint_reference_resolve(const struct command *command, char **text)
+{
+    return resolve(command, true, text);
 }
 
 int target_read(const struct command *command, const char *text, Wafer__Target *ret)
@@ -151,7 +165,7 @@ int checkpoint_target_read(const struct command *command, const char *text,
 {
     owned(free) char *resolved = text_copy(text);
     uint64_t epoch;
-    int exit = strchr(text, '@') ? reference_resolve(command, &resolved) : 0;
+    int exit = strchr(text, '@') ? checkpoint_reference_resolve(command, &resolved) : 0;
 
     wafer__checkpoint_target__init(ret);
     if (exit)

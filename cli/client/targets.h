@@ -36,6 +36,9 @@ int targets_read(const struct command *command, struct targets *ret);
 int target_read(const struct command *command, const char *text, Wafer__Target *ret);
 /* If `*text` is NAME or NAME@STEP, put the ID of that job in place of the name. It may be NULL. */
 int reference_resolve(const struct command *command, char **text);
+/* The same, and an array task such as 7_3 becomes its job ID. A dependency must keep 7_1, because
+ * the ID of the first task means the whole array there. */
+int checkpoint_reference_resolve(const struct command *command, char **text);
 /* JOB@STEP */
 int checkpoint_target_read(const struct command *command, const char *text,
                            Wafer__CheckpointTarget *ret);

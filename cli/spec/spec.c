@@ -327,7 +327,7 @@ static int sets_make(const struct command *command, struct sets *ret)
     owned(free) char *origin = text_copy(command->values[FLAG_INIT_FROM]);
     struct command resolved = *command;
     size_t count = 0;
-    int failed = reference_resolve(command, &origin);
+    int failed = checkpoint_reference_resolve(command, &origin);
 
     if (failed || (failed = check_time_flag(command, FLAG_BEGIN)) ||
         (failed = check_time_flag(command, FLAG_DEADLINE)))
