@@ -342,6 +342,7 @@ static bool check_kind(struct request *request, const struct candidate *job)
            accept_unless(request, job, "fallback.pool", kind_refusal(job, job->fallback));
 }
 
+/* In a fallback pool that cannot share a GPU, the job takes a whole system. */
 static bool check_fraction(struct request *request, const struct candidate *job)
 {
     const struct pool *pool = job->party.pool;
@@ -349,7 +350,7 @@ static bool check_fraction(struct request *request, const struct candidate *job)
 
     if (!pool || !job->spec->program || !job->spec->program->gpu_fraction)
         return true;
-    if (!sharing_is_possible(pool))
+    if (!sharing_is_possible(pool) && pool != job->fallback)
         why =
             text_format("pool %s cannot share a GPU; that needs one system for each GPU, on hosts "
                         "that Waferd manages itself",
