@@ -17,12 +17,12 @@ def runs_on_added_host(row):
     return row.where == "added-host" and row.on != "simulated"
 
 
-def ends_on_other_host(row):
-    return row.where in ("added-host", "slurm") and (row.on == "simulated") == (row.event == "fallback")
+def ends_on_added_host(row):
+    return row.where == "added-host" and (row.on == "simulated") == (row.event == "fallback")
 
 
 def loses_backup(row):
-    is_freed = row.vault == "freed" and has_output_dir(row) and row.where != "site" and not ends_on_other_host(row)
+    is_freed = row.vault == "freed" and has_output_dir(row) and row.where != "site" and not ends_on_added_host(row)
     return is_freed or skips_backups(row)
 
 
@@ -43,29 +43,9 @@ KNOWN_FAILURES = [
         "A model without a backup cannot be exported, and no job can start from it.",
     ),
     (
-        "next",
-        lambda row: row.how == "array" and row.next == "init-from",
-        "--init-from rejects an array task such as 7_2.",
-    ),
-    (
-        "succeeds",
-        lambda row: row.on == "fraction" and row.event == "fallback",
-        "wafer fallback refuses to move a fraction of a GPU to a pool without GPUs.",
-    ),
-    (
-        "succeeds",
-        lambda row: row.where == "site" and row.on == "two-gpus" and row.how == "sbatch",
-        "A script's node gets GPUs on two hosts of a fabric, and the job is held.",
-    ),
-    (
-        "steps devices",
-        lambda row: row.where == "site" and row.on == "two-gpus",
-        "A job that fits one host of a fabric is split across two.",
-    ),
-    (
         "steps bystander",
-        lambda row: row.event == "away" and runs_on_added_host(row),
-        "An added host stops its jobs while the controller's machine sleeps.",
+        lambda row: row.event == "away" and runs_on_added_host(row) and row.files != "snapshot",
+        "An added host stops jobs without a snapshot while the controller's machine sleeps.",
     ),
     (
         "says-so",

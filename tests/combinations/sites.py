@@ -153,7 +153,10 @@ class Personal:
         return "skipped" in self.wafer("logs", job, quiet=True).stdout
 
     def free_vault(self, job):
+        """A backup is freed if the controller can see the originals. That may take the vault several passes."""
         self.fill_vault()
+        if job.has_output_dir and self.home_of(job.task.show()["queue"]) == HOME:
+            wait_for("the vault to free the job's backup", lambda: not self.backed_up_step(job.task.id))
 
     def backed_up_step(self, job):
         items = self.query("ckpt", "ls", job)["items"]
@@ -354,7 +357,7 @@ class Site(Personal):
 
     def free_vault(self, job):
         """A site's vault does not free itself."""
-        self.wafer("ckpt", "prune", job)
+        self.wafer("ckpt", "prune", job.task.id)
 
     @contextlib.contextmanager
     def controller_away(self):

@@ -78,7 +78,7 @@ def full_vault(job):
 
 def freed_vault(job):
     yield
-    job.site.free_vault(job.task.id)
+    job.site.free_vault(job)
 
 
 # ---- Event: up to the `yield` before the submission, and the rest while the program waits after step 3 ----
