@@ -2,7 +2,8 @@
 # The source compiles against the oldest libraries that configure accepts, which are about those of Ubuntu 22.04.
 # conda-forge has no such headers of systemd and Jansson, so the names that the source uses are checked instead.
 # shellcheck disable=SC1091,SC2154,SC2086 # lib.sh has the variables; $sources is a list
-oldest=$("${top_srcdir:=$(dirname "$0")/../..}/scripts/install-deps" --cache)/oldest
+: "${top_srcdir:=$(dirname "$0")/../..}"
+oldest=$("$top_srcdir/scripts/install-deps" --cache)/oldest
 . "$top_srcdir/tests/programs/lib.sh"
 [ "$(uname -m)" = x86_64 ] || { echo '1..0 # SKIP the old headers are for x86-64' && exit; }
 needs 'old headers (scripts/install-deps oldest)' test -f "$oldest/waferd-packages"
