@@ -35,6 +35,7 @@ static void parse_list(const char *text, Wafer__HostFacts *facts)
             gpu->index = (uint32_t)facts->n_gpus;
             gpu->uuid = text_copy(value);
             gpu->model = *model ? text_copy(model) : NULL;
+            SET(gpu, display, strstr(model, "Display") != NULL); /* the card of a DGX Station */
             gpu->has_mig = gpu->mig = is_mig;
             MESSAGE_APPEND(facts, gpus, gpu);
             *model = '\0';
@@ -101,6 +102,24 @@ static uint64_t parse_processes(const char *text, const Wafer__Gpu *gpu)
             sum_mib += mib;
     }
     return sum_mib;
+}
+
+/* The instances are indented below their GPU. Drivers before 470 name them MIG-GPU-UUID/1/0. */
+static void parse_instances(const char *text, const Wafer__Gpu *gpu, struct strings *uuids)
+{
+    owned(free) char *copy = text_copy(text);
+    bool is_own = false;
+    char uuid[96];
+
+    for (char *rest = copy, *line; (line = strsep(&rest, "\r\n"));) {
+        const char *label = strstr(line, "(UUID: ");
+        if (!label || sscanf(label, "(UUID: %95[-/0-9A-Za-z]", uuid) != 1)
+            continue;
+        if (strncmp(uuid, "MIG-", 4) != 0)
+            is_own = strcmp(uuid, gpu->uuid) == 0;
+        else if (is_own)
+            strings_add(uuids, text_copy(uuid));
+    }
 }
 
 /* The cell is gpu_recovery_action or pstate. */
@@ -183,12 +202,14 @@ const struct gpu_vendor gpu_vendor = {
     .use_query = { "--query-gpu=uuid,utilization.gpu,memory.used", CSV_FORMAT },
     .mode_query = { "--query-gpu=uuid,display_active,compute_mode", CSV_FORMAT },
     .process_query = { "--query-compute-apps=gpu_uuid,used_memory", CSV_FORMAT },
+    .instance_query = { "-L" },
     .recovery_queries = { { "--query-gpu=uuid,gpu_recovery_action", CSV_FORMAT },
                           { "--query-gpu=uuid,pstate", CSV_FORMAT } },
     .parse_list = parse_list,
     .parse_use = parse_use,
     .parse_modes = parse_modes,
     .parse_processes = parse_processes,
+    .parse_instances = parse_instances,
     .parse_recovery = parse_recovery,
     .parse_count = parse_count,
     .is_driver_error = is_driver_error,

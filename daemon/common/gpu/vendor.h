@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "base/strings.h"
 #include "run.pb-c.h"
 
 /* The variable that overrides the path of the tool. */
@@ -22,6 +23,7 @@ struct gpu_vendor {
     const char *tool;
     const char *list_query[GPU_QUERY_WORDS], *use_query[GPU_QUERY_WORDS];
     const char *mode_query[GPU_QUERY_WORDS], *process_query[GPU_QUERY_WORDS];
+    const char *instance_query[GPU_QUERY_WORDS];
     /* The second is for a driver that rejects the first. */
     const char *recovery_queries[GPU_RECOVERY_QUERIES][GPU_QUERY_WORDS];
 
@@ -33,6 +35,8 @@ struct gpu_vendor {
     void (*parse_modes)(const char *text, Wafer__Gpu *gpu);
     /* The memory of the GPU's compute processes, from the output of `process_query`. */
     uint64_t (*parse_processes)(const char *text, const Wafer__Gpu *gpu);
+    /* Append the UUIDs of the GPU's MIG instances, from the output of `instance_query`. */
+    void (*parse_instances)(const char *text, const Wafer__Gpu *gpu, struct strings *uuids);
     /* What the driver wants done to `gpu`, such as "Reset", or NULL. The caller frees it. */
     char *(*parse_recovery)(const char *text, const Wafer__Gpu *gpu);
     /* How many GPUs the output of a use or recovery query has before the one with `uuid`, which

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "base/sort.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/placement/named.h"
@@ -170,28 +171,151 @@ bool schedule_choose(const struct core *core, const struct job *job, unsigned fr
     return false;
 }
 
+/* ---- among free GPUs ----
+ *
+ * In order of weight, a job prefers:
+ *   1. any GPU to a display card, which is one with a display and less memory than another
+ *   2. the GPUs that other processes use least
+ *   3. GPUs of one model
+ *   4. more memory
+ *   5. no display
+ * It never waits for a better GPU. Without samples all GPUs are equal. */
+
+enum { DISPLAY_CARD_TIER = 256 }; /* above every outside use */
+
+struct candidate {
+    struct system *system;
+    size_t position; /* in the caller's order */
+    uint32_t tier;   /* by the first two preferences; lower is better */
+    bool is_chosen;
+};
+
+static int by_quality(const void *a, const void *b)
+{
+    const struct candidate *one = a, *other = b;
+    const struct system_gpu *own = &one->system->gpu, *theirs = &other->system->gpu;
+
+    if (one->tier != other->tier)
+        return one->tier < other->tier ? -1 : 1;
+    if (own->memory_bytes != theirs->memory_bytes)
+        return own->memory_bytes > theirs->memory_bytes ? -1 : 1;
+    return own->has_display - theirs->has_display;
+}
+
+static int chosen_first(const void *a, const void *b)
+{
+    const struct candidate *one = a, *other = b;
+
+    if (one->is_chosen && other->is_chosen)
+        return one->position < other->position ? -1 : 1;
+    return other->is_chosen - one->is_chosen;
+}
+
+/* The first of the sorted candidates with which its model has `wanted` GPUs, or NULL. A worse tier
+ * than necessary is not considered. */
+static const struct candidate *find_model(const struct candidate *all, size_t count,
+                                          uint32_t wanted)
+{
+    for (size_t i = wanted - 1; i < count && all[i].tier == all[wanted - 1].tier; i++) {
+        uint32_t alike = 0;
+        for (size_t j = 0; j <= i; j++)
+            alike += all[j].system->gpu.model_key == all[i].system->gpu.model_key;
+        if (alike == wanted)
+            return &all[i];
+    }
+    return NULL;
+}
+
+static bool are_equal(struct system *const *systems, size_t count)
+{
+    for (size_t i = 1; i < count; i++) {
+        const struct system_gpu *gpu = &systems[i]->gpu, *first = &systems[0]->gpu;
+        if (gpu->model_key != first->model_key || gpu->memory_bytes != first->memory_bytes ||
+            gpu->outside_use != first->outside_use || gpu->has_display != first->has_display)
+            return false;
+    }
+    return true;
+}
+
+/* Reorder `systems`, so that the best `wanted` come first and the others follow from best to worst.
+ * The first keep their order among themselves, and so do equal ones. */
+static void sort_gpus(struct system **systems, size_t count, uint32_t wanted)
+{
+    int64_t largest_bytes = 0;
+
+    if (!wanted || count <= wanted || are_equal(systems, count))
+        return;
+    owned(free) struct candidate *all = memory_new(count * sizeof(*all));
+    for (size_t i = 0; i < count; i++)
+        if (systems[i]->gpu.memory_bytes > largest_bytes)
+            largest_bytes = systems[i]->gpu.memory_bytes;
+    for (size_t i = 0; i < count; i++) {
+        const struct system_gpu *gpu = &systems[i]->gpu;
+        bool is_display_card = gpu->has_display && gpu->memory_bytes < largest_bytes;
+        uint32_t tier = gpu->outside_use + is_display_card * DISPLAY_CARD_TIER;
+        all[i] = (struct candidate){ .system = systems[i], .position = i, .tier = tier };
+    }
+    sort_stable(all, count, sizeof(*all), by_quality);
+    const struct candidate *model = find_model(all, count, wanted);
+    for (size_t i = 0; wanted; i++) {
+        all[i].is_chosen = !model || all[i].system->gpu.model_key == model->system->gpu.model_key;
+        wanted -= all[i].is_chosen;
+    }
+    sort_stable(all, count, sizeof(*all), chosen_first);
+    for (size_t i = 0; i < count; i++)
+        systems[i] = all[i].system;
+}
+
+/* ---- the systems of a grant ---- */
+
+/* `shares` is what the scheduler has granted of each lane, or NULL. */
+static bool may_pick(const struct core *core, const struct job *job, const struct pool *pool,
+                     const uint32_t *shares, const struct system *system)
+{
+    return schedule_is_free(system, pool) && named_allows(core, job, system) &&
+           (shares ? shares[system->lane] > 0 : reserved_is_open(system, job));
+}
+
+static struct system *take_share(uint32_t *shares, struct system *system)
+{
+    if (shares)
+        shares[system->lane]--;
+    return system;
+}
+
 /* The job gets the best systems of `host`, which may be a fabric. Among equals, those of its last
- * attempt come first, and then the lowest numbers. It gets one that failed under it only if the
- * scheduler was not told to avoid that. */
+ * attempt come first, then the better GPUs, and then the lowest numbers. It gets one that failed
+ * under it only if the scheduler was not told to avoid that. */
 void schedule_pick(const struct core *core, const struct job *job, const struct host *host,
                    struct system **ret)
 {
     const struct pool *pool = job_pool(core, job);
-    uint32_t *shares = scheduler_shares(pool->scheduler), count = 0;
+    uint32_t *shares = scheduler_shares(pool->scheduler), count = 0, wanted = job->entry.systems;
+    owned(free) struct system **gpus = NULL;
+    bool compares_gpus = sharing_is_possible(pool);
+    size_t capacity = 0;
 
-    assert(job->entry.systems <= LIMIT_SYSTEMS);
-    for (unsigned next = job->state.outcome ? 0 : 1; next < 2 * RELUCTANCES; next++)
+    assert(wanted <= LIMIT_SYSTEMS);
+    for (unsigned next = job->state.outcome ? 0 : 1; next < 2 * RELUCTANCES; next++) {
+        size_t found = 0;
         list_foreach (&host->systems, link) {
             struct system *system = CONTAINER_OF(link, struct system, host_link);
-            if (count == job->entry.systems)
+            if (count == wanted)
                 return;
-            if (!schedule_is_free(system, pool) || !named_allows(core, job, system) ||
-                2 * reluctance(core, job, system) + !has_run_on(job, system) != next ||
-                (shares ? !shares[system->lane] : !reserved_is_open(system, job)))
+            if (!may_pick(core, job, pool, shares, system) ||
+                2 * reluctance(core, job, system) + !has_run_on(job, system) != next)
                 continue;
-            ret[count++] = system;
-            if (shares)
-                shares[system->lane]--;
+            if (compares_gpus) {
+                ARRAY_RESERVE(gpus, found, capacity);
+                gpus[found++] = system;
+            } else {
+                ret[count++] = take_share(shares, system);
+            }
         }
-    assert(count == job->entry.systems);
+        sort_gpus(gpus, found, wanted - count);
+        for (size_t i = 0; i < found && count < wanted; i++)
+            if (!shares || shares[gpus[i]->lane])
+                ret[count++] = take_share(shares, gpus[i]);
+    }
+    assert(count == wanted);
 }
