@@ -500,6 +500,16 @@ void schedule_ended(struct core *core)
 
 /* ---- the pass ---- */
 
+/* A fraction that the pass has placed on `planned` must not prolong the use of another host of a
+ * fabric, which a job ahead of it may be waiting for. */
+static bool may_join_instead(const struct pool *pool, const struct job *job,
+                             const struct system *used, const struct system *planned)
+{
+    return used->agent == planned->agent || !fabric_matters(pool) ||
+           scheduler_first(pool->scheduler) == &job->entry ||
+           later_us(pool->core->now_us, entry_span_us(&job->entry)) <= used->job->entry.end_us;
+}
+
 static void on_grant(void *userdata, struct schedule_entry *entry, size_t domain)
 {
     struct core *core = userdata;
@@ -516,12 +526,12 @@ static void on_grant(void *userdata, struct schedule_entry *entry, size_t domain
         return;
     }
     struct pool *pool = job_pool(core, job);
-    if (pool->shared && (systems[0] = sharing_find(core, job, core->hosts[domain]))) {
-        attempt_grant(core, job, systems, 1); /* the free GPU stays free, for the next pass */
-        return;
-    }
+    struct system *used = pool->shared ? sharing_find(core, job, core->hosts[domain]) : NULL;
     schedule_pick(core, job, core->hosts[domain], systems);
-    schedule_start(core, job, systems, entry->systems);
+    if (used && may_join_instead(pool, job, used, systems[0]))
+        attempt_grant(core, job, &used, 1); /* the free GPU stays free, for the next pass */
+    else
+        schedule_start(core, job, systems, entry->systems);
 }
 
 /* What was true of all jobs of the pool may have changed with its systems, or its classes. */
