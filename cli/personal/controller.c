@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "cli/options/message.h"
+#include "cli/personal/session.h"
 #include "cli/personal/site_file.h"
 #include "cli/text/user.h"
 #include "gpu/vendor.h"
@@ -327,6 +328,9 @@ static int start_process(const struct command *command, const struct personal *p
                             strerror(errno));
     setenv("WAFER_RUN_LOGS", "1T", false); /* with a limit, logs count towards the quota */
     export_gpu_tool();
+    owned(free) char *agent = session_link_agent(site);
+    setenv("SSH_AUTH_SOCK", agent, true);
+    session_record_groups(site);
     if (prefers_unit() && start_unit(words, log_path))
         return 0;
     pid_t pid = process_start(&(struct process_options){ .arguments = words,
@@ -347,8 +351,10 @@ int controller_start(const struct command *command, const struct personal *perso
     int exit;
 
     if (controller_pid(site)) {
+        free(session_link_agent(site));
         const char *why = strcmp(before, now) != 0           ? "its files have changed"
                           : controller_has_lost_socket(site) ? "its socket was deleted"
+                          : session_has_new_groups(site)     ? "your groups have changed"
                                                              : NULL;
         if (!why)
             return await_socket(command, site, 0);

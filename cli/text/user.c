@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/map.h"
 #include "base/memory.h"
 
@@ -94,4 +95,18 @@ gid_t *user_groups(const char *name, gid_t primary, size_t *ret_count)
     while (getgrouplist(name, primary, gids, &count) < 0);
     *ret_count = (size_t)count;
     return gids;
+}
+
+bool user_account_has_group(gid_t group)
+{
+    const struct passwd *account = getpwuid(geteuid());
+    size_t count = 0;
+
+    if (!account)
+        return true;
+    owned(free) char *name = text_copy(account->pw_name);
+    owned(free) gid_t *groups = user_groups(name, account->pw_gid, &count);
+    while (count > 0 && groups[count - 1] != group)
+        count--;
+    return count > 0;
 }

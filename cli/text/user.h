@@ -32,4 +32,7 @@ void user_fill_groups(Wafer__Whoami *who);
 /* All groups of an account on this host. The caller frees. */
 gid_t *user_groups(const char *name, gid_t primary, size_t *ret_count);
 
+/* Whether a new login of the caller would get that group. True if that is not known. */
+bool user_account_has_group(gid_t group);
+
 #endif
