@@ -61,6 +61,24 @@ static const struct {
 };
 
 #define ENTRY 30 /* where summaries begin */
+#define WIDTH 80 /* of a list of flags, unless a terminal has another */
+
+/* For the commands that submit a program. Any other flag follows under "other flags". */
+static const struct {
+    const char *title;
+    const enum flag_id *flags;
+} sections[] = {
+    { "common flags", FLAG_LIST(FLAG_GPUS, FLAG_DETACH, FLAG_NAME, FLAG_OUTPUT_DIR, FLAG_SNAPSHOT,
+                                FLAG_ARRAY, FLAG_AFTER, FLAG_LIMIT) },
+    { "resources", FLAG_LIST(FLAG_QUEUE, FLAG_SYSTEMS, FLAG_MEM, FLAG_CPUS_PER_TASK,
+                             FLAG_RANKS_PER_SYSTEM, FLAG_LAUNCH, FLAG_FALLBACK) },
+    { "checkpoints",
+      FLAG_LIST(FLAG_SAVES, FLAG_RESUME_ARGS, FLAG_CHECKPOINT_FORMAT, FLAG_INIT_FROM) },
+    { "environment and input",
+      FLAG_LIST(FLAG_ENV, FLAG_SECRET, FLAG_EXPORT, FLAG_DATA, FLAG_STDIN, FLAG_PTY) },
+    { "scheduling", FLAG_LIST(FLAG_PRIORITY, FLAG_BEGIN, FLAG_DEADLINE, FLAG_HOLD, FLAG_RESERVATION,
+                              FLAG_IN_PROJECT) },
+};
 
 static void print_entry(const struct command *command, const char *left, const char *summary)
 {
@@ -97,7 +115,17 @@ static void print_flag(const struct command *command, const struct flag *flag)
     owned(free) char *left =
         text_format("%c%c%s--%s%s", flag->letter ? '-' : ' ', flag->letter ? flag->letter : ' ',
                     flag->letter ? ", " : "  ", flag->name, value ? value : "");
-    print_entry(command, left, flag->summary);
+    if (command->out.is_terminal) {
+        print_entry(command, left, flag->summary);
+        return;
+    }
+    const char *rest = flag->summary;
+    for (const char *label = left; *rest; label = "") {
+        unsigned used = text_width(label) + 4;
+        size_t length = text_fold(rest, WIDTH - (used > ENTRY ? used : ENTRY));
+        printf("  %-26s  %.*s\n", label, (int)length, rest);
+        rest += length + strspn(rest + length, " ");
+    }
 }
 
 /* Its own; without a verb, those that work everywhere. */
@@ -105,6 +133,24 @@ static void print_flags(const struct command *command, const struct verb *verb)
 {
     for (enum flag_id i = 0; i < FLAGS; i++)
         if (verb_has(verb, i))
+            print_flag(command, &flags[i]);
+}
+
+static void print_sections(const struct command *command, const struct verb *verb)
+{
+    bool is_printed[FLAGS] = { false };
+
+    for (size_t i = 0; i < ELEMENTS(sections); i++) {
+        printf("\n%s\n", sections[i].title);
+        for (const enum flag_id *id = sections[i].flags; *id != FLAGS; id++) {
+            if (verb_has(verb, *id))
+                print_flag(command, &flags[*id]);
+            is_printed[*id] = true;
+        }
+    }
+    printf("\nother flags\n");
+    for (enum flag_id i = 0; i < FLAGS; i++)
+        if (verb_has(verb, i) && !is_printed[i])
             print_flag(command, &flags[i]);
 }
 
@@ -125,7 +171,9 @@ static void print_verb(const struct command *command, const struct verb *verb)
         putchar('\n');
         print_text(command, verb->text);
     }
-    if (verb->flags) {
+    if (verb_has(verb, FLAG_SNAPSHOT)) {
+        print_sections(command, verb);
+    } else if (verb->flags) {
         printf("\nflags\n");
         print_flags(command, verb);
     }
@@ -161,7 +209,7 @@ static void print_overview(const struct command *command)
         { "wafer cancel 7", "stop it" },
         { "wafer rerun 7", "submit it again, from the start" },
         { "wafer resume 7", "continue it from its newest checkpoint" },
-        { "wafer ckpt export 7 DIR", "copy its checkpoint to a directory" },
+        { "wafer fetch 7", "copy its outputs to this directory" },
         { "wafer plan job.yaml", "estimate memory, time and cost" },
         { "wafer top", "watch the GPUs and the jobs" },
         { "wafer system ls", "list the systems" },

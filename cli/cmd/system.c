@@ -336,6 +336,14 @@ static void print_drain(const struct command *command, const Wafer__System *syst
             system->drain_reason ? system->drain_reason : "", job && system->drained ? job : "");
 }
 
+static void print_each(const struct command *command, const Wafer__SystemList *systems,
+                       void (*print)(const struct command *, const Wafer__System *))
+{
+    for (size_t i = 0; i < systems->n_items; i++)
+        if (!noun_print_item(command, &system_noun, &systems->items[i]->base, false))
+            print(command, systems->items[i]);
+}
+
 static int call_for_one(const struct command *command, Wafer__Request *request,
                         void (*print)(const struct command *, const Wafer__System *))
 {
@@ -344,11 +352,8 @@ static int call_for_one(const struct command *command, Wafer__Request *request,
 
     if (!exit)
         exit = connection_ask(command, request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &response);
-    for (size_t i = 0; !exit && i < response->systems->n_items; i++) {
-        const Wafer__System *system = response->systems->items[i];
-        if (!noun_print_item(command, &system_noun, &system->base, false))
-            print(command, system);
-    }
+    if (!exit)
+        print_each(command, response->systems, print);
     return exit;
 }
 
@@ -440,6 +445,52 @@ int run_system_rm(const struct command *command)
     return 0;
 }
 
+/* Send the drain request for each system of `host`. `*ret_count` stays 0 if it has none. */
+static int drain_host(const struct command *command, Wafer__Request *request, const char *host,
+                      size_t *ret_count)
+{
+    owned(response_free) Wafer__Response *all = NULL;
+    Wafer__Request listing = WAFER__REQUEST__INIT;
+    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
+
+    listing.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
+    listing.system_list = &body;
+    int exit = connection_ask(command, &listing, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &all);
+    for (size_t i = 0; !exit && i < all->systems->n_items; i++) {
+        const Wafer__System *system = all->systems->items[i];
+        if (!system->host || strcmp(system->host, host) != 0)
+            continue;
+        ++*ret_count;
+        request->system_drain->name = system->name;
+        exit = call_for_one(command, request, print_drain);
+    }
+    return exit;
+}
+
+/* A name that no system has may be that of a host. */
+static int drain_named(const struct command *command, Wafer__Request *request, const char *name)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit = noun_check_columns(command, &system_noun);
+    size_t count = 0;
+
+    request->system_drain->name = (char *)name;
+    if (exit || (exit = connection_open(command, &connection)) ||
+        (exit = connection_send(connection, request)) ||
+        (exit = connection_answer(connection, &response)))
+        return exit;
+    if (response->body_case == WAFER__RESPONSE__BODY_SYSTEMS) {
+        print_each(command, response->systems, print_drain);
+        return 0;
+    }
+    if (response->body_case != WAFER__RESPONSE__BODY_ERROR)
+        return message_fail(command, EXIT_PROTOCOL, "the controller sent an unexpected response");
+    if (strcmp(response->error->code, "E_SYSTEM") == 0)
+        exit = drain_host(command, request, name, &count);
+    return exit || count ? exit : message_refused(command, response->error);
+}
+
 static int drain(const struct command *command, bool drained)
 {
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -451,8 +502,7 @@ static int drain(const struct command *command, bool drained)
     request.system_drain = &body;
     int exit = 0;
     for (size_t i = 0; i < command->target_count; i++) {
-        body.name = (char *)command->targets[i];
-        int failed = call_for_one(command, &request, print_drain);
+        int failed = drain_named(command, &request, command->targets[i]);
         exit = exit ? exit : failed;
     }
     return exit;

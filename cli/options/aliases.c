@@ -77,6 +77,7 @@ static const struct {
     { "dataset datasets catalog", "data" },
     { "approve", "approval grant" },
     { "retry restart", "rerun" },
+    { "cp copy download pull rsync scp", "fetch" },
     { "apply", "submit" },
     { "edit patch scale", "update" },
     { "drain cordon", "system drain" },

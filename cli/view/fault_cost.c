@@ -35,7 +35,7 @@ void fault_cost_page(const struct command *command, const Wafer__FaultCost *faul
 
     if (!faults)
         return;
-    if (faults->ettr)
+    if (faults->ettr && faults->ettr->micro) /* 0 for a program that reports no steps */
         page_format(command, "ettr", "%s of %s", units_decimal(faults->ettr->micro, 3).text,
                     units_seconds(faults->allocated_s).text);
     parts_of(faults, parts);
