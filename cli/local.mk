@@ -15,6 +15,7 @@ libcli_a_SOURCES = \
   cli/client/sweep.c cli/client/sweep.h \
   cli/client/targets.c cli/client/targets.h \
   cli/client/task.c cli/client/task.h \
+  cli/client/vault_outputs.c cli/client/vault_outputs.h \
   cli/client/watch.c cli/client/watch.h \
   cli/cmd/announce.c \
   cli/cmd/approval.c cli/cmd/approval_snapshot.c cli/cmd/approval_snapshot.h \
@@ -32,6 +33,7 @@ libcli_a_SOURCES = \
   cli/cmd/exec.c \
   cli/cmd/explain.c \
   cli/cmd/export.c \
+  cli/cmd/fetch.c \
   cli/cmd/help.c \
   cli/cmd/import.c \
   cli/cmd/list.c cli/cmd/list.h \
@@ -79,6 +81,7 @@ libcli_a_SOURCES = \
   cli/personal/controller.c cli/personal/controller.h \
   cli/personal/login.c cli/personal/login.h \
   cli/personal/moved_home.c cli/personal/moved_home.h \
+  cli/personal/session.c cli/personal/session.h \
   cli/personal/siblings.c cli/personal/siblings.h \
   cli/personal/cpu_pool.c cli/personal/cpu_pool.h \
   cli/personal/local_gpus.c cli/personal/local_gpus.h \
@@ -159,6 +162,7 @@ libcli_a_SOURCES = \
   cli/view/explanation.c cli/view/explanation.h \
   cli/view/fault_cost.c cli/view/fault_cost.h \
   cli/view/item_key.c cli/view/item_key.h \
+  cli/view/job_csv.c cli/view/job_csv.h \
   cli/view/job_filter.c cli/view/job_filter.h \
   cli/view/job_list.c cli/view/job_list.h \
   cli/view/job_page.c cli/view/job_page.h \

@@ -29,7 +29,7 @@ static int add_page(struct connection *connection, Wafer__Request *request,
         Wafer__Job *job = page->items[--page->n_items];
         user_fill(job);
         if ((only_ended && !job_state_is_terminal(job->state)) ||
-            !job_filter_has_name(filter, job)) {
+            !job_filter_selects(filter, job, page->generated_at)) {
             wafer__job__free_unpacked(job, NULL);
             continue;
         }

@@ -16,6 +16,7 @@
 #include "cli/view/sweep_text.h"
 #include "model/job.h"
 #include "model/message.h"
+#include "model/program.h"
 
 enum { NAMED_MAX = 8, ROWS_MAX = 50 };
 
@@ -134,6 +135,38 @@ int sweep_read(struct connection *connection, const Wafer__Target *target, const
 void sweep_done(struct sweep *sweep)
 {
     list_free(TAKE(sweep->tasks));
+    strings_done(&sweep->warnings);
+}
+
+static void add_warning(struct sweep *sweep, const Wafer__Job *task, const char *text)
+{
+    for (size_t i = 0; i < sweep->warnings.count; i++)
+        if (strcmp(strchr(sweep->warnings.items[i], ' ') + 1, text) == 0)
+            return;
+    if (sweep->warnings.count < NAMED_MAX)
+        strings_add(&sweep->warnings, text_format("%s: %s", job_id_text(task).text, text));
+}
+
+void sweep_read_warnings(struct connection *connection, struct sweep *sweep)
+{
+    for (size_t i = 0; sweep->tasks && i < sweep->tasks->n_items && i < ROWS_MAX; i++) {
+        owned(response_free) Wafer__Response *response = NULL;
+        const Wafer__Job *task = sweep->tasks->items[i];
+        Wafer__Target target = target_of_job(task);
+        Wafer__Request request = WAFER__REQUEST__INIT;
+        Wafer__EventsRequest body = WAFER__EVENTS_REQUEST__INIT;
+        body.target = &target;
+        request.body_case = WAFER__REQUEST__BODY_EVENTS;
+        request.events = &body;
+        if (connection_send(connection, &request) || connection_answer(connection, &response) ||
+            response->body_case != WAFER__RESPONSE__BODY_EVENTS)
+            return;
+        for (size_t j = 0; j < response->events->n_items; j++) {
+            const Wafer__Event *event = response->events->items[j];
+            if (strcmp(event->kind, "JOB_WARNING") == 0 && event->text)
+                add_warning(sweep, task, event->text);
+        }
+    }
 }
 
 bool sweep_task_has_failed(const Wafer__Job *task)
@@ -294,6 +327,11 @@ int sweep_print(const struct command *command, const struct sweep *sweep,
         sweep_print_heading(command, sweep);
         list_order_sort(&order, (ProtobufCMessage **)tasks->items, tasks->n_items);
         print_best(command, tasks, &order, spec ? spec->quality : NULL);
+        if (program_outputs_are_private(spec))
+            page_format(command, "outputs",
+                        "in the vault; to copy them here, run: wafer fetch %" PRIu64, sweep->id);
+        for (size_t i = 0; i < sweep->warnings.count; i++)
+            page_field(command, "warning", sweep->warnings.items[i]);
         owned(job_list_free) struct job_list *list = job_list_new(command);
         for (size_t i = 0; i < tasks->n_items && (i < ROWS_MAX || command->format == FORMAT_WIDE);
              i++)

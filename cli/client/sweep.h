@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "base/strings.h"
 #include "cli/client/connection.h"
 
 #define RERUN_LABEL "rerun-of" /* its value is the ID of the original array */
@@ -14,11 +15,14 @@
 struct sweep {
     uint64_t id;
     Wafer__JobList *tasks; /* NULL: the target is no array */
+    struct strings warnings;
 };
 
 /* `job` is the controller's answer for `target`. Returns an exit status. */
 int sweep_read(struct connection *connection, const Wafer__Target *target, const Wafer__Job *job,
                struct sweep *ret);
+/* For sweep_print(): each distinct warning of the first tasks. */
+void sweep_read_warnings(struct connection *connection, struct sweep *sweep);
 void sweep_done(struct sweep *sweep);
 static inline void sweep_donep(struct sweep *sweep)
 {

@@ -10,11 +10,13 @@
 #include "cli/cmd/list.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
+#include "cli/spec/spec.h"
 #include "cli/text/user.h"
 #include "cli/view/job_text.h"
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
 #include "model/job.h"
+#include "model/message.h"
 
 #define WINDOW 64 /* requests at a time, so that neither side has to keep many */
 
@@ -292,7 +294,13 @@ static int send_update(const struct command *command, struct connection *connect
     struct flag_values sets = command_values(command, FLAG_SET);
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__UpdateRequest body = WAFER__UPDATE_REQUEST__INIT;
+    Wafer__UpdateRequest__After after = WAFER__UPDATE_REQUEST__AFTER__INIT;
+    Wafer__JobSpec *spec = message_create(&wafer__job_spec__descriptor);
+    int exit = spec_read_after(command, spec);
 
+    after.items = spec->after;
+    after.n_items = spec->n_after;
+    body.after = command_has(command, FLAG_AFTER) ? &after : NULL;
     body.target = target;
     body.set = sets.items;
     body.n_set = sets.count;
@@ -301,7 +309,10 @@ static int send_update(const struct command *command, struct connection *connect
         command_number(command, FLAG_IF_VERSION, UINT64_MAX, &body.if_version);
     request.body_case = WAFER__REQUEST__BODY_UPDATE;
     request.update = &body;
-    return connection_send(connection, &request);
+    if (!exit)
+        exit = connection_send(connection, &request);
+    wafer__job_spec__free_unpacked(spec, NULL);
+    return exit;
 }
 
 int run_update(const struct command *command)
@@ -309,8 +320,9 @@ int run_update(const struct command *command)
     uint64_t version;
     int exit = command_number(command, FLAG_IF_VERSION, UINT64_MAX, &version);
 
-    if (!exit && !command_has(command, FLAG_SET))
-        exit = message_fail(command, EXIT_USAGE, "nothing to change" HINT "use --set KEY=VALUE");
+    if (!exit && !command_has(command, FLAG_SET) && !command_has(command, FLAG_AFTER))
+        exit = message_fail(command, EXIT_USAGE,
+                            "nothing to change" HINT "use --set KEY=VALUE or --after KIND:ID");
     return exit ? exit : change_jobs(command, send_update, NULL);
 }
 

@@ -13,6 +13,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/user.h"
+#include "cli/view/job_csv.h"
 #include "cli/view/job_filter.h"
 #include "cli/view/job_list.h"
 #include "cli/view/job_text.h"
@@ -83,10 +84,17 @@ static int read_filter(const struct command *command, Wafer__ListRequest *body,
     if (!exit && command_has(command, FLAG_MINE) && body->all_users)
         exit =
             message_fail(command, EXIT_USAGE, "--mine cannot be combined with --all-users or --user");
-    if (command_has(command, FLAG_ALL))
+    if (command_has(command, FLAG_ALL) || command_has(command, FLAG_OLDER_THAN))
         body->has_ended = body->ended = true;
     body->queue = (char *)command->values[FLAG_IN_QUEUE];
     return exit;
+}
+
+static bool wants_csv(const struct command *command)
+{
+    const char *format = command->values[FLAG_USAGE_FORMAT];
+
+    return format && strcmp(format, "csv") == 0;
 }
 
 static int print_jobs(const struct command *command, const struct job_filter *filter,
@@ -104,8 +112,12 @@ static int print_jobs(const struct command *command, const struct job_filter *fi
         exit = list_pages_complete(connection, request, filter, filter->limit, jobs);
     if (!exit)
         exit = list_order_check(command, &filter->order, jobs);
-    if (!exit && !noun_print_list(command, &job_noun, &jobs->base))
+    if (!exit && wants_csv(command)) {
+        job_csv_print(command, jobs);
+        noun_tell_rest(command, jobs->n_items, jobs->total);
+    } else if (!exit && !noun_print_list(command, &job_noun, &jobs->base)) {
         job_list_print_all(command, jobs, systems);
+    }
     return exit;
 }
 
@@ -235,7 +247,7 @@ bool list_has_filter(const struct command *command)
 {
     static const enum flag_id filters[] = { FLAG_NAMED, FLAG_LABEL, FLAG_SINCE, FLAG_STATE, FLAG_IN_QUEUE,
                                             FLAG_MINE, FLAG_ALL, FLAG_ALL_OWN, FLAG_ALL_USERS,
-                                            FLAG_OF_USERS };
+                                            FLAG_OF_USERS, FLAG_OLDER_THAN };
 
     for (size_t i = 0; i < ELEMENTS(filters); i++)
         if (command_has(command, filters[i]))
@@ -319,6 +331,14 @@ int run_ls(const struct command *command)
 {
     struct command chosen = *command;
 
+    const char *format = command->values[FLAG_USAGE_FORMAT];
+    if (wants_csv(command) && command_has(command, FLAG_WATCH))
+        return message_fail(command, EXIT_USAGE, "--watch cannot be combined with CSV");
+    if (wants_csv(command) || (format && strcmp(format, "json") == 0))
+        chosen.format = FORMAT_JSON; /* both need every field of each job */
+    else if (format && strcmp(format, "table") != 0)
+        return message_fail(command, EXIT_USAGE,
+                            "--format: unknown format '%s'" HINT "use table, json or csv", format);
     choose_columns(&chosen);
     return list_jobs(&chosen);
 }

@@ -14,8 +14,11 @@
 #include "cli/client/follow.h"
 #include "cli/client/submission.h"
 #include "cli/client/sweep.h"
+#include "cli/client/vault_outputs.h"
 #include "cli/options/message.h"
+#include "cli/options/personal.h"
 #include "cli/options/run.h"
+#include "cli/personal/session.h"
 #include "cli/spec/approved_code.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/spec/program_spec.h"
@@ -25,9 +28,11 @@
 #include "cli/view/job_text.h"
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
+#include "gpu/devices.h"
 #include "model/job.h"
 #include "model/limits.h"
 #include "model/message.h"
+#include "model/program.h"
 #include "model/program_resources.h"
 
 /* An array is one submission of many jobs, whose ids rise from the first. */
@@ -125,7 +130,27 @@ static int follow_submitted(const struct command *command, struct connection **c
         SET(&array, job, job->array_id);
         sweep_note(command, *connection, &array, &first);
     }
+    if (exit < EXIT_WAIT_TIMEOUT && program_outputs_are_private(spec))
+        vault_outputs_note(command, *connection, job, count > 1, false);
     return exit;
+}
+
+/* What the job will lack or ignore, although the controller accepts it. */
+static void warn_of_program(const struct command *command, struct connection *connection,
+                            const Wafer__JobSpec *spec)
+{
+    owned(personal_done) struct personal personal = { NULL, NULL, NULL };
+
+    if (command->address->level == LEVEL_PERSONAL && personal_init(&personal))
+        session_warn_of_groups(command, personal.state_dir);
+    vault_outputs_warn_of_dependency(command, connection, spec);
+    /* An attached command prints the job's own warning. */
+    for (size_t i = 0; !is_attached(command) && i < spec->program->n_env; i++)
+        if (devices_is_variable(spec->program->env[i]->key))
+            message_note(command,
+                         "warning: a job that is given GPUs ignores your %s; request them with "
+                         "--gpus",
+                         spec->program->env[i]->key);
 }
 
 int submit_send(const struct command *command, Wafer__JobSpec *spec, struct connection **connection,
@@ -170,6 +195,8 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     const Wafer__Job__WaitReason *reason = jobs[0]->reason;
     if (reason && reason->code == WAFER__JOB__REASON__NeverFits)
         message_note(command, "warning: the job cannot start as submitted: %s", reason->detail);
+    if (spec->program)
+        warn_of_program(command, *connection, spec);
     *ret_job = jobs[0];
     private_env_clean(command, *connection);
     return 0;
@@ -190,6 +217,10 @@ static int submit_spec(const struct command *command, Wafer__JobSpec *spec)
         message_note(command, "submitted job %" PRIu64, job->id);
     if (waits(command))
         exit = follow_submitted(command, &connection, job, spec);
+    else if (program_outputs_are_private(spec) && command_is_for_people(command) &&
+             !command_has(command, FLAG_QUIET))
+        message_note(command, "the outputs stay in the vault until you run: wafer fetch %" PRIu64,
+                     job->has_array_id ? job->array_id : job->id);
     return exit;
 }
 

@@ -1,5 +1,6 @@
 #include "base/cleanup.h"
 #include "cli/client/sweep.h"
+#include "cli/client/vault_outputs.h"
 #include "cli/client/watch.h"
 #include "cli/cmd/list.h"
 #include "cli/options/message.h"
@@ -13,6 +14,7 @@
 struct waiter {
     const struct command *command;
     Wafer__Job *first; /* the first view */
+    bool has_program;  /* one of the ended jobs ran a program */
 };
 
 static bool on_job(void *userdata, const Wafer__Job *before, const Wafer__Job *job)
@@ -24,6 +26,7 @@ static bool on_job(void *userdata, const Wafer__Job *before, const Wafer__Job *j
         waiter->first = MESSAGE_COPY(job);
     if (!job_state_is_terminal(job->state))
         return true;
+    waiter->has_program |= job->n_command || job->use;
     if (!noun_print_item(command, &job_noun, &job->base, true) && !command_has(command, FLAG_QUIET))
         output_line(command, "job %s: %s", job_id_text(job).text, job_state_name(job->state));
     return output_flush();
@@ -63,6 +66,10 @@ int run_wait(const struct command *command)
         int failed = sweep_note(command, connection, &targets.items[0], waiter.first);
         exit = exit ? exit : failed;
     }
+    if (exit < EXIT_WAIT_TIMEOUT && waiter.has_program && !watch.any && command_is_for_people(command))
+        vault_outputs_note(command, connection, waiter.first,
+                           targets.count == 1 && target_is_array(&targets.items[0], waiter.first),
+                           targets.count > 1);
     wafer__job__free_unpacked(waiter.first, NULL);
     return exit;
 }

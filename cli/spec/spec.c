@@ -408,6 +408,24 @@ static int resolve_dependencies(const struct command *command, Wafer__JobSpec *s
     return exit;
 }
 
+int spec_read_after(const struct command *command, Wafer__JobSpec *spec)
+{
+    struct flag_values afters = command_values(command, FLAG_AFTER);
+    struct bind_errors errors = { .count = 0 };
+    owned(free) char *assignment = NULL;
+    bool is_none = afters.count == 1 && strcmp(afters.items[0], "none") == 0;
+    int exit = is_none ? 0 : set_after(command, &assignment);
+
+    /* bind_set() also checks the required keys. */
+    spec->apiversion = text_copy("wafer/v1");
+    spec->kind = text_copy("Job");
+    spec->name = text_copy("dependencies");
+    if (assignment && bind_set(&spec->base, assignment, &errors) < 0)
+        exit = message_bind(command, "--after", &errors);
+    bind_errors_done(&errors);
+    return exit ? exit : resolve_dependencies(command, spec);
+}
+
 int spec_translate(const struct command *command, Wafer__JobSpec **ret, struct import_notes *notes)
 {
     owned(free) char *made =

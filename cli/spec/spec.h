@@ -28,6 +28,9 @@ int spec_translate(const struct command *command, Wafer__JobSpec **ret, struct i
 /* Apply only the command's flags to a job that is already complete. */
 int spec_change(const struct command *command, Wafer__JobSpec *spec);
 
+/* Set only `after`, from --after. With `--after none`, or without the flag, it stays empty. */
+int spec_read_after(const struct command *command, Wafer__JobSpec *spec);
+
 /* On standard error. */
 void spec_print_notes(const struct command *command, const struct import_notes *notes,
                       bool with_assumed);

@@ -39,6 +39,10 @@ int job_filter_read(const struct command *command, struct job_filter *ret,
     if (!exit)
         exit = moment_read(command, &ret->since);
     if (!exit)
+        exit = moment_read_flag(command, FLAG_OLDER_THAN, command->utc, &ret->ended_before);
+    if (ret->ended_before.is_given && !ret->name)
+        ret->name = "*"; /* so that the client reads and filters every page */
+    if (!exit)
         exit = list_order_read(command, &wafer__job__descriptor, &ret->order);
     if (!exit)
         exit = command_number(command, FLAG_COUNT, UINT32_MAX, &limit);
@@ -94,8 +98,12 @@ static bool has_label(const Wafer__Job *job, const char *label)
     return false;
 }
 
-bool job_filter_has_name(const struct job_filter *filter, const Wafer__Job *job)
+bool job_filter_selects(const struct job_filter *filter, const Wafer__Job *job,
+                        const Wafer__Time *now)
 {
+    if (filter->ended_before.is_given &&
+        (!job->ended_at || moment_is_before(&filter->ended_before, job->ended_at, now)))
+        return false;
     return !filter->name || (job->name && fnmatch(filter->name, job->name, 0) == 0);
 }
 
@@ -105,7 +113,7 @@ bool job_filter_shows(const struct job_filter *filter, const Wafer__Job *job,
     for (size_t i = 0; i < filter->label_count; i++)
         if (!has_label(job, filter->labels[i]))
             return false;
-    return job_filter_has_name(filter, job) && moment_is_before(&filter->since, job->submitted_at, now);
+    return job_filter_selects(filter, job, now) && moment_is_before(&filter->since, job->submitted_at, now);
 }
 
 static int compare(const void *a, const void *b, void *userdata)

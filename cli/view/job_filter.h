@@ -14,7 +14,7 @@ struct job_filter {
     const char *const *labels; /* KEY=VALUE */
     size_t label_count;
     const char *name; /* a pattern, which only the client applies; or NULL */
-    struct moment since;
+    struct moment since, ended_before;
     struct list_order order;
     uint64_t limit; /* UINT64_MAX: all that came */
     /* What the request borrows after job_filter_delegate(). */
@@ -37,7 +37,9 @@ static inline void job_filter_donep(struct job_filter *filter)
 /* Jobs are chosen or put in order here, by whatever a job has. */
 bool job_filter_is_given(const struct job_filter *filter);
 
-bool job_filter_has_name(const struct job_filter *filter, const Wafer__Job *job);
+/* By --name and --older-than, which only the client applies. */
+bool job_filter_selects(const struct job_filter *filter, const Wafer__Job *job,
+                        const Wafer__Time *now);
 bool job_filter_shows(const struct job_filter *filter, const Wafer__Job *job,
                       const Wafer__Time *now);
 void job_filter_sort(const struct job_filter *filter, Wafer__Job **jobs, size_t count);

@@ -63,8 +63,19 @@ void extraction_done(struct extraction *extraction);
 int extraction_feed(struct extraction *extraction, const uint8_t *bytes, size_t length,
                     struct diag *diag);
 
-/* Move the files of the directory `from` into `to`, on the same file system. A file there that
- * differs is first moved to .waferd/replaced/PATH.aside, and the others stay. */
+struct merge {
+    int from, to; /* directories on the same file system */
+    /* Asked about each path that differs in `to`. `is_directory`: it is one on either side. If this
+     * returns false, both entries stay where they are. NULL: always true. */
+    bool (*may_replace)(void *userdata, const char *path, bool is_directory);
+    void *userdata;
+    size_t aside_count; /* a result */
+};
+
+/* Move the files of `from` into `to`, through no link. A file there that differs is first moved to
+ * .waferd/replaced/PATH.aside, and the others stay. */
+int archive_merge_with(struct merge *merge, struct diag *diag);
+/* The same, without a question. */
 int archive_merge(int from, int to, size_t *ret_aside_count, struct diag *diag);
 
 #endif

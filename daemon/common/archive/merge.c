@@ -12,12 +12,6 @@
 
 enum { SLICE_BYTES = 1 << 20 };
 
-struct merge {
-    int from, to;
-    size_t aside_count;
-    struct diag *diag;
-};
-
 static bool have_same_bytes(const struct merge *merge, const char *path, off_t bytes)
 {
     owned(fd_close) int a = openat(merge->from, path, O_RDONLY | O_CLOEXEC);
@@ -60,46 +54,54 @@ static int move_aside(struct merge *merge, const char *path)
     }
 }
 
-static int merge_directory(struct merge *merge, const char *path);
+static int merge_directory(struct merge *merge, const char *path, struct diag *diag);
 
-static int merge_entry(struct merge *merge, const char *path)
+static int merge_entry(struct merge *merge, const char *path, struct diag *diag)
 {
     struct stat new, old;
     int r = fstatat(merge->from, path, &new, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
 
     if (r == 0 && fstatat(merge->to, path, &old, AT_SYMLINK_NOFOLLOW) == 0) {
         if (S_ISDIR(new.st_mode) && S_ISDIR(old.st_mode))
-            return merge_directory(merge, path);
+            return merge_directory(merge, path, diag);
         if (is_same(merge, path, &new, &old))
+            return 0;
+        if (merge->may_replace && !merge->may_replace(merge->userdata, path,
+                                                      S_ISDIR(new.st_mode) || S_ISDIR(old.st_mode)))
             return 0;
         r = move_aside(merge, path);
     }
     if (r == 0 && renameat(merge->from, path, merge->to, path) < 0)
         r = -errno;
-    return r < 0 ? diag_fail(merge->diag, r, "cannot update %s: %s", path, strerror(-r)) : 0;
+    return r < 0 ? diag_fail(diag, r, "cannot update %s: %s", path, strerror(-r)) : 0;
 }
 
-static int merge_directory(struct merge *merge, const char *path)
+static int merge_directory(struct merge *merge, const char *path, struct diag *diag)
 {
     struct dirent **entries = NULL;
     int count = scandirat(merge->from, *path ? path : ".", &entries, NULL, NULL);
-    int r = count < 0 ? diag_fail(merge->diag, -errno, "cannot list %s", path) : 0;
+    int r = count < 0 ? diag_fail(diag, -errno, "cannot list %s", path) : 0;
 
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
         owned(free) char *inner = text_format("%s%s%s", path, *path ? "/" : "", name);
         if (r == 0 && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
-            r = merge_entry(merge, inner);
+            r = merge_entry(merge, inner, diag);
         free(entries[i]);
     }
     free(entries);
     return r;
 }
 
+int archive_merge_with(struct merge *merge, struct diag *diag)
+{
+    return merge_directory(merge, "", diag);
+}
+
 int archive_merge(int from, int to, size_t *ret_aside_count, struct diag *diag)
 {
-    struct merge merge = { from, to, 0, diag };
-    int r = merge_directory(&merge, "");
+    struct merge merge = { .from = from, .to = to };
+    int r = archive_merge_with(&merge, diag);
 
     *ret_aside_count = merge.aside_count;
     return r;

@@ -1,0 +1,85 @@
+#include "cli/client/vault_outputs.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "cli/client/job_names.h"
+#include "cli/client/targets.h"
+#include "cli/options/message.h"
+#include "cli/view/job_text.h"
+#include "model/program.h"
+
+enum { DEPENDENCIES_CHECKED = 8 };
+
+void vault_outputs_note(const struct command *command, struct connection *connection,
+                        const Wafer__Job *job, bool of_array, bool of_several)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Target target = target_of_job(job);
+
+    if (command_has(command, FLAG_QUIET) || connection_is_broken(connection) ||
+        connection_try_show(connection, &target, &response) || !response)
+        return;
+    const Wafer__Job__LastCheckpoint *checkpoint = response->show->job->checkpoint;
+    if (!program_outputs_are_private(response->show->spec) ||
+        !(of_array || of_several || (checkpoint && checkpoint->has_last_good_step)))
+        return;
+    owned(free) char *id =
+        of_array ? text_format("%" PRIu64, job_names_id(job)) : text_copy(job_id_text(job).text);
+    message_note(command, "the outputs are in the vault; to copy them here, run: wafer fetch %s",
+                 of_several ? "JOB..." : id);
+}
+
+void vault_outputs_warn_of_dependency(const struct command *command, struct connection *connection,
+                                      const Wafer__JobSpec *spec)
+{
+    if (!spec->program || (spec->resume && spec->resume->init_from))
+        return;
+    for (size_t i = 0; i < spec->n_after && i < DEPENDENCIES_CHECKED; i++) {
+        const Wafer__Dependency *after = spec->after[i];
+        const char *name = after->afterok    ? after->afterok
+                           : after->afterany ? after->afterany
+                                             : after->aftercorr;
+        owned(response_free) Wafer__Response *response = NULL;
+        Wafer__Target target;
+        if (!name || target_read(command, name, &target) ||
+            connection_try_show(connection, &target, &response) || !response ||
+            !program_outputs_are_private(response->show->spec))
+            continue;
+        message_note(command,
+                     "warning: job %s runs in a snapshot, so this job will not find its outputs in "
+                     "the working directory; add --init-from %s, or submit after 'wafer fetch %s'",
+                     name, name, name);
+        return;
+    }
+}
+
+void vault_outputs_warn_of_export(const struct command *command, struct connection *connection,
+                                  const char *name, const char *directory)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Target target;
+
+    if (command_has(command, FLAG_QUIET) || strchr(name, '@') || strcmp(name, "-") == 0 ||
+        target_read(command, name, &target) ||
+        connection_try_show(connection, &target, &response) || !response)
+        return;
+    const Wafer__Job *job = response->show->job;
+    const Wafer__JobSpec *spec = response->show->spec;
+    if (target_is_array(&target, job) && job->array_size > 1)
+        message_note(command,
+                     "warning: this is only task %" PRIu32 " of an array of %" PRIu32
+                     "; 'wafer fetch %s' copies the outputs of all tasks",
+                     job->array_index, job->array_size, name);
+    if (!program_outputs_are_private(spec) || !job->output_dir)
+        return;
+    owned(free) char *outputs = realpath(job->output_dir, NULL), *given = realpath(directory, NULL);
+    owned(free) char *workdir =
+        spec->program->workdir ? realpath(spec->program->workdir, NULL) : NULL;
+    if (outputs && given && workdir && strcmp(outputs, given) == 0 && strcmp(workdir, given) != 0)
+        message_note(command,
+                     "warning: a snapshot's paths start at its working directory, so the outputs "
+                     "are in %s/%s; 'wafer fetch %s' puts them in %s",
+                     directory, spec->checkpoint->output_dir, name, directory);
+}

@@ -1,0 +1,393 @@
+/* fetch — puts the outputs of jobs where plain runs would have left them.
+ *
+ * Each job's newest checkpoint is exported to a staging directory, and its outputs are gathered
+ * there with those of the other jobs. Only then does anything move into the current directory. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "archive/archive.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/strings.h"
+#include "cli/client/job_names.h"
+#include "cli/client/sweep.h"
+#include "cli/client/targets.h"
+#include "cli/options/message.h"
+#include "cli/options/run.h"
+#include "cli/view/job_text.h"
+#include "cli/view/output.h"
+#include "io/files.h"
+#include "model/code_snapshot.h"
+#include "model/job.h"
+#include "model/message.h"
+#include "model/program.h"
+
+struct fetch {
+    const struct command *command;
+    struct connection *connection;
+    char *here;                /* the current directory */
+    char *staging;             /* below it; holds `one` job's export, and the outputs of `all` */
+    int all;                   /* laid out as the current directory will be */
+    const Wafer__Job *job;     /* that is being gathered */
+    struct strings collisions; /* paths to which several jobs wrote different contents */
+    size_t job_count, kept_count;
+    bool has_noted_directory, has_noted_private;
+    int exit; /* of the first problem */
+};
+
+static void set_exit(struct fetch *self, int exit)
+{
+    self->exit = self->exit ? self->exit : exit;
+}
+
+static void job_list_release(Wafer__JobList *list)
+{
+    wafer__job_list__free_unpacked(list, NULL);
+}
+OWNED_DEFINE(job_list_release, Wafer__JobList *);
+
+/* ---- where a job's files belong ---- */
+
+/* An absolute path without "." and "..", as text. The caller frees it. */
+static char *normal_path(const char *path)
+{
+    owned(free) char *copy = text_copy(path);
+    char *normal = memory_new(strlen(path) + 2), *end = normal;
+
+    for (char *rest = copy, *name; (name = strsep(&rest, "/"));)
+        if (strcmp(name, "..") == 0 && end > normal)
+            *(end = strrchr(normal, '/')) = '\0';
+        else if (*name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+            end = stpcpy(stpcpy(end, "/"), name);
+    return normal;
+}
+
+/* The path from the current directory, "" for that itself, or NULL if `path` is not below it. */
+static char *path_from_here(const struct fetch *self, const char *path)
+{
+    owned(free) char *normal = normal_path(path), *here = normal_path(self->here);
+    size_t length = strlen(here);
+
+    if (strncmp(normal, here, length) != 0 || (normal[length] && normal[length] != '/'))
+        return NULL;
+    return text_copy(normal + length + (normal[length] == '/'));
+}
+
+/* The job's working directory if that is below the current one. Otherwise the current one takes its
+ * place, so that outputs can be fetched into an empty directory or on another machine. */
+static char *choose_workdir(struct fetch *self, const Wafer__Program *program)
+{
+    owned(free) char *real = program->workdir ? realpath(program->workdir, NULL) : NULL;
+    owned(free) char *below = real ? path_from_here(self, real) : NULL;
+
+    if (below)
+        return TAKE(real);
+    if (program->workdir && !self->has_noted_directory && !command_has(self->command, FLAG_QUIET))
+        message_note(self->command, "job %s was submitted in %s; fetching into %s instead",
+                     job_id_text(self->job).text, program->workdir, self->here);
+    self->has_noted_directory = true;
+    return text_copy(self->here);
+}
+
+/* checkpoint.output_dir as an absolute path, or NULL if it has a variable that only the job knew.
+ */
+static char *expand_output_dir(const Wafer__Job *job, const char *text, const char *workdir)
+{
+    owned(buffer_done) struct buffer path = BUFFER_EMPTY;
+    owned(free) char *index = text_format("%" PRIu32, job->array_index);
+    owned(free) char *id = text_format("%" PRIu64, job->id);
+    const char *const known[][2] = { { "${WAFER_ARRAY_INDEX}", index }, { "${WAFER_JOB_ID}", id } };
+    const char *home = getenv("HOME");
+
+    if (home && strncmp(text, "~/", 2) == 0) {
+        buffer_append_text(&path, home);
+        text++;
+    } else if (text[0] != '/') {
+        buffer_format(&path, "%s/", workdir);
+    }
+    while (*text) {
+        size_t i = 0;
+        while (i < ELEMENTS(known) && strncmp(text, known[i][0], strlen(known[i][0])) != 0)
+            i++;
+        if (i < ELEMENTS(known)) {
+            buffer_append_text(&path, known[i][1]);
+            text += strlen(known[i][0]);
+        } else if (strncmp(text, "${", 2) == 0) {
+            return NULL;
+        } else {
+            buffer_append(&path, text++, 1);
+        }
+    }
+    return buffer_text(&path);
+}
+
+/* ---- gathering ---- */
+
+static bool on_collision(void *userdata, const char *path, bool is_directory)
+{
+    struct fetch *self = userdata;
+
+    for (size_t i = 0; i < self->collisions.count; i++)
+        if (strcmp(self->collisions.items[i], path) == 0)
+            return false;
+    strings_add_all(&self->collisions, path, NULL);
+    return false;
+}
+
+/* Move `part` of the export, if it has that directory, to `destination` among all outputs. */
+static int gather_part(struct fetch *self, int staging, const char *part, const char *destination)
+{
+    owned(fd_close) int parent = files_open_parent(staging, part, false);
+    owned(free) char *below = destination ? path_from_here(self, destination) : NULL;
+    struct stat status;
+    struct diag diag;
+
+    if (parent < 0 || fstatat(parent, basename(part), &status, AT_SYMLINK_NOFOLLOW) < 0 ||
+        !S_ISDIR(status.st_mode) || unlinkat(parent, basename(part), AT_REMOVEDIR) == 0)
+        return 0;
+    if (!below) {
+        set_exit(self,
+                 message_fail(self->command, EXIT_CANNOT_CREATE,
+                              "job %s wrote to %s, which is not below the current directory" HINT
+                              "fetch from a directory above it, or run 'wafer ckpt export %s DIR'",
+                              job_id_text(self->job).text,
+                              destination ? destination : "a directory named by a variable",
+                              job_id_text(self->job).text));
+        return 0;
+    }
+    /* Under its final path, it merges with the outputs of the other jobs. */
+    owned(free) char *path = text_format("placed%s%s", *below ? "/" : "", below);
+    owned(fd_close) int place = files_open_parent(staging, path, true);
+    if (place < 0 || renameat(parent, basename(part), place, basename(path)) < 0)
+        return message_fail(self->command, EXIT_CANNOT_CREATE, "cannot write to %s: %s",
+                            self->staging, strerror(place < 0 ? -place : errno));
+    owned(fd_close) int from = openat(staging, "placed", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct merge merge = {
+        .from = from, .to = self->all, .may_replace = on_collision, .userdata = self
+    };
+    int r = archive_merge_with(&merge, &diag);
+    files_remove_tree(staging, "placed");
+    return r < 0 ? message_fail(self->command, EXIT_CANNOT_CREATE, "%s", diag.text) : 0;
+}
+
+/* A plain run has no WAFER_CKPT_DIR, and each task has its own, so those files stay in the vault.
+ */
+static void omit_private(struct fetch *self, int staging, const char *directory)
+{
+    owned(free) char *path = text_format("%s/" WORKDIR_CHECKPOINTS, directory);
+    owned(fd_close) int parent = files_open_parent(staging, path, false);
+
+    if (parent < 0 || unlinkat(parent, WORKDIR_CHECKPOINTS, AT_REMOVEDIR) == 0 || errno == ENOENT)
+        return;
+    files_remove_tree(parent, WORKDIR_CHECKPOINTS);
+    if (!self->has_noted_private && !command_has(self->command, FLAG_QUIET))
+        message_note(self->command,
+                     "files in WAFER_CKPT_DIR are not fetched; to get them, run "
+                     "'wafer ckpt export %s DIR'",
+                     job_id_text(self->job).text);
+    self->has_noted_private = true;
+}
+
+/* Replace `name` in the staging directory by what is at `path`, if anything is. */
+static void set_apart(int staging, const char *path, const char *name)
+{
+    owned(fd_close) int parent = files_open_parent(staging, path, false);
+
+    files_remove_tree(staging, name);
+    if (parent >= 0)
+        renameat(parent, basename(path), staging, name);
+}
+
+/* An export has the snapshot's directory at its top, unless the job has an output directory outside
+ * the snapshot. What the program wrote above the snapshot is in Waferd's own directory. */
+static int gather_export(struct fetch *self, const Wafer__JobSpec *spec)
+{
+    owned(fd_close) int staging = open(self->staging, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    owned(free) char *workdir = choose_workdir(self, spec->program);
+    owned(free) char *parent = text_format("%s/..", workdir);
+    owned(free) char *grandparent = text_format("%s/../..", workdir);
+    const char *output_dir = spec->checkpoint ? spec->checkpoint->output_dir : NULL;
+    bool has_snapshot = spec->program->snapshot;
+    bool is_outside = output_dir && !(has_snapshot && path_stays_inside(output_dir));
+    owned(free) char *top =
+        is_outside ? expand_output_dir(self->job, output_dir, workdir) : text_copy(workdir);
+    int exit = 0;
+
+    set_apart(staging, "one/" OWN_DIRECTORY, "own");
+    if (has_snapshot && is_outside) {
+        set_apart(staging, "own/private", "snapshot");
+        set_apart(staging, "snapshot/" OWN_DIRECTORY, "own");
+        omit_private(self, staging, "snapshot");
+        exit = gather_part(self, staging, "snapshot", workdir);
+    } else if (has_snapshot) {
+        omit_private(self, staging, "one");
+    }
+    if (!exit && has_snapshot)
+        exit = gather_part(self, staging, "own/parent", parent);
+    if (!exit && has_snapshot)
+        exit = gather_part(self, staging, "own/grandparent", grandparent);
+    return exit ? exit : gather_part(self, staging, "one", top);
+}
+
+/* Returns an exit status only if the command cannot go on to the next job. */
+static int gather_job(struct fetch *self, const Wafer__Job *job)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    owned(free) char *directory = text_format("%s/one", self->staging);
+    owned(free) char *id = text_copy(job_id_text(job).text);
+    Wafer__Target target = target_of_job(job);
+    int exit = connection_show(self->connection, &target, &response);
+
+    if (exit)
+        return exit;
+    const Wafer__JobSpec *spec = response->show->spec;
+    if (!spec || !spec->program ||
+        !(spec->program->snapshot || (spec->checkpoint && spec->checkpoint->output_dir))) {
+        set_exit(self,
+                 message_fail(self->command, EXIT_NOTHING_MATCHED,
+                              "job %s has no snapshot or output directory that you may read" HINT
+                              "'wafer ckpt export %s DIR' copies its checkpoint",
+                              id, id));
+        return 0;
+    }
+    if (!job_state_is_terminal(job->state)) {
+        bool has_files = job->checkpoint && job->checkpoint->has_last_good_step;
+        message_note(self->command, "warning: job %s has not ended, and %s", id,
+                     has_files ? "its files may be incomplete" : "has no files yet");
+        if (!has_files)
+            return 0;
+    }
+    struct command export = *self->command;
+    export.targets = (const char *[]){ id, directory };
+    export.target_count = 2;
+    export.format = FORMAT_TABLE;
+    export.values[FLAG_QUIET] = "";
+    files_remove_tree(AT_FDCWD, directory);
+    exit = run_ckpt_export(&export);
+    if (exit == EXIT_NOTHING_MATCHED || exit == EXIT_DENIED || exit == EXIT_IO) {
+        set_exit(self, exit);
+        return 0;
+    }
+    self->job = job;
+    self->job_count++;
+    return exit ? exit : gather_export(self, spec);
+}
+
+/* Add the job, the tasks of the array or the matches of the pattern that `text` names. */
+static int select_jobs(struct fetch *self, const char *text, Wafer__JobList *ret)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    owned(sweep_done) struct sweep sweep = { .tasks = NULL };
+    Wafer__Target target;
+
+    if (job_names_is_pattern(text))
+        return job_names_select(self->command, text, ret);
+    int exit = target_read(self->command, text, &target);
+    if (exit || (exit = connection_show(self->connection, &target, &response)) ||
+        (exit = sweep_read(self->connection, &target, response->show->job, &sweep)))
+        return exit;
+    for (size_t i = 0; i < (sweep.tasks ? sweep.tasks->n_items : 1); i++)
+        MESSAGE_APPEND(ret, items,
+                       MESSAGE_COPY(sweep.tasks ? sweep.tasks->items[i] : response->show->job));
+    return 0;
+}
+
+static int gather(struct fetch *self, const struct words *words)
+{
+    int exit = 0;
+
+    for (size_t i = 0; !exit && i < words->count; i++) {
+        owned(job_list_release) Wafer__JobList *jobs = message_create(&wafer__job_list__descriptor);
+        exit = select_jobs(self, words->items[i], jobs);
+        for (size_t j = 0; !exit && j < jobs->n_items; j++)
+            exit = gather_job(self, jobs->items[j]);
+    }
+    return exit;
+}
+
+/* ---- into the current directory ---- */
+
+/* A directory is never replaced, and neither is a link to one: it may lead to a data disk. */
+static bool on_difference(void *userdata, const char *path, bool is_directory)
+{
+    struct fetch *self = userdata;
+
+    if (!is_directory && command_has(self->command, FLAG_OVERWRITE))
+        return true;
+    message_note(self->command, "%s: not fetched, because %s", path,
+                 is_directory ? "a link, file or directory of another type is in its place"
+                              : "your file differs");
+    self->kept_count += !is_directory;
+    set_exit(self, EXIT_CANNOT_CREATE);
+    return false;
+}
+
+static int place(struct fetch *self)
+{
+    const struct command *command = self->command;
+    owned(fd_close) int here = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct merge merge = {
+        .from = self->all, .to = here, .may_replace = on_difference, .userdata = self
+    };
+    struct diag diag;
+
+    for (size_t i = 0; i < self->collisions.count; i++) {
+        const char *path = self->collisions.items[i];
+        owned(fd_close) int parent = files_open_parent(self->all, path, false);
+        if (parent >= 0)
+            files_remove_tree(parent, basename(path));
+        message_note(command, "%s: not fetched, because several jobs wrote different versions",
+                     path);
+    }
+    if (archive_merge_with(&merge, &diag) < 0)
+        return message_fail(command, EXIT_CANNOT_CREATE, "%s", diag.text);
+    if (self->job_count && !command_has(command, FLAG_QUIET))
+        output_line(command, "fetched the outputs of %zu job%s", self->job_count,
+                    self->job_count == 1 ? "" : "s");
+    if (merge.aside_count && !command_has(command, FLAG_QUIET))
+        message_note(command,
+                     "the earlier versions of %zu file%s are in " OWN_DIRECTORY "/replaced",
+                     merge.aside_count, merge.aside_count == 1 ? "" : "s");
+    if (self->collisions.count)
+        set_exit(self,
+                 message_fail(command, EXIT_CANNOT_CREATE,
+                              "several jobs wrote to %zu path%s" HINT
+                              "fetch one job at a time, each into its own directory",
+                              self->collisions.count, self->collisions.count == 1 ? "" : "s"));
+    if (self->kept_count)
+        message_fail(command, EXIT_CANNOT_CREATE,
+                     "%zu of your files differ%s" HINT
+                     "--overwrite moves your versions to " OWN_DIRECTORY "/replaced",
+                     self->kept_count, self->kept_count == 1 ? "s" : "");
+    return output_flush() ? self->exit : EXIT_BROKEN_PIPE;
+}
+
+int run_fetch(const struct command *command)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    owned(words_done) struct words words = { .count = 0 };
+    owned(free) char *here = getcwd(NULL, 0);
+    char staging[] = ".waferd-fetch-XXXXXX";
+    int exit = words_read(command, "job", &words);
+
+    if (exit || (exit = connection_open(command, &connection)))
+        return exit;
+    connection_catch_interrupt(); /* so that the staging directory is removed */
+    if (!here || !mkdtemp(staging))
+        return message_fail(command, EXIT_CANNOT_CREATE,
+                            "cannot write to the current directory: %s", strerror(errno));
+    owned(free) char *inside = text_format("%s/all/file", staging);
+    owned(fd_close) int all = files_open_parent(AT_FDCWD, inside, true);
+    struct fetch self = { command, connection, here, staging, .all = all };
+    exit = all < 0 ? message_fail(command, EXIT_CANNOT_CREATE, "cannot write to %s: %s", staging,
+                                  strerror(-all))
+                   : gather(&self, &words);
+    if (!exit)
+        exit = place(&self);
+    files_remove_tree(AT_FDCWD, staging);
+    strings_done(&self.collisions);
+    return exit;
+}
