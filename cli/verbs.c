@@ -566,10 +566,11 @@ const struct verb verbs[] = {
       FLAG_LIST(FLAG_SET, FLAG_QUEUE, FLAG_PRIORITY, FLAG_SYSTEMS, FLAG_EXPORT, FLAG_NO_WAIT,
                 FLAG_MODEL, FLAG_REPLICAS, FLAG_SLOTS, FLAG_STANDBY, FLAG_READY_TIMEOUT,
                 FLAG_STALL_TIMEOUT, FLAG_MAX_BODY, FLAG_FALLBACK, FLAG_ENV, FLAG_SECRET, FLAG_MEM,
-                FLAG_CPUS_PER_TASK, FLAG_IN_PROJECT),
+                FLAG_CPUS_PER_TASK, FLAG_GPUS, FLAG_IN_PROJECT),
       "create or update a service",
       "COMMAND is an OpenAI-compatible server for $WAFER_MODEL_DIR on $WAFER_PORT. Without it,\n"
-      "only the given flags change, or --model is simulated. See wafer-serve(1).\n",
+      "only the given flags change, or --model is simulated. A replica is one server,\n"
+      "also with --gpus. See wafer-serve(1).\n",
       run_serve_up },
     { "serve", "ls", NULL, 0, 0, NULL, "list services", NULL, run_serve_list },
     { "serve", "show", "NAME", 1, 1, NULL, "show its replicas and traffic", NULL, run_serve_show },

@@ -16,6 +16,7 @@
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
+#include "cli/spec/gpu_request.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/spec.h"
 #include "cli/text/table.h"
@@ -526,6 +527,21 @@ static void set_fallback_defaults(Wafer__FallbackSpec *fallback)
     }
 }
 
+/* One server uses all of its replica's GPUs, whereas `wafer run --gpus` starts a rank on each. */
+static void keep_one_rank(struct command *command)
+{
+    if (command_has(command, FLAG_GPUS))
+        command->values[FLAG_RANKS_PER_SYSTEM] = "1";
+}
+
+static int change_gpus(const struct command *command, Wafer__JobSpec *spec)
+{
+    if (!command_has(command, FLAG_GPUS) || !spec->program)
+        return 0;
+    spec->program->has_gpus_per_system = false;
+    return gpu_request_resolve(command, &(struct node_choice){ .systems = NULL }, spec);
+}
+
 /* A replica's job file is that of `wafer run`, with defaults that suit a server. */
 static int make_spec(const struct command *command, const struct model *model, Wafer__JobSpec **ret)
 {
@@ -541,6 +557,7 @@ static int make_spec(const struct command *command, const struct model *model, W
     run.values[FLAG_NAME] = command->targets[0];
     run.values[FLAG_LAUNCH] = "plain";
     run.values[FLAG_INIT_FROM] = has_command ? model->checkpoint : NULL;
+    keep_one_rank(&run);
     int exit = spec_read(&run, ret);
     if (exit)
         return exit;
@@ -648,7 +665,9 @@ static int update_service(const struct command *command, const struct model *mod
     SET(&body, max_body_bytes, definition->max_body->bytes);
     owned(up_request_free) Wafer__ServiceUpRequest *before = MESSAGE_COPY(&body);
     changes.values[FLAG_INIT_FROM] = model->checkpoint;
-    if ((exit = read_service_flags(command, &body)) || (exit = spec_change(&changes, body.spec)))
+    keep_one_rank(&changes);
+    if ((exit = read_service_flags(command, &body)) || (exit = spec_change(&changes, body.spec)) ||
+        (exit = change_gpus(&changes, body.spec)))
         return exit;
     set_fallback_defaults(body.spec->fallback);
     bool is_unchanged = has_definition_flag(command) && message_is_equal(&before->base, &body.base);

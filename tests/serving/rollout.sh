@@ -54,4 +54,8 @@ ok 'a replica that waits in a full fallback pool returns to its own pool'
 
 stop_gateway && within 20 says four && run 0 serve down chat && within 20 gets 404 && within 20 all_free
 ok 'HAProxy restarts from its files, and a removed service frees its systems'
+has_gpus() { wafer -o json serve show wide | jq -r '.item.definition.spec | "\(.queue) \(.systems.count) \(.program | [.gpus_per_system, .ranks_per_system])"' | grep -qxF "$1"; }
+run 0 serve up wide --gpus 2 --timeout "$patience" -- python3 server.py wide && has_gpus 'gpu 1 [2,1]' &&
+    run 0 serve up wide --gpus 8 --timeout "$patience" && has_gpus 'gpu 1 [null,1]' && run 0 serve down wide
+ok '--gpus gives one server that many GPUs, also in an update'
 finish
