@@ -14,7 +14,7 @@ slurm_is_installed || { echo '# Slurm is missing: gpu_cluster_vs_slurm is skippe
 seed=1
 for _ in $(seq "$jobs"); do
     draw 9 && seconds=$((drawn + 2)) && draw 100
-    echo $seconds $((drawn < 95 ? 1 : 2)) $((drawn < 45 ? 1 : drawn < 65 ? 2 : drawn < 80 ? 4 : 8))
+    echo "$seconds" $((drawn < 95 ? 1 : 2)) $((drawn < 45 ? 1 : drawn < 65 ? 2 : drawn < 80 ? 4 : 8))
 done >mix
 # shellcheck disable=SC2016 # the job expands it
 printf '#!/bin/sh\nsleep "$1" && date +%%s.%%N >>ended\n' >job.sh
