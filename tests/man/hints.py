@@ -111,7 +111,8 @@ def command_error(text):
     if program != "wafer":
         own = []
         for word in words:  # Slurm's commands pass what follows a script or program on to it
-            if word == "--" or (program in SLURM[:3] and word[:1] != "-" and not (own and re.fullmatch(r"-[\w-]+", own[-1]))):
+            may_be_value = own and re.fullmatch(r"-[\w-]+", own[-1])
+            if word == "--" or (program in ("sbatch", "salloc", "srun") and word[:1] != "-" and not may_be_value):
                 break
             own.append(word)
         unknown = [flag for word in own for flag in FLAG.findall(word.split("=")[0]) if not has_flag(program, flag)]
@@ -124,7 +125,8 @@ def command_error(text):
 # ---- messages ----
 
 LITERAL = r'"(?:[^"\\\n]|\\.)*"'
-TOKEN = re.compile(r"/\*.*?\*/|//[^\n]*|'(?:[^'\\\n]|\\.)+'|(" + LITERAL + r"(?:(?:\s|\\\n|HINT\b|PRI\w+)*" + LITERAL + ")*)", re.S)
+JOINED = rf"{LITERAL}(?:(?:\s|\\\n|HINT\b|PRI\w+)*{LITERAL})*"
+TOKEN = re.compile(rf"/\*.*?\*/|//[^\n]*|'(?:[^'\\\n]|\\.)+'|({JOINED})", re.S)
 # "wafer" is also a noun, so a command without quotation marks must begin a line or follow a colon.
 IN_MESSAGE = re.compile(
     rf"(?<!\w)['`]({PROGRAM} [^'`]*)|(?:^ *|: |\$ )({PROGRAM} (?:(?![.,;] |\.$|  | or | and ).)*)", re.M)

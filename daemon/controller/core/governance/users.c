@@ -250,7 +250,8 @@ void users_on_login(struct core *core, const struct login *login)
     if (known && !known->is_former && known->uid != login->uid) {
         vacancy.id = vacancy.alias = new_alias;
         vacancy.uid = known->uid;
-        vacancy.name = vacancy_name = text_format("uid %u", known->uid);
+        vacancy_name = text_format("uid %u", known->uid);
+        vacancy.name = vacancy_name;
         users[record.n_users++] = &vacancy;
     }
     owned(free) char *text = change_text(core, login, known, current);
