@@ -80,3 +80,17 @@ void accounts_remember(const Wafer__Accounts *accounts)
         if (accounts->groups[i]->has_id)
             user_remember(true, accounts->groups[i]->id, accounts->groups[i]->name);
 }
+
+void uid_list_add(struct uid_list *list, uint32_t uid)
+{
+    list->items = memory_resize(list->items, list->count + 1, sizeof(*list->items));
+    list->items[list->count++] = uid;
+}
+
+bool uid_list_has(const struct uid_list *list, uint32_t uid)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i] == uid)
+            return true;
+    return false;
+}

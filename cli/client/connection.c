@@ -518,6 +518,12 @@ int connection_show_again(struct connection **connection, Wafer__Target *target,
 int connection_find_user(struct connection *connection, const char *name, bool *ret_found,
                          uint32_t *ret_uid)
 {
+    return connection_find_namesakes(connection, name, ret_found, ret_uid, NULL);
+}
+
+int connection_find_namesakes(struct connection *connection, const char *name, bool *ret_found,
+                              uint32_t *ret_uid, struct uid_list *namesakes)
+{
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__Accounts body = WAFER__ACCOUNTS__INIT;
@@ -545,7 +551,10 @@ int connection_find_user(struct connection *connection, const char *name, bool *
     if (!exit && response->accounts->n_users == 1 && response->accounts->users[0]->has_id) {
         accounts_remember(response->accounts);
         *ret_found = true;
-        *ret_uid = response->accounts->users[0]->id;
+        const Wafer__Account *found = response->accounts->users[0];
+        *ret_uid = found->id;
+        for (size_t i = 0; namesakes && i < found->n_namesakes; i++)
+            uid_list_add(namesakes, found->namesakes[i]);
     }
     /* The portable archive cannot load every NSS module, and then knows no name for the caller. */
     const char *own = connection->ssh ? NULL : getenv("USER");

@@ -74,9 +74,15 @@ int connection_try_show(struct connection *connection, Wafer__Target *target,
 int connection_show_again(struct connection **connection, Wafer__Target *target,
                           Wafer__Response **ret);
 
+struct uid_list;
+
 /* A user of the controller's host, by name or number. */
 int connection_find_user(struct connection *connection, const char *name, bool *ret_found,
                          uint32_t *ret_uid);
+/* The same, and add the other recorded accounts of that name to `namesakes`, which may be NULL.
+ * Such an account had another uid, so it may be another person's. */
+int connection_find_namesakes(struct connection *connection, const char *name, bool *ret_found,
+                              uint32_t *ret_uid, struct uid_list *namesakes);
 
 /* ---- streams ------------------------------------------------------------------------------- */
 

@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "cli/client/accounts.h"
 #include "cli/client/connection.h"
 #include "cli/client/job_names.h"
 #include "cli/client/list_pages.h"
@@ -54,22 +56,29 @@ static int read_states(const struct command *command, Wafer__ListRequest *body)
     return 0;
 }
 
-/* Add --user to the request. Only the controller knows the names of users who have left. */
+/* Add --user to the request, with every account that has had one of its names. Only the controller
+ * knows these. `current`, unless it is NULL, gets only the account that each name means today. */
 static int find_users(const struct command *command, struct connection *connection,
-                      Wafer__ListRequest *body)
+                      Wafer__ListRequest *body, struct uid_list *current)
 {
     owned(free) char *names = text_copy(command->values[FLAG_OF_USERS]);
+    struct uid_list all = { NULL, 0 };
     char *rest = names;
+    int exit = 0;
 
-    for (char *name; (name = strsep(&rest, ","));) {
+    for (char *name; !exit && (name = strsep(&rest, ","));) {
         bool is_found;
-        body->uids = memory_resize(body->uids, body->n_uids + 1, sizeof(*body->uids));
-        int exit = connection_find_user(connection, name, &is_found, &body->uids[body->n_uids++]);
-        if (exit || !is_found)
-            return exit ? exit
-                        : message_fail(command, EXIT_USAGE, "--user: unknown user '%s'", name);
+        uint32_t uid;
+        exit = connection_find_namesakes(connection, name, &is_found, &uid, &all);
+        if (!exit && !is_found)
+            exit = message_fail(command, EXIT_USAGE, "--user: unknown user '%s'", name);
+        uid_list_add(&all, uid);
+        if (current)
+            uid_list_add(current, uid);
     }
-    return 0;
+    body->uids = all.items;
+    body->n_uids = all.count;
+    return exit;
 }
 
 static int read_filter(const struct command *command, Wafer__ListRequest *body,
@@ -231,7 +240,7 @@ static int list_jobs(const struct command *command)
     if (!exit)
         exit = connection_open(command, &connection);
     if (!exit)
-        exit = find_users(command, connection, &body);
+        exit = find_users(command, connection, &body, NULL);
     if (!exit && !connection_is_legacy(connection))
         job_filter_delegate(&filter, &body);
     if (!exit)
@@ -258,7 +267,9 @@ bool list_has_filter(const struct command *command)
 /* The jobs that a filter selects, unless it names their states. */
 enum scope { ACTIVE, ENDED_IF_NAMED, ACTIVE_AND_ENDED, ONLY_ENDED };
 
-static int select_jobs(const struct command *command, enum scope scope, Wafer__JobList *ret)
+/* `ret` also has the jobs of earlier accounts with a name in --user; see find_users(). */
+static int select_jobs(const struct command *command, enum scope scope, Wafer__JobList *ret,
+                       struct uid_list *current)
 {
     owned(connection_close) struct connection *connection = NULL;
     owned(job_filter_done) struct job_filter filter = { .label_count = 0 };
@@ -277,7 +288,7 @@ static int select_jobs(const struct command *command, enum scope scope, Wafer__J
     if (!exit)
         exit = connection_open(command, &connection);
     if (!exit)
-        exit = find_users(command, connection, &body);
+        exit = find_users(command, connection, &body, current);
     if (!exit)
         exit = list_pages_complete(connection, &request, &filter, UINT64_MAX, ret);
     free(body.uids);
@@ -292,16 +303,28 @@ static int read_targets(const struct command *command, enum scope scope, struct 
     if (command->target_count)
         return message_fail(command, EXIT_USAGE, "specify either jobs or filters, not both");
     Wafer__JobList *jobs = message_create(&wafer__job_list__descriptor);
-    int exit = select_jobs(command, scope, jobs);
+    owned(buffer_done) struct buffer left = BUFFER_EMPTY;
+    struct uid_list current = { NULL, 0 };
+    int exit = select_jobs(command, scope, jobs, &current);
     *ret = (struct targets){ .items = memory_new((jobs->n_items + 1) * sizeof(*ret->items)) };
     for (size_t i = jobs->n_items; i-- > 0;) {
         struct words *words = &ret->words;
         if (scope == ONLY_ENDED && !job_state_is_terminal(jobs->items[i]->state))
             continue;
+        if (current.count && !uid_list_has(&current, jobs->items[i]->uid)) {
+            buffer_format(&left, "%s%s (uid %u)", left.length ? ", " : "",
+                          job_id_text(jobs->items[i]).text, jobs->items[i]->uid);
+            continue;
+        }
         ret->items[ret->count++] = target_of_job(jobs->items[i]);
         ARRAY_RESERVE(words->items, words->count, words->capacity);
         words->items[words->count++] = text_copy(job_id_text(jobs->items[i]).text);
     }
+    owned(free) char *left_text = buffer_text(&left);
+    if (*left_text)
+        message_note(command, "warning: these jobs are left out, because they belong to another "
+                     "account of the same name: %s; to include them, add that uid to --user", left_text);
+    free(current.items);
     wafer__job_list__free_unpacked(jobs, NULL);
     return exit || ret->count ? exit : message_fail(command, EXIT_NOTHING_MATCHED, "no job matches");
 }

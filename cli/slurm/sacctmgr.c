@@ -53,6 +53,7 @@ static int list_accounts(struct report *self, char **operands)
         return EXIT_FAILURE;
     selection_add_recent(jobs);
     jobs->request->ended_within->us = ACCOUNT_DAYS * DAY_US;
+    jobs->omits_namesakes = true;
     if (selection_fetch(jobs))
         return EXIT_FAILURE;
     report_print_header(self);

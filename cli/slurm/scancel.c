@@ -140,6 +140,7 @@ int scancel_run(struct command *command, int argc, char **argv)
     struct scancel self = { .to = WAFER__BATCH__TARGET__steps };
 
     selection_init(&self.jobs, command);
+    self.jobs.omits_namesakes = true;
     int exit = slurm_parse(command, argc, argv, options, apply, &self);
     if (!exit)
         exit = change_jobs(&self, argv + optind);

@@ -1,4 +1,5 @@
 #include "cli/slurm/selection.h"
+#include "cli/client/accounts.h"
 
 #include <signal.h>
 #include <string.h>
@@ -195,20 +196,25 @@ int selection_change(struct selection *selection, Wafer__Request *request, bool 
 
 static int resolve_users(struct selection *selection)
 {
-    Wafer__JobTableRequest *request = selection->request;
+    struct uid_list uids = { NULL, 0 };
+    int exit = 0;
 
-    request->uids = memory_new((selection->users.count + 1) * sizeof(*request->uids));
-    for (; request->n_uids < selection->users.count; request->n_uids++) {
-        const char *name = selection->users.items[request->n_uids];
-        bool is_found;
+    for (size_t i = 0; !exit && i < selection->users.count; i++) {
+        const char *name = selection->users.items[i];
+        bool is_found = false;
+        uint32_t uid = 0;
         if (selection_connect(selection) ||
-            connection_find_user(selection->connection, name, &is_found,
-                                 &request->uids[request->n_uids]))
-            return EXIT_FAILURE;
-        if (!is_found)
-            return slurm_fail(selection->command, "Invalid user: %s", name);
+            connection_find_namesakes(selection->connection, name, &is_found, &uid,
+                                      selection->omits_namesakes ? NULL : &uids))
+            exit = EXIT_FAILURE;
+        else if (!is_found)
+            exit = slurm_fail(selection->command, "Invalid user: %s", name);
+        uid_list_add(&uids, uid);
     }
-    return 0;
+    free(selection->request->uids);
+    selection->request->uids = uids.items;
+    selection->request->n_uids = uids.count;
+    return exit;
 }
 
 static void request_states(struct selection *selection)

@@ -34,6 +34,7 @@ struct selection {
     bool has_qos, has_normal_qos; /* every job has the QOS "normal" */
     bool allows_steps;            /* in job ids, as in 7.batch */
     struct strings steps;         /* for each of request->jobs; empty: the whole job */
+    bool omits_namesakes;         /* a user name means only its current account */
     bool has_states;
     unsigned states; /* bits of enum slurm_state */
 

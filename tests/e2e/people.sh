@@ -16,9 +16,9 @@ account leaver && chmod 644 "$folder/passwd" "$folder/group" && chmod 711 "$fold
     mount --bind "$folder/passwd" /etc/passwd && mount --bind "$folder/group" /etc/group || exit 99
 cp "$top_builddir/wafer" "$folder/wafer" && chmod 755 "$folder/wafer"
 
-user() { # STATUS ARGUMENT...: as uid 4001, logged in while it was a member of staff
+user() { # STATUS ARGUMENT...: as uid 4001 or $uid, logged in while it was a member of staff
     wanted=$1 && shift
-    (cd / && setpriv --reuid=4001 --regid=4001 --groups=4050 "$folder/wafer" "$@" </dev/null) >"$folder/out" 2>"$folder/err"
+    (cd / && setpriv --reuid="${uid:-4001}" --regid=4001 --groups=4050 "$folder/wafer" "$@" </dev/null) >"$folder/out" 2>"$folder/err"
     same "$?" "$wanted"
 }
 doctor() { wafer doctor --config "$folder/site.yaml" >"$folder/out" 2>"$folder/err"; }
@@ -81,4 +81,16 @@ ok 'quotas show names, and no row for the rule of the leaver'
 
 account married newcomer && stop_all && site_begin && user 0 logs 3 && user 77 logs 1 && is 3 .user married
 ok 'a renamed account keeps its jobs, also after a restart'
+
+sed s/:4001:4001:/:4002:4001:/ "$folder/passwd" >"$folder/rest" && cat "$folder/rest" >"$folder/passwd" && uid=4002 &&
+    user 77 logs 3 && user 0 submit --wait "$folder/short.yaml" && run 0 audit ls && out_has 'married now has uid 4002' &&
+    run 0 -o json ls --all --user married && same "$(jq -c '[.items[].uid] | sort' "$folder/out")" '[4001,4001,4002]' &&
+    same "$("$top_builddir/slurm-bin/sacct" -nXP -S 2000-01-01 -u married -o jobid | tr '\n' ' ')" '3 4 5 '
+ok 'a listing by name finds the jobs from before a change of the uid'
+run 0 data delete --yes --user married && err_has 'same name: 3 (uid 4001), 4 (uid 4001)' && ! has_event 3 DELET && has_event 5 DELET
+ok 'a deletion by name leaves those jobs, and names them'
+echo 'renamed: [{from: married, to: married, from_uid: 4001}]' >>"$folder/policies/roles.yaml" &&
+    sed -i 's/^serial: .*/serial: 99/' "$folder/policies/roles.yaml" && run 0 policy reload && user 0 logs 3 && is 3 .uid 4002 &&
+    user 0 submit --wait "$folder/short.yaml" && is 6 .uid 4002 && uid=4001 && user 77 logs 3
+ok 'roles.yaml can give the earlier account to the new uid'
 finish

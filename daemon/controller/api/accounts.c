@@ -82,13 +82,39 @@ static void add_recorded(const struct core *core, Wafer__Account *account)
         complete(account, core_user_number(user), user->name);
 }
 
+/* List every recorded account of the name, from the newest back through the consecutive aliases.
+ * The current one is removed once the worker has found it. */
+static void add_namesakes(const struct core *core, Wafer__Account *account)
+{
+    const Wafer__UserState *user =
+        account->name && !account->has_id ? core_user_named(core, account->name) : NULL;
+
+    account->n_namesakes = 0;
+    for (uint32_t alias = user ? user->alias : 0; user; user = core_user_of_number(core, --alias)) {
+        if (strcmp(user->name, account->name) != 0)
+            continue;
+        account->namesakes =
+            memory_resize(account->namesakes, account->n_namesakes + 1, sizeof(uint32_t));
+        account->namesakes[account->n_namesakes++] = core_user_number(user);
+    }
+}
+
+static void remove_own_id(Wafer__Account *account)
+{
+    for (size_t i = account->n_namesakes; i-- > 0;)
+        if (account->namesakes[i] == account->id)
+            account->namesakes[i] = account->namesakes[--account->n_namesakes];
+}
+
 static void finish(struct task *task)
 {
     const struct lookup *lookup = CONTAINER_OF(task, struct lookup, task);
     Wafer__Response response = WAFER__RESPONSE__INIT;
 
-    for (size_t i = 0; i < lookup->accounts->n_users; i++)
+    for (size_t i = 0; i < lookup->accounts->n_users; i++) {
         add_recorded(lookup->daemon->core, lookup->accounts->users[i]);
+        remove_own_id(lookup->accounts->users[i]);
+    }
     response.id = lookup->request;
     response.body_case = WAFER__RESPONSE__BODY_ACCOUNTS;
     response.accounts = lookup->accounts;
@@ -106,5 +132,7 @@ void accounts_answer(struct daemon *daemon, const struct effect *effect)
     lookup->client = effect->client;
     lookup->request = effect->request;
     lookup->accounts = MESSAGE_COPY(effect->message->accounts);
+    for (size_t i = 0; i < lookup->accounts->n_users; i++)
+        add_namesakes(daemon->core, lookup->accounts->users[i]);
     workers_add(daemon->workers, &lookup->task);
 }

@@ -6,7 +6,7 @@
  *   uid    what the kernel and the policy files use
  *   id     what the state uses. It equals the uid for the first account with that uid, so the
  *          state of earlier releases needs no change. A later account uses its alias
- *   alias  a number above all real uids
+ *   alias  a number above all real uids. The accounts have consecutive ones
  *
  * Clients see the uid of a current account, and the alias of a former one. Example: anna (1001)
  * leaves and ben gets 1001. Anna's jobs keep the id 1001, and clients see them under 4290000001.
