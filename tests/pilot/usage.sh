@@ -44,4 +44,14 @@ stop_all && begin later && id=$(submit "$folder/job.yaml" --set workload.steps=1
     run 0 usage --by pool --since 399d && day=$(sed -n 's/.*pool gpu.*--since //p' "$folder/err") &&
     run 0 usage --by pool --since "$day" && out_has gpu && ! err_has 'pool gpu'
 ok 'a pool that may be newer than the period gets a warning'
+
+site() { { site_places | sed "s|^platforms_dir: .*|platforms_dir: $folder/platforms|" && echo "pools: [$1]"; } >"$folder/site.yaml"; }
+bill() { wafer -o json usage --by pool --since 399d | plain_jq -c '[.items[] | [.pool, .cost, .currency]]'; }
+stop_all && dir= && speed=3000 && cp -r "$top_srcdir/policies/platforms" "$folder/platforms" && chmod -R u+w "$folder/platforms" &&
+    site '{name: wafer, platform: cs3}' &&
+    site_begin && site_systems --pool wafer=cs3:1 && run 0 submit "$folder/job.yaml" --wait && before=$(bill) &&
+    same "$(echo "$before" | jq '.[0] | .[1] > 0 and .[2] == "EUR"')" true &&
+    stop_all && site '{name: gpu, platform: h100x8}' && site_begin && same "$(bill)" "$before" &&
+    stop_all && site_begin && same "$(bill)" "$before"
+ok 'a bill keeps its cost when the pool is removed'
 finish

@@ -9,7 +9,7 @@
 
 enum { DEFAULT_DAYS = 30, ROWS_MAX = 20000, ONE_MICRO = 1000000 };
 
-/* A key that is not grouped by is "" or 0. The currency is "" if the pool no longer exists. */
+/* A key that is not grouped by is "" or 0. */
 struct row {
     const char *project, *pool, *currency;
     uid_t uid;
@@ -40,11 +40,11 @@ static struct row row_of(const struct request *request, const struct account *ac
                          int64_t since_us, int64_t until_us)
 {
     const Wafer__UsageRequest *asked = request->message->usage;
-    const struct pool *pool = core_pool(request->core, account->pool);
+    const char *currency = request->core->pools[0].currency; /* all pools have the same one */
 
     return (struct row){ .project = asked->by_project ? account->project : "",
                          .pool = asked->by_pool ? account->pool : "",
-                         .currency = pool ? pool->currency : "",
+                         .currency = currency,
                          .uid = asked->by_user ? account->uid : 0,
                          .sum = account_between(request->core, account, since_us, until_us) };
 }
@@ -85,10 +85,8 @@ static Wafer__Usage *view_usage(const struct request *request, const struct row 
     view->system_hours = view_decimal((int64_t)(row->sum.system_us * ONE_MICRO / (int64_t)HOUR_US));
     if (capacity_us > 0)
         view->utilisation = view_decimal((int64_t)(row->sum.system_us * ONE_MICRO / capacity_us));
-    if (*row->currency) {
-        view->cost = view_decimal((int64_t)row->sum.cost_micro);
-        view->currency = text_copy(row->currency);
-    }
+    view->cost = view_decimal((int64_t)row->sum.cost_micro);
+    view->currency = text_copy(row->currency);
     return view;
 }
 
