@@ -141,6 +141,7 @@ libcli_a_SOURCES = \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
   cli/spec/node_choice.c cli/spec/node_choice.h \
   cli/spec/node_features.c cli/spec/node_features.h \
+  cli/spec/system_request.c cli/spec/system_request.h \
   cli/spec/program_spec.c cli/spec/program_spec.h \
   cli/spec/snapshot.c cli/spec/snapshot.h \
   cli/spec/source_search.c cli/spec/source_search.h \

@@ -80,7 +80,8 @@ const struct flag flags[FLAGS] = {
     [FLAG_RANKS_PER_SYSTEM] = { "ranks-per-system", 0, "N",
                                 .summary = "processes on each system, or gpu (default 1)",
                                 .key = "program.ranks_per_system" },
-    [FLAG_GPUS] = { "gpus", 0, "N", .summary = "request N GPUs, with one rank on each" },
+    [FLAG_GPUS] = { "gpus", 0, "[MODEL:]N", .summary = "request N GPUs, with one rank on each" },
+    [FLAG_ON_HOST] = { "host", 0, "HOST", .summary = "run only on this host" },
     [FLAG_MEM] = { "mem", 0, "SIZE", .summary = "memory limit on each host",
                    .key = "program.memory" },
     [FLAG_CPUS_PER_TASK] = { "cpus-per-task", 0, "N", .summary = "CPU limit for each rank",
@@ -322,7 +323,7 @@ const struct flag flags[FLAGS] = {
 #define PROGRAM_FLAGS                                                                              \
     FLAG_CHECKPOINT_FORMAT, FLAG_OUTPUT_DIR, FLAG_SAVES, FLAG_RESUME_ARGS, FLAG_RANKS_PER_SYSTEM,  \
         FLAG_GPUS, FLAG_MEM, FLAG_CPUS_PER_TASK, FLAG_FALLBACK, FLAG_ENV, FLAG_SECRET,             \
-        FLAG_SNAPSHOT
+        FLAG_SNAPSHOT, FLAG_ON_HOST
 
 const struct verb verbs[] = {
     { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,

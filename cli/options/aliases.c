@@ -31,6 +31,7 @@ static const struct flag_alias flag_aliases[] = {
     { "--noheader --no-headers", FLAG_NO_HEADER, NULL },
 
     { "--mem", FLAG_NAME, "use --set program.memory=SIZE" },
+    { "--nodelist -w", FLAG_ON_HOST, "use --host" },
     { "--nodelist -w", FLAG_NAME, "use --systems N --set 'systems.names=[NAME, ...]'" },
     { "--chdir -D", FLAG_NAME, "use --set program.workdir=DIR" },
     { "--signal", FLAG_NAME, "use --set program.stop_signal=NAME and --set checkpoint.grace=DUR" },

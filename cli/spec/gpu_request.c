@@ -14,6 +14,7 @@
 #include "cli/options/command.h"
 #include "cli/options/message.h"
 #include "cli/spec/exclusive.h"
+#include "cli/spec/system_request.h"
 #include "import/sbatch_size.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -441,7 +442,7 @@ int gpu_request_resolve(const struct command *command, const struct node_choice 
                         Wafer__JobSpec *spec)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    const char *text = command->values[FLAG_GPUS];
+    const char *text = system_request_gpu_count(command);
     int64_t micro = 0;
     int exit;
 
@@ -449,8 +450,8 @@ int gpu_request_resolve(const struct command *command, const struct node_choice 
         return message_fail(
             command, EXIT_USAGE,
             "--gpus: invalid value '%s'; use a whole number up to %d, or a fraction "
-            "of one GPU from 0.125",
-            text, LIMIT_RANKS);
+            "of one GPU from 0.125, optionally after a model, as in a100:4",
+            command->values[FLAG_GPUS], LIMIT_RANKS);
     if (!spec->program && (text || gpu_request_is_per_gpu(command)))
         return message_fail(command, EXIT_USAGE,
                             "this job cannot request GPUs by flag" HINT

@@ -28,13 +28,13 @@ static bool has_word(const char *model, const char *word)
     return false;
 }
 
-static bool has_model(const Wafer__System *system, const char *feature)
+bool node_features_has_model(const Wafer__System *system, const char *feature)
 {
     const char *model = system->n_gpus ? system->gpus[0]->model : NULL;
     owned(free) char *words = text_copy(feature);
     size_t count = 0;
 
-    for (char *rest = words, *word; model && (word = strsep(&rest, "_-"));)
+    for (char *rest = words, *word; model && (word = strsep(&rest, "_- "));)
         if (*word && ++count && !has_word(model, word))
             return false;
     return count > 0;
@@ -42,7 +42,7 @@ static bool has_model(const Wafer__System *system, const char *feature)
 
 static bool has_feature(const Wafer__System *system, const char *feature)
 {
-    return batch_system_has_name(system, feature) || has_model(system, feature) ||
+    return batch_system_has_name(system, feature) || node_features_has_model(system, feature) ||
            (system->pool && strcasecmp(system->pool, feature) == 0);
 }
 

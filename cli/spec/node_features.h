@@ -9,6 +9,8 @@
 #include "api.pb-c.h"
 #include "cli/options/command.h"
 
+/* Whether each word of `feature` is in the model of the system's GPU. */
+bool node_features_has_model(const Wafer__System *system, const char *feature);
 /* Whether each system satisfies both, in an array that the caller frees. `constraint` and
  * `gpu_type` may be NULL. What no system has is left out with a warning, because the script may be
  * from another site. Returns NULL if nothing remains. */

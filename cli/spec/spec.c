@@ -25,6 +25,7 @@
 #include "cli/spec/model_files.h"
 #include "cli/spec/node_choice.h"
 #include "cli/spec/program_spec.h"
+#include "cli/spec/system_request.h"
 #include "cli/text/user.h"
 #include "io/files.h"
 #include "model/bind/bind_spelling.h"
@@ -460,10 +461,12 @@ static int complete(const struct command *command, const struct import_notes *no
                     Wafer__JobSpec **ret)
 {
     owned(node_choice_done) struct node_choice nodes = { .systems = NULL };
+    owned(system_request_done) struct system_request request = { .systems = NULL };
     int exit;
 
     if ((exit = resolve_dependencies(command, *ret)) ||
         (exit = batch_spec_complete(command, *ret)) ||
+        (exit = system_request_read(command, *ret, &request)) ||
         (exit = node_choice_read(command, &notes->sbatch, *ret, &nodes)) ||
         (exit = gpu_request_resolve(command, &nodes, *ret)) ||
         (exit = program_spec_complete(command, *ret)) || (exit = resolve_times(command, *ret)))
@@ -471,6 +474,7 @@ static int complete(const struct command *command, const struct import_notes *no
     else
         fill_defaults(command, *ret);
     if (!exit && ((exit = node_choice_apply(command, &nodes, *ret)) ||
+                  (exit = system_request_apply(command, &request, *ret)) ||
                   (exit = exclusive_take_gpus(command, *ret))))
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     return exit;
