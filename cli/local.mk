@@ -85,6 +85,7 @@ libcli_a_SOURCES = \
   cli/personal/siblings.c cli/personal/siblings.h \
   cli/personal/cpu_pool.c cli/personal/cpu_pool.h \
   cli/personal/local_gpus.c cli/personal/local_gpus.h \
+  cli/personal/device_pools.c cli/personal/device_pools.h \
   cli/personal/site_file.c cli/personal/site_file.h \
   cli/personal/status.c cli/personal/status.h \
   cli/personal/workstation.c cli/personal/workstation.h \
@@ -140,8 +141,8 @@ libcli_a_SOURCES = \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
   cli/spec/node_choice.c cli/spec/node_choice.h \
-  cli/spec/node_features.c cli/spec/node_features.h \
   cli/spec/system_request.c cli/spec/system_request.h \
+  cli/spec/node_features.c cli/spec/node_features.h \
   cli/spec/program_spec.c cli/spec/program_spec.h \
   cli/spec/snapshot.c cli/spec/snapshot.h \
   cli/spec/source_search.c cli/spec/source_search.h \

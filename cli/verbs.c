@@ -288,6 +288,9 @@ const struct flag flags[FLAGS] = {
     [FLAG_ADD_HOST] = { "host", 0, "HOST", .summary = "add this workstation, through ssh" },
     [FLAG_REMOVE_HOST] = { "host", 0, "HOST",
                            .summary = "remove this workstation, and keep the controller running" },
+    [FLAG_MIG] = { "mig", 0, NULL, .summary = "offer this host's MIG instances as the pool mig" },
+    [FLAG_AMD_GPUS] = { "amd-gpus", 0, "LIST",
+                        .summary = "offer these AMD GPUs, such as 0,1, as the pool amd" },
     [FLAG_ADOPT] = { "adopt", 0, "NAME",
                      .summary = "continue the controller of this earlier host name" },
     [FLAG_SLURM_HOST] = { "slurm", 0, "HOST",
@@ -669,7 +672,7 @@ const struct verb verbs[] = {
       run_replay },
     { NULL, "up", NULL, 0, 0,
       FLAG_LIST(FLAG_ADD_HOST, FLAG_ADOPT, FLAG_SET, FLAG_SLURM_HOST, FLAG_SLURM_PARTITION,
-                FLAG_SLURM_ACCOUNT, FLAG_SLURM_SETUP),
+                FLAG_SLURM_ACCOUNT, FLAG_SLURM_SETUP, FLAG_MIG, FLAG_AMD_GPUS),
       "start your personal controller",
       "It runs in the background, with this host's GPUs and a simulated wafer pool. With --host "
       "or\n"

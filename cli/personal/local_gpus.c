@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "cli/options/message.h"
+#include "cli/personal/device_pools.h"
 #include "cli/view/machine.h"
 #include "cli/view/page.h"
 #include "gpu/devices.h"
@@ -29,24 +30,32 @@ static Wafer__HostFacts *facts_free(Wafer__HostFacts *facts)
 }
 OWNED_DEFINE(facts_free, Wafer__HostFacts *);
 
-/* The agent asks the same question. `gpu_error` is set if the tool exists but lists no GPU. */
-static Wafer__HostFacts *list_gpus(void)
+/* The tool's output and errors, or NULL if there is no such program. */
+static char *run_tool(const char *query)
 {
-    Wafer__HostFacts *facts = message_create(&wafer__host_facts__descriptor);
     owned(buffer_done) struct buffer output = BUFFER_EMPTY;
     const char *program = getenv(GPU_TOOL_SETTING);
-    char *words[] = { (char *)(program ? program : gpu_vendor.tool),
-                      (char *)gpu_vendor.list_query[0], NULL };
+    char *words[] = { (char *)(program ? program : gpu_vendor.tool), (char *)query, NULL };
     const struct process_options process = { .arguments = words,
                                              .input = PROCESS_DEV_NULL,
                                              .errors = STDOUT_FILENO,
                                              .group = PROCESS_OWN_GROUP };
     int status = process_run(&process, TOOL_MS, OUTPUT_BYTES, &output);
-    owned(free) char *text = buffer_text(&output);
-    const char *first = text + strspn(text, "\n");
 
+    return status == -ENOENT ? NULL : buffer_text(&output);
+}
+
+/* The agent asks the same question. `gpu_error` is set if the tool exists but lists no GPU. */
+static Wafer__HostFacts *list_gpus(void)
+{
+    Wafer__HostFacts *facts = message_create(&wafer__host_facts__descriptor);
+    owned(free) char *text = run_tool(gpu_vendor.list_query[0]);
+
+    if (!text)
+        return facts;
+    const char *first = text + strspn(text, "\n");
     gpu_vendor.parse_list(text, facts);
-    if (!facts->n_gpus && status != -ENOENT)
+    if (!facts->n_gpus)
         facts->gpu_error = text_copy_length(first, strcspn(first, "\n"));
     return facts;
 }
@@ -68,16 +77,21 @@ static const char *limit_of(const Wafer__Site *site)
     return i < site->n_agent_options ? strchr(site->agent_options[i], '=') + 1 : NULL;
 }
 
-/* A NULL `list` removes the limit. */
-static void set_limit(Wafer__Site *site, const char *list)
+static void remove_option(Wafer__Site *site, const char *text)
 {
-    size_t i = find_option(site, LIMIT_OPTION);
+    size_t i = find_option(site, text);
 
     if (i < site->n_agent_options) {
         free(site->agent_options[i]);
         memmove(site->agent_options + i, site->agent_options + i + 1,
                 (--site->n_agent_options - i) * sizeof(char *));
     }
+}
+
+/* A NULL `list` removes the limit. */
+static void set_limit(Wafer__Site *site, const char *list)
+{
+    remove_option(site, LIMIT_OPTION);
     if (list)
         MESSAGE_APPEND(site, agent_options, text_format(LIMIT_OPTION "%s", list));
 }
@@ -101,7 +115,9 @@ static bool may_add_pool(const Wafer__Site *site)
 
     for (size_t i = 0; i < site->n_agent_options; i++) {
         const char *found = strstr(site->agent_options[i], assignment);
-        if ((found && found[strlen(assignment)]) || strstr(site->agent_options[i], GPU_POOL "="))
+        bool is_instance = strstr(site->agent_options[i], "--env=" MIG_POOL) != NULL;
+        if ((found && found[strlen(assignment)] && !is_instance) ||
+            strstr(site->agent_options[i], GPU_POOL "="))
             return false;
     }
     for (size_t i = 0; i < site->n_pools; i++)
@@ -111,18 +127,18 @@ static bool may_add_pool(const Wafer__Site *site)
 }
 
 /* The first pool is the default. This one takes that place, so that a job without flags gets a GPU
- * of its own, unless a Slurm cluster has it. */
-static const Wafer__Pool *define_pool(Wafer__Site *site, const char *model)
+ * of its own. */
+const Wafer__Pool *local_gpus_define_pool(Wafer__Site *site, const char *name, const char *model)
 {
     for (size_t i = 0; i < site->n_pools; i++)
-        if (strcmp(site->pools[i]->name, GPU_POOL) == 0)
+        if (strcmp(site->pools[i]->name, name) == 0)
             return site->pools[i]; /* for the GPUs of other workstations */
     Wafer__Pool *pool = message_create(&wafer__pool__descriptor);
-    pool->name = text_copy(GPU_POOL);
+    pool->name = text_copy(name);
     pool->platform = text_copy(gpu_vendor.platform_of(model ? model : ""));
     SET(pool, per_gpu, true);
     MESSAGE_APPEND(site, pools, pool);
-    if (!site->pools[0]->slurm) {
+    if (!site->pools[0]->slurm && !offers_gpus(site)) {
         memmove(site->pools + 1, site->pools, (site->n_pools - 1) * sizeof(Wafer__Pool *));
         site->pools[0] = pool;
     }
@@ -131,7 +147,7 @@ static const Wafer__Pool *define_pool(Wafer__Site *site, const char *model)
 
 static void add_pool(Wafer__Site *site, const char *model)
 {
-    const Wafer__Pool *pool = define_pool(site, model);
+    const Wafer__Pool *pool = local_gpus_define_pool(site, GPU_POOL, model);
 
     if (find_option(site, "--pool=wafer=") < site->n_agent_options)
         MESSAGE_APPEND(site, agent_options, text_format("--env=wafer:%s=", gpu_vendor.variable));
@@ -146,18 +162,24 @@ static void add_pool(Wafer__Site *site, const char *model)
 /* The value of --gpus for the caller's `list`; NULL if it names all GPUs. UUIDs keep their meaning
  * when a GPU is lost and the others are renumbered. */
 static int resolve(const struct command *command, const char *list, const Wafer__HostFacts *facts,
-                   char **ret)
+                   bool has_mig_pool, char **ret)
 {
     owned(buffer_done) struct buffer uuids = BUFFER_EMPTY;
-    size_t count = 0;
+    size_t count = 0, divided = 0;
 
     if (!devices_are_valid(list)) { /* empty, -1, or MIG instances */
         *ret = text_copy(NO_GPUS);
         return 0;
     }
     for (size_t i = 0; i < facts->n_gpus; i++)
-        if (devices_include(list, facts->gpus[i]))
+        if (devices_include(list, facts->gpus[i]) && has_mig_pool && facts->gpus[i]->mig)
+            divided++;
+        else if (devices_include(list, facts->gpus[i]))
             buffer_format(&uuids, "%s%s", count++ ? "," : "", facts->gpus[i]->uuid);
+    if (divided && !count) {
+        *ret = text_copy(NO_GPUS);
+        return 0;
+    }
     if (facts->n_gpus && !count)
         return message_fail(command, EXIT_USAGE,
                             "%s=%.80s names none of this host's %zu GPUs" HINT "see '%s -L'",
@@ -180,7 +202,7 @@ static int follow_variable(const struct command *command, Wafer__Site *site, con
                            const Wafer__HostFacts *facts, bool is_running, bool *ret_changed)
 {
     owned(free) char *limit = NULL;
-    int exit = resolve(command, list, facts, &limit);
+    int exit = resolve(command, list, facts, device_pools_has(site, MIG_POOL), &limit);
 
     if (exit || is_same_limit(limit_of(site), limit, facts))
         return exit;
@@ -204,8 +226,8 @@ static bool excludes_all(const Wafer__Site *site)
     return limit_of(site) && strcmp(limit_of(site), NO_GPUS) == 0;
 }
 
-int local_gpus_update(const struct command *command, Wafer__Site *site, bool is_running,
-                      bool *ret_changed)
+static int update_whole_gpus(const struct command *command, Wafer__Site *site, bool is_running,
+                             bool *ret_changed)
 {
     const char *list = getenv(gpu_vendor.variable);
 
@@ -228,6 +250,58 @@ int local_gpus_update(const struct command *command, Wafer__Site *site, bool is_
     return 0;
 }
 
+int local_gpus_update(const struct command *command, Wafer__Site *site, bool is_running,
+                      bool *ret_changed)
+{
+    int exit = update_whole_gpus(command, site, is_running, ret_changed);
+
+    return exit ? exit : device_pools_update(command, site, is_running, ret_changed);
+}
+
+/* A job that names a pool without systems would wait for ever. Other workstations may need it. */
+static void remove_pool(Wafer__Site *site)
+{
+    size_t kept = 0;
+
+    remove_option(site, "--pool=" GPU_POOL "=");
+    for (size_t i = 0; i < site->n_pools; i++)
+        if (strcmp(site->pools[i]->name, GPU_POOL) == 0 && !site->n_ssh_hosts)
+            wafer__pool__free_unpacked(site->pools[i], NULL);
+        else
+            site->pools[kept++] = site->pools[i];
+    site->n_pools = kept;
+}
+
+bool local_gpus_take_divided(Wafer__Site *site, struct strings *ret_instances)
+{
+    owned(facts_free) Wafer__HostFacts *facts = list_gpus();
+    owned(free) char *text = run_tool(gpu_vendor.instance_query[0]);
+    owned(buffer_done) struct buffer whole = BUFFER_EMPTY;
+    const char *list = getenv(gpu_vendor.variable), *limit = limit_of(site);
+    bool has_taken = false;
+
+    for (size_t i = 0; text && i < facts->n_gpus; i++) {
+        const Wafer__Gpu *gpu = facts->gpus[i];
+        owned(strings_done) struct strings own = { NULL, 0 };
+        gpu_vendor.parse_instances(text, gpu, &own);
+        for (size_t n = 0; n < own.count; n++)
+            if (!list || devices_include(list, gpu) || strstr(list, own.items[n]))
+                strings_add(ret_instances, text_copy(own.items[n]));
+        if (limit && !devices_include(limit, gpu))
+            continue;
+        has_taken |= own.count > 0;
+        if (!own.count)
+            buffer_format(&whole, "%s%s", whole.length ? "," : "", gpu->uuid);
+    }
+    if (!has_taken || (!offers_gpus(site) && !may_add_pool(site)))
+        return false;
+    owned(free) char *rest = buffer_text(&whole);
+    set_limit(site, *rest ? rest : NO_GPUS);
+    if (!*rest)
+        remove_pool(site);
+    return true;
+}
+
 static bool is_local_gpu(const Wafer__System *system)
 {
     return strcmp(system->host, LOCAL_HOST) == 0 && strcmp(system->pool, GPU_POOL) == 0;
@@ -241,10 +315,12 @@ bool local_gpus_remove_unused(struct connection *connection, const Wafer__Site *
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SystemRemoveRequest body = WAFER__SYSTEM_REMOVE_REQUEST__INIT;
 
-    for (size_t i = 0; limit_of(site) && i < systems->n_items; i++) {
+    for (size_t i = 0; i < systems->n_items; i++) {
         const Wafer__System *system = systems->items[i];
-        if (is_local_gpu(system) && system->state == WAFER__SYSTEM__STATE__DOWN &&
-            !system->n_gpus && !system->busy)
+        bool is_chosen =
+            (limit_of(site) && is_local_gpu(system)) || device_pools_has(site, system->pool);
+        if (is_chosen && system->state == WAFER__SYSTEM__STATE__DOWN && !system->n_gpus &&
+            !system->busy)
             strings_add(&names, text_copy(system->name));
     }
     body.names = names.items;
@@ -282,15 +358,22 @@ void local_gpus_print(const struct command *command, const Wafer__Site *site,
                       const Wafer__SystemList *systems)
 {
     owned(buffer_done) struct buffer line = BUFFER_EMPTY;
+    const char *list = getenv(gpu_vendor.variable);
+    bool has_mig_pool = device_pools_has(site, MIG_POOL);
 
     append_gpus(&line, systems);
-    if (excludes_all(site))
+    if (!line.length && (has_mig_pool || device_pools_has(site, AMD_POOL)))
+        return; /* the list of pools has them */
+    if (excludes_all(site) && list && strstr(list, "MIG-"))
+        page_format(command, "GPUs", "none; to offer MIG instances, run 'wafer up --mig'");
+    else if (excludes_all(site))
         page_format(command, "GPUs", "none, as %s said; set it and run 'wafer up' to offer some",
                     gpu_vendor.variable);
     else if (!offers_gpus(site) && may_add_pool(site))
-        page_format(command, "GPUs", "none on this host; only %s GPUs are detected",
+        page_format(command, "GPUs",
+                    "none on this host; only %s GPUs are detected (for AMD, see --amd-gpus)",
                     gpu_vendor.name);
-    else if (line.length && limit_of(site))
+    else if (line.length && limit_of(site) && !has_mig_pool)
         page_format(command, "GPUs", "only %.*s, as chosen with %s", (int)line.length,
                     buffer_data(&line), gpu_vendor.variable);
     else if (line.length)
@@ -300,7 +383,7 @@ void local_gpus_print(const struct command *command, const Wafer__Site *site,
         if (system->n_gpus == 1 && system->gpus[0]->mig)
             message_note(command,
                          "warning: MIG is on for GPU %" PRIu32 " (%s); it runs one job at a time, "
-                         "which can use only one of its instances",
+                         "which can use only one of its instances; 'wafer up --mig' offers each",
                          system->gpus[0]->index, system->name);
     }
 }

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/personal/controller.h"
+#include "cli/personal/device_pools.h"
 #include "cli/personal/login.h"
 #include "cli/personal/site_file.h"
 #include "gpu/vendor.h"
@@ -162,7 +163,7 @@ static const Wafer__Pool *gpu_pool(const struct command *command, Wafer__Site *s
     const char *name = "gpu";
 
     for (size_t i = 0; i < site->n_pools; i++) {
-        if (site->pools[i]->per_gpu)
+        if (site->pools[i]->per_gpu && !device_pools_has(site, site->pools[i]->name))
             return site->pools[i];
         if (strcmp(site->pools[i]->name, name) == 0)
             name = "workstations";

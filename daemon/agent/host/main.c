@@ -13,6 +13,8 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "config.h"
+#include "gpu/devices.h"
+#include "gpu/vendor.h"
 #include "host/gpu_order.h"
 #include "host/host.h"
 #include "host/options.h"
@@ -120,6 +122,20 @@ static void find_capacity(struct options *options, struct agent_pool *pools)
             pools[i].count = options->cpus ? (unsigned)options->cpus : 1;
 }
 
+/* Whether --env gives the system a MIG instance or another vendor's GPU, and so none of the GPUs
+ * that the agent finds. */
+static bool has_other_device(const struct programs_config *config, const char *system)
+{
+    for (size_t i = 0; i < config->variable_count; i++) {
+        const Wafer__KeyValue *variable = &config->variables[i].variable;
+        if (strcmp(config->variables[i].target, system) == 0 && devices_is_known(variable->key) &&
+            (strcmp(variable->key, gpu_vendor.variable) != 0 ||
+             strncmp(variable->value, "MIG-", 4) == 0))
+            return true;
+    }
+    return false;
+}
+
 /* Find the GPUs and list the systems. Returns an exit status. */
 static int examine_host(struct options *options, struct agent_pool *pools)
 {
@@ -140,12 +156,13 @@ static int examine_host(struct options *options, struct agent_pool *pools)
             return code;
         for (unsigned n = 0; n < pools[i].count; n++) {
             ARRAY_RESERVE(config->systems, config->system_count, capacity);
+            char *name = text_format("%s%u", pools[i].prefix, gpus ? pools[i].numbers[n] : n + 1);
             config->systems[config->system_count++] = (struct host_system){
-                .name = text_format("%s%u", pools[i].prefix, gpus ? pools[i].numbers[n] : n + 1),
+                .name = name,
                 .pool = pools[i].name,
                 .gpu = gpus ? gpus[n] : NULL,
                 .is_cpu = pools[i].platform->target == WAFER__PLATFORM__TARGET__cpu,
-                .is_gpu_server = pools[i].count == 1 &&
+                .is_gpu_server = pools[i].count == 1 && !has_other_device(config, name) &&
                                  pools[i].platform->target == WAFER__PLATFORM__TARGET__gpu,
             };
         }
