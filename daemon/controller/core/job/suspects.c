@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/job/attempts.h"
+#include "core/job/start_failures.h"
 #include "core/placement/schedule.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -206,10 +207,13 @@ static bool may_retry(const struct job *job)
             !(job->spec->terms.retry_never >> WAFER__CAUSE__PROGRAM & 1));
 }
 
-bool suspects_defer(const struct core *core, const struct job *job,
-                    const Wafer__AttemptState *attempt, Wafer__JobState *next,
-                    Wafer__SuspectState *ret)
+bool suspects_defer(struct core *core, const struct job *job, const Wafer__AttemptState *attempt,
+                    Wafer__JobState *next, Wafer__SuspectState *ret)
 {
+    if (start_failures_retry(core, job, attempt->cause, next->outcome->exit)) {
+        next->state = WAFER__JOB__STATE__PENDING;
+        return true;
+    }
     if (!is_quick_failure(core, job, attempt, next->outcome->exit) || !may_retry(job) ||
         job->state.n_systems > LIMIT_AVOIDS ||
         recovery_rule(&core->recovery, attempt->cause)->action == RECOVERY_FAIL)

@@ -21,10 +21,10 @@
 void suspects_on_end(struct core *core, const struct job *job, const Wafer__AttemptState *attempt,
                      const Wafer__ProgramExit *exit);
 void suspects_on_progress(struct core *core, const struct job *job);
-/* The job is about to fail. True: it waits instead, and `next` borrows `ret`. */
-bool suspects_defer(const struct core *core, const struct job *job,
-                    const Wafer__AttemptState *attempt, Wafer__JobState *next,
-                    Wafer__SuspectState *ret);
+/* The job is about to fail. True: it waits instead, and `next` may borrow `ret`. That
+ * includes a job that could not start and tries another host (start_failures.h). */
+bool suspects_defer(struct core *core, const struct job *job, const Wafer__AttemptState *attempt,
+                    Wafer__JobState *next, Wafer__SuspectState *ret);
 /* For the timer of a pending job. True: the job was failed or released for its retry. */
 int64_t suspects_next_us(const struct core *core, const struct job *job);
 bool suspects_due(struct core *core, struct job *job);

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "core/cluster/health.h"
+#include "core/job/start_failures.h"
 #include "core/placement/capable.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
@@ -31,7 +32,8 @@ bool named_in_spec(const struct core *core, const struct job *job)
 
 bool named_any(const struct core *core, const struct job *job)
 {
-    return named_in_spec(core, job) || capable_scarce(core, job);
+    return named_in_spec(core, job) || capable_scarce(core, job) ||
+           start_failures_restrict(core, job);
 }
 
 static int by_number(const void *a, const void *b)
@@ -72,14 +74,21 @@ static bool spec_allows(const struct core *core, const struct job *job, const st
     return bsearch(&system, spec->named, spec->named_count, sizeof(*spec->named), by_number);
 }
 
-bool named_allows(const struct core *core, const struct job *job, const struct system *system)
+bool named_suits(const struct core *core, const struct job *job, const struct system *system)
 {
     return spec_allows(core, job, system) &&
            !(system->agent->lacks && system->agent->lacks & capable_scarce(core, job));
 }
 
+bool named_allows(const struct core *core, const struct job *job, const struct system *system)
+{
+    return named_suits(core, job, system) && !start_failures_exclude(core, job, system->agent);
+}
+
 /* The systems that a restricted job chooses from, in order of their numbers. */
 struct candidates {
+    const struct core *core;
+    const struct job *job;
     const struct system *const *named; /* NULL: all systems */
     size_t count;
     const struct pool *pool;
@@ -90,10 +99,18 @@ static struct candidates candidates_of(const struct core *core, const struct job
 {
     const struct spec *spec = named_in_spec(core, job) ? look(core, job) : NULL;
 
-    return (struct candidates){ .named = spec ? spec->named : NULL,
+    return (struct candidates){ .core = core,
+                                .job = job,
+                                .named = spec ? spec->named : NULL,
                                 .count = spec ? spec->named_count : core->next_system,
                                 .pool = job_pool(core, job),
                                 .needs = capable_scarce(core, job) };
+}
+
+static bool can_run(const struct candidates *all, const struct system *system)
+{
+    return !(system->agent->lacks & all->needs) &&
+           !start_failures_exclude(all->core, all->job, system->agent);
 }
 
 /* NULL: it is not in the job's pool. */
@@ -119,7 +136,7 @@ static void supply_add(struct supply *supply, const struct candidates *all,
     if (system->pool != all->pool)
         return;
     supply->known++;
-    if (system->agent->lacks & all->needs)
+    if (!can_run(all, system))
         return;
     supply->healthy += system_is_healthy(system);
     supply->expected += schedule_is_expected(system);
@@ -178,12 +195,19 @@ char *named_missing_text(const struct core *core, const struct job *job)
                                health_text(system));
     }
     const struct candidates all = candidates_of(core, job);
-    for (size_t i = 0; all.needs && i < all.count; i++) {
+    for (size_t i = 0; i < all.count; i++) {
         const struct system *system = candidate(core, &all, i);
-        if (system && system->agent->lacks & all.needs)
-            return capable_refusal(core, job, system);
+        if (system && !can_run(&all, system))
+            return named_refusal(core, job, system);
     }
     return NULL;
+}
+
+char *named_refusal(const struct core *core, const struct job *job, const struct system *system)
+{
+    if (start_failures_exclude(core, job, system->agent))
+        return text_format("the program could not start on %s", system->agent->state.name);
+    return capable_refusal(core, job, system);
 }
 
 /* ---- the scheduler's view ---- */
@@ -240,7 +264,7 @@ static struct lane_choice *choose_named(const struct core *core, const struct jo
 
     for (size_t i = 0; i < all.count; i++) {
         const struct system *system = candidate(core, &all, i);
-        if (system && !(system->agent->lacks & all.needs) && !(avoids && avoids(core, job, system)))
+        if (system && can_run(&all, system) && !(avoids && avoids(core, job, system)))
             choice->systems[choice->count++] = system->state.number;
     }
     return choice;

@@ -21,6 +21,10 @@ struct system;
 bool named_in_spec(const struct core *core, const struct job *job); /* it names systems */
 bool named_any(const struct core *core, const struct job *job);     /* it is restricted */
 bool named_allows(const struct core *core, const struct job *job, const struct system *system);
+/* The same, but also on a host where the job could not start (start_failures.h). */
+bool named_suits(const struct core *core, const struct job *job, const struct system *system);
+/* Why the system's host cannot run the job, or NULL if it can. The caller frees it. */
+char *named_refusal(const struct core *core, const struct job *job, const struct system *system);
 /* What the host has for a restricted job. A system whose agent cannot run the job is only `known`.
  * named_absent() counts the names that no system of the pool has yet. */
 struct supply named_on(const struct core *core, const struct job *job, const struct host *host);

@@ -11,6 +11,7 @@
 #include "core/explain/reasons.h"
 #include "core/job/attempts.h"
 #include "core/placement/claims.h"
+#include "core/placement/named.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
 #include "model/message.h"
@@ -72,6 +73,8 @@ static void add_system(struct explaining *explaining, const struct system *syste
                           : text_copy(state->reason);
         if (state->state != WAFER__SYSTEM__STATE__UP)
             use->since = view_time(state->since_us);
+    } else {
+        use->reason = named_refusal(explaining->core, explaining->job, system);
     }
 }
 

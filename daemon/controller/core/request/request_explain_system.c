@@ -149,7 +149,7 @@ static void add_group(struct fitting *fitting, const struct pool *pool)
 static void add_names(struct fitting *fitting)
 {
     owned(free) char *names = named_text(fitting->core, fitting->job);
-    char *refusal = capable_refusal(fitting->core, fitting->job, fitting->system);
+    char *refusal = named_refusal(fitting->core, fitting->job, fitting->system);
 
     if (refusal)
         add(fitting, refusal);
