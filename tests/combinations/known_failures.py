@@ -48,8 +48,10 @@ KNOWN_FAILURES = [
         "An added host stops jobs without a snapshot while the controller's machine sleeps.",
     ),
     (
-        "says-so",
-        lambda row: row.files == "snapshot" and row.next == "after",
-        "A job that depends on a snapshot job is not told that the outputs are only in the vault.",
+        "steps",
+        lambda row: (
+            row.event == "away" and runs_on_added_host(row) and row.files == "snapshot" and row.policy == "restricted"
+        ),
+        "An added host stops jobs with restricted data while the controller's machine sleeps.",
     ),
 ]

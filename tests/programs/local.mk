@@ -4,6 +4,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/outputs.sh tests/pr
   tests/programs/checkpoints.sh tests/programs/run.sh tests/programs/encryption.sh tests/programs/moves.sh \
   tests/programs/series.sh tests/programs/provenance.sh tests/programs/differential.sh \
   tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
+  tests/programs/personal_laptop.sh tests/programs/fetch.sh \
   tests/programs/personal_hosts.sh tests/programs/personal_repair.sh \
   tests/programs/personal.sh tests/programs/shared_host.sh \
   tests/programs/portable.sh tests/programs/no_mounts.sh tests/programs/portable_slurm.sh tests/programs/crowd.sh tests/programs/environment.sh \

@@ -1,0 +1,59 @@
+#!/bin/sh
+# `wafer fetch`, and the commands of a sweep's later life: CSV, ages and dependencies.
+# shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+needs git git --version >/dev/null
+site_with ''
+files() { find . ! -type d ! -name helpers | sort | xargs; }
+
+run 0 run --snapshot --name sweep --array 1-3 sh -c 'mkdir -p out/$WAFER_ARRAY_INDEX; echo $WAFER_ARRAY_INDEX >out/$WAFER_ARRAY_INDEX/model
+    echo same >out/config; echo $$ >$WAFER_CKPT_DIR/private' && err_has 'run: wafer fetch 1' && [ -z "$(files)" ] &&
+    run 0 wait sweep && err_has 'wafer fetch 1' && run 0 show sweep && out_has 'wafer fetch 1'
+ok 'run, wait and show name fetch'
+run 0 fetch sweep && err_has WAFER_CKPT_DIR && same "$(files)" './out/1/model ./out/2/model ./out/3/model ./out/config' &&
+    same "$(cat out/*/model | xargs)" '1 2 3' && run 0 fetch 'sw*' && same "$(ls -A | xargs)" 'helpers out'
+ok 'fetch brings the outputs of all tasks, and can be repeated'
+
+echo mine >out/2/model && rm out/3/model && run 73 fetch sweep && err_has 'out/2/model: not fetched' &&
+    same "$(cat out/*/model | xargs)" '1 mine 3' &&
+    run 0 fetch --overwrite sweep && same "$(cat out/2/model .waferd/replaced/out/2/model.aside | xargs)" '2 mine' && rm -r .waferd
+ok 'a file that differs is replaced only with --overwrite, which keeps it'
+rm -r out && mkdir ../elsewhere && ln -s ../elsewhere out && run 73 fetch --overwrite sweep && err_has 'out: not fetched' &&
+    [ -z "$(ls -A ../elsewhere)" ] && [ -L out ] && rm out
+ok 'nothing is written through a link'
+
+run 0 run --snapshot --name clash --array 1-2 sh -c 'echo $WAFER_ARRAY_INDEX | tee model >own$WAFER_ARRAY_INDEX' &&
+    run 73 fetch --overwrite clash && err_has 'model: not fetched, because several jobs' && same "$(files)" './own1 ./own2' &&
+    run 0 fetch "$(last_job)" && same "$(cat model)" 2 && rm model own1 own2
+ok 'a path that two tasks wrote is listed, and neither version is chosen'
+
+mkdir code && cd code && run 0 run --snapshot --name above --output-dir ../runs/1 sh -c 'echo a >../runs/1/a; echo b >../runs/b; echo c >c' &&
+    run 73 fetch above && err_has 'not below the current directory' && [ ! -e ../runs ] && cd .. && run 0 fetch above &&
+    same "$(files)" './code/c ./runs/1/a ./runs/b' && rm -r code runs
+ok 'outputs above the working directory are fetched only from above it'
+run 0 run --name plain --array 4-5 --output-dir 'o${WAFER_ARRAY_INDEX}' sh -c 'echo r >$WAFER_OUTPUT_DIR/f' && rm -r o4 o5 &&
+    run 0 fetch plain && same "$(files)" './o4/f ./o5/f' && rm -r o4 o5 && run 0 run --name bare true && run 2 fetch bare
+ok 'a job without a snapshot has its output directory fetched'
+
+mkdir out && run 0 run --snapshot --name train --output-dir out sh -c 'echo new >out/model' &&
+    run 0 run --after afterok:train true && err_has 'will not find its outputs' && run 0 run --after afterok:bare true && ! err_has 'will not find'
+ok 'a dependency on a snapshot job gets a warning'
+
+first=$(start --name first --hold true) && second=$(start --after "afterok:$first" true) && run 0 update "$second" --after afterany:first &&
+    is "$second" '.after[0].kind' afterany && run 64 update "$second" --after 7 && run 0 update "$second" --after none && ends 0 "$second"
+ok 'update replaces and removes a dependency'
+
+run 0 run --name csv sh -c 'echo "step=3 loss=0.5 delta=-2"' - --lr -1e-3 --tag '=a,"b' wd=0.1 --fast && run 0 ls --all --name csv -o csv &&
+    python3 -c 'import csv, sys
+[row] = csv.DictReader(open(sys.argv[1]))
+assert [row[key] for key in ("state", "arg.lr", "arg.tag", "arg.wd", "arg.fast", "metric.loss")] == [
+    "SUCCEEDED", "-1e-3", "\x27=a,\"b", "0.1", "true", "0.5"], row' "$folder/out"
+ok 'CSV has a column for each argument and metric, and no formula'
+run 0 ls --older-than 1d -o name && [ ! -s "$folder/out" ] && run 2 data delete --yes --older-than 1d &&
+    within 20 eval 'run 0 ls --older-than 1s -o name && grep -qx "$second" "$folder/out"' && ! grep -qx "$first" "$folder/out" && run 64 ls --older-than soon
+ok '--older-than selects ended jobs by their end'
+
+run 0 run -h && ! grep '.\{81\}' "$folder/out" && out_has --propagate-exit &&
+    sed -n '/^common/,/^$/p' "$folder/out" | grep -q -e --gpus && run 64 cp a b && err_has 'wafer fetch'
+ok 'the help of run fits 80 columns, with the common flags first'
+finish
