@@ -200,13 +200,14 @@ void controller_warn_of_logout(const struct command *command, const Wafer__Site 
 }
 
 /* A user manager ends at logout unless the user lingers. Then a detached process may last longer.
- */
+ * A unit would leave a surrounding Slurm allocation, with its limits and its end. */
 static bool prefers_unit(void)
 {
     const char *runtime = getenv("XDG_RUNTIME_DIR");
     owned(free) char *manager = text_format("%s/systemd/private", runtime ? runtime : "/-");
 
-    return access(manager, F_OK) == 0 && (user_lingers() || ends_at_logout(getpid()));
+    return !getenv("SLURM_CPUS_ON_NODE") && access(manager, F_OK) == 0 &&
+           (user_lingers() || ends_at_logout(getpid()));
 }
 
 /* The unit is transient, so hosts that share the home directory do not get it. Its processes

@@ -51,4 +51,8 @@ ok 'a lingering user gets a unit, which outlives the session and restarts after 
 login 'wafer down --yes; wafer up; wafer wait --timeout 60s; wafer down' && within 60 has_stopped &&
     login 'systemctl --user list-units --all "waferd-*"' && out_has '0 loaded units'
 ok 'down removes the unit'
+
+login 'SLURM_CPUS_ON_NODE=1 SLURM_MEM_PER_NODE=500 wafer up; "$(wafer slurm-path)/sinfo" -h -N -o "%c CPUs %m MiB"' &&
+    out_has '1 CPUs 500 MiB' && ! has_unit && login 'wafer down'
+ok 'inside a Slurm allocation, the controller of a lingering user stays in the allocation'
 finish
