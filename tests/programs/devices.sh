@@ -91,8 +91,9 @@ id=$(start --gpus 2 ./busy) && within 30 is "$id" '.use | .gpu_percent == 15 and
 ok 'CPU, memory and GPU use are measured'
 
 touch lost-0 && run 0 run --set 'systems={count: 1, names: [g2]}' printenv CUDA_VISIBLE_DEVICES && out_has GPU-00000001- &&
+    has_event "$(last_job)" 'vLLM' &&
     within 20 system_has g1 .drained && rm lost-0 && within 20 system_has g1 '.drained == false'
-ok 'after the loss of a GPU, a job gets its own by UUID'
+ok 'after the loss of a GPU, a job gets its own by UUID, with a warning'
 
 restart_agent() { kill "$agent_pid" && { wait "$agent_pid" || :; } && start_agent; }
 on() { name=$1 && shift && wafer run -q --set "systems={count: 1, names: [$name]}" "$@"; }

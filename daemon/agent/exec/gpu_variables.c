@@ -82,6 +82,18 @@ static void warn_of_docker(const Wafer__Program *program, const char *holds,
             holds);
 }
 
+/* The job cannot have indices instead: after the loss of a GPU, one may name another job's GPU. */
+static void warn_of_uuids(const Wafer__RunLaunch *launch, const char *held, struct job_log *job_log)
+{
+    const Wafer__Gpu *gpu = launch->systems[0]->gpu;
+
+    if (gpu && *gpu->uuid && strstr(held, gpu->uuid))
+        job_log_warn(job_log,
+                     "%s has UUIDs, because this host's GPU indices have changed; some versions of "
+                     "vLLM fail on UUIDs, and jobs get indices again when the agent restarts",
+                     gpu_vendor.variable);
+}
+
 /* Whether a list that the user chose allows the GPUs that the job holds. */
 static bool allows(const char *list, const Wafer__RunLaunch *launch, const char *held)
 {
@@ -109,6 +121,7 @@ void gpu_variables_warn(const struct attempt *attempt, const struct strings *exp
     for (size_t i = 0; i < program->n_command; i++)
         overrides |= assigns_other_list(program->command[i], held);
     warn_of_docker(program, holds, job_log);
+    warn_of_uuids(launch, held, job_log);
     if (!chosen && *held) /* a shell's value says nothing about a job without GPUs */
         chosen = environment_get(exported, name);
     if (overrides)

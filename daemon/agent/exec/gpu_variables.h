@@ -9,7 +9,8 @@
 /* Whether to drop `entry`, a NAME=VALUE of the submitter's environment. Where the pool assigns
  * devices, every such variable is dropped, because one vendor's runtime may read several. */
 bool gpu_variables_drop(const Wafer__RunLaunch *launch, const char *entry);
-/* Warn if the job's choice of GPUs is overridden, or if its command overrides the pool's. */
+/* Warn if the job's choice of GPUs is overridden, if its command overrides the pool's, or if it
+ * gets UUIDs instead of indices. */
 void gpu_variables_warn(const struct attempt *attempt, const struct strings *exported,
                         struct job_log *job_log);
 
