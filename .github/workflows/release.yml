@@ -41,7 +41,11 @@ jobs:
         with:
           merge-multiple: true
       - run: sha256sum -- *.tar.gz *.deb >SHA256SUMS
+      # A new release gets its files before it is published, because an immutable release accepts none later.
       - run: |
-          gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 ||
-            gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md.'
-          gh release upload "$GITHUB_REF_NAME" --clobber -- *.tar.gz *.deb SHA256SUMS
+          set -- *.tar.gz *.deb SHA256SUMS
+          if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
+            gh release upload "$GITHUB_REF_NAME" --clobber -- "$@"
+          else
+            gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md.' -- "$@"
+          fi
