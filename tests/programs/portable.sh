@@ -32,6 +32,18 @@ trap 'login "wafer down --yes"; clean' EXIT
 login 'tar -xzf waferd.tar.gz; wafer up; wafer run -d --name disturbed --checkpoint-format file ./charlm LICENSE 600 50 20' &&
     out_has '#login='
 ok 'the archive starts a controller'
+has_every_manual() {
+    for page in "$top_srcdir"/man/*.[1-8]; do
+        [ -s "$root/home/ada/waferd/share/man/man${page##*.}/${page##*/}" ] || return
+    done
+}
+has_every_manual && test -s "$root/home/ada/waferd/share/common-licenses/LGPL-2.1"
+ok "it has every manual page, and the text of its libraries' licence"
+mkdir -p tree/scripts tree/debian && cp "$top_srcdir/scripts/release" tree/scripts &&
+    echo 'AC_INIT([waferd],[1.2.3],[],[waferd])' >tree/configure.ac && echo 'waferd (1.2.2) unstable' >tree/debian/changelog &&
+    tree/scripts/release 1.2.4 released 2>&1 | grep -q 'configure.ac does not' &&
+    tree/scripts/release 1.2.3 released 2>&1 | grep -q 'debian/changelog does not' && [ ! -e released ]
+ok 'a release is refused unless the sources and the packages have its version'
 has_saved() { login 'wafer ckpt ls disturbed' && out_has VERIFIED; }
 within 60 has_saved && login 'wafer down --yes; wafer up' &&
     login "wafer wait --timeout $patience; wafer show -o cols=attempt --no-header" && tail -n 1 "$folder/out" | grep -qw 2
