@@ -225,7 +225,7 @@ static void tell_if_uncounted(const struct command *command, const Wafer__Pilot 
                          "repeated",
                          pilot_kind_name(arm),
                          pilot_benchmark(pilot, arm)->rate_limited
-                             ? "it hit the server's rate limit"
+                             ? "it hit the server's credit or rate limit"
                          : pilot_benchmark_is_short(pilot, arm)
                              ? "its answers are too short"
                              : "its pool lacks 'hardware: true' in waferd.yaml");
@@ -270,9 +270,10 @@ static int store_round(const struct command *command, Wafer__PilotBenchRequest b
     Wafer__ServeBench__Round round = *bench->rounds[0];
 
     if (round.rate_limited && is_old_controller) /* it would reject the arm for good */
-        return message_fail(command, EXIT_WOULD_FAIL,
-                            "the benchmark hit the server's rate limit, so the pilot records "
-                            "nothing" HINT "raise the limit, and repeat it");
+        return message_fail(
+            command, EXIT_WOULD_FAIL,
+            "the benchmark hit the server's credit or rate limit, so the pilot records "
+            "nothing" HINT "raise the limit, and repeat it");
     if (round.failed == round.requests && !round.rate_limited) /* such as with a wrong key */
         return message_fail(command, EXIT_WOULD_FAIL,
                             "no request succeeded, so the pilot records nothing");

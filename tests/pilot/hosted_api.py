@@ -5,6 +5,7 @@ brief ends every answer after 6 tokens. bare sends all tokens in one chunk, with
 flaky fails every second request. base has no chat template, and answers only /completions.
 hidden bills 90% of an answer as reasoning that it does not send, and apart does so outside completion_tokens.
 trial has a rate limit after 3 requests, and spent from the start. busy answers 429 as Waferd's gateway does.
+unpaid has no credit after 3 requests. router reports its rate limit in the stream, after status 200.
 GET /count gives the number of requests so far.
 mute sends nothing of an answer. open sends its reasoning, and inline does so in the content.
 """
@@ -54,6 +55,10 @@ class Handler(BaseHTTPRequestHandler):
         requests.append(kind)
         if kind == "spent" or (kind == "trial" and next(trial_requests) >= 3) or (kind == "busy" and len(requests) % 2):
             return self.reply(429, '{"message": "Requests per minute limit exceeded"}')
+        if kind == "unpaid" and requests.count(kind) > 3:
+            return self.reply(402, '{"error": {"code": 402, "message": "Insufficient credits"}}')
+        if kind == "router" and requests.count(kind) > 3:
+            return self.reply(200, 'data: {"error": {"code": 429, "message": "Rate limit exceeded"}}\n\n')
         if kind == "strict" and ("ignore_eos" in body or "max_tokens" in body):
             return self.reply(422, '{"error": {"message": "unsupported parameter"}}')
         if kind == "base" and "prompt" not in body:

@@ -50,6 +50,12 @@ brief limited serving.rate=50 serving.duration=0.5s && bench limited candidate t
     reports full '.verdict == "REJECT" and (.reasons[0] | test("with HTTP 429"))'
 ok 'the rate limit of an API gives no verdict, but a full gateway does'
 
+brief credit serving.rate=50 serving.duration=0.5s && bench credit candidate unpaid 1 &&
+    reports credit '.verdict == "EXTEND" and (.reasons[0] | test("credit limit .HTTP 402")) and (.next_step | test("Add credit"))' &&
+    bench credit candidate router 1 && out_has 'error 429 after status 200' &&
+    reports credit '.verdict == "EXTEND" and (.reasons[0] | test("rate limit .HTTP 429"))'
+ok 'spent credit gives no verdict, nor does a rate limit that is reported in the stream'
+
 sent() { curl -sf --noproxy '*' "http://127.0.0.1:$port/count"; }
 before=$(sent) && bench limited candidate fast 2 && err_has 'already has a benchmark' &&
     brief late serving.duration=2h end=now+1hours && bench late candidate fast 2 && err_has 'would end before' &&

@@ -6,7 +6,7 @@
 #include "base/cleanup.h"
 #include "evaluation/tariff.h"
 
-enum { REQUESTS_LEAST = 100 };
+enum { REQUESTS_LEAST = 100, HTTP_NO_CREDIT = 402 };
 
 #define FOR_EACH_ARM(arm)                                                                          \
     for (Wafer__PilotRun__Kind arm = RUN_KIND(candidate); (arm) <= RUN_KIND(baseline); (arm)++)
@@ -25,6 +25,14 @@ bool serving_is_slow(const Wafer__ServeBench__Round *round)
 static bool was_throttled(const Wafer__ServeBench__Round *round)
 {
     return round && round->queued * 100 > round->requests;
+}
+
+static bool ran_out_of_credit(const Wafer__ServeBench__Round *round)
+{
+    for (size_t i = 0; round->rate_limited && i < round->n_failures; i++)
+        if (round->failures[i]->status == HTTP_NO_CREDIT)
+            return true;
+    return false;
 }
 
 /* ---- costs ---- */
@@ -110,10 +118,10 @@ static char *missing_benchmark(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind 
     if (!round)
         return text_format("The latency of serving has not been measured on %s.", name);
     if (round->rate_limited)
-        return text_format("The benchmark of %s does not count: a rate limit (HTTP 429) refused "
-                           "%llu of its %llu requests.",
-                           name, (unsigned long long)round->rate_limited,
-                           (unsigned long long)round->requests);
+        return text_format(
+            "The benchmark of %s does not count: %s refused %llu of its %llu requests.", name,
+            ran_out_of_credit(round) ? "a credit limit (HTTP 402)" : "a rate limit (HTTP 429)",
+            (unsigned long long)round->rate_limited, (unsigned long long)round->requests);
     if (!pilot_benchmark_is_short(pilot, arm))
         return text_format("The benchmark of %s does not count: its pool is simulated, so the "
                            "server ran on ordinary hosts.",
@@ -319,6 +327,9 @@ char *serving_next_step(const Wafer__PilotReport *report)
             text_format("--pilot %s --arm %s", pilot->name, pilot_kind_name(arm));
         if (!pilot_benchmark(pilot, arm))
             return text_format("Run: wafer serve bench SERVICE|URL %s", command);
+        if (ran_out_of_credit(pilot_benchmark(pilot, arm)))
+            return text_format(
+                "Add credit to the API's account, and repeat: wafer serve bench URL %s", command);
         if (pilot_benchmark(pilot, arm)->rate_limited)
             return text_format(
                 "Have the rate limit raised, so that it allows %g such requests/s, and "

@@ -45,6 +45,7 @@ struct request {
     double planned_s, first_s, last_s;
     struct traced_request size;
     json_int_t chunks, tokens, prompt_tokens, reasoning_tokens, total_tokens;
+    json_int_t error_code; /* from the reply's body; 0: none */
     bool has_finished, has_error, has_reached_limit, has_reasoning_text;
 };
 
@@ -74,6 +75,7 @@ static void read_reply(struct request *request, const char *text, size_t length)
                           (finish && (!strcmp(finish, "error") || !strcmp(finish, "abort")));
     request->has_finished |= finish != NULL;
     request->has_reached_limit |= finish && !strcmp(finish, "length");
+    json_unpack(reply, "{s{sI}}", "error", "code", &request->error_code);
     json_unpack(reply, "{s{sI}}", "usage", "completion_tokens", &request->tokens);
     json_unpack(reply, "{s{sI}}", "usage", "prompt_tokens", &request->prompt_tokens);
     json_unpack(reply, "{s{sI}}", "usage", "total_tokens", &request->total_tokens);
@@ -156,23 +158,41 @@ static double hidden_tokens(const struct request *request, double billed)
     return fmax(0, fmin(reasoning, billed - (double)request->chunks));
 }
 
+/* OpenRouter sends status 200 first, and gives the status of a later error in the body. */
+static long failure_status(const struct request *request)
+{
+    bool is_status = request->error_code >= 400 && request->error_code < 600;
+
+    return request->call.status == 200 && is_status ? (long)request->error_code
+                                                    : request->call.status;
+}
+
+/* The caller frees it. */
+static char *failure_text(const struct request *request)
+{
+    if (request->call.status != 200)
+        return call_error(&request->call);
+    if (failure_status(request) != 200)
+        return text_format("error %ld after status 200", failure_status(request));
+    return text_copy(request->has_error ? "an error after status 200" : "the reply ended early");
+}
+
 static void count_failure(const struct bench *bench, const struct request *request,
                           Wafer__ServeBench__Round *round)
 {
-    const struct call *call = &request->call;
+    long status = failure_status(request);
+    bool is_account_limit = status == HTTP_RATE_LIMITED || status == HTTP_NO_CREDIT;
     size_t at = 0;
 
     if (!round->failed++)
-        round->first_error = call->status != 200  ? call_error(call)
-                             : request->has_error ? text_copy("an error after status 200")
-                                                  : text_copy("the reply ended early");
-    if (call->status == HTTP_RATE_LIMITED && bench->is_external && !call->is_from_gateway)
+        round->first_error = failure_text(request);
+    if (is_account_limit && bench->is_external && !request->call.is_from_gateway)
         SET(round, rate_limited, round->rate_limited + 1);
-    while (at < round->n_failures && round->failures[at]->status != call->status)
+    while (at < round->n_failures && round->failures[at]->status != status)
         at++;
     if (at == round->n_failures)
         MESSAGE_APPEND(round, failures, message_create(&wafer__serve_bench__failures__descriptor));
-    round->failures[at]->status = (uint32_t)call->status;
+    round->failures[at]->status = (uint32_t)status;
     round->failures[at]->count++;
 }
 

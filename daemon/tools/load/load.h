@@ -9,7 +9,7 @@
 #include "base/buffer.h"
 #include "service.pb-c.h"
 
-enum { HTTP_RATE_LIMITED = 429 };
+enum { HTTP_NO_CREDIT = 402, HTTP_RATE_LIMITED = 429 };
 
 struct call {
     struct buffer reply;
