@@ -90,7 +90,7 @@ ok 'the download of a resumed run is one run, but two runs from the first step a
 free=$(for category in porting data_movement storage networking monitoring support supply_path; do
     printf '{category: %s, per_run: 1 EUR},' "$category"
 done)
-drills() { printf 'run,quality,drill\nkilled,2.25,crash\nmoved,%s,fallback\n' "$1" >"$folder/drills.csv"; }
+drills() { printf 'run,quality,drill,duration_s\nkilled,2.25,crash,4500\nmoved,%s,fallback,\n' "$1" >"$folder/drills.csv"; }
 priced() { pilot=$1 && shift && new "$pilot" "candidate.costs=[$free]" "baseline.costs=[$free]" "$@" &&
     run 0 pilot import "$pilot" "$gpus" --arm baseline; }
 with_drills() { drills "$2" && run 0 pilot import "$1" "$trial" "$folder/drills.csv" --arm candidate; }

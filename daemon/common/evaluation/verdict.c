@@ -215,8 +215,8 @@ static void find_training_conditions(Wafer__PilotReport *report, const struct ar
         if (!report->costs[i]->has_candidate || !report->costs[i]->has_baseline)
             buffer_format(&unknown, "%s%s", unknown.length ? ", " : "",
                           cost_category_name(report->costs[i]->category));
-    for (size_t i = 0; i < report->n_runs; i++)
-        is_estimated |= report->runs[i]->time_estimated;
+    for (size_t i = 0; i < report->n_runs; i++) /* no check uses the time of a drill */
+        is_estimated |= report->runs[i]->time_estimated && !report->runs[i]->values->has_drill;
     owned(free) char *categories = buffer_text(&unknown);
 
     if (*categories)
