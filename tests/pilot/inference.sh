@@ -36,6 +36,11 @@ brief dear serving.cost_ratio=0.3 serving.latency_ratio=1000 && bench dear candi
     reports dear '.verdict == "REJECT" and (.reasons[0] | test("costs per token is 0.351"))'
 ok 'a candidate that costs too much is rejected'
 
+brief idle candidate.utilisation=0.5 'candidate.costs=[{category: support, per_system_month: 100 EUR}]' baseline.utilisation=0.5 &&
+    reports idle '.serving | (.candidate.price_note | endswith("plus 200 a month, including idle time at 50% utilisation")) and
+        (.baseline.price_note | endswith("for 1 system"))'
+ok 'a price says that it includes idle time'
+
 brief flaky serving.rate=50 serving.duration=0.5s && bench flaky candidate flaky 1 &&
     reports flaky '.verdict == "REJECT" and (.reasons[0] | test("[0-9]+ of the [0-9]+ requests failed .[0-9]+ with HTTP 500"))' &&
     ! says flaky 'limits for TTFT'

@@ -56,6 +56,18 @@ bool serving_has_price(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
     return !isnan(system_cost(pilot, arm));
 }
 
+/* A clause for the price note if idle time raises the arm's cost, or "". The caller frees it. */
+static char *idle_note(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm)
+{
+    const struct tariff tariff = tariff_of_serving(pilot, arm);
+    struct tariff busy = tariff;
+
+    busy.utilisation = 1;
+    if (tariff_per_serving_hour(&tariff) > tariff_per_serving_hour(&busy))
+        return text_format(", including idle time at %g%% utilisation", 100 * tariff.utilisation);
+    return text_copy("");
+}
+
 static struct hourly_cost add_cost(const Wafer__Pilot *pilot, Wafer__PilotRun__Kind arm,
                                    Wafer__ServingResult__Arm **ret)
 {
@@ -69,19 +81,21 @@ static struct hourly_cost add_cost(const Wafer__Pilot *pilot, Wafer__PilotRun__K
     double systems = known_or(VALUE(round, systems), known_or(VALUE(spec, systems), 1));
     double per_system = system_cost(pilot, arm);
     struct hourly_cost cost = { .fixed = systems * per_system };
+    owned(free) char *idle = idle_note(pilot, arm);
 
     if (price) {
         double all = known_or(UNITS(price->all), 0);
         double input = all + known_or(UNITS(price->input), 0);
         double output = all + known_or(UNITS(price->output), 0);
-        owned(free) char *fees = text_format(", plus %.0f a month", cost.fixed * MONTH_HOURS);
+        owned(free) char *fees =
+            text_format(", plus %.0f a month%s", cost.fixed * MONTH_HOURS, idle);
         cost.per_rate = 3600 * (input * millions_in + output * millions_out);
         result->price_note =
             text_format("%g per million input tokens and %g per million output tokens%s", input,
                         output, cost.fixed > 0 ? fees : "");
     } else if (!isnan(per_system)) {
-        result->price_note = text_format("%.2f per system-hour for %g system%s", per_system,
-                                         systems, systems == 1 ? "" : "s");
+        result->price_note = text_format("%.2f per system-hour for %g system%s%s", per_system,
+                                         systems, systems == 1 ? "" : "s", idle);
     }
     double per_hour = cost.fixed + cost.per_rate * rate;
     PUT(result, cost_per_million_tokens, per_hour / (3600 * rate * millions_out));
