@@ -79,6 +79,10 @@ ok 'it counts once the program has reported a later step'
 shrinks 'trap "exit 1" TERM; echo ready; await never' && within 30 logged "$id" ready && run 0 requeue "$id" && ends 0 "$id" &&
     logged "$id" 'resumed from a wh$'
 ok 'it counts if the program exits after the stop signal'
+# A program that saves right after each step reports no later step while the save lasts.
+shrinks 'until [ -e shrunk.last ]; do sleep 0.2; done; exit 1' &&
+    within 60 has_verified "$id" 20 && touch shrunk.last && ends 0 "$id" && logged "$id" 'resumed from a wh$'
+ok 'it counts after half a minute without a later step'
 
 head -c 3000000 /dev/urandom >weights
 run 0 run --checkpoint-format file --set checkpoint.dir=out/ \

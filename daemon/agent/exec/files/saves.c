@@ -111,9 +111,9 @@ static bool has_settled(const struct saves *saves, const struct save *save,
     enum shortfall shortfall = shortfall_of(saves, save);
     if (shortfall == LACKS_FILES)
         return quiet_us > PARTIAL_QUIET_US || (has_moved_on && (is_quiet || is_starved));
-    /* The program may be exiting after a failed write. One without steps can only be waited for. */
-    bool has_survived =
-        moment->advanced_us ? has_moved_on : moment->now_us - saves->waiting_us > PARTIAL_QUIET_US;
+    /* The program may be exiting after a failed write. The wait has a limit, because a program that
+     * saves right after each reported step overwrites the save as soon as it moves on. */
+    bool has_survived = has_moved_on || moment->now_us - saves->waiting_us > PARTIAL_QUIET_US;
     if (save_has_shrunk_in_place(save, saves->latest) && !has_survived)
         return false;
     if (shortfall == LACKS_BYTES) /* another rank may still be writing its part */

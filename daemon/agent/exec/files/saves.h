@@ -2,7 +2,7 @@
  *
  * Without a marker, a closed file may be a failed save or the first of several. Such a save counts
  * once the program has moved on: it reported a later step, left the save alone for a while, began
- * another one, or exited. Time alone is not enough for a save that has shrunk in place.
+ * another one, or exited. A save that has shrunk in place is waited for longer.
  *
  * Pure: the time and the program's step are arguments. */
 #ifndef WAFERD_EXEC_FILES_SAVES_H
