@@ -37,6 +37,11 @@ first=$(start --gpus 0.25 --set "$on_g1" ./takes 1000 go) && within 30 test -e "
     use 0 && ends 0 "$id" && runs "$first"
 ok 'a fraction does not join a GPU that a colleague has filled, until there is room again'
 
+use 20000 && other=$(start --gpus 3 --launch plain sh -c 'until [ -e free ]; do sleep 0.1; done') && within 30 runs "$other" &&
+    id=$(start --gpus 0.25 printenv CUDA_VISIBLE_DEVICES) && within 30 is "$id" .state PENDING && touch free &&
+    ends 0 "$id" && logged "$id" ' 1$' && runs "$first"
+ok 'a fraction that finds no room takes the next GPU that becomes idle'
+
 touch exclusive-0 && use 1 && within 30 shows '1001 0 0 0' && use 2 && within 30 shows '1002 0 0 0' && gets 1 --gpus 0.25 &&
     touch go && ends 0 "$first" && rm go exclusive-0
 ok 'no fraction joins a GPU that admits one process'
@@ -62,9 +67,13 @@ use 3000 && within 30 usable 'g2 g3 g4' && touch wsl && within 30 usable 'g1 g2 
     run 0 down && (export WAFER_RUN_FOREIGN_GPU_MEMORY=3G && run 0 up) && within 30 usable 'g2 g3 g4'
 ok "a colleague blocks a desktop's GPU, unless no process has a figure; an explicit threshold counts the desktop"
 
-rm desktop-0 total-* model-* && touch unified && use 60000 0 0 0 && run 0 down && run 0 up && within 30 usable 'g2 g3 g4' &&
-    rm unified && echo 7 >delay && run 0 down && use 0 60000 && run 0 up && gets 2 --set 'systems={count: 1, names: [g2, g3]}' && rm delay
-ok 'a full GPU is noticed without a memory figure, and before the first sample of a slow tool'
+rm desktop-0 total-* model-* && touch unified && use 60000 0 0 0 && run 0 down && run 0 up &&
+    gets 0,1,2,3 --gpus 4 && gets 1 && usable 'g1 g2 g3 g4' &&
+    run 0 down && (export WAFER_RUN_FOREIGN_GPU_MEMORY=8G && run 0 up) && within 30 usable 'g2 g3 g4'
+ok 'a GPU without a memory figure is taken last if it is in use, and drained only above an explicit size'
+
+rm unified && echo 7 >delay && run 0 down && use 0 60000 && run 0 up && gets 2 --set 'systems={count: 1, names: [g2, g3]}' && rm delay
+ok 'a full GPU is noticed before the first sample of a slow tool'
 
 use 0 0 && run 0 run --gpus 1 sh -c ': docker run --gpus all image' && has_event "$(last_job)" 'GPUs of other jobs'
 ok "Docker's option for all GPUs causes a warning"

@@ -29,6 +29,9 @@ bool gpus_is_full(const Wafer__Gpu *gpu, struct amount limit)
     uint64_t total_mib = gpu->total_mib ? gpu->total_mib : ASSUMED_TOTAL_MIB;
     uint64_t used_mib = counted_mib(gpu);
 
+    /* Without a memory figure, as on a DGX Spark, the share that processes use is unknown. */
+    if (gpu->has_compute_mib && !gpu->has_memory_mib && !limit.bytes)
+        return false;
     if (limit.percent)
         return limit.percent < 100 && used_mib * 100 > total_mib * limit.percent;
     if (limit.bytes)
