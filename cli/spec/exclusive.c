@@ -56,7 +56,54 @@ static bool admits(const Wafer__Queue *queue, const Wafer__JobSpec *spec, uint32
             spec->limit->us <= queue->limit_max_s * SECOND_US);
 }
 
-int exclusive_choose_queue(const struct command *command, const Wafer__JobSpec *spec,
+/* Only the controller knows the quotas and the rules for data, so ask it for a plan. */
+static bool is_accepted(const struct command *command, const Wafer__JobSpec *spec,
+                        const Wafer__Queue *queue, Wafer__FallbackSpec *fallback)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__PlanRequest body = WAFER__PLAN_REQUEST__INIT;
+    Wafer__JobSpec trial = *spec;
+
+    trial.queue = queue->name;
+    trial.fallback = fallback;
+    trial.begin = trial.deadline = NULL; /* they may still be relative */
+    if (!trial.project)
+        trial.project = (char *)command_setting(command, SETTING_PROJECT)->value;
+    body.spec = &trial;
+    request.body_case = WAFER__REQUEST__BODY_PLAN;
+    request.plan = &body;
+    return !connection_try(command, &request, BIT(WAFER__RESPONSE__BODY_PLAN), &response) &&
+           response;
+}
+
+/* The script has not requested a GPU, so it must also run if it cannot have one. It stays in `cpus`
+ * if only that queue accepts it, and otherwise falls back there if all GPUs become unusable. */
+static const Wafer__Queue *prefer_gpus(const struct command *command, Wafer__JobSpec *spec,
+                                       const struct node_choice *nodes, const Wafer__Queue *gpus,
+                                       const Wafer__Queue *cpus)
+{
+    Wafer__Cause when = WAFER__CAUSE__NO_HEALTHY_SYSTEM;
+    Wafer__FallbackSpec fallback = WAFER__FALLBACK_SPEC__INIT;
+    /* A choice of nodes does not apply in a fallback pool. */
+    bool has_choice = nodes->required.count || nodes->excluded.count || nodes->has_features ||
+                      command_has(command, FLAG_ON_HOST);
+
+    fallback.pool = cpus->name;
+    fallback.when = &when;
+    fallback.n_when = 1;
+    SET(&fallback, max_moves, 1); /* a return would restart the script */
+    if (!spec->fallback && !has_choice && is_accepted(command, spec, gpus, &fallback)) {
+        spec->fallback = MESSAGE_COPY(&fallback);
+        return gpus;
+    }
+    return !is_accepted(command, spec, gpus, spec->fallback) &&
+                   is_accepted(command, spec, cpus, spec->fallback)
+               ? cpus
+               : gpus;
+}
+
+int exclusive_choose_queue(const struct command *command, Wafer__JobSpec *spec,
                            const struct node_choice *nodes, const Wafer__QueueList *queues,
                            const Wafer__Queue **queue)
 {
@@ -75,7 +122,7 @@ int exclusive_choose_queue(const struct command *command, const Wafer__JobSpec *
                       host_has(response->systems, system->host, *queue);
         }
         if (usable == wanted && admits(other, spec, wanted)) {
-            *queue = other;
+            *queue = prefer_gpus(command, spec, nodes, other, *queue);
             break;
         }
     }
@@ -142,17 +189,26 @@ static void widen(Wafer__JobSpec *spec, const Wafer__SystemList *list, const Waf
     }
 }
 
+static bool has_fallback_with_devices(const Wafer__JobSpec *spec, const Wafer__QueueList *queues)
+{
+    for (size_t i = 0; spec->fallback && i < queues->n_items; i++)
+        if (strcmp(queues->items[i]->name, spec->fallback->pool) == 0)
+            return !queues->items[i]->is_cpu;
+    return false;
+}
+
 int exclusive_take_gpus(const struct command *command, Wafer__JobSpec *spec)
 {
     owned(response_free) Wafer__Response *queues = NULL, *systems = NULL;
     int exit;
 
-    /* A fallback pool's hosts have another size. */
-    if (!is_exclusive(spec) || !spec->systems || spec->systems->has_min || spec->fallback ||
+    if (!is_exclusive(spec) || !spec->systems || spec->systems->has_min ||
         spec->program->gpu_fraction)
         return 0;
     if ((exit = list_queues(command, &queues)) || (exit = list_systems(command, &systems)))
         return exit;
+    if (queues && has_fallback_with_devices(spec, queues->queues))
+        return 0; /* that pool's hosts have another size */
     for (size_t i = 0; queues && systems && i < queues->queues->n_items; i++) {
         const Wafer__Queue *queue = queues->queues->items[i];
         if (queue->gpus && (spec->queue ? strcmp(spec->queue, queue->name) == 0 : i == 0))

@@ -7,8 +7,9 @@
 #include "job.pb-c.h"
 
 /* `*queue` is a queue of CPUs that the script has not named. If the script is exclusive and those
- * hosts have usable GPUs, replace it by their queue. Returns an exit status, as the next does. */
-int exclusive_choose_queue(const struct command *command, const Wafer__JobSpec *spec,
+ * hosts have usable GPUs, replace it by their queue, unless the controller would refuse the job
+ * there. The CPUs become the job's fallback. Returns an exit status, as the next does. */
+int exclusive_choose_queue(const struct command *command, Wafer__JobSpec *spec,
                            const struct node_choice *nodes, const Wafer__QueueList *queues,
                            const Wafer__Queue **queue);
 /* Give each node of an exclusive script the GPUs of a whole host. What the script requested becomes

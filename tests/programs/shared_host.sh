@@ -54,6 +54,18 @@ exclusive_gets() {
 exclusive_gets 'gpu 4 0,1,2,3' && exclusive_gets 'gpu 4 0,1,2,3' --gres=gpu:1 && exclusive_gets cpu -p cpu && exclusive_gets 'gpu 2 0,1' -N 2 &&
     exclusive_gets cpu -N 5 && run 0 system drain g2 --reason test && exclusive_gets 'gpu 3 0,2,3' && run 0 system undrain g2
 ok 'and gets its usable GPUs, unless it names the queue of CPUs'
+
+policies=${site%/*}
+quota() {
+    printf 'apiVersion: wafer/v1\nkind: Scheduling\nserial: %s\nquotas: [%s]\n' "$1" "$2" >"$policies/scheduling.yaml" && run 0 policy reload
+}
+each_gpu() { for gpu in g1 g2 g3 g4; do run 0 system "$@" $gpu || return; done; }
+quota 2 '{every: user, pools: [gpu], systems: 0}' && exclusive_gets cpu && quota 3 '{every: user, systems: 2}' &&
+    printf 'apiVersion: wafer/v1\nkind: Fallback\nserial: 1\nafter: 1s\n' >"$policies/fallback.yaml" && run 0 policy reload &&
+    id=$("$ours/sbatch" --parsable -H -o all.out --exclusive --wrap 'srun echo $SLURM_JOB_PARTITION $SLURM_NNODES $SLURM_GPUS_ON_NODE $CUDA_VISIBLE_DEVICES' 2>said) &&
+    [ ! -s said ] && is "$id" .queue gpu && each_gpu drain --reason test && run 0 release "$id" && ends 0 "$id" &&
+    same "$(cat all.out)" 'cpu 1' && each_gpu undrain && quota 4 '{every: user, storage: 10G}'
+ok 'without a GPU request, it runs on CPUs if the GPUs are forbidden, or become unusable while it waits'
 same "$("$ours/sinfo" -h -o %C)" 0/64/0/64
 ok "sinfo counts the host's CPUs once"
 

@@ -5,6 +5,7 @@
 #include "core/job/fallback_policy.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
+#include "model/program_resources.h"
 
 #define AFTER_US (10 * MINUTE_US) /* fallback.after, where the job does not say */
 
@@ -22,10 +23,12 @@ const struct pool *fallback_open(const struct core *core, const struct job *job)
     const struct pool *pool = spec ? core_pool(core, spec->pool) : NULL;
     const struct job_terms *terms = &job->spec->terms;
     int64_t limit_us = terms->limit_us ? terms->limit_us : INT64_MAX;
+    /* An exclusive script takes only as many systems as its quotas allow. */
+    uint32_t systems =
+        program_whole_nodes(job->spec->message) ? terms->systems_min : job_systems_wanted(job);
 
     if (!pool || pool == job_pool(core, job) || !pool_accepts_job(pool, job) ||
-        job_systems_wanted(job) > quotas_most_systems(job, pool) ||
-        limit_us > pool->quota.limits.limit_max_us)
+        systems > quotas_most_systems(job, pool) || limit_us > pool->quota.limits.limit_max_us)
         return NULL;
     return pool;
 }

@@ -89,14 +89,22 @@ static void add_addresses(const struct host *host, struct strings *addresses)
 }
 
 /* An exclusive script's spec is changed to the nodes that it got. Returns the new bytes or NULL. */
-static uint8_t *resize_nodes(const struct job *job, Wafer__StartJob *start)
+static uint8_t *resize_nodes(const struct core *core, const struct job *job, Wafer__StartJob *start)
 {
+    const Wafer__Program *program = job->spec->message->program;
+    const struct pool *pool = job_pool(core, job);
     uint32_t nodes = program_whole_nodes(job->spec->message);
+    bool has_nodes = nodes && job->state.n_systems >= nodes;
+    bool has_lost_gpus = program && program->batch && program->batch->exclusive && pool &&
+                         pool->is_cpu && job_is_moved(job);
 
-    if (!nodes || job->state.n_systems < nodes)
+    if (!has_nodes && !has_lost_gpus)
         return NULL;
     Wafer__JobSpec *spec = MESSAGE_COPY(job->spec->message);
-    program_resize_nodes(spec->program, (uint32_t)job->state.n_systems / nodes);
+    if (has_nodes)
+        program_resize_nodes(spec->program, (uint32_t)job->state.n_systems / nodes);
+    if (has_lost_gpus)
+        program_set_variable(spec->program, "SLURM_GPUS_ON_NODE", NULL);
     start->spec.data = memory_new(wafer__job_spec__get_packed_size(spec));
     start->spec.len = wafer__job_spec__pack(spec, start->spec.data);
     wafer__job_spec__free_unpacked(spec, NULL);
@@ -109,7 +117,7 @@ void gang_send_start(struct core *core, const struct job *job, const Wafer__Star
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     Wafer__Gang gang = WAFER__GANG__INIT;
     Wafer__StartJob own = *start;
-    owned(free) uint8_t *resized = resize_nodes(job, &own);
+    owned(free) uint8_t *resized = resize_nodes(core, job, &own);
     owned(strings_done) struct strings addresses = { NULL, 0 };
 
     for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i)) {

@@ -133,6 +133,8 @@ uint32_t fabric_whole_systems(const struct pool *pool, const struct job *job)
     uint32_t nodes = program_whole_nodes(job->spec->message), most = job_systems_wanted(job);
     struct quota_limits limits[QUOTA_KINDS];
 
+    if (pool->is_cpu) /* its fallback, where a node is one system */
+        return nodes;
     quotas_limits(pool->core, &party, limits);
     for (enum quota_kind kind = 0; kind < QUOTA_KINDS; kind++)
         most = limits[kind].systems < most ? limits[kind].systems : most;
