@@ -54,6 +54,9 @@ exclusive_gets() {
 exclusive_gets 'gpu 4 0,1,2,3' && exclusive_gets 'gpu 4 0,1,2,3' --gres=gpu:1 && exclusive_gets cpu -p cpu && exclusive_gets 'gpu 2 0,1' -N 2 &&
     exclusive_gets cpu -N 5 && run 0 system drain g2 --reason test && exclusive_gets 'gpu 3 0,2,3' && run 0 system undrain g2
 ok 'and gets its usable GPUs, unless it names the queue of CPUs'
+"$ours/sbatch" -Q -W -o all.out --exclusive -n 1 --gpus-per-task 2 --wrap 'srun printenv SLURM_GPUS_ON_NODE CUDA_VISIBLE_DEVICES' &&
+    same "$(xargs <all.out)" '2 0,1'
+ok 'its step counts only the GPUs of its tasks, as under Slurm'
 
 policies=${site%/*}
 quota() {

@@ -104,18 +104,24 @@ static void describe_step(const struct srun *self)
 static void describe_task(const struct srun *self, const struct remote_task *task)
 {
     owned(buffer_done) struct buffer ranks = BUFFER_EMPTY;
+    uint32_t gpus = self->step.nodes[task->node]->gpus;
+    uint64_t bound_gpus = 0; /* the step's GPUs on this node, if each task has its own */
 
-    for (uint32_t i = 0; i < self->step.task_count; i++)
-        if (self->tasks[i].node == task->node)
-            buffer_format(&ranks, "%s%u", ranks.length ? "," : "", i);
+    for (uint32_t i = 0; i < self->step.task_count; i++) {
+        if (self->tasks[i].node != task->node)
+            continue;
+        buffer_format(&ranks, "%s%u", ranks.length ? "," : "", i);
+        bound_gpus += self->options.shares_gpus ? 0 : self->options.gpus_per_task;
+    }
     owned(free) char *text = buffer_text(&ranks);
     setenv("SLURM_GTIDS", text, true);
     variables_set("SLURM_PROCID", "%u", task->rank);
     variables_set("SLURM_LOCALID", "%u", task->local);
     variables_set("SLURM_NODEID", "%u", task->node);
     setenv("SLURMD_NODENAME", self->step.nodes[task->node]->name, true);
-    if (self->step.nodes[task->node]->gpus)
-        variables_set("SLURM_GPUS_ON_NODE", "%u", self->step.nodes[task->node]->gpus);
+    if (gpus)
+        variables_set("SLURM_GPUS_ON_NODE", "%u",
+                      bound_gpus && bound_gpus < gpus ? (uint32_t)bound_gpus : gpus);
 }
 
 /* Steps that run at the same time get different GPUs, as they get different CPUs. */
