@@ -15,6 +15,7 @@
 #include "gpu/devices.h"
 #include "io/files.h"
 #include "io/shell_state.h"
+#include "io/system.h"
 #include "model/limits.h"
 #include "model/program.h"
 #include "model/program_resources.h"
@@ -221,6 +222,17 @@ static char *unrecorded_names(const struct buffer *entries, const Wafer__Program
     return names.length ? buffer_text(&names) : NULL;
 }
 
+static void add_command_path(const Wafer__Program *program, struct buffer *entries)
+{
+    const char *search = program_variable(program, "PATH");
+
+    if (!search || !program->n_command || strchr(program->command[0], '/'))
+        return;
+    owned(free) char *found = executable_find(search, program->command[0]);
+    if (found && *found == '/')
+        add_entry(entries, COMMAND_PATH_VARIABLE, found);
+}
+
 void private_env_store_environment(const struct command *command, const char *directory,
                                    Wafer__Program *program)
 {
@@ -232,6 +244,8 @@ void private_env_store_environment(const struct command *command, const char *di
     if (program->env_file || program_variable(program, ENVIRONMENT_FILE_VARIABLE))
         return;
     add_all(command, &entries);
+    owned(free) char *names = unrecorded_names(&entries, program);
+    add_command_path(program, &entries);
     /* A request with --key must be the same from every shell. */
     buffer_format(&request, "%s\n%s\n%s", key ? key : "", command->socket_path, program->workdir);
     files_make_parents(AT_FDCWD, parent);
@@ -248,8 +262,7 @@ void private_env_store_environment(const struct command *command, const char *di
         return;
     }
     program_set_variable(program, ENVIRONMENT_NAMES_VARIABLE,
-                         key ? text_copy("those of your shell")
-                             : unrecorded_names(&entries, program));
+                         key ? text_copy("those of your shell") : TAKE(names));
     program_set_variable(program, ENVIRONMENT_FILE_VARIABLE, TAKE(path));
 }
 

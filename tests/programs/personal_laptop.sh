@@ -52,6 +52,13 @@ variables="$variables PATH=/home/ada/venv/bin:/opt/waferd:/usr/bin:/bin" &&
     same "$(attempts venv | jq 'map(select(. > 1)) | length <= 2')" true &&
     run 1 run --snapshot --name typo --gpus 1 trianer && err_has 'FAILED: on host ' && is typo .cause CONFIG && is typo .attempt 2
 ok 'a sweep avoids a host that lacks its environment; a command that no host has fails'
+printf '#!/home/ada/venv/bin/trainer\n' >"$ada/code/script" && chmod +x "$ada/code/script" &&
+    run 1 run --snapshot --host two ./script && err_has 'interpreter /home/ada/venv/bin/trainer' && ! err_has 'not stored' && rm "$ada/code/script"
+ok 'a script whose interpreter is missing leaves no files on the host'
+ln -s /bin/true "$ada/venv/bin/true" && run 0 run --snapshot --host one true && ! err_has 'at submission' &&
+    run 0 run --snapshot --host two true && err_has 'true was /home/ada/venv/bin/true at submission, but two lacks that file and runs /usr/bin/true'
+ok 'a command that resolves to another file on its host gets a warning'
+rm -f "$ada/venv/bin/true"
 run 0 run -d --snapshot --name wide --gpus 3 true && err_has 'cannot start as submitted' && run 0 cancel wide &&
     run 0 system drain two && is_drained=$(wafer system ls -o json | jq -c '[.items[] | select(.drained) | .host] | unique') &&
     same "$is_drained" '["two"]' && run 0 system undrain two

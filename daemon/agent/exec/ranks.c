@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <string.h>
@@ -21,6 +22,7 @@
 #include "io/files.h"
 #include "io/shell_state.h"
 #include "io/system.h"
+#include "model/program_resources.h"
 #include "net/channel.h"
 #include "spool/limits.h"
 #include "spool/mpi.h"
@@ -150,15 +152,42 @@ static int spawn(struct ranks *ranks, const char *path, char **arguments,
     close(out[1]);
     close(err[1]);
     close(result[1]);
+    ssize_t length = read(result[0], &error, sizeof(error));
+    close(result[0]);
+    if (length == sizeof(error)) { /* the program never ran, so this process is no rank */
+        close(out[0]);
+        close(err[0]);
+        waitpid(rank->pid, NULL, 0);
+        rank->pid = 0;
+        return cannot_execute(path, error, diag);
+    }
     fcntl(out[0], F_SETFL, O_NONBLOCK);
     fcntl(err[0], F_SETFL, O_NONBLOCK);
     rank->streams[0] = (struct stream){ .fd = out[0], .rank = rank->number };
     rank->streams[1] = (struct stream){ .fd = err[0], .rank = rank->number, .is_error = true };
     ranks->count++;
     ranks->alive++;
-    ssize_t length = read(result[0], &error, sizeof(error));
-    close(result[0]);
-    return length == sizeof(error) ? cannot_execute(path, error, diag) : 0;
+    return 0;
+}
+
+/* If a host lacks the submitter's virtual environment, PATH may still lead to a system's python3.
+ */
+static void warn_of_other_command(const struct attempt *attempt, const struct strings *variables,
+                                  struct job_log *job_log)
+{
+    const Wafer__Program *program = attempt->spec->program;
+    const char *submitted = environment_get(variables, COMMAND_PATH_VARIABLE);
+    char host[HOST_NAME_MAX + 1] = "";
+
+    if (!submitted || !program->n_command || access(submitted, X_OK) == 0 ||
+        strcmp(basename(submitted), program->command[0]) != 0)
+        return;
+    owned(free) char *found =
+        executable_find(environment_get(variables, "PATH"), program->command[0]);
+    gethostname(host, sizeof(host) - 1);
+    if (found)
+        job_log_warn(job_log, "%s was %s at submission, but %s lacks that file and runs %s",
+                     program->command[0], submitted, host, found);
 }
 
 /* The first host warns, with the command and the PATH of its first process. */
@@ -229,8 +258,10 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
                          : wrapper_count ? arguments.items[wrapper_count]
                                          : path,
                          attempt->launch->pool);
-        if (rank == 0)
+        if (rank == 0) {
+            warn_of_other_command(attempt, &variables, job_log);
             warn_of_mpi(attempt, &variables, job_log);
+        }
         ranks->items[rank].number = attempt->first_rank + rank;
         r = spawn(ranks, path, arguments.items, &variables, input, attempt->launch->n_inherited > 0,
                   diag);

@@ -13,6 +13,8 @@
  * can do without; and the names to mention if it does. */
 #define ENVIRONMENT_FILE_VARIABLE  "WAFER_ENV_FILE"
 #define ENVIRONMENT_NAMES_VARIABLE "WAFER_ENV_NAMES"
+/* In that file: where PATH led the command at submission. */
+#define COMMAND_PATH_VARIABLE "WAFER_COMMAND_PATH"
 
 /* An entry of program.env, or NULL. */
 const char *program_variable(const Wafer__Program *program, const char *name);
