@@ -149,12 +149,15 @@ static int gather_part(struct fetch *self, int staging, const char *part, const 
         !S_ISDIR(status.st_mode) || unlinkat(parent, basename(part), AT_REMOVEDIR) == 0)
         return 0;
     if (!below) {
+        owned(free) char *normal = destination ? normal_path(destination) : NULL;
         set_exit(self,
                  message_fail(self->command, EXIT_CANNOT_CREATE,
                               "job %s wrote to %s, which is not below the current directory" HINT
                               "fetch from a directory above it, or run 'wafer ckpt export %s DIR'",
                               job_id_text(self->job).text,
-                              destination ? destination : "a directory named by a variable",
+                              !normal   ? "a directory named by a variable"
+                              : *normal ? normal
+                                        : "/",
                               job_id_text(self->job).text));
         return 0;
     }
@@ -259,6 +262,9 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
                      has_files ? "its files may be incomplete" : "has no files yet");
         if (!has_files)
             return 0;
+    } else if (job->state != WAFER__JOB__STATE__SUCCEEDED) {
+        message_note(self->command, "warning: job %s ended as %s, so its files may be incomplete",
+                     id, job_state_name(job->state));
     }
     struct command export = *self->command;
     export.targets = (const char *[]){ id, directory };

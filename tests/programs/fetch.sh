@@ -35,6 +35,9 @@ run 0 run --name plain --array 4-5 --output-dir 'o${WAFER_ARRAY_INDEX}' sh -c 'e
     run 0 fetch plain && same "$(files)" './o4/f ./o5/f' && rm -r o4 o5 && run 0 run --name bare true && run 2 fetch bare
 ok 'a job without a snapshot has its output directory fetched'
 
+run 1 run --snapshot --name broken sh -c 'echo half >half; exit 3' && run 0 fetch broken && err_has 'ended as FAILED' && rm half
+ok 'the files of a failed job are fetched with a warning'
+
 mkdir out && run 0 run --snapshot --name train --output-dir out sh -c 'echo new >out/model' &&
     run 0 run --after afterok:train true && err_has 'will not find its outputs' && run 0 run --after afterok:bare true && ! err_has 'will not find'
 ok 'a dependency on a snapshot job gets a warning'
