@@ -46,6 +46,8 @@ function details({ job, command, workdir }, isPersonal) {
     Labels: Object.entries(job.labels).map((pair) => pair.join('=')).join(', '),
     'Working directory': code(workdir),
     'Output directory': code(job.output_dir),
+    'Checkpoint in place': job.checkpoint && job.checkpoint.in_place &&
+      `${job.checkpoint.in_place.id}, on ${job.checkpoint.in_place.host}`,
     'Files not stored': job.unstored_files,
     'Data label': (!isPersonal || job.class !== 'internal' || job.categories.length > 0) &&
       [job.class, job.categories.join(',')].filter(Boolean).join('+'),

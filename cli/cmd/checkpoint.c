@@ -23,6 +23,8 @@ static const char *state_name(const Wafer__Checkpoint *checkpoint)
     const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(
         &wafer__checkpoint__state__descriptor, (int)checkpoint->state);
 
+    if (checkpoint->directory)
+        return "in place";
     return checkpoint->has_state && value ? value->name : NULL;
 }
 
@@ -81,6 +83,15 @@ const struct noun checkpoint_noun = {
     .sentence = sentence_of,
 };
 
+/* Where a checkpoint in place is, or else its detail. The caller frees it. */
+static char *detail_of(const Wafer__Checkpoint *checkpoint)
+{
+    if (!checkpoint->directory)
+        return text_copy(checkpoint->detail);
+    return text_format("%s%s%s on %s", checkpoint->detail ? checkpoint->detail : "",
+                       checkpoint->detail ? "; " : "", checkpoint->directory, checkpoint->host);
+}
+
 static void print_table(const struct command *command, const ProtobufCMessage *message)
 {
     const Wafer__CheckpointList *list = (const Wafer__CheckpointList *)message;
@@ -93,10 +104,13 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
     int64_t bytes = 0;
 
-    for (size_t i = 0; i < list->n_items; i++) {
-        const Wafer__Checkpoint *checkpoint = list->items[i];
+    for (size_t i = 0, other = 0; i < list->n_items || other < list->n_in_place;) {
+        bool is_stored = other == list->n_in_place ||
+                         (i < list->n_items && list->items[i]->step <= list->in_place[other]->step);
+        const Wafer__Checkpoint *checkpoint = is_stored ? list->items[i++] : list->in_place[other++];
+        owned(free) char *detail = detail_of(checkpoint);
 
-        bytes += checkpoint->bytes;
+        bytes += is_stored ? checkpoint->bytes : 0;
         table_cell(table, STYLE_NONE, checkpoint->id);
         table_cell(table, STYLE_NONE,
                    checkpoint->has_attempt ? units_grouped(checkpoint->attempt).text : NULL);
@@ -114,12 +128,16 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
                    checkpoint->created_at
                        ? units_time(checkpoint->created_at->us, command->utc).text
                        : NULL);
-        table_cell(table, STYLE_NONE, checkpoint->detail);
+        table_cell(table, STYLE_NONE, detail);
     }
-    if (list->n_items)
+    if (list->n_items || list->n_in_place)
         table_print(table, !command_has(command, FLAG_NO_HEADER));
     owned(free) char *count = noun_count(message, "checkpoint");
-    output_line(command, "%s, %s", count, units_bytes(bytes).text);
+    if (list->n_in_place)
+        output_line(command, "%s in the vault, %s; %zu in place", count, units_bytes(bytes).text,
+                    list->n_in_place);
+    else
+        output_line(command, "%s, %s", count, units_bytes(bytes).text);
     if (list->has_snapshot_bytes)
         output_line(command, "code snapshot, %s: %s", units_bytes(list->snapshot_bytes).text,
                     command_has(command, FLAG_DRY_RUN) ? "would be deleted" : "deleted");
@@ -128,14 +146,18 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
 static void print_page(const struct command *command, const Wafer__Checkpoint *checkpoint)
 {
     page_heading(command, state_style(checkpoint), "checkpoint %s  %s%s", checkpoint->id,
-                 checkpoint->has_state ? state_name(checkpoint) : "-",
+                 state_name(checkpoint) ? state_name(checkpoint) : "-",
                  checkpoint->pinned ? "  pinned" : "");
     page_format(command, "job", "%" PRIu64 "  attempt %" PRIu32, checkpoint->job,
                 checkpoint->attempt);
     if (checkpoint->has_lineage && checkpoint->lineage != checkpoint->job)
         page_format(command, "lineage", "%" PRIu64, checkpoint->lineage);
     page_field(command, "step", checkpoint->has_step ? units_grouped(checkpoint->step).text : NULL);
-    page_format(command, "size", "%s in %" PRIu32 " shard%s", units_bytes(checkpoint->bytes).text,
+    if (checkpoint->directory)
+        page_format(command, "size", "%s, only in %s on %s", units_bytes(checkpoint->bytes).text,
+                    checkpoint->directory, checkpoint->host);
+    else
+        page_format(command, "size", "%s in %" PRIu32 " shard%s", units_bytes(checkpoint->bytes).text,
                 checkpoint->shards, checkpoint->shards == 1 ? "" : "s");
     if (checkpoint->metric)
         page_field(command, "metric", units_decimal(checkpoint->metric->micro, 4).text);
@@ -182,6 +204,8 @@ static int prune_job(struct connection *connection, Wafer__Request *request,
     }
     for (size_t i = 0; i < list->n_items; i++)
         MESSAGE_APPEND(*all, items, MESSAGE_COPY(list->items[i]));
+    for (size_t i = 0; i < list->n_in_place; i++)
+        MESSAGE_APPEND(*all, in_place, MESSAGE_COPY(list->in_place[i]));
     (*all)->total += list->total;
     (*all)->has_snapshot_bytes |= list->has_snapshot_bytes;
     (*all)->snapshot_bytes += list->snapshot_bytes;
@@ -263,6 +287,8 @@ static int each_checkpoint(const struct command *command, Wafer__Request *reques
                 request->body_case == WAFER__REQUEST__BODY_CHECKPOINT_VERIFY)
                 failed = EXIT_DIFFERENT; /* it did what was asked, and that is the answer */
         }
+        for (size_t j = 0; response && j < response->checkpoints->n_in_place; j++)
+            print(command, response->checkpoints->in_place[j], words.count > 1);
         if (failed && connection_is_broken(connection))
             exit = failed;
         worst = worst ? worst : failed;

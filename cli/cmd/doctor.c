@@ -1,15 +1,18 @@
 /* doctor — what waferd-doctor found, which has what it takes to look; it needs no controller. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "cli/client/helper.h"
+#include "cli/personal/status.h"
 #include "cli/probe/probe.h"
 #include "cli/options/message.h"
 #include "cli/options/personal.h"
 #include "cli/options/run.h"
 #include "cli/view/output.h"
+#include "model/message.h"
 #include "view.pb-c.h"
 
 static void doctor_arguments(const struct command *command, const char *arguments[static 8])
@@ -79,6 +82,25 @@ static void print_plain(const Wafer__Doctor *doctor)
     }
 }
 
+/* Only the running controller knows whether a personal vault can free anything more. */
+static void check_personal_vault(const struct command *command, Wafer__Doctor *doctor)
+{
+    owned(connection_close) struct connection *connection = NULL;
+    bool is_running = false;
+
+    for (size_t i = 0; i < doctor->n_items; i++)
+        is_running |= strcmp(doctor->items[i]->check, "service") == 0 &&
+                      doctor->items[i]->verdict == WAFER__FINDING__VERDICT__OK;
+    if (!is_running || connection_open(command, &connection) || !status_vault(connection).is_full)
+        return;
+    Wafer__Finding *finding = message_create(&wafer__finding__descriptor);
+    finding->check = text_copy("vault");
+    finding->verdict = WAFER__FINDING__VERDICT__WARN;
+    finding->text = text_copy("it is over its limit, so backups are skipped");
+    finding->remedy = text_copy("see STORAGE in wafer-up(1)");
+    MESSAGE_APPEND(doctor, items, finding);
+}
+
 static int examine_site(const struct command *command, Wafer__Doctor **ret)
 {
     ProtobufCMessage *answer = NULL;
@@ -107,6 +129,8 @@ static int examine_site(const struct command *command, Wafer__Doctor **ret)
     doctor_arguments(&chosen, arguments);
     int exit = helper_run(command, "waferd-doctor", arguments, &wafer__doctor__descriptor, &answer);
     *ret = (Wafer__Doctor *)answer;
+    if (!exit && *ret && personal.site_file)
+        check_personal_vault(command, *ret);
     return exit;
 }
 

@@ -1,4 +1,4 @@
-/* export — a checkpoint, copied out of the controller's vault. */
+/* export — a checkpoint, copied out of the controller's vault or the directory that has it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "archive/archive.h"
+#include "archive/in_place.h"
 #include "base/cleanup.h"
 #include "base/digest.h"
 #include "base/duration.h"
@@ -32,6 +33,8 @@ struct export
     Wafer__CheckpointTarget target;
     Wafer__Manifest *manifest;
     int64_t copied_bytes, shown_us;
+    bool is_in_place;
+    struct in_place found;         /* its files, if it is in place */
     bool with_metadata;            /* the controller then checks the digests */
     struct extraction *extraction; /* of a program's files; NULL: shards are copied as they are */
 };
@@ -54,6 +57,7 @@ static int ask(struct export *export, const uint32_t *shard, uint64_t offset)
     body.shard = shard ? *shard : 0;
     body.offset = offset;
     body.has_metadata = body.metadata = export->with_metadata;
+    body.has_in_place = body.in_place = export->is_in_place;
     request.body_case = WAFER__REQUEST__BODY_CHECKPOINT_READ;
     request.checkpoint_read = &body;
     return connection_send(export->connection, &request);
@@ -188,15 +192,50 @@ static int extract_files(struct export *export)
     return exit;
 }
 
+static int cannot_use_originals(const struct export *export, const struct diag *diag)
+{
+    const Wafer__CheckpointState *checkpoint = export->manifest->checkpoint;
+
+    return message_fail(export->command, EXIT_IO,
+                        "checkpoint %" PRIu64 "@%" PRIu64
+                        " has no backup, and was left in %s on %s: %s",
+                        checkpoint->job, checkpoint->step, checkpoint->originals->directory,
+                        checkpoint->originals->host, diag->text);
+}
+
+static int copy_originals(const struct export *export)
+{
+    const struct in_place_copy copy = { .to = export->dir, .sync = true };
+    size_t lost_count = export->found.lost_count;
+    struct diag diag;
+
+    if (in_place_copy(export->manifest->checkpoint->originals, &export->found, &copy, &diag) < 0)
+        return cannot_use_originals(export, &diag);
+    if (lost_count)
+        message_note(export->command,
+                     "warning: the save is complete, but the export lacks %zu other file%s that "
+                     "changed after it",
+                     lost_count, lost_count == 1 ? "" : "s");
+    return 0;
+}
+
+static int write_checkpoint(struct export *export)
+{
+    if (export->is_in_place)
+        return copy_originals(export);
+    return export->manifest->resume->archive ? extract_files(export) : write_files(export);
+}
+
 /* Of the latest attempt, because a rollback abandons the higher steps of an earlier one. */
 static const Wafer__Checkpoint *newest_of(const Wafer__CheckpointList *list)
 {
     const Wafer__Checkpoint *newest = NULL;
 
-    for (size_t i = 0; i < list->n_items; i++) {
-        const Wafer__Checkpoint *each = list->items[i];
-        if (each->state >= WAFER__CHECKPOINT__STATE__WRITTEN &&
-            each->state <= WAFER__CHECKPOINT__STATE__VERIFIED &&
+    for (size_t i = 0; i < list->n_items + list->n_in_place; i++) {
+        const Wafer__Checkpoint *each =
+            i < list->n_items ? list->items[i] : list->in_place[i - list->n_items];
+        if ((each->directory || (each->state >= WAFER__CHECKPOINT__STATE__WRITTEN &&
+                                 each->state <= WAFER__CHECKPOINT__STATE__VERIFIED)) &&
             (!newest || each->attempt > newest->attempt ||
              (each->attempt == newest->attempt && each->step > newest->step)))
             newest = each;
@@ -215,7 +254,11 @@ static int check_newest(struct export *export, const char *name, Wafer__Target *
     if (exit)
         return exit;
     const Wafer__Job *job = response ? response->show->job : NULL;
-    if (newest && !(job && result_is_unstored(job->unstored_files)))
+    if (newest && job && job->unstored_files && strstr(job->unstored_files, UNSTORED_LINK))
+        message_note(export->command, "warning: the export lacks the files in " UNSTORED_LINK);
+    const Wafer__Checkpoint *in_place = job && job->checkpoint ? job->checkpoint->in_place : NULL;
+    if (newest &&
+        ((in_place && in_place->is_result) || !(job && result_is_unstored(job->unstored_files))))
         return 0;
     if (!job || !job->output_dir || !job->output_host)
         return message_fail(export->command, EXIT_NOTHING_MATCHED, "job %s has no checkpoint",
@@ -251,7 +294,7 @@ static int find_newest(struct export *export, const char *job)
         if (exit)
             break;
         const Wafer__Checkpoint *newest = newest_of(response->checkpoints);
-        if (newest && newest->state != WAFER__CHECKPOINT__STATE__VERIFIED &&
+        if (newest && !newest->directory && newest->state != WAFER__CHECKPOINT__STATE__VERIFIED &&
             connection_now_us() <= deadline_us)
             continue;
         exit = check_newest(export, job, &target, newest);
@@ -280,6 +323,7 @@ static int choose_form(struct export *export)
     owned(response_free) Wafer__Response *response = NULL;
     int exit = show(export, &response);
 
+    export->is_in_place = !exit && response->checkpoints->n_in_place == 1;
     export->with_metadata = !exit && response->checkpoints->n_items == 1 &&
                             response->checkpoints->items[0]->has_stored_bytes;
     return exit;
@@ -291,9 +335,11 @@ static int tell(struct export *export)
     owned(response_free) Wafer__Response *response = NULL;
     int exit = show(export, &response);
 
-    if (exit || response->checkpoints->n_items != 1)
+    if (exit || response->checkpoints->n_items + response->checkpoints->n_in_place != 1)
         return exit;
-    const Wafer__Checkpoint *checkpoint = response->checkpoints->items[0];
+    const Wafer__Checkpoint *checkpoint = response->checkpoints->n_items
+                                              ? response->checkpoints->items[0]
+                                              : response->checkpoints->in_place[0];
     if (!noun_print_item(export->command, &checkpoint_noun, &checkpoint->base, false) &&
         !command_has(export->command, FLAG_QUIET))
         output_line(export->command, "checkpoint %s: %s in %s", checkpoint->id,
@@ -312,7 +358,7 @@ static int update_directory(struct export *export)
     if (mkdir(staging, 0700) < 0)
         return cannot_write(export, directory);
     export->dir = staging;
-    int exit = export->manifest->resume->archive ? extract_files(export) : write_files(export);
+    int exit = write_checkpoint(export);
     export->dir = directory;
     owned(fd_close) int from = open(staging, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     owned(fd_close) int to = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -325,10 +371,64 @@ static int update_directory(struct export *export)
     return exit ? exit : tell(export);
 }
 
+static int write_directory(struct export *export)
+{
+    connection_catch_interrupt(); /* it would leave half a checkpoint */
+    int error = mkdir(export->dir, 0700) < 0 ? errno : 0;
+
+    if (error == EEXIST && command_has(export->command, FLAG_UPDATE))
+        return update_directory(export);
+    if (error)
+        return message_fail(export->command, EXIT_CANNOT_CREATE, "cannot write '%s': %s%s",
+                            export->dir, strerror(error),
+                            error == EEXIST ? HINT "--update adds the checkpoint's files to it"
+                                            : "");
+    int exit = write_checkpoint(export);
+    if (exit)
+        files_remove_tree(AT_FDCWD, export->dir);
+    return exit ? exit : tell(export);
+}
+
+static int export_checkpoint(struct export *export)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit = ask(export, NULL, 0);
+    struct diag diag;
+
+    if (!exit)
+        exit = receive_part(export, &response);
+    if (exit)
+        return exit;
+    export->manifest = response->checkpoint_part->manifest;
+    if (!export->manifest)
+        return message_fail(export->command, EXIT_PROTOCOL, "the controller sent no manifest");
+    /* Of several epochs the newest was meant; from now on it is this one. */
+    export->target.has_epoch = true;
+    export->target.epoch = export->manifest->checkpoint->fence->epoch;
+    const Wafer__Originals *originals = export->manifest->checkpoint->originals;
+    export->is_in_place = originals != NULL;
+    if (originals && in_place_scan(originals, &export->found, &diag) < 0)
+        return cannot_use_originals(export, &diag);
+    exit = write_directory(export);
+    in_place_donep(&export->found);
+    return exit;
+}
+
+/* A personal vault may free a backup while it is being exported. This takes a new connection,
+ * because the old one may have unread replies. */
+static bool was_freed(struct export *export, struct connection **connection)
+{
+    connection_closep(connection);
+    *connection = NULL;
+    if (connection_open(export->command, connection))
+        return false;
+    export->connection = *connection;
+    return choose_form(export) == 0 && export->is_in_place;
+}
+
 int run_ckpt_export(const struct command *command)
 {
     owned(connection_close) struct connection *connection = NULL;
-    owned(response_free) Wafer__Response *response = NULL;
     struct export export = { .command = command, .dir = command->targets[1] };
     int exit = noun_check_columns(command, &checkpoint_noun);
     bool has_step = strchr(command->targets[0], '@') != NULL;
@@ -343,28 +443,13 @@ int run_ckpt_export(const struct command *command)
         exit = find_newest(&export, command->targets[0]);
     if (!exit)
         exit = choose_form(&export);
-    if (!exit)
-        exit = ask(&export, NULL, 0);
-    if (!exit)
-        exit = receive_part(&export, &response);
     if (exit)
         return exit;
-    export.manifest = response->checkpoint_part->manifest;
-    if (!export.manifest)
-        return message_fail(command, EXIT_PROTOCOL, "the controller sent no manifest");
-    /* Of several epochs the newest was meant; from now on it is this one. */
-    export.target.has_epoch = true;
-    export.target.epoch = export.manifest->checkpoint->fence->epoch;
-    connection_catch_interrupt(); /* it would leave half a checkpoint */
-    int error = mkdir(export.dir, 0700) < 0 ? errno : 0;
-    if (error == EEXIST && command_has(command, FLAG_UPDATE))
-        return update_directory(&export);
-    if (error)
-        return message_fail(
-            command, EXIT_CANNOT_CREATE, "cannot write '%s': %s%s", export.dir, strerror(error),
-            error == EEXIST ? HINT "--update adds the checkpoint's files to it" : "");
-    exit = export.manifest->resume->archive ? extract_files(&export) : write_files(&export);
-    if (exit)
-        files_remove_tree(AT_FDCWD, export.dir);
-    return exit ? exit : tell(&export);
+    bool was_stored = !export.is_in_place;
+    exit = export_checkpoint(&export);
+    if (!was_stored || (exit != EXIT_NOTHING_MATCHED && exit != EXIT_IO) ||
+        !was_freed(&export, &connection))
+        return exit;
+    message_note(command, "the vault has just freed this backup, so its original files are copied");
+    return export_checkpoint(&export);
 }

@@ -177,6 +177,7 @@ int run_up(const struct command *command)
         exit = describe(&own, &personal, site, connection, &status);
     if (!exit) {
         status_warn(command, site, &status);
+        status_report_vault(&own, connection);
         private_env_clean(&own, connection);
     }
     controller_warn_of_logout(command, site);

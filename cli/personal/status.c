@@ -290,3 +290,34 @@ void status_warn(const struct command *command, const Wafer__Site *site,
             message_note(command, "warning: no job can start in pool %s: %s", pool, why);
     }
 }
+
+Wafer__PersonalVault status_vault(struct connection *connection)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__QuotaShowRequest body = WAFER__QUOTA_SHOW_REQUEST__INIT;
+    int64_t deadline_us = connection_now_us() + 5 * SECOND_US;
+
+    request.body_case = WAFER__REQUEST__BODY_QUOTA_SHOW;
+    request.quota_show = &body;
+    for (;; connection_pause(connection, SECOND_US / 50)) {
+        owned(response_free) Wafer__Response *response = NULL;
+        if (connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_QUOTAS), &response) ||
+            !response->quotas->personal_vault)
+            return (Wafer__PersonalVault)WAFER__PERSONAL_VAULT__INIT;
+        if (response->quotas->personal_vault->is_settled || connection_now_us() > deadline_us)
+            return *response->quotas->personal_vault;
+    }
+}
+
+void status_report_vault(const struct command *command, struct connection *connection)
+{
+    const Wafer__PersonalVault vault = status_vault(connection);
+
+    if (vault.freed_backups)
+        message_note(command,
+                     "the vault was short of space, and has freed %llu backup%s since the "
+                     "controller started; see STORAGE in wafer-up(1)",
+                     (unsigned long long)vault.freed_backups, vault.freed_backups == 1 ? "" : "s");
+    if (vault.is_full)
+        message_note(command, "warning: the vault is over its limit, so backups are skipped");
+}

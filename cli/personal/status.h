@@ -27,6 +27,11 @@ void status_print(const struct command *command, const Wafer__Site *site,
 /* Warn of each pool in which no job can start. */
 void status_warn(const struct command *command, const Wafer__Site *site,
                  const struct status *status);
+/* All zero if the controller does not tell. Waits a few seconds for a vault that is freeing space.
+ */
+Wafer__PersonalVault status_vault(struct connection *connection);
+/* Say what the vault has freed since the controller started, and whether it is still full. */
+void status_report_vault(const struct command *command, struct connection *connection);
 
 bool system_is_connected(const Wafer__System *system);
 

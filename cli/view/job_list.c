@@ -88,8 +88,12 @@ static void add_checkpoint(struct table *table, const Wafer__Job *job, const Waf
 {
     const Wafer__Job__LastCheckpoint *checkpoint = job->checkpoint;
 
-    if (result_is_unstored(job->unstored_files))
+    if (checkpoint && checkpoint->in_place)
+        table_cell(table, STYLE_NONE, "in place");
+    else if (result_is_unstored(job->unstored_files))
         table_cell(table, STYLE_NONE, "skipped");
+    else if (job->unstored_files && strstr(job->unstored_files, UNSTORED_LINK))
+        table_cell(table, STYLE_NONE, "partial");
     else if (!checkpoint || !checkpoint->has_last_good_step)
         table_cell(table, STYLE_NONE, NULL);
     else if (checkpoint->has_verified && !checkpoint->verified)

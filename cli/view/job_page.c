@@ -197,9 +197,18 @@ static void print_checkpoint(const struct command *command, const Wafer__Job *jo
 {
     const Wafer__Job__LastCheckpoint *checkpoint = job->checkpoint;
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
+    const Wafer__Checkpoint *in_place = checkpoint ? checkpoint->in_place : NULL;
+    const char *name = in_place ? "backup" : "checkpoint";
 
+    if (in_place)
+        page_format(command, "checkpoint", "%s  step %s  %s  in place, in %s on %s", in_place->id,
+                    units_grouped(in_place->resume_step ? in_place->resume_step : in_place->step).text,
+                    units_bytes(in_place->bytes).text, in_place->directory, in_place->host);
     if (!checkpoint || !checkpoint->has_last_good_step) {
-        job_page_unsaved(command, "checkpoint", job);
+        if (in_place || (job->output_dir && !result_is_unstored(job->unstored_files) && !job_ended_unsaved(job)))
+            page_field(command, name, "none in the vault");
+        else
+            job_page_unsaved(command, name, job);
         return;
     }
     if (checkpoint->last_good_id)
@@ -211,7 +220,7 @@ static void print_checkpoint(const struct command *command, const Wafer__Job *jo
     int64_t age_s = checkpoint->at ? time(NULL) - checkpoint->at->us / SECOND_US : -1;
     if (job->output_dir && !job->ended_at && age_s >= 0)
         add_part(&value, "%s ago", units_ago(age_s).text);
-    print_parts(command, "checkpoint", &value);
+    print_parts(command, name, &value);
     if (checkpoint->at)
         page_time(command, "", checkpoint->at);
     job_page_unsaved(command, "", job);
@@ -324,7 +333,7 @@ static void print_result(const struct command *command, const Wafer__Job *job)
         add_part(&value, "out of memory");
     if (job->exit && job->exit->has_first_failure)
         add_part(&value, "first failure on rank %" PRIu32, job->exit->first_failure);
-    if (job->result && job->result->has_final_step)
+    if (job->result && job->result->has_final_step && !job->result->no_steps)
         add_part(&value, "final step %s", units_grouped(job->result->final_step).text);
     if (job->result && job->result->metric)
         add_part(&value, "metric %s",

@@ -70,6 +70,8 @@ bool job_ended_unsaved(const Wafer__Job *job)
     const Wafer__Job__LastCheckpoint *checkpoint = job->checkpoint;
     uint64_t good = checkpoint && checkpoint->has_last_good_step ? checkpoint->last_good_step : 0;
 
+    if (checkpoint && checkpoint->in_place)
+        good = checkpoint->in_place->step;
     if (job->state == WAFER__JOB__STATE__SUCCEEDED && job->exit && job->exit->has_code && !good)
         return false; /* the program keeps its results elsewhere */
     return job_state_is_terminal(job->state) && job->progress && job->progress->step > good;

@@ -23,8 +23,10 @@ static void refresh(const struct scenario *scenario, Wafer__CheckpointState *ori
 {
     for (size_t i = 0; i < scenario->journal.count; i++) {
         const Wafer__CheckpointState *next = scenario->journal.items[i]->checkpoint;
-        if (next && next->number == origin->number)
+        if (next && next->number == origin->number) {
             origin->state = next->state;
+            origin->has_in_place = origin->in_place = next->in_place;
+        }
     }
 }
 
@@ -55,7 +57,8 @@ void history_recall(const struct scenario *scenario, uint64_t id, struct history
         if (place == ret->facts.checkpoint_count)
             ret->facts.checkpoint_count++;
         ret->checkpoints[place] = record->checkpoint;
-        if (record->checkpoint->state == WAFER__CHECKPOINT__STATE__DELETED)
+        if (record->checkpoint->state == WAFER__CHECKPOINT__STATE__DELETED &&
+            !record->checkpoint->in_place)
             memmove(ret->checkpoints + place, ret->checkpoints + place + 1,
                     (--ret->facts.checkpoint_count - place) * sizeof(*ret->checkpoints));
     }

@@ -267,16 +267,30 @@ END_TEST
 
 /* ---- a personal vault that frees space ---- */
 
+static const struct map none = MAP_EMPTY;
+static const Wafer__Originals originals = {
+    .base = PROTOBUF_C_MESSAGE_INIT(&wafer__originals__descriptor), .directory = (char *)"/out"
+};
+#define INTACT .originals = &originals, .has_all = true, .has_every_path = true
+
+static uint64_t number_of(struct reclaim_candidate candidate)
+{
+    return candidate.checkpoint ? candidate.checkpoint->number : 0;
+}
+
 static const struct {
     const char *submission, *request, *end;
     bool may_go;
 } ended_jobs[] = {
     { OUTPUTS, NULL, "0s ended", true },
     { PROGRAM " checkpoint.dir=saves", NULL, "0s ended", false }, /* the vault has the only copy */
-    { OUTPUTS " retry.max=0", NULL, "0s ended cause=CONFIG", false },
+    { OUTPUTS " retry.max=0", NULL, "0s ended cause=CONFIG", true },
+    { OUTPUTS, "0s cancel job=1", "0s ended cause=CANCELLED", true },
     { OUTPUTS, "0s pin job=1 step=10", "0s ended", false },
     { OUTPUTS, "0s ask legal_hold target.job=1", "0s ended", false },
     { OUTPUTS, PROGRAM " hold=1 resume.init_from=1@10", "0s ended", false },
+    { OUTPUTS, OUTPUTS " hold=1", "0s ended", false }, /* that job will overwrite the files */
+    { OUTPUTS "-$WAFER_JOB_ID", OUTPUTS "-$WAFER_JOB_ID hold=1", "0s ended", true },
 };
 
 START_TEST(an_ended_job_loses_only_a_copy_that_nothing_needs)
@@ -286,20 +300,38 @@ START_TEST(an_ended_job_loses_only_a_copy_that_nothing_needs)
     if (ended_jobs[_i].request)
         run(ended_jobs[_i].request);
     run(ended_jobs[_i].end);
-    ck_assert(core_may_reclaim(core, ended(1)) == ended_jobs[_i].may_go);
+    ck_assert(core_may_reclaim(core, &(struct reclaim){ 1, ended(1), INTACT }) ==
+              ended_jobs[_i].may_go);
 }
 END_TEST
 
-START_TEST(the_final_checkpoint_stays_as_long_as_an_older_one)
+/* Checkpoint 1 is the older of two. */
+static const struct {
+    struct reclaim found;
+    bool may_go_while_running, may_go_afterwards;
+} directories[] = {
+    { { 2, INTACT }, true, true },
+    { { .number = 2 }, false, false },                /* the directory is gone */
+    { { 2, .originals = &originals }, false, false }, /* it lacks another file */
+    { { 2, .originals = &originals, .has_every_path = true }, true, false }, /* a log has grown */
+    { { 2, .has_private_files = true }, false, false },
+    { { .number = 1 }, true, true }, /* the program has removed it */
+    { { 1, .is_announced = true }, false, false },
+    { { 1, .is_announced = true, .originals = &originals }, true, true },
+    { { 1, .has_private_files = true }, true, false },
+};
+
+START_TEST(a_backup_goes_only_if_a_plain_run_would_have_nothing_more)
 {
+    struct reclaim found = directories[_i].found;
+
     start(OUTPUTS);
     store(10, true);
     store(20, true);
-    run("0s pin job=1 step=10");
+    ck_assert(core_may_reclaim(core, &found) == directories[_i].may_go_while_running);
     run("0s ended");
-    ck_assert(!core_may_reclaim(core, ended(1)));
-    run("0s unpin job=1 step=10");
-    ck_assert(core_may_reclaim(core, ended(1)));
+    found.ended = ended(1);
+    ck_assert(core_may_reclaim(core, &found) == directories[_i].may_go_afterwards);
 }
 END_TEST
 
@@ -322,7 +354,7 @@ START_TEST(a_running_job_loses_only_checkpoints_that_are_kept_by_default)
         store(step, true);
     if (running_jobs[_i].request)
         run(running_jobs[_i].request);
-    ck_assert_uint_eq(core_older_checkpoint(core), running_jobs[_i].checkpoint);
+    ck_assert_uint_eq(number_of(core_older_checkpoint(core, &none)), running_jobs[_i].checkpoint);
 }
 END_TEST
 
@@ -334,7 +366,7 @@ START_TEST(a_modelled_job_keeps_its_checkpoints)
         run("0s manifest checkpoint=now");
         run("0s verified checkpoint=now");
     }
-    ck_assert_uint_eq(core_older_checkpoint(core), 0);
+    ck_assert_uint_eq(number_of(core_older_checkpoint(core, &none)), 0);
 }
 END_TEST
 
@@ -348,10 +380,10 @@ START_TEST(the_newest_checkpoint_goes_last_and_only_if_nothing_needs_it)
 {
     start(OUTPUTS);
     store(10, true);
-    ck_assert_uint_eq(core_older_checkpoint(core), 0);
-    ck_assert_uint_eq(core_largest_backup(core, 0), 1);
+    ck_assert_uint_eq(number_of(core_older_checkpoint(core, &none)), 0);
+    ck_assert_uint_eq(number_of(core_largest_backup(core, 0, &none)), 1);
     run(reasons_to_keep_the_newest[_i]);
-    ck_assert_uint_eq(core_largest_backup(core, 0), 0);
+    ck_assert_uint_eq(number_of(core_largest_backup(core, 0, &none)), 0);
 }
 END_TEST
 
@@ -359,7 +391,7 @@ START_TEST(the_only_copy_of_a_save_stays)
 {
     start(OUTPUTS);
     store(10, false);
-    ck_assert_uint_eq(core_largest_backup(core, 0), 0);
+    ck_assert_uint_eq(number_of(core_largest_backup(core, 0, &none)), 0);
 }
 END_TEST
 
@@ -396,10 +428,15 @@ START_TEST(a_job_whose_last_backup_was_reclaimed_has_an_unstored_result)
 {
     start(OUTPUTS);
     store(10, true);
-    scenario->input = (struct input){ .type = INPUT_DISPOSAL, .disposal.spare = 1 };
+    scenario->input = (struct input){ .type = INPUT_DISPOSAL,
+                                      .disposal.reclaim = &(struct reclaim){ 1, INTACT } };
     step(scenario);
+    run("0s deleted checkpoint=1");
     run("0s ended");
     ck_assert_ptr_nonnull(ended(1)->view->unstored_files);
+    ck_assert(ended(1)->view->checkpoint->in_place->is_result);
+    run(PROGRAM " resume.init_from=1 facts=1");
+    refused("0s pin job=1 step=10", "has no backup");
 }
 END_TEST
 
@@ -431,7 +468,8 @@ int main(void)
     tcase_add_test(tcase, a_snapshot_stays_while_an_active_job_runs_from_it);
     tcase_add_loop_test(tcase, an_ended_job_loses_only_a_copy_that_nothing_needs, 0,
                         ELEMENTS(ended_jobs));
-    tcase_add_test(tcase, the_final_checkpoint_stays_as_long_as_an_older_one);
+    tcase_add_loop_test(tcase, a_backup_goes_only_if_a_plain_run_would_have_nothing_more, 0,
+                        ELEMENTS(directories));
     tcase_add_loop_test(tcase, a_running_job_loses_only_checkpoints_that_are_kept_by_default, 0,
                         ELEMENTS(running_jobs));
     tcase_add_test(tcase, a_modelled_job_keeps_its_checkpoints);

@@ -8,7 +8,8 @@
  * Words of a file: torn (a truncated ZIP file), zip (a whole one), appended, changed=TIME,
  * to=TARGET. Of a stored one: guessed, announced, step=N. Of a restart: ended=TIME, complete=TIME,
  * back=N, no_guess, free=BYTES, writing (the newest save was open), cut_off, rollback, hosts,
- * one_disk, shared. With the word step, the result has the step too. */
+ * one_disk, shared, resume_args, in_place=TIME (of the save of a checkpoint in place). With the
+ * word step, the result has the step too. */
 #include <check.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -94,6 +95,14 @@ static void add_file(struct file_index *index, char *line, bool is_stored)
     save->written_count += file_is_regular(&file);
 }
 
+static const struct save *save_at(const struct listing *listing, int64_t modified_ns)
+{
+    for (size_t i = 0; i < listing->count; i++)
+        if (listing->items[i].modified_ns == modified_ns)
+            return &listing->items[i];
+    return NULL;
+}
+
 static char *run_restart(struct format *format, struct file_index *files, struct file_index *stored,
                          const char *words)
 {
@@ -121,6 +130,8 @@ static char *run_restart(struct format *format, struct file_index *files, struct
                            .hosts_share_disk = strstr(words, "one_disk"),
                            .open_save = strstr(words, "writing") ? save_id(listing.items) : 0,
                            .is_shared = strstr(words, "shared"),
+                           .takes_resume_point = strstr(words, "resume_args"),
+                           .in_place = save_at(&listing, value_of(words, "in_place=", -1)),
                            .no_guess = strstr(words, "no_guess"),
                            .steps_back = (uint32_t)value_of(words, "back=", 0) },
         &choice);
@@ -132,8 +143,6 @@ static char *run_restart(struct format *format, struct file_index *files, struct
         buffer_append_text(&text, "    tell the other hosts\n");
     for (size_t i = 0; i < choice.count; i++)
         buffer_format(&text, "    %s %s\n", names[choice.actions[i].type], choice.actions[i].path);
-    if (choice.may_delete)
-        buffer_append_text(&text, "    delete what was moved\n");
     return buffer_text(&text);
 }
 

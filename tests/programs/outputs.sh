@@ -135,7 +135,7 @@ id=$(start --set "$quick" --output-dir guesses --resume-args x ./named guessed) 
 ok 'a guess suggests a pattern and moves nothing'
 run 0 run --set "$quick" --set retry.max=3 --output-dir side sh -c \
     '[ $WAFER_ATTEMPT != 1 ] || { echo x >side/embeddings-1.pt && kill -9 $$; }; [ -z "${WAFER_RESUME_FROM-}" ]' &&
-    logged "$(last_job)" 'resuming from .*/embeddings-1.pt'
+    logged "$(last_job)" 'only a guess: .*/embeddings-1.pt'
 ok 'the last attempt starts without a guess on which the others failed'
 run 0 run --output-dir none --saves 'x-*' sh -c 'echo a >none/y' && has_event "$(last_job)" 'WARNING.*matches --saves' &&
     run 65 run --array 0-1 --output-dir out --resume-args '${WAFER_RESUME_FROM}' true && err_has "each other's saves" &&

@@ -733,6 +733,11 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
         job_log_warn(&self->job_log, "files that were not stored remain in %s",
                      self->exit.unstored);
     }
+    if (self->backup.has_linked_saves) {
+        owned(free) char *others = self->exit.unstored;
+        self->exit.unstored =
+            text_format(UNSTORED_LINK "%s%s", others ? ", and in " : "", others ? others : "");
+    }
     if (self->exit.output_host && !self->backup.is_complete &&
         (self->cause == WAFER__CAUSE__FINISHED || supervisor_has_succeeded(self))) {
         owned(free) char *others = self->exit.unstored;

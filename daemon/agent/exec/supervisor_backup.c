@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "archive/in_place.h"
 #include "exec/files/cache.h"
+#include "exec/isolation/redirect.h"
 #include "exec/supervisor_state.h"
 #include "model/message.h"
 
@@ -101,6 +103,27 @@ static void explain_protection(struct supervisor *self, const struct file_index 
                  path);
 }
 
+/* A drill or a pilot sees a private directory under the output directory's path. */
+static bool may_stay_in_place(const struct supervisor *self, const struct checkpoint *checkpoint)
+{
+    index_foreach (&checkpoint->index, file)
+        if (file->flags & FILE_EXTERNAL && file->flags & PART_OF_SAVE)
+            return false;
+    return checkpoint->may_skip && self->attempt->first_rank == 0 &&
+           !redirect_is_needed(self->attempt);
+}
+
+static void describe_in_place(struct checkpoint *checkpoint)
+{
+    int64_t bytes = 0;
+
+    index_foreach (&checkpoint->index, file)
+        if (in_place_lists(&checkpoint->index, file))
+            bytes += (int64_t)file->bytes;
+    SET(checkpoint->report->resume, file_bytes, bytes);
+    checkpoint->originals = in_place_describe(&checkpoint->index);
+}
+
 static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)
 {
     struct backup *backup = &self->backup;
@@ -109,6 +132,8 @@ static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)
     const Wafer__ResumeState *state = checkpoint->report->resume;
 
     checkpoint->stage = CAPTURED;
+    if (may_stay_in_place(self, checkpoint))
+        describe_in_place(checkpoint);
     backup->stale_count = 0;
     backup->last_step = checkpoint->report->step;
     if (checkpoint->has_new_save && !job_files->latest.header->save && state &&
@@ -211,6 +236,9 @@ static void report(struct supervisor *self, Wafer__CheckpointReport__Kind kind, 
     report->has_may_skip = report->may_skip = self->backup.queue[0]->may_skip;
     free(report->detail);
     report->detail = text_copy(detail);
+    wafer__originals__free_unpacked(TAKE(report->originals), NULL);
+    if (self->backup.queue[0]->originals && gang_is_in_one_directory(self, kind))
+        report->originals = MESSAGE_COPY(self->backup.queue[0]->originals);
     self->backup.report = report;
     self->is_urgent = true;
     status_send(self);
@@ -277,6 +305,8 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
     else if (why)
         job_log_note(&self->job_log, "cannot store checkpoint %" PRIu64 "@%" PRIu64 ": %s",
                      checkpoint->report->job, checkpoint->report->step, why);
+    if (error == -ESTALE)
+        wafer__originals__free_unpacked(TAKE(backup->queue[0]->originals), NULL);
     if (checkpoint->stage != REPORTED) /* file names stay out of the journal */
         report(self, KIND(FAILED),
                error == -ESTALE ? "the save is incomplete or has changed" : why);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "exec/files/links.h"
 #include "exec/strays.h"
 #include "exec/supervisor_state.h"
 #include "model/message.h"
@@ -138,6 +139,7 @@ void checkpoints_begin(struct supervisor *self)
     int64_t tick_ns = has_whole_seconds ? 2 * SECOND_NS : CLOCK_TICK_NS;
 
     self->job_files.saves.floor_ns = realtime_ns() + tree->clock_offset_ns - tick_ns;
+    self->backup.began_ns = self->job_files.saves.floor_ns;
     self->job_files.saves.is_on_nfs = tree->is_users && tree_is_on_nfs(tree);
     tree->superseded_ns = self->job_files.saves.is_on_nfs;
     self->backup.scanner = (struct scanner){ .files = &self->job_files,
@@ -149,13 +151,14 @@ void checkpoints_warn_of_guess(struct supervisor *self, const char *path)
 {
     owned(buffer_done) struct buffer pattern = BUFFER_EMPTY;
     const char *name = basename(path), *dot = strrchr(name, '.');
+    /* The digits of an extension such as .h5 are no number, but those of .snapshot_iter_20 are. */
+    bool has_extension = dot && isalpha((unsigned char)dot[1]) && !strpbrk(dot, "_-=");
 
     if (self->backup.has_guessed)
         return;
     self->backup.has_guessed = true;
     for (const char *at = name; *at; at++) {
-        bool is_number =
-            isdigit((unsigned char)*at) && (!dot || at < dot || !isalpha((unsigned char)dot[1]));
+        bool is_number = isdigit((unsigned char)*at) && (!has_extension || at < dot);
         if (!is_number)
             buffer_append(&pattern, at, 1);
         else if (!isdigit((unsigned char)at[1]))
@@ -166,6 +169,13 @@ void checkpoints_warn_of_guess(struct supervisor *self, const char *path)
     job_log_warn(&self->job_log,
                  "no file has a conventional name, so the resume point is a guess and "
                  "a torn save is not replaced; the job's log suggests --saves");
+}
+
+static void warn_of_link(struct supervisor *self)
+{
+    job_log_warn(&self->job_log,
+                 "a link in the output directory leads to another directory, whose files are not "
+                 "backed up; give that directory to --output-dir if it has the saves");
 }
 
 static void warn_of_limits(struct supervisor *self)
@@ -181,6 +191,8 @@ static void warn_of_limits(struct supervisor *self)
         job_log_warn(&self->job_log,
                      "the output directory contains that of another job, whose files "
                      "this job does not back up");
+    if (job_files->tree.has_used_link)
+        warn_of_link(self);
     if (job_files->tree.omitted && !self->backup.has_omitted) {
         self->backup.has_omitted = true;
         job_log_note(&self->job_log, "cannot back up %s", job_files->tree.omitted);
@@ -341,11 +353,33 @@ static void describe_result(struct supervisor *self, struct file_index *index)
                          : text_copy("");
 }
 
+/* Returns whether the job has files behind a link. A save there counts as progress if it is later
+ * than the one that the attempt began with. */
+static bool judge_links(struct supervisor *self)
+{
+    owned(behind_links_done) struct behind_links found = links_search(&self->job_files);
+    const struct progress *progress = &self->progress;
+
+    if (!found.file)
+        return false;
+    job_log_note(&self->job_log, "%s is behind a link, and is not backed up",
+                 found.save ? found.save : found.file);
+    warn_of_link(self);
+    self->backup.has_linked_saves = found.save != NULL;
+    if (found.save && found.modified_ns >= self->backup.began_ns &&
+        (found.step ? found.step > self->resumption.step
+                    : progress->own_step > self->attempt->launch->start->previous_step))
+        SET(&self->exit, saved_behind_link, true);
+    return true;
+}
+
 static void judge_outputs(struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
     bool has_exited = self->cause == WAFER__CAUSE__FINISHED || self->cause == WAFER__CAUSE__PROGRAM;
 
+    if (judge_links(self))
+        return;
     if (supervisor_has_succeeded(self) && self->job_files.saves.format.globs.count &&
         tree->files.count && !self->job_files.saves.listing.count && !is_announcing(self))
         job_log_warn(&self->job_log, "no file of the job matches --saves (checkpoint.saves)");

@@ -44,6 +44,13 @@ bool gang_has_stored(const struct supervisor *self)
     return true;
 }
 
+/* Until an upload has ended, another host may still find its part of the save incomplete. */
+bool gang_is_in_one_directory(const struct supervisor *self, Wafer__CheckpointReport__Kind kind)
+{
+    return member_count(self) == 1 || (kind != WAFER__CHECKPOINT_REPORT__KIND__BEGUN &&
+                                       map_count(&self->gang.following) + 1 == member_count(self));
+}
+
 void gang_complete_report(const struct supervisor *self, Wafer__CheckpointReport *report)
 {
     for (uint32_t i = 1; i < member_count(self); i++) {
@@ -188,7 +195,7 @@ bool gang_is_ready_to_restore(struct supervisor *self)
     if (self->attempt->first_rank > 0)
         return self->facts.port;
     bool has_run_here = (self->gang.mark.job == start->job && start->attempt > 1) ||
-                        (start->resume && self->gang.mark.job == start->resume->job);
+                        job_files_continues(start, self->gang.mark.job);
     if (!has_run_here || self->gang.has_other_disk || self->gang.is_broken)
         return true;
     self->resumption.hosts_share_disk = map_count(&self->gang.sharing) + 1 == member_count(self);
@@ -231,6 +238,9 @@ void gang_on_note(struct supervisor *self, const Wafer__GangNote *note)
     if (self->attempt->first_rank == 0) {
         if (self->stage == STAGE_RESTORE)
             note_disk(self, note->disk);
+        if (note->disk && note->disk->is_leaders && note->disk->member > 0 &&
+            note->disk->member < member_count(self))
+            map_put(&self->gang.following, note->disk->member, self);
         if (!part || part->member >= member_count(self))
             return;
         if (!self->gang.parts)
@@ -298,6 +308,7 @@ Wafer__GangNote *gang_describe(const struct supervisor *self)
         note->disk = message_create(&wafer__gang_note__disk__descriptor);
         note->disk->member = self->job_files.tree.member;
         note->disk->mark_ns = self->gang.mark.seen_ns;
+        SET(note->disk, is_leaders, self->stage > STAGE_RESTORE && self->job_files.tree.is_leaders);
         return note;
     }
     SET(note, port, self->facts.port);

@@ -54,8 +54,9 @@ static void report_moves(struct supervisor *self)
 static void use_resumption(struct supervisor *self)
 {
     const Wafer__StartJob *start = self->attempt->launch->start;
-    const Wafer__CheckpointState *from = start->weights_only ? NULL : start->resume;
     const struct resumption *resumption = &self->resumption;
+    const Wafer__CheckpointState *stored = start->weights_only ? NULL : start->resume;
+    const Wafer__CheckpointState *from = resumption->in_place ? resumption->in_place : stored;
     Wafer__ResumeState *state = wafer__resume_state__unpack(NULL, from ? from->resume.len : 0,
                                                             from ? from->resume.data : NULL);
 
@@ -78,13 +79,18 @@ static void use_resumption(struct supervisor *self)
         self->backup.save_state = TAKE(state);
     }
     wafer__resume_state__free_unpacked(state, NULL);
-    if (start->resume)
+    if (start->resume && !resumption->in_place)
         job_log_note(&self->job_log,
                      "restored checkpoint %" PRIu64 "@%" PRIu64 "; %" PRIu64 " bytes were fetched",
                      start->resume->job, start->resume->step, self->job_files.store.fetched_bytes);
-    if (resumption->is_guess && self->attempt->spec->program->n_resume_args)
+    bool takes_resume_point = self->attempt->spec->program->n_resume_args > 0;
+    if (resumption->is_guess && takes_resume_point)
         checkpoints_warn_of_guess(self, resumption->path);
-    if (resumption->path || resumption->init_path)
+    if (resumption->is_guess && !takes_resume_point)
+        job_log_note(&self->job_log,
+                     "running the same command again; WAFER_RESUME_FROM is only a guess: %s",
+                     resumption->path);
+    else if (resumption->path || resumption->init_path)
         job_log_note(&self->job_log, "%s from %s", resumption->path ? "resuming" : "starting",
                      resumption->path ? resumption->path : resumption->init_path);
     supervisor_start_ranks(self);
@@ -110,7 +116,8 @@ void resumption_tick(struct supervisor *self)
         if (!gang_is_ready_to_restore(self))
             return;
         self->resumption.job_files = &self->job_files;
-        if (start->resume || start->attempt > 1 || start->has_snapshot_job) {
+        if (start->resume || start->in_place || start->init_in_place || start->has_continued_job ||
+            start->attempt > 1 || start->has_snapshot_job) {
             worker_start(worker, self->wake, resume_prepare, &self->resumption);
             return;
         }
@@ -123,11 +130,11 @@ void resumption_tick(struct supervisor *self)
         use_resumption(self);
         return;
     }
+    report_moves(self);
     if (worker->error == -ENOPKG) {
         supervisor_abort(self, WAFER__CAUSE__CONFIG, worker->diag.text);
         return;
     }
-    report_moves(self);
     job_log_note(&self->job_log, "%s", worker->diag.text);
     bool is_damage = worker->error == -EBADMSG || worker->error == -ENOENT;
     owned(free) char *detail = /* file names stay out of the journal */

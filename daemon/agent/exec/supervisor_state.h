@@ -36,7 +36,9 @@ struct backup {
     struct scanner scanner;
     uint64_t data_bytes; /* of the last scan */
     int64_t added_us;
-    unsigned stale_count; /* captures in a row that the program has disturbed */
+    int64_t began_ns;      /* when the program started, by the clock of its files */
+    bool has_linked_saves; /* see files/links.h */
+    unsigned stale_count;  /* captures in a row that the program has disturbed */
     unsigned final_count;
     bool has_saved, has_progressed, has_omitted, has_changing, has_guessed, has_tried_last_save;
     bool was_refused, must_repeat;
@@ -110,7 +112,8 @@ struct supervisor {
         char *error;      /* of its part in the current round */
         struct mark mark; /* that the output directory had before this attempt */
         bool has_read_mark, has_other_disk;
-        struct map sharing; /* the leader's: the members that have read the same mark */
+        struct map sharing;   /* the leader's: the members that have read the same mark */
+        struct map following; /* the leader's: the members that write to its directory */
     } gang;
 };
 
@@ -158,9 +161,11 @@ void backup_on_verified(struct supervisor *self);
 void backup_on_failed(struct supervisor *self, int error, const char *why);
 Wafer__ShardState backup_index_shard(struct checkpoint *checkpoint); /* borrows */
 
-/* supervisor_gang.c; the first four also serve a job on one host */
+/* supervisor_gang.c; the first five also serve a job on one host */
 bool gang_is_ready_to_restore(struct supervisor *self);
 bool gang_has_stored(const struct supervisor *self); /* all other hosts have, and this one leads */
+/* Whether a report of that kind may say that the leader's directory has the whole checkpoint. */
+bool gang_is_in_one_directory(const struct supervisor *self, Wafer__CheckpointReport__Kind kind);
 void gang_complete_report(const struct supervisor *self, Wafer__CheckpointReport *report);
 void gang_on_failure(struct supervisor *self, const char *why);
 void gang_tick(struct supervisor *self);

@@ -148,6 +148,11 @@ static bool has_batch_input(const struct capability_job *job)
     return job->spec->program && job->spec->program->batch && job->spec->program->batch->input;
 }
 
+static bool needs_in_place(const struct capability_job *job)
+{
+    return job->needs_in_place;
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -171,6 +176,7 @@ static const struct {
     [CAPABILITY_GPU_FRACTIONS] = { "gpu-fractions", has_gpu_fraction },
     [CAPABILITY_SAME_PATHS] = { "same-paths", needs_workdir },
     [CAPABILITY_BATCH_INPUT] = { "batch-input", has_batch_input },
+    [CAPABILITY_IN_PLACE] = { "in-place", needs_in_place },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

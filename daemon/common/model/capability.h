@@ -32,6 +32,7 @@ enum capability {
     CAPABILITY_GPU_FRACTIONS,
     CAPABILITY_SAME_PATHS,
     CAPABILITY_BATCH_INPUT,
+    CAPABILITY_IN_PLACE,
     CAPABILITY_COUNT,
 };
 
@@ -54,6 +55,7 @@ struct capability_job {
     const Wafer__Confinement *confinement; /* or NULL */
     bool may_span_hosts;
     const Wafer__ResumeState *resume; /* of the checkpoint that it starts from, or NULL */
+    bool needs_in_place;              /* it must start from a checkpoint in place */
 };
 
 const char *capability_name(enum capability capability);

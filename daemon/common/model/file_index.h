@@ -20,6 +20,16 @@
 #define INDEX_PATH_BYTES 4000
 #define INDEX_BYTES_MAX  (INT64_C(2) << 30)
 #define OWN_DIRECTORY    ".waferd" /* the only name that Waferd adds to a job's directory */
+#define PRIVATE_PREFIX   OWN_DIRECTORY "/private"
+
+/* Of a save. The values are stored. Release 0.3.0 also stored 2, for a guess. */
+enum certainty {
+    SAVE_NONE,
+    SAVE_GUESSED,
+    SAVE_NAMED = 3,
+    SAVE_MARKED,
+    SAVE_ANNOUNCED,
+};
 
 enum file_flag { /* stored */
                  IN_TREE = 1 << 0,

@@ -4,9 +4,13 @@
 #include <math.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/cleanup.h"
+#include "base/digest.h"
 #include "base/memory.h"
+#include "model/message.h"
+#include "model/unstored.h"
 
 Wafer__Time *view_time(int64_t us)
 {
@@ -64,6 +68,58 @@ void view_add_stored(Wafer__Job *view, const Wafer__CheckpointState *state)
 {
     view->stored_bytes += view_charged_bytes(state);
     view->has_stored_bytes = view->stored_bytes > 0;
+}
+
+Wafer__Checkpoint *view_checkpoint_state(const Wafer__CheckpointState *state)
+{
+    Wafer__Checkpoint *view = NEW(Wafer__Checkpoint);
+
+    wafer__checkpoint__init(view);
+    view->id = view_checkpoint_id(state);
+    SET(view, job, state->job);
+    SET(view, lineage, state->lineage);
+    SET(view, attempt, state->attempt);
+    SET(view, step, state->step);
+    SET(view, bytes, view_checkpoint_bytes(state));
+    if (state->has_save_step)
+        SET(view, resume_step, state->save_step);
+    if (state->has_metric_micro)
+        view->metric = view_decimal(state->metric_micro);
+    SET(view, pinned, state->has_pinned && state->pinned);
+    view->created_at = view_time(state->created_us);
+    if (state->in_place) {
+        view->host = text_copy(state->originals->host);
+        view->directory = text_copy(state->originals->directory);
+        return view;
+    }
+    SET(view, state, state->state);
+    if (state->has_charged_bytes)
+        SET(view, stored_bytes, state->charged_bytes);
+    SET(view, shards, (uint32_t)state->n_shards);
+    if (state->has_manifest_digest && state->manifest_digest.len == DIGEST_BYTES) {
+        struct digest digest;
+        memcpy(digest.bytes, state->manifest_digest.data, DIGEST_BYTES);
+        view->manifest = memory_new(DIGEST_HEX_SIZE);
+        digest_hex(&digest, view->manifest);
+    }
+    view->detail = text_copy(state->detail    ? state->detail
+                             : state->suspect ? "saved while the loss was abnormal"
+                                              : NULL);
+    return view;
+}
+
+void view_add_in_place(Wafer__Job *view, const Wafer__JobState *job,
+                       const Wafer__CheckpointState *state)
+{
+    if (!view->checkpoint)
+        view->checkpoint = view_last_checkpoint(NULL);
+    wafer__checkpoint__free_unpacked(view->checkpoint->in_place, NULL);
+    view->checkpoint->in_place = view_checkpoint_state(state);
+    if (job->state != WAFER__JOB__STATE__SUCCEEDED || state->job != job->id)
+        return;
+    SET(view->checkpoint->in_place, is_result, result_is_in_place(job, state));
+    if (!view->unstored_files) /* the vault has freed the result since the job ended */
+        view->unstored_files = text_copy(UNSTORED_RESULT);
 }
 
 Wafer__Job__LastCheckpoint *view_last_checkpoint(const Wafer__CheckpointState *state)

@@ -20,6 +20,10 @@ int64_t view_checkpoint_bytes(const Wafer__CheckpointState *state);
 /* What it counts towards a storage quota. Bytes that two checkpoints share count once. */
 int64_t view_charged_bytes(const Wafer__CheckpointState *state);
 void view_add_stored(Wafer__Job *view, const Wafer__CheckpointState *state);
+Wafer__Checkpoint *view_checkpoint_state(const Wafer__CheckpointState *state);
+/* `state` is the job's newest checkpoint, and is in place. */
+void view_add_in_place(Wafer__Job *view, const Wafer__JobState *job,
+                       const Wafer__CheckpointState *state);
 /* The last good checkpoint of a job; NULL: it has none, and nothing is said of it. */
 Wafer__Job__LastCheckpoint *view_last_checkpoint(const Wafer__CheckpointState *state);
 

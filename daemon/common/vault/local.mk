@@ -34,4 +34,4 @@ libvault_a_SOURCES = \
   daemon/common/vault/vault.c daemon/common/vault/vault.h
 
 # What programs and tests link to have a vault, before the libraries of base.
-VAULT_LIBS = libvault.a libnet.a libio.a $(MODEL_LIBS)
+VAULT_LIBS = libvault.a libckptarchive.a libnet.a libio.a $(MODEL_LIBS)

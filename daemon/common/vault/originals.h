@@ -4,8 +4,23 @@
 
 #include "vault/vault.h"
 
-/* Whether this host still has every file of a program's checkpoint in its original place, with the
- * same contents. A file whose size and times are as stored is not read. Any error means no. */
-bool vault_has_originals(struct vault *vault, const Wafer__CheckpointState *checkpoint);
+struct originals_check {
+    /* The caller frees it. NULL unless the essential files of archive/in_place.h are unchanged; the
+     * next two then mean nothing. */
+    Wafer__Originals *originals;
+    bool has_all;        /* the other files are unchanged too */
+    bool has_every_path; /* they exist, but may have changed */
+    bool is_announced;   /* its save */
+    bool has_private_files;
+};
+
+/* Compare a program's stored checkpoint with its directory on this host. A file whose size and
+ * times are as stored is not read. -EBADMSG: its index cannot be read */
+int vault_check_originals(struct vault *vault, const Wafer__CheckpointState *checkpoint,
+                          struct originals_check *ret, struct diag *diag);
+/* Whether this host has the essential files of a checkpoint in place. */
+bool originals_have_save(const Wafer__Originals *originals);
+/* False for a directory in memory, unless the vault is on the same file system. */
+bool originals_will_last(const char *directory, uint64_t vault_device);
 
 #endif

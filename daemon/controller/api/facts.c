@@ -246,11 +246,15 @@ static int refresh_origin(struct store *store, Wafer__CheckpointState *origin, s
     if (r < 0)
         return r;
     origin->state = WAFER__CHECKPOINT__STATE__DELETED;
+    UNSET(origin, in_place);
     for (size_t i = 0; i < count; i++)
         if (checkpoints[i]->number == origin->number) {
             origin->state = checkpoints[i]->state;
             origin->has_pinned = checkpoints[i]->has_pinned;
             origin->pinned = checkpoints[i]->pinned;
+            origin->has_in_place = origin->in_place = checkpoints[i]->in_place;
+            wafer__originals__free_unpacked(origin->originals, NULL);
+            origin->originals = TAKE(checkpoints[i]->originals);
         }
     store_checkpoints_free(checkpoints, count);
     return 0;

@@ -26,6 +26,8 @@
 #include "api.pb-c.h"
 #include "base/arena.h"
 #include "base/diag.h"
+#include "base/map.h"
+#include "base/strings.h"
 #include "core/placement/preemption.h"
 #include "core/serving/routes.h"
 #include "core/usage/quotas.h"
@@ -267,8 +269,7 @@ struct input {
         struct {                               /* one of these: */
             const struct facts *due;           /* delete what is due of this job */
             const struct facts *expired;       /* delete the rest of a job that may be trimmed */
-            const struct facts *reclaimed;     /* delete what core_may_reclaim() allows */
-            uint64_t spare;                    /* delete this checkpoint of an active job */
+            const struct reclaim *reclaim;     /* delete it if core_may_reclaim() allows that */
             const Wafer__HistoryTrim *trim;
             const Wafer__Erasure *certificate; /* an erasure is complete */
             uint64_t job;                      /* these parts of the job have left the vault */
@@ -421,12 +422,28 @@ struct core_space {
     int64_t room_bytes;              /* that running programs need for their saves on `device` */
 };
 struct core_space core_space(const struct core *core, uint64_t device);
-/* These two return the number of a checkpoint that may be deleted, or 0. The first is never a job's
- * newest. The second has at least `least_bytes`, and its job runs with an output directory. */
-uint64_t core_older_checkpoint(const struct core *core);
-uint64_t core_largest_backup(const struct core *core, int64_t least_bytes);
-/* Whether this ended job may lose checkpoints, provided that its output directory has the files. */
-bool core_may_reclaim(const struct core *core, const struct facts *facts);
+struct reclaim_candidate { /* borrowed */
+    const Wafer__CheckpointState *checkpoint; /* NULL: there is none */
+    const Wafer__CheckpointState *later;      /* its job's newest that is in place, or NULL */
+};
+/* These return a backup that nothing holds, and whose number is not in the set `skipped`. The first
+ * is never the newest of its active job. The second has at least `least_bytes`, and its job runs
+ * with an output directory. */
+struct reclaim_candidate core_older_checkpoint(const struct core *core, const struct map *skipped);
+struct reclaim_candidate core_largest_backup(const struct core *core, int64_t least_bytes,
+                                             const struct map *skipped);
+struct reclaim_candidate core_ended_checkpoint(const struct core *core, const struct facts *facts,
+                                               const struct map *skipped);
+/* Add the output directories of the other unfinished jobs. They may contain variables. */
+void core_output_dirs(const struct core *core, uint64_t except_job, struct strings *ret);
+struct reclaim { /* what a worker has found of a candidate; see vault/originals.h */
+    uint64_t number;
+    const struct facts *ended;         /* of its job; NULL: that is active */
+    const Wafer__Originals *originals; /* NULL also if the directory may not last */
+    bool has_all, has_every_path, is_announced, has_private_files;
+    bool is_later_intact; /* the essential files of reclaim_candidate.later */
+};
+bool core_may_reclaim(const struct core *core, const struct reclaim *found);
 /* The quota is exceeded and nothing more can be freed. */
 void core_set_vault_full(struct core *core, bool is_full);
 

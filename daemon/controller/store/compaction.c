@@ -114,6 +114,7 @@ static int on_record(void *userdata, Wafer__Record *record, struct diag *diag)
             checkpoint = *record->checkpoint;
             checkpoint.n_shards = 0;
             checkpoint.has_manifest_digest = checkpoint.has_resume = false;
+            checkpoint.originals = NULL;
             thin.checkpoint = &checkpoint;
         }
     }

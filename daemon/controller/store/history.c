@@ -296,7 +296,7 @@ static int put_checkpoint(struct history *history, const Wafer__Record *record,
 {
     const Wafer__CheckpointState *checkpoint = record->checkpoint;
 
-    if (checkpoint->state == WAFER__CHECKPOINT__STATE__DELETED) {
+    if (checkpoint->state == WAFER__CHECKPOINT__STATE__DELETED && !checkpoint->in_place) {
         database_bind(history->statements[DELETE_CHECKPOINT], 1, checkpoint->number);
         return step(history, DELETE_CHECKPOINT, diag);
     }

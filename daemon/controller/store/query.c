@@ -120,6 +120,21 @@ static void set_checkpoint(Wafer__Job *view, Wafer__Job__LastCheckpoint *checkpo
     view->checkpoint = checkpoint;
 }
 
+static void refresh_in_place(Wafer__Job *view, const Wafer__JobState *job,
+                             Wafer__CheckpointState *const *checkpoints, size_t count)
+{
+    const Wafer__CheckpointState *newest = NULL;
+
+    for (size_t i = 0; i < count; i++)
+        if (is_good(checkpoints[i], job) ||
+            (checkpoints[i]->in_place && !given_up(job, checkpoints[i])))
+            newest = checkpoints[i];
+    if (view->checkpoint && view->checkpoint->in_place && view->checkpoint->in_place->job == view->id)
+        wafer__checkpoint__free_unpacked(TAKE(view->checkpoint->in_place), NULL);
+    if (newest && newest->in_place)
+        view_add_in_place(view, job, newest);
+}
+
 /* `known`: the state of the job, or NULL. */
 static int refresh(struct store *store, Wafer__Job *view, const Wafer__JobState *known,
                    struct diag *diag)
@@ -146,6 +161,8 @@ static int refresh(struct store *store, Wafer__Job *view, const Wafer__JobState 
             set_checkpoint(view, view_last_checkpoint(checkpoints[i]));
             break;
         }
+    if (r >= 0)
+        refresh_in_place(view, known, checkpoints, count);
     wafer__job_state__free_unpacked(state, NULL);
     store_checkpoints_free(checkpoints, count);
     return r;

@@ -97,6 +97,7 @@ struct checkpoint *checkpoint_free(struct checkpoint *checkpoint)
         return NULL;
     index_donep(&checkpoint->index);
     wafer__checkpoint_report__free_unpacked(checkpoint->report, NULL);
+    wafer__originals__free_unpacked(checkpoint->originals, NULL);
     free((char *)checkpoint->external.root);
     capture_release(&checkpoint->capture);
     free(checkpoint->skip_reason);

@@ -24,6 +24,7 @@ struct checkpoint {
     char *_Atomic skip_reason; /* the controller has refused it, which ends the upload; or NULL */
     uint64_t round;            /* counts the attempt's checkpoints */
     Wafer__CheckpointReport *report;
+    Wafer__Originals *originals; /* NULL: it cannot be used in place */
 
     uint64_t *versions; /* of all its files */
     size_t version_count;

@@ -601,6 +601,14 @@ void format_list(struct format *format, const void *tree, const struct file_inde
     *listing = next;
 }
 
+int64_t listing_time_of(const struct listing *listing, const char *path)
+{
+    for (size_t i = 0; path && i < listing->count; i++)
+        if (strcmp(listing->items[i].path, path) == 0)
+            return listing->items[i].modified_ns;
+    return 0;
+}
+
 void listing_donep(struct listing *listing)
 {
     for (size_t i = 0; i < listing->count; i++)

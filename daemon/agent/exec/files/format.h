@@ -16,17 +16,6 @@
 #include "model/file_index.h"
 #include "run.pb-c.h"
 
-#define PRIVATE_PREFIX OWN_DIRECTORY "/private"
-
-/* The values are stored. Release 0.3.0 also stored 2, for a guess. */
-enum certainty {
-    SAVE_NONE,
-    SAVE_GUESSED,
-    SAVE_NAMED = 3,
-    SAVE_MARKED,
-    SAVE_ANNOUNCED,
-};
-
 struct probe_ops {
     int64_t (*size)(const void *tree, const char *path); /* negative: it does not exist */
     /* Append up to `length` bytes. */
@@ -79,6 +68,8 @@ struct listing { /* the newest first; all are guesses, or none */
 void format_list(struct format *format, const void *tree, const struct file_index *files,
                  const char *announced, struct listing *listing);
 void listing_donep(struct listing *listing);
+/* When the save with that path, which may be NULL, was written; 0: there is none. */
+int64_t listing_time_of(const struct listing *listing, const char *path);
 /* The next lower save of the same series that is whole, or NULL. */
 const struct save *listing_predecessor(const struct listing *listing, const struct save *save);
 

@@ -37,9 +37,17 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
                    .is_patient =
                        !spec || spec->on_error == WAFER__CHECKPOINT_SPEC__ON_ERROR__pause },
         .aside.attempt = start->attempt,
-        .settled.header = message_create(&wafer__index_header__descriptor),
     };
+    job_files_forget_stored(job_files);
+}
+
+void job_files_forget_stored(struct job_files *job_files)
+{
+    index_donep(&job_files->settled);
+    job_files->settled =
+        (struct file_index){ .header = message_create(&wafer__index_header__descriptor) };
     job_files->settled.header->format = 1;
+    job_files->may_share = false;
     job_files_set_latest(job_files, &job_files->settled);
 }
 
@@ -123,14 +131,20 @@ static bool is_active(const struct tree *tree, const struct mark *mark)
     return !mark->has_ended && mark_end_ns(mark) > realtime_ns() + tree->clock_offset_ns;
 }
 
+bool job_files_continues(const Wafer__StartJob *start, uint64_t job)
+{
+    return (start->resume && !start->weights_only && job == start->resume->job) ||
+           (start->in_place && job == start->in_place->checkpoint->job) ||
+           (start->has_continued_job && job == start->continued_job);
+}
+
 static bool is_own_mark(const struct job_files *job_files, const struct mark *mark)
 {
     const Wafer__StartJob *start = job_files->attempt->launch->start;
 
     if (mark->job == start->job) /* another site may have had a job of this number */
         return start->attempt > 1 && mark->epoch < start->fence->epoch;
-    return start->resume && !start->weights_only && mark->job == start->resume->job &&
-           !is_active(&job_files->tree, mark);
+    return job_files_continues(start, mark->job) && !is_active(&job_files->tree, mark);
 }
 
 bool job_files_were_here(const struct job_files *job_files)

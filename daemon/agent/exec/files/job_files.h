@@ -29,6 +29,10 @@ struct job_files {
 /* Takes `globs`, the expanded checkpoint.saves. */
 void job_files_init(struct job_files *job_files, const struct attempt *attempt,
                     struct strings globs);
+/* Continue as if the vault had nothing of the job. */
+void job_files_forget_stored(struct job_files *job_files);
+/* Whether the attempt starts from the files of that job, which may be its own. */
+bool job_files_continues(const Wafer__StartJob *start, uint64_t job);
 /* Mark the directory as this attempt's. `settled` is the checkpoint to resume from, if any. */
 void job_files_claim(struct job_files *job_files);
 /* Write `mark` if that is due or `at_once`. Returns true if another job has marked the directory.

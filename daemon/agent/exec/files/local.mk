@@ -8,10 +8,12 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/format.c daemon/agent/exec/files/format.h \
   daemon/agent/exec/files/format_check.c \
   daemon/agent/exec/files/job_files.c daemon/agent/exec/files/job_files.h \
+  daemon/agent/exec/files/links.c daemon/agent/exec/files/links.h \
   daemon/agent/exec/files/mark.c daemon/agent/exec/files/mark.h \
   daemon/agent/exec/files/restore.c daemon/agent/exec/files/restore.h \
   daemon/agent/exec/files/resume.c daemon/agent/exec/files/resume.h \
   daemon/agent/exec/files/resume_choose.c daemon/agent/exec/files/resume_choose.h \
+  daemon/agent/exec/files/resume_in_place.c daemon/agent/exec/files/resume_in_place.h \
   daemon/agent/exec/files/save_name.c daemon/agent/exec/files/save_name.h \
   daemon/agent/exec/files/saves.c daemon/agent/exec/files/saves.h \
   daemon/agent/exec/files/scanner.c daemon/agent/exec/files/scanner.h \

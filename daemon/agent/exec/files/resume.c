@@ -8,8 +8,10 @@
 #include "archive/archive.h"
 #include "base/strings.h"
 #include "exec/files/cache.h"
+#include "exec/files/links.h"
 #include "exec/files/restore.h"
 #include "exec/files/resume_choose.h"
+#include "exec/files/resume_in_place.h"
 #include "exec/files/workdir.h"
 #include "io/files.h"
 #include "model/message.h"
@@ -203,22 +205,24 @@ static struct restart describe_restart(const struct job_files *job_files)
     bool goes_back = is_current && point && earlier->job != start->job && earlier->has_ended &&
                      earlier->saved_ns > point->modified_ns && earlier->saved_step > point->step;
 
-    return (struct restart){ .format = &job_files->saves.format,
-                             .listing = &job_files->saves.listing,
-                             .files = &job_files->tree.files,
-                             .stored = &job_files->settled,
-                             .complete_ns = is_current ? earlier->saved_ns : 0,
-                             .complete_step = earlier->saved_step,
-                             .ended_ns = is_current ? mark_end_ns(earlier) : INT64_MAX,
-                             .open_save = is_current ? earlier->open_save
-                                                     : job_files->settled.header->open_save,
-                             .free_bytes = free_bytes_of(&job_files->tree),
-                             .was_cut_off = is_current && !earlier->has_ended,
-                             .is_rollback = start->rolled_back || goes_back,
-                             .has_other_hosts = start->gang != NULL,
-                             .is_shared = job_files->is_shared,
-                             .no_guess = start->no_guess,
-                             .steps_back = start->steps_back };
+    return (struct restart){
+        .format = &job_files->saves.format,
+        .listing = &job_files->saves.listing,
+        .files = &job_files->tree.files,
+        .stored = &job_files->settled,
+        .complete_ns = is_current ? earlier->saved_ns : 0,
+        .complete_step = earlier->saved_step,
+        .ended_ns = is_current ? mark_end_ns(earlier) : INT64_MAX,
+        .open_save = is_current ? earlier->open_save : job_files->settled.header->open_save,
+        .free_bytes = free_bytes_of(&job_files->tree),
+        .was_cut_off = is_current && !earlier->has_ended,
+        .is_rollback = start->rolled_back || goes_back,
+        .has_other_hosts = start->gang != NULL,
+        .is_shared = job_files->is_shared,
+        .takes_resume_point = job_files->attempt->spec->program->n_resume_args > 0,
+        .no_guess = start->no_guess,
+        .steps_back = start->steps_back
+    };
 }
 
 /* Restore the stored save outside the job's directories, and resume from there. */
@@ -237,16 +241,6 @@ static int restore_copy(struct resumption *self, struct diag *diag)
     int r = restore_files(&restore, &job_files->settled, diag);
     index_donep(&copy.files);
     return r;
-}
-
-static void delete_torn(struct resumption *self, const char *path)
-{
-    owned(free) char *absolute = tree_path(&self->job_files->tree, path);
-
-    if (files_remove_tree(AT_FDCWD, absolute) == 0)
-        strings_add(
-            &self->notes,
-            text_format("deleted the torn save %s, because the disk is short of room", path));
 }
 
 static int restore_versions(struct job_files *job_files, const struct choice *choice,
@@ -270,7 +264,6 @@ static bool cannot_rename(int error)
 static int carry_out(struct resumption *self, const struct choice *choice, struct diag *diag)
 {
     struct job_files *job_files = self->job_files;
-    size_t first = job_files->aside.count;
     int r = 0;
 
     for (size_t i = 0; r == 0 && i < choice->count; i++) {
@@ -289,9 +282,6 @@ static int carry_out(struct resumption *self, const struct choice *choice, struc
                    ? restore_copy(self, diag)
                    : 0;
     }
-    if (r == 0 && choice->may_delete)
-        for (size_t i = first; i < job_files->aside.count; i++)
-            delete_torn(self, job_files->aside.items[i].to);
     return r;
 }
 
@@ -308,25 +298,52 @@ static void keep_order_of_directories(const struct tree *tree, const char *path)
     }
 }
 
-static int return_to_save(struct resumption *self, struct diag *diag)
+/* A rollback cannot tell which saves behind a link were given up. `choice` borrows from `ret`. */
+static void choose_behind_links(struct job_files *job_files, const struct restart *restart,
+                                struct choice *choice, struct behind_links *ret)
+{
+    const Wafer__StartJob *start = job_files->attempt->launch->start;
+
+    if ((restart->is_rollback && !start->has_continued_job) || choice->is_older ||
+        (start->gang && !choice->is_for_all_hosts))
+        return;
+    *ret = links_search(job_files);
+    const Wafer__IndexedSave *stored = restart->stored->header->save;
+    bool is_newest = ret->modified_ns > listing_time_of(restart->listing, choice->path) &&
+                     (!stored || ret->modified_ns > stored->modified_ns);
+    if (!ret->save || !(is_newest || choice->is_guess))
+        return;
+    choice->path = ret->save;
+    choice->step = ret->step;
+    choice->is_guess = false;
+    choice->count = 0;
+}
+
+static int return_to_save(struct resumption *self, const struct later *later, struct diag *diag)
 {
     struct job_files *job_files = self->job_files;
     owned(choice_done) struct choice choice = { .path = NULL };
     owned(index_done) struct file_index files = { .header = NULL };
     owned(listing_done) struct listing listing = { .count = 0 };
+    owned(behind_links_done) struct behind_links linked = { .file = NULL };
     struct restart restart = describe_restart(job_files);
 
     index_copy(&files,
                &job_files->tree.files); /* the actions borrow from it, and change the tree */
-    format_list(&job_files->saves.format, &job_files->tree, &files, job_files_announced(job_files),
-                &listing);
+    format_list(&job_files->saves.format, &job_files->tree, &files,
+                later->announced ?: job_files_announced(job_files), &listing);
     restart.files = &files;
     restart.listing = &listing;
     restart.hosts_share_disk = self->hosts_share_disk;
-    if (self->leaders)
+    int r = later_describe(self, later, &restart, diag);
+    if (r < 0)
+        return r;
+    if (self->leaders) {
         choice = (struct choice){ .path = self->leaders->path, .step = self->leaders->step };
-    else
+    } else {
         resume_choose(&restart, &choice);
+        choose_behind_links(job_files, &restart, &choice, &linked);
+    }
     if (choice.is_older)
         strings_add(&self->warnings, text_copy("the program has failed to start from its newest "
                                                "save too often, so it resumes from an older save"));
@@ -334,8 +351,9 @@ static int return_to_save(struct resumption *self, struct diag *diag)
         self->path = tree_path(&job_files->tree, choice.path ? choice.path : "");
     self->step = choice.step;
     self->is_guess = choice.is_guess;
-    int r = choice.count ? carry_out(self, &choice, diag) : 0;
-    if (!self->leaders && (job_files->aside.count || !job_files_are_current(job_files, "")))
+    r = choice.count ? carry_out(self, &choice, diag) : 0;
+    if (!self->leaders && !linked.save &&
+        (job_files->aside.count || !job_files_are_current(job_files, "")))
         keep_order_of_directories(&job_files->tree, choice.is_guess ? NULL : self->path);
     if (restart.is_rollback)
         job_files->mark.saved_ns = 0;
@@ -428,6 +446,7 @@ int resume_prepare(void *resumption, struct diag *diag)
     struct resumption *self = resumption;
     struct job_files *job_files = self->job_files;
     const Wafer__StartJob *start = job_files->attempt->launch->start;
+    owned(later_done) struct later later = { .order = NULL };
     bool resumes = start->resume && !start->weights_only;
     int r = start->resume && !resumes ? restore_initial(self, diag) : 0;
 
@@ -439,16 +458,24 @@ int resume_prepare(void *resumption, struct diag *diag)
     if (r < 0 || (r = workdir_fetch(job_files, diag)) < 0)
         return r;
     job_files_claim(job_files);
+    r = later_find(self, &later, diag);
+    if (r == 0 && start->init_in_place && !(self->in_place && self->in_place->originals->save))
+        r = resume_copy_initial(self, diag);
+    if (r < 0)
+        return r;
     if (resumes && !start->resume->has_file_bytes) {
         r = resume_archive(self, diag);
-    } else if (resumes || self->leaders || job_files_were_here(job_files)) {
+    } else if (resumes || later.order || self->leaders || job_files_were_here(job_files)) {
         r = restore_outputs(self, diag);
+        later_add_files(job_files, &later);
         if (r == 0)
-            r = return_to_save(self, diag);
+            r = return_to_save(self, &later, diag);
         if (r == 0)
             relocate(job_files);
     }
-    if (r == 0)
-        cache_resume_point(job_files);
-    return r < 0 ? r : workdir_fill(job_files, diag);
+    if (r < 0)
+        return r;
+    cache_resume_point(job_files);
+    later_continue(job_files, &later);
+    return workdir_fill(job_files, diag);
 }

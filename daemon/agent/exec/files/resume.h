@@ -15,8 +15,9 @@ struct resumption {
     char *path;      /* for WAFER_RESUME_FROM; NULL: the program starts from the beginning */
     char *init_path; /* for WAFER_INIT_FROM, or NULL */
     uint64_t step;
-    struct strings warnings; /* they name no file */
-    struct strings notes;    /* for the job's log */
+    const Wafer__CheckpointState *in_place; /* what it continues, if that is not StartJob.resume */
+    struct strings warnings;                /* they name no file */
+    struct strings notes;                   /* for the job's log */
     bool is_guess;
     bool has_waited; /* for the checkpoint store; only the supervisor uses this */
 };

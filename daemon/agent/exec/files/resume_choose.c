@@ -233,6 +233,26 @@ static void return_to_stored(const struct restart *restart, struct choice *choic
     restore_stored_save(restart, choice);
 }
 
+/* The same, if a later save has no backup but is intact. */
+static void return_to_in_place(const struct restart *restart, struct choice *choice)
+{
+    const struct save *kept = restart->in_place;
+
+    choose_on_disk(restart, kept, choice);
+    choice->step = restart->in_place_step;
+    choice->is_for_all_hosts = restart->has_other_hosts;
+    if (restart->is_shared || choice->is_guess)
+        return;
+    saves_foreach (restart, save) {
+        bool is_later = save->series == kept->series ? save_compare(save, kept) > 0
+                                                     : save->modified_ns > kept->modified_ns;
+        if (!is_later || is_users(restart, save))
+            continue;
+        take_back(restart, save, choice);
+        take_back_links(restart, save, choice);
+    }
+}
+
 /* Whether a reboot may have damaged the stored save: nobody has written it since. */
 static bool needs_repair(const struct restart *restart, const struct save *best)
 {
@@ -271,7 +291,8 @@ static bool is_short_of_room(const struct restart *restart, const struct save *b
 }
 
 /* An unfinished save gives way to a lower one of its series, or to its own stored version. On a
- * short disk a torn one is deleted, and one without proof stays for the program to overwrite. */
+ * short disk it stays for the program to overwrite, unless it is torn and the program may load it.
+ */
 static void replace_unfinished(const struct restart *restart, const struct save *best,
                                struct choice *choice)
 {
@@ -281,7 +302,7 @@ static void replace_unfinished(const struct restart *restart, const struct save 
     saves_foreach (restart, save) {
         if (save->certainty < SAVE_NAMED || is_users(restart, save) || is_complete(restart, save))
             continue;
-        if (is_short && save->is_whole)
+        if (is_short && (save->is_whole || (best && restart->takes_resume_point)))
             continue;
         bool is_point = point && strcmp(point->path, save->path) == 0;
         bool has_version =
@@ -295,7 +316,6 @@ static void replace_unfinished(const struct restart *restart, const struct save 
             !(has_version || needs_stored || has_complete_predecessor(restart, save)))
             continue;
         take_back(restart, save, choice);
-        choice->may_delete = is_short && !restart->was_cut_off; /* a repair moves others too */
         if (needs_stored && !is_point)
             restore_stored_save(restart, choice);
         bool is_better = !best || (best->series == save->series
@@ -388,7 +408,11 @@ static void choose(const struct restart *restart, struct choice *ret)
         choice_donep(ret);
         *ret = (struct choice){ .path = NULL };
     }
-    return_to_stored(restart, ret);
+    if (restart->in_place && (restart->is_rollback || restart->is_shared) &&
+        (!restart->has_other_hosts || restart->hosts_share_disk))
+        return_to_in_place(restart, ret);
+    else
+        return_to_stored(restart, ret);
 }
 
 void resume_choose(const struct restart *restart, struct choice *ret)

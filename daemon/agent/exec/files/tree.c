@@ -18,7 +18,7 @@
 
 #define READ_FLAGS (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
 #define CHANGES    (IN_MODIFY | IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVE)
-enum { TAIL_BYTES = 256, OLD_DIRECTORIES_WATCHED = 256 };
+enum { TAIL_BYTES = 256, OLD_DIRECTORIES_WATCHED = 256, LINKS_MAX = 16 };
 
 struct scan {
     struct tree *tree;
@@ -27,6 +27,7 @@ struct scan {
     char path[INDEX_PATH_BYTES + NAME_MAX + 2];
     uint64_t bytes;
     size_t old_count; /* of the directories that the job has not written to */
+    size_t entry_count;
 };
 
 /* ---- paths ---- */
@@ -74,6 +75,11 @@ int tree_open_parent(const struct tree *tree, const char *path, bool make)
 {
     owned(fd_close) int root = open(root_of(tree, &path), O_PATH | O_DIRECTORY | O_CLOEXEC);
 
+    if (root >= 0 && tree->follows_links) {
+        owned(free) char *parent = text_format("./%.*s", (int)(basename(path) - path), path);
+        int fd = openat(root, parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        return fd < 0 ? -errno : fd;
+    }
     return root < 0 ? -errno : files_open_parent(root, path, make);
 }
 
@@ -302,6 +308,22 @@ static bool is_code(const struct scan *scan, const struct stat *status)
                                    (file->target || file->bytes == (uint64_t)status->st_size));
 }
 
+static void note_link(struct scan *scan, int directory, const char *name)
+{
+    struct tree *tree = scan->tree;
+    struct stat status;
+
+    if (tree->links.count == LINKS_MAX || fstatat(directory, name, &status, 0) < 0 ||
+        !S_ISDIR(status.st_mode))
+        return;
+    owned(free) char *link = tree_path(tree, scan->path), *target = realpath(link, NULL);
+    owned(free) char *inside = target ? tree_relative(tree, target) : NULL;
+    if (!target || inside || path_is_within(tree->root, target))
+        return;
+    strings_add(&tree->links, text_copy(scan->path));
+    tree->has_used_link |= timespec_ns(status.st_ctim) >= tree->since_ns;
+}
+
 static void scan_entry(struct scan *scan, int directory, const char *name)
 {
     const struct tree *tree = scan->tree;
@@ -318,6 +340,9 @@ static void scan_entry(struct scan *scan, int directory, const char *name)
                    (!tree->is_leaders && timespec_ns(status.st_ctim) >= tree->since_ns);
     if (tree->code.count && strcmp(name, "__pycache__") == 0)
         return;
+    if (S_ISLNK(status.st_mode) && scan->is_users)
+        note_link(scan, directory, name);
+    scan->is_full &= !tree->entries_max || ++scan->entry_count < tree->entries_max;
     if (strlen(scan->path) > INDEX_PATH_BYTES - 100) { /* leaves room for moving it aside */
         omit(scan, "the path is too long");
     } else if (S_ISDIR(status.st_mode) && (is_jobs || (scan->is_full && !tree->is_leaders))) {
@@ -338,15 +363,17 @@ static void scan_entry(struct scan *scan, int directory, const char *name)
 void tree_scan(struct tree *tree, bool is_full)
 {
     struct file_index found = { .header = NULL };
-    struct scan scan = { tree, &found, is_full, tree->is_users, "", 0, 0 };
+    struct scan scan = { tree, &found, is_full, tree->is_users, "", 0, 0, 0 };
 
     free(TAKE(tree->omitted));
+    strings_done(&tree->links);
+    tree->links = (struct strings){ .count = 0 };
     int root = open(tree->root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     tree->is_missing = root < 0;
     tree->has_unwatched = root < 0;
     scan_directory(&scan, root, true);
     if (tree->private_root) {
-        scan = (struct scan){ tree, &found, true, false, PRIVATE_PREFIX, scan.bytes, 0 };
+        scan = (struct scan){ tree, &found, true, false, PRIVATE_PREFIX, scan.bytes, 0, 0 };
         scan_directory(&scan, open(tree->private_root, O_RDONLY | O_DIRECTORY | O_CLOEXEC), true);
     }
     index_sort(&found);
@@ -357,7 +384,7 @@ void tree_scan(struct tree *tree, bool is_full)
 void tree_scan_external(const char *path, struct file_index *ret)
 {
     struct tree none = { .root = NULL };
-    struct scan scan = { &none, ret, true, false, "", 0, 0 };
+    struct scan scan = { &none, ret, true, false, "", 0, 0, 0 };
 
     snprintf(scan.path, sizeof(scan.path), "%s", basename(path));
     scan_entry(&scan, AT_FDCWD, path);

@@ -35,10 +35,16 @@ struct tree {
     struct file_index
         code; /* of a snapshot in the private directory; unchanged files are skipped */
 
+    /* For links.c. */
+    bool follows_links; /* when a file is opened */
+    size_t entries_max; /* after so many, a scan enters no more old directories; 0: no limit */
+
     /* The last scan. Every entry is IN_TREE. */
     struct file_index files;
-    char *omitted; /* why a file is not among them; NULL: all are */
+    char *omitted;        /* why a file is not among them; NULL: all are */
+    struct strings links; /* the first few that lead to a directory outside `root` */
     bool is_missing, has_other_jobs;
+    bool has_used_link; /* one of those directories has changed since `since_ns` */
 };
 
 /* An entry keeps its version and flags while it is unchanged. Unless `is_full`, the scan skips the

@@ -1,11 +1,14 @@
 #include "api/disposal/reclaimer.h"
 
+#include <stdlib.h>
+
 #include "api/facts.h"
 #include "async/workers.h"
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/memory.h"
 #include "log/log.h"
+#include "model/file_index.h"
 #include "model/message.h"
 #include "vault/originals.h"
 #include "vault/reserve.h"
@@ -17,9 +20,10 @@
 struct reclaimer {
     struct daemon *daemon;
     sd_event_source *timer;
-    uint64_t mark;   /* of the pipeline: the last deletion has been handed to the workers */
-    uint64_t cursor; /* the next ended job to examine */
-    struct map kept; /* a set of ended jobs */
+    uint64_t mark;          /* of the pipeline: the last deletion has been handed to the workers */
+    uint64_t cursor;        /* the next ended job to examine */
+    struct map kept;        /* a set of ended jobs */
+    struct map examined[2]; /* sets of the checkpoints that this pass has seen, by `has_ended` */
     int64_t kept_until_us;
 };
 
@@ -28,8 +32,11 @@ struct measurement {
     struct task task; /* first */
     struct reclaimer *reclaimer;
     struct vault *vault;
-    Wafer__CheckpointState *candidate; /* the newest checkpoint of an ended job, or NULL */
-    bool has_originals, has_size;
+    Wafer__CheckpointState *candidate, *later; /* as in struct reclaim_candidate */
+    bool has_ended;                            /* the candidate's job */
+    struct strings other_dirs;                 /* of unfinished jobs */
+    struct originals_check check;
+    bool is_readable, is_later_intact, has_size;
     uint64_t device, free_bytes;
 };
 
@@ -63,8 +70,7 @@ static bool is_settled(struct daemon *daemon, uint64_t job)
     return !search.is_needed && !pipeline_mark_of(&daemon->pipeline, job);
 }
 
-/* False unless the job has checkpoints that the rules allow to delete. */
-static bool find_reclaimable(struct daemon *daemon, uint64_t job, struct facts_held *ret)
+static bool find_ended(struct daemon *daemon, uint64_t job, struct facts_held *ret)
 {
     const struct facts_wish wish = { .has_target = true,
                                      .target = { .has_job = true, .job = job } };
@@ -74,7 +80,7 @@ static bool find_reclaimable(struct daemon *daemon, uint64_t job, struct facts_h
         log_write_some(LOG_ERR, NULL, "freeing space in the vault: %s", diag.text);
         return false;
     }
-    if (ret->facts.state && core_may_reclaim(daemon->core, &ret->facts))
+    if (ret->facts.state)
         return true;
     facts_done(ret);
     return false;
@@ -87,77 +93,82 @@ static void keep(struct reclaimer *reclaimer, uint64_t job)
     map_put(&reclaimer->kept, job, reclaimer);
 }
 
-/* The newest checkpoint of the next job that may be reclaimed, which the caller frees, or NULL. */
-static Wafer__CheckpointState *next_candidate(struct reclaimer *reclaimer)
+/* Returns whether there was a candidate. It takes a measurement in any case if `is_due`. */
+static bool measure(struct reclaimer *reclaimer, struct reclaim_candidate candidate, bool is_due);
+
+static bool measure_ended(struct reclaimer *reclaimer)
 {
     struct daemon *daemon = reclaimer->daemon;
     struct facts_held held;
 
-    for (uint64_t job; store_stored_next(daemon->store, reclaimer->cursor, &job) == 0;) {
-        reclaimer->cursor = job + 1;
-        if (map_get(&reclaimer->kept, job) || !is_settled(daemon, job))
+    for (uint64_t job; store_stored_next(daemon->store, reclaimer->cursor, &job) == 0;
+         reclaimer->cursor = job + 1) {
+        if (map_get(&reclaimer->kept, job) || !is_settled(daemon, job) ||
+            !find_ended(daemon, job, &held))
             continue;
-        if (!find_reclaimable(daemon, job, &held)) {
-            keep(reclaimer, job);
-            continue;
-        }
-        Wafer__CheckpointState *newest = NULL;
-        for (size_t i = held.checkpoint_count; !newest && i-- > 0;)
-            if (held.checkpoints[i]->state == WAFER__CHECKPOINT__STATE__VERIFIED)
-                newest = MESSAGE_COPY(held.checkpoints[i]);
+        bool has_candidate = measure(
+            reclaimer, core_ended_checkpoint(daemon->core, &held.facts, &reclaimer->examined[true]),
+            false);
         facts_done(&held);
-        return newest;
+        if (has_candidate)
+            return true;
+        keep(reclaimer, job);
     }
-    return NULL;
+    return false;
 }
 
 /* ---- deciding ---- */
 
-static void step(struct reclaimer *reclaimer, struct input *input)
-{
-    daemon_step(reclaimer->daemon, input);
-    reclaimer->mark = pipeline_mark(&reclaimer->daemon->pipeline);
-    wake(reclaimer, BUSY_US);
-}
-
-static bool delete_checkpoint(struct reclaimer *reclaimer, uint64_t number)
-{
-    if (number)
-        step(reclaimer, &(struct input){ .type = INPUT_DISPOSAL, .disposal.spare = number });
-    return number != 0;
-}
-
-/* The job is looked up again, because it may have been pinned meanwhile. */
+/* The core looks at the job again, because the checkpoint may have been pinned meanwhile. */
 static bool delete_candidate(struct reclaimer *reclaimer, const struct measurement *work)
 {
     struct daemon *daemon = reclaimer->daemon;
-    struct facts_held held;
+    struct facts_held held = { .checkpoint_count = 0 };
 
     if (!work->candidate)
         return false;
+    map_put(&reclaimer->examined[work->has_ended], work->candidate->number, reclaimer);
     uint64_t job = work->candidate->job;
-    if (!work->has_originals)
-        keep(reclaimer, job);
-    if (!work->has_originals || !is_settled(daemon, job) || !find_reclaimable(daemon, job, &held))
+    if (!work->is_readable ||
+        (work->has_ended && !(is_settled(daemon, job) && find_ended(daemon, job, &held))))
         return false;
-    step(reclaimer, &(struct input){ .type = INPUT_DISPOSAL, .disposal.reclaimed = &held.facts });
+    const struct reclaim found = { .number = work->candidate->number,
+                                   .ended = work->has_ended ? &held.facts : NULL,
+                                   .originals = work->check.originals,
+                                   .has_all = work->check.has_all,
+                                   .has_every_path = work->check.has_every_path,
+                                   .is_announced = work->check.is_announced,
+                                   .has_private_files = work->check.has_private_files,
+                                   .is_later_intact = work->is_later_intact };
+    bool may_go = core_may_reclaim(daemon->core, &found);
+    if (may_go) {
+        daemon_step(daemon, &(struct input){ .type = INPUT_DISPOSAL, .disposal.reclaim = &found });
+        reclaimer->mark = pipeline_mark(&daemon->pipeline);
+        wake(reclaimer, BUSY_US);
+    }
     facts_done(&held);
-    reclaimer->cursor = job; /* it may have more checkpoints */
-    return true;
+    return may_go;
+}
+
+static void forget_examined(struct reclaimer *reclaimer)
+{
+    for (size_t i = 0; i < ELEMENTS(reclaimer->examined); i++) {
+        map_done(&reclaimer->examined[i]);
+        reclaimer->examined[i] = (struct map)MAP_EMPTY;
+    }
 }
 
 static void end_pass(struct reclaimer *reclaimer, bool is_full)
 {
     core_set_vault_full(reclaimer->daemon->core, is_full);
     reclaimer->cursor = 0;
+    forget_examined(reclaimer);
     if (daemon_mono_us() > reclaimer->kept_until_us) {
         map_done(&reclaimer->kept);
         reclaimer->kept = (struct map)MAP_EMPTY;
     }
     wake(reclaimer, IDLE_US);
 }
-
-static void measure(struct reclaimer *reclaimer, Wafer__CheckpointState *candidate);
 
 static void decide(struct reclaimer *reclaimer, const struct measurement *work)
 {
@@ -171,34 +182,55 @@ static void decide(struct reclaimer *reclaimer, const struct measurement *work)
         end_pass(reclaimer, false);
         return;
     }
-    if (delete_checkpoint(reclaimer, core_older_checkpoint(core)) ||
-        delete_candidate(reclaimer, work))
+    if (delete_candidate(reclaimer, work) ||
+        measure(reclaimer, core_older_checkpoint(core, &reclaimer->examined[false]), false) ||
+        measure_ended(reclaimer))
         return;
-    Wafer__CheckpointState *candidate = next_candidate(reclaimer);
-    if (candidate) {
-        measure(reclaimer, candidate);
-        return;
-    }
     bool lacks_room = free_bytes < space.room_bytes;
     if (!(lacks_room || excess_bytes > 0) ||
-        !delete_checkpoint(reclaimer, core_largest_backup(core, lacks_room ? 1 : excess_bytes)))
+        !measure(
+            reclaimer,
+            core_largest_backup(core, lacks_room ? 1 : excess_bytes, &reclaimer->examined[false]),
+            false))
         end_pass(reclaimer, excess_bytes > 0);
 }
 
 /* ---- measuring ---- */
 
+/* Whether the directory lasts, and no other unfinished job writes in, above or below it. */
+static bool is_safe(const struct measurement *work, const char *directory)
+{
+    for (size_t i = 0; i < work->other_dirs.count; i++) {
+        owned(free) char *other = realpath(work->other_dirs.items[i], NULL);
+        if (other && (path_is_within(other, directory) || path_is_within(directory, other)))
+            return false;
+    }
+    return originals_will_last(directory, work->device);
+}
+
 static void run(struct task *task)
 {
     struct measurement *work = (struct measurement *)task;
+    struct diag diag;
 
-    work->has_originals = work->candidate && vault_has_originals(work->vault, work->candidate);
     work->has_size = vault_room(work->vault, &work->device, &work->free_bytes);
+    work->is_readable = work->candidate && vault_check_originals(work->vault, work->candidate,
+                                                                 &work->check, &diag) == 0;
+    if (work->check.originals && !is_safe(work, work->check.originals->directory))
+        wafer__originals__free_unpacked(TAKE(work->check.originals), NULL);
+    work->is_later_intact = work->later && is_safe(work, work->later->originals->directory) &&
+                            originals_have_save(work->later->originals);
 }
 
 static void drop(struct task *task)
 {
-    wafer__checkpoint_state__free_unpacked(((struct measurement *)task)->candidate, NULL);
-    free(task);
+    struct measurement *work = (struct measurement *)task;
+
+    wafer__checkpoint_state__free_unpacked(work->candidate, NULL);
+    wafer__checkpoint_state__free_unpacked(work->later, NULL);
+    wafer__originals__free_unpacked(work->check.originals, NULL);
+    strings_done(&work->other_dirs);
+    free(work);
 }
 
 static bool may_record(const struct daemon *daemon)
@@ -217,17 +249,26 @@ static void finish(struct task *task)
     drop(task);
 }
 
-static void measure(struct reclaimer *reclaimer, Wafer__CheckpointState *candidate)
+static bool measure(struct reclaimer *reclaimer, struct reclaim_candidate candidate, bool is_due)
 {
-    struct measurement *work = NEW(struct measurement);
+    struct daemon *daemon = reclaimer->daemon;
 
+    if (!candidate.checkpoint && !is_due)
+        return false;
+    struct measurement *work = NEW(struct measurement);
     *work = (struct measurement){
         .task = { .kind = TASK_VAULT, .run = run, .finish = finish, .drop = drop },
         .reclaimer = reclaimer,
-        .vault = reclaimer->daemon->vault,
-        .candidate = candidate
+        .vault = daemon->vault,
+        .later = candidate.later ? MESSAGE_COPY(candidate.later) : NULL
     };
-    workers_add(reclaimer->daemon->workers, &work->task);
+    if (candidate.checkpoint) {
+        work->candidate = MESSAGE_COPY(candidate.checkpoint);
+        work->has_ended = !core_object(daemon->core, work->candidate->job, &(struct object){ 0 });
+        core_output_dirs(daemon->core, work->candidate->job, &work->other_dirs);
+    }
+    workers_add(daemon->workers, &work->task);
+    return candidate.checkpoint != NULL;
 }
 
 static int on_timer(sd_event_source *source, uint64_t us, void *userdata)
@@ -238,7 +279,7 @@ static int on_timer(sd_event_source *source, uint64_t us, void *userdata)
     if (daemon->stopping)
         return 0;
     if (pipeline_is_released(&daemon->pipeline, reclaimer->mark))
-        measure(reclaimer, NULL);
+        measure(reclaimer, (struct reclaim_candidate){ NULL, NULL }, true);
     else
         wake(reclaimer, may_record(daemon) ? BUSY_US : IDLE_US);
     return 0;
@@ -265,5 +306,6 @@ void reclaimer_free(struct reclaimer *reclaimer)
         return;
     sd_event_source_disable_unref(reclaimer->timer);
     map_done(&reclaimer->kept);
+    forget_examined(reclaimer);
     free(reclaimer);
 }

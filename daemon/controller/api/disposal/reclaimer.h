@@ -2,14 +2,14 @@
  *
  * The vault should stay within the owner's storage quota, hold no more than the disk has free, and
  * leave room for the next two saves of every running program and for one backup of each. Until it
- * does, the reclaimer deletes, in this order:
+ * does, the reclaimer examines, in this order:
  *
  * 1. the older checkpoints of active jobs;
- * 2. the checkpoints of succeeded jobs whose files are unchanged in their output directory, the
- *    oldest job first;
+ * 2. the checkpoints of ended jobs, the oldest job first;
  * 3. the newest checkpoint of a running job with an output directory, but only if a program lacks
  *    room to save, or if that brings the vault within the quota.
  *
+ * A worker compares each with its directory, and core/governance/reclaim.c decides whether it goes.
  * It measures again after each deletion. If the quota is still exceeded at the end, the core
  * refuses the backups that may be skipped. */
 #ifndef WAFERD_API_DISPOSAL_RECLAIMER_H

@@ -94,6 +94,13 @@ static struct amounts demand_of(const struct core *core, const struct job *job)
     return (struct amounts){ least(demand.cpus, UINT16_MAX), least(demand.memory_mib, UINT32_MAX) };
 }
 
+bool capacity_fits_host(const struct core *core, const struct job *job, const struct host *host)
+{
+    const struct amounts demand = demand_of(core, job);
+
+    return size_of(limited(demand, host)) == size_of(demand);
+}
+
 void capacity_set_demand(const struct core *core, struct job *job)
 {
     const struct amounts demand = demand_of(core, job);

@@ -24,6 +24,8 @@ struct system;
 /* Set what the job's scheduler entry takes of its host, or else of its groups. */
 void capacity_set_demand(const struct core *core, struct job *job);
 bool capacity_demand_is_current(const struct core *core, const struct job *job);
+/* Whether the host has the CPUs and memory for the job when nothing else runs there. */
+bool capacity_fits_host(const struct core *core, const struct job *job, const struct host *host);
 /* A warning if a job with so many systems cannot get what it requests, or NULL. The caller frees
  * it. */
 char *capacity_warning(const struct pool *pool, const Wafer__JobSpec *spec, uint32_t systems);

@@ -16,6 +16,7 @@
 #include "core/job/dependencies.h"
 #include "core/job/fallback.h"
 #include "core/job/gang.h"
+#include "core/job/in_place.h"
 #include "core/job/origins.h"
 #include "core/placement/capable.h"
 #include "core/placement/schedule.h"
@@ -217,6 +218,8 @@ static Wafer__Job__Result *result_new(const struct job *job)
         digest_hex(&digest, result->state_digest);
     }
     SET(result, final_step, outcome->step);
+    if (outcome->exit && outcome->exit->has_stepped && !outcome->exit->stepped)
+        SET(result, no_steps, true);
     if (outcome->has_metric_micro)
         result->metric =
             view_metric(outcome->metric_micro, outcome->exit ? outcome->exit->metric : 0);
@@ -367,6 +370,8 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
     view_add_metrics(job, view);
     if (!brief || !list_is_empty(&job->checkpoints) || state->origin)
         view->checkpoint = view_last_checkpoint(last_good(job));
+    if (in_place_to_resume(job))
+        view_add_in_place(view, state, in_place_to_resume(job));
     list_foreach (&job->checkpoints, link)
         view_add_stored(view, &CONTAINER_OF(link, struct checkpoint, link)->state);
     return view;
@@ -421,39 +426,6 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     if (!job_used(state)->estimated)
         SET(view, steps_lost, state->steps_lost);
     SET(view, version, state->version);
-    return view;
-}
-
-Wafer__Checkpoint *view_checkpoint(const Wafer__CheckpointState *state)
-{
-    Wafer__Checkpoint *view = NEW(Wafer__Checkpoint);
-
-    wafer__checkpoint__init(view);
-    view->id = view_checkpoint_id(state);
-    SET(view, job, state->job);
-    SET(view, lineage, state->lineage);
-    SET(view, attempt, state->attempt);
-    SET(view, step, state->step);
-    SET(view, state, state->state);
-    SET(view, bytes, view_checkpoint_bytes(state));
-    if (state->has_charged_bytes)
-        SET(view, stored_bytes, state->charged_bytes);
-    if (state->has_save_step)
-        SET(view, resume_step, state->save_step);
-    SET(view, shards, (uint32_t)state->n_shards);
-    if (state->has_metric_micro)
-        view->metric = view_decimal(state->metric_micro);
-    SET(view, pinned, state->has_pinned && state->pinned);
-    view->created_at = view_time(state->created_us);
-    if (state->has_manifest_digest && state->manifest_digest.len == DIGEST_BYTES) {
-        struct digest digest;
-        memcpy(digest.bytes, state->manifest_digest.data, DIGEST_BYTES);
-        view->manifest = memory_new(DIGEST_HEX_SIZE);
-        digest_hex(&digest, view->manifest);
-    }
-    view->detail = text_copy(state->detail    ? state->detail
-                             : state->suspect ? "saved while the loss was abnormal"
-                                              : NULL);
     return view;
 }
 

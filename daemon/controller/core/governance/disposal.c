@@ -185,7 +185,7 @@ void deletion_start(struct core *core, const struct facts *facts, unsigned parts
         const Wafer__CheckpointState *state = loaded ? &loaded->state : facts->checkpoints[i];
         Wafer__CheckpointState next = *state;
         UNSET(&next, doubted);
-        if (state->state != WAFER__CHECKPOINT__STATE__DELETING)
+        if (state->state != WAFER__CHECKPOINT__STATE__DELETING || state->in_place)
             checkpoint_delete_unheld(core, &next, why, uid);
     }
 }
@@ -275,10 +275,8 @@ void disposal_input(struct core *core, const struct input *input)
         erasure_record(core, input->disposal.certificate);
     else if (input->disposal.expired)
         trimming_delete_data(core, input->disposal.expired);
-    else if (input->disposal.reclaimed)
-        reclaim_ended(core, input->disposal.reclaimed);
-    else if (input->disposal.spare)
-        reclaim_checkpoint(core, input->disposal.spare);
+    else if (input->disposal.reclaim)
+        reclaim_checkpoint(core, input->disposal.reclaim);
     else if (input->disposal.trim)
         trimming_record(core, input->disposal.trim);
     else if (input->disposal.due)

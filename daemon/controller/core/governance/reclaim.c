@@ -1,14 +1,18 @@
-/* Chooses the checkpoints that a personal vault deletes to free space; see
- * api/disposal/reclaimer.h. */
+/* Decides which backups a personal vault may delete; api/disposal/reclaimer.h has the order. */
 #include "core/governance/reclaim.h"
+
+#include <string.h>
 
 #include "base/memory.h"
 #include "core/governance/disposal.h"
 #include "core/job/checkpoints.h"
-#include "core/job/init_from.h"
+#include "core/job/in_place.h"
 #include "core/job/origins.h"
 #include "core/job/retention.h"
 #include "core/usage/storage.h"
+#include "model/given_up.h"
+#include "model/message.h"
+#include "model/program.h"
 #include "model/view.h"
 
 typedef Wafer__CheckpointState State;
@@ -25,138 +29,261 @@ struct core_space core_space(const struct core *core, uint64_t device)
     return space;
 }
 
-/* Set `ret[i]` if checkpoint i is kept only by default. What the job file asks for stays. With
- * `with_newest`, the newest one needs a reason too. */
-static void find_spare(const struct core *core, const Wafer__JobState *job,
-                       const Wafer__JobSpec *spec, State *const *states, size_t count,
-                       bool with_newest, bool *ret)
-{
-    owned(free) enum retention *why = memory_new((count + 1) * sizeof(*why));
-    const Wafer__CheckpointSpec *wanted = spec->checkpoint;
-    struct job_terms terms;
+/* ---- candidates ---- */
 
-    job_terms(spec, &terms);
-    if (!(wanted && wanted->keep && wanted->keep->has_last))
-        terms.keep_last = 0;
-    retention_decide(core, job, &terms, states, count, why);
-    for (size_t i = 0; i < count; i++) {
-        enum retention hold = retention_needed(core, states[i]);
-        bool is_free = why[i] == RETAINED_NOT || (why[i] == RETAINED_BEFORE && !spec->divergence) ||
-                       (why[i] == RETAINED_NEWEST && with_newest);
-        ret[i] = is_free && states[i]->state == WAFER__CHECKPOINT__STATE__VERIFIED &&
-                 states[i]->has_file_bytes && !checkpoint_is_origin(core, states[i]->number) &&
-                 (hold == RETAINED_NOT || (hold == RETAINED_NEXT && with_newest));
-    }
+struct owner { /* a job in memory or in the history, with its checkpoints by rising steps */
+    const Wafer__JobState *state;
+    const Wafer__JobSpec *spec; /* NULL: it cannot be read */
+    State *const *checkpoints;
+    size_t count;
+    State **own_array;
+    Wafer__JobSpec *own_spec;
+};
+
+static void owner_donep(struct owner *owner)
+{
+    free(owner->own_array);
+    wafer__job_spec__free_unpacked(owner->own_spec, NULL);
 }
 
-static struct checkpoint *oldest_spare(const struct core *core, const struct job *job,
-                                       bool with_newest)
+/* One of `job` and `facts` is NULL. */
+static struct owner owner_of(const struct job *job, const struct facts *facts)
 {
-    size_t count;
+    struct owner owner = { .state = job ? &job->state : facts->state };
 
-    if (list_is_empty(&job->checkpoints) || job_state_is_terminal(job->state.state))
-        return NULL;
-    owned(free) State **states = checkpoint_states(job, &count);
-    owned(free) bool *is_spare = memory_new(count);
-    find_spare(core, &job->state, job->spec->message, states, count, with_newest, is_spare);
-    for (size_t i = 0; i < count; i++)
-        if (is_spare[i])
-            return core_checkpoint(core, states[i]->number);
+    if (job) {
+        owner.spec = job->spec->message;
+        owner.checkpoints = owner.own_array = checkpoint_states(job, &owner.count);
+    } else {
+        owner.spec = owner.own_spec =
+            wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
+        owner.checkpoints = facts->checkpoints;
+        owner.count = facts->checkpoint_count;
+    }
+    return owner;
+}
+
+static bool has_output_dir(const Wafer__JobSpec *spec)
+{
+    return spec && spec->checkpoint && spec->checkpoint->output_dir;
+}
+
+/* A flag for each checkpoint that is kept only by default, in an array that the caller frees. What
+ * the job file asks for stays. Without `with_newest`, so does the newest. */
+static bool *find_spare(const struct core *core, const struct owner *owner, bool with_newest)
+{
+    owned(free) enum retention *why = memory_new((owner->count + 1) * sizeof(*why));
+    const Wafer__JobSpec *spec = owner->spec;
+    bool *is_spare = memory_new(owner->count + 1);
+    struct job_terms terms;
+
+    if (!spec || is_under_hold(core, owner->state, spec))
+        return is_spare;
+    job_terms(spec, &terms);
+    if (!(spec->checkpoint && spec->checkpoint->keep && spec->checkpoint->keep->has_last))
+        terms.keep_last = 0;
+    retention_decide(core, owner->state, &terms, owner->checkpoints, owner->count, why);
+    for (size_t i = 0; i < owner->count; i++) {
+        const State *state = owner->checkpoints[i];
+        enum retention hold = retention_needed(core, state);
+        bool is_free = why[i] == RETAINED_NOT || (why[i] == RETAINED_BEFORE && !spec->divergence) ||
+                       (why[i] == RETAINED_NEWEST && with_newest);
+        is_spare[i] = is_free && state->state == WAFER__CHECKPOINT__STATE__VERIFIED &&
+                      state->has_file_bytes && !checkpoint_is_origin(core, state->number) &&
+                      (hold == RETAINED_NOT || (hold == RETAINED_NEXT && with_newest));
+    }
+    return is_spare;
+}
+
+/* The newest checkpoint after the i-th that is in place, or else that is stored. */
+static const State *later_one(const struct owner *owner, size_t i, bool in_place)
+{
+    for (size_t at = owner->count; at-- > i + 1;) {
+        const State *state = owner->checkpoints[at];
+        if (checkpoint_is_usable(state) && !state->doubted && state->in_place == in_place &&
+            !given_up(owner->state, state))
+            return state;
+    }
     return NULL;
 }
 
-uint64_t core_older_checkpoint(const struct core *core)
+static struct reclaim_candidate oldest_spare(const struct core *core, const struct owner *owner,
+                                             bool with_newest, const struct map *skipped)
 {
-    uint64_t oldest = 0;
+    owned(free) bool *is_spare = find_spare(core, owner, with_newest);
+
+    for (size_t i = 0; i < owner->count; i++)
+        if (is_spare[i] && !map_get(skipped, owner->checkpoints[i]->number))
+            return (struct reclaim_candidate){ owner->checkpoints[i], later_one(owner, i, true) };
+    return (struct reclaim_candidate){ NULL, NULL };
+}
+
+/* An upload shares the pieces of the newest checkpoint, and a job that waits may start elsewhere.
+ */
+static bool may_lose_newest(const struct job *job)
+{
+    list_foreach (&job->checkpoints, link)
+        if (!checkpoint_is_settled(&CONTAINER_OF(link, struct checkpoint, link)->state))
+            return false;
+    return job->state.state == WAFER__JOB__STATE__RUNNING && job_progress(job)->may_skip;
+}
+
+struct reclaim_candidate core_older_checkpoint(const struct core *core, const struct map *skipped)
+{
+    struct reclaim_candidate oldest = { NULL, NULL };
     size_t cursor = 0;
 
     for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
-        const struct checkpoint *spare = oldest_spare(core, job, false);
-        if (spare && (!oldest || spare->state.number < oldest))
-            oldest = spare->state.number;
+        if (list_is_empty(&job->checkpoints) || job_state_is_terminal(job->state.state))
+            continue;
+        owned(owner_done) struct owner owner = owner_of(job, NULL);
+        struct reclaim_candidate spare = oldest_spare(core, &owner, false, skipped);
+        if (spare.checkpoint &&
+            (!oldest.checkpoint || spare.checkpoint->number < oldest.checkpoint->number))
+            oldest = spare;
     }
     return oldest;
 }
 
-/* An upload shares the pieces of the newest checkpoint. */
-static bool is_uploading(const struct job *job)
+struct reclaim_candidate core_largest_backup(const struct core *core, int64_t least_bytes,
+                                             const struct map *skipped)
 {
-    list_foreach (&job->checkpoints, link)
-        if (!checkpoint_is_settled(&CONTAINER_OF(link, struct checkpoint, link)->state))
-            return true;
-    return false;
-}
-
-uint64_t core_largest_backup(const struct core *core, int64_t least_bytes)
-{
-    uint64_t largest = 0;
+    struct reclaim_candidate largest = { NULL, NULL };
     size_t cursor = 0;
 
     for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
-        bool has_files = job->state.state == WAFER__JOB__STATE__RUNNING &&
-                         job_progress(job)->may_skip && !is_uploading(job);
-        const struct checkpoint *spare = has_files ? oldest_spare(core, job, true) : NULL;
-        if (spare && spare->state.charged_bytes >= least_bytes) {
-            largest = spare->state.number;
-            least_bytes = spare->state.charged_bytes;
+        if (!may_lose_newest(job))
+            continue;
+        owned(owner_done) struct owner owner = owner_of(job, NULL);
+        struct reclaim_candidate spare = oldest_spare(core, &owner, true, skipped);
+        if (spare.checkpoint && spare.checkpoint->charged_bytes >= least_bytes) {
+            largest = spare;
+            least_bytes = spare.checkpoint->charged_bytes;
         }
     }
     return largest;
 }
 
-/* An array with a flag for each checkpoint, which the caller frees. NULL if none may be deleted.
- * The final checkpoint stays as long as another does, which would otherwise pass for the result. */
-static bool *spare_of_ended(const struct core *core, const struct facts *facts)
+struct reclaim_candidate core_ended_checkpoint(const struct core *core, const struct facts *facts,
+                                               const struct map *skipped)
 {
-    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
-    owned(free) bool *is_spare = memory_new(facts->checkpoint_count + 1);
-    bool has_any = false, keeps_any = false;
+    owned(owner_done) struct owner owner = owner_of(NULL, facts);
 
-    if (spec && spec->checkpoint && spec->checkpoint->output_dir &&
-        facts->state->state == WAFER__JOB__STATE__SUCCEEDED &&
-        !is_under_hold(core, facts->state, spec))
-        find_spare(core, facts->state, spec, facts->checkpoints, facts->checkpoint_count, true,
-                   is_spare);
-    wafer__job_spec__free_unpacked(spec, NULL);
-    const State *final = init_from_final(facts->state, facts->checkpoints, facts->checkpoint_count);
-    for (size_t i = 0; i < facts->checkpoint_count; i++)
-        keeps_any |=
-            !is_spare[i] && facts->checkpoints[i]->state == WAFER__CHECKPOINT__STATE__VERIFIED;
-    for (size_t i = 0; i < facts->checkpoint_count; i++) {
-        is_spare[i] &= !(keeps_any && facts->checkpoints[i] == final);
-        has_any |= is_spare[i];
+    return has_output_dir(owner.spec) ? oldest_spare(core, &owner, true, skipped)
+                                      : (struct reclaim_candidate){ NULL, NULL };
+}
+
+/* ---- other jobs in the same directory ---- */
+
+static bool is_other_writer(const struct job *job, uint64_t id)
+{
+    return job->state.id != id && !job_state_is_terminal(job->state.state) &&
+           has_output_dir(job->spec->message);
+}
+
+void core_output_dirs(const struct core *core, uint64_t except_job, struct strings *ret)
+{
+    const struct spec *last = NULL;
+    size_t cursor = 0;
+
+    for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
+        if (!is_other_writer(job, except_job))
+            continue;
+        const State *newest = checkpoint_newest(job);
+        if (newest && newest->originals)
+            strings_add(ret, text_copy(newest->originals->directory));
+        if (job->spec != last)
+            strings_add(ret, program_output_dir(job->spec->message));
+        last = job->spec;
     }
-    return has_any ? TAKE(is_spare) : NULL;
 }
 
-bool core_may_reclaim(const struct core *core, const struct facts *facts)
+/* Only a job's host expands variables in the path, so this compares the text. A job id or another
+ * array index gives another directory. */
+static bool has_same_output_dir(const struct core *core, const struct owner *owner)
 {
-    owned(free) bool *is_spare = spare_of_ended(core, facts);
+    owned(free) char *own = program_output_dir(owner->spec);
+    size_t cursor = 0;
 
-    return is_spare != NULL;
+    for (const struct job *job; !strstr(own, "JOB_ID") && (job = ids_next(&core->jobs, &cursor));) {
+        if (!is_other_writer(job, owner->state->id) ||
+            (strchr(own, '$') && job->state.array_index != owner->state->array_index))
+            continue;
+        owned(free) char *other = program_output_dir(job->spec->message);
+        if (strcmp(own, other) == 0)
+            return true;
+    }
+    return false;
 }
 
-void reclaim_ended(struct core *core, const struct facts *facts)
-{
-    owned(free) bool *is_spare = spare_of_ended(core, facts);
-    size_t oldest = 0;
+/* ---- the rule ---- */
 
-    if (!is_spare)
+enum verdict { KEEP, DELETE, LEAVE_IN_PLACE };
+
+/* A backup may go if a run without Waferd would have nothing more. */
+static enum verdict judge(const struct core *core, const struct owner *owner, size_t i,
+                          const struct reclaim *found)
+{
+    bool has_ended = job_state_is_terminal(owner->state->state);
+    bool is_later_stored = later_one(owner, i, false) != NULL;
+
+    if (found->has_private_files || !has_output_dir(owner->spec))
+        return is_later_stored && !has_ended ? DELETE : KEEP;
+    bool is_safe = !has_same_output_dir(core, owner);
+    bool has_save = is_safe && found->originals;
+    /* A running program changes its other files, such as its log. */
+    if (has_save && (found->has_all || (found->has_every_path && !has_ended)))
+        return LEAVE_IN_PLACE;
+    if (!is_later_stored && !(is_safe && found->is_later_intact && later_one(owner, i, true)))
+        return KEEP;
+    return has_save ? LEAVE_IN_PLACE : found->is_announced ? KEEP : DELETE;
+}
+
+static enum verdict judge_number(const struct core *core, const struct reclaim *found,
+                                 const State **ret)
+{
+    const struct checkpoint *held = found->ended ? NULL : core_checkpoint(core, found->number);
+    const struct job *job = held ? held->job : NULL;
+
+    if (!found->ended && (!job || job_state_is_terminal(job->state.state)))
+        return KEEP;
+    owned(owner_done) struct owner owner = owner_of(job, found->ended);
+    owned(free) bool *is_spare = find_spare(core, &owner, !job || may_lose_newest(job));
+    for (size_t i = 0; i < owner.count; i++)
+        if (is_spare[i] && owner.checkpoints[i]->number == found->number) {
+            *ret = owner.checkpoints[i];
+            return judge(core, &owner, i, found);
+        }
+    return KEEP;
+}
+
+bool core_may_reclaim(const struct core *core, const struct reclaim *found)
+{
+    const State *state;
+
+    return judge_number(core, found, &state) != KEEP;
+}
+
+void reclaim_checkpoint(struct core *core, const struct reclaim *found)
+{
+    const State *state = NULL;
+    enum verdict verdict = judge_number(core, found, &state);
+
+    if (verdict == KEEP)
         return;
-    while (!is_spare[oldest])
-        oldest++;
-    checkpoint_delete_unheld(
-        core, facts->checkpoints[oldest],
-        "the vault needs the space, and the job's files are in its output directory", NULL);
-}
-
-void reclaim_checkpoint(struct core *core, uint64_t number)
-{
-    struct checkpoint *checkpoint = core_checkpoint(core, number);
-
-    if (checkpoint_to_resume(checkpoint->job) == &checkpoint->state) {
-        job_progress_change(checkpoint->job)->reclaimed_bytes = checkpoint->state.charged_bytes + 1;
-        job_progress_change(checkpoint->job)->skipped_checkpoint = 0;
+    struct job *job = found->ended ? NULL : core_job(core, state->job);
+    if (job && checkpoint_to_resume(job) == state) {
+        job_progress_change(job)->reclaimed_bytes = state->charged_bytes + 1;
+        job_progress_change(job)->skipped_checkpoint = 0;
     }
-    checkpoint_delete(core, checkpoint, "the vault needs the space", NULL);
+    core->shortage.freed_count++;
+    if (verdict == DELETE) {
+        checkpoint_delete_unheld(core, state, "the vault needs the space", NULL);
+        return;
+    }
+    Wafer__Originals originals = *found->originals;
+    originals.host = state->originals ? state->originals->host : "the controller's host";
+    checkpoint_delete_backup(
+        core, state, &originals,
+        "the vault needs the space, and the job's files are in its output directory");
 }

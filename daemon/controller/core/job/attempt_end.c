@@ -99,8 +99,11 @@ static const char *unstored_result(const struct job *job, const Wafer__JobState 
 
     if (exit && result_is_unstored(exit->unstored))
         return exit->unstored;
-    return job_progress(job)->may_skip && job_progress(job)->reclaimed_bytes ? UNSTORED_RESULT
-                                                                             : NULL;
+    const Wafer__CheckpointState *newest = checkpoint_newest(job);
+    bool was_freed = job_progress(job)->may_skip && job_progress(job)->reclaimed_bytes;
+    return was_freed || (newest && newest->in_place && !checkpoint_is_awaited(job))
+               ? UNSTORED_RESULT
+               : NULL;
 }
 
 /* `attempt`: what ends with it, or NULL. */
@@ -117,9 +120,9 @@ static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State
     if (unstored) {
         used.unstored = (char *)unstored;
         next->used = &used;
-    } else if (succeeds) {
-        init_from_hand_over(core, job);
     }
+    if (succeeds)
+        init_from_hand_over(core, job, next);
     next->state = state;
     next->queue = job->state.queue; /* wherever it was to go on: it does not */
     next->next_queue = NULL;
@@ -280,7 +283,7 @@ static bool failed_at_start_up(const struct job *job, const Wafer__OutcomeState 
 
     const Wafer__SuspectState *suspect = job_used(&job->state)->suspect;
 
-    if (!exit || job->spec->message->retry)
+    if (!exit || job->spec->message->retry || exit->saved_behind_link)
         return false;
     if (exit->over_limit) /* it would only reach the limit again */
         return !checkpoint_advances(job, job->state.resume_step);
@@ -298,7 +301,8 @@ static bool count_load_failure(const struct job *job, Wafer__JobState *next, Waf
 {
     const Wafer__ProgramExit *exit = next->outcome->exit;
 
-    if ((exit && exit->stepped) || checkpoint_advances(job, job->state.resume_step) ||
+    if ((exit && (exit->stepped || exit->saved_behind_link)) ||
+        checkpoint_advances(job, job->state.resume_step) ||
         checkpoint_may_advance(job)) {
         UNSET(next->used, load_failures);
         return false;
@@ -340,8 +344,9 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     const struct recovery_rule *rule = recovery_rule(&core->recovery, cause);
     const struct launch_rule *launch = &core->recovery.launch;
     uint32_t tries = 0, max = started ? recovery_max(rule, terms) : launch->max;
-    bool progressed =
-        checkpoint_advances(job, job->state.resume_step) || replica_was_ready(core, job);
+    bool progressed = checkpoint_advances(job, job->state.resume_step) ||
+                      (next->outcome->exit && next->outcome->exit->saved_behind_link) ||
+                      replica_was_ready(core, job);
     bool is_held = rule->action == RECOVERY_HOLD;
 
     next->state = WAFER__JOB__STATE__PENDING;

@@ -20,6 +20,7 @@
 #include "core/job/divergence.h"
 #include "core/job/fallback_policy.h"
 #include "core/job/gang.h"
+#include "core/job/in_place.h"
 #include "core/job/origins.h"
 #include "core/placement/capable.h"
 #include "core/state/state.h"
@@ -72,6 +73,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
 {
     Wafer__JobState next = job->state;
     const Wafer__CheckpointState *own = checkpoint_to_resume(job), *resume = own;
+    const Wafer__CheckpointState *in_place = in_place_to_resume(job);
     uint32_t numbers[LIMIT_SYSTEMS];
     uint64_t step = 0;
 
@@ -82,9 +84,10 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     }
     if (!resume)
         resume = origin_to_resume(&job->state);
-    if (!resume)
+    if (!resume && job->state.origin && !job->state.origin->in_place)
         resume = job->state.origin; /* if only to say that it is damaged */
-    if (!resume && job->spec->terms.init_from && !strchr(job->spec->terms.init_from, '@')) {
+    if (!resume && !job->state.origin && job->spec->terms.init_from &&
+        !strchr(job->spec->terms.init_from, '@')) {
         job_end(core, job, WAFER__JOB__STATE__FAILED, WAFER__CAUSE__CHECKPOINT_UNREADABLE,
                 "the job named in resume.init_from left no checkpoint", NULL);
         return;
@@ -141,14 +144,17 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
         if (own || !job->state.weights_only)
             step = checkpoint_resume_step(resume);
     }
+    uint64_t stored_step = step;
+    if (in_place)
+        step = checkpoint_resume_step(in_place);
     SET(&next, resume_step, step);
     /* Whatever was executed beyond that step is executed again. */
     if (job->state.outcome && job->state.outcome->step > step)
         SET(&next, steps_lost, job->state.steps_lost + job->state.outcome->step - step);
     next.outcome = NULL;
     next.last_save = NULL;
-    if (!job->state.has_committed_step || job->state.committed_step > step)
-        SET(&next, committed_step, step);
+    if (!job->state.has_committed_step || job->state.committed_step > stored_step)
+        SET(&next, committed_step, stored_step);
 
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     buffer_format(&text, "on");
@@ -156,7 +162,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
         buffer_format(&text, "%s%s", i ? ", " : " ", systems[i]->state.name);
     if (count > 16)
         buffer_format(&text, " and %zu more", count - 16);
-    if (resume)
+    if (resume || in_place)
         buffer_format(&text, "; from step %llu", (unsigned long long)step);
     owned(free) char *line = buffer_text(&text);
 
@@ -197,6 +203,7 @@ Wafer__CheckpointState *attempt_resumes_from(const struct core *core, const stru
 void attempt_send_start(struct core *core, struct job *job, const struct host *only)
 {
     Wafer__StartJob start = WAFER__START_JOB__INIT;
+    Wafer__InPlaceStart in_place;
     Wafer__Fence fence = { .base = PROTOBUF_C_MESSAGE_INIT(&wafer__fence__descriptor),
                            .term = core->term,
                            .epoch = job->state.epoch };
@@ -262,8 +269,9 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         start.has_quota_left_bytes = storage_left(core, job, &start.quota_left_bytes);
         SET(&start, rolled_back,
             given_up_after(&job->state, start.weights_only ? NULL : start.resume));
+        in_place_describe_start(job, &in_place, &start);
     }
-    if (start.resume && fallback_loss_tolerance(core, job))
+    if ((start.resume || start.in_place) && fallback_loss_tolerance(core, job))
         SET(&start, loss_tolerance_micro, fallback_loss_tolerance(core, job));
     capacity_describe_start(core, job, &start);
     start.replica = replica_launch(core, job);

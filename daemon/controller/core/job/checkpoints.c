@@ -14,6 +14,7 @@
 #include "core/job/attempts_inside.h"
 #include "core/job/deliveries.h"
 #include "core/job/gang.h"
+#include "core/job/in_place.h"
 #include "core/job/late.h"
 #include "core/job/origins.h"
 #include "core/job/retention.h"
@@ -28,7 +29,7 @@ typedef Wafer__CheckpointState State;
  * it goes on from an older one after so many tries: a cause that may pass may also stay. */
 #define AGAIN_FIRST_US (10 * SECOND_US)
 #define AGAIN_MAX_US   (600 * SECOND_US)
-enum { TRIES_AWAITED = 6 };
+enum { TRIES_AWAITED = 6, ORIGINALS_BYTES_MAX = 10000 };
 #define BYTES_MASK (INT64_MAX >> 12) /* sums of what agents report cannot overflow */
 
 static struct checkpoint *of_link(struct list *link)
@@ -77,7 +78,7 @@ static bool advances(const struct job *job, const State *state, uint64_t step)
 bool checkpoint_advances(const struct job *job, uint64_t step)
 {
     list_foreach (&job->checkpoints, link)
-        if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__VERIFIED) &&
+        if (checkpoint_is_usable(&of_link(link)->state) &&
             advances(job, &of_link(link)->state, step))
             return true;
     return false;
@@ -143,19 +144,52 @@ static void record_checkpoint(struct core *core, const State *next, Wafer__JobSt
         effect_changed(core, job);
 }
 
-static void change_state(struct core *core, struct checkpoint *checkpoint,
-                         Wafer__Checkpoint__State state, const char *detail, const uid_t *uid)
+static void record_state(struct core *core, State next, Wafer__Checkpoint__State state,
+                         const char *detail, const uid_t *uid)
 {
-    State next = checkpoint->state;
     owned(free) char *text = text_format(
-        "step %llu is %s%s%s", (unsigned long long)next.step,
+        "step %llu is %s%s%s%s", (unsigned long long)next.step,
         protobuf_c_enum_descriptor_get_value(&wafer__checkpoint__state__descriptor, state)->name,
-        detail ? ": " : "", detail ? detail : "");
+        detail ? ": " : "", detail ? detail : "", next.in_place ? "; its files stay in place" : "");
 
     next.state = state;
     next.detail = (char *)detail;
     UNSET(&next, doubted);
+    if (state == WAFER__CHECKPOINT__STATE__DELETED && next.in_place) {
+        next.n_shards = 0;
+        next.has_manifest_digest = next.has_charged_bytes = next.has_shared_bytes = false;
+    }
     record_checkpoint(core, &next, NULL, text, uid);
+}
+
+static void change_state(struct core *core, struct checkpoint *checkpoint,
+                         Wafer__Checkpoint__State state, const char *detail, const uid_t *uid)
+{
+    record_state(core, checkpoint->state, state, detail, uid);
+}
+
+/* The backup has failed. With `originals`, the checkpoint is in place. */
+static void mark_incomplete(struct core *core, struct checkpoint *checkpoint,
+                            Wafer__Originals *originals, const char *why)
+{
+    State next = checkpoint->state;
+
+    next.originals = originals;
+    next.has_in_place = next.in_place = originals != NULL;
+    record_state(core, next, WAFER__CHECKPOINT__STATE__INCOMPLETE, why, NULL);
+    if (next.in_place)
+        in_place_trim(core, checkpoint);
+}
+
+const State *checkpoint_newest(const struct job *job)
+{
+    for (struct list *link = job->checkpoints.previous; link != &job->checkpoints;
+         link = link->previous) {
+        const State *state = &of_link(link)->state;
+        if (checkpoint_is_usable(state) && !given_up(&job->state, state))
+            return state;
+    }
+    return NULL;
 }
 
 const State *checkpoint_to_resume(const struct job *job)
@@ -171,7 +205,7 @@ const State *checkpoint_to_resume(const struct job *job)
 
 bool checkpoint_named_is_lost(const struct job *job)
 {
-    const State *state = checkpoint_to_resume(job);
+    const State *state = checkpoint_newest(job);
     const Wafer__ResumeWish *wish = job->state.resume_wish;
 
     return wish &&
@@ -248,24 +282,36 @@ static void verify_again(struct core *core, struct checkpoint *checkpoint)
         effect_checkpoint(core, EFFECT_VERIFY, checkpoint);
 }
 
-void checkpoint_delete(struct core *core, struct checkpoint *checkpoint, const char *why,
-                       const uid_t *uid)
+static void delete_backup(struct core *core, State next, const char *why, const uid_t *uid)
 {
-    change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__DELETING, why, uid);
-    effect_checkpoint(core, EFFECT_DELETE, checkpoint);
+    record_state(core, next, WAFER__CHECKPOINT__STATE__DELETING, why, uid);
+    effect_checkpoint(core, EFFECT_DELETE, core_checkpoint(core, next.number));
 }
 
 void checkpoint_delete_unheld(struct core *core, const State *state, const char *why,
                               const uid_t *uid)
 {
     State next = *state;
-    owned(free) char *text =
-        text_format("step %llu is DELETING: %s", (unsigned long long)next.step, why);
 
-    next.state = WAFER__CHECKPOINT__STATE__DELETING;
-    next.detail = (char *)why;
-    record_checkpoint(core, &next, NULL, text, uid);
-    effect_checkpoint(core, EFFECT_DELETE, core_checkpoint(core, next.number));
+    UNSET(&next, in_place);
+    next.originals = NULL;
+    delete_backup(core, next, why, uid);
+}
+
+void checkpoint_delete(struct core *core, struct checkpoint *checkpoint, const char *why,
+                       const uid_t *uid)
+{
+    checkpoint_delete_unheld(core, &checkpoint->state, why, uid);
+}
+
+void checkpoint_delete_backup(struct core *core, const State *state, Wafer__Originals *originals,
+                              const char *why)
+{
+    State next = *state;
+
+    next.originals = originals;
+    next.has_in_place = next.in_place = originals != NULL;
+    delete_backup(core, next, why, NULL);
 }
 
 static const char lost_detail[] =
@@ -273,7 +319,10 @@ static const char lost_detail[] =
 
 static bool may_resume(const struct job *job)
 {
-    return checkpoint_committed_without(job, NULL) > 0 || checkpoint_is_awaited(job);
+    const State *in_place = in_place_to_resume(job);
+
+    return checkpoint_committed_without(job, NULL) > 0 || checkpoint_is_awaited(job) ||
+           (in_place && in_place->originals->save);
 }
 
 /* Whether the latest attempt of a program resumed from a save, or wrote one, that is now corrupt.
@@ -362,15 +411,19 @@ void checkpoint_begun_lost(struct core *core, struct job *job)
 {
     list_foreach_safe (&job->checkpoints, link)
         if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__WRITING))
-            change_state(core, of_link(link), WAFER__CHECKPOINT__STATE__INCOMPLETE,
-                         "the attempt ended while the checkpoint was being written", NULL);
+            mark_incomplete(core, of_link(link), of_link(link)->state.originals,
+                            "the attempt ended while the checkpoint was being written");
 }
 
 void checkpoint_drop_incomplete(struct core *core, struct job *job)
 {
-    list_foreach_safe (&job->checkpoints, link)
-        if (is_in(of_link(link), WAFER__CHECKPOINT__STATE__INCOMPLETE))
-            checkpoint_delete(core, of_link(link), "the checkpoint was never completed", NULL);
+    list_foreach_safe (&job->checkpoints, link) {
+        const State *state = &of_link(link)->state;
+        if (state->state == WAFER__CHECKPOINT__STATE__INCOMPLETE)
+            checkpoint_delete_backup(core, state, state->originals,
+                                     state->originals ? "the backup was never completed"
+                                                      : "the checkpoint was never completed");
+    }
 }
 
 static struct checkpoint *find(struct job *job, uint64_t step, uint64_t epoch)
@@ -506,9 +559,47 @@ static void skip(struct core *core, struct checkpoint *checkpoint, const char *w
     effect_agent(core, gang_leader(core, checkpoint->job), &message);
 }
 
-static struct checkpoint *begun(struct core *core, struct job *job,
-                                const Wafer__CheckpointReport *report)
+/* The report's originals, which borrow from `room`, or NULL. The hosts of a Slurm pool are slots, so
+ * a job cannot return to one. */
+static Wafer__Originals *originals_of(const struct core *core, const struct job *job,
+                                      const struct host *host,
+                                      const Wafer__CheckpointReport *report, Wafer__Originals *room)
 {
+    const struct pool *pool = job_pool(core, job);
+
+    if (!report->originals || !report->may_skip || !report->resume || !pool || pool->is_slurm ||
+        wafer__originals__get_packed_size(report->originals) > ORIGINALS_BYTES_MAX)
+        return NULL;
+    *room = *report->originals;
+    room->host = host->state.name;
+    return room;
+}
+
+/* Copy what the report says of the checkpoint's contents. `next` borrows from `packed`. */
+static void describe(State *next, const Wafer__CheckpointReport *report, struct buffer *packed)
+{
+    const Wafer__ResumeState *resume = report->resume;
+
+    if (report->has_metric_micro)
+        SET(next, metric_micro, report->metric_micro);
+    if (report->has_suspect && report->suspect)
+        SET(next, suspect, true);
+    if (resume && resume->pieces) {
+        SET(next, file_bytes, resume->file_bytes & BYTES_MASK);
+        SET(next, outputs_only, resume->outputs_only);
+        if (resume->has_save_step && resume->save_step < next->step)
+            SET(next, save_step, resume->save_step);
+    }
+    if (resume) {
+        size_t length = message_pack(&resume->base, packed);
+        SET(next, resume, ((ProtobufCBinaryData){ length, buffer_data(packed) }));
+    }
+}
+
+static struct checkpoint *begun(struct core *core, struct job *job,
+                                const Wafer__CheckpointReport *report, Wafer__Originals *originals)
+{
+    owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
     State next = WAFER__CHECKPOINT_STATE__INIT;
     Wafer__SaveState save = WAFER__SAVE_STATE__INIT;
 
@@ -523,6 +614,9 @@ static struct checkpoint *begun(struct core *core, struct job *job,
     next.state = WAFER__CHECKPOINT__STATE__WRITING;
     next.created_us = host_told_us(core, report->begun_us, job->state.started_us);
     SET(&next, after_step, job->state.committed_step);
+    next.originals = originals;
+    if (report->may_skip && report->resume) /* it may stay in place */
+        describe(&next, report, &packed);
     save.step = report->step;
     SET(&save, begun_us, report->begun_us);
     SET(&save, usual_us, checkpoint_usual_us(job));
@@ -540,7 +634,8 @@ static struct checkpoint *begun(struct core *core, struct job *job,
     return checkpoint;
 }
 
-static void failed(struct core *core, struct checkpoint *checkpoint, const char *why)
+static void failed(struct core *core, struct checkpoint *checkpoint, Wafer__Originals *originals,
+                   const char *why)
 {
     struct job *job = checkpoint->job;
 
@@ -548,7 +643,7 @@ static void failed(struct core *core, struct checkpoint *checkpoint, const char 
     if (!job_progress(job)->save_failed)
         deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
     job_progress_change(job)->save_failed = true;
-    change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE, why, NULL);
+    mark_incomplete(core, checkpoint, originals, why);
     /* Otherwise the upload may go on, here or on another host. */
     if (job_progress(job)->may_skip && !gang_has_several(core, job))
         checkpoint_drop_incomplete(core, job);
@@ -563,7 +658,7 @@ static bool shards_are_sane(const Wafer__CheckpointReport *report)
 }
 
 static void written(struct core *core, struct checkpoint *checkpoint,
-                    const Wafer__CheckpointReport *report)
+                    const Wafer__CheckpointReport *report, Wafer__Originals *originals)
 {
     State next = checkpoint->state;
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
@@ -571,21 +666,12 @@ static void written(struct core *core, struct checkpoint *checkpoint,
     next.state = WAFER__CHECKPOINT__STATE__WRITTEN;
     next.shards = report->shards;
     next.n_shards = report->n_shards;
-    if (report->has_metric_micro)
-        SET(&next, metric_micro, report->metric_micro);
-    if (report->has_suspect && report->suspect)
-        SET(&next, suspect, true);
-    if (report->resume && report->resume->pieces) {
-        SET(&next, file_bytes, report->resume->file_bytes & BYTES_MASK);
+    next.originals = originals;
+    UNSET(&next, in_place);
+    describe(&next, report, &packed);
+    if (next.has_file_bytes && report->resume) {
         SET(&next, charged_bytes, report->resume->piece_bytes & BYTES_MASK);
         SET(&next, shared_bytes, next.charged_bytes - (report->resume->new_bytes & BYTES_MASK));
-        SET(&next, outputs_only, report->resume->outputs_only);
-        if (report->resume->has_save_step && report->resume->save_step < next.step)
-            SET(&next, save_step, report->resume->save_step);
-    }
-    if (report->resume) {
-        size_t length = message_pack(&report->resume->base, &packed);
-        SET(&next, resume, ((ProtobufCBinaryData){ length, buffer_data(&packed) }));
     }
     owned(free) char *text =
         text_format("step %llu written, %zu shard%s%s", (unsigned long long)next.step,
@@ -616,7 +702,9 @@ static void answer(struct core *core, struct host *host, const struct job *job, 
     if (host->state.address && !live && job && (job_has_systems(job) || late_is_open(job)) &&
         report->fence->epoch == job->state.epoch)
         return; /* a remote host must not delete what another is writing */
-    if (!checkpoint && (!job || report->fence->epoch <= job->state.epoch))
+    if (checkpoint && is_in(checkpoint, WAFER__CHECKPOINT__STATE__DELETED))
+        drop_unknown(core, job, report, true); /* its upload may have outlasted the deletion */
+    else if (!checkpoint && (!job || report->fence->epoch <= job->state.epoch))
         drop_unknown(core, job, report, live);
 }
 
@@ -626,9 +714,12 @@ void checkpoint_reported(struct core *core, struct host *host,
     struct job *job = core_job(core, report->job);
     bool live = job && job_has_systems(job) && gang_leader(core, job) == host &&
                 report->fence->term == core->term && report->fence->epoch == job->state.epoch;
+    Wafer__Originals room, *originals = job ? originals_of(core, job, host, report, &room) : NULL;
     /* Of a lost attempt, only a complete checkpoint counts: nothing would end an unfinished one. */
-    live |= job && report->kind == WAFER__CHECKPOINT_REPORT__KIND__WRITTEN &&
-            shards_are_sane(report) && late_member(core, job, host, report->fence) == 0;
+    bool is_complete = report->kind == WAFER__CHECKPOINT_REPORT__KIND__WRITTEN
+                           ? shards_are_sane(report)
+                           : report->kind == WAFER__CHECKPOINT_REPORT__KIND__FAILED && originals;
+    live |= job && is_complete && late_member(core, job, host, report->fence) == 0;
     struct checkpoint *checkpoint = job ? find(job, report->step, report->fence->epoch) : NULL;
     /* It begins, or the word that it did was lost. */
     bool is_new = live && !checkpoint && !is_told_again(job, report);
@@ -638,28 +729,28 @@ void checkpoint_reported(struct core *core, struct host *host,
     switch (report->kind) {
     case WAFER__CHECKPOINT_REPORT__KIND__BEGUN:
         if (is_new)
-            begun(core, job, report);
+            begun(core, job, report, originals);
         break;
     case WAFER__CHECKPOINT_REPORT__KIND__FAILED:
         if (is_new)
-            checkpoint = begun(core, job, report);
+            checkpoint = begun(core, job, report, originals);
         if (live && checkpoint && is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING))
-            failed(core, checkpoint, report->detail);
+            failed(core, checkpoint, originals, report->detail);
         answer(core, host, job, live, checkpoint, report);
         break;
     case WAFER__CHECKPOINT_REPORT__KIND__WRITTEN:
         if (is_new)
-            checkpoint = begun(core, job, report);
+            checkpoint = begun(core, job, report, originals);
         if (live && checkpoint &&
             checkpoint->state.number == job_progress(job)->skipped_checkpoint) {
             if (is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING))
-                failed(core, checkpoint, "it exceeds a storage limit");
+                failed(core, checkpoint, originals, "it exceeds a storage limit");
             answer(core, host, job, live, checkpoint, report);
         } else if (live && checkpoint && shards_are_sane(report) &&
                    (is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING) ||
                     is_in(checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE))) {
             job_progress_change(job)->save_failed = false;
-            written(core, checkpoint, report);
+            written(core, checkpoint, report, originals);
         } else if (!checkpoint || (!is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITING) &&
                                    !is_in(checkpoint, WAFER__CHECKPOINT__STATE__WRITTEN)))
             answer(core, host, job, live, checkpoint, report);
@@ -715,6 +806,7 @@ static void verified(struct core *core, struct checkpoint *checkpoint)
     size_t count;
 
     move_charge(core, checkpoint);
+    in_place_trim(core, checkpoint);
     State **dropped = retention_drops(core, checkpoint, &count);
     struct job *job =
         checkpoint->state.fence->epoch == checkpoint->job->state.epoch ? checkpoint->job : NULL;
@@ -809,9 +901,9 @@ static void on_manifest(struct core *core, struct checkpoint *checkpoint, const 
     deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__CHECKPOINT_FAILED);
     /* An ended job would leave memory with this, and nothing would know of the shards any more. */
     if (job_state_is_terminal(job->state.state))
-        checkpoint_delete(core, checkpoint, why, NULL);
+        checkpoint_delete_backup(core, &checkpoint->state, checkpoint->state.originals, why);
     else
-        change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__INCOMPLETE, why, NULL);
+        mark_incomplete(core, checkpoint, checkpoint->state.originals, why);
 }
 
 void checkpoint_verdict(struct core *core, const struct input *input)

@@ -5,14 +5,16 @@
  *                               \-> CORRUPT ----------^
  *
  * WRITTEN is the agent's word that all shards are in the vault; COMMITTED that the manifest is;
- * only the record of that makes it something to resume from, once it was read back. */
+ * only the record of that makes it something to resume from, once it was read back. A checkpoint
+ * without a backup may still be usable; see in_place.h. */
 #ifndef WAFERD_CORE_CHECKPOINTS_H
 #define WAFERD_CORE_CHECKPOINTS_H
 
 #include "core/state/state.h"
 
 /* The newest checkpoint of its own that the job may resume from; NULL: from its origin, or the
- * beginning. */
+ * beginning. The first may be in place, and the second is stored. */
+const Wafer__CheckpointState *checkpoint_newest(const struct job *job);
 const Wafer__CheckpointState *checkpoint_to_resume(const struct job *job);
 /* The one that a person named to resume from is not there any more, and nothing came after it. */
 bool checkpoint_named_is_lost(const struct job *job);
@@ -28,7 +30,7 @@ void checkpoint_hold_if_lost(struct core *core, uint64_t id);
 bool checkpoint_loss_is_reported(const struct job *job);
 /* A verdict is to come that may give it a newer one. */
 bool checkpoint_is_awaited(const struct job *job);
-/* Whether a verified checkpoint shows training progress beyond `step`. */
+/* Whether a usable checkpoint shows training progress beyond `step`. */
 bool checkpoint_advances(const struct job *job, uint64_t step);
 /* Whether an awaited checkpoint may still show progress. */
 bool checkpoint_may_advance(const struct job *job);
@@ -56,5 +58,8 @@ void checkpoint_delete(struct core *core, struct checkpoint *checkpoint, const c
 /* One that is not in memory: its job is history, or nobody knew of it. */
 void checkpoint_delete_unheld(struct core *core, const Wafer__CheckpointState *state,
                               const char *why, const uid_t *uid);
+/* Delete only its bytes in the vault. With `originals`, which is borrowed, it stays in place. */
+void checkpoint_delete_backup(struct core *core, const Wafer__CheckpointState *state,
+                              Wafer__Originals *originals, const char *why);
 
 #endif

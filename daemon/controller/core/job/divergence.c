@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/job/attempts.h"
+#include "core/job/in_place.h"
 #include "core/job/origins.h"
 #include "model/given_up.h"
 
@@ -161,7 +162,7 @@ static uint64_t step_left(const struct job *job, const Wafer__JobState *next)
 
     list_foreach (&job->checkpoints, link) {
         const struct checkpoint *checkpoint = CONTAINER_OF(link, struct checkpoint, link);
-        if (checkpoint->state.state == WAFER__CHECKPOINT__STATE__VERIFIED &&
+        if (checkpoint_is_usable(&checkpoint->state) &&
             checkpoint->state.step > step && !given_up(next, &checkpoint->state))
             step = checkpoint->state.step;
     }
@@ -191,7 +192,9 @@ static bool can_go_back(const struct job *job, State *state, const Wafer__Checkp
 
     next.divergence = state;
     return step_left(job, &next) ||
-           (!first && (!next.origin || next.weights_only || origin_to_resume(&next)));
+           (!first && (!next.origin || next.weights_only || origin_to_resume(&next) ||
+                       (next.origin->in_place &&
+                        !given_up_step(&next, checkpoint_resume_step(next.origin), 0, 0))));
 }
 
 /* Does the last rollback keep steps from beyond all places where the job went wrong before? Those

@@ -6,17 +6,25 @@
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
 #include "model/given_up.h"
+#include "model/unstored.h"
 
 const Wafer__CheckpointState *init_from_final(const Wafer__JobState *job,
                                               Wafer__CheckpointState *const *checkpoints,
                                               size_t count)
 {
     for (size_t i = count; i-- > 0;)
-        if (checkpoints[i]->n_shards > 0 && !given_up(job, checkpoints[i]) &&
-            checkpoints[i]->state != WAFER__CHECKPOINT__STATE__DELETING &&
-            checkpoints[i]->state != WAFER__CHECKPOINT__STATE__DELETED)
+        if (!given_up(job, checkpoints[i]) &&
+            (checkpoints[i]->in_place ||
+             (checkpoints[i]->n_shards > 0 &&
+              checkpoints[i]->state != WAFER__CHECKPOINT__STATE__DELETING &&
+              checkpoints[i]->state != WAFER__CHECKPOINT__STATE__DELETED)))
             return checkpoints[i];
     return NULL;
+}
+
+bool init_from_lacks_result(const Wafer__JobState *job, const Wafer__CheckpointState *final)
+{
+    return result_is_unstored(job_used(job)->unstored) && !result_is_in_place(job, final);
 }
 
 static void give_origin(struct core *core, struct job *job, const Wafer__CheckpointState *origin)
@@ -36,7 +44,7 @@ static void give_origin(struct core *core, struct job *job, const Wafer__Checkpo
     core_record(core, &record);
 }
 
-void init_from_hand_over(struct core *core, const struct job *job)
+void init_from_hand_over(struct core *core, const struct job *job, const Wafer__JobState *next)
 {
     size_t waiting_count, count;
     owned(free) struct job **waiting = dependents_of(core, job->state.id, &waiting_count);
@@ -46,6 +54,8 @@ void init_from_hand_over(struct core *core, const struct job *job)
         return;
     owned(free) Wafer__CheckpointState **states = checkpoint_states(job, &count);
     const Wafer__CheckpointState *final = init_from_final(&job->state, states, count);
+    if (init_from_lacks_result(next, final))
+        return;
     for (size_t i = 0; final && i < waiting_count; i++)
         if (job_id_parse(waiting[i]->spec->terms.init_from, &id) == 0 && id == job->state.id)
             give_origin(core, waiting[i], final);

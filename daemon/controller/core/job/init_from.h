@@ -6,13 +6,15 @@
 
 #include "core/state/state.h"
 
-/* The newest of a job's checkpoints that was written completely, or NULL. It may be unverified or
- * damaged: an older one would silently be a different model. */
+/* The newest of a job's checkpoints that was written completely or is in place, or NULL. It may be
+ * unverified or damaged: an older one would silently be a different model. */
 const Wafer__CheckpointState *init_from_final(const Wafer__JobState *job,
                                               Wafer__CheckpointState *const *checkpoints,
                                               size_t count);
+/* Whether the job's result is later than `final`, which may be NULL, and has no record. */
+bool init_from_lacks_result(const Wafer__JobState *job, const Wafer__CheckpointState *final);
 
-/* The job is about to succeed, and may leave memory with that record. */
-void init_from_hand_over(struct core *core, const struct job *job);
+/* The job is about to succeed with the state `next`, and may leave memory with that record. */
+void init_from_hand_over(struct core *core, const struct job *job, const Wafer__JobState *next);
 
 #endif

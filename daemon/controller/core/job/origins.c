@@ -109,7 +109,9 @@ static void add(const struct core *core, struct origins *origins, const State *s
 
     if (held)
         state = &held->state;
-    if (state->state == WAFER__CHECKPOINT__STATE__VERIFIED && origins->count < ORIGINS_MAX)
+    if (state->in_place ? origins->count == 0
+                        : state->state == WAFER__CHECKPOINT__STATE__VERIFIED &&
+                              origins->count < ORIGINS_MAX)
         origins->states[origins->count++] = (State *)state;
 }
 

@@ -16,13 +16,14 @@ struct origins { /* borrowed; newest first */
     bool weights_only;
 };
 
-/* Of an ended job: its own verified checkpoints, then what it may have started from itself. */
+/* Of an ended job: its own usable checkpoints, then what it may have started from itself. Only the
+ * first may be in place. */
 void origins_of(const struct core *core, const Wafer__JobState *ended,
                 Wafer__CheckpointState *const *checkpoints, size_t count, struct origins *ret);
 bool checkpoint_is_origin(const struct core *core, uint64_t number); /* of any job in memory */
 /* NULL: the job has no such origin. */
 const Wafer__CheckpointState *origin_numbered(const struct job *job, uint64_t number);
-/* The newest that is still good; NULL: none is. */
+/* The newest that is stored and still good; NULL: none is. */
 const Wafer__CheckpointState *origin_to_resume(const Wafer__JobState *job);
 /* That one is read back again first. */
 bool origin_is_awaited(const struct core *core, const struct job *job);

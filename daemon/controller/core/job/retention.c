@@ -18,8 +18,7 @@ static bool is_verified(const State *state)
     return state->state == WAFER__CHECKPOINT__STATE__VERIFIED && !state->doubted;
 }
 
-/* What holds on to this one, whatever the rules of its job say. */
-static enum retention hold_on(const struct core *core, const State *state)
+enum retention retention_hold(const struct core *core, const State *state)
 {
     const struct job *job = core_job(core, state->job);
 
@@ -32,7 +31,7 @@ static enum retention hold_on(const struct core *core, const State *state)
         job->state.has_resume_checkpoint && job->state.resume_checkpoint == state->number)
         return RETAINED_ATTEMPT;
     if (job && !job_state_is_terminal(job->state.state)) {
-        const State *next = checkpoint_to_resume(job);
+        const State *next = state->in_place ? checkpoint_newest(job) : checkpoint_to_resume(job);
         if (next && next->number == state->number)
             return RETAINED_NEXT;
     }
@@ -108,9 +107,11 @@ void retention_decide(const struct core *core, const Wafer__JobState *job,
 
         if (!checkpoint_is_settled(state))
             ret[i] = RETAINED_UNSETTLED;
+        else if (state->in_place)
+            ret[i] = RETAINED_IN_PLACE;
         else if (is_counted && !*has_newest) /* there must be one to resume from */
             ret[i] = RETAINED_NEWEST;
-        else if ((ret[i] = hold_on(core, state)) != RETAINED_NOT || !is_verified(state) ||
+        else if ((ret[i] = retention_hold(core, state)) != RETAINED_NOT || !is_verified(state) ||
                  state->outputs_only)
             ; /* decided; a later checkpoint has those outputs too */
         else if (is_counted && *newer < terms->keep_last)
@@ -128,13 +129,14 @@ void retention_decide(const struct core *core, const Wafer__JobState *job,
 
 enum retention retention_needed(const struct core *core, const State *state)
 {
-    return checkpoint_is_settled(state) ? hold_on(core, state) : RETAINED_UNSETTLED;
+    return checkpoint_is_settled(state) ? retention_hold(core, state) : RETAINED_UNSETTLED;
 }
 
 char *retention_text(enum retention why, const struct job_terms *terms)
 {
     switch (why) {
     case RETAINED_UNSETTLED: return text_copy("kept: it is being written, verified or deleted");
+    case RETAINED_IN_PLACE: return text_copy("kept: it takes no space in the vault");
     case RETAINED_NEWEST: return text_copy("kept: the newest verified checkpoint");
     case RETAINED_PINNED: return text_copy("kept: pinned");
     case RETAINED_LEGAL_HOLD: return text_copy("kept: legal hold");

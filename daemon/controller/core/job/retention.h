@@ -7,6 +7,7 @@
 enum retention {
     RETAINED_NOT, /* it may go */
     RETAINED_UNSETTLED,
+    RETAINED_IN_PLACE,
     RETAINED_NEWEST,
     RETAINED_PINNED,
     RETAINED_LEGAL_HOLD,
@@ -27,6 +28,8 @@ void retention_decide(const struct core *core, const Wafer__JobState *job,
 /* The same when the user wants all deleted: only what is pinned or needed by an active job stays.
  */
 enum retention retention_needed(const struct core *core, const Wafer__CheckpointState *state);
+/* The same, but also for one that is being written or deleted. */
+enum retention retention_hold(const struct core *core, const Wafer__CheckpointState *state);
 /* In words; NULL when it may go. */
 char *retention_text(enum retention why, const struct job_terms *terms);
 /* Copies of the verified ones that go when `good` is verified too. Free each, and the array. */

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "core/governance/compliance.h"
 #include "core/job/checkpoints.h"
+#include "core/job/in_place.h"
 #include "model/capability.h"
 #include "model/message.h"
 
@@ -75,12 +76,16 @@ static uint32_t needed(const struct core *core, const struct job *job, uint32_t 
         among &= ~CAPABILITIES_OF_HOSTS;
     if (!among || !job->spec->message)
         return 0;
-    const struct capability_job facts = { .spec = job->spec->message,
-                                          .is_replica = job_is_replica(core, job),
-                                          .level = job_object(core, job).level,
-                                          .confinement = confinement,
-                                          .may_span_hosts =
-                                              confinement && job_may_span_hosts(core, job) };
+    const Wafer__CheckpointState *in_place = in_place_to_resume(job);
+    const struct capability_job facts = {
+        .spec = job->spec->message,
+        .needs_in_place = in_place_initial(job) ||
+                          (in_place && (in_place == job->state.origin || job->state.resume_wish)),
+        .is_replica = job_is_replica(core, job),
+        .level = job_object(core, job).level,
+        .confinement = confinement,
+        .may_span_hosts = confinement && job_may_span_hosts(core, job)
+    };
     const Wafer__CheckpointState *own = checkpoint_to_resume(job);
     uint32_t set = needed_from(facts, own ? own : job->state.origin, among);
 

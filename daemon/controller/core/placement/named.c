@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
+#include "core/job/in_place.h"
 #include "core/job/start_failures.h"
 #include "core/placement/capable.h"
 #include "core/placement/reserved.h"
@@ -33,7 +35,7 @@ bool named_in_spec(const struct core *core, const struct job *job)
 bool named_any(const struct core *core, const struct job *job)
 {
     return named_in_spec(core, job) || capable_scarce(core, job) ||
-           start_failures_restrict(core, job);
+           start_failures_restrict(core, job) || named_home(core, job);
 }
 
 static int by_number(const void *a, const void *b)
@@ -80,9 +82,36 @@ bool named_suits(const struct core *core, const struct job *job, const struct sy
            !(system->agent->lacks && system->agent->lacks & capable_scarce(core, job));
 }
 
-bool named_allows(const struct core *core, const struct job *job, const struct system *system)
+static bool may_use(const struct core *core, const struct job *job, const struct system *system)
 {
     return named_suits(core, job, system) && !start_failures_exclude(core, job, system->agent);
+}
+
+const struct host *named_home(const struct core *core, const struct job *job)
+{
+    const char *name = in_place_host(job);
+    const struct host *host = name ? core_host(core, name) : NULL;
+    const struct pool *pool = host ? job_pool(core, job) : NULL;
+    uint32_t count = 0, usable_count = 0;
+
+    if (!pool || !capacity_fits_host(core, job, host))
+        return NULL;
+    list_foreach (&host->hosted, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, agent_link);
+        if (system->pool != pool || system->state.removed)
+            continue;
+        count++;
+        usable_count += system_is_healthy(system) && may_use(core, job, system) &&
+                        !health_avoids(core, job, system);
+    }
+    return usable_count >= job_systems_wanted(job) && count < pool->systems ? host : NULL;
+}
+
+bool named_allows(const struct core *core, const struct job *job, const struct system *system)
+{
+    const struct host *home = named_home(core, job);
+
+    return may_use(core, job, system) && (!home || system->agent == home);
 }
 
 /* The systems that a restricted job chooses from, in order of their numbers. */
@@ -92,7 +121,8 @@ struct candidates {
     const struct system *const *named; /* NULL: all systems */
     size_t count;
     const struct pool *pool;
-    uint32_t needs; /* capabilities */
+    uint32_t needs;          /* capabilities */
+    const struct host *home; /* or NULL */
 };
 
 static struct candidates candidates_of(const struct core *core, const struct job *job)
@@ -104,12 +134,13 @@ static struct candidates candidates_of(const struct core *core, const struct job
                                 .named = spec ? spec->named : NULL,
                                 .count = spec ? spec->named_count : core->next_system,
                                 .pool = job_pool(core, job),
-                                .needs = capable_scarce(core, job) };
+                                .needs = capable_scarce(core, job),
+                                .home = named_home(core, job) };
 }
 
 static bool can_run(const struct candidates *all, const struct system *system)
 {
-    return !(system->agent->lacks & all->needs) &&
+    return !(system->agent->lacks & all->needs) && (!all->home || system->agent == all->home) &&
            !start_failures_exclude(all->core, all->job, system->agent);
 }
 
@@ -174,6 +205,8 @@ char *named_text(const struct core *core, const struct job *job)
     const Wafer__SystemsSpec *spec = spec_of(core, job);
     owned(buffer_done) struct buffer names = BUFFER_EMPTY;
 
+    if (named_home(core, job))
+        return text_format("host %s, which has its checkpoint", in_place_host(job));
     for (size_t i = 0; spec && i < spec->n_names && i < NAMES_TOLD; i++)
         buffer_format(&names, "%s%s", i ? ", " : "", spec->names[i]);
     if (spec && spec->n_names > NAMES_TOLD)
@@ -197,7 +230,7 @@ char *named_missing_text(const struct core *core, const struct job *job)
     const struct candidates all = candidates_of(core, job);
     for (size_t i = 0; i < all.count; i++) {
         const struct system *system = candidate(core, &all, i);
-        if (system && !can_run(&all, system))
+        if (system && !all.home && !can_run(&all, system))
             return named_refusal(core, job, system);
     }
     return NULL;
@@ -391,7 +424,7 @@ bool named_is_chosen(const struct core *core, const struct job *job)
 void named_choose(struct core *core, struct job *job)
 {
     owned(choice_free) struct lane_choice *choice = choose_now(core, job);
-    bool is_choosy = choice || avoids_any(core, job);
+    bool is_choosy = choice || avoids_any(core, job) || in_place_host(job);
 
     if (job->is_choosy == is_choosy && is_same(job->entry.choice, choice))
         return;

@@ -18,6 +18,9 @@ struct host;
 struct job;
 struct system;
 
+/* The host that has the job's checkpoint in place, as long as that host could run the job once it
+ * is free, and the pool has others. The job is then restricted to it. Otherwise NULL. */
+const struct host *named_home(const struct core *core, const struct job *job);
 bool named_in_spec(const struct core *core, const struct job *job); /* it names systems */
 bool named_any(const struct core *core, const struct job *job);     /* it is restricted */
 bool named_allows(const struct core *core, const struct job *job, const struct system *system);

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "core/governance/disposal.h"
 #include "core/job/checkpoints.h"
+#include "core/job/in_place.h"
 #include "core/job/retention.h"
 #include "core/request/request.h"
 #include "core/request/request_data.h"
@@ -119,6 +120,10 @@ void on_checkpoint_pin(struct request *request)
     if (!choose_one(request, asked->target, &chosen))
         return;
     Wafer__CheckpointState next = *chosen.states[0];
+    if (next.in_place && asked->pinned) {
+        refuse(request, next.job, "E_STATE", EXIT_STATE, NULL, in_place_refusal(&next));
+        return;
+    }
     if (next.state == WAFER__CHECKPOINT__STATE__DELETING) {
         refuse(request, next.job, "E_STATE", EXIT_STATE, NULL,
                text_copy("that checkpoint is being deleted"));
@@ -146,11 +151,16 @@ static size_t verifications_of(const struct core *core, uid_t uid)
 /* False: answered. */
 static bool was_complete(struct request *request, const Wafer__CheckpointState *state)
 {
-    if (state->has_manifest_digest && state->manifest_digest.len == DIGEST_BYTES)
+    if (!state->in_place && state->has_manifest_digest &&
+        state->manifest_digest.len == DIGEST_BYTES)
         return true;
     refuse(request, state->job, "E_STATE", EXIT_STATE, NULL,
-           text_format("the checkpoint at step %llu was never completed",
-                       (unsigned long long)state->step));
+           state->in_place
+               ? text_format("the checkpoint at step %llu has no backup, and is only in %s on %s",
+                             (unsigned long long)state->step, state->originals->directory,
+                             state->originals->host)
+               : text_format("the checkpoint at step %llu was never completed",
+                             (unsigned long long)state->step));
     return false;
 }
 
@@ -166,12 +176,29 @@ static void record_export(struct request *request, const Wafer__CheckpointState 
     core_record(request->core, &record);
 }
 
+/* The client then reads the files itself, so it gets none that its user could not read anyway. */
+static void reply_in_place(struct request *request, const Wafer__CheckpointState *state)
+{
+    Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_CHECKPOINT_PART);
+    Wafer__Manifest *manifest = message_create(&wafer__manifest__descriptor);
+
+    manifest->format = 1;
+    manifest->checkpoint = MESSAGE_COPY(state);
+    manifest->resume = message_create(&wafer__resume_state__descriptor);
+    response->checkpoint_part = message_create(&wafer__checkpoint_part__descriptor);
+    response->checkpoint_part->manifest = manifest;
+    effect_reply(request->core, request->input, response);
+}
+
 void on_checkpoint_read(struct request *request)
 {
     owned(chosen_done) struct chosen chosen = { .job = NULL };
 
     if (!choose_one(request, request->message->checkpoint_read->target, &chosen) ||
-        !export_is_allowed(request, chosen.job) || !was_complete(request, chosen.states[0]))
+        !export_is_allowed(request, chosen.job))
+        return;
+    bool is_in_place = chosen.states[0]->in_place && request->message->checkpoint_read->in_place;
+    if (!is_in_place && !was_complete(request, chosen.states[0]))
         return;
     /* An export reads the manifest first. A client that skips it must not escape the audit log. */
     struct governance *governance = &request->core->governance;
@@ -187,7 +214,10 @@ void on_checkpoint_read(struct request *request)
         record_export(request, chosen.states[0]);
         *last = this;
     }
-    effect_read(request->core, request->input, chosen.states[0]);
+    if (is_in_place)
+        reply_in_place(request, chosen.states[0]);
+    else
+        effect_read(request->core, request->input, chosen.states[0]);
 }
 
 /* Also by ourselves: it is, or will be. */
@@ -296,7 +326,8 @@ void on_checkpoint_prune(struct request *request)
                      chosen.states, chosen.count, decided);
     bool has_ended = !chosen.job || job_state_is_terminal(chosen.job->state.state);
     for (size_t i = 0; asked->all && has_ended && i < chosen.count; i++)
-        decided[i] = retention_needed(request->core, chosen.states[i]);
+        decided[i] = chosen.states[i]->in_place ? retention_hold(request->core, chosen.states[i])
+                                                : retention_needed(request->core, chosen.states[i]);
     for (size_t i = 0; i < chosen.count; i++)
         details[i] = decided[i] != RETAINED_NOT ? retention_text(decided[i], &terms)
                                                 : text_copy(dry ? "would be deleted" : "deleted");

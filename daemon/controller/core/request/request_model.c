@@ -7,6 +7,8 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "core/job/checkpoints.h"
+#include "core/job/in_place.h"
+#include "core/job/init_from.h"
 #include "core/request/request.h"
 #include "core/request/request_data.h"
 #include "model/unstored.h"
@@ -145,8 +147,18 @@ void on_model_register(struct request *request)
     owned(view_free) Wafer__Job *view =
         job ? view_job(request->core, job) : MESSAGE_COPY(facts->view);
     const Wafer__CheckpointState *checkpoint = final_checkpoint(view, job, facts);
+    size_t count = job ? 0 : facts->checkpoint_count;
+    owned(free) Wafer__CheckpointState **own = job ? checkpoint_states(job, &count) : NULL;
+    const Wafer__CheckpointState *final =
+        init_from_final(job ? &job->state : facts->state, job ? own : facts->checkpoints, count);
+    if (final && final->in_place)
+        checkpoint = final;
     if (!is_allowed(request, view, facts, checkpoint) || !checkpoint)
         return;
+    if (checkpoint->in_place) {
+        refuse(request, view->id, "E_CHECKPOINT", EX_DATAERR, NULL, in_place_refusal(checkpoint));
+        return;
+    }
     if (result_is_unstored(view->unstored_files)) {
         refuse(request, view->id, "E_CHECKPOINT", EX_DATAERR, NULL,
                text_format("job %llu has its final files only in its output directory",

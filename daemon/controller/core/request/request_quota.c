@@ -404,6 +404,13 @@ static void answer_list(const struct listing *listing, Wafer__Response *response
     list->generated_at = view_time(request->core->now_us);
     SET(list, total, list->n_items);
     SET(list, truncated, false);
+    if (request->core->config.is_personal) {
+        const struct shortage *shortage = &request->core->shortage;
+        list->personal_vault = message_create(&wafer__personal_vault__descriptor);
+        SET(list->personal_vault, is_settled, shortage->is_settled);
+        SET(list->personal_vault, freed_backups, shortage->freed_count);
+        SET(list->personal_vault, is_full, shortage->is_full);
+    }
     effect_reply(request->core, request->input, response);
 }
 

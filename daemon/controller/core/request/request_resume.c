@@ -11,9 +11,11 @@
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
 #include "core/job/divergence.h"
+#include "core/job/in_place.h"
 #include "core/job/origins.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
+#include "model/given_up.h"
 #include "model/priority.h"
 
 /* `from` of a resume: auto, STEP or JOB@STEP of the same job. -EINVAL after an answer. */
@@ -68,6 +70,9 @@ static bool find_start(struct request *request, const Wafer__JobState *ended,
         return false;
     }
     origins_of(request->core, ended, checkpoints, count, origins);
+    submission->resumes_newest =
+        !request->message->resume->drill &&
+        !given_up_after(ended, origins->count && !origins->weights_only ? origins->states[0] : NULL);
     if (origins->count) {
         submission->origin = origins->states[0];
         submission->older_origins = origins->states + 1;
@@ -208,6 +213,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     if (!systems_are_possible(request, ended->id, spec))
         return;
     job_terms(spec, &terms);
+    submission.resumes_newest &= spec->checkpoint && spec->checkpoint->output_dir;
     /* The job may be older than require_project. */
     bool lacks_project = !spec->project && rights_submit_level(request->rights, NULL) < 0;
     if (lacks_project)
@@ -412,7 +418,7 @@ static void resume_live(struct request *request, struct job *job)
     if (plans) {
         Wafer__JobState before = job->state;
         job->state = next; /* as the next attempt will find it */
-        const Wafer__CheckpointState *own = checkpoint_to_resume(job);
+        const Wafer__CheckpointState *own = in_place_to_resume(job) ?: checkpoint_to_resume(job);
         job->state = before;
         plan_resume_live(request, job, &next, own ? own : origin_to_resume(&next));
     } else {
@@ -537,6 +543,10 @@ static void drill(struct request *request, const struct job *job)
     size_t count;
     owned(free) Wafer__CheckpointState **checkpoints = checkpoint_states(job, &count);
 
+    size_t stored_count = 0; /* the copy does not see the job's directory */
+    for (size_t i = 0; i < count; i++)
+        if (!checkpoints[i]->in_place)
+            checkpoints[stored_count++] = checkpoints[i];
     SET(&fallback, drill, true);
     SET(&retry, max, 0);
     spec.name = name;
@@ -545,7 +555,7 @@ static void drill(struct request *request, const struct job *job)
     spec.n_notify = 0;
     state.queue = fallback.pool;
     state.lineage = 0;
-    resume_ended(request, &state, submission_pack(&spec, &bytes), checkpoints, count, NULL);
+    resume_ended(request, &state, submission_pack(&spec, &bytes), checkpoints, stored_count, NULL);
 }
 
 void on_resume(struct request *request)

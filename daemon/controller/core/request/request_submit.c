@@ -7,12 +7,12 @@
 #include "base/memory.h"
 #include "core/job/compatibility.h"
 #include "core/job/dependencies.h"
+#include "core/job/in_place.h"
 #include "core/job/init_from.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
 #include "model/given_up.h"
 #include "model/priority.h"
-#include "model/unstored.h"
 
 ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes)
 {
@@ -98,7 +98,7 @@ Wafer__JobState submission_state(const struct request *request, const struct sub
         state.older_origins = submission->older_origins;
         state.n_older_origins = submission->older_origin_count;
         SET(&state, weights_only, submission->weights_only);
-        if (!submission->weights_only)
+        if (!submission->weights_only && !submission->origin->in_place)
             SET(&state, committed_step, checkpoint_resume_step(submission->origin));
     }
     if (submission->systems_count)
@@ -130,10 +130,12 @@ void submission_make(struct request *request, const struct submission *submissio
     uint8_t digest[DIGEST_BYTES] = { 0 }; /* of the spec: the job's own once it is applied */
 
     Wafer__UsedState used = *job_used(&state);
-    if (submission->snapshot_bytes) {
+    if (submission->snapshot_bytes)
         SET(&used, snapshot_bytes, submission->snapshot_bytes);
+    if (submission->resumes_newest)
+        SET(&used, resumes_newest, true);
+    if (submission->snapshot_bytes || submission->resumes_newest)
         state.used = &used;
-    }
     state.spec_digest = (ProtobufCBinaryData){ sizeof(digest), digest };
     record.kind = WAFER__RECORD_KIND__JOB_SUBMITTED;
     record.text = submission->held ? (char *)"held" : NULL;
@@ -301,7 +303,7 @@ const Wafer__CheckpointState *checkpoint_choose(Wafer__CheckpointState *const *c
                                                 size_t count, uint64_t step, uint64_t epoch)
 {
     for (size_t i = count; i-- > 0;)
-        if (checkpoints[i]->state == WAFER__CHECKPOINT__STATE__VERIFIED &&
+        if (checkpoint_is_usable(checkpoints[i]) &&
             checkpoints[i]->step == step && (!epoch || checkpoints[i]->fence->epoch == epoch))
             return checkpoints[i];
     return NULL;
@@ -383,7 +385,7 @@ final_checkpoint(struct request *request, const struct job *job, struct submissi
     owned(free) Wafer__CheckpointState **own = job ? checkpoint_states(job, &count) : NULL;
     const Wafer__CheckpointState *final =
         init_from_final(state, job ? own : facts->checkpoints, count);
-    const char *fault = result_is_unstored(job_used(state)->unstored)
+    const char *fault = init_from_lacks_result(state, final)
                             ? "has its final files only in its output directory; read them there"
                         : !final ? "left no checkpoint"
                         : state->state != WAFER__JOB__STATE__SUCCEEDED
@@ -538,6 +540,16 @@ static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
 
     if (!find_origin(request, spec, submission))
         return false;
+    /* A replica may have to start again at any time. */
+    if (submission->origin && submission->origin->in_place &&
+        request->message->body_case == WAFER__REQUEST__BODY_SERVICE_UP) {
+        refuse(request, submission->origin->job, "E_CHECKPOINT", EX_DATAERR, NULL,
+               in_place_refusal(submission->origin));
+        return false;
+    }
+    if (request->core->shortage.is_full && spec->checkpoint && spec->checkpoint->output_dir)
+        request_warn(request, text_copy("the vault is over its limit, so the job's backups will be "
+                                        "skipped; see STORAGE in wafer-up(1)"));
     if (!submission->origin && !submission->awaited_job)
         submission->data = submission_data(request, spec, NULL);
     const struct admission admission = {

@@ -360,7 +360,8 @@ void checkpoint_change(struct core *core, const Wafer__CheckpointState *next)
     struct job *job = core_job(core, next->job);
     struct checkpoint *checkpoint = core_checkpoint(core, next->number);
     /* Of a job that is history, memory has only those to which something is still to be done. */
-    bool is_held = job ? next->state != WAFER__CHECKPOINT__STATE__DELETED : checkpoint_stays(next);
+    bool is_held = job ? next->state != WAFER__CHECKPOINT__STATE__DELETED || next->in_place
+                       : checkpoint_stays(next);
 
     origins_follow(core, next);
     verifications_follow(core, next);

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/state/state.h"
+#include "model/view.h"
 
 void records_clear(struct records *records)
 {
@@ -98,15 +99,22 @@ Wafer__CheckpointList *effect_reply_checkpoints(struct core *core, const struct 
 {
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_CHECKPOINTS);
     Wafer__CheckpointList *list = response->checkpoints = NEW(Wafer__CheckpointList);
+    size_t stored_count = 0;
 
     wafer__checkpoint_list__init(list);
-    LIST_BEGIN(list, "wafer.checkpoint.list/v1", core->now_us, count, count);
-    for (size_t i = 0; i < count; i++) {
-        list->items[i] = view_checkpoint(states[i]);
+    for (size_t i = 0; i < count; i++)
+        stored_count += !states[i]->in_place;
+    LIST_BEGIN(list, "wafer.checkpoint.list/v1", core->now_us, stored_count, stored_count);
+    for (size_t i = 0, at = 0; i < count; i++) {
+        Wafer__Checkpoint *view = view_checkpoint_state(states[i]);
         if (details && details[i]) {
-            free(list->items[i]->detail);
-            list->items[i]->detail = text_copy(details[i]);
+            free(view->detail);
+            view->detail = text_copy(details[i]);
         }
+        if (states[i]->in_place)
+            MESSAGE_APPEND(list, in_place, view);
+        else
+            list->items[at++] = view;
     }
     effect_reply(core, input, response);
     return list;
@@ -175,6 +183,8 @@ static void add_checkpoint(struct core *core, enum effect_type type,
     written.state = WAFER__CHECKPOINT__STATE__WRITTEN;
     written.has_manifest_digest = written.has_pinned = written.has_resume = false;
     written.detail = NULL;
+    written.originals = NULL;
+    UNSET(&written, in_place);
     /* Only the first verification may skip the pieces that earlier checkpoints share. */
     if (type == EFFECT_VERIFY && state->has_file_bytes)
         SET(&written, doubted, state->state != WAFER__CHECKPOINT__STATE__COMMITTED);

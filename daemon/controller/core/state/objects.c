@@ -24,6 +24,7 @@ void checkpoint_state_copy(Wafer__CheckpointState *to, const Wafer__CheckpointSt
     to->fence = memory_copy(from->fence, sizeof(*from->fence));
     to->manifest_digest = bytes_copy(from->manifest_digest);
     to->resume = bytes_copy(from->resume);
+    to->originals = from->originals ? MESSAGE_COPY(from->originals) : NULL;
     to->detail = text_copy(from->detail);
     to->shards = array_copy(from->shards, from->n_shards, sizeof(*from->shards));
     for (size_t i = 0; i < from->n_shards; i++) {
@@ -44,6 +45,7 @@ void checkpoint_state_done(Wafer__CheckpointState *state)
     free(state->fence);
     free(state->manifest_digest.data);
     free(state->resume.data);
+    wafer__originals__free_unpacked(state->originals, NULL);
     free(state->detail);
     for (size_t i = 0; i < state->n_shards; i++) {
         free(state->shards[i]->digest.data);

@@ -491,6 +491,8 @@ struct core {
         bool has_holder; /* the vault is nearly full, and `uid` holds the most */
         uid_t uid;
         bool is_full; /* see core_set_vault_full() */
+        bool is_settled;      /* it has been called */
+        uint64_t freed_count; /* of the backups that a personal vault has deleted */
     } shortage;
     int64_t meters_due_us;
     struct list open_quotas;    /* quota->open_link */
@@ -667,7 +669,6 @@ Wafer__Job *view_row(const struct core *core, const struct job *job);
 /* When the job is to start, if it waits: planned anew after each record, so only for those who ask.
  */
 void view_add_start(const struct core *core, const struct job *job, Wafer__Job *view);
-Wafer__Checkpoint *view_checkpoint(const Wafer__CheckpointState *state);
 Wafer__System *view_system(const struct core *core, const struct system *system);
 
 /* ---- request.c ---- */

@@ -53,6 +53,7 @@ void storage_personal(const struct core *core, int64_t *ret_used_bytes, int64_t 
 void core_set_vault_full(struct core *core, bool is_full)
 {
     core->shortage.is_full = is_full;
+    core->shortage.is_settled = true;
 }
 
 bool storage_stops(const struct job *job)

@@ -1,0 +1,71 @@
+#include "exec/files/links.h"
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "exec/files/resume_choose.h"
+
+enum { ENTRIES_MAX = 20000 }; /* a link may lead to a large dataset */
+
+void behind_links_donep(struct behind_links *found)
+{
+    free(found->file);
+    free(found->save);
+}
+
+static void add_files(const struct job_files *job_files, const char *link, struct file_index *ret)
+{
+    const Wafer__IndexHeader *stored = job_files->settled.header;
+    const struct tree *outer = &job_files->tree;
+    owned(free) char *root = tree_path(outer, link);
+    struct tree tree = { .root = root,
+                         .scratch = outer->scratch,
+                         .job = outer->job,
+                         .is_users = true,
+                         .since_ns = outer->since_ns,
+                         .entries_max = ENTRIES_MAX };
+
+    if (stored->since_ns && stored->since_ns < tree.since_ns) /* it began on another host */
+        tree.since_ns = stored->since_ns;
+    tree_scan(&tree, true);
+    index_foreach (&tree.files, file) {
+        struct indexed_file *added = index_add(ret, file);
+        free(added->path);
+        added->path = text_format("%s/%s", link, file->path);
+    }
+    index_donep(&tree.files);
+    strings_done(&tree.links);
+    free(tree.omitted);
+}
+
+struct behind_links links_search(struct job_files *job_files)
+{
+    const struct tree following = { .root = job_files->tree.root, .follows_links = true };
+    owned(index_done) struct file_index files = { .header = NULL };
+    owned(listing_done) struct listing listing = { .count = 0 };
+    owned(choice_done) struct choice choice = { .path = NULL };
+    Wafer__IndexHeader header = WAFER__INDEX_HEADER__INIT;
+    const struct file_index nothing = { .header = &header };
+    struct behind_links found = { .file = NULL };
+
+    for (size_t i = 0; i < job_files->tree.links.count; i++)
+        add_files(job_files, job_files->tree.links.items[i], &files);
+    index_sort(&files);
+    index_foreach (&files, file)
+        if (!found.file && file_is_regular(file))
+            found.file = text_copy(file->path);
+    if (!found.file)
+        return found;
+    format_list(&job_files->saves.format, &following, &files, NULL, &listing);
+    const struct restart restart = { .format = &job_files->saves.format,
+                                     .listing = &listing,
+                                     .files = &files,
+                                     .stored = &nothing,
+                                     .ended_ns = INT64_MAX,
+                                     .free_bytes = UINT64_MAX,
+                                     .no_guess = true };
+    resume_choose(&restart, &choice);
+    found.save = text_copy(choice.path);
+    found.step = choice.step;
+    found.modified_ns = listing_time_of(&listing, choice.path);
+    return found;
+}

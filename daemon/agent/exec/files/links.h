@@ -1,0 +1,21 @@
+/* links — what a job writes behind links that leave its output directory.
+ *
+ * Such a directory may be shared, so nothing in it is backed up or moved. Only files that have
+ * changed since the job first started count as the job's. These functions block. */
+#ifndef WAFERD_EXEC_FILES_LINKS_H
+#define WAFERD_EXEC_FILES_LINKS_H
+
+#include "exec/files/job_files.h"
+
+struct behind_links {
+    char *file;          /* any of the job's files there; NULL: it has none */
+    char *save;          /* the newest complete save with a known name, or NULL */
+    uint64_t step;       /* of that save, as far as its name tells */
+    int64_t modified_ns; /* likewise */
+};
+void behind_links_donep(struct behind_links *found);
+
+/* Look behind the links of the last scan. The paths are relative to the output directory. */
+struct behind_links links_search(struct job_files *job_files);
+
+#endif
