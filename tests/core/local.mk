@@ -65,6 +65,11 @@ TESTS += tests/core/test_disposal
 tests_core_test_disposal_SOURCES = $(tests_core_scenario) tests/core/test_disposal.c
 tests_core_test_disposal_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
 
+check_PROGRAMS += tests/core/test_in_place
+TESTS += tests/core/test_in_place
+tests_core_test_in_place_SOURCES = $(tests_core_scenario) tests/core/test_in_place.c
+tests_core_test_in_place_LDADD = $(CORE_LIBS) $(CHECK_LIBS)
+
 check_PROGRAMS += tests/core/test_users
 TESTS += tests/core/test_users
 tests_core_test_users_SOURCES = $(tests_core_scenario) tests/core/test_users.c

@@ -305,6 +305,10 @@ class Trial:
             mark = next(file for file in files if file.exists()).read_bytes()
         return mark.split()[7] != b"0"
 
+    def stop_job(self, fault):
+        wafer("requeue", *(["--hold"] if fault["kind"] != "stop" else []), self.id)
+        self.job.await_end()
+
     def strike(self, fault):
         kind = fault["kind"]
         self.end_plain(signal.SIGTERM if kind in STOPS else signal.SIGKILL)
@@ -322,10 +326,11 @@ class Trial:
         elif kind == "crash":
             wafer("system", "fault", system, "crash")
         elif kind in STOPS:
-            wafer("requeue", *(["--hold"] if kind != "stop" else []), self.id)
+            self.stop_job(fault)
         else:
             self.cut_power(kind == "lose_host")
-        self.job.await_end()
+        if kind not in STOPS:
+            self.job.await_end()
         if system:
             wafer("system", "heal", system)
         if kind in ("move", "pause"):

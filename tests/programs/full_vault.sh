@@ -51,9 +51,21 @@ ok 'logs count, and quota show lists a user who has no jobs'
 run 0 quota set user:5002 --set storage=2M && id=$(as 5002 0 run -q --detach --output-dir quota sh -c '. ./helpers; for i in 1 2; do
     head -c 3M /dev/urandom >quota/step-$i.pt; wafer ckpt announce quota/step-$i.pt --step $i || exit; await go.$i; done' && cat "$folder/out") &&
     within 30 holds_mib 5002 3 && as 5002 0 run -q --detach true && waiting=$(cat "$folder/out") && within 30 is "$waiting" .reason.code QuotaUser &&
-    touch go.1 go.2 && ends 0 "$id" && is "$id" .attempt 1 && logged "$id" 'backups are skipped.*of 2M of storage' && holds_mib 5002 3 &&
+    touch go.1 go.2 && ends 0 "$id" && skipped=$id && is "$id" .attempt 1 && logged "$id" 'backups are skipped.*of 2M of storage' && holds_mib 5002 3 &&
     run 0 quota set user:5002 --reset && ends 0 "$waiting"
 ok "at an operator's quota no job starts, and a running job with an output directory loses only its backups"
+
+# Everyone may now read every job.
+sed -i 's/serial: 1/serial: 2/; s/own: \[submit, show, read,/all: [show, read], own: [submit,/' "$folder/policies/roles.yaml" && run 0 policy reload &&
+    as 5001 0 ckpt export "$skipped" open && cmp quota/step-2.pt open/step-2.pt && chmod 600 quota/step-2.pt &&
+    as 5001 74 ckpt export "$skipped" closed && err_has 'step-2.pt: Permission denied' && [ ! -e closed ] &&
+    as 5001 0 run -q --detach --init-from "$skipped" true && id=$(cat "$folder/out") && within 30 is "$id" .state FAILED && logged "$id" 'Permission denied'
+ok 'a checkpoint in place gives no user a file that the user cannot read'
+mkdir -m 700 secret && cp -p quota/step-1.pt quota/step-2.pt secret && head -c 3M /dev/zero >secret/step-2.pt && touch -r quota/step-2.pt secret/step-2.pt &&
+    chown -R 5001 secret && ln -sf "$PWD/secret/step-2.pt" quota/step-2.pt && as 5002 74 ckpt export "$skipped" stolen && run 74 ckpt export "$skipped" stolen &&
+    mv quota moved && ln -s secret quota && as 5002 74 ckpt export "$skipped" stolen && [ ! -e stolen ] &&
+    as 5002 0 run -q --detach --init-from "$skipped" true && id=$(cat "$folder/out") && within 30 is "$id" .state FAILED && logged "$id" 'Permission denied'
+ok "nor does a link to another user's file, or to that user's directory"
 
 program saver <<'END'
 await "$1"

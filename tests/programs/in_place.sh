@@ -1,0 +1,92 @@
+#!/bin/sh
+# Checkpoints without a backup: a personal vault is full, and the saves are only in the output directory.
+# shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+
+limit() { run 0 quota set "user:$(id -u)" --set "storage=$1"; }
+is_full() { [ "$(wafer -o json quota show | jq .personal_vault.is_full)" = "$1" ]; }
+fill() { limit 1M && within 30 is_full true; }
+in_place() { is "$1" '.checkpoint.in_place | .resume_step // .step' "$2"; }
+# train DIRECTORY STEP...: prints where it resumes, and saves at each later step. Other words are commands.
+program train <<'END'
+out=$1 from=$(cat "${WAFER_RESUME_FROM:-/dev/null}") && shift
+echo "from ${from:=0}"
+for step; do
+    case $step in
+    *[!0-9]*) eval "$step" ;;
+    *) [ "$step" -le "$from" ] || { echo "$step" >"$out/step-$step.pt" && wafer ckpt announce "$out/step-$step.pt" --step "$step"; } ;;
+    esac
+done
+END
+
+{ site_places && echo 'single_user: true
+pools: [{name: wafer, platform: cs3}]'; } >"$folder/site.yaml"
+site_begin && site_systems --pool wafer=cs3:4:s --spool "$folder/spool" && within 30 are_up 4 &&
+    old=$(start --output-dir old ./train old 10 'await old.go' 20 30 'await never') && within 30 has_verified "$old" 10 &&
+    run 0 ckpt pin "$old@10" && run 0 run -q sh -c 'head -c 2M /dev/urandom >$WAFER_CKPT_DIR/ballast' && fill
+ok 'the vault is full'
+
+run 0 run --detach --output-dir new ./train new 10 20 'await never' && err_has 'backups will be skipped' && id=$(last_job) &&
+    within 30 in_place "$id" 20 && run 0 show "$id" && out_has "in place, in $PWD/new on" && grep -q 'backup  *none' "$folder/out" &&
+    run 0 ckpt ls "$id" && out_has 'in place' && ! out_has VERIFIED && is "$id" .checkpoint.last_good_id null &&
+    run 0 ls && out_has 'in place' && run 2 ckpt pin "$id@20" && err_has 'has no backup' && run 2 ckpt verify "$id@20"
+ok 'run, show, ls and ckpt ls say that there is no backup, and a pin is refused'
+run 0 cancel "$id" && within 30 is "$id" .state CANCELLED && run 0 resume "$id" && id=$(last_job) && within 30 logged "$id" 'from 20' &&
+    run 0 cancel "$id" && within 30 is "$id" .state CANCELLED &&
+    run 0 resume "$id" && id=$(last_job) && within 30 logged "$id" 'from 20' && run 0 cancel "$id" && [ ! -e new/.waferd ]
+ok 'a cancelled job resumes from its newest save, also a second time'
+touch old.go && within 30 in_place "$old" 30 && run 0 resume "$old" --from 20 && within 30 logged "$old" 'from 20' &&
+    [ -e old/.waferd/attempt-2/step-30.pt.aside ] && within 30 is "$old" .checkpoint.in_place.attempt 2 &&
+    run 0 cancel "$old" && within 30 is "$old" .state CANCELLED && run 0 resume "$old" && id=$(last_job) &&
+    within 30 logged "$id" 'from 30' && [ -e old/step-20.pt ] && run 0 cancel "$id" && within 30 is "$id" .state CANCELLED
+ok 'a save in place is a target of --from, and counts before an older backup'
+rm old/step-*.pt && run 0 resume "$old" && id=$(last_job) && within 30 logged "$id" 'from 10' && logged "$id" 'steps from 10 to 30 are lost' &&
+    run 0 cancel "$id" && within 30 is "$id" .state CANCELLED && rm -r old && run 0 resume "$old" --from 30 && id=$(last_job) &&
+    within 30 is "$id" .state FAILED && ! wafer logs "$id" | grep -q '^from'
+ok 'if the saves are gone, the backup takes their place, unless the user has named one'
+id=$(start --output-dir 'moved-$WAFER_JOB_ID' sh -c './train moved-$WAFER_JOB_ID 10 "await never"') && within 30 in_place "$id" 10 &&
+    run 0 cancel "$id" && within 30 is "$id" .state CANCELLED && run 0 resume "$id" && next=$(last_job) && within 30 logged "$next" 'from 10' &&
+    cmp "moved-$id/step-10.pt" "moved-$next/step-10.pt" && run 0 cancel "$next"
+ok 'a job with another directory gets a copy'
+
+crash='[ $((from + 10)) = "$(cat "$(ls -t $out/step-* | head -n 1)")" ] && exit 1'
+quick='retry={max: 1, backoff: {first: 0.01s, max: 0.01s}}'
+run 0 run -q --set "$quick" --output-dir crashes ./train crashes 10 "$crash" 20 "$crash" 30 "$crash" 40 "$crash" 50 "$crash" 60 && id=$(last_job) &&
+    is "$id" .attempt 6 && within 30 eval '[ "$(wafer -o json ckpt ls "$id" | jq ".in_place | length")" = 4 ]' &&
+    run 1 run -q --set "$quick" --output-dir stuck sh -c 'WAFER_RESUME_FROM= ./train stuck 10 "exit 1"' && is "$(last_job)" .attempt 3
+ok 'each new save resets the retries, the same save does not, and four records stay'
+report() { echo "echo 'wafer: step=$1 loss=$2'"; }
+run 0 run -q --timeout "$patience" --output-dir nan ./train nan "$(report 10 1)" 10 "$(report 20 1)" 20 "[ \$from = 20 ] || { $(report 25 nan); await never; }" 30 &&
+    logged "$(last_job)" 'from 20' && [ -e nan/step-10.pt ]
+ok 'after a NaN, the job returns to its last good save'
+
+program result <<'END'
+await "$1.go" && mkdir "$1/model" && echo weights >"$1/model/w.bin" && echo config >"$1/model/c.json" && ln -s "$PWD/$1/model" "$1/best"
+for i in $(seq "${2-0}"); do echo "$i" >"$1/model/part-$i"; done
+END
+pre=$(start --output-dir pre ./result pre) && early=$(start --init-from "$pre" sh -c 'cat $WAFER_INIT_FROM') && touch pre.go &&
+    ends 0 "$early" && logged "$early" weights && echo mine >pre/notes && exported "$pre" copy && has_event "$pre" CHECKPOINT_EXPORTED &&
+    same "$(cd copy && echo * model/* && readlink best)" 'best model model/c.json model/w.bin
+model' && run 0 run --init-from "$pre" sh -c 'echo ruined >$WAFER_INIT_FROM' && grep -qx weights pre/model/w.bin
+ok 'a result in place is exported, and --init-from takes a private copy'
+echo changed >pre/model/w.bin && run 74 ckpt export "$pre" none && err_has "$PWD/pre/model/w.bin has changed" && [ ! -e none ] &&
+    id=$(start --init-from "$pre" true) && within 30 is "$id" .state FAILED && logged "$id" 'model/w.bin has changed' &&
+    has_event "$id" "$PWD/pre on" && rm pre/model/w.bin && run 74 ckpt export "$pre" none && err_has missing
+ok 'a changed or missing file is an error that names the place'
+touch many.go && run 0 run -q --output-dir many ./result many 600 && id=$(last_job) && exported "$id" copy && diff -r many/model copy/model &&
+    echo 0 >>many/model/part-300 && run 74 ckpt export "$id" none && run 0 ckpt prune --all "$id" && within 30 is "$id" .checkpoint.in_place null &&
+    run 0 data delete --yes "$pre" && within 30 is "$pre" .checkpoint.in_place null && [ -e pre/model/c.json ]
+ok 'so is one among many, and prune --all and data delete end the record but leave the files'
+
+limit 1G && within 30 is_full false && mkdir linked scratch && ln -s ../scratch linked/checkpoints && echo 99 >scratch/step-99.pt &&
+    sleep 0.1 && program elsewhere <<'END' && run 0 run -q --set "$quick" --output-dir linked ./elsewhere && id=$(last_job) &&
+from=$(cat "${WAFER_RESUME_FROM:-/dev/null}") && echo "from ${from:=0}" | tee -a linked/log
+echo $((from + 10)) >linked/checkpoints/step-$((from + 10)).pt && [ "$from" = 30 ]
+END
+    is "$id" .attempt 4 && has_event "$id" 'a link in the output directory' && run 0 ls --all -o wide && grep -q "^$id .* partial" "$folder/out" &&
+    exported "$id" copy && err_has 'behind a link' && same "$(cd scratch && echo .waferd* *)" '.waferd* step-10.pt step-20.pt step-30.pt step-40.pt step-99.pt'
+ok "the job's own saves behind a link are resume points, and the user learns that they have no backup"
+run 0 run --set retry.max=1 --output-dir gbm --resume-args '${WAFER_RESUME_FROM}' sh -c 'echo x >gbm/model.txt.snapshot_iter_20; exit $((WAFER_ATTEMPT < 2))' &&
+    err_has "saves 'model.txt.snapshot_iter_*'" && ! err_has 'at step' && run 0 show "$(last_job)" && ! out_has 'final step'
+ok 'the hint for a numbered guess has a wildcard, and a program without steps has no final step'
+finish
