@@ -9,7 +9,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/outputs.sh tests/pr
   tests/programs/personal.sh tests/programs/shared_host.sh \
   tests/programs/portable.sh tests/programs/no_mounts.sh tests/programs/portable_slurm.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
-  tests/programs/foreign_gpus.sh \
+  tests/programs/foreign_gpus.sh tests/programs/gpu_choice.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
   tests/programs/in_place.sh tests/programs/differential_vault.sh \
   tests/programs/reclaim.sh tests/programs/full_disk.sh tests/programs/reuse.sh \
