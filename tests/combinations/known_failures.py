@@ -11,11 +11,6 @@ def runs_on_added_host(row):
 
 KNOWN_FAILURES = [
     (
-        "steps",
-        lambda row: row.how == "array" and row.files == "snapshot" and row.event == "torn-save",
-        "A directory such as out2 is taken for the save, in place of the last.pkl in it.",
-    ),
-    (
         "steps bystander",
         lambda row: row.event == "away" and runs_on_added_host(row) and row.files != "snapshot",
         "An added host stops jobs without a snapshot while the controller's machine sleeps.",
