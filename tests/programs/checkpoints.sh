@@ -79,6 +79,10 @@ ok 'it counts once the program has reported a later step'
 shrinks 'trap "exit 1" TERM; echo ready; await never' && within 30 logged "$id" ready && run 0 requeue "$id" && ends 0 "$id" &&
     logged "$id" 'resumed from a wh$'
 ok 'it counts if the program exits after the stop signal'
+shrinks 'exec 3>>"$WAFER_OUTPUT_DIR/last.pkl"; trap "exec 3>&-; sleep 2; exit 1" TERM
+    printf . >&3; seen_open "$WAFER_OUTPUT_DIR"; echo ready; await never' &&
+    within 30 logged "$id" ready && run 0 requeue "$id" && ends 0 "$id" && logged "$id" 'resumed from a whole save'
+ok 'it does not count if that signal interrupted the writing'
 # A program that saves right after each step reports no later step while the save lasts.
 shrinks 'until [ -e shrunk.last ]; do sleep 0.2; done; exit 1' &&
     within 60 has_verified "$id" 20 && touch shrunk.last && ends 0 "$id" && logged "$id" 'resumed from a wh$'

@@ -209,13 +209,17 @@ static void mark_open_save(struct supervisor *self)
 
     self->backup.scanner.must_mark |= open_save != mark->open_save;
     mark->open_save = open_save;
+    if (!self->is_signalled)
+        self->job_files.saves.open_us = open_save ? boottime_us() : 0;
 }
 
-/* A program that ends after the stop signal has not failed, whatever its status. */
+/* A program that ends after the stop signal has not failed, whatever its status. But a handler that
+ * raises an exception tears the save that was being written when the signal came. */
 static void mark_unfinished_save(struct supervisor *self)
 {
     struct moment moment = moment_of(self);
-    bool has_failed = self->writers != WRITERS_EXITED && !self->is_signalled;
+    bool was_interrupted = self->job_files.saves.open_us > moment.advanced_us;
+    bool has_failed = self->writers != WRITERS_EXITED && (!self->is_signalled || was_interrupted);
     uint64_t save = has_failed ? saves_left_unfinished(&self->job_files.saves, &moment) : 0;
 
     if (save)

@@ -41,6 +41,7 @@ struct saves {
         bool is_open, is_ready;
     } watched;
     int64_t waiting_us; /* since when there is a new save; 0: there is none */
+    int64_t open_us;    /* the last look before the stop signal, if a save was open then; or 0 */
 };
 
 /* Call this after each scan of a running program's files, once its pending output is read. */
