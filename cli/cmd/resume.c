@@ -87,7 +87,7 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
         exit = message_fail(command, EXIT_USAGE, "--systems: must be at least 1");
     owned(free) char *from = text_copy(command->values[FLAG_FROM]);
     if (!exit && from && strchr(from, '@'))
-        exit = reference_resolve(command, &from);
+        exit = checkpoint_reference_resolve(command, &from);
     if (exit)
         return exit;
 
