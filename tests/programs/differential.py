@@ -360,8 +360,8 @@ class Trial:
         paths = [os.path.relpath(path, self.plain.out) for number in saves.numbers() for path in saves.paths(number)]
         files = [file.relative_to(self.plain.out) for path in paths
                  for file in [self.plain.out / path, *(self.plain.out / path).rglob("*")] if file.is_file()]
-        has_shrunk = any((self.job.out / file).is_file() and
-                         (self.plain.out / file).stat().st_size < (self.job.out / file).stat().st_size for file in files)
+        has_shrunk = any((self.plain.out / file).stat().st_size < (self.job.out / file).stat().st_size
+                         for file in files if (self.job.out / file).is_file())
         return paths if has_shrunk else []
 
     def compare_at_restart(self, fault):
