@@ -59,6 +59,19 @@ static bool is_here(const struct job_files *job_files, const Wafer__CheckpointSt
                                         : checkpoint->job != job_files->tree.job;
 }
 
+/* The directory has lost its mark, as after `cp -r` or a later job, and no longer matches. Without
+ * a backup, the saves that it has are better than step 0: a plain restart would load them too. */
+static bool may_adopt(const struct job_files *job_files, const Wafer__StartJob *start)
+{
+    const Wafer__InPlaceStart *order = start->in_place;
+    const Wafer__Originals *originals = order->checkpoint->originals;
+
+    return originals->save && !job_files->settled.header->save && !order->is_named &&
+           !order->rolled_back && !start->gang && !job_files->is_shared &&
+           !job_files_were_here(job_files) &&
+           strcmp(originals->directory, job_files->tree.root) == 0;
+}
+
 int later_find(struct resumption *self, struct later *later, struct diag *diag)
 {
     struct job_files *job_files = self->job_files;
@@ -70,9 +83,15 @@ int later_find(struct resumption *self, struct later *later, struct diag *diag)
     const Wafer__Originals *originals = start->in_place->checkpoint->originals;
     bool matches = in_place_scan(originals, &later->found, &why) == 0;
     later->is_here = is_here(job_files, start->in_place->checkpoint);
+    later->is_adopted = !matches && may_adopt(job_files, start);
+    if (later->is_adopted) {
+        job_files->tree.since_ns = job_files->mark.since_ns = originals->since_ns;
+        job_files_mark(job_files, &job_files->mark, true);
+        strings_add(&self->notes, text_copy(why.text));
+    }
     /* The other hosts of a job take the leader's choice only in the directory of the last attempt.
      */
-    if (!later->is_here && (!matches || start->gang))
+    if (!later->is_here && !later->is_adopted && (!matches || start->gang))
         return give_up(self, start->in_place,
                        matches ? "the job's hosts cannot agree on its files" : why.text, diag);
     later->order = start->in_place;
@@ -118,6 +137,22 @@ static const struct save *find_save(const struct later *later, const struct file
     return NULL;
 }
 
+/* The saves may be another run's, so none is moved. The recorded one comes first if it is intact.
+ */
+static void describe_adopted(struct resumption *self, const Wafer__CheckpointState *checkpoint,
+                             struct restart *restart)
+{
+    restart->is_rollback = false;
+    restart->is_shared = restart->in_place != NULL;
+    restart->ended_ns = 0;
+    if (!restart->in_place)
+        strings_add(&self->warnings,
+                    text_format("checkpoint %" PRIu64 "@%" PRIu64 " has no backup, and its files "
+                                "on %s have changed; the job resumes from the newest save in its "
+                                "directory, which another run may have written",
+                                checkpoint->job, checkpoint->step, checkpoint->originals->host));
+}
+
 int later_describe(struct resumption *self, const struct later *later, struct restart *restart,
                    struct diag *diag)
 {
@@ -133,6 +168,10 @@ int later_describe(struct resumption *self, const struct later *later, struct re
     restart->is_rollback |= later->order->rolled_back || !later->is_here;
     restart->in_place = find_save(later, restart->files, listing);
     restart->in_place_step = save ? save->step : 0;
+    if (later->is_adopted && listing->count) {
+        describe_adopted(self, later->order->checkpoint, restart);
+        return 0;
+    }
     if (!save || restart->in_place || !(restart->is_rollback || later->order->is_named))
         return 0;
     return give_up(self, later->order, "its save has been overwritten or removed", diag);

@@ -1,7 +1,8 @@
 /* resume_in_place — the parts of a restart that use a checkpoint without a backup.
  *
  * The disk of the last attempt needs no check, because a restart looks at its saves anyway. Files
- * anywhere else must match the checkpoint. All of this runs as the job's owner.
+ * anywhere else must match the checkpoint, unless the job would otherwise start from step 0 beside
+ * saves. All of this runs as the job's owner.
  *
  * Errors  0, or a negative errno with the reason in `diag`; -ENOPKG: a retry would not help */
 #ifndef WAFERD_EXEC_FILES_RESUME_IN_PLACE_H
@@ -14,6 +15,7 @@
 struct later {                        /* StartJob.in_place, as this host finds it */
     const Wafer__InPlaceStart *order; /* NULL: there is none, or this host cannot use it */
     bool is_here;                     /* the output directory is that of its attempt */
+    bool is_adopted;                  /* it has only the same path, and its files have changed */
     struct in_place found;
     char *announced; /* the path of its save, if that was announced */
 };
