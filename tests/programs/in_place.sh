@@ -79,6 +79,10 @@ pre=$(start --output-dir pre ./result pre) && early=$(start --init-from "$pre" s
     same "$(cd copy && echo * model/* && readlink best)" 'best model model/c.json model/w.bin
 model' && run 0 run --init-from "$pre" sh -c 'echo ruined >$WAFER_INIT_FROM' && grep -qx weights pre/model/w.bin
 ok 'a result in place is exported, and --init-from takes a private copy'
+id=$(start --init-from "$pre" --output-dir tuned sh -c 'echo "$WAFER_ATTEMPT: $(cat ${WAFER_INIT_FROM:-/dev/null})"; ./train tuned 10 "await never"') &&
+    within 30 in_place "$id" 10 && run 0 requeue --hold "$id" && within 30 is "$id" .state HELD && rm tuned/step-10.pt && run 0 release "$id" &&
+    within 30 logged "$id" '2: weights' && run 0 cancel "$id"
+ok 'a job whose own saves are gone gets its initial weights again'
 echo changed >pre/model/w.bin && run 74 ckpt export "$pre" none && err_has "$PWD/pre/model/w.bin has changed" && [ ! -e none ] &&
     id=$(start --init-from "$pre" true) && within 30 is "$id" .state FAILED && logged "$id" 'model/w.bin has changed' &&
     has_event "$id" "$PWD/pre on" && rm pre/model/w.bin && run 74 ckpt export "$pre" none && err_has missing

@@ -459,8 +459,6 @@ int resume_prepare(void *resumption, struct diag *diag)
         return r;
     job_files_claim(job_files);
     r = later_find(self, &later, diag);
-    if (r == 0 && start->init_in_place && !(self->in_place && self->in_place->originals->save))
-        r = resume_copy_initial(self, diag);
     if (r < 0)
         return r;
     if (resumes && !start->resume->has_file_bytes) {
@@ -473,6 +471,10 @@ int resume_prepare(void *resumption, struct diag *diag)
         if (r == 0)
             relocate(job_files);
     }
+    /* A job that has a save of its own must not fail because its initial weights have changed. */
+    if (r == 0 && start->init_in_place &&
+        !(self->path && self->in_place && self->in_place->originals->save))
+        r = resume_copy_initial(self, diag);
     if (r < 0)
         return r;
     cache_resume_point(job_files);
