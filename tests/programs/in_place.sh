@@ -87,6 +87,13 @@ echo changed >pre/model/w.bin && run 74 ckpt export "$pre" none && err_has "$PWD
     id=$(start --init-from "$pre" true) && within 30 is "$id" .state FAILED && logged "$id" 'model/w.bin has changed' &&
     has_event "$id" "$PWD/pre on" && rm pre/model/w.bin && run 74 ckpt export "$pre" none && err_has missing
 ok 'a changed or missing file is an error that names the place'
+stores_copy() { # COMMAND: a job writes a result; the command that the refusal of its pin names must store it in copy/
+    rm -rf pinned && run 0 run -q --output-dir pinned sh -c "cd pinned && $1" && id=$(last_job) &&
+        run 2 ckpt pin "$id@$(field "$id" .checkpoint.in_place.step)" && eval "run 0 $(sed -n 's/.*new job: wafer //p' "$folder/err")" &&
+        id=$(last_job) && run 0 ckpt pin "$id@1" && exported "$id" copy && diff -r pinned copy
+}
+stores_copy 'echo a >model-10.pt && echo b >opt-10.pt' && stores_copy 'echo a >config.json && echo b >model.safetensors'
+ok 'the command in the refusal of a pin stores all files of the save, under their own paths'
 touch many.go && run 0 run -q --output-dir many ./result many 600 && id=$(last_job) && exported "$id" copy && diff -r many/model copy/model &&
     echo 0 >>many/model/part-300 && run 74 ckpt export "$id" none && run 0 ckpt prune --all "$id" && within 30 is "$id" .checkpoint.in_place null &&
     run 0 data delete --yes "$pre" && within 30 is "$pre" .checkpoint.in_place null && [ -e pre/model/c.json ]

@@ -108,12 +108,15 @@ void in_place_trim(struct core *core, const struct checkpoint *newest)
     }
 }
 
+/* The command copies a directory's entries, because a server expects config.json at the top. It
+ * copies a file with its neighbours, because model-10.pt and opt-10.pt are one save. */
 char *in_place_refusal(const State *state)
 {
     return text_format(
         "checkpoint %" PRIu64 "@%" PRIu64 " has no backup, and the next run in %s on "
         "%s could overwrite it" HINT "store a copy as a new job: wafer run --init-from %" PRIu64
-        "@%" PRIu64 " -- sh -c 'cp -a \"$WAFER_INIT_FROM\" \"$WAFER_CKPT_DIR\"'",
+        "@%" PRIu64 " -- sh -c 'd=$WAFER_INIT_FROM; [ -d \"$d\" ] || d=${d%%/*}; "
+        "cp -a \"$d/.\" \"$WAFER_CKPT_DIR\"'",
         state->job, state->step, state->originals->directory, state->originals->host, state->job,
         state->step);
 }
