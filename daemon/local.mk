@@ -32,7 +32,6 @@ include daemon/common/vault/local.mk
 include daemon/controller/api/local.mk
 include daemon/controller/config/local.mk
 include daemon/controller/core/local.mk
-libcore_a_SOURCES += daemon/controller/core/job/start_failures.c daemon/controller/core/job/start_failures.h
 include daemon/controller/gateway/local.mk
 include daemon/controller/http/local.mk
 include daemon/controller/main/local.mk

@@ -65,14 +65,14 @@ run 0 run -d --snapshot --name wide --gpus 3 true && err_has 'cannot start as su
 ok 'a job that no host can hold gets a warning, and a host is drained by its name'
 
 # The laptop sleeps for longer than a lease and its margin. Meanwhile, the server takes a step.
-script='[ $WAFER_ATTEMPT = 2 ] || exec sleep 999' && on_cpu_of_two 1 stops -d --set=program.on_lost_contact=stop &&
-    on_cpu_of_two 2 outside -d --output-dir=/home/ada/shared && within 30 runs_attempt stops 1 && within 30 runs_attempt outside 1 &&
+script='[ $WAFER_ATTEMPT = 2 ] || exec sleep 999' && on_cpu_of_two 1 stops -d --set=retry.max=0 --set=program.on_lost_contact=stop &&
+    on_cpu_of_two 2 outside -d --set=retry.max=0 --output-dir=/home/ada/shared && within 30 runs_attempt stops 1 && within 30 runs_attempt outside 1 &&
     sweep sleep && within 60 four_have_saved && link down && laptop STOP && sleep $((lease_s + 17)) && touch "$far/sleep.2" &&
     within 30 far_steps sleep 4 && laptop CONT && link up && reconnects && allow sleep.2 && allow sleep.3 && ends 0 sleep &&
     same "$(attempts sleep)" '[1,1,1,1]' && same "$(cat "$ada/sleep.done" "$far/sleep.done" | sort | uniq -u | wc -l)" 12
 ok 'training goes on while the controller sleeps, and no step is repeated'
 ends 0 stops && is stops .attempt 2 && ends 0 outside && is outside .attempt 2
-ok 'a job that asks to stop, or writes outside its snapshot, is stopped and resumes'
+ok 'a job that asks to stop, or writes outside its snapshot, is stopped but uses no retry'
 run 0 fetch sleep && mkdir "$ada/plain" && cp "$ada/code/task" "$ada/plain" &&
     (cd "$ada/plain" && for task in 1 2 3 4; do HOME=$ada WAFER_ARRAY_INDEX=$task sh task sleep; done) && diff -r "$ada/plain" "$ada/code"
 ok 'after one command, the working directory equals that of a plain run'

@@ -16,6 +16,7 @@
 #include "core/job/init_from.h"
 #include "core/job/projection.h"
 #include "core/job/redate.h"
+#include "core/job/start_failures.h"
 #include "core/job/suspects.h"
 #include "core/state/state.h"
 #include "core/usage/resource_use.h"
@@ -277,7 +278,8 @@ void attempt_judge(struct core *core, struct job *job)
 /* A program that exits with an error before its first step most likely has a mistake in its command
  * or code. It is retried only if the job asks for that. A guessed step does not count: without a
  * save, a retry would train again and overwrite the outputs. */
-static bool failed_at_start_up(const struct job *job, const Wafer__OutcomeState *outcome)
+static bool failed_at_start_up(const struct core *core, const struct job *job,
+                               const Wafer__OutcomeState *outcome)
 {
     const Wafer__ProgramExit *exit = outcome->exit;
 
@@ -287,7 +289,8 @@ static bool failed_at_start_up(const struct job *job, const Wafer__OutcomeState 
         return false;
     if (exit->over_limit) /* it would only reach the limit again */
         return !checkpoint_advances(job, job->state.resume_step);
-    if (!exit->has_code || job->state.attempt != 1U + (suspect != NULL) + sharing_runs_alone(job))
+    if (!exit->has_code || job->state.attempt != 1U + (suspect != NULL) + sharing_runs_alone(job) +
+                                                     start_failures_count(core, job))
         return false;
     if (!exit->has_stepped)
         return outcome->step == 0;
@@ -369,7 +372,8 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     bool is_open = started && !terms->retry_counts_all && checkpoint_may_advance(job);
     bool program_failed = cause == WAFER__CAUSE__PROGRAM && job->spec->message->program;
     bool is_over =
-        (tries > max || (program_failed && failed_at_start_up(job, next->outcome))) && !is_open;
+        (tries > max || (program_failed && failed_at_start_up(core, job, next->outcome))) &&
+        !is_open;
     bool retries_at_once = program_failed && tries == 1 && !rule->backoff_first_us &&
                            next->outcome->step > job->state.resume_step;
     const struct pool *other =
@@ -676,6 +680,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     const struct pool *other = lacks_operator ? fallback_pool(core, job, cause) : NULL;
     if (cause == WAFER__CAUSE__REQUEUED && final < 0)
         other = projection_destination(core, job);
+    /* Such a job waits as a preempted one does. */
+    bool is_blameless = (ending->is_gpu_in_use || ending->is_excused) && cause == ending->cause;
     if (other)
         fall_back(core, job, &next, other, text, &over.state);
     else if (was_crowded && may_run_alone(core, job))
@@ -688,10 +694,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         hold_for_loss(core, job, &next, text, &over.state);
     else if (ending->trouble && cause == ending->cause)
         go_back(core, job, &next, ending, text, &over.state);
-    else /* a job that gives way to another process waits as a preempted one does */
-        wait_again(core, job, &next,
-                   ending->is_gpu_in_use && cause == ending->cause ? WAFER__CAUSE__PREEMPTED
-                                                                   : cause,
-                   started, text, &over.state);
+    else
+        wait_again(core, job, &next, is_blameless ? WAFER__CAUSE__PREEMPTED : cause, started, text,
+                   &over.state);
     checkpoint_hold_if_lost(core, id);
 }
