@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "cli/client/connection.h"
 #include "cli/client/targets.h"
+#include "cli/client/vault_outputs.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/units.h"
@@ -344,7 +345,11 @@ static int tell(struct export *export)
         !command_has(export->command, FLAG_QUIET))
         output_line(export->command, "checkpoint %s: %s in %s", checkpoint->id,
                     units_bytes(checkpoint->bytes).text, export->dir);
-    return output_flush() ? 0 : EXIT_BROKEN_PIPE;
+    if (!output_flush())
+        return EXIT_BROKEN_PIPE;
+    vault_outputs_warn_of_export(export->command, export->connection, export->command->targets[0],
+                                 export->dir);
+    return 0;
 }
 
 /* The whole checkpoint is fetched first, so a failed transfer changes nothing in the directory. */

@@ -307,12 +307,16 @@ void job_list_add(struct job_list *list, const Wafer__Job *job, const Wafer__Tim
     add_row(list, job, now);
 }
 
-/* In a sweep, the arguments and the run time matter more than these columns. */
+/* In a sweep, the arguments and the run time matter more than these columns. The reason stays
+ * while jobs wait. */
 static void favour_arguments(struct job_list *list)
 {
+    bool has_waiting =
+        list->states[WAFER__JOB__STATE__PENDING] || list->states[WAFER__JOB__STATE__HELD];
+
     for (size_t i = 0; i < list->column_count; i++) {
         const char *title = list->columns[i].title;
-        if (strcmp(title, "SYS") == 0 || strcmp(title, "REASON") == 0)
+        if (strcmp(title, "SYS") == 0 || (strcmp(title, "REASON") == 0 && !has_waiting))
             list->columns[i].drop = 3;
         for (size_t row = 0; strcmp(title, "PHASE") == 0 && row < list->count; row++)
             table_replace(list->table, row, i, NULL);

@@ -19,6 +19,7 @@
 #include "cli/view/page.h"
 #include "model/job.h"
 #include "model/priority.h"
+#include "model/program.h"
 #include "model/unstored.h"
 
 /* Fields of a page are often made of several parts, some of which are not known. */
@@ -291,7 +292,7 @@ static void print_lineage(const struct command *command, const Wafer__Job *job)
     }
 }
 
-static void print_times(const struct command *command, const Wafer__Job *job)
+static void print_times(const struct command *command, const Wafer__Job *job, bool is_program)
 {
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
 
@@ -308,7 +309,7 @@ static void print_times(const struct command *command, const Wafer__Job *job)
         add_part(&value, "%s over all attempts", units_seconds(job->total_run_s).text);
     if (value.length)
         print_parts(command, "run time", &value);
-    if (job->cost && job->cost->amount)
+    if (job->cost && job->cost->amount && !(is_program && strtod(job->cost->amount, NULL) == 0))
         page_format(command, "cost", "%s%s %s", job->cost->estimated ? "about " : "",
                     job->cost->amount, job->cost->currency ? job->cost->currency : "");
     if (job->cost && job->cost->center)
@@ -371,8 +372,9 @@ static void add_word(struct buffer *line, const char *word)
 }
 
 static void print_program(const struct command *command, const Wafer__JobSpec *spec,
-                          const char *output_host)
+                          const Wafer__Job *job)
 {
+    const char *output_host = job->output_host;
     const Wafer__Program *program = spec->program;
     owned(buffer_done) struct buffer words = BUFFER_EMPTY;
 
@@ -382,7 +384,10 @@ static void print_program(const struct command *command, const Wafer__JobSpec *s
     page_field(command, "command", program->script ? "a script; --spec prints it" : line);
     if (program->workdir)
         page_field(command, "directory", program->workdir);
-    if (spec->checkpoint && spec->checkpoint->output_dir)
+    if (program_outputs_are_private(spec))
+        page_format(command, "outputs", "in the vault; to copy them here, run: wafer fetch %s",
+                    job_id_text(job).text);
+    else if (spec->checkpoint && spec->checkpoint->output_dir)
         page_format(command, "outputs", "%s%s%s", spec->checkpoint->output_dir,
                     output_host ? ", on " : "", output_host ? output_host : "");
 }
@@ -394,7 +399,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     print_heading(command, job);
     print_owner(command, job);
     if (show->spec && show->spec->program)
-        print_program(command, show->spec, job->output_host);
+        print_program(command, show->spec, job);
     if (job->unstored_files)
         page_format(command, "unstored", "files remain in %s", job->unstored_files);
     print_reason(command, job);
@@ -405,7 +410,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     print_saves(command, job);
     print_attempts(command, job);
     print_lineage(command, job);
-    print_times(command, job);
+    print_times(command, job, show->spec && show->spec->program);
     owned(free) char *use = job->use ? job_use_text(job->use) : NULL;
     if (use)
         page_field(command, "used", use);

@@ -8,8 +8,9 @@ files() { find . ! -type d ! -name helpers | sort | xargs; }
 
 run 0 run --snapshot --name sweep --array 1-3 sh -c 'mkdir -p out/$WAFER_ARRAY_INDEX; echo $WAFER_ARRAY_INDEX >out/$WAFER_ARRAY_INDEX/model
     echo same >out/config; echo $$ >$WAFER_CKPT_DIR/private' && err_has 'run: wafer fetch 1' && [ -z "$(files)" ] &&
-    run 0 wait sweep && err_has 'wafer fetch 1' && run 0 show sweep && out_has 'wafer fetch 1'
-ok 'run, wait and show name fetch'
+    run 0 wait sweep && err_has 'wafer fetch 1' && run 0 show sweep && out_has 'wafer fetch 1' && run 0 show 1_2 && out_has 'wafer fetch 1_2' &&
+    run 0 ckpt export sweep ../one && err_has 'only task 1 of an array of 3'
+ok 'run, wait, show and export name fetch'
 run 0 fetch sweep && err_has WAFER_CKPT_DIR && same "$(files)" './out/1/model ./out/2/model ./out/3/model ./out/config' &&
     same "$(cat out/*/model | xargs)" '1 2 3' && run 0 fetch 'sw*' && same "$(ls -A | xargs)" 'helpers out'
 ok 'fetch brings the outputs of all tasks, and can be repeated'
@@ -39,8 +40,9 @@ run 1 run --snapshot --name broken sh -c 'echo half >half; exit 3' && run 0 fetc
 ok 'the files of a failed job are fetched with a warning'
 
 mkdir out && run 0 run --snapshot --name train --output-dir out sh -c 'echo new >out/model' &&
+    run 0 ckpt export --update train out && err_has 'the outputs are in out/out' &&
     run 0 run --after afterok:train true && err_has 'will not find its outputs' && run 0 run --after afterok:bare true && ! err_has 'will not find'
-ok 'a dependency on a snapshot job gets a warning'
+ok 'a dependency on a snapshot job, and an export into its output directory, get a warning'
 
 first=$(start --name first --hold true) && second=$(start --after "afterok:$first" true) && run 0 update "$second" --after afterany:first &&
     is "$second" '.after[0].kind' afterany && run 64 update "$second" --after 7 && run 0 update "$second" --after none && ends 0 "$second"
