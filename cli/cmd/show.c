@@ -1,7 +1,10 @@
 #include <stdio.h>
+#include <string.h>
 
+#include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/strings.h"
 #include "cli/client/attach.h"
 #include "cli/client/connection.h"
 #include "cli/client/sweep.h"
@@ -13,14 +16,20 @@
 #include "cli/view/job_page.h"
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
+#include "gpu/vendor.h"
 #include "model/bind/bind.h"
+#include "model/job.h"
 #include "model/message.h"
+
+enum { GPU_PLACES_SHOWN = 4 };
 
 struct shown {
     const struct command *command;
     Wafer__Response **responses; /* NULL: refused, and told */
     struct sweep *sweeps;
+    char **gpus; /* for job_page_print() */
     size_t count;
+    Wafer__Response *systems; /* NULL: not needed yet, or refused */
 };
 
 static int print_spec(const struct shown *shown, const Wafer__JobSpec *spec)
@@ -72,16 +81,63 @@ static bool print_formatted(const struct shown *shown)
     return is_printed;
 }
 
-/* What it has been through is history: another question, for those who have been through something.
- */
-static void add_faults(struct connection *connection, Wafer__Job *job)
+/* For example, "RTX 4090 on ws2". NULL if no system of the attempt reports a GPU model. */
+static char *describe_gpus(const Wafer__Attempt *attempt, const Wafer__SystemList *list)
 {
-    Wafer__JobReport *report = NULL;
-    Wafer__Target target = target_of_job(job);
+    owned(strings_done) struct strings places = { NULL, 0 };
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    if (!job->attempt || report_ask(connection, &target, &report))
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__System *system = list->items[i];
+        size_t at = 0, seen = 0;
+        while (at < attempt->n_systems && strcmp(attempt->systems[at], system->name) != 0)
+            at++;
+        if (at == attempt->n_systems || !system->host || !system->n_gpus || !system->gpus[0]->model)
+            continue;
+        owned(free) char *place =
+            text_format("%s on %s", gpu_vendor.short_model(system->gpus[0]->model), system->host);
+        while (seen < places.count && strcmp(places.items[seen], place) != 0)
+            seen++;
+        if (seen == places.count)
+            strings_add(&places, TAKE(place));
+    }
+    for (size_t i = 0; i < places.count && i < GPU_PLACES_SHOWN; i++)
+        buffer_format(&text, "%s%s", i ? ", " : "", places.items[i]);
+    if (places.count > GPU_PLACES_SHOWN)
+        buffer_format(&text, " and %zu more", places.count - GPU_PLACES_SHOWN);
+    return places.count ? buffer_text(&text) : NULL;
+}
+
+static const Wafer__SystemList *read_systems(struct shown *shown)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
+
+    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
+    request.system_list = &body;
+    if (!shown->systems)
+        connection_try(shown->command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS),
+                       &shown->systems);
+    return shown->systems ? shown->systems->systems : NULL;
+}
+
+/* Add the cost of the job's faults, and the GPUs of a program's last attempt, from its report. */
+static void add_history(struct shown *shown, size_t i, struct connection *connection)
+{
+    const Wafer__ShowResponse *show = shown->responses[i]->show;
+    Wafer__JobReport *report = NULL;
+    Wafer__Target target = target_of_job(show->job);
+
+    if (!show->job->attempt || report_ask(connection, &target, &report))
         return;
-    job->faults = TAKE(report->faults);
+    show->job->faults = TAKE(report->faults);
+    bool names_gpus = command_is_for_people(shown->command) && !shown->sweeps[i].tasks &&
+                      show->spec && show->spec->program && report->n_attempts &&
+                      (job_state_is_terminal(show->job->state) ||
+                       (show->job->systems && show->job->systems->n_allocated));
+    const Wafer__SystemList *systems = names_gpus ? read_systems(shown) : NULL;
+    if (systems)
+        shown->gpus[i] = describe_gpus(report->attempts[report->n_attempts - 1], systems);
     wafer__job_report__free_unpacked(report, NULL);
 }
 
@@ -112,7 +168,7 @@ static int print_pages(const struct shown *shown)
         if (printed++)
             putchar('\n');
         if (!shown->sweeps[i].tasks)
-            job_page_print(shown->command, shown->responses[i]->show);
+            job_page_print(shown->command, shown->responses[i]->show, shown->gpus[i]);
         else if (!exit)
             exit = sweep_print(shown->command, &shown->sweeps[i], shown->responses[i]->show->spec);
     }
@@ -157,10 +213,11 @@ int run_show(const struct command *command)
     shown.count = targets.count;
     shown.responses = memory_new(shown.count * sizeof(*shown.responses));
     shown.sweeps = memory_new(shown.count * sizeof(*shown.sweeps));
+    shown.gpus = memory_new(shown.count * sizeof(*shown.gpus));
     exit = show_targets(&shown, &targets, connection);
     for (size_t i = 0; i < shown.count && !command_has(command, FLAG_SPEC); i++)
         if (shown.responses[i]) {
-            add_faults(connection, shown.responses[i]->show->job);
+            add_history(&shown, i, connection);
             attach_stderr_tail(command, shown.responses[i]->show->job);
         }
     if (command_has(command, FLAG_SPEC))
@@ -170,8 +227,12 @@ int run_show(const struct command *command)
     for (size_t i = 0; i < shown.count; i++)
         if (shown.responses[i])
             response_free(shown.responses[i]);
-    for (size_t i = 0; i < shown.count; i++)
+    for (size_t i = 0; i < shown.count; i++) {
         sweep_done(&shown.sweeps[i]);
+        free(shown.gpus[i]);
+    }
+    response_free(shown.systems);
+    free(shown.gpus);
     free(shown.sweeps);
     free(shown.responses);
     return exit ? exit : failed;

@@ -136,7 +136,7 @@ static void print_conditions(const struct command *command, const Wafer__Job *jo
         print_parts(command, "after", &value);
 }
 
-static void print_systems(const struct command *command, const Wafer__Job *job)
+static void print_systems(const struct command *command, const Wafer__Job *job, const char *gpus)
 {
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
     const Wafer__Job__Systems *systems = job->systems;
@@ -151,7 +151,9 @@ static void print_systems(const struct command *command, const Wafer__Job *job)
         buffer_format(&value, " %s", systems->allocated[i]);
     if (job->pool)
         add_part(&value, "pool %s", job->pool);
-    if (job->platform)
+    if (gpus)
+        add_part(&value, "%s", gpus);
+    else if (job->platform)
         add_part(&value, "platform %s", job->platform);
     print_parts(command, "systems", &value);
 }
@@ -202,11 +204,13 @@ static void print_checkpoint(const struct command *command, const Wafer__Job *jo
     const char *name = in_place ? "backup" : "checkpoint";
 
     if (in_place)
-        page_format(command, "checkpoint", "%s  step %s  %s  in place, in %s on %s", in_place->id,
-                    units_grouped(in_place->resume_step ? in_place->resume_step : in_place->step).text,
-                    units_bytes(in_place->bytes).text, in_place->directory, in_place->host);
+        page_format(
+            command, "checkpoint", "%s  step %s  %s  in place, in %s on %s", in_place->id,
+            units_grouped(in_place->resume_step ? in_place->resume_step : in_place->step).text,
+            units_bytes(in_place->bytes).text, in_place->directory, in_place->host);
     if (!checkpoint || !checkpoint->has_last_good_step) {
-        if (in_place || (job->output_dir && !result_is_unstored(job->unstored_files) && !job_ended_unsaved(job)))
+        if (in_place || (job->output_dir && !result_is_unstored(job->unstored_files) &&
+                         !job_ended_unsaved(job)))
             page_field(command, name, "none in the vault");
         else
             job_page_unsaved(command, name, job);
@@ -392,7 +396,8 @@ static void print_program(const struct command *command, const Wafer__JobSpec *s
                     output_host ? ", on " : "", output_host ? output_host : "");
 }
 
-void job_page_print(const struct command *command, const Wafer__ShowResponse *show)
+void job_page_print(const struct command *command, const Wafer__ShowResponse *show,
+                    const char *gpus)
 {
     const Wafer__Job *job = show->job;
 
@@ -404,7 +409,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
         page_format(command, "unstored", "files remain in %s", job->unstored_files);
     print_reason(command, job);
     print_conditions(command, job);
-    print_systems(command, job);
+    print_systems(command, job, gpus);
     print_progress(command, job);
     print_checkpoint(command, job);
     print_saves(command, job);

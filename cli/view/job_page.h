@@ -5,7 +5,9 @@
 #include "api.pb-c.h"
 #include "cli/options/command.h"
 
-void job_page_print(const struct command *command, const Wafer__ShowResponse *show);
+/* `gpus`, unless it is NULL, names their model and host in place of the platform. */
+void job_page_print(const struct command *command, const Wafer__ShowResponse *show,
+                    const char *gpus);
 /* A line if the job has ended and no good checkpoint has its last step. */
 void job_page_unsaved(const struct command *command, const char *name, const Wafer__Job *job);
 
