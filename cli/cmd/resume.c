@@ -3,6 +3,7 @@
 
 #include "base/buffer.h"
 #include "base/cleanup.h"
+#include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
 #include "cli/client/submission.h"
@@ -79,6 +80,9 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     uint64_t systems = 0;
     int exit = noun_check_columns(command, &job_noun);
 
+    if (!exit && command->target_count > 1 && command->target_count - command->after_dashes != 1)
+        exit = message_fail(command, EXIT_USAGE,
+                            "name one job" HINT "the program's new arguments follow --");
     if (!exit)
         exit = target_read(command, command->targets[0], &target);
     if (!exit)
@@ -95,6 +99,8 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     submission_key(key);
     body.target = &target;
     body.from = from;
+    body.arguments = (char **)command->targets + 1;
+    body.n_arguments = command->target_count - 1;
     body.pool = (char *)command->values[FLAG_POOL];
     body.has_systems = systems > 0;
     body.systems = (uint32_t)systems;

@@ -1,5 +1,5 @@
 #!/bin/sh
-# `wafer fetch`, and the commands of a sweep's later life: CSV, ages and dependencies.
+# `wafer fetch`, and the commands of a sweep's later life: CSV, ages, dependencies and new arguments.
 # shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
 needs git git --version >/dev/null
@@ -57,6 +57,11 @@ ok 'CSV has a column for each argument and metric, and no formula'
 run 0 ls --older-than 1d -o name && [ ! -s "$folder/out" ] && run 2 data delete --yes --older-than 1d &&
     within 20 eval 'run 0 ls --older-than 1s -o name && grep -qx "$second" "$folder/out"' && ! grep -qx "$first" "$folder/out" && run 64 ls --older-than soon
 ok '--older-than selects ended jobs by their end'
+
+run 0 run --name steps sh -c 'echo "$*"; echo s >$WAFER_CKPT_DIR/m; wafer ckpt announce $WAFER_CKPT_DIR/m --step $2' - --steps 5 &&
+    within 20 has_verified "$(last_job)" 5 && next=$(wafer -q resume steps -- --steps 9) && ends 0 "$next" && logged "$next" '] --steps 9$' &&
+    run 64 resume "$first" -- --steps 9
+ok 'resume changes the arguments of an ended job'
 
 run 0 run -h && ! grep '.\{81\}' "$folder/out" && out_has --propagate-exit &&
     sed -n '/^common/,/^$/p' "$folder/out" | grep -q -e --gpus && run 64 cp a b && err_has 'wafer fetch'

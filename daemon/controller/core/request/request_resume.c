@@ -17,6 +17,7 @@
 #include "core/request/submission.h"
 #include "model/given_up.h"
 #include "model/priority.h"
+#include "model/program.h"
 
 /* `from` of a resume: auto, STEP or JOB@STEP of the same job. -EINVAL after an answer. */
 static int resume_step(struct request *request, uint64_t job, const char *from, bool *ret_any,
@@ -181,6 +182,23 @@ static char *priority_drop(const struct request *request, Wafer__JobSpec *spec,
     return text_copy("p0 is reserved for operators, so the job resumes as p1");
 }
 
+/* False: answered. */
+static bool change_arguments(struct request *request, uint64_t job, Wafer__JobSpec *spec)
+{
+    const Wafer__ResumeRequest *asked = request->message->resume;
+
+    if (!asked->n_arguments)
+        return true;
+    if (!spec->program) {
+        refuse(request, job, "E_FIELD", EX_USAGE, NULL,
+               text_copy("the job has no program that could take arguments"));
+        return false;
+    }
+    program_change_arguments(spec->program, (const char *const *)asked->arguments,
+                             asked->n_arguments);
+    return spec_is_valid(request, job, spec);
+}
+
 static void resume_ended(struct request *request, const Wafer__JobState *ended,
                          ProtobufCBinaryData packed, Wafer__CheckpointState *const *checkpoints,
                          size_t count, const Wafer__PhaseTimes *times)
@@ -210,7 +228,8 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
                text_copy("the stored job file cannot be read"));
         return;
     }
-    if (!systems_are_possible(request, ended->id, spec))
+    if (!systems_are_possible(request, ended->id, spec) ||
+        !change_arguments(request, ended->id, spec))
         return;
     job_terms(spec, &terms);
     submission.resumes_newest &= spec->checkpoint && spec->checkpoint->output_dir;
@@ -229,7 +248,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
         job_terms(spec, &terms);
     }
     owned(free) char *late = deadline_drop(request->core, spec, &terms);
-    if (lacks_limit || lacks_project || lowered || late)
+    if (lacks_limit || lacks_project || lowered || late || asked->n_arguments)
         submission.packed = submission_pack(spec, &bytes);
     const struct lineage parent = { ended->data, spec };
     owned(job_data_free) Wafer__JobData *data =
@@ -575,7 +594,11 @@ void on_resume(struct request *request)
     size_t count;
     owned(free) struct job **jobs = job ? resumed_jobs(request, job, &count) : NULL;
     if (jobs && !job_state_is_terminal(jobs[0]->state.state)) {
-        if (asked->drill)
+        if (asked->n_arguments)
+            refuse(request, jobs[0]->state.id, "E_FIELD", EX_USAGE, NULL,
+                   text_copy("the arguments of an active job cannot be changed" HINT
+                             "cancel it, and then resume it"));
+        else if (asked->drill)
             drill(request, jobs[0]);
         else
             resume_jobs(request, jobs, count);
