@@ -56,8 +56,13 @@ resumes_after() {
 resumes_after copied 'cp -r copied copy && rm -r copied && mv copy copied' 20 && logged "$id" 'another run may have written' &&
     resumes_after tidied 'rm tidied/step-10.pt && run 0 run -q --output-dir tidied ./train tidied 50' 20 && ! has_event "$id" 'another run' &&
     resumes_after cut 'rm cut/step-20.pt && run 0 run -q --output-dir cut touch cut/report' 10 &&
+    resumes_after left 'cp -r left roomy && rm -r left && ln -s roomy left' 20 &&
     resumes_after emptied 'rm -r emptied' 0 && logged "$id" 'steps from 0 to 20 are lost'
 ok 'a job without a backup resumes from the saves in a directory that was copied back, or that a later job has used'
+mkdir outer far && ln -s ../far outer/checkpoints &&
+    run 0 run -q --output-dir outer sh -c 'cat ${WAFER_RESUME_FROM:-/dev/null}; echo saved >outer/checkpoints/step-10.pt; date >>outer/log' &&
+    id=$(last_job) && run 0 run -q --output-dir outer touch outer/report && run 0 resume "$id" && id=$(last_job) && ends 0 "$id" && logged "$id" '] saved'
+ok 'its saves behind a link count too'
 
 crash='[ $((from + 10)) = "$(cat "$(ls -t $out/step-* | head -n 1)")" ] && exit 1'
 quick='retry={max: 1, backoff: {first: 0.01s, max: 0.01s}}'

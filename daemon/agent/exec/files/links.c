@@ -15,6 +15,8 @@ void behind_links_donep(struct behind_links *found)
 static void add_files(const struct job_files *job_files, const char *link, struct file_index *ret)
 {
     const Wafer__IndexHeader *stored = job_files->settled.header;
+    const Wafer__InPlaceStart *later = job_files->attempt->launch->start->in_place;
+    const int64_t later_ns = later ? later->checkpoint->originals->since_ns : 0;
     const struct tree *outer = &job_files->tree;
     owned(free) char *root = tree_path(outer, link);
     struct tree tree = { .root = root,
@@ -26,6 +28,8 @@ static void add_files(const struct job_files *job_files, const char *link, struc
 
     if (stored->since_ns && stored->since_ns < tree.since_ns) /* it began on another host */
         tree.since_ns = stored->since_ns;
+    if (later_ns && later_ns < tree.since_ns) /* or another job has marked the directory since */
+        tree.since_ns = later_ns;
     tree_scan(&tree, true);
     index_foreach (&tree.files, file) {
         struct indexed_file *added = index_add(ret, file);

@@ -65,11 +65,12 @@ static bool may_adopt(const struct job_files *job_files, const Wafer__StartJob *
 {
     const Wafer__InPlaceStart *order = start->in_place;
     const Wafer__Originals *originals = order->checkpoint->originals;
+    owned(free) char *directory = realpath(originals->directory, NULL); /* it may be a link now */
 
     return originals->save && !job_files->settled.header->save && !order->is_named &&
            !order->rolled_back && !start->gang && !job_files->is_shared &&
-           !job_files_were_here(job_files) &&
-           strcmp(originals->directory, job_files->tree.root) == 0;
+           !job_files_were_here(job_files) && directory &&
+           strcmp(directory, job_files->tree.root) == 0;
 }
 
 int later_find(struct resumption *self, struct later *later, struct diag *diag)
