@@ -45,13 +45,22 @@ stop_all && begin later && id=$(submit "$folder/job.yaml" --set workload.steps=1
     run 0 usage --by pool --since "$day" && out_has gpu && ! err_has 'pool gpu'
 ok 'a pool that may be newer than the period gets a warning'
 
-site() { { site_places | sed "s|^platforms_dir: .*|platforms_dir: $folder/platforms|" && echo "pools: [$1]"; } >"$folder/site.yaml"; }
-bill() { wafer -o json usage --by pool --since 399d | plain_jq -c '[.items[] | [.pool, .cost, .currency]]'; }
-stop_all && dir= && speed=3000 && cp -r "$top_srcdir/policies/platforms" "$folder/platforms" && chmod -R u+w "$folder/platforms" &&
-    site '{name: wafer, platform: cs3}' &&
-    site_begin && site_systems --pool wafer=cs3:1 && run 0 submit "$folder/job.yaml" --wait && before=$(bill) &&
-    same "$(echo "$before" | jq '.[0] | .[1] > 0 and .[2] == "EUR"')" true &&
-    stop_all && site '{name: gpu, platform: h100x8}' && site_begin && same "$(bill)" "$before" &&
-    stop_all && site_begin && same "$(bill)" "$before"
-ok 'a bill keeps its cost when the pool is removed'
+restart() { # POOL CURRENCY: the site has only this pool, and all its prices and budgets are in this currency
+    stop_all && sed -i "/^price_per_hour:/s/[A-Z]\{3\}/$2/" "$folder/platforms/h100x8.yaml" &&
+        printf 'apiVersion: wafer/v1\nkind: Scheduling\nserial: %s\nquotas: [{project: nlp, budget: {hard: 9999 %s, window: 400d}}]\n' \
+            $((serial += 1)) "$2" >"$folder/policies/scheduling.yaml" &&
+        { site_places | sed "s|^platforms_dir: .*|platforms_dir: $folder/platforms|" &&
+            echo "policies_dir: $folder/policies" && echo "pools: [$1]"; } >"$folder/site.yaml" && site_begin
+}
+bill() { wafer -o json usage --since 399d | plain_jq -c '[.items[] | [.cost, .currency]]'; }
+spent() { wafer -o json quota show nlp | plain_jq -r '.items[0].cost'; }
+charge() { run 0 submit "$folder/job.yaml" --wait --set project=nlp "$@"; }
+gpu='{name: gpu, platform: h100x8}'
+stop_all && dir= speed=3000 serial=0 && mkdir "$folder/policies" && cp "$top_srcdir/policies/roles.yaml" "$folder/policies" &&
+    cp -r "$top_srcdir/policies/platforms" "$folder/platforms" && chmod -R u+w "$folder/platforms" &&
+    restart '{name: wafer, platform: cs3}' EUR && site_systems --pool wafer=cs3:1 && charge && before=$(bill) &&
+    same "$(echo "$before" | jq '.[0] | .[0] > 0 and .[1] == "EUR"')" true && euros=$(echo "$before" | jq '.[0][0]') &&
+    restart "$gpu" EUR && same "$(bill)" "$before" && near "$(spent)" "$euros"
+ok 'a bill and a budget keep the cost of a pool that was removed'
+
 finish

@@ -43,7 +43,8 @@ static struct account_sum sum_of(const struct core *core, const struct quota *qu
         .pool = quota->kind == QUOTA_QUEUE ? quota->name : NULL,
         .of_user = quota->kind == QUOTA_USER,
         .uid = quota->uid,
-        .currency = currency,
+        /* All costs are in the site's currency, also those of pools that were removed. */
+        .currency = currency && strcmp(currency, core->pools[0].currency) != 0 ? currency : NULL,
         .pools_of = currency ? NULL : &quota->limits,
     };
 
