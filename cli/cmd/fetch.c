@@ -331,6 +331,17 @@ static bool on_difference(void *userdata, const char *path, bool is_directory)
     return false;
 }
 
+/* Otherwise the next snapshot would include replaced models, and could exceed its size limit. */
+static void hide_replaced_from_git(int here)
+{
+    owned(fd_close) int own = files_open_parent(here, OWN_DIRECTORY "/.gitignore", false);
+    owned(fd_close) int file =
+        own < 0 ? -1 : openat(own, ".gitignore", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+
+    if (file >= 0)
+        files_write_all(file, "*\n", 2);
+}
+
 static int place(struct fetch *self)
 {
     const struct command *command = self->command;
@@ -350,6 +361,8 @@ static int place(struct fetch *self)
     }
     if (archive_merge_with(&merge, &diag) < 0)
         return message_fail(command, EXIT_CANNOT_CREATE, "%s", diag.text);
+    if (merge.aside_count)
+        hide_replaced_from_git(here);
     if (self->job_count && !command_has(command, FLAG_QUIET))
         output_line(command, "fetched the outputs of %zu job%s", self->job_count,
                     self->job_count == 1 ? "" : "s");

@@ -17,8 +17,9 @@ ok 'fetch brings the outputs of all tasks, and can be repeated'
 
 echo mine >out/2/model && rm out/3/model && run 73 fetch sweep && err_has 'out/2/model: not fetched' &&
     same "$(cat out/*/model | xargs)" '1 mine 3' &&
-    run 0 fetch --overwrite sweep && same "$(cat out/2/model .waferd/replaced/out/2/model.aside | xargs)" '2 mine' && rm -r .waferd
-ok 'a file that differs is replaced only with --overwrite, which keeps it'
+    run 0 fetch --overwrite sweep && same "$(cat out/2/model .waferd/replaced/out/2/model.aside | xargs)" '2 mine' &&
+    run 0 run --snapshot sh -c '[ -e out/2/model ] && [ ! -e .waferd/replaced ]' && rm -r .waferd
+ok 'a file that differs is replaced only with --overwrite, which keeps it out of later snapshots'
 rm -r out && mkdir ../elsewhere && ln -s ../elsewhere out && run 73 fetch --overwrite sweep && err_has 'out: not fetched' &&
     [ -z "$(ls -A ../elsewhere)" ] && [ -L out ] && rm out
 ok 'nothing is written through a link'
