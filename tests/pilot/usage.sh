@@ -54,9 +54,9 @@ restart() { # POOL CURRENCY: the site has only this pool, and all its prices and
 }
 bill() { wafer -o json usage --since 399d | plain_jq -c '[.items[] | [.cost, .currency]]'; }
 spent() { wafer -o json quota show nlp | plain_jq -r '.items[0].cost'; }
-charge() { run 0 submit "$folder/job.yaml" --wait --set project=nlp "$@"; }
+charge() { run 0 submit "$folder/job.yaml" --wait --set project=nlp; }
 gpu='{name: gpu, platform: h100x8}'
-stop_all && dir= speed=3000 serial=0 && mkdir "$folder/policies" && cp "$top_srcdir/policies/roles.yaml" "$folder/policies" &&
+stop_all && dir='' speed=3000 serial=0 && mkdir "$folder/policies" && cp "$top_srcdir/policies/roles.yaml" "$folder/policies" &&
     cp -r "$top_srcdir/policies/platforms" "$folder/platforms" && chmod -R u+w "$folder/platforms" &&
     restart '{name: wafer, platform: cs3}' EUR && site_systems --pool wafer=cs3:1 && charge && before=$(bill) &&
     same "$(echo "$before" | jq '.[0] | .[0] > 0 and .[1] == "EUR"')" true && euros=$(echo "$before" | jq '.[0][0]') &&
