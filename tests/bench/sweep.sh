@@ -25,7 +25,7 @@ echo "$began $(date +%s.%N)" >>times
 END
 # The sweep's seconds, and the mean seconds for which the slot was idle between two programs.
 measured() {
-    [ "$(wc -l <times)" = "$jobs" ] &&
+    [ "$(wc -l <./times)" = "$jobs" ] &&
         awk 'NR == 1 { first = $1 } NR > 1 { idle += $1 - last } { last = $2 } END { printf "%.2f %.3f", last - first, idle / (NR - 1) }' times
 }
 

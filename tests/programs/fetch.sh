@@ -12,7 +12,7 @@ run 0 run --snapshot --name sweep --array 1-3 sh -c 'mkdir -p out/$WAFER_ARRAY_I
     run 0 ckpt export sweep ../one && err_has 'only task 1 of an array of 3'
 ok 'run, wait, show and export name fetch'
 run 0 fetch sweep && err_has WAFER_CKPT_DIR && same "$(files)" './out/1/model ./out/2/model ./out/3/model ./out/config' &&
-    same "$(cat out/*/model | xargs)" '1 2 3' && run 0 fetch 'sw*' && same "$(ls -A | xargs)" 'helpers out'
+    same "$(cat out/*/model | xargs)" '1 2 3' && run 0 fetch 'sw*' && same "$(find . -mindepth 1 -maxdepth 1 -printf '%P\n' | sort | xargs)" 'helpers out'
 ok 'fetch brings the outputs of all tasks, and can be repeated'
 
 echo mine >out/2/model && rm out/3/model && run 73 fetch sweep && err_has 'out/2/model: not fetched' &&

@@ -117,7 +117,7 @@ void gang_send_start(struct core *core, const struct job *job, const Wafer__Star
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     Wafer__Gang gang = WAFER__GANG__INIT;
     Wafer__StartJob own = *start;
-    owned(free) uint8_t *resized = resize_nodes(core, job, &own);
+    __attribute__((unused)) owned(free) uint8_t *resized = resize_nodes(core, job, &own);
     owned(strings_done) struct strings addresses = { NULL, 0 };
 
     for (size_t i = 0; i < job->state.n_systems; i = member_after(core, job, i)) {
