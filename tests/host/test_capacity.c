@@ -88,14 +88,13 @@ static const struct {
 START_TEST(the_lowest_limit_of_both_cgroup_versions_counts)
 {
     const struct limits none = { NULL, NULL };
-    owned(free) char *unified =
-        make_cgroup(scratch, "unified", (struct limits){ "300000 100000", "8192" });
     owned(free) char *cpus = make_cgroup(scratch, "cpu", none);
     owned(free) char *cpu = make_cgroup(cpus, "job", none);
     owned(free) char *memories = make_cgroup(scratch, "memory", none);
     owned(free) char *memory = make_cgroup(memories, "job", none);
     struct capacity capacity = { HOST_CPUS, HOST_BYTES };
 
+    free(make_cgroup(scratch, "unified", (struct limits){ "300000 100000", "8192" }));
     put_line(cpu, "cpu.cfs_quota_us", tables[_i].quota);
     put_line(cpu, "cpu.cfs_period_us", "100000");
     put_line(memories, "memory.limit_in_bytes", "65536");

@@ -204,7 +204,11 @@ static bool has_originals(void)
     checkpoint.fence = &fence;
     checkpoint.shards = shards;
     checkpoint.n_shards = 1;
-    return vault_has_originals(vault, &checkpoint);
+    struct originals_check check;
+    ck_assert_int_eq(vault_check_originals(vault, &checkpoint, &check, NULL), 0);
+    bool has_all = check.originals && check.has_all;
+    wafer__originals__free_unpacked(check.originals, NULL);
+    return has_all;
 }
 
 static const char *const originals[] = { "xxxx", "xxxy", "xxxxx", "xxx", NULL };
