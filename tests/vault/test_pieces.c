@@ -192,6 +192,7 @@ static bool has_originals(void)
 
     header.format = fence.term = fence.epoch = 1;
     header.directory = scratch;
+    file.modified_ns = INT64_C(1000000000);
     digest_of("xxxx", 4, &extent.digest);
     index_pack(&(struct file_index){ &header, &file, 1, 1 }, &packed);
     ck_assert_int_eq(
@@ -220,6 +221,7 @@ START_TEST(a_copy_has_its_original_only_while_that_has_the_same_contents)
     if (originals[_i])
         ck_assert_int_eq(files_replace(root, "model", originals[_i], strlen(originals[_i]), NULL),
                          0);
+    utimensat(root, "model", (struct timespec[]){ { 1, 0 }, { 1, 0 } }, 0);
     ck_assert(has_originals() == (_i == 0));
 }
 END_TEST
