@@ -44,7 +44,7 @@ int history_next(struct store *store, const char *dataset, uint64_t *cursor, str
 /* 1: there may be more jobs; 0: the walk is over. */
 static int visit_next(struct walk *walk, struct diag *diag)
 {
-    struct facts_held held;
+    struct facts_held held = { .facts.state = NULL };
     int r = history_next(walk->daemon->store, walk->dataset, &walk->next_job, &held, diag);
 
     if (r <= 0)
