@@ -9,7 +9,18 @@ def runs_on_added_host(row):
     return row.where == "added-host" and row.on != "simulated"
 
 
+def ends_in_slurm_without_backup(row):
+    has_output_dir = row.files == "output-dir" or (row.files == "tmpdir" and row.policy != "restricted")
+    ends_in_slurm = row.where == "slurm" and (row.on == "simulated") == (row.event == "fallback")
+    return has_output_dir and ends_in_slurm and row.vault == "full"
+
+
 KNOWN_FAILURES = [
+    (
+        "next",
+        lambda row: row.next in ("export", "init-from") and ends_in_slurm_without_backup(row),
+        "A Slurm pool has no checkpoints in place, so a model without a backup is only in its output directory.",
+    ),
     (
         "steps bystander",
         lambda row: row.event == "away" and runs_on_added_host(row) and row.files != "snapshot",

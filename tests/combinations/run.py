@@ -65,7 +65,8 @@ def install(build, target):
         if file.is_file() and os.access(file, os.X_OK):
             shutil.copy(file, target, follow_symlinks=False)
     shutil.copytree(build / "slurm-bin", target / "slurm-bin", symlinks=True)
-    shutil.copytree(SOURCE / "policies/platforms", target / "policies/platforms")
+    for name in "policies/platforms", "policies/formats":
+        shutil.copytree(SOURCE / name, target / name)
     for name in "combinations/train.sh compat/0.4.0-personal.tar.gz ../policies/roles.yaml".split():
         shutil.copy(SOURCE / "tests" / name, target / "source")
     for name in "nvidia-smi", "sshd.sh", "slurm.sh":

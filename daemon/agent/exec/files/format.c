@@ -320,23 +320,6 @@ static enum certainty recognise(struct format *format, const struct file_index *
     return holds_marked_part(format, files, found->entry) ? SAVE_NAMED : SAVE_NONE;
 }
 
-/* A lone `run1` or `out2` that holds `last.pt` is the directory of a run, and that file is the
- * save. */
-static bool is_lone_run(struct format *format, const struct file_index *files,
-                        struct indexed_file *directory)
-{
-    const char *name = basename(directory->path);
-
-    if (format->globs.count || !name[strspn(name, DIGITS)] || is_named_by_step(format, name))
-        return false;
-    for (struct indexed_file *end = after_contents(files, directory), *file = directory + 1;
-         file < end; file++)
-        if (file_is_regular(file) && strchr(basename(file->path), '.') &&
-            matches_convention(format, &(struct save){ .path = file->path }))
-            return !has_sibling_in_series(files, directory->path);
-    return false;
-}
-
 /* Rank 0: weights or a name like `state`; 1: a best or final model; 2: any other data. */
 static enum certainty guess(struct format *format, const struct file_index *files,
                             struct candidate *found)
@@ -346,8 +329,7 @@ static enum certainty guess(struct format *format, const struct file_index *file
 
     if (found->save.is_directory) {
         if (!isdigit((unsigned char)name[strlen(name) - 1]) ||
-            !holds_state(format, files, found->entry, false) ||
-            is_lone_run(format, files, found->entry))
+            !holds_state(format, files, found->entry, false))
             return SAVE_NONE;
         is_state |= !name[strspn(name, DIGITS)];
         is_weights = holds_state(format, files, found->entry, true);
