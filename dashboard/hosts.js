@@ -23,7 +23,7 @@ function gpuTile(system, gpu, running) {
   const isShared = use === 'Busy' && system.sharing_jobs > 0;
   const label = isForeign ? 'Other process' : isShared ? `Shared, ${number(Number(system.shared_fraction), 3)} taken` : use;
   const tone = TONES[use] === 'idle' ? 'grey' : TONES[use];
-  const jobs = running.filter((job) => job.systems.allocated.includes(system.name));
+  const jobs = running.filter((job) => !job.systems.freed && job.systems.allocated.includes(system.name));
   const memory = gpu.memory_used_bytes === null ? NONE
     : [bytes(gpu.memory_used_bytes), gpu.memory_bytes && ` of ${bytes(gpu.memory_bytes)}`];
   return h(`div.gpu.${tone}`, { 'data-key': `${system.name} ${gpu.uuid}` },

@@ -279,6 +279,7 @@ say 'the HTTP API'
 
 say 'real programs'
 "$jobs/programs.sh" >>"$dir/figures" || die 'failed: programs.sh'
+"$jobs/sweep.sh" >>"$dir/figures" || die 'failed: sweep.sh'
 "$jobs/direct.sh" >>"$dir/figures" || die 'failed: direct.sh'
 "$jobs/personal.sh" >>"$dir/figures" || die 'failed: personal.sh'
 "$jobs/steps.sh" >>"$dir/figures" || die 'failed: steps.sh'

@@ -11,6 +11,7 @@
 #include "core/job/dependencies.h"
 #include "core/job/late.h"
 #include "core/job/origins.h"
+#include "core/job/storing.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -46,10 +47,12 @@ static void check_job(const struct core *core, const struct job *job)
     /* I14, I15: all parts or none, and each knows its one owner. */
     assert(job_has_systems(job) == (state->n_systems > 0));
     for (size_t i = 0; i < state->n_systems; i++) {
+        const struct system *system = core_system(core, state->systems[i]);
         bool is_listed = false;
-        system_foreach_job (core_system(core, state->systems[i]), holder)
+        system_foreach_job (system, holder)
             is_listed |= holder == job;
-        assert(is_listed);
+        assert(is_listed == job_holds_systems(job));
+        assert((system->storing == job) == job_is_storing(job));
     }
     /* I3: an attempt has a grant of its own. */
     assert(state->attempt <= state->epoch);
@@ -58,7 +61,7 @@ static void check_job(const struct core *core, const struct job *job)
             job_has_systems(job)));
     assert(list_is_empty(&job->parked_link) || !job->entry.chunk);
     assert(!job->entry.chunk || job->entry.limit_us > 0);
-    assert(!job->entry.is_running || job_has_systems(job) || job->has_claim);
+    assert(!job->entry.is_running || job_holds_systems(job) || job->has_claim);
     assert(!job_has_systems(job) || !(dependency_open(job) || dependency_unmet(job)));
     list_foreach (&job->checkpoints, link) {
         const struct checkpoint *checkpoint = CONTAINER_OF(link, struct checkpoint, link);
@@ -180,15 +183,15 @@ static void check_quota(struct job *const *jobs, size_t job_count, const struct 
         if (job_party_quota(job, quota->kind) != quota)
             continue;
         pending += state == WAFER__JOB__STATE__PENDING || state == WAFER__JOB__STATE__HELD;
-        running += job_has_systems(job);
+        running += job_holds_systems(job);
         assert(!job->admitted || !quota_is_spent_for(quota, job) || job_quota(job, quota->kind) ||
                !list_is_empty(&quota->open_link));
         if (!job_quota(job, quota->kind))
             continue;
-        bool is_first = true, all_stop = state == WAFER__JOB__STATE__STOPPING;
+        bool is_first = job_holds_systems(job), all_stop = state == WAFER__JOB__STATE__STOPPING;
         for (size_t j = 0; job->state.n_systems == 1 && j < job_count; j++) {
             const struct job *other = jobs[j];
-            if (other->state.n_systems != 1 || other->state.systems[0] != job->state.systems[0] ||
+            if (job_held_count(other) != 1 || other->state.systems[0] != job->state.systems[0] ||
                 job_quota(other, quota->kind) != quota)
                 continue;
             is_first &= j >= i; /* a shared GPU counts once */
@@ -224,7 +227,7 @@ static void check_array(const struct array *array)
 
     list_foreach (&array->elements, link) {
         const struct job *element = CONTAINER_OF(link, struct job, array_link);
-        running += job_has_systems(element);
+        running += job_holds_systems(element);
         waiting += element->admitted;
     }
     assert(running == array->running && waiting == array->waiting);

@@ -211,6 +211,7 @@ static void on_progress(struct scenario *scenario)
     progress.fence = &fence;
     progress.phase = WAFER__JOB__PHASE__EXECUTE;
     progress.step = value(scenario, "step", 0);
+    progress.has_finished = progress.finished = value(scenario, "finished", 0) != 0;
     progress.has_eta_us = word(scenario, "eta", NULL) != NULL;
     progress.eta_us = progress.has_eta_us ? parse_time(word(scenario, "eta", NULL)) : 0;
     if (word(scenario, "load", NULL)) {

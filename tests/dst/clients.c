@@ -350,7 +350,7 @@ static bool never_fits(struct world *world, const struct ledger_job *job)
 /* Only a stop that arrives ends it. */
 static bool is_endless(const struct ledger_job *job)
 {
-    return job->terms->workload->steps->value == ENDLESS_STEPS;
+    return job->terms->workload && job->terms->workload->steps->value == ENDLESS_STEPS;
 }
 
 /* Whoever asks whether he should go on elsewhere would ask for ever if he were only let go. */

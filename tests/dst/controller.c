@@ -69,7 +69,7 @@ static void check_quota(struct world *world, const struct ledger *ledger,
             continue;
         pending += job->state->state == WAFER__JOB__STATE__PENDING ||
                    job->state->state == WAFER__JOB__STATE__HELD;
-        systems += job->state->n_systems;
+        systems += job->state->used && job->state->used->has_held_us ? 0 : job->state->n_systems;
     }
     const struct quota_limits *limits = &quotas.items->limits;
     if (record->kind == WAFER__RECORD_KIND__JOB_SUBMITTED && pending > limits->pending)

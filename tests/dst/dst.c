@@ -1,7 +1,7 @@
 /* dst — the deterministic simulation tester.
  *
  *     dst [--seed N | --seeds A-B] [--kind dense|sparse] [--steps N] [--hosts N]
- *         [--no-fault KIND]... [--without GUARD] [--twice] [--verbose] [--guards]
+ *         [--no-fault KIND]... [--without GUARD] [--twice] [--verbose] [--guards] [--programs]
  * [--help]
  *
  * Each seed is a world with faults of its own (world.h). A seed that fails prints its newest events
@@ -152,6 +152,7 @@ static bool take_option(int option, const char *text)
     case 'h': asked.world.hosts = (unsigned)strtoul(text, &end, 10); break;
     case 'f': asked.world.no_faults |= fault_named(text); return fault_named(text) != 0;
     case 'w': return (asked.world.without = guard_named(text)) != GUARDS;
+    case 'p': asked.world.has_programs = true; break;
     case 'v': asked.world.verbose = true; break;
     case 't': asked.twice = true; break;
     case 'g': asked.guards = true; break;
@@ -167,6 +168,7 @@ int main(int argc, char **argv)
         { "seed", required_argument, NULL, 's' },    { "seeds", required_argument, NULL, 'S' },
         { "kind", required_argument, NULL, 'k' },    { "steps", required_argument, NULL, 'n' },
         { "hosts", required_argument, NULL, 'h' },   { "no-fault", required_argument, NULL, 'f' },
+        { "programs", no_argument, NULL, 'p' },
         { "without", required_argument, NULL, 'w' }, { "verbose", no_argument, NULL, 'v' },
         { "twice", no_argument, NULL, 't' },         { "guards", no_argument, NULL, 'g' },
         { "help", no_argument, NULL, 'i' },          { NULL, 0, NULL, 0 }

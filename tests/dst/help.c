@@ -6,7 +6,7 @@
 #include "world.h"
 
 const char help_usage[] =
-    "usage: dst [--seed N | --seeds A-B] [--kind dense|sparse] [--steps N] [--hosts N]\n"
+    "usage: dst [--seed N | --seeds A-B] [--kind dense|sparse] [--steps N] [--hosts N] [--programs]\n"
     "           [--no-fault KIND]... [--without GUARD] [--twice] [--verbose] [--guards] "
     "[--help]\n";
 
@@ -55,6 +55,8 @@ static const struct {
     { "I30 capacity goes to the highest priority that can use it", "scheduling.c",
       "not in pools with groups or reservations" },
     { "I31 reserved starts, reservations and hard budgets hold", "scheduling.c", NULL },
+    { "I32 a last backup holds no system, and has its directory alone", "programs.c, scheduling.c",
+      "with --programs" },
 };
 
 void help_print(void)

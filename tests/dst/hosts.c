@@ -135,9 +135,9 @@ static void agent_carry_out(struct world *world, unsigned number, struct agent_e
             *effect = (struct agent_effect){ .type = AGENT_LOG };
             break;
         }
+        case AGENT_PROGRAM: program_order(world, number, effect); break;
         case AGENT_RESTART: /* hosts crash here without being asked, and are cut off */
         case AGENT_CUT_OFF:
-        case AGENT_PROGRAM:
         case AGENT_LOG: break;
         }
     }
@@ -254,6 +254,7 @@ void host_crash(struct world *world, unsigned number)
             vault_write(&world->vault, &event->io, world_below(world, event->io.shard_count));
     }
     host->agent = agent_free(host->agent);
+    programs_kill(host);
     host->life++;
     host->frozen = false;
     host->running_count = 0;
@@ -557,6 +558,12 @@ void host_event(struct world *world, struct event *event)
     case IO_DONE:
         if (host->agent && event->life == host->life)
             io_done(world, event);
+        break;
+    case PROGRAM_TICK:
+        if (host->agent && event->life == host->life) {
+            program_tick(world, event, &effects);
+            after(world, event->host, &effects);
+        }
         break;
     case HOST_START: host_start(world, event->host); break;
     default: break;

@@ -13,6 +13,7 @@ tests_dst_dst_SOURCES = \
   tests/dst/hosts.c \
   tests/dst/ledger.c tests/dst/ledger.h \
   tests/dst/oracle.c \
+  tests/dst/programs.c \
   tests/dst/recovery.c \
   tests/dst/scheduling.c tests/dst/scheduling.h \
   tests/dst/scratch.c tests/dst/scratch.h \

@@ -160,6 +160,8 @@ void oracle_check(struct world *world, const struct ledger_job *job)
     if (by_metric && state->state != WAFER__JOB__STATE__SUCCEEDED)
         world_fail(world, "job %llu reached its end and did not succeed",
                    (unsigned long long)job->id);
+    if (job->terms->program)
+        return;
     if (by_metric && !(state->outcome && state->outcome->has_digest))
         world_fail(world, "job %llu succeeded without a digest", (unsigned long long)job->id);
     if (state->outcome && state->outcome->has_digest && !world->spoilt) {

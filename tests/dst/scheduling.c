@@ -11,6 +11,7 @@
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
 #include "core/job/attempts.h"
+#include "core/job/storing.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"
 #include "core/state/state.h"
@@ -106,7 +107,7 @@ static bool has_quota(const struct audit *audit, const struct job *job)
     size_t cursor = 0;
 
     for (const struct job *other; (other = ids_next(&core->jobs, &cursor));)
-        if (other->state.uid == job->state.uid && (other->has_claim || job_has_systems(other)) &&
+        if (other->state.uid == job->state.uid && (other->has_claim || job_holds_systems(other)) &&
             !yields(core, other, job))
             systems += other->entry.systems;
     return !quotas.count || systems <= quotas.items->limits.systems;
@@ -124,7 +125,7 @@ static bool ends_before(const struct core *core, const struct job *job, const st
     for (const struct job *victim; (victim = ids_next(&core->jobs, &cursor));) {
         int64_t gone_us = is_stopping(victim) ? victim->entry.end_us
                                               : later_us(core->now_us, job_grace_us(victim));
-        if (job_has_systems(victim) && gone_us > start_us)
+        if (job_holds_systems(victim) && gone_us > start_us)
             start_us = gone_us;
     }
     return !has_systems(core, other, later_us(start_us, job->entry.limit_us));
@@ -201,7 +202,7 @@ static struct commitments commitments_of(const struct core *core, uint64_t id)
 {
     const struct job *job = core_job(core, id);
 
-    if (!job || !job_has_systems(job))
+    if (!job || !job_holds_systems(job))
         return (struct commitments){ .job = 0 };
     struct commitments found = { .job = id, .end_us = job->entry.end_us };
     const struct schedule_entry *first = scheduler_first(job_pool(core, job)->scheduler);
@@ -246,12 +247,46 @@ static void check_extension(struct audit *audit, const struct commitments *befor
                                 after.head));
 }
 
+/* ---- I32 ---- */
+
+/* The directories are those of programs.c, which the letter after the slash tells apart. */
+static char directory_of(const struct job *job)
+{
+    const Wafer__JobSpec *spec = job->spec->message;
+
+    return spec->program && spec->checkpoint->output_dir[1] != 'c' ? spec->checkpoint->output_dir[1]
+                                                                   : '\0';
+}
+
+static void check_storing(struct audit *audit, const Wafer__Record *record)
+{
+    const struct core *core = audit->core;
+    const struct job *job = core_job(core, record->job);
+    size_t cursor = 0;
+
+    if (job && record->kind == WAFER__RECORD_KIND__JOB_STOPPING &&
+        job_used(record->job_state)->has_held_us && !job_stop(job)->now && !record->has_uid &&
+        record->cause != WAFER__CAUSE__REQUEUED && record->cause != WAFER__CAUSE__CANCELLED)
+        fail(audit,
+             text_format("a limit or a preemption stops the backup of job %" PRIu64, record->job));
+    if (!job || record->kind != WAFER__RECORD_KIND__JOB_GRANTED || !directory_of(job))
+        return;
+    for (const struct job *other; (other = ids_next(&core->jobs, &cursor));)
+        if (job_is_storing(other) && directory_of(other) == directory_of(job) &&
+            !job_host(core, other)->lost)
+            fail(audit, text_format("job %" PRIu64 " starts in the directory that job %" PRIu64
+                                    " is backing up",
+                                    record->job, other->state.id));
+}
+
 void audit_after(struct audit *audit, const struct input *input, const struct records *records)
 {
     const struct core *core = audit->core;
     int64_t due_us, mono_us;
     size_t cursor = 0;
 
+    for (size_t i = 0; i < records->count; i++)
+        check_storing(audit, records->items[i]);
     if (audit->before.job)
         check_extension(audit, &audit->before, records->count == 1);
     if (input->type == INPUT_REQUEST && records->count &&
@@ -263,7 +298,7 @@ void audit_after(struct audit *audit, const struct input *input, const struct re
         due_us <= core->now_us)
         return; /* nothing has changed, or the core has not finished reacting */
     for (const struct job *job; (job = ids_next(&core->jobs, &cursor));)
-        if (job_has_systems(job))
+        if (job_holds_systems(job))
             check_running(audit, job);
         else if (job->state.state == WAFER__JOB__STATE__PENDING)
             check_pending(audit, job);

@@ -428,5 +428,7 @@ Wafer__JobSpec *spec_make(struct world *world)
         SET_FIELD(spec->data, class_, (Wafer__Label__Level)world_below(world, 4));
     }
     catalog_add_input(world, spec);
+    if (world->settings.has_programs && world_one_in(world, 2))
+        program_make(world, spec);
     return spec;
 }

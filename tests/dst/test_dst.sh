@@ -4,7 +4,7 @@ set -u
 dst=$(cd "${top_builddir:-.}" && pwd)/tests/dst/dst
 seeds=${DST_SEEDS:-1-200}
 sparse=${DST_SPARSE_SEEDS:-1-6}
-echo 1..6
+echo 1..7
 
 folder=$(mktemp -d)
 log=$folder/log
@@ -64,4 +64,11 @@ if grep -q ' submit' dst-*.txt && [ "$(cat dst-*.txt | wc -l)" -lt 10 ]; then
 else
     tail -n 5 "$log" | sed 's/^/# /'
     echo "not ok 6 - a short scenario is left of a world whose core is wrong"
+fi
+
+if "$dst" --programs --seeds "${DST_PROGRAM_SEEDS:-1-60}" >"$log" 2>&1; then
+    echo "ok 7 - programs give up their systems during their last backup"
+else
+    tail -n 60 "$log" | sed 's/^/# /'
+    echo "not ok 7 - programs give up their systems during their last backup"
 fi

@@ -112,6 +112,8 @@ void world_command(const struct world *world, char *ret, size_t size)
                 snprintf(ret + length, size - (size_t)length, " --no-fault %s", fault_names[i]);
     if (settings->hosts)
         length += snprintf(ret + length, size - (size_t)length, " --hosts %u", settings->hosts);
+    if (settings->has_programs)
+        length += snprintf(ret + length, size - (size_t)length, " --programs");
     if (settings->without != GUARDS)
         snprintf(ret + length, size - (size_t)length, " --without %s",
                  guards[settings->without].name);
@@ -244,6 +246,7 @@ static void handle(struct world *world, struct event *event)
     case CONNECT:
     case HEARTBEAT:
     case IO_DONE:
+    case PROGRAM_TICK:
     case HOST_START: host_event(world, event); break;
     case CLIENT_ACTS: client_acts(world, (unsigned)event->number); break;
     case FAULT: fault_happens(world); break;
@@ -383,6 +386,8 @@ void world_done(struct world *world)
     arena_clear(&world->message);
     for (unsigned i = 0; i < world->host_count; i++)
         agent_free(world->hosts[i].agent);
+    for (unsigned i = 0; i < world->host_count; i++)
+        programs_kill(&world->hosts[i]);
     controller_done(world);
     clients_done(world);
     watch_done(world);

@@ -58,6 +58,7 @@ enum event_kind {
     CONNECT,          /* the agent tries to make a link */
     HEARTBEAT,        /* of the agent, on link `number` */
     IO_DONE,          /* a write or read of the agent has ended */
+    PROGRAM_TICK,     /* the supervisor of job `number` reports */
     SYNCED,           /* the journal is durable up to `number` records */
     WORK_DONE,        /* a worker of the controller is done in the vault */
     BEAT,             /* of the controller, to all whom it has heard */
@@ -142,6 +143,7 @@ struct settings {
     enum guard without;  /* GUARDS: none is taken away */
     unsigned no_faults;  /* bits: kinds that it does not have, whatever the seed says */
     unsigned hosts;      /* at most; 0: as the seed says */
+    bool has_programs;   /* half of the jobs are programs: programs.c */
     bool verbose;
 };
 
@@ -175,6 +177,7 @@ struct host {
     struct agent_job orphans[64]; /* of a wiped spool: they run until its lease ends, as programs do */
     size_t orphan_count;
     int64_t orphans_until_us;
+    struct map programs; /* by job */
 };
 
 struct entry {                   /* of the journal */
@@ -351,6 +354,10 @@ int64_t host_next(const struct world *world, unsigned host);
 void host_time(struct world *world, unsigned host);
 void host_partition(struct world *world, unsigned host, int64_t span_us);
 void host_order(struct world *world, unsigned host, const Wafer__ToAgent *message);
+void program_make(struct world *world, Wafer__JobSpec *spec); /* of a modelled job */
+void program_order(struct world *world, unsigned host, const struct agent_effect *effect);
+void program_tick(struct world *world, const struct event *event, struct agent_effects *effects);
+void programs_kill(struct host *host);
 void link_reset(struct world *world, uint64_t number);
 /* For so long nothing arrives that way; then what was under way does, or the link is found dead. */
 void link_cut_one_way(struct world *world, uint64_t number, enum direction way, int64_t span_us);

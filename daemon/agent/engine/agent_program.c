@@ -115,6 +115,8 @@ static void on_progress(struct agent *agent, struct job *job, const Wafer__RunSt
         suspension->detail = text_copy(status->suspended);
         effects_send(effects)->suspension = suspension;
     }
+    if (status->progress->finished)
+        agent_release_units(agent, job);
     running->step = status->progress->step;
     running->phase = status->progress->phase;
     running->has_stalled_us = status->has_stalled_us;

@@ -20,6 +20,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor_backup.c \
   daemon/agent/exec/supervisor_checkpoints.c \
   daemon/agent/exec/supervisor_gang.c \
+  daemon/agent/exec/supervisor_finished.c \
   daemon/agent/exec/supervisor_move.c \
   daemon/agent/exec/supervisor_resume.c \
   daemon/agent/exec/supervisor_state.h \

@@ -98,7 +98,7 @@ static bool is_stored(const struct supervisor *self)
 }
 
 /* Files in the user's own directory are where a plain run would leave them. */
-static bool has_private_files(const struct supervisor *self)
+bool supervisor_has_private_files(const struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
 
@@ -113,8 +113,8 @@ void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *d
     bool is_unstored = self->stage == STAGE_DRAIN && !is_stored(self);
 
     /* A job has succeeded only once its private files are stored. The leader judges that. */
-    if (is_unstored && self->cause == WAFER__CAUSE__FINISHED && has_private_files(self) &&
-        self->attempt->first_rank == 0)
+    if (is_unstored && self->cause == WAFER__CAUSE__FINISHED &&
+        supervisor_has_private_files(self) && self->attempt->first_rank == 0)
         self->cause = WAFER__CAUSE__NO_CAUSE;
     if (is_unstored && self->job_files.tree.is_users && !self->backup.skipped_round)
         job_log_warn(&self->job_log, "the latest files are only in the output directory, because "
@@ -689,6 +689,8 @@ static void turn(struct supervisor *self, int signals)
         resumption_tick(self);
     else if ((self->stage == STAGE_RUN || self->stage == STAGE_DRAIN) && !self->move.must_convert)
         checkpoints_tick(self);
+    if (self->stage == STAGE_DRAIN)
+        handover_tick(self);
     if (self->terminated_us && self->stage == STAGE_DRAIN && supervisor_is_cut_off(self))
         supervisor_abort(self, WAFER__CAUSE__HOST_RESTARTED, "the host is shutting down");
 }
@@ -746,12 +748,14 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
     }
 }
 
-/* The guard runs it. The end is reported afterwards, because that frees the systems. */
+/* The guard runs it, unless it did so during the backup. The end is reported afterwards, because
+ * that frees the systems. */
 static void await_epilog(struct supervisor *self)
 {
     struct shared *shared = self->attempt->shared;
 
-    shared->epilog = EPILOG_DUE;
+    if (shared->epilog == EPILOG_NOT_DUE)
+        shared->epilog = EPILOG_DUE;
     while (self->attempt->settings.epilog && shared->epilog != EPILOG_DONE &&
            getppid() == self->guard) {
         status_send(self);

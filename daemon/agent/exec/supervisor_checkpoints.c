@@ -410,6 +410,10 @@ static void store_at_end(struct supervisor *self)
         return;
     }
     checkpoints_scan(self, true);
+    if (handover_lost_files(self)) {
+        supervisor_finish(self);
+        return;
+    }
     if (!backup->has_tried_last_save)
         judge_outputs(self);
     const struct save *save = find_last_save(self);

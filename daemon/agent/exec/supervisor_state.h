@@ -24,6 +24,13 @@ enum stage {
     STAGE_DONE,
 };
 
+enum handover { /* of the systems, before the last backup has ended */
+                HANDOVER_UNDECIDED,
+                HANDOVER_NEVER,
+                HANDOVER_EPILOG, /* waiting for the epilog */
+                HANDOVER_DONE,
+};
+
 struct backup {
     struct checkpoint *queue[BACKUP_QUEUE]; /* the oldest first */
     size_t count;
@@ -94,7 +101,9 @@ struct supervisor {
     struct job_files job_files;
     struct resumption resumption;
     struct backup backup;
-    int wake; /* an eventfd for the workers */
+    enum handover handover;
+    struct file_index final_files; /* what the program left, once the handover has begun */
+    int wake;                      /* an eventfd for the workers */
     Wafer__RunStatus__Kept kept;
 
     int announce_listener, announcer; /* one client at a time; -1: none */
@@ -126,6 +135,7 @@ void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *d
 /* End the attempt, now that storing has succeeded or failed. */
 void supervisor_finish(struct supervisor *self);
 bool supervisor_has_succeeded(const struct supervisor *self);
+bool supervisor_has_private_files(const struct supervisor *self);
 /* Whether the controller has been silent for a while. */
 bool supervisor_is_cut_off(const struct supervisor *self);
 /* Stop or continue all processes, as `is_frozen` and `suspended` say. */
@@ -176,6 +186,12 @@ Wafer__GangNote *gang_describe(const struct supervisor *self); /* the caller fre
 void status_add_sample(struct supervisor *self); /* of the line that was just read */
 void status_send(struct supervisor *self);
 void status_record_end(struct supervisor *self);
+
+/* supervisor_finished.c */
+void handover_tick(struct supervisor *self); /* in STAGE_DRAIN */
+/* Whether the last scan shows that something, such as the next job, has changed the program's files
+ * since the handover. They must then not be stored as this job's result. */
+bool handover_lost_files(struct supervisor *self);
 
 /* supervisor_move.c */
 void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state);

@@ -64,6 +64,8 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
         SET(progress, room_bytes, self->job_files.room_bytes);
         SET(progress, room_device, self->job_files.room_device);
     }
+    if (self->handover == HANDOVER_DONE && self->stage == STAGE_DRAIN)
+        SET(progress, finished, true);
     if (self->usage.started_us)
         progress->use = (Wafer__ResourceUse *)&self->usage.use;
     progress->phase = self->stage < STAGE_RUN    ? WAFER__JOB__PHASE__LOAD

@@ -370,7 +370,8 @@ static void on_program_status(void *userdata, uint64_t job, const Wafer__RunStat
     /* The program may have got the same signal, so even exit status 0 does not mean success. */
     if (status->end && host->is_terminated)
         status->end->cause = WAFER__CAUSE__PREEMPTED;
-    if (status->end) /* the last progress is exempt from the rate limit */
+    /* The last progress is exempt from the rate limit, and so is one that frees the systems. */
+    if (status->end || (status->progress && status->progress->finished))
         free(map_remove(&host->progress_sent, job));
     if (status->samples)
         curve_add_all(samples_of(&host->samples, job), status->samples);

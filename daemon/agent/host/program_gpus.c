@@ -43,7 +43,8 @@ static bool is_used(const struct programs *programs, const Wafer__Gpu *gpu)
 {
     list_foreach (&programs->attempts, link) {
         const struct hosted *attempt = CONTAINER_OF(link, struct hosted, link);
-        if (!attempt->last && !attempt->awaits_gpu_check && holds_gpu(attempt->launch, gpu))
+        if (!attempt->last && !attempt->has_finished && !attempt->awaits_gpu_check &&
+            holds_gpu(attempt->launch, gpu))
             return true;
     }
     return false;
@@ -54,7 +55,8 @@ static bool is_shared(const struct hosted *attempt, const Wafer__Gpu *gpu)
 {
     list_foreach (&attempt->programs->attempts, link) {
         const struct hosted *other = CONTAINER_OF(link, struct hosted, link);
-        if (other != attempt && !other->last && holds_gpu(other->launch, gpu))
+        if (other != attempt && !other->last && !other->has_finished &&
+            holds_gpu(other->launch, gpu))
             return true;
     }
     return false;
@@ -175,6 +177,17 @@ static void report_no_room(Wafer__AttemptEnd *end, const Wafer__Gpu *gpu)
                     gpu->index);
 }
 
+void gpu_use_on_exit(const struct hosted *attempt)
+{
+    struct programs *programs = attempt->programs;
+
+    for (size_t i = 0; i < programs->config->system_count; i++) {
+        const Wafer__Gpu *gpu = programs->config->systems[i].gpu;
+        if (gpu && holds_gpu(attempt->launch, gpu))
+            programs->gpu_uses[i].free_by_us = boottime_us() + FREEING_US;
+    }
+}
+
 void gpu_use_on_end(struct hosted *attempt)
 {
     struct programs *programs = attempt->programs;
@@ -192,11 +205,8 @@ void gpu_use_on_end(struct hosted *attempt)
         use->room_us = boottime_us();
         report_no_room(status->end, gpu);
     }
-    for (size_t i = 0; !status->end->gpu_in_use && i < programs->config->system_count; i++) {
-        const Wafer__Gpu *gpu = programs->config->systems[i].gpu;
-        if (gpu && holds_gpu(attempt->launch, gpu))
-            programs->gpu_uses[i].free_by_us = boottime_us() + FREEING_US;
-    }
+    if (!status->end->gpu_in_use && !attempt->has_finished)
+        gpu_use_on_exit(attempt);
 }
 
 static void add_status(Wafer__HostHealth *health, const char *system, const Wafer__Gpu *gpu,

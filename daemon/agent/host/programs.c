@@ -15,6 +15,7 @@
 #include "host/programs_state.h"
 #include "io/files.h"
 #include "log/log.h"
+#include "model/message.h"
 #include "net/channel.h"
 #include "spool/processes.h"
 #include "vault/reserve.h"
@@ -229,6 +230,10 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
             attempt->room_bytes = status->progress->room_bytes & (INT64_MAX >> 12);
             attempt->room_device = status->progress->room_device;
         }
+        if (status->progress && status->progress->finished && !attempt->has_finished) {
+            attempt->has_finished = true;
+            gpu_use_on_exit(attempt);
+        }
         attempt->log_is_dirty |= hosted_log_may_have_grown(attempt);
         programs->ops->on_status(programs->userdata, attempt->launch->start->job, status);
         if (status->checkpoint)
@@ -353,6 +358,23 @@ void programs_renew(struct programs *programs, int64_t deadline_boottime_us)
 
 /* ---- after a restart ---- */
 
+/* Tell the engine of an attempt in the spool. One that has finished must not take its systems,
+ * which the next job may have. */
+static bool announce_found(struct hosted *attempt)
+{
+    owned(fd_close) int state = openat(attempt->directory, "state", O_RDONLY | O_CLOEXEC);
+    Wafer__RunStatus *status = spool_read_last(state, &wafer__run_status__descriptor);
+    Wafer__RunLaunch launch = *attempt->launch;
+    Wafer__StartJob start = *launch.start;
+
+    attempt->has_finished = status && status->finished;
+    if (attempt->has_finished || (status && status->end))
+        start.n_systems = 0;
+    wafer__run_status__free_unpacked(status, NULL);
+    launch.start = &start;
+    return attempt->programs->ops->on_found(attempt->programs->userdata, &launch);
+}
+
 static void adopt(struct programs *programs, const char *name)
 {
     owned(fd_close) int directory = openat(programs->directory, name, O_DIRECTORY | O_CLOEXEC);
@@ -371,7 +393,7 @@ static void adopt(struct programs *programs, const char *name)
     attempt->log = openat(attempt->directory, "log", O_RDONLY | O_CLOEXEC);
     attempt->log_is_dirty = true;
     attempt->log_is_adopted = true;
-    if (programs->ops->on_found(programs->userdata, launch)) {
+    if (announce_found(attempt)) {
         map_put(&programs->newest, launch->start->job, attempt);
         transfer_recall(attempt);
         connect_supervisor(attempt);

@@ -70,6 +70,7 @@ struct hosted { /* one attempt */
     int directory, log;
     int channel;           /* to the supervisor; -1: it has gone */
     bool awaits_gpu_check; /* wafer-run may still find that another process fills its GPUs */
+    bool has_finished;     /* it needs no systems any more; see Progress.finished */
     bool is_reusable;      /* its directory may become a spare */
     sd_event_source *source;
     int64_t killed_us; /* when it was ordered to die at once; 0: not */
@@ -133,6 +134,8 @@ void monitor_start(struct programs *programs);
 void gpu_use_on_sample(struct programs *programs, const Wafer__HostFacts *facts);
 /* Mark the systems whose GPUs wafer-run must find free, or with room for the job's fraction. */
 void gpu_use_on_launch(struct hosted *attempt);
+/* The attempt has no processes any more, but the driver may still be freeing their memory. */
+void gpu_use_on_exit(const struct hosted *attempt);
 /* If other jobs may be why wafer-run refused a GPU, this says so in the attempt's end. */
 void gpu_use_on_end(struct hosted *attempt);
 void gpu_use_report(const struct programs *programs, Wafer__HostHealth *health);

@@ -282,7 +282,8 @@ static Wafer__TimeSplit *view_split(const struct split *split)
 static Wafer__Job__Cost *view_cost(const Wafer__AttemptState *attempt, bool goes_on)
 {
     Wafer__Job__Cost *cost = NEW(Wafer__Job__Cost);
-    int64_t held_us = positive(attempt->ended_us - attempt->granted_us);
+    int64_t held_us =
+        positive(attempt->has_held_us ? attempt->held_us : attempt->ended_us - attempt->granted_us);
 
     wafer__job__cost__init(cost);
     cost->has_system_s = true;

@@ -46,6 +46,7 @@ struct core *core_new(const struct core_config *config)
     list_init(&core->open_arrays);
     list_init(&core->claims);
     list_init(&core->interrupted);
+    list_init(&core->storing);
     list_init(&core->open_quotas);
     list_init(&core->meters);
     core->meters_due_us = INT64_MAX;

@@ -3,6 +3,7 @@
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/size.h"
+#include "core/job/storing.h"
 #include "core/placement/schedule.h"
 #include "core/placement/sharing.h"
 #include "core/state/state.h"
@@ -193,7 +194,7 @@ void capacity_recount(const struct core *core, const struct host *host)
 void capacity_count_job(struct core *core, const struct job *job, int change)
 {
     if (is_exclusive(job->spec->message) &&
-        (job->state.state == WAFER__JOB__STATE__PENDING || job_has_systems(job)))
+        (job->state.state == WAFER__JOB__STATE__PENDING || job_holds_systems(job)))
         core->exclusive_jobs += (size_t)change;
 }
 

@@ -5,6 +5,7 @@
 #include "core/job/gang.h"
 #include "core/job/late.h"
 #include "core/job/program_reports.h"
+#include "core/job/storing.h"
 #include "core/placement/named.h"
 #include "core/placement/schedule.h"
 #include "model/program.h"
@@ -99,7 +100,7 @@ void fencing_settle(struct core *core)
         const struct host *host = core->hosts[i];
         list_foreach (&host->hosted, link) {
             struct system *system = CONTAINER_OF(link, struct system, agent_link);
-            system_foreach_job (system, job)
+            system_foreach_attempt (system, job)
                 if (host->lost && !job_used(&job->state)->continues &&
                     !gang_has_several(core, job) && must_give_up(core, job))
                     system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST, CONTACT_LOST);
@@ -121,7 +122,7 @@ void fencing_warn(struct core *core, const struct host *host)
 
     list_foreach (&host->hosted, link) {
         const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        system_foreach_job (system, job)
+        system_foreach_attempt (system, job)
             if (fencing_holds(core, system, job) && gang_system(core, job, host) == system)
                 program_warn(core, job, text);
     }
@@ -147,7 +148,7 @@ const char *core_host_to_fence(const struct core *core, size_t *cursor)
         const struct host *host = core->hosts[(*cursor)++];
         list_foreach (&host->hosted, link) {
             const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-            system_foreach_job (system, job)
+            system_foreach_attempt (system, job)
                 if (host->lost && fencing_holds(core, system, job))
                     return host->state.name;
         }

@@ -6,6 +6,7 @@
 #include "core/cluster/fencing.h"
 #include "core/cluster/hosts_inside.h"
 #include "core/job/gang.h"
+#include "core/job/storing.h"
 
 static const char *short_machine(const Wafer__HostIdentity *identity)
 {
@@ -59,7 +60,7 @@ static const struct system *find_unproved(const struct core *core, const struct 
 {
     list_foreach (&host->hosted, link) {
         const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        system_foreach_job (system, job)
+        system_foreach_attempt (system, job)
             if (!gang_system(core, job, host)->member_end && !may_testify(core, host, report, job))
                 return system;
     }
@@ -80,7 +81,7 @@ char *core_registration_refusal(const struct core *core, const Wafer__Report *re
     if (!system)
         return NULL;
     owned(free) char *until =
-        fencing_holds(core, system, system->job)
+        fencing_holds(core, system, system->job ? system->job : system->storing)
             ? text_format("that agent returns, or an operator runs 'wafer system rm --dead --hosts "
                           "%s'",
                           report->host)

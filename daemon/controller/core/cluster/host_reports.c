@@ -15,6 +15,7 @@
 #include "core/job/late.h"
 #include "core/job/program_reports.h"
 #include "core/job/redate.h"
+#include "core/job/storing.h"
 #include "core/state/state.h"
 #include "model/view.h"
 
@@ -119,7 +120,7 @@ static void missing_there(struct core *core, struct host *host, const Wafer__Rep
         mark_listed(core, report->ended[i]->job, report->ended[i]->fence);
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        system_foreach_job (system, job) {
+        system_foreach_attempt (system, job) {
             /* Once for each job: at its first system. */
             if (gang_system(core, job, host) != system ||
                 job_progress(job)->listed == core->report_count)

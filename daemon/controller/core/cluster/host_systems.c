@@ -8,6 +8,7 @@
 #include "core/cluster/hosts_inside.h"
 #include "core/job/attempts.h"
 #include "core/job/gang.h"
+#include "core/job/storing.h"
 #include "core/state/state.h"
 
 /* When it became what its host says; of a change that is older than what we hold of the system, the
@@ -119,7 +120,7 @@ void system_fail(struct core *core, struct system *system, int64_t told_us, cons
  * is; for whomever else it was kept, it is as if it had failed. */
 static bool leaves_pool(struct core *core, struct system *system, const Wafer__HostedSystem *hosted)
 {
-    if (system->job || (strcmp(system->state.pool, hosted->pool) == 0 &&
+    if (system_has_attempt(system) || (strcmp(system->state.pool, hosted->pool) == 0 &&
                         strcmp(system->state.platform, hosted->platform) == 0))
         return false;
     owned(free) char *why = text_format("its host moved it to pool %s", hosted->pool);
@@ -132,7 +133,7 @@ static bool leaves_pool(struct core *core, struct system *system, const Wafer__H
  * may be back under another name, or have given the system away. */
 static bool may_have(const struct host *host, const struct system *system)
 {
-    return system->agent == host || (!system->job && (system->agent->lost || system->is_gone));
+    return system->agent == host || (!system_has_attempt(system) && (system->agent->lost || system->is_gone));
 }
 
 bool host_text_is_same(const char *a, const char *b)
@@ -143,7 +144,7 @@ bool host_text_is_same(const char *a, const char *b)
 /* A system with a job changes its fabric at a later registration. */
 static bool leaves_fabric(struct core *core, struct system *system, const struct host *host)
 {
-    if (system->job || host_text_is_same(system->state.fabric, host->state.fabric))
+    if (system_has_attempt(system) || host_text_is_same(system->state.fabric, host->state.fabric))
         return false;
     system_set(core, system, WAFER__SYSTEM__STATE__LOST, "its host is in another fabric now");
     return true;

@@ -9,6 +9,7 @@
 #include "core/cluster/fencing.h"
 #include "core/cluster/hosts_inside.h"
 #include "core/job/gang.h"
+#include "core/job/storing.h"
 #include "core/placement/capable.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -57,8 +58,8 @@ static int64_t host_lease_us(const struct core *core, const Wafer__HostState *ho
 static bool runs_programs(const struct host *host)
 {
     list_foreach (&host->hosted, link) {
-        const struct job *job = CONTAINER_OF(link, struct system, agent_link)->job;
-        if (job && job->spec->message->program)
+        const struct system *system = CONTAINER_OF(link, struct system, agent_link);
+        if (system->storing || (system->job && system->job->spec->message->program))
             return true;
     }
     return false;
@@ -248,7 +249,7 @@ static bool has_systems(const struct host *host)
     list_foreach (&host->hosted, link)
         if (CONTAINER_OF(link, struct system, agent_link)->state.state !=
                 WAFER__SYSTEM__STATE__LOST ||
-            CONTAINER_OF(link, struct system, agent_link)->job)
+            system_has_attempt(CONTAINER_OF(link, struct system, agent_link)))
             return true;
     return false;
 }
@@ -274,7 +275,7 @@ static void tell_silence(struct core *core, const struct host *host, Wafer__Reco
     record_silence(core, kind, NULL, text);
     list_foreach (&host->hosted, link) {
         const struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        system_foreach_job (system, job)
+        system_foreach_attempt (system, job)
             if (gang_system(core, job, host) == system)
                 record_silence(core, kind, job, text);
     }
@@ -381,7 +382,7 @@ void host_fenced(struct core *core, struct host *host, const char *detail)
     free(TAKE(host->refusal));
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        system_foreach_job (system, job)
+        system_foreach_attempt (system, job)
             system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST, detail);
         system_set(core, system, WAFER__SYSTEM__STATE__LOST, detail);
     }
@@ -395,7 +396,7 @@ static void host_lose(struct core *core, struct host *host)
     host_set(core, host, 0, false);
     list_foreach (&host->hosted, link) {
         struct system *system = CONTAINER_OF(link, struct system, agent_link);
-        system_foreach_job (system, job)
+        system_foreach_attempt (system, job)
             if (!fencing_holds(core, system, job) && !fencing_is_independent(core, job))
                 system_end_job(core, system, job, WAFER__CAUSE__SYSTEM_LOST, CONTACT_LOST);
         system_set(core, system, WAFER__SYSTEM__STATE__LOST, CONTACT_LOST);

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "core/explain/forecast.h"
+#include "core/job/storing.h"
 
 static struct ration *ration_new(struct ration **home, uint32_t much, struct ration **all)
 {
@@ -59,7 +60,7 @@ static struct ration *of_array(const struct core *core, const struct job *job, s
     struct ration *ration = ration_new(&array->ration, parallel, all);
     list_foreach (&array->elements, link) {
         const struct job *element = CONTAINER_OF(link, struct job, array_link);
-        if (job_has_systems(element) || element->admitted)
+        if (job_holds_systems(element) || element->admitted)
             hold(core, ration, element, 1);
     }
     return ration;

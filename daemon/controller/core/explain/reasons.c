@@ -11,6 +11,7 @@
 #include "core/job/dependencies.h"
 #include "core/job/late.h"
 #include "core/job/origins.h"
+#include "core/job/storing.h"
 #include "core/placement/claims.h"
 #include "core/placement/named.h"
 #include "core/placement/reserved.h"
@@ -92,7 +93,7 @@ static char *begin_line(const struct pending *pending, const Wafer__Explanation 
 
 /* ---- restarts ---- */
 
-static bool awaits_checkpoint(const struct pending *pending)
+static bool awaits_own_checkpoint(const struct pending *pending)
 {
     const struct job *job = pending->job;
 
@@ -100,13 +101,24 @@ static bool awaits_checkpoint(const struct pending *pending)
            (job->state.origin && origin_is_awaited(pending->core, job));
 }
 
+static bool awaits_checkpoint(const struct pending *pending)
+{
+    return awaits_own_checkpoint(pending) || storing_blocker(pending->core, pending->job);
+}
+
+/* A job that waits for the backup of its output directory keeps its place in the queue. */
 static bool checkpoint_wait_is_brief(const struct pending *pending)
 {
-    return pending->core->now_us < schedule_keeps_place_us(pending->job);
+    return !awaits_own_checkpoint(pending) ||
+           pending->core->now_us < schedule_keeps_place_us(pending->job);
 }
 
 static char *checkpoint_detail(const struct pending *pending, uint64_t *ret_blocker)
 {
+    if (!awaits_own_checkpoint(pending)) {
+        *ret_blocker = storing_blocker(pending->core, pending->job)->state.id;
+        return text_copy("a job with the same output directory is still backing it up");
+    }
     if (late_is_storing(pending->core, pending->job))
         return text_copy("its host has returned and is storing the files of the last attempt");
     return text_copy("its newest checkpoint is still being verified");
@@ -131,7 +143,7 @@ static bool awaits_relaunch(const struct pending *pending)
 static bool awaits_retry(const struct pending *pending)
 {
     return !pending->job->state.launch_refusals && waits_after_failure(pending) &&
-           !awaits_checkpoint(pending);
+           !awaits_own_checkpoint(pending);
 }
 
 static bool retry_wait_is_brief(const struct pending *pending)
@@ -177,8 +189,9 @@ bool schedule_keeps_place(const struct core *core, const struct job *job)
 {
     const struct pending pending = { .core = core, .job = job };
 
-    return awaits_checkpoint(&pending) ? checkpoint_wait_is_brief(&pending)
-                                       : retry_wait_is_brief(&pending);
+    if (awaits_own_checkpoint(&pending))
+        return checkpoint_wait_is_brief(&pending);
+    return !waits_after_failure(&pending) || retry_wait_is_brief(&pending);
 }
 
 /* ---- arrays and quotas ---- */
@@ -194,7 +207,7 @@ static char *array_detail(const struct pending *pending, uint64_t *ret_blocker)
 
     list_foreach (&pending->job->array->elements, link) {
         const struct job *element = CONTAINER_OF(link, struct job, array_link);
-        if (job_has_systems(element) || element->admitted)
+        if (job_holds_systems(element) || element->admitted)
             *ret_blocker = element->state.id;
         if (*ret_blocker || ++asked == ELEMENTS_ASKED)
             break;

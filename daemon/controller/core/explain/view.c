@@ -18,6 +18,7 @@
 #include "core/job/gang.h"
 #include "core/job/in_place.h"
 #include "core/job/origins.h"
+#include "core/job/storing.h"
 #include "core/placement/capable.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -89,6 +90,8 @@ static Wafer__Job__Systems *systems_new(const struct core *core, const struct jo
         systems->allocated = memory_new(job->state.n_systems * sizeof(char *));
     for (size_t i = 0; i < job->state.n_systems; i++)
         systems->allocated[i] = text_copy(core_system(core, job->state.systems[i])->state.name);
+    if (job_is_storing(job))
+        SET(systems, freed, true);
     return systems;
 }
 
@@ -235,7 +238,7 @@ static Wafer__Job__Cost *cost_new(const struct core *core, const struct job *job
     wafer__job__cost__init(cost);
     if (job->state.has_granted_us && job->state.n_systems) {
         micro += attempt_cost(core, job, core->now_us);
-        system_us += job_system_us(job, core->now_us - job->state.granted_us);
+        system_us += job_system_us(job, job_held_until_us(job, core->now_us) - job->state.granted_us);
     }
     SET(cost, system_s, system_us / SECOND_US);
     cost->amount = hundredths_text(micro);
@@ -273,7 +276,7 @@ static void view_times(const struct core *core, const struct job *job, Wafer__Jo
     if (job->spec->terms.limit_us)
         SET(view, limit_s, job->spec->terms.limit_us / SECOND_US);
     if (state->has_started_us)
-        attempt_us = core->now_us - state->started_us;
+        attempt_us = job_held_until_us(job, core->now_us) - state->started_us;
     SET(view, elapsed_s, (job_limit_used_us(job) + attempt_us) / SECOND_US);
     if (brief)
         return;
@@ -360,6 +363,9 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
         view->detail = fencing_text(core, job);
     if (!view->detail && job_has_systems(job))
         view->detail = host_silence_text(core, gang_leader(core, job));
+    if (!view->detail && job_is_storing(job))
+        view->detail = text_format("the program has finished and its systems are free; %s",
+                                   state->detail ? state->detail : "its files are being backed up");
     if (!view->detail)
         view->detail = text_copy(state->detail);
     if (!view->detail && job_has_systems(job))
@@ -467,8 +473,8 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     view->node = text_copy(system_node_name(core, system));
     view->fabric = text_copy(state->fabric);
     capable_describe(system->agent, view);
-    if (system->job)
-        SET(view, job, system->job->state.id);
+    if (system_shown_job(system))
+        SET(view, job, system_shown_job(system)->state.id);
     if (system->pool && system->pool->is_cpu)
         SET(view, is_cpu, true);
     if (system->sharer_count) {

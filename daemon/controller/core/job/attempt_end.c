@@ -17,6 +17,7 @@
 #include "core/job/projection.h"
 #include "core/job/redate.h"
 #include "core/job/start_failures.h"
+#include "core/job/storing.h"
 #include "core/job/suspects.h"
 #include "core/state/state.h"
 #include "core/usage/resource_use.h"
@@ -38,9 +39,11 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     bool is_exact =
         ending->exit && (ending->cause == WAFER__CAUSE__FINISHED || ending->exit->stepped);
     uint64_t step = ending->step > known || is_exact ? ending->step : known;
+    int64_t held_until_us = job_held_until_us(job, over->ended_us);
 
     *used = *job_used(&job->state);
-    used->system_us += job_system_us(job, over->ended_us - over->granted_us);
+    used->system_us += job_system_us(job, held_until_us - over->granted_us);
+    UNSET(used, held_us);
     used->cost_micro += over->cost_micro;
     if (over->estimated)
         SET(used, estimated, true);
@@ -52,7 +55,7 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
         used->unstored = ending->exit->unstored;
     next->used = used;
     if (over->has_started_us)
-        SET(next, run_us, job->state.run_us + over->ended_us - over->started_us);
+        SET(next, run_us, job->state.run_us + held_until_us - over->started_us);
     if (job_stop(job)->renews_limit && attempt_final_state(core, job, ending->cause) < 0)
         SET(used, renewed_run_us, next->run_us);
     SET(next, cause, ending->cause);

@@ -1,5 +1,6 @@
 /* An attempt as history keeps it: when, where, how long in which phase, and what came of it. */
 #include "core/job/attempts.h"
+#include "core/job/storing.h"
 #include "core/state/state.h"
 
 /* Progress records of one attempt are at least this far apart in cluster time and in real time. */
@@ -32,7 +33,8 @@ Wafer__UsedState attempt_estimate_used(const struct core *core, const struct job
 
     if (used.progress && job->state.has_granted_us) {
         int64_t system_us =
-            (used.progress->seen_us - job->state.granted_us) * job_systems_wanted(job);
+            (job_held_until_us(job, used.progress->seen_us) - job->state.granted_us) *
+            job_systems_wanted(job);
         used.system_us += used.has_weight_micro
                               ? (int64_t)((__int128)system_us * used.weight_micro / WEIGHT_ONE)
                               : system_us;
@@ -89,6 +91,8 @@ void attempt_describe(const struct core *core, const struct job *job, int64_t un
     state->currency = core->pools[0].currency; /* the same in all pools */
     if (job_used(&job->state)->has_weight_micro)
         SET(state, weight_micro, job->state.used->weight_micro);
+    if (job_is_storing(job))
+        SET(state, held_us, job_held_until_us(job, until_us) - job->state.granted_us);
     state->systems = ret->systems;
     state->n_systems = job->state.n_systems;
     for (size_t i = 0; i < job->state.n_systems; i++)

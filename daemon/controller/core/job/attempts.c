@@ -22,6 +22,7 @@
 #include "core/job/gang.h"
 #include "core/job/in_place.h"
 #include "core/job/origins.h"
+#include "core/job/storing.h"
 #include "core/placement/capable.h"
 #include "core/state/state.h"
 #include "core/usage/storage.h"
@@ -113,6 +114,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     if (weight_micro != WEIGHT_ONE)
         SET(&used, weight_micro, weight_micro);
     used.progress = NULL;
+    UNSET(&used, held_us);
     UNSET(&used, warnings);
     UNSET(&used, stepped_us);
     UNSET(&used, awaits_elapsed);
@@ -262,6 +264,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         SET(&start, weights_only, true);
     if (job->spec->message->program) {
         SET(&start, pieces, true);
+        start.has_may_free_systems = start.may_free_systems = storing_is_allowed(core, job);
         start.confinement = (Wafer__Confinement *)job_confinement(core, job);
         if (job_needs_private_files(core, job))
             SET(&start, classified, true);

@@ -11,6 +11,7 @@
 #include "core/job/fallback_policy.h"
 #include "core/job/late.h"
 #include "core/job/projection.h"
+#include "core/job/storing.h"
 #include "core/job/suspects.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
@@ -43,7 +44,7 @@ int64_t attempt_cost(const struct core *core, const struct job *job, int64_t unt
 
     if (from_us == INT64_MAX)
         return 0;
-    int64_t held_us = until_us - from_us;
+    int64_t held_us = job_held_until_us(job, until_us) - from_us;
     return (int64_t)((__int128)attempt_price(core, job) * held_us * (int64_t)job->state.n_systems /
                      HOUR_US);
 }
@@ -124,6 +125,8 @@ void job_timer_set(struct core *core, struct job *job)
     case WAFER__JOB__STATE__STARTING:
     case WAFER__JOB__STATE__RUNNING:
     case WAFER__JOB__STATE__SUSPENDED:
+        if (job_is_storing(job))
+            break;
         due_us = earlier(limit_due_us(job), cost_due_us(core, job));
         due_us = earlier(due_us, deadline_due_us(core, job, job->spec->terms.deadline_us));
         due_us = earlier(due_us, fallback_drill_due_us(core, job));

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/job/deliveries.h"
+#include "core/job/storing.h"
 #include "core/job/suspects.h"
 
 enum { WARNINGS_MAX = 16, WARNING_BYTES = 1024, CODE_BYTES = 256 };
@@ -82,6 +83,8 @@ void program_reported(struct core *core, struct job *job, const Wafer__Progress 
         return;
     suspects_on_progress(core, job);
     record_warnings(core, job, report);
+    if (report->finished)
+        storing_begin(core, job);
 
     Wafer__JobState next = job->state;
     Wafer__UsedState used = *job_used(&next);

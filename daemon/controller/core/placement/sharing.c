@@ -8,6 +8,7 @@
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/job/attempts.h"
+#include "core/job/storing.h"
 #include "core/placement/named.h"
 #include "core/placement/places.h"
 #include "core/placement/preemption.h"
@@ -119,7 +120,7 @@ size_t sharing_quota_mates(const struct core *core, const struct job *job,
 {
     size_t count = 0;
 
-    if (!quota || job->state.n_systems != 1 || !requested_micro(job))
+    if (!quota || job_held_count(job) != 1 || !requested_micro(job))
         return 0;
     const struct system *system = core_system(core, job->state.systems[0]);
     for (size_t i = 0; i < system->sharer_count; i++)

@@ -10,6 +10,7 @@
 #include "core/cluster/health.h"
 #include "core/cluster/host_checks.h"
 #include "core/cluster/hosts.h"
+#include "core/job/storing.h"
 #include "core/request/request.h"
 #include "model/fault.h"
 
@@ -26,7 +27,8 @@ static void answer_system(struct request *request, struct system *const *systems
         list->items[i] = view_system(request->core, systems[i]);
         host_checks_describe(systems[i], list->items[i]);
         SET(list->items[i], busy, list->items[i]->has_job);
-        if (list->items[i]->has_job && !may(request, WAFER__ROLE__ACTION__show, systems[i]->job))
+        if (list->items[i]->has_job &&
+            !may(request, WAFER__ROLE__ACTION__show, system_shown_job(systems[i])))
             UNSET(list->items[i], job);
     }
     owned(free) bool *is_seen = memory_new((request->core->host_count + 1) * sizeof(bool));
@@ -218,7 +220,8 @@ static bool is_removable(struct request *request, const struct system *system)
                text_format("host %s still reports system %s" HINT
                            "drain the system, then stop its agent or restart the agent without it",
                            system->state.host, system->state.name));
-    else if (system->job && (!request->message->system_remove->dead || system->agent->link))
+    else if (system_has_attempt(system) &&
+             (!request->message->system_remove->dead || system->agent->link))
         refuse(request, 0, "E_STATE", EXIT_STATE, NULL,
                text_format("system %s still has a job" HINT
                            "wait until its host's lease has ended, or add --dead if it is off",

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/governance/approvals.h"
+#include "core/job/storing.h"
 #include "core/request/request_data.h"
 #include "model/limits.h"
 #include "policy/data_rules.h"
@@ -45,6 +46,8 @@ static const char *obstacle(const struct request *request, const struct job *job
         return "the job is a modelled workload, and has no processes";
     if (!job_has_systems(job) || !job->state.has_started_us)
         return "the job is not running";
+    if (job_is_storing(job))
+        return "the job's program has finished";
     if (!system_of(request->core, job, asked->system))
         return "the job does not run on that system";
     if (!asked->first->start || (!asked->first->start->n_command && !program->interactive))

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "core/explain/forecast.h"
+#include "core/job/storing.h"
 #include "core/placement/reserved.h"
 #include "core/request/request.h"
 #include "model/calendar.h"
@@ -56,7 +57,7 @@ static uint64_t *jobs_in_the_way(const struct core *core, const struct reserved 
 
     *ret_count = 0;
     for (struct job *job; next < state->n_windows && (job = ids_next(&core->jobs, &cursor));) {
-        if (!job_has_systems(job) ||
+        if (!job_holds_systems(job) ||
             !is_in_the_way(core, reserved, job, state->windows[next]->from_us))
             continue;
         ARRAY_RESERVE(ids, *ret_count, capacity);

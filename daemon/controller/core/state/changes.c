@@ -15,6 +15,7 @@
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
 #include "core/job/origins.h"
+#include "core/job/storing.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
 #include "core/placement/spares.h"
@@ -26,7 +27,9 @@
 
 static void systems_follow(struct core *core, struct job *job, bool holds)
 {
-    for (size_t i = 0; i < job->state.n_systems; i++) {
+    if (job_is_storing(job))
+        storing_follow(core, job, holds);
+    for (size_t i = 0; i < job_held_count(job); i++) {
         struct system *system = core_system(core, job->state.systems[i]);
         schedule_count(core, system, -1);
         sharing_follow(system, job, holds);
@@ -57,7 +60,7 @@ static void job_detach(struct core *core, struct job *job)
     quotas_count(core, job, -1);
     account_leave(core, job);
     systems_follow(core, job, false);
-    if (job_has_systems(job)) {
+    if (job_holds_systems(job)) {
         schedule_done(core, job);
         array_count(core, job, false);
     }
@@ -65,7 +68,7 @@ static void job_detach(struct core *core, struct job *job)
 
 static void job_attach(struct core *core, struct job *job)
 {
-    if (job_has_systems(job)) {
+    if (job_holds_systems(job)) {
         schedule_run(core, job);
         array_count(core, job, true);
     }
@@ -206,7 +209,8 @@ int job_check(const struct core *core, const struct job *job, const Wafer__JobSt
                          next->n_systems);
     for (size_t i = 0; i < next->n_systems; i++) {
         const struct system *system = core_system(core, next->systems[i]);
-        if (!system || !sharing_admits(system, job))
+        if (!system || (job_used(next)->has_held_us ? system->storing && system->storing != job
+                                                    : !sharing_admits(system, job)))
             return diag_fail(diag, -EINVAL, "job %llu: system %u is not free",
                              (unsigned long long)next->id, next->systems[i]);
     }
@@ -217,7 +221,7 @@ int job_check(const struct core *core, const struct job *job, const Wafer__JobSt
 void job_change(struct core *core, struct job *job, const Wafer__JobState *next, struct spec *spec)
 {
     Wafer__JobState before = job->state;
-    bool had = job_has_systems(job), before_started = before.has_first_started_us;
+    bool had = job_holds_systems(job), before_started = before.has_first_started_us;
     int64_t end_us = job->entry.is_running ? job->entry.end_us : INT64_MIN;
 
     claim_release(core, job);
@@ -234,7 +238,7 @@ void job_change(struct core *core, struct job *job, const Wafer__JobState *next,
     }
     job->state.spec_digest = (ProtobufCBinaryData){ DIGEST_BYTES, job->spec->digest.bytes };
     hash_follow(core, &job->hash, &job->state.base);
-    if (had && !job_has_systems(job))
+    if (had && !job_holds_systems(job))
         schedule_ended(core);
     dependencies_attach(core, job);
     if (job_state_is_terminal(job->state.state) ||
@@ -243,7 +247,7 @@ void job_change(struct core *core, struct job *job, const Wafer__JobState *next,
     job_attach(core, job);
     if (job->entry.is_running && job->entry.end_us < end_us)
         schedule_ended(core); /* what it has is free sooner than was known */
-    if (had && !job_has_systems(job))
+    if (had && !job_holds_systems(job))
         quotas_opened(core, job);
 }
 

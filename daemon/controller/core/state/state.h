@@ -5,7 +5,8 @@
  *   - the durable part of an object is the message in its `state`; only changes.c changes it
  *   - `hash` of an object is the BLAKE2b of its packed state; core->hash is the sum of all
  *   - a job's `state.systems` is the only truth about who holds a system; system->job follows it,
- *     and is one of several on a shared GPU (placement/sharing.h)
+ *     and is one of several on a shared GPU (placement/sharing.h); a job whose program has
+ *     finished may have given them up (job/storing.h)
  *   - a PENDING job of a pool that the site has waits with the pool's scheduler or is parked, in
  *     exactly one list; any other does neither
  *   - a job is counted by the quotas of its user, its project and its queue
@@ -183,6 +184,8 @@ struct wait {
 
 struct progress {                 /* live */
     struct list interrupted_link; /* core->interrupted, while spares are for it */
+    struct list storing_link;     /* core->storing; this and the next are for job/storing.c */
+    uint64_t output_key;
     struct job *job;
     uint64_t listed;    /* the last report that listed it, as core->report_count counts them */
     uint32_t slow_left; /* the last system that it left for being slow; 0: none */
@@ -271,6 +274,7 @@ struct system {
     struct job *job; /* follows job->state.systems */
     struct job *sharers[LIMIT_SHARERS]; /* by id; `job` is one of them, if there are any */
     size_t sharer_count;
+    struct job *storing; /* it ran here, and its last backup goes on: job/storing.h */
     struct list host_link, agent_link, group_link;
     struct timer timer; /* the end of its quarantine, or of the wait for it */
     /* live */
@@ -498,6 +502,7 @@ struct core {
     struct list open_quotas;    /* quota->open_link */
     struct list claims;         /* claim->link */
     struct list interrupted;    /* progress->interrupted_link */
+    struct list storing;        /* progress->storing_link */
     struct map system_names;    /* hash of its name -> the first such system */
     uint64_t report_count;      /* of reports of all hosts */
     struct map origins;         /* number of a checkpoint -> how many jobs hold it as an origin */

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "core/job/attempts.h"
+#include "core/job/storing.h"
 #include "core/state/state.h"
 
 /* ---- accounts ---- */
@@ -108,7 +109,7 @@ void account_join(struct core *core, struct job *job)
     if (!job->state.n_systems)
         return;
     list_push_tail(&job->account->holders, &job->parked_link);
-    job->account->systems += job->state.n_systems;
+    job->account->systems += job_held_count(job);
 }
 
 void account_leave(struct core *core, struct job *job)
@@ -117,7 +118,7 @@ void account_leave(struct core *core, struct job *job)
 
     if (job->state.n_systems) {
         list_remove(&job->parked_link);
-        account->systems -= job->state.n_systems;
+        account->systems -= job_held_count(job);
     }
     if (!--account->jobs)
         quotas_leave(core, account);
@@ -194,6 +195,7 @@ void account_charge(struct core *core, const struct job *job, const Wafer__JobSt
     for (int kind = 0; until_us < core->now_us && kind < QUOTA_KINDS; kind++)
         if (job->account->quotas[kind])
             meter_lower(core, job->account->quotas[kind]);
+    until_us = job_held_until_us(job, until_us);
     if (!state->has_granted_us || until_us <= from_us)
         return;
     struct account *account = account_get(core, project_of(job), state->uid, pool_of(core, job));
@@ -254,12 +256,13 @@ static void add_running(const struct core *core, const struct account *account, 
     list_foreach (&account->holders, link) {
         const struct job *job = CONTAINER_OF(link, struct job, parked_link);
         int64_t from_us = job->state.granted_us > since_us ? job->state.granted_us : since_us;
-        int64_t held_us = core->now_us - job->state.granted_us;
-        if (held_us <= 0 || from_us >= core->now_us)
+        int64_t until_us = job_held_until_us(job, core->now_us);
+        int64_t held_us = until_us - job->state.granted_us;
+        if (held_us <= 0 || from_us >= until_us)
             continue;
-        sum->system_us += job_system_us(job, core->now_us - from_us);
+        sum->system_us += job_system_us(job, until_us - from_us);
         sum->cost_micro +=
-            (__int128)attempt_cost(core, job, core->now_us) * (core->now_us - from_us) / held_us;
+            (__int128)attempt_cost(core, job, until_us) * (until_us - from_us) / held_us;
     }
 }
 
@@ -391,7 +394,7 @@ void accounts_check(const struct core *core)
             list_foreach (&account->holders, link) {
                 const struct job *job = CONTAINER_OF(link, struct job, parked_link);
                 assert(job->account == account && job_has_systems(job));
-                systems += job->state.n_systems;
+                systems += job_held_count(job);
             }
             assert(systems == account->systems);
             assert(account->jobs || account->day_count);

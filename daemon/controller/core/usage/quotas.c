@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "core/explain/forecast.h"
 #include "core/job/attempts.h"
+#include "core/job/storing.h"
 #include "core/placement/claims.h"
 #include "core/placement/schedule.h"
 #include "core/placement/sharing.h"
@@ -371,7 +372,7 @@ static void count_systems(const struct core *core, struct quota *quota, const st
                           int change, uint64_t counted_below)
 {
     struct job *mates[LIMIT_SHARERS + 1];
-    int systems = (int)job->state.n_systems, used = systems;
+    int systems = (int)job_held_count(job), used = systems;
     int stopping = job->state.state == WAFER__JOB__STATE__STOPPING ? systems : 0;
     size_t count = sharing_quota_mates(core, job, quota, mates), stopping_mates = 0;
 
@@ -385,24 +386,24 @@ static void count_systems(const struct core *core, struct quota *quota, const st
     }
     quota->used += (uint32_t)(change * used);
     quota->stopping += (uint32_t)(change * stopping);
-    quota->weight_micro += change * job_weight_micro(job);
+    quota->weight_micro += systems ? change * job_weight_micro(job) : 0;
 }
 
 void quotas_count(struct core *core, struct job *job, int change)
 {
-    int64_t cost_micro =
-        job->state.n_systems ? attempt_price(core, job) * (int64_t)job->state.n_systems : 0;
+    bool holds = job_holds_systems(job);
+    int64_t cost_micro = holds ? attempt_price(core, job) * (int64_t)job->state.n_systems : 0;
 
     for (int i = 0; i < QUOTA_KINDS; i++) {
         struct quota *quota = job_party_quota(job, i);
         if (!quota)
             continue;
         quota->pending += (uint64_t)(change * is_pending(job));
-        quota->running += (uint64_t)(change * job_has_systems(job));
+        quota->running += (uint64_t)(change * holds);
         if (job_quota(job, i))
             count_systems(core, quota, job, change, UINT64_MAX);
         quota->cost_micro += change * cost_micro;
-        if (change > 0 && job_has_systems(job)) {
+        if (change > 0 && holds) {
             quota_reopen(core, quota); /* in a replay it need not have been admitted */
             meter_follow(core, quota);
         }

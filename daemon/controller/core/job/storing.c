@@ -1,0 +1,134 @@
+#include "core/job/storing.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "core/cluster/hosts.h"
+#include "core/job/attempts_inside.h"
+#include "core/job/gang.h"
+#include "model/program.h"
+
+bool job_is_storing(const struct job *job)
+{
+    return job_has_systems(job) && job_used(&job->state)->has_held_us;
+}
+
+bool job_holds_systems(const struct job *job)
+{
+    return job_has_systems(job) && !job_is_storing(job);
+}
+
+uint32_t job_held_count(const struct job *job)
+{
+    return job_is_storing(job) ? 0 : (uint32_t)job->state.n_systems;
+}
+
+int64_t job_held_until_us(const struct job *job, int64_t until_us)
+{
+    int64_t freed_us = job->state.granted_us + job_used(&job->state)->held_us;
+
+    return job_is_storing(job) && freed_us < until_us ? freed_us : until_us;
+}
+
+/* ---- giving up the systems ---- */
+
+bool storing_is_allowed(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+
+    return job->spec->message->program && pool && !pool->is_slurm && !gang_has_several(core, job);
+}
+
+void storing_begin(struct core *core, struct job *job)
+{
+    Wafer__JobState next = job->state;
+    Wafer__UsedState used = *job_used(&next);
+
+    if (!storing_is_allowed(core, job))
+        return;
+    for (size_t i = 0; i < next.n_systems; i++)
+        if (core_system(core, next.systems[i])->storing)
+            return;
+    SET(&used, held_us, core->now_us > next.granted_us ? core->now_us - next.granted_us : 0);
+    next.used = &used;
+    attempt_record_job(core, WAFER__RECORD_KIND__JOB_PROGRESS, &next, NULL, NULL);
+}
+
+/* ---- output directories ---- */
+
+static uint64_t mix(uint64_t key, uint64_t value)
+{
+    const uint64_t words[] = { key, value };
+
+    return hash64(words, sizeof(words));
+}
+
+/* Equal for jobs that name the same output directory, such as `out`, `out/` and `./out`. It is 0 if
+ * the job has none, or one of its own. The controller cannot resolve links or the user's variables,
+ * so the supervisor also checks that nothing overwrites the files; see exec/supervisor_finished.c.
+ */
+static uint64_t output_key(const struct job *job)
+{
+    owned(free) char *path = job->spec->message ? program_output_dir(job->spec->message) : NULL;
+    uint64_t key = 1;
+
+    if (!path || strstr(path, "WAFER_JOB_ID") ||
+        (job->spec->message->program->snapshot && !strchr("/~$", path[0])))
+        return 0;
+    if (strstr(path, "WAFER_ARRAY_INDEX"))
+        key = mix(key, job->state.array_index);
+    if (path[0] != '/')
+        key = mix(key, job->state.uid);
+    for (char *rest = path, *name; (name = strsep(&rest, "/"));)
+        if (*name && strcmp(name, ".") != 0)
+            key = mix(key, hash64(name, strlen(name)));
+    return key;
+}
+
+void storing_follow(struct core *core, struct job *job, bool is_storing)
+{
+    struct progress *progress = job_progress_change(job);
+
+    for (size_t i = 0; i < job->state.n_systems; i++)
+        core_system(core, job->state.systems[i])->storing = is_storing ? job : NULL;
+    if (!is_storing) {
+        list_remove(&progress->storing_link);
+        return;
+    }
+    progress->output_key = output_key(job);
+    list_push_tail(&core->storing, &progress->storing_link);
+}
+
+const struct job *storing_blocker(const struct core *core, const struct job *job)
+{
+    uint64_t key = list_is_empty(&core->storing) ? 0 : output_key(job);
+
+    if (!key)
+        return NULL;
+    list_foreach (&core->storing, link) {
+        const struct progress *other = CONTAINER_OF(link, struct progress, storing_link);
+        /* A lost host may never return, so its jobs block nothing. */
+        if (other->output_key == key && !gang_leader(core, other->job)->lost)
+            return other->job;
+    }
+    return NULL;
+}
+
+/* ---- systems ---- */
+
+bool system_has_attempt(const struct system *system)
+{
+    return system->job || system->storing;
+}
+
+const struct job *system_shown_job(const struct system *system)
+{
+    return system->job || !system->state.drained ? system->job : system->storing;
+}
+
+struct job **system_attempts(const struct system *system, struct job *ret[static LIMIT_SHARERS + 2])
+{
+    ret[0] = system->storing;
+    system_jobs(system, system->storing ? ret + 1 : ret);
+    return ret;
+}
