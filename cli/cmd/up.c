@@ -1,5 +1,6 @@
 /* up — starts the personal controller, unless it is running, and describes it. */
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/hint.h"
@@ -20,6 +21,19 @@
 #include "cli/view/page.h"
 #include "model/message.h"
 
+static bool is_on_network(const char *path)
+{
+    static const uint32_t types[] = { 0x6969 /* NFS */,      0xff534d42 /* CIFS */,
+                                      0xfe534d42 /* SMB2 */, 0x0bd00bd0 /* Lustre */,
+                                      0x47504653 /* GPFS */, 0x00c36400 /* CephFS */ };
+    struct statfs system;
+
+    for (size_t i = 0; i < ELEMENTS(types); i++)
+        if (statfs(path, &system) == 0 && (uint32_t)system.f_type == types[i])
+            return true;
+    return false;
+}
+
 static int print_storage(const struct command *command, const Wafer__Site *site,
                          struct connection *connection)
 {
@@ -38,6 +52,9 @@ static int print_storage(const struct command *command, const Wafer__Site *site,
                 quota->has_storage_max_bytes ? units_bytes(quota->storage_max_bytes).text
                                              : "unlimited",
                 site->vault_dir);
+    if (is_on_network(site->vault_dir))
+        message_note(command, "the vault is on a network file system and counts towards your quota "
+                              "there; XDG_STATE_HOME chooses the place of a new controller");
     return 0;
 }
 

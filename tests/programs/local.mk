@@ -13,7 +13,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/outputs.sh tests/pr
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
   tests/programs/in_place.sh tests/programs/differential_vault.sh \
   tests/programs/reclaim.sh tests/programs/full_disk.sh tests/programs/reuse.sh \
-  tests/programs/handover.sh \
+  tests/programs/handover.sh tests/programs/quota.sh \
   tests/programs/outage.sh tests/programs/power_cut.sh tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh tests/programs/disks.sh
 EXTRA_DIST += tests/programs/shared_host_lib.sh tests/bench/mixed_host.sh
 EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/programs/differential.py \

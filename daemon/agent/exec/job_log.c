@@ -23,7 +23,8 @@ enum {
     READ_BYTES = 64 << 10,
     LINE_BYTES = 16 << 10,
     TAIL_BYTES = 64 << 10,
-    UNWRITTEN_BYTES = 8 << 20
+    UNWRITTEN_BYTES = 8 << 20,
+    LAST_BYTES = 20 << 10 /* more than a line */
 };
 
 static void add_time(const struct job_log *job_log, struct buffer *log)
@@ -184,6 +185,7 @@ static void parse_line(struct job_log *job_log, struct stream *stream)
     if (stream->is_error && !stream->saw_ranks)
         stream->saw_ranks = strcasestr(line, "rank") || strstr(line, "WORLD_SIZE") ||
                             strcasestr(line, "distributed") || strcasestr(line, "process group");
+    stream->saw_quota_error |= stream->is_error && strstr(line, "Disk quota exceeded");
     if (*line)
         job_log->on_line(job_log->userdata, stream->rank, line);
 }
@@ -313,6 +315,7 @@ void job_log_close(struct job_log *job_log, struct stream *stream)
     buffer_done(&stream->redraw);
     *stream = (struct stream){ .fd = -1,
                                .saw_out_of_memory = stream->saw_out_of_memory,
+                               .saw_quota_error = stream->saw_quota_error,
                                .saw_ranks = stream->saw_ranks };
 }
 
@@ -344,11 +347,25 @@ bool job_log_flush(struct job_log *job_log)
     return true;
 }
 
-void job_log_finish(struct job_log *job_log)
+/* The first unwritten line may have its beginning in the spool, so it is kept too. */
+static void keep_last_lines(const struct buffer *log, struct buffer *ret)
+{
+    const uint8_t *first = buffer_data(log), *end = first + log->length;
+    const uint8_t *second = (uint8_t *)rawmemchr(first, '\n') + 1;
+    const uint8_t *from =
+        end - second > LAST_BYTES ? (uint8_t *)rawmemchr(end - LAST_BYTES, '\n') + 1 : second;
+
+    buffer_append(ret, first, (size_t)(second - first));
+    buffer_append(ret, from, (size_t)(end - from));
+}
+
+void job_log_finish(struct job_log *job_log, struct buffer *ret_unwritten)
 {
     release_tail(job_log);
     while (job_log_flush(job_log))
         ;
+    if (job_log->unwritten.length > 0 && ret_unwritten)
+        keep_last_lines(&job_log->unwritten, ret_unwritten);
     buffer_done(&job_log->unwritten);
     buffer_done(&job_log->tail);
 }

@@ -35,7 +35,7 @@ struct stream { /* stdout or stderr of one rank */
     int fd;     /* -1: closed */
     uint32_t rank;
     bool is_error, is_exact;
-    bool saw_out_of_memory, saw_ranks;
+    bool saw_out_of_memory, saw_quota_error, saw_ranks;
     struct buffer held;   /* may be the beginning of a secret */
     struct buffer line;   /* not terminated yet */
     size_t logged_bytes;  /* of `line` */
@@ -64,6 +64,7 @@ void job_log_close(struct job_log *job_log, struct stream *stream);
 
 /* Write to the spool. Returns true if the log grew. */
 bool job_log_flush(struct job_log *job_log);
-void job_log_finish(struct job_log *job_log);
+/* `ret_unwritten`, if not NULL, gets the last lines that did not fit on the disk. */
+void job_log_finish(struct job_log *job_log, struct buffer *ret_unwritten);
 
 #endif

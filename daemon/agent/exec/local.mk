@@ -5,6 +5,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/code.c daemon/agent/exec/code.h \
   daemon/agent/exec/environment.c daemon/agent/exec/environment.h \
   daemon/agent/exec/gpu_variables.c daemon/agent/exec/gpu_variables.h \
+  daemon/agent/exec/full_disk.c daemon/agent/exec/full_disk.h \
   daemon/agent/exec/job_log.c daemon/agent/exec/job_log.h \
   daemon/agent/exec/latest.c daemon/agent/exec/latest.h \
   daemon/agent/exec/progress.c daemon/agent/exec/progress.h \

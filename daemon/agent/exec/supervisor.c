@@ -20,6 +20,7 @@
 #include "exec/alerts.h"
 #include "exec/code.h"
 #include "exec/environment.h"
+#include "exec/full_disk.h"
 #include "exec/job_log.h"
 #include "exec/scratch.h"
 #include "exec/scratch_reuse.h"
@@ -277,6 +278,11 @@ static void on_rank_failure(struct supervisor *self)
     const char *why = self->usage.excess         ? self->usage.excess
                       : self->exit.out_of_memory ? "out of memory"
                                                  : exceeded_limit(rank->status);
+    owned(free) char *full =
+        why ? NULL
+            : full_disk_find(self->attempt, self->job_files.room_bytes / 2,
+                             rank->streams[1].saw_quota_error, &self->full_device);
+    why = full ? full : why;
     owned(free) char *detail = why ? text_format("%s: %s", failure, why) : TAKE(failure);
     decide(self, WAFER__CAUSE__PROGRAM, detail);
     if (!why && rank->streams[1].saw_ranks && may_need_plain_launch(self))

@@ -78,7 +78,8 @@ struct supervisor {
     char *detail;
     Wafer__ProgramExit exit;
     int signal;
-    uint64_t oom_kills; /* before the start */
+    uint64_t full_device; /* as in RunStatus */
+    uint64_t oom_kills;   /* before the start */
     enum writers writers;
     struct stop stop;
     bool is_signalled, has_crashed;

@@ -145,7 +145,8 @@ void status_record_end(struct supervisor *self)
                  self->detail ? self->detail
                  : cause      ? cause->name
                               : "stopped");
-    job_log_finish(&self->job_log);
+    owned(buffer_done) struct buffer unwritten = BUFFER_EMPTY;
+    job_log_finish(&self->job_log, &unwritten);
     describe(self, &progress, &times);
     end.step = progress.step;
     end.times = &times;
@@ -170,7 +171,9 @@ void status_record_end(struct supervisor *self)
         trouble.step = trouble.next_batch = trouble.batch + 1;
         end.trouble = &trouble;
     }
-    if (attempt->launch->start->gang) { /* the last verdict lets other hosts remove their files */
+    /* The last verdict lets other hosts remove their files. Samples and lines may not fit in one
+     * message. */
+    if (attempt->launch->start->gang || unwritten.length) {
         self->is_urgent = true;
         status_send(self);
     }
@@ -178,6 +181,11 @@ void status_record_end(struct supervisor *self)
     status.end = &end;
     status.has_kept = !attempt->has_other_directory;
     status.kept = self->kept;
+    if (unwritten.length)
+        SET(&status, unwritten_log,
+            ((ProtobufCBinaryData){ unwritten.length, buffer_data(&unwritten) }));
+    if (self->full_device)
+        SET(&status, full_device, self->full_device);
     owned(free) Wafer__Samples *samples = unsent_samples(self);
     status.samples = samples;
     spool_append(attempt->spool[SPOOL_STATE], &status.base);

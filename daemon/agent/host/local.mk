@@ -17,6 +17,7 @@ libsim_a_SOURCES = \
   daemon/agent/host/program_leftovers.c \
   daemon/agent/host/program_log.c \
   daemon/agent/host/program_monitor.c \
+  daemon/agent/host/program_pause.c \
   daemon/agent/host/program_store.c \
   daemon/agent/host/program_tasks.c \
   daemon/agent/host/program_transfer.c \

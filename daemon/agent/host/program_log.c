@@ -1,5 +1,6 @@
 /* Copying an attempt's log from the spool to the vault. The spool keeps all of it, so a slow or
- * full vault only delays lines. */
+ * full vault only delays lines. If the spool's disk is full too, the supervisor hands over its last
+ * lines with the end of the attempt, and they follow the spool's file. */
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,16 +11,47 @@
 #include "log/log.h"
 
 enum { CHUNK_BYTES = 128 << 10 }; /* more than the longest line */
+enum { SHOWN_BYTES = 48 << 10 };  /* less than the controller keeps of a log */
 
 struct log_task {
     struct task task;
     struct hosted *attempt;
     struct vault_log_text text;
     uint8_t *bytes;
+    ProtobufCBinaryData unwritten;
     bool has_more;
     bool syncs; /* in place of copying */
     struct diag diag;
 };
+
+static ProtobufCBinaryData unwritten_of(const struct hosted *attempt)
+{
+    return attempt->last ? attempt->last->unwritten_log : (ProtobufCBinaryData){ 0, NULL };
+}
+
+static uint64_t file_bytes(int fd)
+{
+    struct stat status;
+
+    return fstat(fd, &status) < 0 ? 0 : (uint64_t)status.st_size;
+}
+
+/* Like pread(), on the spool's file followed by `unwritten`. */
+static ssize_t read_log(int fd, ProtobufCBinaryData unwritten, uint8_t *bytes, size_t capacity,
+                        uint64_t offset)
+{
+    ssize_t length = pread(fd, bytes, capacity, (off_t)offset);
+
+    if (length < 0 || !unwritten.len)
+        return length;
+    uint64_t end = offset + (uint64_t)length, size = file_bytes(fd);
+    if (end < size || end - size >= unwritten.len)
+        return length;
+    size_t left = unwritten.len - (end - size), room = capacity - (size_t)length;
+    size_t added = left < room ? left : room;
+    memcpy(bytes + length, unwritten.data + (end - size), added);
+    return length + (ssize_t)added;
+}
 
 static void run(struct task *base)
 {
@@ -38,7 +70,8 @@ static void run(struct task *base)
         int r = vault_log_length(vault, text->job, text->attempt, &text->offset, &task->diag);
         text->error = r == -ENOENT ? 0 : r;
     }
-    ssize_t length = pread(attempt->log, task->bytes, CHUNK_BYTES, (off_t)text->offset);
+    ssize_t length =
+        read_log(attempt->log, task->unwritten, task->bytes, CHUNK_BYTES, text->offset);
     const uint8_t *newline = length > 0 ? memrchr(task->bytes, '\n', (size_t)length) : NULL;
     if (!newline || text->error < 0)
         return;
@@ -108,6 +141,28 @@ bool hosted_log_may_have_grown(const struct hosted *attempt)
     return fstat(attempt->log, &status) < 0 || (uint64_t)status.st_size != attempt->log_offset;
 }
 
+void hosted_show_log_tail(const struct hosted *attempt)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    uint64_t end = file_bytes(attempt->log) + unwritten_of(attempt).len;
+    bool is_cut = end > attempt->log_offset + SHOWN_BYTES;
+    uint64_t offset = is_cut ? end - SHOWN_BYTES : attempt->log_offset;
+    owned(free) uint8_t *bytes = memory_new(SHOWN_BYTES);
+    ssize_t length = read_log(attempt->log, unwritten_of(attempt), bytes, SHOWN_BYTES, offset);
+    uint8_t *last = length > 0 ? memrchr(bytes, '\n', (size_t)length) : NULL;
+    Wafer__LogLines lines = WAFER__LOG_LINES__INIT;
+
+    if (!last || start->gang) /* in a merged log, the offsets are not known yet */
+        return;
+    uint8_t *first = is_cut ? (uint8_t *)rawmemchr(bytes, '\n') + 1 : bytes;
+    lines.job = start->job;
+    lines.fence = start->fence;
+    lines.attempt = start->attempt;
+    lines.offset = offset + (uint64_t)(first - bytes);
+    lines.text = (ProtobufCBinaryData){ (size_t)(last + 1 - first), first };
+    attempt->programs->ops->on_log(attempt->programs->userdata, &lines);
+}
+
 void hosted_ship_log(struct hosted *attempt)
 {
     const Wafer__StartJob *start = attempt->launch->start;
@@ -124,6 +179,7 @@ void hosted_ship_log(struct hosted *attempt)
     task->task.run = run;
     task->task.finish = done;
     task->attempt = attempt;
+    task->unwritten = unwritten_of(attempt);
     task->bytes = syncs ? NULL : memory_resize(NULL, 1, CHUNK_BYTES);
     task->text = (struct vault_log_text){ .job = start->job,
                                           .epoch = start->fence->epoch,

@@ -185,6 +185,7 @@ void programs_report(const struct programs *programs, Wafer__Report *report)
         report->health = MESSAGE_COPY(programs->health);
         report->health->load = host_load_new();
         gpu_use_report(programs, report->health);
+        pause_report(programs, report->health);
     }
     if (programs->config->facts->has_confines) /* otherwise there may be unknown directories */
         report->kept = leftovers_list(programs);

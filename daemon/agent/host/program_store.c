@@ -96,6 +96,8 @@ static void run(struct task *base)
             task, task->attempt->programs->vault, &diag));
     if (reply.error == -EBUSY || reply.error == -ETIMEDOUT) /* the supervisor retries in silence */
         log_write_some(LOG_WARNING, NULL, "the checkpoint store is slow: %s", diag.text);
+    if (reply.error == -EDQUOT)
+        task->attempt->is_over_quota = true;
     reply.detail = reply.error ? diag.text : NULL;
     shutdown(task->stream, SHUT_RDWR);
     if (reply.error != -EPIPE && reply.error != -ECANCELED)
@@ -163,7 +165,11 @@ void hosted_on_report(struct hosted *attempt, const Wafer__CheckpointReport *rep
 
     if (attempt->verdict && attempt->verdict->step == report->step)
         send_verdict(attempt);
-    if (report->step == attempt->reported_step && report->kind == attempt->reported_kind)
+    /* A paused job repeats its write, and the controller hears of each further refusal. */
+    own.has_over_quota = own.over_quota = report->kind == WAFER__CHECKPOINT_REPORT__KIND__FAILED &&
+                                          atomic_exchange(&attempt->is_over_quota, false);
+    if (report->step == attempt->reported_step && report->kind == attempt->reported_kind &&
+        !own.over_quota)
         return;
     attempt->reported_step = report->step;
     attempt->reported_kind = report->kind;

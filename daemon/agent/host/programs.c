@@ -89,6 +89,10 @@ static void set_last(struct hosted *attempt, Wafer__RunStatus *status)
     attempt->log_is_dirty = attempt->log >= 0;
     if (!status->end->detail)
         status->end->detail = TAKE(attempt->restore_error);
+    if (status->end->exit && status->full_device &&
+        status->full_device == attempt->programs->vault_device)
+        SET(status->end->exit, filled_vault_disk, true);
+    pause_on_end(attempt);
     leftovers_on_end(attempt);
     gpu_use_on_end(attempt);
 }
@@ -175,6 +179,8 @@ void hosted_advance(struct hosted *attempt)
         return;
     if (!attempt->is_reported) {
         attempt->is_reported = true;
+        if (attempt->log_retry_us)
+            hosted_show_log_tail(attempt);
         programs->ops->on_status(programs->userdata, attempt->launch->start->job, attempt->last);
     }
     if (!attempt->is_acknowledged || attempt->log_is_dirty)
@@ -197,9 +203,10 @@ static int on_tick(sd_event_source *source, uint64_t now_us, void *userdata)
     list_foreach_safe (&programs->attempts, link)
         hosted_advance(CONTAINER_OF(link, struct hosted, link));
     leftovers_review(programs);
+    pause_tick(programs);
     if (boottime_us() - programs->launched_us > BURST_US)
         end_burst(programs);
-    if (map_count(&programs->leftovers) || programs->is_in_burst)
+    if (map_count(&programs->leftovers) || programs->is_in_burst || programs->spool_error)
         arm_timer(programs);
     return 0;
 }
@@ -486,6 +493,7 @@ struct programs *programs_free(struct programs *programs)
     wafer__host_health__free_unpacked(programs->health, NULL);
     wafer__host_facts__free_unpacked(programs->sample, NULL);
     free(programs->gpu_uses);
+    free(programs->spool_error);
     wafer__host_identity__free_unpacked(programs->identity, NULL);
     free(programs);
     return NULL;

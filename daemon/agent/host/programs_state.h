@@ -2,6 +2,7 @@
 #ifndef WAFERD_SIM_PROGRAMS_STATE_H
 #define WAFERD_SIM_PROGRAMS_STATE_H
 
+#include <stdatomic.h>
 #include <sys/stat.h>
 
 #include "async/workers.h"
@@ -48,6 +49,8 @@ struct programs {
     struct map tasks;  /* of `wafer exec`, by id */
     struct format_cache formats;
     bool is_closing;
+    char *spool_error; /* why the host is paused, or NULL; see program_pause.c */
+    int64_t probed_us;
 
     bool is_in_burst;    /* jobs are starting in quick succession */
     int64_t launched_us; /* the last one, by CLOCK_BOOTTIME */
@@ -79,6 +82,7 @@ struct hosted { /* one attempt */
     uint64_t room_bytes, room_device; /* as in Progress */
     uint64_t reported_step;           /* of the last checkpoint report that was passed on */
     Wafer__CheckpointReport__Kind reported_kind;
+    atomic_bool is_over_quota;     /* a write failed with EDQUOT since the last report */
     Wafer__CheckpointAck *verdict; /* the last one */
 
     /* For a supervisor of release 0.2.0. */
@@ -130,6 +134,11 @@ void spares_remove(struct programs *programs);
 /* program_monitor.c */
 void monitor_start(struct programs *programs);
 
+/* program_pause.c */
+void pause_on_end(const struct hosted *attempt); /* may set AttemptEnd.spool_error */
+void pause_tick(struct programs *programs);
+void pause_report(const struct programs *programs, Wafer__HostHealth *health);
+
 /* program_gpus.c */
 void gpu_use_on_sample(struct programs *programs, const Wafer__HostFacts *facts);
 /* Mark the systems whose GPUs wafer-run must find free, or with room for the job's fraction. */
@@ -164,6 +173,8 @@ void transfer_recall(struct hosted *attempt);
 
 /* program_log.c */
 void hosted_ship_log(struct hosted *attempt);
+/* Send the last lines of an ended attempt to the controller, which keeps them in memory. */
+void hosted_show_log_tail(const struct hosted *attempt);
 /* False if the vault has all of the log. */
 bool hosted_log_may_have_grown(const struct hosted *attempt);
 

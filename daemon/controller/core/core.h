@@ -446,6 +446,11 @@ struct reclaim { /* what a worker has found of a candidate; see vault/originals.
 bool core_may_reclaim(const struct core *core, const struct reclaim *found);
 /* The quota is exceeded and nothing more can be freed. */
 void core_set_vault_full(struct core *core, bool is_full);
+/* Whether the vault's disk has refused a backup or a program's write since the last call. */
+bool core_take_refusal(struct core *core);
+/* Limit a personal vault to half of what it holds, until the controller restarts. Returns the new
+ * limit, or 0 if that changes nothing. */
+int64_t core_halve_storage_limit(struct core *core);
 
 /* Of a replay with groups: the next of which the entry, which runs, has systems, and how many it
  * has there. Start with *cursor = 0; false: there is no further one. */

@@ -15,7 +15,8 @@
 
 #define IDLE_US    (SECOND_US / 2)
 #define BUSY_US    2000
-#define RECHECK_US MINUTE_US /* for a job that had to be kept */
+#define RECHECK_US MINUTE_US       /* for a job that had to be kept */
+#define SETTLE_US  (5 * SECOND_US) /* until a file system counts deleted files as free */
 
 struct reclaimer {
     struct daemon *daemon;
@@ -25,6 +26,7 @@ struct reclaimer {
     struct map kept;        /* a set of ended jobs */
     struct map examined[2]; /* sets of the checkpoints that this pass has seen, by `has_ended` */
     int64_t kept_until_us;
+    int64_t settled_us; /* the limit is not lowered again before then */
 };
 
 /* The queue of the vault runs it, so the deletions that were queued before it are complete. */
@@ -170,9 +172,31 @@ static void end_pass(struct reclaimer *reclaimer, bool is_full)
     wake(reclaimer, IDLE_US);
 }
 
+/* statvfs() does not show a user's quota. If writes are refused although it shows room, the vault
+ * gives up half of what it holds. */
+static void follow_quota(struct reclaimer *reclaimer, const struct measurement *work)
+{
+    struct daemon *daemon = reclaimer->daemon;
+    bool was_refused = core_take_refusal(daemon->core) || daemon->journal_full;
+
+    if (!was_refused || daemon_mono_us() < reclaimer->settled_us)
+        return;
+    const struct core_space space = core_space(daemon->core, work->device);
+    bool shows_room = !work->has_size || (int64_t)work->free_bytes >= space.used_bytes;
+    int64_t limit_bytes = shows_room ? core_halve_storage_limit(daemon->core) : 0;
+    if (!limit_bytes)
+        return;
+    reclaimer->settled_us = daemon_mono_us() + SETTLE_US;
+    log_warning("the disk quota is exceeded, so the vault is limited to %lld MiB until the "
+                "controller restarts; to keep that limit, set 'storage' in scheduling.yaml",
+                (long long)(limit_bytes >> 20));
+}
+
 static void decide(struct reclaimer *reclaimer, const struct measurement *work)
 {
     struct core *core = reclaimer->daemon->core;
+
+    follow_quota(reclaimer, work);
     const struct core_space space = core_space(core, work->device);
     int64_t free_bytes = work->has_size ? (int64_t)work->free_bytes : INT64_MAX;
     int64_t excess_bytes = space.limit_bytes ? space.used_bytes - space.limit_bytes : 0;

@@ -126,6 +126,15 @@ void host_checks_gpu_in_use(struct core *core, const struct host *host, const ch
         follow_foreign_use(core, system, true);
 }
 
+void host_checks_spool_failed(struct core *core, const struct host *host, const char *why)
+{
+    list_foreach (&host->hosted, link) {
+        const struct system *system = CONTAINER_OF(link, struct system, agent_link);
+        if (!system->state.drained && !system->state.removed)
+            set_drained(core, system, CHECK_PREFIX, why);
+    }
+}
+
 void host_checks_on_drain(const struct system *system, bool is_drained, Wafer__SystemState *next)
 {
     if (is_drained && is_drained_by_check(system))

@@ -13,6 +13,8 @@ void host_checks_hook_failed(struct core *core, const struct host *host, const s
                              const char *why);
 /* The agent found the GPU of system `name` foreign when it was about to start a job. */
 void host_checks_gpu_in_use(struct core *core, const struct host *host, const char *name);
+/* Drain the systems until the host reports them healthy again. */
+void host_checks_spool_failed(struct core *core, const struct host *host, const char *why);
 /* Adjust `next` for an operator's request. A drain then no longer ends by itself. An undrain lets
  * jobs share a foreign GPU until the other process has left it. */
 void host_checks_on_drain(const struct system *system, bool is_drained, Wafer__SystemState *next);

@@ -17,6 +17,7 @@
 #include "core/job/redate.h"
 #include "core/job/storing.h"
 #include "core/state/state.h"
+#include "core/usage/storage.h"
 #include "model/view.h"
 
 static bool fence_is_current(const struct core *core, const struct job *job,
@@ -180,6 +181,11 @@ static void end_attempt(struct core *core, struct job *job, const Wafer__Attempt
                              .ended_us = end->time_us,
                              .started_us = end->started_us,
                              .is_gpu_in_use = end->gpu_in_use };
+    owned(free) char *detail = end->exit && end->exit->filled_vault_disk && end->detail
+                                   ? storage_on_full_disk(core, end->detail)
+                                   : NULL;
+    if (detail)
+        ending.detail = detail;
     if (job->spec->message->program && end->has_digest) { /* it simulated the workload */
         ending.cause = WAFER__CAUSE__CONFIG;
         ending.detail = "the agent is too old to run programs; restart wafersim";
@@ -193,6 +199,7 @@ static void end_attempt(struct core *core, struct job *job, const Wafer__Attempt
     ending.is_excused = end->cause == WAFER__CAUSE__SYSTEM_LOST && core->config.has_added_hosts &&
                         job->spec->message->program && !gang_has_several(core, job) &&
                         job_pool(core, job) && !job_pool(core, job)->is_slurm;
+    ending.is_excused |= end->spool_error != NULL;
     if (end->started)
         attempt_started(core, job, end->started_us); /* its own word for that was lost */
     /* The failed system must not be granted again before its own report says what it is. */
@@ -230,6 +237,8 @@ static void attempt_reported_end(struct core *core, struct host *host, const Waf
     }
     if (job && end->gpu_in_use && end->system)
         host_checks_gpu_in_use(core, host, end->system);
+    if (job && end->spool_error)
+        host_checks_spool_failed(core, host, end->spool_error);
     if (job && end->hook_failure)
         host_checks_hook_failed(core, host, job, end->hook_failure);
     if (job && gang_has_several(core, job)) {
@@ -356,6 +365,8 @@ void host_message(struct core *core, uint64_t link, const Wafer__ToController *m
     }
     if (message->progress)
         on_progress(core, host, message->progress);
+    if (message->checkpoint && message->checkpoint->over_quota)
+        storage_note_refusal(core);
     if (message->checkpoint)
         checkpoint_reported(core, host, message->checkpoint);
     if (message->ended)

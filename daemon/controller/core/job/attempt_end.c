@@ -290,6 +290,8 @@ static bool failed_at_start_up(const struct core *core, const struct job *job,
 
     if (!exit || job->spec->message->retry || exit->saved_behind_link)
         return false;
+    if (exit->filled_vault_disk) /* the vault may free space for the retry */
+        return false;
     if (exit->over_limit) /* it would only reach the limit again */
         return !checkpoint_advances(job, job->state.resume_step);
     if (!exit->has_code || job->state.attempt != 1U + (suspect != NULL) + sharing_runs_alone(job) +

@@ -21,7 +21,7 @@ struct ending {
     bool unseen;                    /* nobody can say when it ended */
     bool is_lost;                   /* its lease expired */
     bool is_gpu_in_use;             /* refused, and neither the job nor its system is at fault */
-    bool is_excused;                /* it uses no retry, because the controller was away */
+    bool is_excused;                /* it uses no retry: the controller was away, or the spool full */
 };
 
 void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count);

@@ -212,8 +212,9 @@ Wafer__Quota *view_quota(const struct core *core, const struct quota *quota)
     view_windows(core, quota, view);
     if (quota->kind != QUOTA_QUEUE)
         SET(view, storage_bytes, storage_used(core, quota));
-    if (quota->limits.storage_bytes)
-        SET(view, storage_max_bytes, quota->limits.storage_bytes);
+    int64_t limit_bytes = storage_limit(core, quota->kind, quota->limits.storage_bytes);
+    if (limit_bytes)
+        SET(view, storage_max_bytes, limit_bytes);
     return view;
 }
 

@@ -497,6 +497,8 @@ struct core {
         bool is_full; /* see core_set_vault_full() */
         bool is_settled;      /* it has been called */
         uint64_t freed_count; /* of the backups that a personal vault has deleted */
+        bool was_refused;    /* see core_take_refusal() */
+        int64_t limit_bytes; /* see core_halve_storage_limit(); 0: the policy's applies */
     } shortage;
     int64_t meters_due_us;
     struct list open_quotas;    /* quota->open_link */

@@ -40,6 +40,14 @@ bool storage_is_spent(const struct core *core, const struct quota *quota)
     return is_enforced(core, quota) && storage_used(core, quota) >= quota->limits.storage_bytes;
 }
 
+int64_t storage_limit(const struct core *core, enum quota_kind kind, int64_t limit_bytes)
+{
+    int64_t lowered_bytes = kind == QUOTA_USER ? core->shortage.limit_bytes : 0;
+
+    return lowered_bytes && (!limit_bytes || lowered_bytes < limit_bytes) ? lowered_bytes
+                                                                          : limit_bytes;
+}
+
 void storage_personal(const struct core *core, int64_t *ret_used_bytes, int64_t *ret_limit_bytes)
 {
     const struct quota owner = { .kind = QUOTA_USER, .uid = core->config.operator_uid };
@@ -47,7 +55,42 @@ void storage_personal(const struct core *core, int64_t *ret_used_bytes, int64_t 
 
     quotas_limits(core, &(struct quota_party){ .uid = owner.uid }, limits);
     *ret_used_bytes = storage_used(core, &owner);
-    *ret_limit_bytes = limits[QUOTA_USER].storage_bytes;
+    *ret_limit_bytes = storage_limit(core, QUOTA_USER, limits[QUOTA_USER].storage_bytes);
+}
+
+void storage_note_refusal(struct core *core)
+{
+    core->shortage.was_refused = true;
+}
+
+char *storage_on_full_disk(struct core *core, const char *detail)
+{
+    int64_t used_bytes, limit_bytes;
+
+    if (!core->config.is_personal)
+        return NULL;
+    storage_note_refusal(core);
+    storage_personal(core, &used_bytes, &limit_bytes);
+    return text_format("%s; the vault holds %lld MiB there", detail, (long long)(used_bytes / MIB));
+}
+
+bool core_take_refusal(struct core *core)
+{
+    bool was_refused = core->shortage.was_refused;
+
+    core->shortage.was_refused = false;
+    return was_refused;
+}
+
+int64_t core_halve_storage_limit(struct core *core)
+{
+    int64_t used_bytes, limit_bytes;
+
+    storage_personal(core, &used_bytes, &limit_bytes);
+    int64_t half_bytes = used_bytes / 2 / MIB * MIB;
+    if (!half_bytes || (limit_bytes && limit_bytes <= half_bytes))
+        return 0;
+    return core->shortage.limit_bytes = half_bytes;
 }
 
 void core_set_vault_full(struct core *core, bool is_full)
@@ -82,6 +125,11 @@ char *storage_skip_reason(const struct core *core, struct job *job)
         return NULL;
     storage_personal(core, &used_bytes, &limit_bytes);
     bool is_over = limit_bytes && used_bytes + reclaimed_bytes > limit_bytes;
+    if (is_over && (core->shortage.is_full || reclaimed_bytes) &&
+        limit_bytes == core->shortage.limit_bytes)
+        return text_format("the vault is limited to %lld MiB, because its disk quota was exceeded; "
+                           "see STORAGE in wafer-up(1)",
+                           (long long)(limit_bytes / MIB));
     if (is_over && (core->shortage.is_full || reclaimed_bytes))
         return text_copy("the vault is at its limit; run 'wafer ckpt prune --all ID', or raise "
                          "'storage' in scheduling.yaml");

@@ -28,4 +28,11 @@ void storage_free(struct core *core);
 /* What is left of the job's tightest storage quota. False if it has none. */
 bool storage_left(const struct core *core, const struct job *job, uint64_t *ret_bytes);
 
+/* A write to the vault's disk has failed for lack of space. */
+void storage_note_refusal(struct core *core);
+/* The same for a program's write. Returns `detail` with the size of a personal vault, or NULL. */
+char *storage_on_full_disk(struct core *core, const char *detail);
+/* The limit that applies to a quota whose policy says `limit_bytes`. 0 stands for none. */
+int64_t storage_limit(const struct core *core, enum quota_kind kind, int64_t limit_bytes);
+
 #endif

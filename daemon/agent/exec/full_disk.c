@@ -1,0 +1,69 @@
+#include "exec/full_disk.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+
+enum { PROBE_BYTES = 1 << 20 };
+
+/* statvfs() does not show a user's quota, so this allocates space in an unnamed file. */
+static bool is_over_quota(const char *directory)
+{
+    owned(fd_close) int fd = open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+
+    return (fd < 0 || fallocate(fd, 0, 0, PROBE_BYTES) < 0) && errno == EDQUOT;
+}
+
+/* A program may delete its partial save before it exits, so a disk without room for one is full. */
+static const char *shortage_of(const char *directory, uint64_t save_bytes)
+{
+    struct statvfs disk;
+
+    if (statvfs(directory, &disk) < 0 || disk.f_flag & ST_RDONLY)
+        return NULL;
+    if (disk.f_files && !disk.f_favail)
+        return "has no free inodes";
+    if (disk.f_blocks && (uint64_t)disk.f_bavail * disk.f_frsize < save_bytes + PROBE_BYTES)
+        return "is full";
+    return is_over_quota(directory) ? "is full (quota)" : NULL;
+}
+
+/* The message names the mount point, because the journal holds no paths of a job's files. */
+static char *describe(const char *directory, const char *shortage, uint64_t *ret_device)
+{
+    owned(free) char *path = realpath(directory, NULL);
+    struct stat own, parent;
+
+    if (!path || stat(path, &own) < 0)
+        return NULL;
+    for (char *slash; path[1] && (slash = strrchr(path, '/'));) {
+        size_t length = slash == path ? 1 : (size_t)(slash - path);
+        owned(free) char *above = text_format("%.*s", (int)length, path);
+        if (stat(above, &parent) < 0 || parent.st_dev != own.st_dev)
+            break;
+        path[length] = '\0';
+    }
+    *ret_device = own.st_dev;
+    return text_format("the disk at %s %s", path, shortage);
+}
+
+char *full_disk_find(const struct attempt *attempt, uint64_t save_bytes, bool saw_quota_error,
+                     uint64_t *ret_device)
+{
+    const char *saves = attempt->output_dir ? attempt->output_dir : attempt->scratch_dir;
+    const char *const directories[] = { saves, ".", attempt->temporary_dir };
+
+    for (size_t i = 0; i < ELEMENTS(directories); i++) {
+        const char *shortage =
+            directories[i] ? shortage_of(directories[i], i == 0 ? save_bytes : 0) : NULL;
+        if (shortage)
+            return describe(directories[i], shortage, ret_device);
+    }
+    return saw_quota_error ? describe(saves, "is probably full (quota)", ret_device) : NULL;
+}

@@ -1,0 +1,76 @@
+#!/bin/sh
+# A personal site on a disk that is full in a way that statvfs does not show: a user's quota, or no free inodes.
+# shellcheck disable=SC1091,SC2154,SC2016
+if [ "${1-}" != inside ]; then
+    if [ "$(id -u)" -eq 0 ] && unshare --mount true 2>/dev/null; then exec unshare --mount "$0" inside; fi
+    echo '1..0 # SKIP requires root and a mount namespace'
+    exit 0
+fi
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+needs 'a host without an installed controller' test ! -e /run/waferd/waferd.sock
+unset WAFER_SOCKET XDG_STATE_HOME XDG_RUNTIME_DIR
+disk=$folder/.local
+trap 'wafer -q down --yes; umount -l "$disk" "$folder/work/btrfs" 2>/dev/null; clean' EXIT
+mkdir "$disk" && mount -t tmpfs -o size=100m,nr_inodes=1000,mode=700 none "$disk" && run 0 up || exit 99
+
+program saves <<'END'
+head -c "$1" /dev/urandom >"${WAFER_OUTPUT_DIR:-$D}/model.pt"
+END
+program fills <<'END'
+cat /dev/zero >"$1" 2>/dev/null
+seq 3000 >&2 && echo 'OSError: the last line' >&2 && exit 1
+END
+is_paused() { [ "$(wafer -o json system ls | jq 'all(.items[]; .drained)')" = true ]; }
+
+mkdir "$disk/many" && run 0 queue stop wafer && array=$(start --array 1-8 true) && { (cd "$disk/many" && seq 1000 | xargs touch 2>/dev/null) || :; } &&
+    run 0 queue start wafer && within 30 is_paused && run 0 system ls && out_has 'cannot write to the spool' &&
+    same "$(wafer -o json ls | jq -c '[.items[] | [.state, .reason.code == "LaunchFailed"]] | unique')" '[["PENDING",false]]'
+ok 'without free inodes the host pauses, and no job is blamed'
+rm -r "$disk/many" && ends 0 "$array"
+ok 'the queue continues by itself'
+
+run 0 run -q --output-dir first ./saves 3M && run 0 ckpt pin "$(last_job)@1" && id=$(start --set retry.max=0 ./fills "$disk/junk") && ends 1 "$id" &&
+    run 0 explain "$id" && out_has "the disk at $disk is full; the vault holds 3 MiB there" && out_has 'OSError: the last line'
+ok 'a job that fails on a full disk keeps its last lines, and explain names the disk'
+is_stored() { grep -rq 'OSError: the last line' "$disk"/state/waferd/*/vault/logs; }
+rm "$disk/junk" && within 30 is_stored
+ok 'the lines are stored once there is room'
+
+is_refused() { ! wafer run -q --detach --hold true >/dev/null 2>&1; }
+fill() { cat /dev/zero >>"$disk/junk" 2>/dev/null; }
+within 30 run 0 run -q true && id=$(start sh -c 'echo $$ >pid; exec sleep 999') && within 30 test -s pid && { fill || :; } &&
+    within 120 is_refused && run 0 down --yes && is_gone "$(cat pid)" && rm "$disk/junk" && run 0 up && within 30 runs_attempt "$id" 2
+ok 'with a full journal, down stops the jobs and the controller'
+is_stuck() {
+    for verb in stop start; do wafer --timeout 1s queue $verb wafer >/dev/null 2>&1; done
+    wafer --timeout 1s ls 2>&1 | grep -q 'requests fail'
+}
+run 0 cancel --now "$id" && run 0 up && prlimit --pid "$(sed -n 's/.*running as process //p' "$folder/out")" --fsize=4096: &&
+    within 60 is_stuck && run 0 down --yes && err_has 'disk is full'
+ok 'down also works when the journal cannot be written at all'
+
+# Only the vault and one output directory are under the quota. On btrfs, a process can get SIGBUS when it changes a
+# mapped file there, as SQLite does.
+if ! { truncate -s 4G image && mkfs.btrfs -q image && mount -o loop image "$folder/work/btrfs" -m; } >/dev/null 2>&1; then
+    true
+    ok 'a quota # SKIP requires btrfs-progs and a loop device'
+    finish
+    exit
+fi
+btrfs -q subvolume create btrfs/home && btrfs quota enable btrfs && btrfs -q quota rescan -w btrfs && btrfs qgroup limit 100M btrfs/home &&
+    chmod 700 btrfs/home && rm -rf "$disk"/* "$folder"/config/waferd && mount -o remount,size=4g "$disk" && run 0 up && run 0 down &&
+    vault=$(echo "$disk"/state/waferd/*/vault) && mkdir -m 700 btrfs/home/vault && cp -a "$vault"/. btrfs/home/vault &&
+    mount --bind btrfs/home/vault "$vault" || exit 99
+is_lowered() { [ "$(wafer -o json quota show | jq '.items[0].storage_max_bytes < 50 * 1048576')" = true ]; }
+run 0 up && ! is_lowered &&
+    for i in $(seq 12); do start --name sweep --output-dir "sweep-$i" sh -c './saves 12M; sleep 0.6' >/dev/null; done && run 0 wait --name sweep &&
+    within 30 is_lowered && grep -q 'the vault is limited to' "$disk"/state/waferd/*/waferd.log
+ok 'a backup that exceeds the quota lowers the limit, and all jobs succeed'
+has_room() { head -c 30M /dev/zero >btrfs/home/mine 2>/dev/null; }
+within 30 has_room && rm btrfs/home/mine && run 0 run -q --output-dir later ./saves 12M && has_verified "$(last_job)" 0
+ok 'the user can write to the disk again, and later backups are stored'
+is_empty() { [ -z "$(find "$disk"/state/waferd/*/vault/ckpt -type f)" ]; }
+run 0 data delete --yes --mine && within 30 is_empty && run 0 down && run 0 up && run 0 run -q --output-dir large ./saves 50M &&
+    id=$(start --output-dir btrfs/home/out ./saves 60M) && ends 0 "$id" && has_event "$id" 'is full (quota); the vault holds 50 MiB'
+ok 'a program whose own save exceeds the quota is retried, and gets the space of the backups'
+finish
