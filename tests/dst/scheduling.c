@@ -250,7 +250,7 @@ static void check_extension(struct audit *audit, const struct commitments *befor
 /* ---- I32 ---- */
 
 /* The directories are those of programs.c, which the letter after the slash tells apart. */
-static char directory_of(const struct job *job)
+static int directory_of(const struct job *job)
 {
     const Wafer__JobSpec *spec = job->spec->message;
 

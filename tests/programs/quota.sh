@@ -58,7 +58,7 @@ if ! { truncate -s 4G image && mkfs.btrfs -q image && mount -o loop image "$fold
     exit
 fi
 btrfs -q subvolume create btrfs/home && btrfs quota enable btrfs && btrfs -q quota rescan -w btrfs && btrfs qgroup limit 100M btrfs/home &&
-    chmod 700 btrfs/home && rm -rf "$disk"/* "$folder"/config/waferd && mount -o remount,size=4g "$disk" && run 0 up && run 0 down &&
+    chmod 700 btrfs/home && rm -rf "${disk:?}"/* "$folder"/config/waferd && mount -o remount,size=4g "$disk" && run 0 up && run 0 down &&
     vault=$(echo "$disk"/state/waferd/*/vault) && mkdir -m 700 btrfs/home/vault && cp -a "$vault"/. btrfs/home/vault &&
     mount --bind btrfs/home/vault "$vault" || exit 99
 is_lowered() { [ "$(wafer -o json quota show | jq '.items[0].storage_max_bytes < 50 * 1048576')" = true ]; }
