@@ -266,11 +266,13 @@ static const Wafer__Queue *queue_with_features(const struct command *command,
 static void note_absent_gpu(const struct command *command, const Wafer__QueueList *queues,
                             const Wafer__Queue *queue)
 {
+    bool is_quiet = command_has(command, FLAG_QUIET) || /* srun adds nothing to its output */
+                    (command->slurm_name && strcmp(command->slurm_name, "sbatch") != 0);
     bool site_has_gpus = false;
 
     for (size_t i = 0; i < queues->n_items; i++)
         site_has_gpus |= queues->items[i]->gpus && queues->items[i]->systems;
-    if (!site_has_gpus || !isatty(STDERR_FILENO))
+    if (!site_has_gpus || is_quiet || !isatty(STDERR_FILENO))
         return;
     if (!queue)
         queue = find_queue(queues, command_setting(command, SETTING_QUEUE)->value);

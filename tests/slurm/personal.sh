@@ -85,7 +85,7 @@ id=$(sbatch --parsable -H --wrap true) && fails scontrol update "job=$id" "Depen
     state_is "$id" PENDING && scancel "$id"
 ok 'an update to a dependency that has failed does not end the job'
 
-same "$(on_terminal 'srun echo alone' | grep -v 'gets no GPU')" alone &&
+same "$(on_terminal 'srun echo alone')" alone &&
     same "$(on_terminal "salloc -Q srun --pty sh -c 'test -t 0 && echo \$SLURM_STEP_ID'")" 0
 ok 'srun adds nothing to its output on a terminal, and salloc can start a step with a terminal'
 
