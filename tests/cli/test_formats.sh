@@ -43,7 +43,7 @@ END
 ok "-o cols= is a table of keys, however wide"
 
 run list ls -o cols=labels,systems --no-header
-exits 0 && head -n 1 "$folder/out" | grep -qF 'pilot=q1,team=nlp  {"requested":null,"min":null,"allocated":["s0","s1"]}'
+exits 0 && head -n 1 "$folder/out" | grep -qF 'pilot=q1,team=nlp  {"requested":null,"min":null,"allocated":["s0","s1"],"freed":null}'
 ok "a mapping is its pairs, and what is larger is JSON"
 
 WAFER_LS_COLUMNS=name,id run list ls
