@@ -579,6 +579,21 @@ static bool would_try(const struct core *core, const struct pool *pool, const st
            (!job->admitted || preemption_is_urgent(core, job) || !list_is_empty(&core->claims));
 }
 
+/* A job that is already stopping holds its CPUs and memory until it has ended, also on systems
+ * that this job does not take. */
+static bool has_room_now(const struct job *job, const struct group *group)
+{
+    const struct lane_demand demand = entry_demand(&job->entry);
+    int64_t shared[LANE_SHARED], used[LANE_SHARED];
+
+    group_shared(group, shared);
+    group_used(group, used);
+    for (int what = 0; what < LANE_SHARED; what++)
+        if (demand.shared[what] && used[what] + demand.shared[what] > shared[what])
+            return false;
+    return true;
+}
+
 bool preemption_would_start(const struct core *core, struct pool *pool, struct job *job)
 {
     struct decision decision;
@@ -587,8 +602,9 @@ bool preemption_would_start(const struct core *core, struct pool *pool, struct j
         return false;
     free(decision.victims.items);
     /* Only the scheduler gives free systems to a queued job that is not urgent. */
-    bool may_take_free =
-        (!job->admitted || preemption_is_urgent(core, job)) && quotas_have_room(core, job);
+    bool may_take_free = (!job->admitted || preemption_is_urgent(core, job)) &&
+                         quotas_have_room(core, job) &&
+                         (!pool->counted || has_room_now(job, decision.systems[0]->group));
     return decision.start_us == core->now_us && (decision.victims.count || may_take_free);
 }
 
