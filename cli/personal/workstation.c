@@ -46,7 +46,7 @@ static char *name_of(const char *destination)
                             strspn(host, "0123456789.") == length ? length : strcspn(host, ".:/"));
 }
 
-/* Adding a host again detects its GPUs anew, but keeps what earlier commands have set. */
+/* Adding a host a second time detects its GPUs again, but keeps what earlier commands have set. */
 static void keep_settings(const Wafer__Site *site, Wafer__SshHost *host)
 {
     for (size_t i = 0; i < site->n_ssh_hosts; i++) {
