@@ -7,7 +7,7 @@
 . "$top_srcdir/tests/peers/slurm.sh"
 { slurm_is_installed && [ ! -e /run/waferd/waferd.sock ]; } ||
     { echo '# Slurm is missing, or this host has a controller: mixed_host_vs_slurm is skipped' >&2 && exit; }
-. "$top_srcdir/tests/programs/shared_host_lib.sh"
+. "$top_srcdir/tests/personal/shared_host_lib.sh"
 { shared_host_slurm '' && shared_host_up; } >&2 || exit
 
 # Each line is SECONDS CPUS GIB GPUS. 15% of the jobs have one GPU and four CPUs.

@@ -4,20 +4,16 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/outputs.sh tests/pr
   tests/programs/checkpoints.sh tests/programs/run.sh tests/programs/encryption.sh tests/programs/moves.sh \
   tests/programs/series.sh tests/programs/provenance.sh tests/programs/differential.sh \
   tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
-  tests/programs/personal_laptop.sh tests/programs/fetch.sh \
-  tests/programs/personal_hosts.sh tests/programs/personal_repair.sh \
-  tests/programs/personal.sh tests/programs/shared_host.sh \
-  tests/programs/portable.sh tests/programs/no_mounts.sh tests/programs/portable_slurm.sh tests/programs/crowd.sh tests/programs/environment.sh \
+  tests/programs/fetch.sh \
+  tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
-  tests/programs/foreign_gpus.sh tests/programs/gpu_choice.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
   tests/programs/in_place.sh tests/programs/differential_vault.sh \
-  tests/programs/reclaim.sh tests/programs/full_disk.sh tests/programs/reuse.sh \
-  tests/programs/handover.sh tests/programs/quota.sh \
+  tests/programs/reuse.sh \
+  tests/programs/handover.sh \
   tests/programs/outage.sh tests/programs/power_cut.sh tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh tests/programs/disks.sh
-EXTRA_DIST += tests/programs/shared_host_lib.sh tests/bench/mixed_host.sh
 EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/programs/differential.py \
   tests/programs/differential_disk.py tests/programs/differential_vault.py \
   tests/programs/generated.py tests/programs/s3_proxy.py tests/peers/nvidia-smi tests/peers/broken_host.c \
   tests/peers/machine.sh tests/peers/without_syscall.py tests/programs/crowd.py tests/peers/p384.cnf \
-  tests/peers/minio.sh tests/service/isolation.sh tests/bench/personal.sh
+  tests/peers/minio.sh tests/service/isolation.sh

@@ -2,7 +2,7 @@
 # The same submissions start as many jobs under Waferd as on one node of a real Slurm.
 # Only the last submission of a mix does not fit, so the order of the queue leaves no choice.
 # shellcheck disable=SC1091,SC2154,SC2086 # the libraries have the variables; options are split
-. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/shared_host_lib.sh"
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/personal/shared_host_lib.sh"
 shared_host_slurm 'SchedulerParameters=batch_sched_delay=0,sched_interval=1' && shared_host_up
 ok 'both describe a host with 64 CPUs, 250 GiB and four GPUs'
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # CPUs, memory and fractions of a GPU under `wafer up`.
 # shellcheck disable=SC1091,SC2154,SC2016 # the libraries have the variables; jobs expand their own
-. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/shared_host_lib.sh"
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/personal/shared_host_lib.sh"
 out_is() { same "$(cat "$folder/out")" "$1"; }
 have_started() { same "$(wafer -o json ls | jq '[.items[] | select(.state != "PENDING")] | length')" "$1"; }
 host() { wafer -o json system ls | jq -r ".hosts[0] | $1"; }

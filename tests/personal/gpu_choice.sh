@@ -2,7 +2,7 @@
 # Which GPU a job gets under `wafer up`: beside a desktop, a colleague or other fractions, by model
 # or host, and as a MIG instance or an AMD GPU.
 # shellcheck disable=SC1091,SC2154,SC2016,SC2030,SC2031 # the libraries have the variables; jobs expand their own
-. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/shared_host_lib.sh"
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/personal/shared_host_lib.sh"
 unset CUDA_VISIBLE_DEVICES
 export WAFER_RUN_HEALTH_INTERVAL=1s
 gpus() { wafer -o json system ls | jq -r "[.items[] | select(.pool == \"gpu\") | $1] | join(\" \")"; }
