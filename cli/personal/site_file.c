@@ -101,7 +101,7 @@ static uint64_t storage_limit_mib(const char *directory)
 
     if (statvfs(directory, &status) < 0 || status.f_blocks == 0)
         return STORAGE_MAX_MIB;
-    uint64_t mib = ((uint64_t)status.f_bavail * status.f_frsize >> 21) + 1;
+    uint64_t mib = (disk_free_bytes(&status) >> 21) + 1;
     return mib > STORAGE_MAX_MIB ? STORAGE_MAX_MIB : mib > 1024 ? mib / 1024 * 1024 : mib;
 }
 

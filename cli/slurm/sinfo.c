@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/keyword.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "cli/slurm/layout.h"
 #include "cli/slurm/node_fields.h"
 #include "cli/slurm/slurm.h"
@@ -190,20 +191,15 @@ static int check_order(const struct sinfo *self)
 
 /* ---- the table ---- */
 
-static size_t wider(size_t width, size_t other)
-{
-    return width > other ? width : other;
-}
-
 /* Slurm's own formats, whose columns of names are as wide as the longest. */
 static char *usual_format(const struct sinfo *self)
 {
     size_t partition = strlen("PARTITION"), node = strlen("NODELIST");
 
     for (size_t i = 0; i < self->partitions.count; i++)
-        partition = wider(partition, strlen(self->partitions.items[i]->name) + 1);
+        partition = max_u64(partition, strlen(self->partitions.items[i]->name) + 1);
     for (size_t i = 0; i < self->selection.node_count; i++)
-        node = wider(node, strlen(self->selection.nodes[i].name));
+        node = max_u64(node, strlen(self->selection.nodes[i].name));
     if (self->is_by_node && !self->is_summary)
         return text_format("%%%zuN %%.6D %%.%zuP %s", node + self->is_long, partition,
                            self->is_long ? "%.11T %4c %.8z %.6m %.8d %.6w %.8f %20E" : "%6t");

@@ -3,14 +3,10 @@
 #include <inttypes.h>
 
 #include "base/duration.h"
+#include "base/minmax.h"
 
 #define HANG_LEAST_US (10 * MINUTE_US)
 #define HANG_GAPS     10
-
-static int64_t latest(int64_t a_us, int64_t b_us)
-{
-    return a_us > b_us ? a_us : b_us;
-}
 
 /* Whether the alert is raised for the first time. */
 static bool is_first(struct job_log *job_log, enum alert alert)
@@ -57,9 +53,9 @@ int64_t alerts_check_hang(const struct progress *progress, struct job_log *job_l
                           int64_t blocked_us, int64_t now_us)
 {
     const Wafer__Limit *timeout = job_log->attempt->spec->program->hang_timeout;
-    int64_t idle_us = now_us - latest(progress->reported_us, blocked_us);
-    int64_t silent_us = now_us - latest(job_log->printed_us, blocked_us);
-    int64_t limit_us = latest(HANG_LEAST_US, HANG_GAPS * progress->longest_gap_us);
+    int64_t idle_us = now_us - max_i64(progress->reported_us, blocked_us);
+    int64_t silent_us = now_us - max_i64(job_log->printed_us, blocked_us);
+    int64_t limit_us = max_i64(HANG_LEAST_US, HANG_GAPS * progress->longest_gap_us);
 
     if (job_log->attempt->first_rank > 0)
         return 0;

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "io/system.h"
 
 enum { PROBE_BYTES = 1 << 20 };
 
@@ -29,7 +30,7 @@ static const char *shortage_of(const char *directory, uint64_t save_bytes)
         return NULL;
     if (disk.f_files && !disk.f_favail)
         return "has no free inodes";
-    if (disk.f_blocks && (uint64_t)disk.f_bavail * disk.f_frsize < save_bytes + PROBE_BYTES)
+    if (disk.f_blocks && disk_free_bytes(&disk) < save_bytes + PROBE_BYTES)
         return "is full";
     return is_over_quota(directory) ? "is full (quota)" : NULL;
 }

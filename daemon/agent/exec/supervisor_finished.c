@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "exec/supervisor_state.h"
+#include "io/system.h"
 #include "model/message.h"
 
 #define QUICK_BACKUP_US (SECOND_US / 10) /* a shorter one is not worth a journal record */
@@ -22,7 +23,7 @@ static bool leaves_room(const struct supervisor *self)
     index_foreach (&tree->files, file)
         bytes += file->bytes;
     return statvfs(self->attempt->scratch_dir, &disk) == 0 &&
-           bytes <= (uint64_t)disk.f_bavail * disk.f_frsize / PRIVATE_DISK_FRACTION;
+           bytes <= disk_free_bytes(&disk) / PRIVATE_DISK_FRACTION;
 }
 
 static bool has_exited_with_zero(const struct supervisor *self)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "base/minmax.h"
 #include "exec/alerts.h"
 #include "exec/serving.h"
 #include "exec/supervisor_state.h"
@@ -14,11 +15,6 @@
 #define STOPPED_US  (10 * SECOND_US)
 #define SAMPLES_MAX 800 /* they must fit in CHANNEL_MESSAGE_BYTES */
 
-static int64_t latest(int64_t a_us, int64_t b_us)
-{
-    return a_us > b_us ? a_us : b_us;
-}
-
 /* For how long the program has hung; 0: it has not. */
 static int64_t stalled_us(struct supervisor *self, int64_t now_us)
 {
@@ -28,7 +24,7 @@ static int64_t stalled_us(struct supervisor *self, int64_t now_us)
         return 0;
     for (uint32_t i = 0; i < self->ranks.count; i++) {
         int64_t since_us = self->ranks.items[i].stopped_us;
-        if (since_us && now_us - latest(since_us, self->blocked_us) > STOPPED_US)
+        if (since_us && now_us - max_i64(since_us, self->blocked_us) > STOPPED_US)
             return now_us - since_us;
     }
     return alerts_check_hang(&self->progress, &self->job_log, self->blocked_us, now_us);

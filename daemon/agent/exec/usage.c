@@ -15,6 +15,7 @@
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "exec/isolation/helpers.h"
 #include "exec/job_log.h"
 #include "exec/tasks.h"
@@ -86,11 +87,6 @@ static void add_process(pid_t pid, uint64_t *cpu_ms, uint64_t *memory_bytes)
     }
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t cpu_ms_of(const struct rusage *times)
 {
     return (uint64_t)((times->ru_utime.tv_sec + times->ru_stime.tv_sec) * 1000 +
@@ -138,9 +134,9 @@ static void sample(struct usage *usage, int64_t now_us, bool has_processes)
     use->run_ms = (uint64_t)(now_us - usage->started_us) / 1000;
     if (tasks_step_count() > use->srun_steps)
         SET(use, srun_steps, tasks_step_count());
-    use->cpu_ms = larger(use->cpu_ms, cpu_ms);
+    use->cpu_ms = max_u64(use->cpu_ms, cpu_ms);
     use->peak_memory_bytes =
-        larger(use->peak_memory_bytes, larger(memory_bytes, (uint64_t)reaped.ru_maxrss << 10));
+        max_u64(use->peak_memory_bytes, max_u64(memory_bytes, (uint64_t)reaped.ru_maxrss << 10));
     if (cgroup && !usage->excess)
         check_cgroup(usage);
 }
@@ -152,7 +148,7 @@ static uint64_t program_cpu_ms(const struct usage *usage)
 
     getrusage(RUSAGE_SELF, &own);
     uint64_t own_ms = usage->attempt->limits.cgroup ? cpu_ms_of(&own) : 0;
-    return larger(usage->use.cpu_ms, own_ms) - own_ms;
+    return max_u64(usage->use.cpu_ms, own_ms) - own_ms;
 }
 
 /* A job that reserves no CPUs, as most GPU jobs do, has made no promise. */
@@ -164,7 +160,7 @@ char *usage_judge_cpus(struct usage *usage, uint64_t cpu_ms)
 
     if (!reserved || usage->cpus.has_warned || period_ms < CPU_PERIOD_MS)
         return NULL;
-    uint64_t percent = (larger(cpu_ms, usage->cpus.cpu_ms) - usage->cpus.cpu_ms) * 100 / period_ms;
+    uint64_t percent = (max_u64(cpu_ms, usage->cpus.cpu_ms) - usage->cpus.cpu_ms) * 100 / period_ms;
     usage->cpus.run_ms = usage->use.run_ms;
     usage->cpus.cpu_ms = cpu_ms;
     usage->cpus.has_warned = percent > (uint64_t)reserved * CPU_EXCESS_PERCENT;
@@ -239,10 +235,10 @@ static void check_scratch(struct usage *usage, int64_t now_us)
     struct statvfs disk = { .f_bavail = 0 };
 
     statvfs(usage->attempt->scratch_dir, &disk);
-    uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
-    uint64_t growth = larger(usage->disk.free_bytes, free_bytes) - free_bytes;
+    uint64_t free_bytes = disk_free_bytes(&disk);
+    uint64_t growth = max_u64(usage->disk.free_bytes, free_bytes) - free_bytes;
     usage->disk.free_bytes = free_bytes;
-    usage->disk.room_bytes = larger(usage->disk.room_bytes, growth) - growth;
+    usage->disk.room_bytes = max_u64(usage->disk.room_bytes, growth) - growth;
     if (now_us >= (usage->disk.room_bytes ? usage->disk.walk_us : usage->disk.rest_us)) {
         int64_t began_us = boottime_us();
         measure_scratch(usage);
@@ -334,7 +330,7 @@ void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
         if (!gpus[i]->has_memory_mib)
             continue;
         SET(use, peak_gpu_memory_bytes,
-            larger(use->peak_gpu_memory_bytes, gpus[i]->memory_mib << 20));
+            max_u64(use->peak_gpu_memory_bytes, gpus[i]->memory_mib << 20));
         idle += gpus[i]->memory_mib < IDLE_GPU_MIB;
     }
     if (usage->gpu_samples)

@@ -1,6 +1,7 @@
 #include "replica/health.h"
 
 #include "base/duration.h"
+#include "base/minmax.h"
 
 /* A short --stall-timeout shortens the first three. */
 #define QUIET_US   (15 * SECOND_US) /* without progress until a test, and again until TESTING */
@@ -9,25 +10,15 @@
 #define HOLD_US    (2 * SECOND_US)  /* after a failed request, until TESTING */
 #define RETEST_US  (SECOND_US / 2)
 
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t latest(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static int64_t quiet_us(const struct health *self)
 {
-    return least(QUIET_US, self->stall_us / 4);
+    return min_i64(QUIET_US, self->stall_us / 4);
 }
 
 static bool is_broken(const struct health *self)
 {
     return self->failing_us &&
-           self->failed_us - self->failing_us >= least(FAILING_US, self->stall_us);
+           self->failed_us - self->failing_us >= min_i64(FAILING_US, self->stall_us);
 }
 
 void health_reset(struct health *self, int64_t now_us)
@@ -61,12 +52,12 @@ void health_begin_test(struct health *self, int64_t now_us)
  * sends nothing during a long prompt, and no server does before the end of a whole response. */
 bool health_test_has_expired(const struct health *self, int64_t now_us)
 {
-    int64_t silent_since_us = latest(self->test_us, self->progress_us);
-    int64_t answer_us = least(ANSWER_US, self->stall_us);
+    int64_t silent_since_us = max_i64(self->test_us, self->progress_us);
+    int64_t answer_us = min_i64(ANSWER_US, self->stall_us);
 
     if (now_us - silent_since_us >= self->stall_us + answer_us)
         return true;
-    return !self->open && now_us - latest(silent_since_us, self->request_end_us) >= answer_us;
+    return !self->open && now_us - max_i64(silent_since_us, self->request_end_us) >= answer_us;
 }
 
 void health_end_test(struct health *self, bool has_passed, int64_t now_us)
@@ -87,7 +78,7 @@ Wafer__ReplicaEndpoint__Health health_state(const struct health *self, int64_t n
 {
     bool is_suspect = self->suspect_us && now_us - self->suspect_us >= HOLD_US;
     bool is_silent =
-        self->test_us && now_us - latest(self->test_us, self->progress_us) >= quiet_us(self);
+        self->test_us && now_us - max_i64(self->test_us, self->progress_us) >= quiet_us(self);
 
     if (self->failing_us)
         return is_broken(self) ? HEALTH(BROKEN) : HEALTH(FAILING);

@@ -114,11 +114,9 @@ int limits_apply(struct attempt *attempt, const char *work, struct diag *diag)
     struct statvfs disk;
 
     if (statvfs(work, &disk) == 0 && disk.f_blocks)
-        limits->scratch_bytes =
-            share_bytes(launch, settings->scratch, (uint64_t)disk.f_bavail * disk.f_frsize);
+        limits->scratch_bytes = share_bytes(launch, settings->scratch, disk_free_bytes(&disk));
     if (fstatvfs(attempt->spool[SPOOL_LOG], &disk) == 0 && disk.f_blocks)
-        limits->log_bytes =
-            share_bytes(launch, settings->logs, (uint64_t)disk.f_bavail * disk.f_frsize);
+        limits->log_bytes = share_bytes(launch, settings->logs, disk_free_bytes(&disk));
     if (settings->has_private_shm && geteuid() == 0 && !make_shm_private())
         return diag_fail(diag, -errno, "cannot mount a private /dev/shm: %s", strerror(errno));
     if (!limits_are_supported(attempt->cgroup))

@@ -15,6 +15,7 @@ libbase_a_SOURCES = \
   daemon/common/base/ids.c daemon/common/base/ids.h \
   daemon/common/base/keyword.c daemon/common/base/keyword.h \
   daemon/common/base/later.h \
+  daemon/common/base/minmax.h \
   daemon/common/base/list.h \
   daemon/common/base/map.c daemon/common/base/map.h \
   daemon/common/base/memory.c daemon/common/base/memory.h \

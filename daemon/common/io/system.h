@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/statvfs.h>
 
 /* The text of a small file, or "" if it cannot be read. The caller frees it. */
 char *text_of_file(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -12,6 +13,12 @@ uint64_t number_after(const char *text, const char *key);
 
 /* Like du. `skipped` is an entry of `path` that does not count, or "". */
 uint64_t disk_usage_bytes(const char *path, const char *skipped);
+
+/* The space that an ordinary user may still use. It does not reflect a quota. */
+static inline uint64_t disk_free_bytes(const struct statvfs *disk)
+{
+    return (uint64_t)disk->f_bavail * disk->f_frsize;
+}
 
 /* Whether `path` is on a type of file system that only one machine can mount at a time. */
 bool is_on_local_disk(const char *path);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "model/file_index.h"
 #include "vault/directory.h"
 #include "vault/envelope.h"
@@ -55,11 +56,6 @@ void content_closep(struct content *content)
 }
 
 /* --- records --- */
-
-static size_t smaller(uint64_t a, size_t b)
-{
-    return a < b ? (size_t)a : b;
-}
 
 struct associated {
     uint64_t identity[CONTENT_IDENTITY_WORDS], offset;
@@ -205,7 +201,7 @@ static int append_records(struct content *content, enum space_use use, const uin
         return -errno;
     buffer_clear(records);
     for (size_t done = 0; done < length; done += CONTENT_RECORD_BYTES) {
-        size_t take = smaller(length - done, CONTENT_RECORD_BYTES);
+        size_t take = min_u64(length - done, CONTENT_RECORD_BYTES);
         record_encrypt(content, content->bytes + done, text + done, take,
                        is_last && done + take == length,
                        buffer_reserve(records, take + CONTENT_RECORD_OVERHEAD));
@@ -243,10 +239,10 @@ int content_read(struct content *content, uint64_t offset, void *bytes, size_t l
 
     for (size_t done = 0; r == 0 && done < length;) {
         size_t size = content->is_log ? record_length(buffer_data(&content->stored) + position)
-                                      : smaller(content->bytes - first, CONTENT_RECORD_BYTES);
+                                      : min_u64(content->bytes - first, CONTENT_RECORD_BYTES);
         uint64_t from = offset + done - first;
         if (from < size) {
-            size_t take = smaller(size - from, length - done);
+            size_t take = min_u64(size - from, length - done);
             r = record_decrypt(content, position, first, size, text);
             if (r == 0)
                 memcpy((uint8_t *)bytes + done, text + from, take);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <sys/statvfs.h>
 
+#include "io/system.h"
 #include "vault/directory.h"
 
 enum { MARGIN_MIN_BYTES = 12 << 20, MARGIN_MAX_BYTES = 256 << 20, PIECE_BYTES = 1 << 20 };
@@ -26,7 +27,7 @@ bool space_room(int fd, enum space_use use, uint64_t *ret_room_bytes, uint64_t *
     if (fstatvfs(fd, &status) < 0 || status.f_blocks == 0)
         return false;
     *ret_total_bytes = (uint64_t)status.f_blocks * status.f_frsize;
-    uint64_t free_bytes = (uint64_t)status.f_bavail * status.f_frsize;
+    uint64_t free_bytes = disk_free_bytes(&status);
     uint64_t margin = margin_bytes(use, *ret_total_bytes);
     bool has_inodes = status.f_files == 0 ||
                       status.f_favail > (use == SPACE_LOG ? LOG_INODES : CHECKPOINT_INODES);

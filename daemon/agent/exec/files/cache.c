@@ -184,7 +184,7 @@ static bool has_room(const char *path, uint64_t bytes, uint64_t room_bytes)
     struct statvfs system;
 
     return statvfs(path, &system) < 0 || !system.f_blocks ||
-           (uint64_t)system.f_bavail * system.f_frsize >= 2 * bytes + room_bytes + MARGIN_BYTES;
+           disk_free_bytes(&system) >= 2 * bytes + room_bytes + MARGIN_BYTES;
 }
 
 static bool may_copy(const struct tree *tree, uint64_t bytes, uint64_t room_bytes)

@@ -14,6 +14,7 @@
 #include "exec/files/resume_in_place.h"
 #include "exec/files/workdir.h"
 #include "io/files.h"
+#include "io/system.h"
 #include "model/message.h"
 
 enum { REWRITTEN_BYTES_MAX = 64 << 20, CLOCK_TICK_US = 11000 };
@@ -190,9 +191,8 @@ static uint64_t free_bytes_of(const struct tree *tree)
 {
     struct statvfs system;
 
-    return statvfs(tree->root, &system) == 0 && system.f_blocks
-               ? (uint64_t)system.f_bavail * system.f_frsize
-               : UINT64_MAX;
+    return statvfs(tree->root, &system) == 0 && system.f_blocks ? disk_free_bytes(&system)
+                                                                : UINT64_MAX;
 }
 
 static struct restart describe_restart(const struct job_files *job_files)

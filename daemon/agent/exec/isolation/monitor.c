@@ -169,8 +169,7 @@ static const char *scratch_fault(const struct host_settings *settings, const cha
         return NULL;
     if (disk.f_flag & ST_RDONLY)
         return "the scratch file system is read-only";
-    return (uint64_t)disk.f_bavail * disk.f_frsize < SCRATCH_FREE_BYTES ||
-                   (disk.f_files && !disk.f_favail)
+    return disk_free_bytes(&disk) < SCRATCH_FREE_BYTES || (disk.f_files && !disk.f_favail)
                ? "the scratch file system is full"
                : NULL;
 }

@@ -2,6 +2,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "base/size.h"
 #include "core/job/storing.h"
 #include "core/placement/schedule.h"
@@ -14,11 +15,6 @@ enum { MIB_BITS = 20 };
 struct amounts {
     int64_t cpus, memory_mib;
 };
-
-static int64_t least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static bool is_exclusive(const Wafer__JobSpec *spec)
 {
@@ -43,8 +39,8 @@ static struct amounts limited(struct amounts request, const struct host *host)
 
     if (!group->cpus)
         return request;
-    return (struct amounts){ least(request.cpus, group->cpus),
-                             least(request.memory_mib, group->host_memory_mib) };
+    return (struct amounts){ min_i64(request.cpus, group->cpus),
+                             min_i64(request.memory_mib, group->host_memory_mib) };
 }
 
 /* Orders the results of limited() for one request. */
@@ -64,7 +60,7 @@ static struct amounts fitted(const struct pool *pool, struct amounts request, ui
 
     for (size_t i = 0; i < core->host_count; i++) {
         const struct host *host = core->hosts[i];
-        uint32_t here = (uint32_t)least(host->supply[index].known, systems);
+        uint32_t here = (uint32_t)min_i64(host->supply[index].known, systems);
         struct amounts part =
             host->groups[0].supply[index].known ? limited(request, host) : request;
         if (here > best_systems || (here == best_systems && size_of(part) > size_of(best))) {
@@ -92,7 +88,8 @@ static struct amounts demand_of(const struct core *core, const struct job *job)
     demand = fitted(pool, demand, systems);
     if (first)
         demand = limited(demand, first->host);
-    return (struct amounts){ least(demand.cpus, UINT16_MAX), least(demand.memory_mib, UINT32_MAX) };
+    return (struct amounts){ min_i64(demand.cpus, UINT16_MAX),
+                             min_i64(demand.memory_mib, UINT32_MAX) };
 }
 
 bool capacity_fits_host(const struct core *core, const struct job *job, const struct host *host)
@@ -249,7 +246,7 @@ void capacity_view_job(const struct core *core, const struct job *job, Wafer__Jo
     if (amounts.cpus)
         SET(view, cpus, (uint32_t)amounts.cpus);
     if (amounts.memory_mib)
-        SET(view, memory_bytes, least(amounts.memory_mib, UINT32_MAX) << MIB_BITS);
+        SET(view, memory_bytes, min_i64(amounts.memory_mib, UINT32_MAX) << MIB_BITS);
     if (program && program->gpu_fraction)
         view->gpu_fraction = view_decimal(program->gpu_fraction->micro);
 }

@@ -4,6 +4,7 @@
 
 #include "base/later.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "core/explain/forecast.h"
 #include "core/placement/claims.h"
 #include "core/placement/places.h"
@@ -12,16 +13,6 @@
 #include "core/state/state.h"
 
 enum { CHECKED_JOBS = 1000 }; /* from the head of a queue */
-
-static int64_t min_us(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t max_us(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* ---- in the pool ---- */
 
@@ -84,7 +75,7 @@ static bool delays_in_pool(struct comparison *comparison, const struct pool *poo
         /* An existing reservation must keep its time and host: replanning may not find another. */
         bool is_fixed = !comparison->replans && entry->planned_us < INT64_MAX &&
                         lanes_fit(&comparison->before, &held, entry->domain,
-                                  max_us(now_us, entry->planned_us), &before);
+                                  max_i64(now_us, entry->planned_us), &before);
         if (!is_fixed && !lanes_find(&comparison->before, &demand, now_us,
                                      reservations ? INT64_MAX : now_us + 1, &before))
             continue;
@@ -117,7 +108,7 @@ static bool collides(struct profile *room, const struct loan *loan, const struct
                      int64_t start_us)
 {
     int64_t end_us = later_us(start_us, lender->entry.limit_us);
-    int64_t from_us = max_us(start_us, loan->from_us), until_us = min_us(end_us, loan->until_us);
+    int64_t from_us = max_i64(start_us, loan->from_us), until_us = min_i64(end_us, loan->until_us);
 
     if (start_us >= PROFILE_ENDLESS_US || from_us >= until_us)
         return false;
@@ -135,7 +126,7 @@ static int64_t counts_from_us(const struct core *core, const struct quota *quota
 
     for (size_t i = 0, count = sharing_quota_mates(core, holder, quota, mates); i < count; i++)
         if (mates[i] != loan->job && mates[i]->state.id < holder->state.id)
-            from_us = max_us(from_us, loan->ends->of(loan->ends->userdata, mates[i]));
+            from_us = max_i64(from_us, loan->ends->of(loan->ends->userdata, mates[i]));
     return from_us;
 }
 
@@ -274,8 +265,8 @@ static int64_t end_if_extended(const void *userdata, const struct job *job)
 
     if (!is_meant || !job_has_systems(job) || job->state.state == WAFER__JOB__STATE__STOPPING)
         return job->entry.end_us;
-    return min_us(extension->limit_us ? later_us(origin_us(job), extension->limit_us) : INT64_MAX,
-                  extension->deadline_us);
+    return min_i64(extension->limit_us ? later_us(origin_us(job), extension->limit_us) : INT64_MAX,
+                   extension->deadline_us);
 }
 
 static char *window_conflict(const struct core *core, const struct job *job, int64_t end_us)
