@@ -10,6 +10,7 @@ libcli_a_SOURCES = \
   cli/client/list_pages.c cli/client/list_pages.h \
   cli/client/list_poll.c cli/client/list_poll.h \
   cli/client/list_watch.c cli/client/list_watch.h \
+  cli/client/listing.c cli/client/listing.h \
   cli/client/ssh.c cli/client/ssh.h \
   cli/client/submission.c cli/client/submission.h \
   cli/client/sweep.c cli/client/sweep.h \

@@ -5,6 +5,7 @@
 
 #include "base/duration.h"
 #include "base/hint.h"
+#include "cli/client/listing.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -79,7 +80,7 @@ static int list_running(struct connection *connection, const char *host, struct 
 {
     int exit = list_jobs(connection, &ret->jobs);
 
-    if (exit || (exit = controller_systems(connection, &ret->systems)))
+    if (exit || (exit = connection_systems(connection, &ret->systems)))
         return exit;
     Wafer__Job **jobs = ret->jobs->jobs->items;
     for (size_t i = 0; i < ret->jobs->jobs->n_items; i++) {
@@ -241,11 +242,8 @@ static bool is_out_of_space(const struct command *command)
 {
     owned(connection_close) struct connection *connection = NULL;
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
+    Wafer__Request request = listing_queues_request();
 
-    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    request.queue_list = &body;
     return !connection_open(command, &connection) && !connection_send(connection, &request) &&
            !connection_answer(connection, &response) &&
            response->body_case == WAFER__RESPONSE__BODY_ERROR &&

@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/hint.h"
 #include "batch/gres.h"
+#include "cli/client/listing.h"
 #include "cli/client/submission.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
@@ -230,7 +231,7 @@ static int check_forwarding(const struct command *command, struct connection *co
                             const char *pool, Wafer__Target *target)
 {
     owned(response_free) Wafer__Response *list = NULL;
-    int exit = controller_queues(connection, &list);
+    int exit = connection_queues(connection, &list);
 
     for (size_t i = 0; !exit && i < list->queues->n_items; i++) {
         const Wafer__Queue *queue = list->queues->items[i];

@@ -15,6 +15,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/strings.h"
+#include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/personal/session.h"
 #include "cli/personal/site_file.h"
@@ -414,30 +415,10 @@ int controller_stop(const struct command *command, const Wafer__Site *site)
 
 /* ---- systems and queues ---- */
 
-int controller_systems(struct connection *connection, Wafer__Response **ret)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
-
-    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
-    request.system_list = &body;
-    return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), ret);
-}
-
-int controller_queues(struct connection *connection, Wafer__Response **ret)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
-
-    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    request.queue_list = &body;
-    return connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), ret);
-}
-
 int controller_count_jobs(struct connection *connection, int64_t *ret_unfinished)
 {
     owned(response_free) Wafer__Response *list = NULL;
-    int exit = controller_queues(connection, &list);
+    int exit = connection_queues(connection, &list);
 
     *ret_unfinished = 0;
     for (size_t i = 0; !exit && i < list->queues->n_items; i++) {
@@ -450,7 +431,7 @@ int controller_count_jobs(struct connection *connection, int64_t *ret_unfinished
 int controller_set_queues(struct connection *connection, bool stopped)
 {
     owned(response_free) Wafer__Response *list = NULL;
-    int exit = controller_queues(connection, &list);
+    int exit = connection_queues(connection, &list);
 
     for (size_t i = 0; !exit && i < list->queues->n_items; i++) {
         const Wafer__Queue *queue = list->queues->items[i];

@@ -33,8 +33,6 @@ void controller_warn_of_logout(const struct command *command, const Wafer__Site 
 /* Print the last lines of a log in the state directory as errors. */
 void controller_print_log(const struct command *command, const Wafer__Site *site, const char *name);
 
-int controller_systems(struct connection *connection, Wafer__Response **ret);
-int controller_queues(struct connection *connection, Wafer__Response **ret);
 int controller_count_jobs(struct connection *connection, int64_t *ret_unfinished);
 /* Stop the open queues with DOWN_REASON, or start those that have it. */
 int controller_set_queues(struct connection *connection, bool stopped);

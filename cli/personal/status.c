@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/personal/controller.h"
 #include "cli/view/page.h"
@@ -133,8 +134,8 @@ static const char *find_undecided(const Wafer__Site *site, const struct status *
 static int read_status(struct connection *connection, struct status *ret)
 {
     status_done(ret);
-    int exit = controller_systems(connection, &ret->systems);
-    return exit ? exit : controller_queues(connection, &ret->queues);
+    int exit = connection_systems(connection, &ret->systems);
+    return exit ? exit : connection_queues(connection, &ret->queues);
 }
 
 int status_await(const struct command *command, const Wafer__Site *site, const char *added,

@@ -7,6 +7,7 @@
 #include "base/digest.h"
 #include "base/hint.h"
 #include "base/memory.h"
+#include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/personal/controller.h"
 #include "cli/personal/device_pools.h"
@@ -334,7 +335,7 @@ static int remove_systems(struct connection *connection, char *name)
     owned(response_free) Wafer__Response *list = NULL, *response = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SystemRemoveRequest body = WAFER__SYSTEM_REMOVE_REQUEST__INIT;
-    int exit = controller_systems(connection, &list);
+    int exit = connection_systems(connection, &list);
 
     for (size_t i = 0; !exit && i < list->systems->n_items; i++)
         if (strcmp(list->systems->items[i]->host, name) == 0)

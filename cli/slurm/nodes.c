@@ -6,6 +6,7 @@
 
 #include "base/hostlist.h"
 #include "base/memory.h"
+#include "cli/client/listing.h"
 #include "cli/slurm/fields.h"
 #include "cli/slurm/layout.h"
 #include "cli/slurm/slurm.h"
@@ -13,11 +14,8 @@
 
 int partitions_read(struct selection *selection, struct partitions *ret)
 {
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
+    Wafer__Request request = listing_queues_request();
 
-    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    request.queue_list = &body;
     if (selection_call(selection, &request, WAFER__RESPONSE__BODY_QUEUES, &ret->response))
         return EXIT_FAILURE;
     ret->items = ret->response->queues->items;

@@ -8,6 +8,7 @@
 #include "base/hostlist.h"
 #include "base/sort.h"
 #include "batch/batch_script.h"
+#include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/slurm/slurm.h"
 #include "cli/slurm/states.h"
@@ -261,11 +262,8 @@ static bool is_wanted(const struct node *node, const struct strings *wanted)
 int selection_fetch_nodes(struct selection *selection)
 {
     const struct strings *wanted = &selection->hosts;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
+    Wafer__Request request = listing_systems_request();
 
-    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
-    request.system_list = &body;
     if (selection_call(selection, &request, WAFER__RESPONSE__BODY_SYSTEMS, &selection->systems))
         return EXIT_FAILURE;
     const Wafer__SystemList *systems = selection->systems->systems;

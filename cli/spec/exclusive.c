@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
+#include "cli/client/listing.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "model/program_resources.h"
@@ -13,27 +14,6 @@
 static bool is_exclusive(const Wafer__JobSpec *spec)
 {
     return spec->program && spec->program->batch && spec->program->batch->exclusive;
-}
-
-/* `*ret` stays NULL if the controller refuses, as in the next function. */
-static int list_systems(const struct command *command, Wafer__Response **ret)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
-
-    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
-    request.system_list = &body;
-    return connection_try(command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), ret);
-}
-
-static int list_queues(const struct command *command, Wafer__Response **ret)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
-
-    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    request.queue_list = &body;
-    return connection_try(command, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), ret);
 }
 
 static bool is_in(const Wafer__System *system, const Wafer__Queue *queue)
@@ -109,7 +89,7 @@ int exclusive_choose_queue(const struct command *command, Wafer__JobSpec *spec,
 {
     owned(response_free) Wafer__Response *response = NULL;
     uint32_t wanted = spec->systems ? spec->systems->count : 1;
-    int exit = is_exclusive(spec) ? list_systems(command, &response) : 0;
+    int exit = is_exclusive(spec) ? listing_systems(command, LISTING_OPTIONAL, &response) : 0;
 
     for (size_t i = 0; response && i < queues->n_items; i++) {
         const Wafer__Queue *other = queues->items[i];
@@ -205,7 +185,8 @@ int exclusive_take_gpus(const struct command *command, Wafer__JobSpec *spec)
     if (!is_exclusive(spec) || !spec->systems || spec->systems->has_min ||
         spec->program->gpu_fraction)
         return 0;
-    if ((exit = list_queues(command, &queues)) || (exit = list_systems(command, &systems)))
+    if ((exit = listing_queues(command, LISTING_OPTIONAL, &queues)) ||
+        (exit = listing_systems(command, LISTING_OPTIONAL, &systems)))
         return exit;
     if (queues && has_fallback_with_devices(spec, queues->queues))
         return 0; /* that pool's hosts have another size */

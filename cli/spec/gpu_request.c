@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "cli/client/connection.h"
+#include "cli/client/listing.h"
 #include "cli/options/command.h"
 #include "cli/options/message.h"
 #include "cli/spec/exclusive.h"
@@ -168,42 +169,17 @@ static int resolve_program(const struct command *command, Wafer__JobSpec *spec,
     return 0;
 }
 
-static int list_queues(const struct command *command, Wafer__Response **ret)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
-
-    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    request.queue_list = &body;
-    return connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), ret);
-}
-
 /* ---- batch scripts ---- */
-
-/* `*ret` stays NULL if the controller refuses. */
-static int try_list_queues(const struct command *command, Wafer__Response **ret)
-{
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
-
-    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    request.queue_list = &body;
-    return connection_try(command, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), ret);
-}
 
 /* The GPUs of the queue's largest node; 0: unknown. Systems of one GPU form a node on one host. */
 static int count_node_gpus(const struct command *command, const Wafer__Queue *queue, uint32_t *ret)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
 
     *ret = queue->gpus == 1 ? 0 : queue->gpus;
     if (queue->gpus != 1)
         return 0;
-    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
-    request.system_list = &body;
-    int exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &response);
+    int exit = listing_systems(command, LISTING_REQUIRED, &response);
     if (exit)
         return exit;
     Wafer__System *const *systems = response->systems->items;
@@ -381,8 +357,8 @@ static int resolve_script(const struct command *command, const struct node_choic
     if (total)
         program_set_variable(program, "SLURM_GPUS", text_format("%u", total));
     bool has_gpus = sbatch_most_node_gpus(spec) || gpu_request_is_per_gpu(command);
-    exit = has_gpus || spec->queue ? list_queues(command, &response)
-                                   : try_list_queues(command, &response);
+    exit = listing_queues(command, has_gpus || spec->queue ? LISTING_REQUIRED : LISTING_OPTIONAL,
+                          &response);
     if (response && nodes->has_gpu_part)
         drop_unavailable_part(command, spec, response->queues);
     if (exit ||
@@ -463,7 +439,7 @@ int gpu_request_resolve(const struct command *command, const struct node_choice 
     if (text)
         replace_request(spec->program, micro);
     if (text && !micro &&
-        ((exit = list_queues(command, &response)) ||
+        ((exit = listing_queues(command, LISTING_REQUIRED, &response)) ||
          (exit = use_no_gpu(command, spec, response->queues))))
         return exit;
     uint32_t total = spec->program->gpu_fraction ? 1 : (uint32_t)(micro / ONE_GPU);
@@ -474,6 +450,6 @@ int gpu_request_resolve(const struct command *command, const struct node_choice 
     if (!total && !gpu_request_is_per_gpu(command))
         return 0;
     response_free(TAKE(response));
-    exit = list_queues(command, &response);
+    exit = listing_queues(command, LISTING_REQUIRED, &response);
     return exit ? exit : resolve_program(command, spec, response->queues, total);
 }

@@ -5,6 +5,7 @@
 #include "base/hint.h"
 #include "base/hostlist.h"
 #include "batch/batch_script.h"
+#include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/spec/node_features.h"
 #include "model/limits.h"
@@ -63,18 +64,14 @@ static const char *only_queue(const Wafer__SystemList *systems, const struct str
 int node_choice_read(const struct command *command, const struct sbatch_call *call,
                      Wafer__JobSpec *spec, struct node_choice *ret)
 {
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
     bool has_names = call->nodelist || call->exclude;
 
     ret->has_gpu_part = call->has_gpu_part;
     if ((!has_names && !call->constraint && !call->gpu_type) ||
         (spec->systems && spec->systems->n_names))
         return 0;
-    request.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
-    request.system_list = &body;
-    int exit = (has_names ? connection_ask : connection_try)(
-        command, &request, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &ret->systems);
+    int exit =
+        listing_systems(command, has_names ? LISTING_REQUIRED : LISTING_OPTIONAL, &ret->systems);
     if (!exit && !ret->systems)
         message_note(command, "warning: --constraint and the GPU type are ignored, because you may "
                               "not list the systems");
@@ -101,12 +98,8 @@ int node_choice_read(const struct command *command, const struct sbatch_call *ca
 static int set_default_queue(const struct command *command, Wafer__JobSpec *spec)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
 
-    request.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    request.queue_list = &body;
-    int exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_QUEUES), &response);
+    int exit = listing_queues(command, LISTING_REQUIRED, &response);
     if (!exit)
         spec->queue = text_copy(response->queues->n_items ? response->queues->items[0]->name : "");
     return exit;

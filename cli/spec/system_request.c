@@ -6,6 +6,7 @@
 #include "base/hint.h"
 #include "base/hostlist.h"
 #include "base/memory.h"
+#include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/spec/node_features.h"
 #include "gpu/vendor.h"
@@ -122,16 +123,12 @@ static int choose_queue(const struct command *command, const struct system_reque
                         Wafer__JobSpec *spec)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request call = WAFER__REQUEST__INIT;
-    Wafer__QueueListRequest body = WAFER__QUEUE_LIST_REQUEST__INIT;
     const char *count = system_request_gpu_count(command);
     const char *usual = command_setting(command, SETTING_QUEUE)->value;
     bool wants_cpus = count && strcmp(count, "0") == 0;
     uint64_t best = 0;
 
-    call.body_case = WAFER__REQUEST__BODY_QUEUE_LIST;
-    call.queue_list = &body;
-    int exit = connection_ask(command, &call, BIT(WAFER__RESPONSE__BODY_QUEUES), &response);
+    int exit = listing_queues(command, LISTING_REQUIRED, &response);
     for (size_t q = 0; !exit && q < response->queues->n_items; q++) {
         const Wafer__Queue *queue = response->queues->items[q];
         uint64_t score = 0;
@@ -159,16 +156,12 @@ static void clear_names(Wafer__SystemsSpec *spec)
 int system_request_read(const struct command *command, Wafer__JobSpec *spec,
                         struct system_request *ret)
 {
-    Wafer__Request call = WAFER__REQUEST__INIT;
-    Wafer__SystemListRequest body = WAFER__SYSTEM_LIST_REQUEST__INIT;
     owned(free) char *model = model_of(command);
     bool has_host = command_has(command, FLAG_ON_HOST);
 
     if (!model && !has_host)
         return 0;
-    call.body_case = WAFER__REQUEST__BODY_SYSTEM_LIST;
-    call.system_list = &body;
-    int exit = connection_ask(command, &call, BIT(WAFER__RESPONSE__BODY_SYSTEMS), &ret->systems);
+    int exit = listing_systems(command, LISTING_REQUIRED, &ret->systems);
     if (exit)
         return exit;
     const Wafer__SystemList *systems = ret->systems->systems;
