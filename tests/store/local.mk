@@ -56,3 +56,4 @@ EXTRA_DIST += tests/store/v3/state.sql tests/store/v3/snapshot.hex tests/store/v
 EXTRA_DIST += tests/store/v4/state.sql tests/store/v4/snapshot.hex tests/store/v4/expected.txt
 EXTRA_DIST += tests/store/v5/state.sql tests/store/v5/snapshot.hex tests/store/v5/expected.txt
 EXTRA_DIST += tests/store/v6/state.sql tests/store/v6/snapshot.hex tests/store/v6/expected.txt
+EXTRA_DIST += tests/store/v7/state.sql tests/store/v7/snapshot.hex tests/store/v7/expected.txt

@@ -89,6 +89,9 @@ static const char *const steps[] = {
     " snapshot BLOB NOT NULL) STRICT;"
     /* event_by_end  finds the jobs that ended after some time */
     "CREATE INDEX event_by_end ON event (time_us) WHERE kind = 'JOB_ENDED';",
+    /* No table changes. Release 0.5.0 must refuse this journal: it would ignore the fields for
+     * checkpoints in place and for jobs that give up their systems before their last backup. */
+    "",
 };
 
 #define VERSION ((int64_t)ELEMENTS(steps))
