@@ -23,7 +23,7 @@ END
 stores() { rm -f tear && id=$(start "$@") && within 20 has_verified "$id" 1; } # a scan may precede the step's line
 resumes() { touch tear && ends 0 "$id" && is "$id" .attempt 2; }
 
-stores --output-dir small/torn --resume-args '${WAFER_RESUME_FROM}' ./tears step-10.pt step-20.pt 'PK\003\004' && resumes &&
+stores --output-dir small/torn ./tears step-10.pt step-20.pt 'PK\003\004' && resumes &&
     logged "$id" 'found step-10.pt step-20.pt$' && rm -r small/torn
 ok 'a torn save stays where the program overwrites it, so it does not take the room of the next'
 stores --output-dir small/smaller ./tears step-10.pkl step-20.pkl x && resumes && logged "$id" 'found step-10.pkl step-20.pkl$'

@@ -281,28 +281,31 @@ static bool has_complete_predecessor(const struct restart *restart, const struct
     return false;
 }
 
-/* Whether a save that is kept aside could take the room of the program's next one. */
-static bool is_short_of_room(const struct restart *restart, const struct save *best)
+/* A save that is moved aside keeps its room. On a short disk, an unfinished save therefore stays
+ * for the program to overwrite. A program that looks for its saves may load a torn one. That risk
+ * is taken only if the next save cannot fit otherwise, and until the program has failed too often.
+ */
+static bool stays_for_room(const struct restart *restart, const struct save *save,
+                           const struct save *best)
 {
     const Wafer__IndexedSave *point = stored_point(restart);
     uint64_t save_bytes = best ? best->bytes : point ? point->bytes : 0;
+    bool is_worth_risk = restart->free_bytes < save_bytes && !restart->steps_back;
 
-    return restart->free_bytes < 2 * save_bytes;
+    return restart->free_bytes < 2 * save_bytes &&
+           (save->is_whole || (best && (restart->takes_resume_point || is_worth_risk)));
 }
 
-/* An unfinished save gives way to a lower one of its series, or to its own stored version. On a
- * short disk it stays for the program to overwrite, unless it is torn and the program may load it.
- */
+/* An unfinished save gives way to a lower one of its series, or to its own stored version. */
 static void replace_unfinished(const struct restart *restart, const struct save *best,
                                struct choice *choice)
 {
     const Wafer__IndexedSave *point = stored_point(restart);
-    bool is_short = is_short_of_room(restart, best);
 
     saves_foreach (restart, save) {
         if (save->certainty < SAVE_NAMED || is_users(restart, save) || is_complete(restart, save))
             continue;
-        if (is_short && (save->is_whole || (best && restart->takes_resume_point)))
+        if (stays_for_room(restart, save, best))
             continue;
         bool is_point = point && strcmp(point->path, save->path) == 0;
         bool has_version =
