@@ -11,5 +11,7 @@ dist_check_SCRIPTS += tests/compat/upgrade_0.4.0.sh tests/compat/programs_0.4.0.
   tests/compat/personal.sh tests/compat/releases_0.4.0.sh
 EXTRA_DIST += tests/compat/0.4.0.tar.gz tests/compat/0.4.0-programs.tar.gz tests/compat/0.4.0-bucket.tar.gz \
   tests/compat/0.4.0-personal.tar.gz tests/compat/record_personal.sh
-dist_check_SCRIPTS += tests/compat/pilots.sh
-EXTRA_DIST += tests/compat/0.5.0-pilots.tar.gz tests/compat/record_pilots.sh
+dist_check_SCRIPTS += tests/compat/upgrade_0.5.0.sh tests/compat/programs_0.5.0.sh tests/compat/hosts.sh \
+  tests/compat/pilots.sh tests/compat/releases_0.5.0.sh
+EXTRA_DIST += tests/compat/0.5.0.tar.gz tests/compat/0.5.0-programs.tar.gz tests/compat/0.5.0-hosts.tar.gz \
+  tests/compat/0.5.0-pilots.tar.gz tests/compat/hosts_lib.sh tests/compat/record_hosts.sh tests/compat/record_pilots.sh

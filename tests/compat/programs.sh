@@ -20,6 +20,11 @@ run 0 audit verify "$folder/released/certificate" && run 0 -o json data certific
 ok 'the erasure certificate verifies, and the dataset stays erased'
 run 0 audit export "$folder/audit" && run 0 audit verify "$folder/audit" "$folder/released/audit"
 ok 'the audit log continues the released export'
+case ${1:-0.2.0} in 0.[234].0) ;; *)
+    is 7 .user leaver && is 8 .user newcomer && is 8 .uid 4001 && ! is 7 .uid 4001 && same "$(wafer ls --all --user leaver -o name)" 7
+    ok 'two accounts that have had one uid keep their names and their own jobs'
+    ;;
+esac
 
 start_systems --spool "$folder/spool"
 id=$(train --set resume.from=1@5) && has_restored "$id" && id=$(train --set resume.from=2@5) && has_restored "$id"

@@ -1,7 +1,8 @@
 #!/bin/sh
 # record_programs.sh ARCHIVE - write a release's fixture of real programs and governed data. Run it as record.sh.
+[ "${1-}" = inside ] || exec unshare --mount "$0" inside "$@"
 . "$(dirname "$0")/lib.sh"
-archive=$(realpath "$1")
+archive=$(realpath "$2")
 speed=1
 PATH=/usr/sbin:/usr/bin:/sbin:/bin # the jobs record it
 must() { "$@" || { tail "$folder/err" "$folder/waferd.log" >&2 ; exit 1; }; }
@@ -45,6 +46,15 @@ must wafer wait 4 6
 must wafer data hold 4
 must wafer data erase --yes notes
 must wafer -o json data certificate notes >released/certificate
+
+# Job 7 belongs to leaver and job 8 to newcomer, who has had the same uid since. Both are cancelled.
+touch passwd && must mount --bind passwd /etc/passwd
+job job.yaml
+for name in leaver newcomer; do
+    printf 'root:x:0:0::/root:/bin/sh\n%s:x:4001:4001::/home/%s:/bin/sh\n' $name $name >passwd
+    id=$(setpriv --reuid 4001 --regid 4001 --clear-groups ./wafer submit -q --hold job.yaml)
+    must wafer cancel --yes "$id"
+done
 must wafer audit export released/audit
 must wafer -o json metrics 4 >released/metrics
 stop_all

@@ -1,9 +1,11 @@
 #!/bin/sh
-# The executables of 0.4.0 and of this release work together. build_releases.sh fills WAFERD_RELEASES_DIR.
+# releases_0.4.0.sh [RELEASE]: the executables of a release (default 0.4.0) and of this one work together.
+# build_releases.sh fills WAFERD_RELEASES_DIR.
 . "$(dirname "$0")/lib.sh"
 [ -n "${WAFERD_RELEASES_DIR-}" ] || { echo '1..0 # SKIP WAFERD_RELEASES_DIR is not set' && exit; }
 speed=1
-current=$top_builddir old=$WAFERD_RELEASES_DIR/0.4.0/build
+release=${1:-0.4.0}
+current=$top_builddir old=$WAFERD_RELEASES_DIR/$release/build
 top_builddir=$folder/bin
 mkdir "$top_builddir" "$folder/work"
 cp -R "$old/../policies" "$folder"
@@ -23,24 +25,27 @@ slurm_commands_work() { # BUILD
 install_release "$old" && start_controller && "$top_builddir/wafer-key" --config "$folder/site.yaml" init >/dev/null &&
     start_systems --spool "$folder/spool" && plain=$(train) && secret=$(train --set data.class=confidential) &&
     within 20 has_step_5 "$plain" && within 20 has_step_5 "$secret"
-ok 'two programs run under 0.4.0'
+ok "two programs run under $release"
 (client_works "$current" "$secret" && exports_state "$secret@5" && run 0 run --timeout "$patience" true && run 0 whoami &&
     run 0 policy diff "$folder/policies" && run 0 policy reload) && slurm_commands_work "$current"
 ok 'the client of this release works with that controller'
 
-install_release "$current" && stop_all && start_controller && within 20 doctor_says 'the agent on h1 is version 0.4.0' &&
+install_release "$current" && stop_all && start_controller && within 20 doctor_says "the agent on h1 is version $release" &&
     id=$(train --set "resume.from=$secret@5") && exports_model "$id" && slurm_commands_work "$current"
 ok 'after the upgrade, the agent that was not restarted runs programs and scripts'
 stop_agent
 start_systems --spool "$folder/spool"
-within 20 eval '! doctor_says "is version 0.4.0" >/dev/null' && touch "$folder/go" &&
+within 20 eval '! doctor_says "is version $release" >/dev/null' && touch "$folder/go" &&
     ends_in_one_attempt "$plain" && ends_in_one_attempt "$secret"
 ok 'the new agent adopts its programs'
 
-stop_agent && stop_all &&
-    sed -i '/^pools:/s/]$/, {name: cpu, platform: cpu}]/' "$folder/site.yaml" && site_begin &&
+stop_agent && stop_all && ! timeout "$patience" "$old/waferd" --config "$folder/site.yaml" 2>"$folder/err" &&
+    err_has 'install the newer version again'
+ok "the controller of $release refuses the upgraded state"
+
+sed -i '/^pools:/s/]$/, {name: cpu, platform: cpu}]/' "$folder/site.yaml" && site_begin &&
     start_systems --spool "$folder/spool" --pool cpu=cpu:auto && run 0 run --timeout "$patience" --gpus 0 true &&
     slurm_commands_work "$old" && client_works "$old" "$secret" && exports_model "$secret" && run 0 usage && run 0 plan "$folder/job.yaml"
-ok 'the client of 0.4.0 works, also on a site with a pool of CPUs'
+ok "the client of $release works, also on a site with a pool of CPUs"
 rm -f "$folder"/documents/* # old clients print fewer keys than the current schemas require
 finish
