@@ -402,12 +402,13 @@ END_TEST
 START_TEST(an_older_checkpoint_does_not_pass_for_the_result)
 {
     core->config.mlflow_zone = zone_at(NULL, 0)->name;
-    start(OUTPUTS);
+    start(OUTPUTS "/$WAFER_JOB_ID-${WAFER_JOB_ID}/$WAFER_JOB_IDS/$WAFER_ARRAY_INDEX");
     store(10, true);
     run(_i ? "0s ended step=10 unstored=1" : "0s ended step=10");
     if (_i) {
         refused(REGISTER, "only in its output directory");
-        refused(PROGRAM " resume.init_from=1 facts=1", "only in its output directory");
+        refused(PROGRAM " resume.init_from=1 facts=1",
+                "/out/1-1/$WAFER_JOB_IDS/$WAFER_ARRAY_INDEX on");
     } else {
         run(REGISTER);
         run(PROGRAM " resume.init_from=1 facts=1");

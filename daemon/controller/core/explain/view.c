@@ -349,7 +349,7 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
     }
     view->name = text_copy(job->spec->message->name);
     SET(view, uid, state->uid);
-    view->output_dir = program_output_dir(job->spec->message);
+    view->output_dir = job_output_dir(job->spec->message, state);
     view->unstored_files = text_copy(job_used(state)->unstored);
     view->queue = text_copy(job_queue(job));
     SET(view, state, state->state);

@@ -5,6 +5,8 @@
 #include "base/memory.h"
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
+#include "core/job/program_reports.h"
+#include "core/job/storing.h"
 #include "model/given_up.h"
 #include "model/unstored.h"
 
@@ -25,6 +27,17 @@ const Wafer__CheckpointState *init_from_final(const Wafer__JobState *job,
 bool init_from_lacks_result(const Wafer__JobState *job, const Wafer__CheckpointState *final)
 {
     return result_is_unstored(job_used(job)->unstored) && !result_is_in_place(job, final);
+}
+
+char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *job)
+{
+    const Wafer__ProgramExit *exit = job->outcome ? job->outcome->exit : NULL;
+    owned(free) char *directory = job_output_dir(spec, job);
+
+    return text_format("job %" PRIu64 " has its final files only in its output directory; read "
+                       "them in %s on %s",
+                       job->id, directory ? directory : "that directory",
+                       exit && exit->output_host ? exit->output_host : "its host");
 }
 
 static void give_origin(struct core *core, struct job *job, const Wafer__CheckpointState *origin)
@@ -54,9 +67,15 @@ void init_from_hand_over(struct core *core, const struct job *job, const Wafer__
         return;
     owned(free) Wafer__CheckpointState **states = checkpoint_states(job, &count);
     const Wafer__CheckpointState *final = init_from_final(&job->state, states, count);
-    if (init_from_lacks_result(next, final))
-        return;
-    for (size_t i = 0; final && i < waiting_count; i++)
-        if (job_id_parse(waiting[i]->spec->terms.init_from, &id) == 0 && id == job->state.id)
+    owned(free) char *warning = init_from_lacks_result(next, final)
+                                    ? init_from_result_text(job->spec->message, next)
+                                    : NULL;
+    for (size_t i = 0; i < waiting_count; i++) {
+        if (job_id_parse(waiting[i]->spec->terms.init_from, &id) < 0 || id != job->state.id)
+            continue;
+        if (warning)
+            program_warn(core, waiting[i], warning);
+        else if (final)
             give_origin(core, waiting[i], final);
+    }
 }

@@ -1,5 +1,6 @@
 #include "core/job/storing.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -61,6 +62,35 @@ static uint64_t mix(uint64_t key, uint64_t value)
     const uint64_t words[] = { key, value };
 
     return hash64(words, sizeof(words));
+}
+
+/* The length of $NAME or ${NAME} if the text begins with that, and otherwise 0. */
+static size_t variable_length(const char *text, const char *name)
+{
+    size_t braces = text[0] == '$' && text[1] == '{', length = strlen(name);
+
+    if (text[0] != '$' || strncmp(text + 1 + braces, name, length) != 0)
+        return 0;
+    char next = text[1 + braces + length];
+    bool has_ended = braces ? next == '}' : !isalnum((unsigned char)next) && next != '_';
+    return has_ended ? 1 + length + 2 * braces : 0;
+}
+
+char *job_output_dir(const Wafer__JobSpec *spec, const Wafer__JobState *job)
+{
+    owned(free) char *path = program_output_dir(spec);
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    for (const char *at = path; at && *at;) {
+        size_t id = variable_length(at, "WAFER_JOB_ID");
+        size_t index = job->has_array_index ? variable_length(at, "WAFER_ARRAY_INDEX") : 0;
+        if (id || index)
+            buffer_format(&text, "%llu", (unsigned long long)(id ? job->id : job->array_index));
+        else
+            buffer_append(&text, at, 1);
+        at += id || index ? id + index : 1;
+    }
+    return path ? buffer_text(&text) : NULL;
 }
 
 /* Equal for jobs that name the same output directory, such as `out`, `out/` and `./out`. It is 0 if

@@ -41,4 +41,8 @@ struct job **system_attempts(const struct system *system,
          **each##_next = system_attempts(system, each##_all), *(each);                             \
          ((each) = *each##_next++);)
 
+/* The job's output directory with its id and array index filled in, or NULL. Other variables stay,
+ * because only the host knows them. The caller frees it. */
+char *job_output_dir(const Wafer__JobSpec *spec, const Wafer__JobState *job);
+
 #endif

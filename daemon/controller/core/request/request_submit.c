@@ -371,8 +371,10 @@ static bool may_derive(struct request *request, const Wafer__JobSpec *spec, stru
 }
 
 /* `job` is NULL if it is in the request's facts. NULL: refused, or the job is awaited. */
-static const Wafer__CheckpointState *
-final_checkpoint(struct request *request, const struct job *job, struct submission *submission)
+static const Wafer__CheckpointState *final_checkpoint(struct request *request,
+                                                      const struct job *job,
+                                                      const Wafer__JobSpec *spec,
+                                                      struct submission *submission)
 {
     const struct facts *facts = request->input->request.facts;
     const Wafer__JobState *state = job ? &job->state : facts->state;
@@ -385,9 +387,12 @@ final_checkpoint(struct request *request, const struct job *job, struct submissi
     owned(free) Wafer__CheckpointState **own = job ? checkpoint_states(job, &count) : NULL;
     const Wafer__CheckpointState *final =
         init_from_final(state, job ? own : facts->checkpoints, count);
-    const char *fault = init_from_lacks_result(state, final)
-                            ? "has its final files only in its output directory; read them there"
-                        : !final ? "left no checkpoint"
+    if (init_from_lacks_result(state, final)) {
+        refuse(request, state->id, "E_CHECKPOINT", EX_DATAERR, "resume.init_from",
+               init_from_result_text(spec, state));
+        return NULL;
+    }
+    const char *fault = !final ? "left no checkpoint"
                         : state->state != WAFER__JOB__STATE__SUCCEEDED
                             ? "did not succeed; name one of its checkpoints as JOB@STEP"
                         : final->state == WAFER__CHECKPOINT__STATE__CORRUPT
@@ -431,7 +436,7 @@ static const Wafer__CheckpointState *named_checkpoint(struct request *request, c
         return NULL;
     submission->data = submission_data(request, spec, &parent);
     if (is_final)
-        return final_checkpoint(request, job, submission);
+        return final_checkpoint(request, job, parent.spec, submission);
     found = job ? checkpoint_verified(job, step, epoch)
                 : checkpoint_choose(facts->checkpoints, facts->checkpoint_count, step, epoch);
     if (!found)
