@@ -13,6 +13,7 @@
 #include "core/request/submission.h"
 #include "model/given_up.h"
 #include "model/priority.h"
+#include "model/program.h"
 
 ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes)
 {
@@ -535,6 +536,29 @@ static void complete(const struct request *request, const Wafer__JobSpec *spec,
         ret->spec.limit = &ret->limit;
 }
 
+static bool is_slurm_pool(const struct core *core, const char *name)
+{
+    const struct pool *pool = core_pool(core, name);
+
+    return pool && pool->is_slurm;
+}
+
+/* A warning if the job's backups will be skipped, or NULL. A Slurm pool has no checkpoints in
+ * place, so the job then has none at all. */
+static char *full_vault_warning(const struct core *core, const Wafer__JobSpec *spec)
+{
+    if (!core->shortage.is_full || !spec->checkpoint || !spec->checkpoint->output_dir ||
+        program_outputs_are_private(spec))
+        return NULL;
+    bool may_use_slurm = is_slurm_pool(core, spec->queue) ||
+                         (spec->fallback && is_slurm_pool(core, spec->fallback->pool));
+    return text_format("the vault is over its limit, so the job's backups will be skipped%s; free "
+                       "space with 'wafer ckpt prune --all JOB'",
+                       may_use_slurm ? ", and export and --init-from will fail if it ends in a "
+                                       "Slurm pool"
+                                     : "");
+}
+
 /* Resolve the checkpoint, label and dependencies of a new job, and admit it. The caller frees
  * submission->data in any case. False: answered. */
 static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
@@ -552,9 +576,7 @@ static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
                in_place_refusal(submission->origin));
         return false;
     }
-    if (request->core->shortage.is_full && spec->checkpoint && spec->checkpoint->output_dir)
-        request_warn(request, text_copy("the vault is over its limit, so the job's backups will be "
-                                        "skipped; see STORAGE in wafer-up(1)"));
+    request_warn(request, full_vault_warning(request->core, spec));
     if (!submission->origin && !submission->awaited_job)
         submission->data = submission_data(request, spec, NULL);
     const struct admission admission = {
