@@ -69,6 +69,7 @@ struct core_config {
     uint32_t speed;                /* of the cluster clock whenever it is not frozen */
     bool programs_continue;        /* the default of program.on_lost_contact */
     bool has_added_hosts;          /* of `wafer up --host`; that default does not apply there */
+    bool is_laptop;                /* the controller's machine is likely to be suspended */
     const char *own_host;          /* has its spool on the controller's local disk; may be NULL */
     bool has_only_own_host;        /* no host can join but the controller's own */
     bool slows_for_programs;       /* the core sets the speed to 1 while a program is active */

@@ -1,6 +1,7 @@
 #include "main/startup.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -60,6 +61,15 @@ static const char *own_host(const struct settings *settings)
                : NULL;
 }
 
+static bool has_battery(void)
+{
+    glob_t found;
+    bool is_found = glob("/sys/class/power_supply/BAT*", 0, NULL, &found) == 0;
+
+    globfree(&found);
+    return is_found;
+}
+
 static struct core *new_core(const struct settings *settings)
 {
     struct core_config core = {
@@ -76,6 +86,7 @@ static struct core *new_core(const struct settings *settings)
         .has_added_hosts = settings->site && settings->site->n_ssh_hosts &&
                            !(settings->site->has_on_lost_contact &&
                              settings->site->on_lost_contact == WAFER__PROGRAM__LOST_CONTACT__stop),
+        .is_laptop = has_battery(),
         .own_host = own_host(settings),
         /* An agent counts its lease from before we heard from it, so that it has always run out
          * first; this is for clocks that run at unlike speeds, and for stopping. */

@@ -1,6 +1,7 @@
 #include "core/cluster/fencing.h"
 
 #include "base/memory.h"
+#include "core/cluster/health.h"
 #include "core/cluster/hosts_inside.h"
 #include "core/job/gang.h"
 #include "core/job/late.h"
@@ -48,17 +49,59 @@ bool fencing_holds(const struct core *core, const struct system *system, const s
     return job_used(&job->state)->continues && !gang_system(core, job, system->agent)->member_end;
 }
 
+/* What keeps a program from being independent, or NULL. */
+static const char *reason_to_stop(const struct core *core, const struct job *job)
+{
+    if (policy_stops(core, job) || job_object(core, job).level >= WAFER__LABEL__LEVEL__confidential)
+        return "classified data";
+    if (program_outputs_are_private(job->spec->message))
+        return NULL;
+    return job->spec->message->program->snapshot ? "an output path outside its snapshot"
+                                                 : "no snapshot";
+}
+
 bool fencing_is_independent(const struct core *core, const struct job *job)
 {
-    if (!core->config.has_added_hosts || !job_has_systems(job) ||
-        !program_outputs_are_private(job->spec->message))
+    if (!core->config.has_added_hosts || !job_has_systems(job) || !job->spec->message ||
+        !job->spec->message->program)
         return false;
     const struct pool *pool = job_pool(core, job);
 
     return pool && !pool->is_slurm && gang_leader(core, job)->state.address &&
            !gang_has_several(core, job) && !job->spec->message->program->has_on_lost_contact &&
-           !job_is_replica(core, job) && !policy_stops(core, job) &&
-           job_object(core, job).level < WAFER__LABEL__LEVEL__confidential;
+           !job_is_replica(core, job) && !reason_to_stop(core, job);
+}
+
+/* An added host that could run the job, or NULL. */
+static const struct host *added_host_for(const struct core *core, const struct job *job)
+{
+    const struct pool *pool = job_pool(core, job);
+    size_t cursor = 0;
+
+    for (const struct system *each;
+         pool && !pool->is_slurm && (each = map_next(&core->systems, &cursor));)
+        if (each->pool == pool && each->agent->state.address && system_is_healthy(each) &&
+            named_suits(core, job, each))
+            return each->agent;
+    return NULL;
+}
+
+char *fencing_sleep_warning(const struct core *core, const struct job *job)
+{
+    const Wafer__Program *program = job->spec->message ? job->spec->message->program : NULL;
+
+    if (!core->config.is_laptop || !core->config.has_added_hosts || !program ||
+        program->has_on_lost_contact || program->interactive || job_is_replica(core, job))
+        return NULL;
+    const char *reason = reason_to_stop(core, job);
+    const struct host *host = reason ? added_host_for(core, job) : NULL;
+    if (!host)
+        return NULL;
+    return text_format("the job has %s, so it stops on %s while this laptop sleeps; to keep it "
+                       "running, %s",
+                       reason, host->state.name,
+                       policy_stops(core, job) ? "keep the laptop awake"
+                                               : "add --set program.on_lost_contact=continue");
 }
 
 static bool has_room(const struct core *core, const struct job *job, uint32_t taken)

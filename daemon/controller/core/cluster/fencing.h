@@ -19,6 +19,9 @@ void fencing_granted(struct core *core, struct job *job);
 /* Whether a program may run on this system after its host's lease. */
 bool fencing_holds(const struct core *core, const struct system *system, const struct job *job);
 bool fencing_is_independent(const struct core *core, const struct job *job);
+/* A warning if a new job may run on an added host, and would stop there while the controller's
+ * laptop sleeps. Otherwise NULL. The caller frees it. */
+char *fencing_sleep_warning(const struct core *core, const struct job *job);
 /* Give up the independent attempts on lost hosts whose jobs are stopping or can run elsewhere. */
 void fencing_settle(struct core *core);
 /* Warn each job that waits for this lost host. */

@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/cluster/fencing.h"
 #include "core/job/compatibility.h"
 #include "core/job/dependencies.h"
 #include "core/job/in_place.h"
@@ -163,6 +164,7 @@ void submission_make(struct request *request, const struct submission *submissio
     job->spec->checked |= submission->checked;
     effect_changed(core, job);
     owned(free) char *warning = submission_warning(core, job);
+    request_warn(request, fencing_sleep_warning(core, job));
     dependencies_pair(request, job, true);
     bool is_over = dependency_unmet(job); /* it does not see the end of this step */
     if (is_over)
