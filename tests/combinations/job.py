@@ -86,7 +86,8 @@ class Job:
         self.row, self.site = row, site
         self.flags, self.keys = [], {}
         self.directory, self.styles = "private", []
-        self.has_snapshot = self.has_output_dir = False
+        self.has_snapshot = self.has_output_dir = self.stops_while_away = False
+        self.next = None  # the generator of the next stage
         self.tasks = []  # the event happens to the last one
         self.backup_step = 0
 

@@ -14,14 +14,14 @@ from pathlib import Path
 
 from job import MODEL, Job, Program, exported, read
 from sites import BIN, CONTROL, PATIENCE_S, Failure, enter_machine
-from table import DIMENSIONS, UNSUPPORTED
+from table import DIMENSIONS, EXCLUDED, UNSUPPORTED
 
 Row = namedtuple("Row", DIMENSIONS)
 ONLY_COPY = f"{'model':2097152}"
 
 
 def unsupported_pair(row):
-    return next((pair for pair in UNSUPPORTED if set(pair) <= set(row)), None)
+    return next((pair for pair in EXCLUDED if set(pair) <= set(row)), None)
 
 
 def plain_model(task):
@@ -77,13 +77,17 @@ class Run:
         self.bystander = Program(site, "bystander", started.stdout.strip(), site.neighbour)
         self.bystander.reaches(3)
 
-        self.vault, self.event, self.next = values.vault(job), values.event(job), values.next(job)
+        self.vault, self.event, job.next = values.vault(job), values.event(job), values.next(job)
         next(self.vault)
         next(self.event)
+        for entry in UNSUPPORTED.values():
+            if entry.applies and entry.applies(job):
+                entry.adapt(job)
 
     def submit(self):
         site, job = self.site, self.job
         done = self.values.how(job)
+        self.check("says-so", lambda: self.warns_where_it_applies(done.stderr))
         if done.returncode:
             raise Failure(f"the job was refused: {done.stderr.strip()}")
         ids = [item["id"] for item in site.query("ls", "--all", "--name", "train")["items"]]
@@ -122,7 +126,7 @@ class Run:
             self.check("says-so", self.says_so)
             return
         if self.check("succeeds", self.run_to_last_wait):
-            if self.check("next", lambda: next(self.next)):
+            if self.check("next", lambda: next(self.job.next)):
                 del self.verdicts["next"]  # it has only begun
             if self.check("succeeds", self.run_to_end):
                 self.check("steps", self.repeats_no_more_steps)
@@ -137,19 +141,24 @@ class Run:
     # ---- the checks ----
 
     def says_so(self):
-        self.site.said, words = "", UNSUPPORTED[unsupported_pair(self.row)]
+        self.site.said, words = "", UNSUPPORTED[unsupported_pair(self.row)].words
         with contextlib.suppress(Failure):
             self.submit()
-            next(self.next)
+            next(self.job.next)
         if words not in self.site.said:
             raise Failure(f"the submission did not say {words!r}, but {self.site.said!r}")
+
+    def warns_where_it_applies(self, said):
+        for words, applies, _ in UNSUPPORTED.values():
+            if applies and applies(self.job) != (words in said):
+                raise Failure(f"the submission should {'not ' * (words in said)}say {words!r}, and said {said!r}")
 
     def equals_plain_run(self):
         for task in self.job.tasks:
             expect(f"the model of {task.name}", self.job.model(task), plain_model(task))
 
     def next_stage_gets_result(self):
-        expect("the model that the next stage got", next(self.next), plain_model(self.job.task))
+        expect("the model that the next stage got", next(self.job.next), plain_model(self.job.task))
 
     def repeats_no_more_steps(self):
         """A restart continues from the last intact save on its disk, or from the backup if that is later."""
@@ -164,7 +173,8 @@ class Run:
                 else:
                     saved[entry["disk"]] = int(entry.get("step", 0))
                     floor = self.job.backup_step if task is self.job.task else 0
-            interrupted = task is self.job.task and self.row.event not in ("no-event", "away")
+            has_event = self.job.stops_while_away or self.row.event not in ("no-event", "away")
+            interrupted = task is self.job.task and has_event
             expect(f"the number of starts of {task.name}", starts, 1 + interrupted)
 
     def had_its_devices(self):

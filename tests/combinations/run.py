@@ -17,9 +17,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pairs
-from known_failures import KNOWN_FAILURES
 from row import Row, unsupported_pair
-from table import BYPASSING, DIMENSIONS, UNSUPPORTED
+from table import BYPASSING, DIMENSIONS, EXCLUDED, UNSUPPORTED
 
 HERE = Path(__file__).resolve().parent
 SOURCE = HERE.parent.parent
@@ -27,8 +26,8 @@ NAMESPACES = ["unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill
 
 
 def generate(seed):
-    rows = pairs.cover([list(values) for values in DIMENSIONS.values()], set(UNSUPPORTED), BYPASSING, seed)
-    return [Row(*row) for row in rows] + [parse_row(",".join(pair)) for pair in UNSUPPORTED]
+    rows = pairs.cover([list(values) for values in DIMENSIONS.values()], EXCLUDED, BYPASSING, seed)
+    return [Row(*row) for row in rows] + [parse_row(",".join(values)) for values in UNSUPPORTED]
 
 
 def parse_row(text):
@@ -100,33 +99,18 @@ class Rows:
             process.kill()
 
 
-def judge(row, verdicts):
-    """Returns what is unexpected, and the reasons for the known failures."""
-    known = {check: reason for checks, applies, reason in KNOWN_FAILURES if applies(row) for check in checks.split()}
-    surprises = [f"{check}: {why}" for check, why in verdicts.items() if why and check not in known]
-    surprises += [
-        f"{check} passes, but known_failures.py says: {known[check]}"
-        for check, why in verdicts.items()
-        if not why and check in known
-    ]
-    return surprises, sorted({known[check] for check, why in verdicts.items() if why and check in known})
-
-
 def report(number, row, verdicts, log, seconds, shows_log):
-    surprises, reasons = judge(row, verdicts)
+    failures = [f"{check}: {why}" for check, why in verdicts.items() if why]
     name = ",".join(row)
     title = f"{number} - {name}{' is not supported' if unsupported_pair(row) else ''}"
-    if surprises:
-        print(f"not ok {title}")
-    else:
-        print(f"not ok {title} # TODO {' '.join(reasons)}" if reasons else f"ok {title}")
-    notes = [f"{seconds:.1f} s", *surprises]
-    if surprises:
+    print(f"{'not ok' if failures else 'ok'} {title}")
+    notes = [f"{seconds:.1f} s", *failures]
+    if failures:
         notes.append(f"to repeat it, in the build directory: python3 {HERE}/run.py {name}")
-    if surprises or shows_log:
+    if failures or shows_log:
         notes += log.splitlines()
     print("".join(f"# {note}\n" for note in notes), end="", flush=True)
-    return not surprises
+    return not failures
 
 
 def main():

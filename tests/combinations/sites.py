@@ -41,6 +41,15 @@ def shell(script):
     subprocess.run(["sh", "-ec", script], check=True, stdin=subprocess.DEVNULL)
 
 
+def is_running(command):
+    wanted = "\0".join(command[1:]) + "\0"
+    for file in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            if file.read_text(errors="replace").partition("\0")[2] == wanted:
+                return True
+    return False
+
+
 def enter_machine(folder, install):
     """Sets up the row's namespaces. The source and the build may be below a directory that this hides."""
     users = "".join(f"{name}:*:{uid}:{uid}::{home}:/bin/bash\n" for name, (uid, home) in ACCOUNTS.items())
@@ -237,8 +246,12 @@ class AddedHost(Personal):
                 mount --bind boot_id /proc/sys/kernel/random/boot_id
                 "$(command -v sshd)" -f {server}/ssh/sshd_config -E {server}/ssh/log -o ListenAddress=127.0.0.1'""")
         wait_for("sshd", Path("/run/sshd.pid").exists)
+        shell("mount -t tmpfs -o mode=755 none /sys/class")  # it hides this machine's battery
         self.up()
         if job.row.event == "away":
+            Path("/sys/class/power_supply/BAT0").mkdir(parents=True)
+            if same_paths:  # the bystander follows the advice of the warning
+                self.anywhere = ["--set", "program.on_lost_contact=continue"]
             with (self.policies / "waferd.yaml").open("a") as file:
                 file.write(f"lease: {self.lease_s}s\nprogram_lease: {self.lease_s}s\n")
         self.up("--host", "server", *same_paths)

@@ -1,8 +1,10 @@
 """The dimensions of the test, the set-up of each value, and the pairs that Waferd does not support."""
 
+from collections import namedtuple
+
 import sites
 from job import MODEL, Program, exported, read
-from sites import BIN, CONTROL, PATIENCE_S, PROJECT, wait_for
+from sites import BIN, CONTROL, PATIENCE_S, PROJECT, Failure, wait_for
 
 # ---- How: submits the job, and returns the finished command ----
 
@@ -129,6 +131,8 @@ def controller_away(job):
     with job.site.controller_away():
         job.task.order(3)
         job.site.let_run(job.task)
+        if job.stops_while_away:
+            wait_for("the host to stop the job", lambda: not sites.is_running(job.command))
 
 
 def fallback(job):
@@ -245,14 +249,70 @@ DIMENSIONS = {
     },
 }
 
-# Waferd does not support these pairs, and a submission must say so with these words. Each gets one row that checks
-# only that. No other row has them. The values are in the order of their dimensions.
+# ---- What Waferd does not support ----
+
+
+def loses_laptop(job):
+    return job.row.where == "added-host" and job.row.on != "simulated" and job.row.event == "away"
+
+
+def expect_stop(job):
+    job.stops_while_away = True
+
+
+def skips_backups_in_slurm(job):
+    pools = job.devices.pool, job.keys.get("fallback.pool")
+    return job.row.where == "slurm" and "gpu" in pools and job.row.vault == "full" and job.has_output_dir
+
+
+def expect_no_checkpoint(job):
+    if job.keys.get("fallback.pool", job.devices.pool) == "gpu" and job.row.next in ("export", "init-from"):
+        job.next = errors_name_directory(job)
+
+
+def errors_name_directory(job):
+    """Export and --init-from fail, and the model is where they say."""
+    site, task = job.site, job.task
+    follower, _ = follow(job, "true", "--init-from", task.id)
+    yield
+    follower.becomes("FAILED")
+    directory = job.output_directory(task, "gpu")
+    for text in (
+        site.wafer("events", follower.id).stdout,
+        site.wafer("run", "--detach", "--init-from", task.id, "true", check=False).stderr,
+        site.wafer("ckpt", "export", task.id, CONTROL / "export", check=False).stderr,
+    ):
+        if f" {directory} on desk" not in text:
+            raise Failure(f"{text!r} does not name {directory}")
+    yield read(directory / MODEL)
+
+
+# A submission must say these words. Each key gets a row of its own, and has its values in the order of the dimensions.
+#
+# Without `applies`, the job cannot run as submitted. Its row checks only the words, and no other row has the pair.
+# With `applies`, the job runs and gets every check, after `adapt` has stated the effect that the warning announces.
+# The jobs to which it does not apply must not get the warning.
+Unsupported = namedtuple("Unsupported", "words applies adapt", defaults=(None, None))
 UNSUPPORTED = {
-    ("slurm", "fraction"): "cannot share a GPU",
-    ("site", "full"): "of storage",
-    ("output-dir", "restricted"): "cannot have an output directory",
-    ("snapshot", "after"): "snapshot",
+    ("slurm", "fraction"): Unsupported("cannot share a GPU"),
+    ("site", "full"): Unsupported("of storage"),
+    ("output-dir", "restricted"): Unsupported("cannot have an output directory"),
+    ("snapshot", "after"): Unsupported("snapshot"),
+    ("slurm", "array", "two-gpus", "full"): Unsupported(
+        "export and --init-from will fail", skips_backups_in_slurm, expect_no_checkpoint
+    ),
+    ("added-host", "two-gpus", "away"): Unsupported(
+        "has no snapshot, so it stops on server while this laptop sleeps",
+        lambda job: loses_laptop(job) and not job.has_snapshot and job.row.policy != "restricted",
+        expect_stop,
+    ),
+    ("added-host", "two-gpus", "snapshot", "restricted", "away"): Unsupported(
+        "has classified data, so it stops on server while this laptop sleeps",
+        lambda job: loses_laptop(job) and job.row.policy == "restricted",
+        expect_stop,
+    ),
 }
+EXCLUDED = {pair for pair, entry in UNSUPPORTED.items() if not entry.applies}
 
 # Simulated systems exist only on the controller's host. Such a row does not count for the other pairs of its site.
 BYPASSING = {("added-host", "simulated"), ("slurm", "simulated")}
