@@ -51,7 +51,7 @@ describe_failure() { cat "$dir/out"; }
 ends() {
     status=$1 text=$2 name=$3
     shift 3
-    timeout 10 "$waferd" "$@" >"$dir/out" 2>&1
+    timeout $((10 * slowness)) "$waferd" "$@" >"$dir/out" 2>&1
     got=$?
     [ "$got" -eq "$status" ] && { [ -z "$text" ] || grep -q -e "$text" "$dir/out"; }
     result=$?
@@ -61,17 +61,14 @@ ends() {
 }
 
 # start NAME: runs until it is told to end.
-start() {
+start() { start_with --config "$dir/$1.yaml"; }
+start_with() {
     : >"$dir/out" # or the last one's "is ready" would be taken for this one's
-    "$waferd" --config "$dir/$1.yaml" >"$dir/out" 2>&1 &
+    "$waferd" "$@" >"$dir/out" 2>&1 &
     pid=$!
-    for _ in $(seq 100); do
-        grep -q 'is ready' "$dir/out" && return 0
-        kill -0 "$pid" 2>/dev/null || return 1
-        sleep 0.05
-    done
-    return 1
+    within 30 has_started && grep -q 'is ready' "$dir/out"
 }
+has_started() { grep -q 'is ready' "$dir/out" || ! kill -0 "$pid" 2>/dev/null; }
 
 stop() { # stop SIGNAL: its exit status
     kill "-$1" "$pid"
@@ -144,13 +141,7 @@ done
 ends 73 'lock cannot be' 'a pipe in the place of the lock is named' --dev "$dir/odd.lock"
 ends 74 'state.db: ' 'and in that of the database' --dev "$dir/odd.state.db"
 for name in wafersim.pid wafersim.log; do
-    "$waferd" --dev "$dir/odd.$name" >"$dir/out" 2>&1 &
-    pid=$!
-    for _ in $(seq 100); do
-        grep -q 'is ready' "$dir/out" && break
-        sleep 0.05
-    done
-    grep -q 'is ready' "$dir/out"
+    start_with --dev "$dir/odd.$name"
     ready=$?
     [ "$ready" -eq 0 ]
     ok "and in that of $name does not stop it"
@@ -208,13 +199,7 @@ ok 'and the next start finds it'
 stop TERM
 
 # says TEXT: the log has it, soon.
-says() {
-    for _ in $(seq 100); do
-        grep -q -e "$1" "$dir/out" && return 0
-        sleep 0.05
-    done
-    return 1
-}
+says() { within 10 grep -q -e "$1" "$dir/out"; }
 
 site busy 'snapshot_every: 2000' 'lease: 20s' >"$dir/busy.yaml"
 start busy
@@ -245,19 +230,19 @@ stop TERM
 ok 'and it ends as ever'
 
 if command -v systemd-socket-activate >/dev/null; then
+    # The first connection starts waferd, and the socket exists shortly before it accepts one.
+    answers_with() {
+        WAFER_SOCKET=$dir/first.sock "$top_builddir/wafer" --timeout 1s ls >/dev/null 2>&1
+        grep -q -e "$1" "$dir/out"
+    }
     # handed STATUS TEXT NAME SOCKET-OPTION...: what waferd makes of the sockets that it is given.
     handed() {
         status=$1 text=$2 name=$3
         shift 3
+        : >"$dir/out"
         systemd-socket-activate "$@" "$waferd" --config "$dir/busy.yaml" >"$dir/out" 2>&1 &
         pid=$!
-        # A socket is there a moment before somebody listens at it.
-        for _ in $(seq 100); do
-            WAFER_SOCKET=$dir/first.sock "$top_builddir/wafer" --timeout 1s ls >/dev/null 2>&1
-            ! grep -q -e "$text" "$dir/out" || break
-            sleep 0.05
-        done
-        says "$text"
+        within 10 answers_with "$text"
         result=$?
         [ "$status" -gt 0 ] || kill "$pid"
         wait "$pid"
