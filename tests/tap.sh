@@ -46,6 +46,10 @@ ok() {
     }
 }
 
+# diagnose TEXT: say why a check failed. Inside `within`, only the last try does.
+is_trying=
+diagnose() { [ -n "$is_trying" ] || echo "# $*"; }
+
 # A test may set the date, but not the uptime.
 read_uptime() { IFS=. read -r uptime_s _ </proc/uptime; }
 
@@ -55,12 +59,12 @@ within() {
     read_uptime
     # $1 is the deadline, and $2 counts the tries. Variables would be overwritten if COMMAND calls this function.
     set -- $((uptime_s + 10 + ($1 * slowness < $1 + 230 ? $1 * slowness : $1 + 230))) 1 "$@"
-    until after_three "$@" 2>/dev/null; do
+    until try_quietly "$@" 2>/dev/null; do
         read_uptime
         if [ "$uptime_s" -ge "$1" ] || { [ $(($2 % 20)) -eq 0 ] && (shift 3 && is_hopeless "$@"); }; then
             shift 3
             "$@" 2>/dev/null && return
-            echo "# waited in vain for: $*"
+            diagnose "waited in vain for: $*"
             return 1
         fi
         # Frequent tries would take the processors from the work that is awaited.
@@ -70,7 +74,11 @@ within() {
         set -- "$within_end_s" "$within_tries" "$@"
     done
 }
-after_three() { shift 3 && "$@"; }
+# shellcheck disable=SC3043 # dash and bash have `local`
+try_quietly() {
+    local is_trying=1
+    shift 3 && "$@"
+}
 
 # plain_jq [OPTION] FILTER: jq with every number as a double. jq 1.7 keeps literals, so 2.0 stays 2.0.
 plain_jq() { jq ${2+"$1"} "(.. | numbers) += 0 | ${2-$1}"; }

@@ -23,6 +23,9 @@ ok 'waiting ends when the job has ended in another state'
 script 'begin a && kill "$daemon" && within 9999 are_up 99' 'ok died' && out_has 'waited in vain for: are_up'
 ok 'waiting ends when the controller has died'
 
+script 'is_hopeless() { true; }' 'within 9999 same found wanted' 'ok waited' && same "$(grep -c "'found' is not 'wanted'" "$folder/out")" 1
+ok 'a wait that fails prints only its last try'
+
 seconds=1 script 'sleep 9999' && out_has 'Bail out! The limit of 1 s passed'
 ok 'a script has a time limit'
 

@@ -70,7 +70,7 @@ documents_match() {
 }
 
 exits() { # STATUS
-    [ "$status" -eq "$1" ] || { echo "# exit $status, not $1"; return 1; }
+    [ "$status" -eq "$1" ] || { diagnose "exit $status, not $1"; return 1; }
 }
 
 out_is() { # the expected text on standard input

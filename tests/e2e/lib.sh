@@ -96,7 +96,7 @@ run() {
     status=$?
     [ "$status" -eq "$wanted" ]
     checked "wafer $*: wanted exit status $wanted, found $status" || {
-        echo "# wafer $*: exit status $status, wanted $wanted"
+        diagnose "wafer $*: exit status $status, wanted $wanted"
         return 1
     }
 }
@@ -108,7 +108,7 @@ err_has() { grep -qF -e "$1" "$folder/err"; checked "err has '$1'"; }
 same() {
     [ -n "$1" ] && [ "$1" = "$2" ]
     checked "wanted '$2', found '$1'" || {
-        echo "# '$1' is not '$2'"
+        diagnose "'$1' is not '$2'"
         return 1
     }
 }

@@ -27,7 +27,7 @@ finish() {
 
 same() {
     [ -n "$1" ] && [ "$1" = "$2" ] || {
-        echo "# '$1' is not '$2'"
+        diagnose "'$1' is not '$2'"
         return 1
     }
 }
