@@ -58,22 +58,26 @@ static bool is_accepted(const struct command *command, const Wafer__JobSpec *spe
 }
 
 /* The script has not requested a GPU, so it must also run if it cannot have one. It stays in `cpus`
- * if only that queue accepts it, and otherwise falls back there if all GPUs become unusable. */
+ * if only that queue accepts it. Otherwise it falls back there, to the nodes that it allows, if all
+ * GPUs become unusable. */
 static const Wafer__Queue *prefer_gpus(const struct command *command, Wafer__JobSpec *spec,
                                        const struct node_choice *nodes, const Wafer__Queue *gpus,
                                        const Wafer__Queue *cpus)
 {
     Wafer__Cause when = WAFER__CAUSE__NO_HEALTHY_SYSTEM;
     Wafer__FallbackSpec fallback = WAFER__FALLBACK_SPEC__INIT;
-    /* A choice of nodes does not apply in a fallback pool. */
-    bool has_choice = nodes->required.count || nodes->excluded.count || nodes->has_features ||
-                      command_has(command, FLAG_ON_HOST);
+    owned(strings_done) struct strings allowed = { NULL, 0 };
+    bool allows_all =
+        node_choice_list(nodes, cpus->name, spec->systems ? spec->systems->count : 1, &allowed);
 
+    fallback.names = allowed.items;
+    fallback.n_names = allows_all ? 0 : allowed.count;
     fallback.pool = cpus->name;
     fallback.when = &when;
     fallback.n_when = 1;
     SET(&fallback, max_moves, 1); /* a return would restart the script */
-    if (!spec->fallback && !has_choice && is_accepted(command, spec, gpus, &fallback)) {
+    if (!spec->fallback && (allows_all || allowed.count) && !command_has(command, FLAG_ON_HOST) &&
+        is_accepted(command, spec, gpus, &fallback)) {
         spec->fallback = MESSAGE_COPY(&fallback);
         return gpus;
     }

@@ -156,6 +156,13 @@ static bool list_allowed(const struct node_choice *choice, const char *queue, bo
     return has_all;
 }
 
+bool node_choice_list(const struct node_choice *choice, const char *queue, uint32_t nodes,
+                      struct strings *ret)
+{
+    return !choice->systems ||
+           list_allowed(choice, queue, node_choice_prefers(choice, queue, nodes, 1), ret);
+}
+
 /* A script whose features cannot be had still runs, as it does where they are unknown. */
 static bool can_have_features(const struct command *command, const struct node_choice *choice,
                               const Wafer__JobSpec *spec)

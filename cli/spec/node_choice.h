@@ -24,6 +24,10 @@ bool node_choice_prefers(const struct node_choice *choice, const char *queue, ui
                          uint32_t systems_per_node);
 /* Whether --nodelist and --exclude let the job use the system. */
 bool node_choice_allows(const struct node_choice *choice, const Wafer__System *system);
+/* Add the systems of `queue` that a job of `nodes` single systems may use to `ret`. Returns whether
+ * it may use all. */
+bool node_choice_list(const struct node_choice *choice, const char *queue, uint32_t nodes,
+                      struct strings *ret);
 /* Call it once the job has its queue and its size. */
 int node_choice_apply(const struct command *command, const struct node_choice *choice,
                       Wafer__JobSpec *spec);

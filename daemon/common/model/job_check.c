@@ -104,20 +104,19 @@ static void check_head(const struct bind_report *report, const Wafer__JobSpec *s
                     LIMIT_LABELS_BYTES);
 }
 
-/* It runs on some of them: on all, if it needs as many as there are names. */
-static void check_names(const struct bind_report *report, const Wafer__SystemsSpec *systems)
+/* A job of `needed` systems runs on some of those that `field` names. */
+static void check_names(const struct bind_report *report, const char *field, char *const *names,
+                        size_t count, uint32_t needed)
 {
-    if (systems->n_names && systems->n_names < systems->count)
-        bind_refuse(report, "systems.names",
-                    "lists %zu, but systems.count is %u; list at least that many", systems->n_names,
-                    systems->count);
-    if (systems->n_names > LIMIT_SYSTEMS)
-        bind_refuse(report, "systems.names", "lists %zu systems; the limit is %d", systems->n_names,
-                    LIMIT_SYSTEMS);
-    for (size_t i = 0; i < systems->n_names && i < LIMIT_SYSTEMS; i++)
+    if (count && count < needed)
+        bind_refuse(report, field, "lists %zu, but systems.count is %u; list at least that many",
+                    count, needed);
+    if (count > LIMIT_SYSTEMS)
+        bind_refuse(report, field, "lists %zu systems; the limit is %d", count, LIMIT_SYSTEMS);
+    for (size_t i = 0; i < count && i < LIMIT_SYSTEMS; i++)
         for (size_t j = 0; j < i; j++)
-            if (strcmp(systems->names[i], systems->names[j]) == 0) {
-                bind_refuse(report, "systems.names", "'%s' is listed twice", systems->names[i]);
+            if (strcmp(names[i], names[j]) == 0) {
+                bind_refuse(report, field, "'%s' is listed twice", names[i]);
                 return;
             }
 }
@@ -138,8 +137,11 @@ static void check_systems(const struct bind_report *report, const Wafer__JobSpec
                 systems->min, systems->count);
         if (systems->memory && systems->memory->bytes > LIMIT_MEMORY_BYTES)
             bind_refuse(report, "systems.memory", "exceeds the limit of 2048 TiB");
-        check_names(report, systems);
+        check_names(report, "systems.names", systems->names, systems->n_names, systems->count);
     }
+    if (spec->fallback)
+        check_names(report, "fallback.names", spec->fallback->names, spec->fallback->n_names,
+                    !systems ? 1 : systems->has_min ? systems->min : systems->count);
     if (spec->array && job_array_parse(spec->array, &first, &last, &parallel) < 0)
         bind_refuse(report, "array",
                     "\"%.80s\" is not a valid array; use distinct indices such as 0-31, 1,3,5 or "

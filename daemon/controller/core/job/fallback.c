@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "core/governance/compliance.h"
 #include "core/job/fallback_policy.h"
+#include "core/placement/named.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 #include "model/program_resources.h"
@@ -99,14 +100,15 @@ static void record_shortage(struct core *core, struct job *job, bool is_short)
     effect_changed(core, job);
 }
 
-/* Is there a place for it, with what works? */
+/* Whether the healthy systems of the fallback pool could hold the job. */
 static bool has_place(const struct core *core, const struct pool *pool, const struct job *job)
 {
     struct lane_demand demand = entry_demand(&job->entry);
 
     demand.systems = job->spec->terms.systems_min;
     demand.choice = NULL; /* which is of its own pool */
-    return !pool->stopped && groups_hold(core, pool, &demand, GROUPS_HEALTHY);
+    return !pool->stopped && groups_hold(core, pool, &demand, GROUPS_HEALTHY) &&
+           named_allow_fallback(core, job, pool);
 }
 
 bool fallback_is_early(const struct core *core, const struct job *job)

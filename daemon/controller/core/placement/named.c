@@ -16,20 +16,39 @@
 
 #define NAMES_TOLD 16 /* each row of a list tells them */
 
-/* NULL: none that matter where the job is now. */
-static const Wafer__SystemsSpec *spec_of(const struct core *core, const struct job *job)
+struct names {
+    char *const *items;
+    size_t count;
+};
+
+static struct names own_names(const Wafer__JobSpec *spec)
+{
+    return spec && spec->systems ? (struct names){ spec->systems->names, spec->systems->n_names }
+                                 : (struct names){ NULL, 0 };
+}
+
+static struct names fallback_names(const Wafer__JobSpec *spec)
+{
+    return spec && spec->fallback ? (struct names){ spec->fallback->names, spec->fallback->n_names }
+                                  : (struct names){ NULL, 0 };
+}
+
+/* The names that apply in the pool where the job is now. */
+static struct names names_of(const struct core *core, const struct job *job)
 {
     const Wafer__JobSpec *spec = job->spec->message;
+    struct names own = own_names(spec), other = fallback_names(spec);
 
-    if (!spec || !spec->systems || !spec->systems->n_names ||
-        job_pool(core, job) != core_pool(core, job->spec->terms.queue))
-        return NULL;
-    return spec->systems;
+    if (own.count && job_pool(core, job) == core_pool(core, job->spec->terms.queue))
+        return own;
+    if (other.count && job_pool(core, job) == core_pool(core, spec->fallback->pool))
+        return other;
+    return (struct names){ NULL, 0 };
 }
 
 bool named_in_spec(const struct core *core, const struct job *job)
 {
-    return spec_of(core, job) != NULL;
+    return names_of(core, job).count > 0;
 }
 
 bool named_any(const struct core *core, const struct job *job)
@@ -46,25 +65,36 @@ static int by_number(const void *a, const void *b)
     return (one > other) - (one < other);
 }
 
-/* The spec of a job that names some, with those that there are, of whichever pool. They are looked
- * for once, and not for each of its jobs; and again when there are more systems: none ever goes. */
+static void add_named(const struct core *core, struct spec *spec, struct names names)
+{
+    for (size_t i = 0; i < names.count; i++) {
+        const struct system *system = core_system_ever_named(core, names.items[i]);
+        if (system)
+            spec->named[spec->named_count++] = system;
+    }
+}
+
+/* The job's spec, with the existing systems of both lists of names. All jobs of a spec share the
+ * result. It is computed again when systems are added; none is ever deleted. */
 static const struct spec *look(const struct core *core, const struct job *job)
 {
-    const Wafer__SystemsSpec *systems = spec_of(core, job);
     struct spec *spec = job->spec;
+    struct names own = own_names(spec->message), other = fallback_names(spec->message);
 
     if (spec->named && spec->named_among == map_count(&core->systems))
         return spec;
     free(spec->named);
-    spec->named = memory_new(systems->n_names * sizeof(*spec->named));
+    spec->named = memory_new((own.count + other.count) * sizeof(*spec->named));
     spec->named_count = 0;
     spec->named_among = map_count(&core->systems);
-    for (size_t i = 0; i < systems->n_names; i++) {
-        const struct system *system = core_system_ever_named(core, systems->names[i]);
-        if (system)
-            spec->named[spec->named_count++] = system;
-    }
+    add_named(core, spec, own);
+    add_named(core, spec, other);
     qsort(spec->named, spec->named_count, sizeof(*spec->named), by_number);
+    size_t kept = 0; /* a system may be in both lists */
+    for (size_t i = 0; i < spec->named_count; i++)
+        if (!kept || spec->named[kept - 1] != spec->named[i])
+            spec->named[kept++] = spec->named[i];
+    spec->named_count = kept;
     return spec;
 }
 
@@ -193,38 +223,50 @@ uint32_t named_absent(const struct core *core, const struct job *job)
     if (!named_in_spec(core, job))
         return 0;
     const struct spec *spec = look(core, job);
-    uint32_t absent = (uint32_t)spec->message->systems->n_names;
+    uint32_t absent = (uint32_t)names_of(core, job).count;
 
     for (size_t i = 0; i < spec->named_count; i++)
         absent -= spec->named[i]->pool == job_pool(core, job);
     return absent;
 }
 
+bool named_allow_fallback(const struct core *core, const struct job *job, const struct pool *pool)
+{
+    struct names names = fallback_names(job->spec->message);
+    uint32_t healthy_count = 0;
+
+    for (size_t i = 0; i < names.count; i++) {
+        const struct system *system = core_system_ever_named(core, names.items[i]);
+        healthy_count += system && system->pool == pool && system_is_healthy(system);
+    }
+    return !names.count || healthy_count >= job->spec->terms.systems_min;
+}
+
 char *named_text(const struct core *core, const struct job *job)
 {
-    const Wafer__SystemsSpec *spec = spec_of(core, job);
+    struct names named = names_of(core, job);
     owned(buffer_done) struct buffer names = BUFFER_EMPTY;
 
     if (named_home(core, job))
         return text_format("host %s, which has its checkpoint", in_place_host(job));
-    for (size_t i = 0; spec && i < spec->n_names && i < NAMES_TOLD; i++)
-        buffer_format(&names, "%s%s", i ? ", " : "", spec->names[i]);
-    if (spec && spec->n_names > NAMES_TOLD)
-        buffer_format(&names, " and %zu more", spec->n_names - NAMES_TOLD);
+    for (size_t i = 0; i < named.count && i < NAMES_TOLD; i++)
+        buffer_format(&names, "%s%s", i ? ", " : "", named.items[i]);
+    if (named.count > NAMES_TOLD)
+        buffer_format(&names, " and %zu more", named.count - NAMES_TOLD);
     return buffer_text(&names);
 }
 
 char *named_missing_text(const struct core *core, const struct job *job)
 {
-    const Wafer__SystemsSpec *spec = spec_of(core, job);
+    struct names named = names_of(core, job);
 
-    for (size_t i = 0; spec && i < spec->n_names; i++) {
-        const struct system *system = named_system(core, job, spec->names[i]);
+    for (size_t i = 0; i < named.count; i++) {
+        const struct system *system = named_system(core, job, named.items[i]);
         if (!system)
-            return text_format("the job requests %s, which is not in pool %s", spec->names[i],
+            return text_format("the job requests %s, which is not in pool %s", named.items[i],
                                job_pool(core, job)->name);
         if (!system_is_healthy(system))
-            return text_format("the job requests %s, which is %s", spec->names[i],
+            return text_format("the job requests %s, which is %s", named.items[i],
                                health_text(system));
     }
     const struct candidates all = candidates_of(core, job);

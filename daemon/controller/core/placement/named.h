@@ -3,8 +3,8 @@
  * A job is restricted to the systems that it names, and to those whose agent can run it
  * (capable.h). It avoids systems that failed under it while enough others work.
  *
- * In another pool, to which such a job may have been moved, names mean nothing. A name that no
- * system has yet is waited for. */
+ * systems.names applies in the job's own pool, and fallback.names in its fallback pool. The job
+ * waits for a name that no system has yet. */
 #ifndef WAFERD_CORE_NAMED_H
 #define WAFERD_CORE_NAMED_H
 
@@ -16,6 +16,7 @@
 struct core;
 struct host;
 struct job;
+struct pool;
 struct system;
 
 /* The host that has the job's checkpoint in place, as long as that host could run the job once it
@@ -32,6 +33,8 @@ char *named_refusal(const struct core *core, const struct job *job, const struct
  * named_absent() counts the names that no system of the pool has yet. */
 struct supply named_on(const struct core *core, const struct job *job, const struct host *host);
 uint32_t named_absent(const struct core *core, const struct job *job);
+/* Whether fallback.names is empty, or leaves the job enough healthy systems in `pool`. */
+bool named_allow_fallback(const struct core *core, const struct job *job, const struct pool *pool);
 char *named_text(const struct core *core, const struct job *job); /* "s8, s9"; the caller frees */
 /* "it names s9, which is drained", of the first that cannot be had; the caller frees. NULL: all
  * can.

@@ -117,7 +117,12 @@ static void advise_shortage(struct advising *advising, enum groups_when when)
 
 static void advise_any(struct advising *advising)
 {
-    if (named_in_spec(advising->core, advising->job) && can(advising, WAFER__ROLE__ACTION__update))
+    const struct core *core = advising->core;
+    const struct job *job = advising->job;
+
+    if (named_in_spec(core, job) &&
+        job_pool(core, job) == core_pool(core, job->spec->terms.queue) &&
+        can(advising, WAFER__ROLE__ACTION__update))
         add(advising, text_copy("allow any system"),
             text_format("wafer update %s --set systems.names=null", label_of(advising).text));
 }
