@@ -12,6 +12,7 @@ cp -R "$old/../policies" "$folder"
 sed -i "s/uids: \[0\]/uids: [$(id -u)]/" "$folder/policies/roles.yaml"
 job "$folder/job.yaml"
 cd "$folder/work" || exit 99
+agent_is_new() { ! doctor_says "is version $release"; }
 # The pool gpu has no systems, so the script runs without its shard.
 slurm_commands_work() { # BUILD
     bin=$1/slurm-bin
@@ -35,7 +36,7 @@ install_release "$current" && stop_all && start_controller && within 20 doctor_s
 ok 'after the upgrade, the agent that was not restarted runs programs and scripts'
 stop_agent
 start_systems --spool "$folder/spool"
-within 20 eval '! doctor_says "is version $release" >/dev/null' && touch "$folder/go" &&
+within 20 agent_is_new && touch "$folder/go" &&
     ends_in_one_attempt "$plain" && ends_in_one_attempt "$secret"
 ok 'the new agent adopts its programs'
 
