@@ -63,7 +63,7 @@ before=$(stable) && run 0 cancel -y "$(submit "$folder/other.yaml" --hold --arra
     stop_all && site_begin && same "$(stable)" "$before" && within 20 are_up 24
 ok 'a restart from a snapshot does not change the report'
 
-queues stop && new cut runs=2 && run 0 pilot run -d cut && victim=$(job_of cut 0) && run 0 cancel -y "$victim" &&
+queues stop && new cut runs=2 thresholds.recovery=10d && run 0 pilot run -d cut && victim=$(job_of cut 0) && run 0 cancel -y "$victim" &&
     run 0 resume "$victim" && new moved runs=1 && run 0 pilot run -d moved && run 0 resume "$(job_of moved 0)" --pool gpu &&
     queues start && completes cut &&
     reports cut '.verdict == "EXTEND" and .runs[0].outcome == "CANCELLED" and .candidate.runs == 2 and .pilot.related == ["moved"]'
