@@ -49,8 +49,7 @@ run 0 cancel --now "$id" && run 0 up && prlimit --pid "$(sed -n 's/.*running as 
     within 60 is_stuck && run 0 down --yes && err_has 'disk is full'
 ok 'down also works when the journal cannot be written at all'
 
-# Only the vault and one output directory are under the quota. On btrfs, a process can get SIGBUS when it changes a
-# mapped file there, as SQLite does.
+# The whole home is under a quota.
 if ! { truncate -s 4G image && mkfs.btrfs -q image && mount -o loop image "$folder/work/btrfs" -m; } >/dev/null 2>&1; then
     true
     ok 'a quota # SKIP requires btrfs-progs and a loop device'
@@ -58,19 +57,51 @@ if ! { truncate -s 4G image && mkfs.btrfs -q image && mount -o loop image "$fold
     exit
 fi
 btrfs -q subvolume create btrfs/home && btrfs quota enable btrfs && btrfs -q quota rescan -w btrfs && btrfs qgroup limit 100M btrfs/home &&
-    chmod 700 btrfs/home && rm -rf "${disk:?}"/* "$folder"/config/waferd && mount -o remount,size=4g "$disk" && run 0 up && run 0 down &&
-    vault=$(echo "$disk"/state/waferd/*/vault) && mkdir -m 700 btrfs/home/vault && cp -a "$vault"/. btrfs/home/vault &&
-    mount --bind btrfs/home/vault "$vault" || exit 99
+    chmod 700 btrfs/home || exit 99
+HOME=$PWD/btrfs/home XDG_CONFIG_HOME=$PWD/btrfs/home/.config
+state=$HOME/.local/state/waferd
 is_lowered() { [ "$(wafer -o json quota show | jq '.items[0].storage_max_bytes < 50 * 1048576')" = true ]; }
 run 0 up && ! is_lowered &&
     for i in $(seq 12); do start --name sweep --output-dir "sweep-$i" sh -c './saves 12M; sleep 0.6' >/dev/null; done && run 0 wait --name sweep &&
-    within 30 is_lowered && grep -q 'the vault is limited to' "$disk"/state/waferd/*/waferd.log
+    within 30 is_lowered && grep -q 'the vault is limited to' "$state"/*/waferd.log
 ok 'a backup that exceeds the quota lowers the limit, and all jobs succeed'
 has_room() { head -c 30M /dev/zero >btrfs/home/mine 2>/dev/null; }
-within 30 has_room && rm btrfs/home/mine && run 0 run -q --output-dir later ./saves 12M && has_verified "$(last_job)" 0
+within 30 has_room && rm btrfs/home/mine && run 0 run -q --output-dir later ./saves 4M &&
+    has_event "$(last_job)" CHECKPOINT_VERIFIED
 ok 'the user can write to the disk again, and later backups are stored'
-is_empty() { [ -z "$(find "$disk"/state/waferd/*/vault/ckpt -type f)" ]; }
-run 0 data delete --yes --mine && within 30 is_empty && run 0 down && run 0 up && run 0 run -q --output-dir large ./saves 50M &&
-    id=$(start --output-dir btrfs/home/out ./saves 60M) && ends 0 "$id" && has_event "$id" 'is full (quota); the vault holds 50 MiB'
+is_empty() { [ -z "$(find "$state"/*/vault/ckpt -type f)" ]; }
+run 0 data delete --yes --mine && within 30 is_empty && run 0 down && btrfs -q filesystem sync btrfs && run 0 up &&
+    run 0 run -q --output-dir large ./saves 50M && has_verified "$(last_job)" 0 &&
+    id=$(start --output-dir btrfs/home/out ./saves 60M) && ends 0 "$id" && has_event "$id" 'is full (quota); the vault holds'
 ok 'a program whose own save exceeds the quota is retried, and gets the space of the backups'
+
+# A page that has been written back needs space for its next change, so SQLite gets SIGBUS in its mapped index.
+# The loop takes the small pieces of space that btrfs returns at each sync.
+exhaust() {
+    for size in 1M 64K 4K 4K; do
+        dd if=/dev/zero of="$HOME/junk" bs=$size oflag=append conv=notrunc 2>/dev/null
+        btrfs -q filesystem sync btrfs
+    done
+}
+is_private() { grep -q "rw-p .*/$1-shm" "/proc/$controller/maps"; }
+is_stalled() {
+    exhaust
+    for verb in hold release; do wafer --timeout 1s $verb "$array" >/dev/null 2>&1; done
+    wafer --timeout 1s ls --all >/dev/null 2>&1
+    is_private state.db
+}
+program reports <<'END'
+touch "started-$1" && until [ -e "$1" ]; do echo "wafer: step=$((step += 1)) loss=1" && sleep 0.2; done
+END
+rm -r btrfs/home/out && run 0 up && controller=$(sed -n 's/.*running as process //p' "$folder/out") && id=$(start ./reports go) &&
+    array=$(start --array 1-4 --after "afterany:$id" true) && within 30 test -e started-go && within 60 is_stalled && touch go && is_refused &&
+    ! is_gone "$controller"
+ok 'the controller outlives an exhausted quota, and refuses new jobs'
+rm "$HOME/junk" && btrfs -q filesystem sync btrfs && ends 0 "$id" && { wafer -q release "$array" 2>/dev/null || :; } && ends 0 "$array" &&
+    is "$id" .attempt 1 && within 30 eval '! is_private ".*"' && run 0 doctor --backup "$folder/copy" && ! is_gone "$controller"
+ok 'the queue continues by itself, and other processes can read the database again'
+id=$(start sh -c 'echo $$ >pid2; exec sleep 999') && array=$(start --after "afterany:$id" true) && within 30 test -s pid2 && within 60 is_stalled &&
+    run 0 down --yes && is_gone "$controller" && rm "$HOME/junk" && btrfs -q filesystem sync btrfs && run 0 up && within 30 is_gone "$(cat pid2)" &&
+    within 30 runs_attempt "$id" 2
+ok 'down works under an exhausted quota, and the next start finds the jobs'
 finish

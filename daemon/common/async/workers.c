@@ -98,12 +98,13 @@ void workers_finish(struct workers *workers)
         task->finish(task);
 }
 
-/* Workers block all signals, which the loop handles. */
+/* Workers block the signals that the loop handles. A blocked SIGBUS would kill the process. */
 static int start_thread(struct workers *workers, struct queue *queue)
 {
     sigset_t all, before;
 
     sigfillset(&all);
+    sigdelset(&all, SIGBUS);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     int r = -pthread_create(&workers->threads[workers->thread_count], NULL, work, queue);
     pthread_sigmask(SIG_SETMASK, &before, NULL);

@@ -39,6 +39,7 @@
 #include "services/tracker.h"
 #include "services/webhooks.h"
 #include "standby/standby.h"
+#include "store/wal_index.h"
 
 #define STOP_US        UINT64_C(10000000) /* for the journal and the clients, when told to end */
 #define SCANCEL_US     (75 * SECOND_US)   /* two polls of a Slurm pool, at the default interval */
@@ -251,6 +252,8 @@ static void turn(struct daemon *daemon)
     }
     if (daemon->stop_timer && !agents_are_cancelling(daemon->agents)) /* see defer_stop() */
         sd_event_source_set_time(daemon->stop_timer, 0);
+    if (!daemon->journal_full)
+        wal_index_share();
     snapshot_policy_turn(daemon->snapshots);
     gateway_turn(daemon->gateway);
     if (daemon->watched && !streams_want_views(daemon->streams) &&

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/buffer.h"
+#include "store/wal_index.h"
 
 #define BUSY_MS 10000 /* somebody may look into the file with a shell */
 
@@ -62,6 +63,11 @@ int database_fail(sqlite3 *database, int result, struct diag *diag)
         return diag_fail(diag, error,
                          "%s is damaged (%s): restore the state from a backup; see waferd(8)", name,
                          sqlite3_errmsg(database));
+    if (result == SQLITE_PROTOCOL) /* see wal_index.h */
+        return diag_fail(diag, error,
+                         "%s is locked: the controller does not share it while its disk or quota "
+                         "is full",
+                         name);
     if (error == -ENOSPC)
         return diag_fail(diag, error, "%s cannot grow: no space left on its file system or quota",
                          name);
@@ -135,6 +141,7 @@ static int open_connection(const char *path, int flags, sqlite3 **ret, struct di
     /* Nobody asks SQLite how much memory it has, and to count that takes a lock for each piece.
      * Once there is a connection this is refused, and has been done. */
     sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+    wal_index_guard(false);
     errno = 0;
     int result =
         sqlite3_open_v2(path, &database, flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, NULL);
@@ -173,6 +180,7 @@ int database_open(const char *path, sqlite3 **ret, struct diag *diag)
 
     if (r < 0)
         return r;
+    wal_index_guard(true);
     r = database_run(database, "PRAGMA page_size=" PAGE_BYTES, diag);
     if (r >= 0)
         r = want_wal(database, diag);

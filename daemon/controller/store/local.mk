@@ -27,6 +27,7 @@ libstore_a_SOURCES = \
   daemon/controller/store/store.c daemon/controller/store/store.h \
   daemon/controller/store/trim.c daemon/controller/store/trim.h \
   daemon/controller/store/wal.c daemon/controller/store/wal.h \
+  daemon/controller/store/wal_index.c daemon/controller/store/wal_index.h \
   daemon/controller/store/watermark.c daemon/controller/store/watermark.h \
   daemon/controller/store/writer.c daemon/controller/store/writer.h
 

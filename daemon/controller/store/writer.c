@@ -527,6 +527,7 @@ void writer_start(struct writer *writer, uint64_t next_sequence, const struct di
     writer->watermark_fd = watermark_fd;
     /* Signals are for the loop. */
     sigfillset(&all);
+    sigdelset(&all, SIGBUS); /* see wal_index.h */
     pthread_sigmask(SIG_SETMASK, &all, &old);
     int r = pthread_create(&writer->thread, NULL, run, writer);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
