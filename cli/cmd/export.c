@@ -207,16 +207,14 @@ static int cannot_use_originals(const struct export *export, const struct diag *
 static int copy_originals(const struct export *export)
 {
     const struct in_place_copy copy = { .to = export->dir, .sync = true };
-    size_t lost_count = export->found.lost_count;
+    owned(free) char *lost = in_place_lost_text(&export->found);
     struct diag diag;
 
     if (in_place_copy(export->manifest->checkpoint->originals, &export->found, &copy, &diag) < 0)
         return cannot_use_originals(export, &diag);
-    if (lost_count)
+    if (export->found.lost_count)
         message_note(export->command,
-                     "warning: the save is complete, but the export lacks %zu other file%s that "
-                     "changed after it",
-                     lost_count, lost_count == 1 ? "" : "s");
+                     "warning: the export lacks %s, which changed after the checkpoint", lost);
     return 0;
 }
 
@@ -413,8 +411,9 @@ static int export_checkpoint(struct export *export)
     const Wafer__Originals *originals = export->manifest->checkpoint->originals;
     export->is_in_place = originals != NULL;
     if (originals && in_place_scan(originals, &export->found, &diag) < 0)
-        return cannot_use_originals(export, &diag);
-    exit = write_directory(export);
+        exit = cannot_use_originals(export, &diag);
+    else
+        exit = write_directory(export);
     in_place_donep(&export->found);
     return exit;
 }

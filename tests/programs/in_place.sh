@@ -57,12 +57,22 @@ resumes_after copied 'cp -r copied copy && rm -r copied && mv copy copied' 20 &&
     resumes_after tidied 'rm tidied/step-10.pt && run 0 run -q --output-dir tidied ./train tidied 50' 20 && ! has_event "$id" 'another run' &&
     resumes_after cut 'rm cut/step-20.pt && run 0 run -q --output-dir cut touch cut/report' 10 &&
     resumes_after left 'cp -r left roomy && rm -r left && ln -s roomy left' 20 &&
+    resumes_after twice 'run 0 run -q --output-dir twice touch twice/report && run 0 resume "$id" && id=$(last_job) && ends 0 "$id" &&
+        rm twice/step-20.pt && run 0 run -q --output-dir twice touch twice/report' 10 &&
     resumes_after emptied 'rm -r emptied' 0 && logged "$id" 'steps from 0 to 20 are lost'
 ok 'a job without a backup resumes from the saves in a directory that was copied back, or that a later job has used'
 mkdir outer far && ln -s ../far outer/checkpoints &&
     run 0 run -q --output-dir outer sh -c 'cat ${WAFER_RESUME_FROM:-/dev/null}; echo saved >outer/checkpoints/step-10.pt; date >>outer/log' &&
     id=$(last_job) && run 0 run -q --output-dir outer touch outer/report && run 0 resume "$id" && id=$(last_job) && ends 0 "$id" && logged "$id" '] saved'
 ok 'its saves behind a link count too'
+has_attributes() { python3 -c 'import os; os.setxattr(".", "user.test", b"")' 2>/dev/null; }
+resumes_linked() {
+    run 0 run -q --output-dir bare touch bare/report && run 0 resume "$id" && id=$(last_job) && ends 0 "$id" && logged "$id" '] saved'
+}
+mkdir bare away && ln -s ../away bare/checkpoints && echo older >away/step-90.pt && sleep 0.1 &&
+    run 0 run -q --output-dir bare sh -c 'cat ${WAFER_RESUME_FROM:-/dev/null}; [ -e away/step-10.pt ] || echo saved >away/step-10.pt' &&
+    id=$(last_job) && { ! has_attributes || { resumes_linked && resumes_linked; }; }
+ok 'so do those of a job that has no other file'
 
 crash='[ $((from + 10)) = "$(cat "$(ls -t $out/step-* | head -n 1)")" ] && exit 1'
 quick='retry={max: 1, backoff: {first: 0.01s, max: 0.01s}}'
@@ -90,8 +100,20 @@ id=$(start --init-from "$pre" --output-dir tuned sh -c 'echo "$WAFER_ATTEMPT: $(
 ok 'a job whose own saves are gone gets its initial weights again'
 echo changed >pre/model/w.bin && run 74 ckpt export "$pre" none && err_has "$PWD/pre/model/w.bin has changed" && [ ! -e none ] &&
     id=$(start --init-from "$pre" true) && within 30 is "$id" .state FAILED && logged "$id" 'model/w.bin has changed' &&
-    has_event "$id" "$PWD/pre on" && rm pre/model/w.bin && run 74 ckpt export "$pre" none && err_has missing
-ok 'a changed or missing file is an error that names the place'
+    has_event "$id" "$PWD/pre on" && rm pre/model/w.bin && run 74 ckpt export "$pre" none && err_has missing &&
+    { ! has_attributes || err_has "$PWD/pre/model/w.bin is missing"; }
+ok 'a changed or missing file is an error that names it'
+outlives_log() { # DIRECTORY COMMAND: the command writes a result; its log changes later
+    run 0 run -q --output-dir "$1" sh -c "cd $1 && echo trained >train.log && $2" && id=$(last_job) && echo evaluated >>"$1/train.log" &&
+        exported "$id" copy && err_has 'lacks train.log' && diff -r -x train.log "$1" copy && [ ! -e copy/train.log ] &&
+        run 0 run -q --init-from "$id" true && logged "$(last_job)" 'lack train.log'
+}
+outlives_log flat 'echo a >config.json && echo b >model.safetensors' && echo c >flat/config.json && run 74 ckpt export "$id" none &&
+    err_has flat/config.json && outlives_log wide 'for i in $(seq 300); do echo $i >$i.csv; done' && echo 0 >>wide/7.csv &&
+    run 74 ckpt export "$id" none && err_has wide/7.csv &&
+    outlives_log deep 'echo 1 >step-10.pt && echo 2 >step-20.pt && echo 3 >scores.json' && rm deep/step-10.pt deep/scores.json &&
+    exported "$id" copy && err_has 'and 2 more files' && cmp deep/step-20.pt copy/step-20.pt
+ok 'a result outlives changes to its log and to other files beside the model'
 stores_copy() { # COMMAND: a job writes a result; the command that the refusal of its pin names must store it in copy/
     rm -rf pinned && run 0 run -q --output-dir pinned sh -c "cd pinned && $1" && id=$(last_job) &&
         run 2 ckpt pin "$id@$(field "$id" .checkpoint.in_place.step)" && eval "run 0 $(sed -n 's/.*new job: wafer //p' "$folder/err")" &&

@@ -122,6 +122,7 @@ static void describe_in_place(struct checkpoint *checkpoint)
             bytes += (int64_t)file->bytes;
     SET(checkpoint->report->resume, file_bytes, bytes);
     checkpoint->originals = in_place_describe(&checkpoint->index);
+    in_place_note_paths(&checkpoint->index);
 }
 
 static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)

@@ -3,10 +3,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/sendfile.h>
 
+#include "archive/hints.h"
 #include "base/cleanup.h"
 #include "base/map.h"
 #include "base/memory.h"
@@ -29,6 +31,20 @@ static uint64_t key_of(const char *path, uint32_t depth)
     for (uint32_t i = 0; i < depth && path[length]; i++)
         length += (i > 0) + strcspn(path + length + (i > 0), "/");
     return hash64(path, length) & INT64_MAX & ~ESSENTIAL;
+}
+
+static bool is_log(const char *path)
+{
+    return fnmatch("@(?(*/)log?(s)?(.txt|.csv|.jsonl|/*)|*.@(log|out|err)|*.tfevents.*)", path,
+                   FNM_EXTMATCH) == 0;
+}
+
+/* The key of the index entry that covers the path. Logs share an entry only with other logs. */
+static uint64_t entry_key(const char *path, uint32_t depth)
+{
+    uint64_t key = key_of(path, depth);
+
+    return key != key_of(path, UINT32_MAX) && is_log(path) ? key ^ (ESSENTIAL << 1) : key;
 }
 
 /* A directory's time changes with its entries, so it does not count. */
@@ -58,7 +74,11 @@ bool in_place_lists(const struct file_index *index, const struct indexed_file *f
 
 bool in_place_is_essential(const struct file_index *index, const struct indexed_file *file)
 {
-    return index->header->succeeded || !index->header->save || file->flags & PART_OF_SAVE;
+    const Wafer__IndexHeader *header = index->header;
+    const char *model = header->succeeded ? header->result ?: "" : header->save ? NULL : "";
+
+    return file->flags & PART_OF_SAVE ||
+           (model && (!*model || path_is_within(file->path, model)) && !is_log(file->path));
 }
 
 /* False if the index needs too many entries at this depth. */
@@ -71,7 +91,7 @@ static bool fill_index(const struct file_index *index, Wafer__Originals *origina
     index_foreach (index, file) {
         if (!in_place_lists(index, file))
             continue;
-        uint64_t key = key_of(file->path, depth_of(originals)), *entry = map_get(&entries, key);
+        uint64_t key = entry_key(file->path, depth_of(originals)), *entry = map_get(&entries, key);
         if (!entry && !(fits = map_count(&entries) < ENTRIES_MAX))
             break;
         if (!entry) {
@@ -112,6 +132,17 @@ Wafer__Originals *in_place_describe(const struct file_index *index)
     return originals;
 }
 
+void in_place_note_paths(const struct file_index *index)
+{
+    owned(strings_done) struct strings paths = { .count = 0 };
+
+    index_foreach (index, file)
+        if (paths.count < ENTRIES_MAX && !(file->flags & FILE_DIRECTORY) &&
+            in_place_lists(index, file) && in_place_is_essential(index, file))
+            strings_add(&paths, text_copy(file->path));
+    hints_add(index->header->directory, HINTS_FILES, &paths);
+}
+
 /* ---- scanning ---- */
 
 struct entry {
@@ -139,7 +170,7 @@ static int walk_directory(struct walk *walk, int fd, uint32_t depth);
 /* Below the index's depth, this skips what a backup skips. */
 static int walk_entry(struct walk *walk, int directory, const char *name, uint32_t depth)
 {
-    struct entry *entry = map_get(&walk->entries, key_of(walk->path, depth_of(walk->originals)));
+    struct entry *entry = map_get(&walk->entries, entry_key(walk->path, depth_of(walk->originals)));
     bool is_listed = depth <= depth_of(walk->originals);
     size_t count = walk->files->count;
     struct stat status;
@@ -194,28 +225,66 @@ static int walk_directory(struct walk *walk, int fd, uint32_t depth)
     return r;
 }
 
+static const struct entry *entry_of(const struct walk *walk, const char *path)
+{
+    return map_get(&walk->entries, entry_key(path, depth_of(walk->originals)));
+}
+
+static bool is_damaged(const struct entry *entry)
+{
+    return entry && entry->is_essential && (!entry->is_seen || entry->found != entry->wanted);
+}
+
+/* Below the index's depth, an entry covers many files. The one that changed last is named then. */
+static int name_damage(const struct walk *walk)
+{
+    const char *directory = walk->originals->directory;
+    owned(strings_done) struct strings paths = hints_read(directory, HINTS_FILES);
+    const struct indexed_file *last = NULL;
+
+    for (size_t i = 0; i < paths.count; i++)
+        if (is_damaged(entry_of(walk, paths.items[i])) &&
+            !index_find(walk->files, paths.items[i], IN_TREE))
+            return diag_fail(walk->diag, -ESTALE, "%s/%s is missing", directory, paths.items[i]);
+    index_foreach (walk->files, file)
+        if (is_damaged(entry_of(walk, file->path)) &&
+            (!last || file->changed_ns >= last->changed_ns))
+            last = file;
+    if (!last)
+        return diag_fail(walk->diag, -ESTALE, "a file is missing from %s", directory);
+    return diag_fail(walk->diag, -ESTALE, "%s/%s%s has changed", directory, last->path,
+                     key_of(last->path, depth_of(walk->originals)) == key_of(last->path, UINT32_MAX)
+                         ? ""
+                         : " or a file near it");
+}
+
 static int compare_entries(const struct walk *walk, struct in_place *found)
 {
-    const Wafer__Originals *originals = walk->originals;
     size_t cursor = 0;
 
     index_foreach (&found->files, file) {
-        const struct entry *entry =
-            map_get(&walk->entries, key_of(file->path, depth_of(originals)));
-        if (entry->found == entry->wanted)
-            continue;
-        file->flags |= FILE_CHANGED;
-        if (entry->is_essential)
-            return diag_fail(walk->diag, -ESTALE, "%s/%s has changed", originals->directory,
-                             originals->has_depth && !originals->depth ? "" : file->path);
+        const struct entry *entry = entry_of(walk, file->path);
+        file->flags |= entry->found == entry->wanted ? 0 : FILE_CHANGED;
     }
     for (const struct entry *entry; (entry = map_next(&walk->entries, &cursor));) {
-        if (!entry->is_seen && entry->is_essential)
-            return diag_fail(walk->diag, -ESTALE, "a file is missing from %s",
-                             originals->directory);
+        if (is_damaged(entry))
+            return name_damage(walk);
         found->lost_count += !entry->is_seen || entry->found != entry->wanted;
     }
+    found->is_usable = true;
     return 0;
+}
+
+char *in_place_lost_text(const struct in_place *found)
+{
+    size_t count = found->lost_count;
+
+    index_foreach (&found->files, file)
+        if (file->flags & FILE_CHANGED && !(file->flags & FILE_DIRECTORY))
+            return count == 1 ? text_copy(file->path)
+                              : text_format("%s and %zu more file%s", file->path, count - 1,
+                                            count == 2 ? "" : "s");
+    return text_format("%zu file%s", count, count == 1 ? "" : "s");
 }
 
 void in_place_donep(struct in_place *found)
@@ -237,10 +306,11 @@ int in_place_scan(const Wafer__Originals *originals, struct in_place *ret, struc
     int r =
         walk_directory(&walk, open(originals->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), 0);
     index_sort(&found.files);
-    if (r == 0)
+    bool is_compared = r == 0;
+    if (is_compared)
         r = compare_entries(&walk, &found);
     map_done(&walk.entries);
-    if (r < 0)
+    if (r < 0 && !is_compared)
         in_place_donep(&found);
     else
         *ret = found;

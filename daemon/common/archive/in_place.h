@@ -4,8 +4,8 @@
  * fits in a record and names no file. A reader finds the paths by walking the directory with its
  * own permissions. It follows no link below that directory.
  *
- * The essential files are those of the save. If the checkpoint is a result or has no save, all
- * files are essential. The others, such as a log, may have changed since.
+ * The essential files are those of the save, and of the model if the checkpoint is a result. If it
+ * is not known which files those are, all but the logs are essential. The others may have changed.
  *
  * Errors  0, or a negative errno with the reason in `diag` */
 #ifndef WAFERD_ARCHIVE_IN_PLACE_H
@@ -23,14 +23,20 @@ bool in_place_lists(const struct file_index *index, const struct indexed_file *f
 bool in_place_is_essential(const struct file_index *index, const struct indexed_file *file);
 /* The caller frees the result. */
 Wafer__Originals *in_place_describe(const struct file_index *index);
+/* Leave the essential paths with the directory, so that a scan can name a file that is missing. */
+void in_place_note_paths(const struct file_index *index);
 
 struct in_place {
     struct file_index files; /* those that were found */
     size_t lost_count;       /* files that are not essential, and have changed or are missing */
+    bool is_usable;          /* the essential files are unchanged */
 };
 void in_place_donep(struct in_place *found);
+/* For a warning: the files that a copy lacks, such as "train.log and 2 more files". The caller
+ * frees it. */
+char *in_place_lost_text(const struct in_place *found);
 
-/* -ESTALE: an essential file has changed or is missing */
+/* -ESTALE: an essential file has changed or is missing; `ret` is set then too */
 int in_place_scan(const Wafer__Originals *originals, struct in_place *ret, struct diag *diag);
 /* The path in `files` that has this hash from Wafer__Originals, or NULL. */
 const char *in_place_path(const struct file_index *files, uint64_t hash);

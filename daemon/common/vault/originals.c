@@ -58,14 +58,15 @@ bool originals_have_save(const Wafer__Originals *originals)
     owned(in_place_done) struct in_place found = { .lost_count = 0 };
     struct diag diag;
 
-    return in_place_scan(originals, &found, &diag) == 0;
+    return in_place_scan(originals, &found, &diag) == 0 &&
+           (!found.lost_count || (originals->save && !originals->is_result));
 }
 
 static void compare_files(const struct file_index *index, struct originals_check *check)
 {
     owned(fd_close) int root = open(index->header->directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     owned(buffer_done) struct buffer room = BUFFER_EMPTY;
-    bool has_save = true;
+    bool has_save = true, may_differ = index->header->save && !index->header->succeeded;
 
     check->has_all = check->has_every_path = true;
     index_foreach (index, file) {
@@ -76,7 +77,7 @@ static void compare_files(const struct file_index *index, struct originals_check
         bool is_same = exists && is_original(root, file, &status, &room);
         check->has_every_path &= exists;
         check->has_all &= is_same;
-        has_save &= is_same || !in_place_is_essential(index, file);
+        has_save &= is_same || (may_differ && !in_place_is_essential(index, file));
     }
     check->originals = has_save ? in_place_describe(index) : NULL;
     if (check->originals && !originals_have_save(check->originals))

@@ -1,5 +1,8 @@
 #include "exec/files/links.h"
 
+#include <inttypes.h>
+
+#include "archive/hints.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "exec/files/resume_choose.h"
@@ -12,24 +15,47 @@ void behind_links_donep(struct behind_links *found)
     free(found->save);
 }
 
+int64_t links_noted_since_ns(const struct job_files *job_files)
+{
+    const Wafer__StartJob *start = job_files->attempt->launch->start;
+    owned(strings_done) struct strings hints = hints_read(job_files->tree.root, HINTS_LINKS);
+
+    for (size_t i = 0; i < hints.count; i++) {
+        char *rest;
+        uint64_t job = strtoull(hints.items[i], &rest, 10);
+        if (job == start->job ? start->attempt > 1 : job_files_continues(start, job))
+            return strtoll(rest, NULL, 10);
+    }
+    return 0;
+}
+
+/* The directory's mark is too late if the job began on another host, or if another job has marked
+ * the directory since. */
+static int64_t first_start_ns(const struct job_files *job_files)
+{
+    const Wafer__InPlaceStart *later = job_files->attempt->launch->start->in_place;
+    const int64_t others_ns[] = { job_files->settled.header->since_ns,
+                                  later ? later->checkpoint->originals->since_ns : 0,
+                                  links_noted_since_ns(job_files) };
+    int64_t since_ns = job_files->tree.since_ns;
+
+    for (size_t i = 0; i < ELEMENTS(others_ns); i++)
+        if (others_ns[i] && others_ns[i] < since_ns)
+            since_ns = others_ns[i];
+    return since_ns;
+}
+
 static void add_files(const struct job_files *job_files, const char *link, struct file_index *ret)
 {
-    const Wafer__IndexHeader *stored = job_files->settled.header;
-    const Wafer__InPlaceStart *later = job_files->attempt->launch->start->in_place;
-    const int64_t later_ns = later ? later->checkpoint->originals->since_ns : 0;
     const struct tree *outer = &job_files->tree;
     owned(free) char *root = tree_path(outer, link);
     struct tree tree = { .root = root,
                          .scratch = outer->scratch,
                          .job = outer->job,
                          .is_users = true,
-                         .since_ns = outer->since_ns,
+                         .since_ns = first_start_ns(job_files),
                          .entries_max = ENTRIES_MAX };
 
-    if (stored->since_ns && stored->since_ns < tree.since_ns) /* it began on another host */
-        tree.since_ns = stored->since_ns;
-    if (later_ns && later_ns < tree.since_ns) /* or another job has marked the directory since */
-        tree.since_ns = later_ns;
     tree_scan(&tree, true);
     index_foreach (&tree.files, file) {
         struct indexed_file *added = index_add(ret, file);
@@ -59,6 +85,10 @@ struct behind_links links_search(struct job_files *job_files)
             found.file = text_copy(file->path);
     if (!found.file)
         return found;
+    owned(strings_done) struct strings hint = { .count = 0 };
+    strings_add(
+        &hint, text_format("%" PRIu64 " %" PRId64, job_files->tree.job, first_start_ns(job_files)));
+    hints_add(job_files->tree.root, HINTS_LINKS, &hint);
     format_list(&job_files->saves.format, &following, &files, NULL, &listing);
     const struct restart restart = { .format = &job_files->saves.format,
                                      .listing = &listing,

@@ -463,7 +463,8 @@ int resume_prepare(void *resumption, struct diag *diag)
         return r;
     if (resumes && !start->resume->has_file_bytes) {
         r = resume_archive(self, diag);
-    } else if (resumes || later.order || self->leaders || job_files_were_here(job_files)) {
+    } else if (resumes || later.order || self->leaders || job_files_were_here(job_files) ||
+               (!start->gang && links_noted_since_ns(job_files))) {
         r = restore_outputs(self, diag);
         later_add_files(job_files, &later);
         if (r == 0)

@@ -121,7 +121,7 @@ void later_add_files(struct job_files *job_files, struct later *later)
     if (added.count)
         tree_scan(tree, true);
     const Wafer__Originals *originals = later->order->checkpoint->originals;
-    if (originals->save && originals->save->certainty == SAVE_ANNOUNCED)
+    if (later->found.is_usable && originals->save && originals->save->certainty == SAVE_ANNOUNCED)
         later->announced = text_copy(in_place_path(&later->found.files, originals->save_path));
 }
 
@@ -216,6 +216,11 @@ int resume_copy_initial(struct resumption *self, struct diag *diag)
         return refuse(self, checkpoint, why.text, diag);
     if (r < 0)
         return diag_fail(diag, r, "%s", why.text);
+    owned(free) char *lost = in_place_lost_text(&found);
+    if (found.lost_count)
+        strings_add(
+            &self->notes,
+            text_format("the initial files lack %s, which changed after the checkpoint", lost));
     const char *path =
         originals->has_start_path ? in_place_path(&found.files, originals->start_path) : NULL;
     self->init_path = text_format("%s%s%s", directory, path ? "/" : "", path ? path : "");

@@ -24,7 +24,7 @@ void later_donep(struct later *later);
 /* Call this after job_files_claim(). It copies the files if the job has another directory now. If
  * they are not `is_here`, they take the place of the stored checkpoint. */
 int later_find(struct resumption *self, struct later *later, struct diag *diag);
-/* Add its files to the tree's scan, even if they are older than the directory's mark. */
+/* Add its unchanged files to the tree's scan, even if they are older than the directory's mark. */
 void later_add_files(struct job_files *job_files, struct later *later);
 /* Tell `restart` of its save, and correct `is_rollback`. */
 int later_describe(struct resumption *self, const struct later *later, struct restart *restart,

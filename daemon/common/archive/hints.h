@@ -1,0 +1,20 @@
+/* hints — a short list of strings in an extended attribute of an output directory.
+ *
+ * It holds what must stay out of the journal, and outlasts the next job in that directory. The
+ * oldest strings give way to new ones, and some file systems have no attributes, so a reader must
+ * work without it. The directory's owner can change it. */
+#ifndef WAFERD_ARCHIVE_HINTS_H
+#define WAFERD_ARCHIVE_HINTS_H
+
+#include "base/strings.h"
+
+enum hint_list {
+    HINTS_FILES, /* paths of the essential files of recent checkpoints */
+    HINTS_LINKS, /* "JOB SINCE_NS" for jobs that wrote behind links */
+};
+
+/* Newest first. The caller frees the result. */
+struct strings hints_read(const char *directory, enum hint_list list);
+void hints_add(const char *directory, enum hint_list list, const struct strings *added);
+
+#endif
