@@ -387,6 +387,26 @@ START_TEST(the_newest_checkpoint_goes_last_and_only_if_nothing_needs_it)
 }
 END_TEST
 
+START_TEST(a_waiting_job_loses_its_backup_if_a_later_checkpoint_is_in_place)
+{
+    start(OUTPUTS);
+    store(10, true);
+    store(20, true);
+    scenario->input = (struct input){ .type = INPUT_DISPOSAL,
+                                      .disposal.reclaim = &(struct reclaim){ 2, INTACT } };
+    step(scenario);
+    run("0s deleted checkpoint=2");
+    run("0s requeue job=1");
+    scenario->input = (struct input){ .type = INPUT_JOURNAL_FULL };
+    step(scenario);
+    run("0s ended cause=REQUEUED");
+    ck_assert_int_eq(core_job(core, 1)->state.state, WAFER__JOB__STATE__PENDING);
+    ck_assert_uint_eq(number_of(core_largest_backup(core, 0, &none)), 1);
+    ck_assert(!core_may_reclaim(core, &(struct reclaim){ .number = 1 }));
+    ck_assert(core_may_reclaim(core, &(struct reclaim){ .number = 1, .is_later_intact = true }));
+}
+END_TEST
+
 START_TEST(the_only_copy_of_a_save_stays)
 {
     start(OUTPUTS);
@@ -476,6 +496,7 @@ int main(void)
     tcase_add_test(tcase, a_modelled_job_keeps_its_checkpoints);
     tcase_add_loop_test(tcase, the_newest_checkpoint_goes_last_and_only_if_nothing_needs_it, 0,
                         ELEMENTS(reasons_to_keep_the_newest));
+    tcase_add_test(tcase, a_waiting_job_loses_its_backup_if_a_later_checkpoint_is_in_place);
     tcase_add_test(tcase, the_only_copy_of_a_save_stays);
     tcase_add_loop_test(tcase, an_older_checkpoint_does_not_pass_for_the_result, 0, 2);
     tcase_add_test(tcase, a_job_without_a_stored_checkpoint_is_not_registered);

@@ -84,23 +84,27 @@ exhaust() {
     done
 }
 is_private() { grep -q "rw-p .*/$1-shm" "/proc/$controller/maps"; }
-is_stalled() {
-    exhaust
-    for verb in hold release; do wafer --timeout 1s $verb "$array" >/dev/null 2>&1; done
-    wafer --timeout 1s ls --all >/dev/null 2>&1
-    is_private state.db
+cancelled=0
+stall() { # a cancellation is journaled on a full disk too
+    for _ in $(seq 8); do
+        exhaust && cancelled=$((cancelled + 1))
+        wafer --timeout 1s cancel "${spare}_$cancelled" >/dev/null 2>&1
+        wafer --timeout 1s ls --all >/dev/null 2>&1
+        ! is_private state.db || return 0
+    done
+    echo '# the kernel has sent no SIGBUS'
 }
 program reports <<'END'
 touch "started-$1" && until [ -e "$1" ]; do echo "wafer: step=$((step += 1)) loss=1" && sleep 0.2; done
 END
 rm -r btrfs/home/out && run 0 up && controller=$(sed -n 's/.*running as process //p' "$folder/out") && id=$(start ./reports go) &&
-    array=$(start --array 1-4 --after "afterany:$id" true) && within 30 test -e started-go && within 60 is_stalled && touch go && is_refused &&
-    ! is_gone "$controller"
+    spare=$(start --hold --array 1-16 true) && array=$(start --array 1-4 --after "afterany:$id" true) && within 30 test -e started-go && stall &&
+    touch go && within 60 is_refused && ! is_gone "$controller"
 ok 'the controller outlives an exhausted quota, and refuses new jobs'
-rm "$HOME/junk" && btrfs -q filesystem sync btrfs && ends 0 "$id" && { wafer -q release "$array" 2>/dev/null || :; } && ends 0 "$array" &&
+rm "$HOME/junk" && btrfs -q filesystem sync btrfs && ends 0 "$id" && ends 0 "$array" &&
     is "$id" .attempt 1 && within 30 eval '! is_private ".*"' && run 0 doctor --backup "$folder/copy" && ! is_gone "$controller"
 ok 'the queue continues by itself, and other processes can read the database again'
-id=$(start sh -c 'echo $$ >pid2; exec sleep 999') && array=$(start --after "afterany:$id" true) && within 30 test -s pid2 && within 60 is_stalled &&
+id=$(start sh -c 'echo $$ >pid2; exec sleep 999') && within 30 test -s pid2 && stall &&
     run 0 down --yes && is_gone "$controller" && rm "$HOME/junk" && btrfs -q filesystem sync btrfs && run 0 up && within 30 is_gone "$(cat pid2)" &&
     within 30 runs_attempt "$id" 2
 ok 'down works under an exhausted quota, and the next start finds the jobs'

@@ -118,13 +118,15 @@ static struct reclaim_candidate oldest_spare(const struct core *core, const stru
     return (struct reclaim_candidate){ NULL, NULL };
 }
 
-/* An upload shares the pieces of the newest checkpoint, and a job that waits may start elsewhere.
- */
+/* An upload shares the pieces of the newest backup. A job that waits may start elsewhere, unless it
+ * has a later checkpoint in place; its backup may be what fills the disk and stops the queue. */
 static bool may_lose_newest(const struct job *job)
 {
     list_foreach (&job->checkpoints, link)
         if (!checkpoint_is_settled(&CONTAINER_OF(link, struct checkpoint, link)->state))
             return false;
+    if (job->state.state == WAFER__JOB__STATE__PENDING)
+        return checkpoint_newest(job) && checkpoint_newest(job)->in_place;
     return job->state.state == WAFER__JOB__STATE__RUNNING && job_progress(job)->may_skip;
 }
 
@@ -272,7 +274,7 @@ void reclaim_checkpoint(struct core *core, const struct reclaim *found)
     if (verdict == KEEP)
         return;
     struct job *job = found->ended ? NULL : core_job(core, state->job);
-    if (job && checkpoint_to_resume(job) == state) {
+    if (job && job_has_systems(job) && checkpoint_to_resume(job) == state) {
         job_progress_change(job)->reclaimed_bytes = state->charged_bytes + 1;
         job_progress_change(job)->skipped_checkpoint = 0;
     }
