@@ -73,6 +73,17 @@ mkdir bare away && ln -s ../away bare/checkpoints && echo older >away/step-90.pt
     run 0 run -q --output-dir bare sh -c 'cat ${WAFER_RESUME_FROM:-/dev/null}; [ -e away/step-10.pt ] || echo saved >away/step-10.pt' &&
     id=$(last_job) && { ! has_attributes || { resumes_linked && resumes_linked; }; }
 ok 'so do those of a job that has no other file'
+program points <<'END'
+echo "$WAFER_ATTEMPT: $(readlink pointed/last) $(cat pointed/latest) $(cat pointed/latest_iteration.txt)."
+[ "$WAFER_ATTEMPT" = 1 ] || exit 0
+for step in 10 20; do
+    ./train pointed $step && ln -sf step-$step.pt pointed/last && echo step-$step.pt >pointed/latest && echo $step >pointed/latest_iteration.txt
+done
+touch pointed.done && await never
+END
+id=$(start --output-dir pointed ./points) && within 30 in_place "$id" 20 && within 30 test -e pointed.done && run 0 resume "$id" --from 10 &&
+    ends 0 "$id" && logged "$id" '2: step-10.pt step-10.pt 10\.'
+ok 'after a rollback, links and files such as latest name the save in place'
 
 crash='[ $((from + 10)) = "$(cat "$(ls -t $out/step-* | head -n 1)")" ] && exit 1'
 quick='retry={max: 1, backoff: {first: 0.01s, max: 0.01s}}'
@@ -134,6 +145,13 @@ END
     is "$id" .attempt 4 && has_event "$id" 'a link in the output directory' && run 0 ls --all -o wide && grep -q "^$id .* partial" "$folder/out" &&
     exported "$id" copy && err_has 'behind a link' && same "$(cd scratch && echo .waferd* *)" '.waferd* step-10.pt step-20.pt step-30.pt step-40.pt step-99.pt'
 ok "the job's own saves behind a link are resume points, and the user learns that they have no backup"
+run 0 run -q --output-dir redone sh -c '[ -e redone/ckpt.pt ] && date >redone/result || echo 1 >redone/ckpt.pt' && id=$(last_job) &&
+    echo 22 >redone/ckpt.pt && sleep 0.1 && run 0 resume "$id" && id=$(last_job) && ends 0 "$id" && is "$id" .unstored_files null &&
+    exported "$id" copy && diff -r redone copy
+ok 'a result is backed up although the save that the job was resumed from has been overwritten'
+run 0 run -q --output-dir ahead ./train ahead 10 20 && id=$(last_job) && run 0 ckpt pin "$id@10" && run 0 ckpt prune --all "$id" &&
+    run 0 resume "$id" && id=$(last_job) && ends 0 "$id" && logged "$id" 'from 20' && [ ! -e ahead/.waferd ]
+ok 'resume without --from keeps a later save that has no record'
 run 0 run --set retry.max=1 --output-dir gbm --resume-args '${WAFER_RESUME_FROM}' sh -c 'echo x >gbm/model.txt.snapshot_iter_20; exit $((WAFER_ATTEMPT < 2))' &&
     err_has "saves 'model.txt.snapshot_iter_*'" && ! err_has 'at step' && run 0 show "$(last_job)" && ! out_has 'final step'
 ok 'the hint for a numbered guess has a wildcard, and a program without steps has no final step'

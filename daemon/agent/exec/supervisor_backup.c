@@ -273,8 +273,9 @@ void backup_on_verified(struct supervisor *self)
         job_log_warn(&self->job_log, "an open file changes while it is copied, so checkpoints keep "
                                      "its last stable copy, if any; the job's log names the first");
     }
+    /* The upload leaves out an earlier save that has been overwritten; the files are all there. */
     self->backup.is_complete =
-        checkpoint->is_final && index_is_same(&checkpoint->index, &job_files->latest);
+        checkpoint->is_final && index_has_same_tree(&checkpoint->index, &job_files->latest);
     self->backup.verified_round = checkpoint->round;
     self->backup.was_refused = false;
     index_donep(&job_files->settled);

@@ -36,9 +36,14 @@ bool index_has_same_save(const struct file_index *a, const struct file_index *b)
     return left && right ? message_is_equal(&left->base, &right->base) : left == right;
 }
 
+bool index_has_same_tree(const struct file_index *a, const struct file_index *b)
+{
+    return is_subset(a, b, IN_TREE) && is_subset(b, a, IN_TREE);
+}
+
 bool index_is_same(const struct file_index *a, const struct file_index *b)
 {
-    return index_has_same_save(a, b) && is_subset(a, b, IN_TREE) && is_subset(b, a, IN_TREE);
+    return index_has_same_save(a, b) && index_has_same_tree(a, b);
 }
 
 /* Whether the program has only added files to the resume point. */

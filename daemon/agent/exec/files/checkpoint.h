@@ -53,6 +53,7 @@ struct indexed_file *index_find_version(const struct file_index *index,
                                         const struct indexed_file *file);
 /* Whether both have the same tree and the same resume point. */
 bool index_is_same(const struct file_index *a, const struct file_index *b);
+bool index_has_same_tree(const struct file_index *a, const struct file_index *b);
 bool index_has_same_save(const struct file_index *a, const struct file_index *b);
 
 /* Choose what to capture: the files that `base`, which may be NULL, does not have. */

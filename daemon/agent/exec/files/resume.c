@@ -2,6 +2,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
@@ -285,6 +287,46 @@ static int carry_out(struct resumption *self, const struct choice *choice, struc
     return r;
 }
 
+/* What a file such as `latest` must say to name `kept`, or NULL if it names no other save.
+ * DeepSpeed writes a save's name, and Megatron its number. */
+static char *pointer_text(const struct restart *restart, const char *old, const struct save *kept)
+{
+    for (size_t i = 0; i < restart->listing->count; i++) {
+        const struct save *save = &restart->listing->items[i];
+        owned(free) char *number = text_format("%" PRId64, (int64_t)save->number);
+        if (save == kept || save->series != kept->series)
+            continue;
+        if (strcmp(basename(old), basename(save->path)) == 0)
+            return text_format("%.*s%s", (int)(basename(old) - old), old, basename(kept->path));
+        if (strcmp(old, number) == 0)
+            return text_format("%" PRId64, (int64_t)kept->number);
+    }
+    return NULL;
+}
+
+/* After a rollback to a save without a backup, `latest` has no stored version to return to. */
+static void point_to_kept(struct job_files *job_files, const struct restart *restart)
+{
+    index_foreach (restart->files, file) {
+        if (fnmatch("@(latest|last)*", basename(file->path), FNM_EXTMATCH) != 0 ||
+            file->flags & FILE_DIRECTORY || file->bytes > NAME_MAX)
+            continue;
+        owned(free) char *path = tree_path(&job_files->tree, file->path);
+        char old[NAME_MAX + 1] = "";
+        owned(fd_close) int from = file->target ? -1 : tree_open(&job_files->tree, file->path);
+        if (from >= 0)
+            files_read_up_to(from, old, NAME_MAX);
+        old[strcspn(old, "\n")] = '\0';
+        owned(free) char *text = pointer_text(restart, file->target ?: old, restart->in_place);
+        struct diag diag;
+        if (!text || aside_move(&job_files->aside, &job_files->tree, file->path, &diag) < 0)
+            continue;
+        owned(fd_close) int to =
+            file->target ? -1 : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, file->mode);
+        (void)!(file->target ? symlink(text, path) : files_write_all(to, text, strlen(text)));
+    }
+}
+
 /* Some scripts take the directory that changed last for their newest save. */
 static void keep_order_of_directories(const struct tree *tree, const char *path)
 {
@@ -319,6 +361,17 @@ static void choose_behind_links(struct job_files *job_files, const struct restar
     choice->count = 0;
 }
 
+/* If the user has named no checkpoint, a later save on the same disk counts even without a record.
+ */
+static bool has_later_save(const struct job_files *job_files, const struct listing *listing)
+{
+    const Wafer__IndexedSave *point = job_files->settled.header->save;
+
+    return job_files->attempt->launch->start->has_continued_job && point && listing->count &&
+           job_files_are_current(job_files, "") &&
+           listing->items[0].modified_ns > point->modified_ns;
+}
+
 static int return_to_save(struct resumption *self, const struct later *later, struct diag *diag)
 {
     struct job_files *job_files = self->job_files;
@@ -335,6 +388,7 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     restart.files = &files;
     restart.listing = &listing;
     restart.hosts_share_disk = self->hosts_share_disk;
+    restart.is_rollback &= !has_later_save(job_files, &listing);
     int r = later_describe(self, later, &restart, diag);
     if (r < 0)
         return r;
@@ -352,6 +406,9 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     self->step = choice.step;
     self->is_guess = choice.is_guess;
     r = choice.count ? carry_out(self, &choice, diag) : 0;
+    if (r == 0 && choice.count && restart.is_rollback && restart.in_place &&
+        choice.path == restart.in_place->path)
+        point_to_kept(job_files, &restart);
     if (!self->leaders && !linked.save &&
         (job_files->aside.count || !job_files_are_current(job_files, "")))
         keep_order_of_directories(&job_files->tree, choice.is_guess ? NULL : self->path);

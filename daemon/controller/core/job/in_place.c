@@ -51,7 +51,8 @@ void in_place_describe_start(const struct job *job, Wafer__InPlaceStart *room,
     const State *from = in_place_to_resume(job);
 
     start->init_in_place = (State *)in_place_initial(job);
-    if (job_used(state)->resumes_newest && !checkpoint_to_resume(job))
+    if (job_used(state)->resumes_newest &&
+        ((start->attempt == 1 && !wish) || !checkpoint_to_resume(job)))
         SET(start, continued_job, state->resumed_from);
     if (!from)
         return;
