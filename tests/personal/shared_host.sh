@@ -57,6 +57,9 @@ ok 'and gets its usable GPUs, unless it names the queue of CPUs'
 "$ours/sbatch" -Q -W -o all.out --exclusive -n 1 --gpus-per-task 2 --wrap 'srun printenv SLURM_GPUS_ON_NODE CUDA_VISIBLE_DEVICES' &&
     same "$(xargs <all.out)" '2 0,1'
 ok 'its step counts only the GPUs of its tasks, as under Slurm'
+exclusive_cpus() { "$ours/sbatch" -Q -W -o all.out --exclusive "$@" --wrap 'echo $SLURM_CPUS_ON_NODE $SLURM_JOB_CPUS_PER_NODE' && cat all.out; }
+same "$(exclusive_cpus), $(exclusive_cpus -N 2), $(exclusive_cpus -p cpu)" '64 64, 32 32(x2), 64 64'
+ok 'its nodes share the CPUs of the host, however many GPUs they have'
 
 policies=${site%/*}
 quota() {

@@ -128,7 +128,7 @@ static char *random_key(void)
                           sizeof(bytes));
 }
 
-/* A node's share of the CPUs of this host, or of those that the job has in a pool of CPUs. */
+/* A node's share of the CPUs that the job was given on this host, or else of all its CPUs. */
 static uint32_t count_cpus(const Wafer__BatchLaunch *batch)
 {
     uint32_t size = batch->options->systems_per_node ? batch->options->systems_per_node : 1;
@@ -140,7 +140,7 @@ static uint32_t count_cpus(const Wafer__BatchLaunch *batch)
     if (batch->launch->in_cpu_pool ||
         (batch->options->exclusive && batch->launch->start->has_cpus)) {
         cpus = batch->launch->start->cpus;
-        systems = (uint32_t)batch->launch->n_systems;
+        systems = (uint32_t)batch->launch->n_systems * size; /* the launch has one for each node */
     }
     return (uint32_t)cpus * size < systems ? 1 : (uint32_t)cpus * size / systems;
 }
