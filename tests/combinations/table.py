@@ -299,7 +299,7 @@ UNSUPPORTED = {
     ("output-dir", "restricted"): Unsupported("cannot have an output directory"),
     ("snapshot", "after"): Unsupported("snapshot"),
     ("slurm", "array", "two-gpus", "full"): Unsupported(
-        "export and --init-from will fail", skips_backups_in_slurm, expect_no_checkpoint
+        "export and resume.init_from will fail", skips_backups_in_slurm, expect_no_checkpoint
     ),
     ("added-host", "two-gpus", "away"): Unsupported(
         "has no snapshot, so it stops on server while this laptop sleeps",

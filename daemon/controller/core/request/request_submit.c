@@ -556,8 +556,8 @@ static char *full_vault_warning(const struct core *core, const Wafer__JobSpec *s
                          (spec->fallback && is_slurm_pool(core, spec->fallback->pool));
     return text_format("the vault is over its limit, so the job's backups will be skipped%s; free "
                        "space with 'wafer ckpt prune --all JOB'",
-                       may_use_slurm ? ", and export and --init-from will fail if it ends in a "
-                                       "Slurm pool"
+                       may_use_slurm ? ", and export and resume.init_from will fail if it "
+                                       "ends in a Slurm pool"
                                      : "");
 }
 
