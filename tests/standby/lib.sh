@@ -7,6 +7,7 @@ trap 'end_controller a KILL; end_controller b KILL; etcd_stop; clean' EXIT
 unset WAFER_SOCKET
 export WAFER_SERVER="unix:$folder/a.sock,unix:$folder/b.sock"
 host_a=127.0.0.1 host_b=127.0.0.1 site_lines='' standby_lease=$((5 + slack_s)) pools='{name: wafer, platform: cs3}'
+etcd_port=$(free_port 10) # for a controller that starts before etcd
 
 address_of() { if [ "$1" = a ]; then echo "$host_a:$((etcd_port + 7))"; else echo "$host_b:$((etcd_port + 8))"; fi; }
 other() { if [ "$1" = a ]; then echo b; else echo a; fi; }
