@@ -102,4 +102,7 @@ in_group() { as_root one setpriv --reuid 61235 --regid 61235 --groups 4 env -i -
 in_group wafer run --gpus 0 id -G && err_has 'jobs lack your group' && ! out_has ' 4' &&
     in_group wafer up && err_has 'your groups have changed' && in_group wafer run --gpus 0 id -G && out_has ' 4' && ! err_has 'lack your group'
 ok 'a new group gets a warning, and takes effect at the next up'
+
+run 0 up && err_has 'your groups have changed' && run 0 run --gpus 0 id -G && ! out_has ' 4'
+ok 'after the next up, jobs lose a group that the account no longer has'
 finish

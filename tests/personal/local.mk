@@ -2,5 +2,5 @@
 dist_check_SCRIPTS += tests/personal/laptop.sh tests/personal/hosts.sh tests/personal/repair.sh tests/personal/up.sh \
   tests/personal/shared_host.sh tests/personal/portable.sh tests/personal/portable_slurm.sh \
   tests/personal/foreign_gpus.sh tests/personal/gpu_choice.sh tests/personal/reclaim.sh tests/personal/full_disk.sh \
-  tests/personal/quota.sh
+  tests/personal/quota.sh tests/personal/refusals.sh
 EXTRA_DIST += tests/personal/shared_host_lib.sh tests/bench/mixed_host.sh tests/bench/personal.sh
