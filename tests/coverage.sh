@@ -2,9 +2,18 @@
 # coverage.sh - what tests and simulated worlds together reach of the core and the engine, in a build with
 # --enable-coverage: lines, branches but those of assertions, and each line that nothing reaches, with the
 # reason (make coverage, make soak). Controllers that a test kills tell nothing of what they reached.
+#
+# coverage.sh FOLDER - instead, list the refusals in that folder of the source, such as cli/personal, and whether
+# the tests that have run in this build executed each.
 set -eu
 : "${top_builddir:=.}" "${top_srcdir:=$(cd "$(dirname "$0")/.." && pwd)}"
 cd "$top_builddir"
+
+if [ $# -gt 0 ]; then
+    [ -d "$top_srcdir/$1" ] || { echo "coverage.sh: $1 is not a folder of the source" >&2; exit 64; }
+    gcovr -r "$top_srcdir" --gcov-ignore-parse-errors --filter ".*/${1%/}/" --json refusals.json "$1"
+    exec "$top_srcdir/tests/coverage.py" refusals.json --refusals "$top_srcdir"
+fi
 
 tests/dst/dst --seeds "1-${SEEDS:-200}" >worlds.log || { tail -n 60 worlds.log; exit 1; }
 tail -n 1 worlds.log
