@@ -53,6 +53,18 @@ run 64 up --host self && err_has "already in use as host 'local'" &&
     run 69 up --host 192.168.77.3 && err_has 'must work without a prompt' && run 64 down --host three && err_has 'the added hosts are two'
 ok 'up refuses a machine that is in use already, or that it cannot reach'
 
+controller_key=$(sed -n 's/.*--controller-key //p' "$ada/.local/state/waferd/one/waferd.log" | tail -n 1) &&
+    listen=$(sed -n '/^remote:/,$s/^ *listen: *//p' "$site" | head -n 1 | tr -d "\"'") &&
+    { as_ada one /opt/waferd/tests/peers/scripted_agent "$listen" "$controller_key" two other.key '{}' 2>"$folder/err"; same $? 1; } &&
+    err_has 'this host is not enrolled' && rm "$ada/code/other.key" && on_two true
+ok "an agent with the host's name and another key is refused"
+
+as_root_on_one() { as_root one env -C "$workdir" WAFER_SOCKET=/home/ada/.local/state/waferd/one/waferd.sock /opt/waferd/wafer "$@"; }
+sed -i 's/uids: \[61235/&, 0/; s/^serial: 1/serial: 2/' "${site%/*}/roles.yaml" && run 0 policy reload &&
+    { as_root_on_one run --timeout "$patience" --snapshot --gpus 1 --set 'systems={count: 1, names: [two-g1]}' touch /home/ada/of-root >"$folder/out" 2>"$folder/err"; same $? 1; } &&
+    err_has 'cannot run a program as root' && [ ! -e "$far/of-root" ]
+ok "a job of another user does not run there under the owner's account"
+
 variables='LR=0.25 TOKEN=0123456789 XDG_DATA_DIRS=/nowhere' &&
     on_two --secret TOKEN sh -c 'echo "$(hostname) $(id -u) $LR ${#TOKEN} [$XDG_DATA_DIRS]"' && out_has 'two 61236 0.25 10 []' && variables=
 ok "a job there runs under the user's account, with her variables and secrets"

@@ -9,7 +9,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/outputs.sh tests/pr
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/full_vault.sh tests/programs/direct.sh tests/programs/gangs.sh \
   tests/programs/in_place.sh tests/programs/differential_vault.sh \
-  tests/programs/reuse.sh \
+  tests/programs/reuse.sh tests/programs/host_access.sh \
   tests/programs/handover.sh \
   tests/programs/outage.sh tests/programs/power_cut.sh tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh tests/programs/disks.sh
 EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/programs/differential.py \
@@ -17,3 +17,6 @@ EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/
   tests/programs/generated.py tests/programs/s3_proxy.py tests/peers/nvidia-smi tests/peers/broken_host.c \
   tests/peers/machine.sh tests/peers/without_syscall.py tests/programs/crowd.py tests/peers/p384.cnf \
   tests/peers/minio.sh tests/service/isolation.sh
+
+check_PROGRAMS += tests/peers/scripted_agent
+tests_peers_scripted_agent_LDADD = $(SIM_LIBS)
