@@ -38,7 +38,7 @@ first_step=
 
 mkdir slurm && (
     cd slurm && echo 'echo "main*|infinite"' >sinfo && echo : >sacct && echo 'sed -i "/|$1|/s/RUNNING/CANCELLED/" "${0%/*}/jobs"' >scancel &&
-        echo 'cat "${0%/*}/jobs"' >squeue && : >jobs && cat >sbatch <<'END' && sed -i '1i#!/bin/sh' s* && chmod +x s*
+        echo 'cat "${0%/*}/jobs"' >squeue && touch jobs && cat >sbatch <<'END' && sed -i '1i#!/bin/sh' s* && chmod +x s*
 cd "${0%/*}" && id=$(($(wc -l <jobs) + 1)) && sed -n "s/.* W_KEY='\([0-9a-f]*\)'.*/\1/p" >new && chmod 600 new && mv new "../../slurm$id.key"
 for word; do case $word in --job-name=*) echo "${word#*=}|$id|RUNNING|node|UNLIMITED|UNLIMITED|None" >>jobs ;; esac; done
 echo "$id"
@@ -115,13 +115,14 @@ sends 0 b b "$(request LOG_LENGTH "$other" "$theirs")" &&
     logged "$other" saved && ! logged "$other" forged
 ok "a host cannot add lines to another job's log"
 
-if [ "$(id -u)" = 0 ] && command -v setpriv >/dev/null; then
+can_switch_user() { [ "$(id -u)" = 0 ] && command -v setpriv >/dev/null; }
+as_stranger() { ASAN_OPTIONS=$quick_asan setpriv --reuid 61235 --regid 61235 --clear-groups "$folder/wafer" "$@" </dev/null 2>"$folder/err"; }
+if can_switch_user; then
     # The socket's mode is the first protection. The controller also checks who connects.
     cp "$top_builddir/wafer" "$folder/wafer" && chmod 711 "$folder" && chmod 666 "$folder/agent.sock" &&
-        { ASAN_OPTIONS=$quick_asan WAFER_SOCKET=$folder/agent.sock setpriv --reuid 61235 --regid 61235 --clear-groups "$folder/wafer" ls 2>"$folder/err"; same $? 69; } &&
+        { (WAFER_SOCKET=$folder/agent.sock && as_stranger ls); same $? 69; } &&
         ! err_has 'this socket is for agents' && within 20 grep -q 'of uid 61235 was rejected as an agent' "$folder/waferd.log"
     ok 'another user cannot connect to the socket of the agents'
-    chmod 700 "$folder"
 else
     ok 'another user on the socket of the agents # SKIP needs root and setpriv'
 fi
@@ -154,4 +155,19 @@ ok "a second agent with the key of a Slurm job does not get the job's start orde
 id=$(start --queue gpu --hold --set retry.max=0 true) && stop_all && sed -i 's/nodes: 1,/& users: [daemon],/' "$folder/site.yaml" && site_begin &&
     run 0 release "$id" && within 60 has_event "$id" "owner is not in the .users. of this Slurm pool" && same "$(wc -l <slurm/jobs)" 2
 ok 'a job is not submitted to Slurm after its owner was removed from the users of the pool'
+
+# slurmrestd would run a job without a user name as the token's user. Its stand-in serves files, and logs each request.
+if can_switch_user; then
+    for version in $(seq 36 50); do mkdir -p "rest/slurm/v0.0.$version" && echo '{"partitions": []}' >"rest/slurm/v0.0.$version/partitions"; done
+    port=$(free_port)
+    python3 -m http.server --bind 127.0.0.1 --directory rest "$port" >/dev/null 2>rest.log &
+    simulators="$simulators $!"
+    (umask 077 && echo secret >token) && run 0 cancel --yes "$id" && stop_all &&
+        echo "- {name: rest, platform: h100x8, backend: slurm, slurm: {url: 'http://127.0.0.1:$port', token: $PWD/token, nodes: 1, poll: 1s}}" >>"$folder/site.yaml" &&
+        site_begin && id=$(cd / && as_stranger run -q --detach --queue rest true) &&
+        within 60 has_event "$id" "Slurm needs a user name" && ! grep -q POST rest.log
+    ok 'a job whose owner has no user name is not submitted to slurmrestd'
+else
+    ok 'an owner without a user name # SKIP needs root and setpriv'
+fi
 finish
