@@ -35,6 +35,7 @@ if [ "$(id -u)" -eq 0 ]; then
     run 0 release -y 1 2 3 && has_restored 3 && has_restored 2 && has_restored 1 && [ ! -e "$folder/copy/state/stale" ]
     ok 'the held jobs resume, one under its old approval, and an archive is not mixed with older files'
 else
+    true
     ok 'the held jobs resume # SKIP they belong to root'
 fi
 finish

@@ -58,6 +58,7 @@ if [ "$(id -u)" = 0 ]; then
     reset && mkdir -p "$state" && chown 61235 "$state" && refuses 73 "$state $private" && rmdir "$state"
     ok "another user's state directory stays empty"
 else
+    true
     ok "another user's state directory # SKIP only root can create one"
 fi
 

@@ -124,6 +124,7 @@ if PATH=$PATH:/usr/sbin command -v haproxy >/dev/null; then
         run 0 serve bench chat --rate 5 --duration 1s && run 0 serve down chat
     ok 'the controller starts a gateway for a service'
 else
+    true
     ok 'a service # SKIP HAProxy is missing (scripts/install-deps serve)'
 fi
 

@@ -124,6 +124,7 @@ if can_switch_user; then
         ! err_has 'this socket is for agents' && within 20 grep -q 'of uid 61235 was rejected as an agent' "$folder/waferd.log"
     ok 'another user cannot connect to the socket of the agents'
 else
+    true
     ok 'another user on the socket of the agents # SKIP needs root and setpriv'
 fi
 
@@ -168,6 +169,7 @@ if can_switch_user; then
         within 60 has_event "$id" "Slurm needs a user name" && ! grep -q POST rest.log
     ok 'a job whose owner has no user name is not submitted to slurmrestd'
 else
+    true
     ok 'an owner without a user name # SKIP needs root and setpriv'
 fi
 finish
