@@ -201,11 +201,15 @@ int node_choice_apply(const struct command *command, const struct node_choice *c
         spec->systems = message_create(&wafer__systems_spec__descriptor);
         spec->systems->count = 1;
     }
-    if (allowed.count < spec->systems->count || allowed.count > LIMIT_SYSTEMS)
-        return message_fail(command, EXIT_DATA,
-                            "--nodelist and --exclude leave %zu systems of queue %s, but this job "
-                            "needs %u to %d" HINT "a job runs only on the nodes of --nodelist",
-                            allowed.count, spec->queue, spec->systems->count, LIMIT_SYSTEMS);
+    bool is_short = allowed.count < spec->systems->count;
+    if (is_short || allowed.count > LIMIT_SYSTEMS)
+        return message_fail(
+            command, EXIT_DATA,
+            "--nodelist and --exclude leave %zu systems of queue %s, but this job "
+            "%s %u%s",
+            allowed.count, spec->queue, is_short ? "needs" : "can be restricted to at most",
+            is_short ? spec->systems->count : LIMIT_SYSTEMS,
+            choice->required.count ? HINT "a job runs only on the nodes of --nodelist" : "");
     for (size_t i = 0; i < allowed.count; i++)
         MESSAGE_APPEND(spec->systems, names, text_copy(allowed.items[i]));
     return 0;
