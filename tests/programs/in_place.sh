@@ -152,6 +152,9 @@ ok 'a result is backed up although the save that the job was resumed from has be
 run 0 run -q --output-dir ahead ./train ahead 10 20 && id=$(last_job) && run 0 ckpt pin "$id@10" && run 0 ckpt prune --all "$id" &&
     run 0 resume "$id" && id=$(last_job) && ends 0 "$id" && logged "$id" 'from 20' && [ ! -e ahead/.waferd ]
 ok 'resume without --from keeps a later save that has no record'
+rm -r pointed pointed.done && id=$(start --output-dir pointed ./points) && within 30 has_verified "$id" 20 && within 30 test -e pointed.done &&
+    run 0 resume "$id" --from 10 && ends 0 "$id" && logged "$id" '2: .* step-10.pt 10\.'
+ok 'after a rollback to a backup, files such as latest name its save too'
 run 0 run --set retry.max=1 --output-dir gbm --resume-args '${WAFER_RESUME_FROM}' sh -c 'echo x >gbm/model.txt.snapshot_iter_20; exit $((WAFER_ATTEMPT < 2))' &&
     err_has "saves 'model.txt.snapshot_iter_*'" && ! err_has 'at step' && run 0 show "$(last_job)" && ! out_has 'final step'
 ok 'the hint for a numbered guess has a wildcard, and a program without steps has no final step'

@@ -294,7 +294,7 @@ static char *pointer_text(const struct restart *restart, const char *old, const 
     for (size_t i = 0; i < restart->listing->count; i++) {
         const struct save *save = &restart->listing->items[i];
         owned(free) char *number = text_format("%" PRId64, (int64_t)save->number);
-        if (save == kept || save->series != kept->series)
+        if (strcmp(save->path, kept->path) == 0 || !paths_are_of_one_series(save->path, kept->path))
             continue;
         if (strcmp(basename(old), basename(save->path)) == 0)
             return text_format("%.*s%s", (int)(basename(old) - old), old, basename(kept->path));
@@ -304,12 +304,16 @@ static char *pointer_text(const struct restart *restart, const char *old, const 
     return NULL;
 }
 
-/* After a rollback to a save without a backup, `latest` has no stored version to return to. */
-static void point_to_kept(struct job_files *job_files, const struct restart *restart)
+/* After a rollback, `latest` must name the kept save. A backup has restored it only if it is a
+ * link.
+ */
+static void point_to_kept(struct job_files *job_files, const struct restart *restart,
+                          const struct save *kept)
 {
     index_foreach (restart->files, file) {
         if (fnmatch("@(latest|last)*", basename(file->path), FNM_EXTMATCH) != 0 ||
-            file->flags & FILE_DIRECTORY || file->bytes > NAME_MAX)
+            file->flags & FILE_DIRECTORY || file->bytes > NAME_MAX ||
+            (file->target && kept != restart->in_place))
             continue;
         owned(free) char *path = tree_path(&job_files->tree, file->path);
         char old[NAME_MAX + 1] = "";
@@ -317,7 +321,7 @@ static void point_to_kept(struct job_files *job_files, const struct restart *res
         if (from >= 0)
             files_read_up_to(from, old, NAME_MAX);
         old[strcspn(old, "\n")] = '\0';
-        owned(free) char *text = pointer_text(restart, file->target ?: old, restart->in_place);
+        owned(free) char *text = pointer_text(restart, file->target ?: old, kept);
         struct diag diag;
         if (!text || aside_move(&job_files->aside, &job_files->tree, file->path, &diag) < 0)
             continue;
@@ -406,9 +410,15 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     self->step = choice.step;
     self->is_guess = choice.is_guess;
     r = choice.count ? carry_out(self, &choice, diag) : 0;
-    if (r == 0 && choice.count && restart.is_rollback && restart.in_place &&
-        choice.path == restart.in_place->path)
-        point_to_kept(job_files, &restart);
+    const Wafer__IndexedSave *point = job_files->settled.header->save;
+    if (r == 0 && job_files->aside.count && restart.is_rollback && !restart.is_shared) {
+        if (restart.in_place && choice.path == restart.in_place->path) {
+            point_to_kept(job_files, &restart, restart.in_place);
+        } else if (point && choice.path == point->path && !restart.has_other_hosts) {
+            const struct save stored = save_of_point(point);
+            point_to_kept(job_files, &restart, &stored);
+        }
+    }
     if (!self->leaders && !linked.save &&
         (job_files->aside.count || !job_files_are_current(job_files, "")))
         keep_order_of_directories(&job_files->tree, choice.is_guess ? NULL : self->path);
