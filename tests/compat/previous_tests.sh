@@ -49,5 +49,5 @@ done | awk -F '\t' -v commit="$commit" -v scripts=$# '
     END {
         printf "%d scripts: %d checks passed, %d skipped, %d changes of wording, %d corrections, %d unexplained\n",
             scripts, count["passed"], count["skipped"], count["wording"], count["correction"], count["UNEXPLAINED"]
-        exit count["UNEXPLAINED"] > 0
+        exit count["UNEXPLAINED"] > 0 || !count["passed"]
     }' "$here/previous_tests.known" -
