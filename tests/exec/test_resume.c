@@ -112,6 +112,8 @@ static char *run_restart(struct format *format, struct file_index *files, struct
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     const Wafer__IndexedSave *point = stored->header->save;
 
+    if (strstr(words, "resumed="))
+        SET(stored->header, resumed_ns, value_of(words, "resumed=", 0));
     index_sort(files);
     index_sort(stored);
     format_list(format, files, files,

@@ -152,6 +152,20 @@ ok 'a result is backed up although the save that the job was resumed from has be
 run 0 run -q --output-dir ahead ./train ahead 10 20 && id=$(last_job) && run 0 ckpt pin "$id@10" && run 0 ckpt prune --all "$id" &&
     run 0 resume "$id" && id=$(last_job) && ends 0 "$id" && logged "$id" 'from 20' && [ ! -e ahead/.waferd ]
 ok 'resume without --from keeps a later save that has no record'
+program unrecorded <<'END'
+echo "attempt $WAFER_ATTEMPT from $(cat "${WAFER_RESUME_FROM:-/dev/null}")" | tee -a unrecorded.out/log
+case $WAFER_ATTEMPT in
+1) for step in 10 20; do echo $step >unrecorded.out/step-$step.pt && sleep 0.1; done ;;
+3) exit ;;
+esac
+touch "unrecorded.$WAFER_ATTEMPT" && await never
+END
+fill && id=$(start --output-dir unrecorded.out ./unrecorded) && within 30 test -e unrecorded.1 && run 0 requeue --hold "$id" &&
+    within 30 is "$id" .state HELD && rm unrecorded.out/step-20.pt && limit 1G && within 30 is_full false && run 0 release "$id" &&
+    within 30 test -e unrecorded.2 && run 0 requeue --hold "$id" && within 30 is "$id" .state HELD &&
+    within 30 is "$id" .checkpoint.verified true && run 0 resume "$id" --from "$(field "$id" .checkpoint.last_good_id)" &&
+    ends 0 "$id" && logged "$id" 'attempt 3 from 10'
+ok 'a rollback to a checkpoint of outputs keeps the save from which its attempt had resumed'
 rm -r pointed pointed.done && id=$(start --output-dir pointed ./points) && within 30 has_verified "$id" 20 && within 30 test -e pointed.done &&
     run 0 resume "$id" --from 10 && ends 0 "$id" && logged "$id" '2: .* step-10.pt 10\.'
 ok 'after a rollback to a backup, files such as latest name its save too'

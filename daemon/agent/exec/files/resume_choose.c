@@ -210,6 +210,16 @@ static bool stored_save_is_on_disk(const struct restart *restart)
     return true;
 }
 
+/* An attempt may resume from a save that has no checkpoint, and store its outputs before it saves
+ * again. That checkpoint has no resume point, but it does not precede the saves that were there. */
+static bool precedes_stored(const struct restart *restart, const struct save *save)
+{
+    const Wafer__IndexHeader *header = restart->stored->header;
+
+    return header->has_resumed_ns && save->modified_ns < header->resumed_ns &&
+           !restart->has_other_hosts && save->certainty >= SAVE_NAMED && is_complete(restart, save);
+}
+
 /* For a rollback, hosts with separate disks, or a directory that other jobs use. */
 static void return_to_stored(const struct restart *restart, struct choice *choice)
 {
@@ -222,7 +232,13 @@ static void return_to_stored(const struct restart *restart, struct choice *choic
             add(choice, ACTION_COPY, point->path);
         return;
     }
+    const struct save *kept = NULL;
     saves_foreach (restart, save) {
+        if (precedes_stored(restart, save)) {
+            if (!kept || (save->series == kept->series && save_compare(save, kept) > 0))
+                kept = save;
+            continue;
+        }
         bool is_later = !is_as_stored(restart, save) &&
                         (point ? save->modified_ns >= point->modified_ns : restart->is_rollback);
         if (!is_later || save->certainty < SAVE_NAMED || is_users(restart, save))
@@ -230,6 +246,8 @@ static void return_to_stored(const struct restart *restart, struct choice *choic
         take_back(restart, save, choice);
         take_back_links(restart, save, choice);
     }
+    if (kept)
+        choose_on_disk(restart, kept, choice);
     restore_stored_save(restart, choice);
 }
 
