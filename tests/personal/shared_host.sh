@@ -72,10 +72,6 @@ quota 2 '{every: user, pools: [gpu], systems: 0}' && exclusive_gets cpu && quota
     [ ! -s said ] && is "$id" .queue gpu && each_gpu drain --reason test && run 0 release "$id" && ends 0 "$id" &&
     same "$(cat all.out)" 'cpu 1' && each_gpu undrain && quota 4 '{every: user, storage: 10G}'
 ok 'without a GPU request, it runs on CPUs if the GPUs are forbidden, or become unusable while it waits'
-id=$("$ours/sbatch" --parsable -H -o /dev/null --exclusive -x c1,g1 --wrap 'touch excluded; until [ -e excluded.end ]; do sleep 0.05; done') &&
-    is "$id" .queue gpu && each_gpu drain --reason test && run 0 release "$id" && within 30 test -e excluded && is "$id" .queue cpu &&
-    is "$id" '.systems.allocated | index("c1")' null && touch excluded.end && ends 0 "$id" && each_gpu undrain
-ok 'there it still avoids the nodes that it excludes'
 same "$("$ours/sinfo" -h -o %C)" 0/64/0/64
 ok "sinfo counts the host's CPUs once"
 

@@ -86,4 +86,10 @@ gpu_agent r --pool amd=h100x8:2:r --env r1:ROCR_VISIBLE_DEVICES=0 --env r2:ROCR_
     --env r2:OTHER_VISIBLE_DEVICES=5 && prints '0,1 4,5 0,1 0 4 1 5' -p amd -n 2 --gpus-per-task=1 --wrap \
     'echo $ROCR_VISIBLE_DEVICES $OTHER_VISIBLE_DEVICES $SLURM_JOB_GPUS; srun sh -c "echo \$ROCR_VISIBLE_DEVICES \$OTHER_VISIBLE_DEVICES" | sort'
 ok "a script gets all its devices in any vendor's variable"
+
+for host in p q; do gpu_agent $host --pool "gpu=h100x8:auto:$host-" --pool "cpu=cpu:auto:$host-cpu"; done
+has_cpus() { wafer -o name system ls | grep -q "^$1-cpu"; }
+within 30 has_cpus p && within 30 has_cpus q && job=$("$ours/sbatch" --parsable -H --exclusive -x p --wrap true) && is "$job" .queue gpu &&
+    run 0 show --spec "$job" && sed -n '/^fallback:/,/^[a-z]/p' "$folder/out" >fallback && grep -q q-cpu1 fallback && ! grep -q p-cpu fallback
+ok 'an exclusive script without a GPU request falls back only to the CPUs of the nodes that it allows'
 finish
