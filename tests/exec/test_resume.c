@@ -6,10 +6,10 @@
  *     restart [WORD...]                the expected choice follows, indented
  *
  * Words of a file: torn (a truncated ZIP file), zip (a whole one), appended, changed=TIME,
- * to=TARGET. Of a stored one: guessed, announced, step=N. Of a restart: ended=TIME, complete=TIME,
- * back=N, no_guess, free=BYTES, writing (the newest save was open), cut_off, rollback, hosts,
- * one_disk, shared, resume_args, in_place=TIME (of the save of a checkpoint in place). With the
- * word step, the result has the step too. */
+ * to=TARGET. Of a stored one: guessed, announced, step=N, output (in no save). Of a restart:
+ * ended=TIME, complete=TIME, back=N, no_guess, free=BYTES, writing (the newest save was open),
+ * cut_off, rollback, hosts, one_disk, shared, resume_args, in_place=TIME (of the save of a
+ * checkpoint in place). With the word step, the result has the step too. */
 #include <check.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -63,7 +63,8 @@ static int64_t value_of(const char *words, const char *key, int64_t otherwise)
 static void add_file(struct file_index *index, char *line, bool is_stored)
 {
     char *path = strsep(&line, " "), *target = strstr(line, "to=");
-    struct indexed_file file = { .path = path, .flags = IN_TREE | (is_stored ? IN_SAVE : 0) };
+    bool is_in_save = is_stored && !strstr(line, "output");
+    struct indexed_file file = { .path = path, .flags = IN_TREE | (is_in_save ? IN_SAVE : 0) };
 
     file.bytes = strtoull(line, &line, 10);
     file.modified_ns = strtoll(line, &line, 10);
@@ -112,8 +113,6 @@ static char *run_restart(struct format *format, struct file_index *files, struct
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
     const Wafer__IndexedSave *point = stored->header->save;
 
-    if (strstr(words, "resumed="))
-        SET(stored->header, resumed_ns, value_of(words, "resumed=", 0));
     index_sort(files);
     index_sort(stored);
     format_list(format, files, files,

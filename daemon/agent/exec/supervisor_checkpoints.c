@@ -116,9 +116,6 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
     if (self->job_files.has_dropped)
         job_log_warn(&self->job_log, "checkpoint.keep drops older saves from the vault");
     SET(checkpoint->index.header, open_save, self->job_files.mark.open_save);
-    checkpoint->index.header->has_resumed_ns =
-        self->facts.restored && !checkpoint->index.header->save;
-    checkpoint->index.header->resumed_ns = self->backup.began_ns;
     checkpoint->report = report_new(self, checkpoint);
     checkpoint->round = ++self->backup.round;
     backup_add(self, checkpoint);

@@ -411,12 +411,17 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     self->is_guess = choice.is_guess;
     r = choice.count ? carry_out(self, &choice, diag) : 0;
     const Wafer__IndexedSave *point = job_files->settled.header->save;
-    if (r == 0 && job_files->aside.count && restart.is_rollback && !restart.is_shared) {
+    if (r == 0 && choice.path && job_files->aside.count && restart.is_rollback &&
+        !restart.is_shared) {
         if (restart.in_place && choice.path == restart.in_place->path) {
             point_to_kept(job_files, &restart, restart.in_place);
         } else if (point && choice.path == point->path && !restart.has_other_hosts) {
             const struct save stored = save_of_point(point);
             point_to_kept(job_files, &restart, &stored);
+        } else if (!point) {
+            for (size_t i = 0; i < listing.count; i++)
+                if (choice.path == listing.items[i].path)
+                    point_to_kept(job_files, &restart, &listing.items[i]);
         }
     }
     if (!self->leaders && !linked.save &&

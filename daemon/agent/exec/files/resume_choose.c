@@ -210,14 +210,18 @@ static bool stored_save_is_on_disk(const struct restart *restart)
     return true;
 }
 
-/* An attempt may resume from a save that has no checkpoint, and store its outputs before it saves
- * again. That checkpoint has no resume point, but it does not precede the saves that were there. */
-static bool precedes_stored(const struct restart *restart, const struct save *save)
+/* A checkpoint without a resume point may still hold a save among its outputs, such as the one from
+ * which its attempt resumed while there was no backup. */
+static bool is_among_outputs(const struct restart *restart, const struct save *save)
 {
-    const Wafer__IndexHeader *header = restart->stored->header;
-
-    return header->has_resumed_ns && save->modified_ns < header->resumed_ns &&
-           !restart->has_other_hosts && save->certainty >= SAVE_NAMED && is_complete(restart, save);
+    for (size_t i = 0; i < save->count; i++) {
+        const struct indexed_file *file = save->files[i];
+        const struct indexed_file *stored = index_find(restart->stored, file->path, IN_TREE);
+        if (file_is_regular(file) &&
+            (!stored || stored->bytes != file->bytes || stored->modified_ns != file->modified_ns))
+            return false;
+    }
+    return !restart->has_other_hosts && save->certainty >= SAVE_NAMED && is_complete(restart, save);
 }
 
 /* For a rollback, hosts with separate disks, or a directory that other jobs use. */
@@ -234,7 +238,7 @@ static void return_to_stored(const struct restart *restart, struct choice *choic
     }
     const struct save *kept = NULL;
     saves_foreach (restart, save) {
-        if (precedes_stored(restart, save)) {
+        if (!point && is_among_outputs(restart, save)) {
             if (!kept || (save->series == kept->series && save_compare(save, kept) > 0))
                 kept = save;
             continue;
