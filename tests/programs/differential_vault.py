@@ -78,7 +78,8 @@ class Trial(differential.Trial):
             step = each["resume_step"] != 0 and self.step_in(each["id"])
             if step and not subprocess.run(["wafer", "resume", self.id, "--from", each["id"]],
                                            capture_output=True, check=False).returncode:
-                self.rollback_step = step
+                # The resume point is not in the export if the user has deleted it from the directory.
+                self.rollback_step = max(step, each["resume_step"] or 0)
                 self.counts["rollbacks in place" if each["directory"] else "rollbacks to a backup"] += 1
                 return
         wafer("release", self.id)
