@@ -26,11 +26,14 @@ under_waferd() {
     echo $? >status.out
 }
 
+# On a busy machine, Slurm may not yet have recorded the end of one step when the next begins.
+without_step_retries() { sed -E '/^srun: (Job [0-9]+ step creation .*disabled, retrying|Step created for )/d'; }
+
 # agrees NODES QUEUE...: job.sh leaves the same *.out files and exit status in each queue as under sbatch.
 agrees() {
     nodes=$1
     shift
-    rm -f ./*.out && under_slurm -N "$nodes" job.sh --flag 'two words' && tail -n +1 ./*.out >expected || return
+    rm -f ./*.out && under_slurm -N "$nodes" job.sh --flag 'two words' && tail -n +1 ./*.out | without_step_retries >expected || return
     for queue; do
         rm -f ./*.out && under_waferd -N "$nodes" --queue "$queue" job.sh --flag 'two words' &&
             tail -n +1 ./*.out | diff expected - >"$folder/out" && continue
