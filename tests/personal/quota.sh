@@ -101,11 +101,19 @@ rm -r btrfs/home/out && run 0 up && controller=$(sed -n 's/.*running as process 
     spare=$(start --hold --array 1-16 true) && array=$(start --array 1-4 --after "afterany:$id" true) && within 30 test -e started-go && stall &&
     touch go && within 60 is_refused && ! is_gone "$controller"
 ok 'the controller outlives an exhausted quota, and refuses new jobs'
-rm "$HOME/junk" && btrfs -q filesystem sync btrfs && ends 0 "$id" && ends 0 "$array" &&
+accepts_jobs() { ! is_refused; }
+rm "$HOME/junk" && btrfs -q filesystem sync btrfs && within 30 accepts_jobs && ends 0 "$id" && ends 0 "$array" &&
     is "$id" .attempt 1 && within 30 eval '! is_private ".*"' && run 0 doctor --backup "$folder/copy" && ! is_gone "$controller"
 ok 'the queue continues by itself, and other processes can read the database again'
-id=$(start sh -c 'echo $$ >pid2; exec sleep 999') && within 30 test -s pid2 && stall &&
-    run 0 down --yes && is_gone "$controller" && rm "$HOME/junk" && btrfs -q filesystem sync btrfs && run 0 up && within 30 is_gone "$(cat pid2)" &&
-    within 30 runs_attempt "$id" 2
+# If not even the order to stop fits into the journal, down says so, and the program may keep running.
+has_resumed() {
+    if grep -q 'running programs continue' said; then
+        echo '# down could not stop the job' && within 30 runs "$id"
+    else
+        within 30 is_gone "$first" && within 30 runs_attempt "$id" 2
+    fi
+}
+id=$(start sh -c 'echo $$ >pid2; exec sleep 999') && within 30 test -s pid2 && first=$(cat pid2) && stall && run 0 down --yes && cp "$folder/err" said &&
+    is_gone "$controller" && rm "$HOME/junk" && btrfs -q filesystem sync btrfs && run 0 up && has_resumed
 ok 'down works under an exhausted quota, and the next start finds the jobs'
 finish
