@@ -114,6 +114,6 @@ has_resumed() {
     fi
 }
 id=$(start sh -c 'echo $$ >pid2; exec sleep 999') && within 30 test -s pid2 && first=$(cat pid2) && stall && run 0 down --yes && cp "$folder/err" said &&
-    is_gone "$controller" && rm "$HOME/junk" && btrfs -q filesystem sync btrfs && run 0 up && has_resumed
+    within 30 is_gone "$controller" && rm "$HOME/junk" && btrfs -q filesystem sync btrfs && run 0 up && has_resumed
 ok 'down works under an exhausted quota, and the next start finds the jobs'
 finish
