@@ -56,7 +56,8 @@ static inline int tap_run(Suite *suite)
     return tap_run_with(suite, TAP_IS_SANITIZED ? CK_NOFORK : CK_FORK_GETENV);
 }
 
-/* For tests that leave their process other than they found it: always in one of its own. */
+/* Always run each test in its own process. Use this if a test changes its process, or makes
+ * assertions in a child: with a single process, a child that fails one runs the remaining tests. */
 static inline int tap_run_apart(Suite *suite)
 {
     return tap_run_with(suite, CK_FORK);

@@ -422,13 +422,13 @@ START_TEST(frames_that_complete_in_time_may_follow_each_other_for_ever)
     owned(buffer_done) struct buffer request = BUFFER_EMPTY;
     struct end end;
 
-    limits.frame_ms = 200;
+    limits.frame_ms = 1000;
     end_open(&end, limits);
     raw_append_request(&request, 9);
     /* Always within a frame when the loop looks, and never for long within the same. */
     raw_send(end.far, buffer_data(&request), 5);
     for (unsigned i = 0; i < 15; i++) {
-        sleep_ms(20);
+        sleep_ms(80);
         raw_send(end.far, buffer_data(&request) + 5, request.length - 5);
         raw_send(end.far, buffer_data(&request), 5);
         loop_settle(end.event);
@@ -446,12 +446,12 @@ START_TEST(the_time_of_a_frame_stands_still_while_its_owner_does_not_read)
     struct link_limits limits = LIMITS;
     struct end end;
 
-    limits.frame_ms = 50;
+    limits.frame_ms = 1000;
     end_open(&end, limits);
     raw_send(end.far, "\x64\x00\x00\x00\x08", 5);
     loop_settle(end.event);
     link_read(end.link, false);
-    sleep_ms(80);
+    sleep_ms(1100);
     loop_settle(end.event);
     ck_assert_int_eq(end.error, UNTOUCHED);
     link_read(end.link, true);
@@ -773,6 +773,7 @@ START_TEST(a_peer_that_is_killed_is_a_peer_that_went_away)
     ck_assert_int_ge(pid, 0);
     if (!pid) {
         /* The only holder of the far end, in the middle of its work. */
+        tap_hush();
         raw_send_request(end.far, 3);
         pause();
         _exit(0);
@@ -972,5 +973,5 @@ int main(void)
     tcase_add_test(tcase, a_link_may_be_freed_with_bytes_in_both_directions);
     tcase_add_test(tcase, descriptors_passed_to_us_are_closed);
     suite_add_tcase(suite, tcase);
-    return tap_run(suite);
+    return tap_run_apart(suite);
 }

@@ -611,5 +611,5 @@ int main(void)
     tcase_add_loop_test(tcase, the_socket_is_unlinked_unless_it_is_a_successors, 0, 2);
     tcase_add_test(tcase, a_socket_that_listens_already_is_taken_over_and_not_unlinked);
     suite_add_tcase(suite, tcase);
-    return tap_run(suite);
+    return tap_run_apart(suite);
 }
