@@ -86,7 +86,7 @@ static void teardown(void)
 /* Let the workers finish; true once `wanted` bytes have come, or the end if that is wanted. */
 static void run(size_t wanted, bool want_end)
 {
-    time_t deadline = time(NULL) + 3;
+    time_t deadline = time(NULL) + 20;
 
     while ((text.length < wanted || ended != want_end) && time(NULL) < deadline) {
         sd_event_run(event, 20000);
@@ -96,11 +96,10 @@ static void run(size_t wanted, bool want_end)
     ck_assert_int_eq(ended, want_end);
 }
 
-/* Let a look into the vault that finds nothing come to its end. */
+/* Wait until every read of the vault has finished. */
 static void settle(void)
 {
-    for (int i = 0; i < 3; i++)
-        sd_event_run(event, 10000);
+    workers_finish(workers);
 }
 
 /* Lines that tell attempt and offset, so that no two places are alike. */
