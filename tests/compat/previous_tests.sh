@@ -5,6 +5,7 @@
 # a copy of BUILD and the logs. A script that has a log in DIR is not run again, so delete a log to repeat its script.
 # Each failed check is listed with its kind from previous_tests.known. A check that is not in that file gives status 1.
 # After a failed check, a script may block until run-script's time limit and leave its daemons running.
+# Its later checks then do not run. Copy the script within DIR/source, delete the failed cases, and name the copy as SCRIPT.
 set -eu
 [ $# -ge 3 ] || { echo 'usage: previous_tests.sh COMMIT BUILD DIR [SCRIPT...]' >&2 && exit 64; }
 here=$(cd "$(dirname "$0")" && pwd)
