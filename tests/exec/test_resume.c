@@ -202,6 +202,46 @@ START_TEST(a_running_programs_save_counts_once_it_has_moved_on)
 }
 END_TEST
 
+/* A scan sees the save at 1 s. The program fails at 9 s. */
+static const struct {
+    int64_t advanced_us;
+    bool counts;
+} steps_after_shrinking[] = {
+    { 900000, false },
+    { 1020000, false }, /* printed before the save, and delayed by the relay of a batch script */
+    { 2000000, false },
+    { 2100000, true },
+};
+
+START_TEST(a_save_that_shrank_in_place_needs_a_clearly_later_step)
+{
+    owned(index_done) struct file_index files = { .header = NULL };
+    owned(index_done) struct file_index latest = { .header = message_create(
+                                                       &wafer__index_header__descriptor) };
+    struct saves saves = {
+        .format = { .known = formats, .known_count = format_count, .probes = &probes },
+        .files = &files,
+        .latest = &latest
+    };
+    struct moment moment = { .now_us = 1000000, .step = 3, .advanced_us = 500000 };
+    bool counts = steps_after_shrinking[_i].counts;
+
+    add_file(&latest, (char[]){ "last.pkl 100 10 part" }, true);
+    add_file(&files, (char[]){ "last.pkl 1 20" }, false);
+    format_list(&saves.format, &files, &files, NULL, &saves.listing);
+    saves_watch(&saves, &moment);
+    moment = (struct moment){ .now_us = 9000000,
+                              .step = 4,
+                              .advanced_us = steps_after_shrinking[_i].advanced_us };
+    ck_assert_int_eq(saves_find(&saves, WRITERS_FAILED, &moment) != NULL, counts);
+    ck_assert_uint_eq(saves_left_unfinished(&saves, &moment),
+                      counts ? 0 : save_id(saves.listing.items));
+    ck_assert_int_eq(saves_find(&saves, WRITERS_RUNNING, &moment) != NULL, counts);
+    listing_donep(&saves.listing);
+    format_done(&saves.format);
+}
+END_TEST
+
 START_TEST(a_smaller_save_counts_as_soon_as_any_other)
 {
     owned(index_done) struct file_index files = { .header = NULL };
@@ -288,6 +328,8 @@ int main(void)
     for_each_file("tests/exec/scenarios/*.txt", add_scenarios);
     tcase_add_loop_test(tcase, a_restart_does_what_its_scenario_says, 0, (int)scenarios.count);
     tcase_add_test(tcase, a_running_programs_save_counts_once_it_has_moved_on);
+    tcase_add_loop_test(tcase, a_save_that_shrank_in_place_needs_a_clearly_later_step, 0,
+                        ELEMENTS(steps_after_shrinking));
     tcase_add_test(tcase, a_smaller_save_counts_as_soon_as_any_other);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);

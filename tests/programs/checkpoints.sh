@@ -65,7 +65,7 @@ partial modelzoo 'checkpoint_10.mdl: checkpoint_10.mdl checkpoints_index.yaml' \
 program shrinks <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] || exec echo "resumed from $(cat "$WAFER_RESUME_FROM")"
 echo wafer: step=10 && echo 'a whole save' >"$WAFER_OUTPUT_DIR/last.pkl" && await "$WAFER_OUTPUT_DIR.go"
-echo wafer: step=20 && sleep 0.2 && echo 'a wh' >"$WAFER_OUTPUT_DIR/last.pkl" && eval "$1"
+echo wafer: step=20 && echo 'a wh' >"$WAFER_OUTPUT_DIR/last.pkl" && eval "$1"
 END
 shrinks() { rm -rf shrunk* && id=$(start --output-dir shrunk ./shrinks "$1") && within 30 has_verified "$id" 1 && touch shrunk.go; }
 for ending in 'sleep 3; exit 1' 'kill -9 $$'; do

@@ -10,6 +10,7 @@
 #define FILE_QUIET_US      (2 * SECOND_US)
 #define DIRECTORY_QUIET_US (5 * SECOND_US)
 #define PARTIAL_QUIET_US   (30 * SECOND_US) /* between two files of one save */
+#define OUTPUT_DELAY_US    SECOND_US        /* through a batch script's relay, srun or tee */
 #define DYING_US           200000
 #define LAST_SAVE_US       MINUTE_US
 
@@ -111,9 +112,11 @@ static bool has_settled(const struct saves *saves, const struct save *save,
     enum shortfall shortfall = shortfall_of(saves, save);
     if (shortfall == LACKS_FILES)
         return quiet_us > PARTIAL_QUIET_US || (has_moved_on && (is_quiet || is_starved));
-    /* The program may be exiting after a failed write. The wait has a limit, because a program that
-     * saves right after each reported step overwrites the save as soon as it moves on. */
-    bool has_survived = has_moved_on || moment->now_us - saves->waiting_us > PARTIAL_QUIET_US;
+    /* The program may be exiting after a failed write, and a step that it printed before the write
+     * may arrive afterwards. The wait has a limit, because a program that saves right after each
+     * reported step overwrites the save as soon as it moves on. */
+    bool has_survived = moment->advanced_us > saves->watched.since_us + OUTPUT_DELAY_US ||
+                        moment->now_us - saves->waiting_us > PARTIAL_QUIET_US;
     if (save_has_shrunk_in_place(save, saves->latest) && !has_survived)
         return false;
     if (shortfall == LACKS_BYTES) /* another rank may still be writing its part */
