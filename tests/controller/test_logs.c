@@ -369,6 +369,27 @@ START_TEST(lines_of_a_grant_that_never_began_are_replaced_by_those_of_the_next)
 }
 END_TEST
 
+/* An agent stores its lines before it sends them. The new attempt is announced by a record, or by
+ * the follower's own request. */
+START_TEST(lines_of_a_retry_that_were_read_from_the_vault_are_not_repeated)
+{
+    bool is_recorded = _i;
+
+    write_and_tell(1, 0, 150);
+    write_vault(2, 0, 60);
+    serve(is_recorded ? 1 : 2, false, true, 0, -1);
+    if (is_recorded)
+        record(WAFER__RECORD_KIND__JOB_STARTED, 2);
+    run(210, false);
+    tell(2, 2, 0, 60);
+    write_and_tell(2, 60, 30);
+    record(WAFER__RECORD_KIND__JOB_ENDED, 2);
+    run(240, true);
+    assert_text(1, 0, 150);
+    assert_text(2, 0, 90);
+}
+END_TEST
+
 START_TEST(a_reader_that_was_cut_off_goes_on_where_it_was)
 {
     write_vault(1, 0, 300);
@@ -450,6 +471,8 @@ int main(void)
     tcase_add_test(tcase, a_tail_of_one_attempt_has_no_lines_of_others);
     tcase_add_test(tcase, a_tail_of_none_shows_only_what_comes);
     tcase_add_test(tcase, lines_of_a_grant_that_never_began_are_replaced_by_those_of_the_next);
+    tcase_add_loop_test(tcase, lines_of_a_retry_that_were_read_from_the_vault_are_not_repeated, 0,
+                        2);
     tcase_add_test(tcase, a_reader_that_was_cut_off_goes_on_where_it_was);
     tcase_add_test(tcase, a_place_that_no_log_has_yields_nothing_until_the_job_ends);
     tcase_add_test(tcase, a_client_that_leaves_while_its_log_is_read_is_forgotten);

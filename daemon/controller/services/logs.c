@@ -24,7 +24,7 @@
 /* What is known live of the log of one job. */
 struct log {
     uint64_t job;
-    uint64_t epoch;   /* of the newest lines */
+    uint64_t epoch;   /* of the newest live lines of `attempt`; 0 until some arrive */
     uint32_t attempt; /* the newest that is known */
     bool ended;       /* the job is final */
     struct ring ring; /* of `attempt` */
@@ -417,6 +417,17 @@ static void advance_all(struct logs *logs, struct log *log)
 
 /* ---- what happens ---- */
 
+/* Move the log to `attempt` if that is newer. The old epoch is dropped, or the attempt's first live
+ * lines would rewind a follower that has already read them from the vault. */
+static void log_enter_attempt(struct log *log, uint32_t attempt)
+{
+    if (attempt <= log->attempt)
+        return;
+    log->attempt = attempt;
+    log->epoch = 0;
+    ring_reset(&log->ring);
+}
+
 /* An earlier grant got this attempt's number and never began for the controller: its lines are
  * replaced by those of the next. */
 static void begin_again(struct log *log)
@@ -441,9 +452,7 @@ void logs_on_lines(struct logs *logs, const Wafer__LogLines *lines)
         return; /* of what is over: the vault has it */
     if (lines->attempt == log->attempt && lines->fence->epoch > log->epoch)
         begin_again(log);
-    if (lines->attempt > log->attempt)
-        ring_reset(&log->ring);
-    log->attempt = lines->attempt;
+    log_enter_attempt(log, lines->attempt);
     log->epoch = lines->fence->epoch;
     ring_add(&log->ring, lines->offset, lines->text.data, lines->text.len);
     log->receiving = true;
@@ -457,13 +466,10 @@ void logs_on_record(struct logs *logs, const Wafer__Record *record)
 
     if (!record->has_job || !record->job_state || !(log = map_get(&logs->logs, record->job)))
         return;
-    if (record->kind == WAFER__RECORD_KIND__JOB_STARTED &&
-        record->job_state->attempt > log->attempt) {
-        log->attempt = record->job_state->attempt;
-        ring_reset(&log->ring);
-    } else if (record->kind == WAFER__RECORD_KIND__JOB_ENDED) {
+    if (record->kind == WAFER__RECORD_KIND__JOB_STARTED)
+        log_enter_attempt(log, record->job_state->attempt);
+    else if (record->kind == WAFER__RECORD_KIND__JOB_ENDED)
         log->ended = true;
-    }
     if (log->idle && log->ended) {
         log_wake(log);
         log_rest(logs, log); /* among the others that have ended */
@@ -481,10 +487,7 @@ void logs_serve(struct logs *logs, uint64_t client, uint64_t request, uint64_t j
     bool has_tail = message->has_tail && !message->has_from_attempt;
 
     log->ended |= ended;
-    if (attempt > log->attempt) {
-        log->attempt = attempt;
-        ring_reset(&log->ring);
-    }
+    log_enter_attempt(log, attempt);
     log_wake(log);
     list_push_tail(&log->readers, &reader->link);
     list_push_tail(&logs->readers, &reader->all_link);
