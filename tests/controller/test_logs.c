@@ -390,6 +390,22 @@ START_TEST(lines_of_a_retry_that_were_read_from_the_vault_are_not_repeated)
 }
 END_TEST
 
+/* Epoch 2 stored lines as attempt 2, but never reached the controller. Epoch 3 replaces them. */
+START_TEST(a_follower_misses_no_lines_of_a_retry_that_replaces_stored_ones)
+{
+    write_and_tell(1, 0, 150);
+    write_vault(2, 0, 30);
+    serve(1, false, true, 0, -1);
+    record(WAFER__RECORD_KIND__JOB_STARTED, 2);
+    run(180, false);
+    tell(2, 3, 0, 60);
+    run(240, false);
+    assert_text(1, 0, 150);
+    assert_text(2, 0, 30);
+    assert_text(2, 0, 60);
+}
+END_TEST
+
 START_TEST(a_reader_that_was_cut_off_goes_on_where_it_was)
 {
     write_vault(1, 0, 300);
@@ -473,6 +489,7 @@ int main(void)
     tcase_add_test(tcase, lines_of_a_grant_that_never_began_are_replaced_by_those_of_the_next);
     tcase_add_loop_test(tcase, lines_of_a_retry_that_were_read_from_the_vault_are_not_repeated, 0,
                         2);
+    tcase_add_test(tcase, a_follower_misses_no_lines_of_a_retry_that_replaces_stored_ones);
     tcase_add_test(tcase, a_reader_that_was_cut_off_goes_on_where_it_was);
     tcase_add_test(tcase, a_place_that_no_log_has_yields_nothing_until_the_job_ends);
     tcase_add_test(tcase, a_client_that_leaves_while_its_log_is_read_is_forgotten);

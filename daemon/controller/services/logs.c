@@ -24,7 +24,7 @@
 /* What is known live of the log of one job. */
 struct log {
     uint64_t job;
-    uint64_t epoch;   /* of the newest live lines of `attempt`; 0 until some arrive */
+    uint64_t epoch;   /* the lowest that `attempt` can have; 0 until live lines arrive */
     uint32_t attempt; /* the newest that is known */
     bool ended;       /* the job is final */
     struct ring ring; /* of `attempt` */
@@ -417,14 +417,16 @@ static void advance_all(struct logs *logs, struct log *log)
 
 /* ---- what happens ---- */
 
-/* Move the log to `attempt` if that is newer. The old epoch is dropped, or the attempt's first live
- * lines would rewind a follower that has already read them from the vault. */
+/* Move the log to `attempt` if that is newer. Each attempt takes at least one epoch. For example,
+ * after attempt 1 in epoch 1, lines of attempt 2 in epoch 2 replace nothing and rewind no follower.
+ * Lines in epoch 3 do, because epoch 2 may have stored others under the same attempt number. */
 static void log_enter_attempt(struct log *log, uint32_t attempt)
 {
     if (attempt <= log->attempt)
         return;
+    if (log->epoch > 0)
+        log->epoch += attempt - log->attempt;
     log->attempt = attempt;
-    log->epoch = 0;
     ring_reset(&log->ring);
 }
 
