@@ -112,4 +112,13 @@ is_at_rest() { [ -z "$(find "$folder/spool/attempts" -mindepth 1 ! -name .identi
 within 30 is_at_rest
 ok 'an idle agent has no launcher and no spare'
 
+# ---- the lock of the spool ----
+
+owner=$agent && start_agent && { wait "$agent"; same $? 73; } && grep -q 'another agent is using the spool' "$folder/wafersim.log"
+ok 'a second agent on the same spool is refused'
+# Descriptor 8 stands for a thread or a child of the killed agent. The new agent must not inherit it.
+kill -9 "$owner" && : >"$folder/wafersim.log" && exec 8<"$folder/spool/attempts" && within 30 flock -n 8 && start_agent 8<&- &&
+    within 30 grep -q 'waiting for another agent' "$folder/wafersim.log" && exec 8<&- && run 0 run true
+ok "an agent waits for its killed predecessor's lock"
+
 finish

@@ -14,14 +14,17 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/duration.h"
 #include "base/memory.h"
 #include "base/strings.h"
 #include "engine/effects.h"
 #include "gpu/vendor.h"
 #include "host/platforms.h"
 #include "host/programs_state.h"
+#include "io/clock.h"
 #include "io/process.h"
 #include "io/system.h"
+#include "log/log.h"
 #include "model/message.h"
 #include "model/program_resources.h"
 #include "net/channel.h"
@@ -29,6 +32,9 @@
 #include "spool/processes.h"
 #include "spool/settings.h"
 #include "spool/spool.h"
+
+#define LOCK_WAIT_US  (5 * SECOND_US)
+#define LOCK_PAUSE_US 20000
 
 int programs_make_directory(int parent, const char *name, mode_t mode)
 {
@@ -41,6 +47,22 @@ int programs_make_directory(int parent, const char *name, mode_t mode)
     return openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
+/* A killed agent keeps the lock until its threads have ended and a child that it was starting has
+ * reached exec(). Its successor therefore waits briefly. */
+static bool lock_spool(int directory, const char *path)
+{
+    const int64_t deadline_us = monotonic_us() + LOCK_WAIT_US;
+
+    for (bool is_first = true; flock(directory, LOCK_EX | LOCK_NB) < 0; is_first = false) {
+        if (errno != EWOULDBLOCK || monotonic_us() > deadline_us)
+            return false;
+        if (is_first)
+            log_notice("waiting for another agent to release the spool %s", path);
+        usleep(LOCK_PAUSE_US);
+    }
+    return true;
+}
+
 int launch_open_spool(struct programs *programs, struct diag *diag)
 {
     const char *path = programs->config->spool;
@@ -51,7 +73,7 @@ int launch_open_spool(struct programs *programs, struct diag *diag)
         (programs->kept = programs_make_directory(spool, "kept", 0700)) < 0 ||
         (programs->lease = openat(spool, "lease", O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0)
         return diag_fail(diag, -errno, "cannot use the spool %s: %s", path, strerror(errno));
-    if (flock(programs->directory, LOCK_EX | LOCK_NB) < 0)
+    if (!lock_spool(programs->directory, path))
         return diag_fail(diag, -EBUSY, "another agent is using the spool %s", path);
     return 0;
 }
