@@ -7,6 +7,7 @@ include tests/dst/local.mk
 endif
 include tests/combinations/local.mk
 include tests/programs/local.mk
+include tests/checkpoints/local.mk
 include tests/personal/local.mk
 include tests/slurm/local.mk
 include tests/standby/local.mk

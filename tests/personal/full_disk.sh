@@ -46,7 +46,7 @@ leave_free 50 && id=$(start --output-dir "$disk/out" --set checkpoint.on_error=p
     mount -o remount,size=300m "$disk" && touch go.1 && ends 0 "$id" && is "$id" .attempt 1
 ok 'a job that asks to pause is suspended until there is room'
 
-leave_free 100 && PATH=$top_builddir:$PATH python3 -B "$top_srcdir/tests/programs/differential_disk.py" "$disk" "${FULL_DISK_SEEDS:-1-4}" >report 2>&1
+leave_free 100 && PATH=$top_builddir:$PATH python3 -B "$top_srcdir/tests/checkpoints/differential_disk.py" "$disk" "${FULL_DISK_SEEDS:-1-4}" >report 2>&1
 ok 'on nearly full disks, generated programs find the files of a plain restart'
 sed 's/^/# /' report
 finish

@@ -6,7 +6,7 @@
 { site_places && echo 'single_user: true
 pools: [{name: wafer, platform: cs3}]'; } >"$folder/site.yaml"
 site_begin && site_systems --pool wafer=cs3:64:s --spool "$folder/spool" && within 30 are_up 64 &&
-    PATH=$top_builddir:$PATH python3 -B "$top_srcdir/tests/programs/differential_vault.py" "$folder/spool/work" \
+    PATH=$top_builddir:$PATH python3 -B "$top_srcdir/tests/checkpoints/differential_vault.py" "$folder/spool/work" \
         "${DIFFERENTIAL_SEEDS:-1-12}" >report 2>&1
 passed=$?
 sed 's/^/# /' report

@@ -11,7 +11,7 @@ trap 'minio_stop; clean' EXIT
 port=${WAFERD_TEST_S3_PORT:-$(free_port)} site=$folder/site.yaml
 proxy=http://127.0.0.1:$(free_port) s3_endpoint=http://127.0.0.1:$port
 if [ -n "${WAFERD_TEST_S3_PORT-}" ]; then s3 mb s3://wafer >/dev/null; else minio_start "$folder/minio" "$port"; fi
-python3 "$top_srcdir/tests/programs/s3_proxy.py" "${proxy##*:}" "$port" 2>proxy.err &
+python3 "$top_srcdir/tests/checkpoints/s3_proxy.py" "${proxy##*:}" "$port" 2>proxy.err &
 simulators=$!
 (umask 077 && printf '[other]\r\naws_access_key_id = no\r\n[default]\r\naws_access_key_id = %s\r\nAWS_SECRET_ACCESS_KEY="%s"\r\n' \
     "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY" >credentials)

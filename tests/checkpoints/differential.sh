@@ -5,7 +5,7 @@
 
 answers() { wafer run -q true; }
 begin differential --pool wafer=cs3:256 &&
-    PATH=$top_builddir:$PATH python3 -B "$top_srcdir/tests/programs/differential.py" "$dir/spool/work" \
+    PATH=$top_builddir:$PATH python3 -B "$top_srcdir/tests/checkpoints/differential.py" "$dir/spool/work" \
         "${DIFFERENTIAL_SEEDS:-1-36}" >report 2>&1
 passed=$?
 sed 's/^/# /' report

@@ -1,0 +1,8 @@
+# tests/checkpoints — the saves of real programs, their backups and their restores. The longest come first.
+dist_check_SCRIPTS += tests/checkpoints/resume_points.sh tests/checkpoints/pieces.sh tests/checkpoints/outputs.sh \
+  tests/checkpoints/checkpoints.sh tests/checkpoints/encryption.sh tests/checkpoints/differential.sh \
+  tests/checkpoints/full_vault.sh tests/checkpoints/direct.sh tests/checkpoints/gangs.sh tests/checkpoints/in_place.sh \
+  tests/checkpoints/differential_vault.sh tests/checkpoints/handover.sh tests/checkpoints/power_cut.sh \
+  tests/checkpoints/disks.sh
+EXTRA_DIST += tests/checkpoints/lib.sh tests/checkpoints/differential.py tests/checkpoints/differential_disk.py \
+  tests/checkpoints/differential_vault.py tests/checkpoints/generated.py tests/checkpoints/s3_proxy.py
