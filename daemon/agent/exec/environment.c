@@ -187,8 +187,8 @@ int secrets_read(const struct attempt *attempt, struct strings *ret, struct diag
     return r;
 }
 
-/* A host is what frameworks call a node, and `rank` counts within it. */
-static void set_ranks(const struct attempt *attempt, unsigned port, uint32_t rank,
+/* A host is what frameworks call a node. */
+static void set_ranks(const struct attempt *attempt, unsigned port, struct process_role role,
                       struct strings *job)
 {
     const Wafer__StartJob *start = attempt->launch->start;
@@ -202,12 +202,12 @@ static void set_ranks(const struct attempt *attempt, unsigned port, uint32_t ran
     set(job, "WAFER_HOST_RANK=%" PRIu32, node);
     set(job, "WAFER_MASTER_ADDR=%s", master);
     set(job, "WAFER_MASTER_PORT=%u", port);
-    if (attempt->spec->program->launch == WAFER__PROGRAM__LAUNCH__plain)
+    if (role.launch == WAFER__PROGRAM__LAUNCH__plain)
         return;
     set(job, "MASTER_ADDR=%s", master);
     set(job, "MASTER_PORT=%u", port);
     set(job, "NODE_RANK=%" PRIu32, node);
-    if (attempt->spec->program->launch == WAFER__PROGRAM__LAUNCH__per_host) {
+    if (role.launch == WAFER__PROGRAM__LAUNCH__per_host) {
         set(job, "PET_NNODES=%" PRIu32, nodes);
         set(job, "PET_NODE_RANK=%" PRIu32, node);
         set(job, "PET_NPROC_PER_NODE=%" PRIu32, attempt->local_ranks);
@@ -217,8 +217,8 @@ static void set_ranks(const struct attempt *attempt, unsigned port, uint32_t ran
             attempt_grace_us(attempt) / SECOND_US + 1);
         return;
     }
-    set(job, "RANK=%" PRIu32, attempt->first_rank + rank);
-    set(job, "LOCAL_RANK=%" PRIu32, rank);
+    set(job, "RANK=%" PRIu32, attempt->first_rank + role.rank);
+    set(job, "LOCAL_RANK=%" PRIu32, role.rank);
     set(job, "GROUP_RANK=%" PRIu32, node);
     set(job, "WORLD_SIZE=%" PRIu32, attempt->world_size);
     set(job, "LOCAL_WORLD_SIZE=%" PRIu32, attempt->local_ranks);
@@ -245,7 +245,7 @@ static bool has_own_mlflow(const Wafer__Program *program, const struct strings *
 }
 
 static void set_job(const struct attempt *attempt, const struct start_facts *facts,
-                    const struct strings *exported, uint32_t rank, struct strings *job)
+                    const struct strings *exported, struct process_role role, struct strings *job)
 {
     const Wafer__StartJob *start = attempt->launch->start;
     const Wafer__Cadence *every =
@@ -257,7 +257,7 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
     set(job, "WAFER_POOL=%s", attempt->launch->pool);
     if (attempt->launch->n_inherited) /* only a Slurm step passes its environment on */
         set(job, "WAFER_BACKEND=slurm");
-    set(job, "WAFER_SYSTEM=%s", start->systems[rank / attempt->ranks_per_system]);
+    set(job, "WAFER_SYSTEM=%s", start->systems[role.rank / attempt->ranks_per_system]);
     set(job, "WAFER_CKPT_DIR=%s%s", attempt->checkpoint_dir,
         attempt->spec->program->snapshot ? "/" WORKDIR_CHECKPOINTS : "");
     set(job, "WAFER_OUTPUT_DIR=%s",
@@ -286,7 +286,7 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
     }
     if (facts->restored_pool)
         set(job, "WAFER_RESUME_POOL=%s", facts->restored_pool);
-    set_ranks(attempt, facts->port, rank, job);
+    set_ranks(attempt, facts->port, role, job);
 }
 
 /* Replace ${NAME} and $NAME for the variables of `job`. Any other text is left for the program. */
@@ -321,7 +321,8 @@ char *environment_expand(const struct attempt *attempt, const char *text)
     set(&job, "USER=%s", attempt->user);
     for (size_t i = 0; i < program->n_env; i++)
         set(&job, "%s=%s", program->env[i]->key, program->env[i]->value);
-    set_job(attempt, &(struct start_facts){ .port = 0 }, &exported, 0, &job);
+    set_job(attempt, &(struct start_facts){ .port = 0 }, &exported,
+            (struct process_role){ program->launch, 0 }, &job);
     return expand(&job, text);
 }
 
@@ -424,13 +425,13 @@ static void add_cli_to_path(struct strings *variables)
 }
 
 void environment_make(const struct attempt *attempt, const struct start_facts *facts,
-                      const struct strings *exported, uint32_t rank, struct strings *ret_variables,
-                      struct strings *ret_arguments)
+                      const struct strings *exported, struct process_role role,
+                      struct strings *words, struct strings *ret_variables)
 {
     const Wafer__Program *program = attempt->spec->program;
     owned(strings_done) struct strings job = { NULL, 0 };
 
-    set_job(attempt, facts, exported, rank, &job);
+    set_job(attempt, facts, exported, role, &job);
     for (size_t i = 0; i < program->n_env; i++) /* so that it is expanded in the command */
         if (strcmp(program->env[i]->key, PILOT_SEED_VARIABLE) == 0)
             set(&job, PILOT_SEED_VARIABLE "=%s", program->env[i]->value);
@@ -444,17 +445,14 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
     }
     for (size_t i = 0; i < program->n_secrets; i++)
         set(ret_variables, "%s=%s", program->secrets[i], facts->secrets.items[i]);
-    set_systems(attempt, rank, ret_variables);
+    set_systems(attempt, role.rank, ret_variables);
     for (size_t i = 0; i < job.count; i++)
         set(ret_variables, "%s", job.items[i]);
     add_cli_to_path(ret_variables);
     bind_in_containers(attempt, ret_variables);
 
-    for (size_t i = 0; i < program->n_command; i++)
-        strings_add(ret_arguments, expand(&job, program->command[i]));
-    for (size_t i = 0; program->script && i < program->n_args; i++)
-        strings_add(ret_arguments, expand(&job, program->args[i]));
-    for (size_t i = 0; i < program->n_resume_args && environment_get(&job, "WAFER_RESUME_FROM");
-         i++)
-        strings_add(ret_arguments, expand(&job, program->resume_args[i]));
+    for (size_t i = 0; i < words->count; i++) {
+        owned(free) char *word = words->items[i];
+        words->items[i] = expand(&job, word);
+    }
 }

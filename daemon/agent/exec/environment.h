@@ -19,10 +19,15 @@ int secrets_read(const struct attempt *attempt, struct strings *ret, struct diag
  * a success leaves `diag` empty. `diag` may be NULL. */
 int exports_read(const struct attempt *attempt, struct strings *ret, struct diag *diag);
 
-/* Appends the command's words to `ret_arguments`, with the job's variables expanded. */
+struct process_role {
+    Wafer__Program__Launch launch; /* selects the variables for distributed training */
+    uint32_t rank;                 /* on this host */
+};
+
+/* Also expands the job's variables in `words`. */
 void environment_make(const struct attempt *attempt, const struct start_facts *facts,
-                      const struct strings *exported, uint32_t rank, struct strings *ret_variables,
-                      struct strings *ret_arguments);
+                      const struct strings *exported, struct process_role role,
+                      struct strings *words, struct strings *ret_variables);
 const char *environment_get(const struct strings *variables, const char *name); /* or NULL */
 /* Replace the job's variables in a path. The caller frees the result. */
 char *environment_expand(const struct attempt *attempt, const char *text);

@@ -3,11 +3,17 @@ noinst_LIBRARIES += libexec.a
 libexec_a_SOURCES = \
   daemon/agent/exec/alerts.c daemon/agent/exec/alerts.h \
   daemon/agent/exec/code.c daemon/agent/exec/code.h \
+  daemon/agent/exec/command.c daemon/agent/exec/command.h \
   daemon/agent/exec/environment.c daemon/agent/exec/environment.h \
   daemon/agent/exec/gpu_variables.c daemon/agent/exec/gpu_variables.h \
   daemon/agent/exec/full_disk.c daemon/agent/exec/full_disk.h \
   daemon/agent/exec/job_log.c daemon/agent/exec/job_log.h \
   daemon/agent/exec/latest.c daemon/agent/exec/latest.h \
+  daemon/agent/exec/prepare/convert.c \
+  daemon/agent/exec/prepare/host.c \
+  daemon/agent/exec/prepare/prepare.c daemon/agent/exec/prepare/prepare.h \
+  daemon/agent/exec/prepare/restore.c \
+  daemon/agent/exec/prepare/steps.h \
   daemon/agent/exec/progress.c daemon/agent/exec/progress.h \
   daemon/agent/exec/ranks.c daemon/agent/exec/ranks.h \
   daemon/agent/exec/scratch.c daemon/agent/exec/scratch.h \
@@ -23,7 +29,6 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor_gang.c \
   daemon/agent/exec/supervisor_finished.c \
   daemon/agent/exec/supervisor_move.c \
-  daemon/agent/exec/supervisor_resume.c \
   daemon/agent/exec/supervisor_state.h \
   daemon/agent/exec/supervisor_status.c \
   daemon/agent/exec/tasks.c daemon/agent/exec/tasks.h \

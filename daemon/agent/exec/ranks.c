@@ -10,15 +10,14 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "exec/code.h"
+#include "exec/command.h"
 #include "exec/gpu_variables.h"
-#include "exec/isolation/redirect.h"
-#include "exec/serving.h"
 #include "exec/strays.h"
-#include "exec/tasks.h"
 #include "io/files.h"
 #include "io/shell_state.h"
 #include "io/system.h"
@@ -26,8 +25,9 @@
 #include "net/channel.h"
 #include "spool/limits.h"
 #include "spool/mpi.h"
+#include "spool/processes.h"
 
-enum { PORTS_PER_JOB = 16, SHEBANG_BYTES = 256 };
+enum { PORTS_PER_JOB = 16, SHEBANG_BYTES = 256, LAST_READS = 32 };
 
 static bool port_is_free(unsigned port)
 {
@@ -57,27 +57,6 @@ int ranks_reserve_port(const Wafer__RunLaunch *launch, unsigned *ret, struct dia
     return diag_fail(diag, -EADDRINUSE,
                      "no port from %" PRIu32 " to %" PRIu32 " is free (wafersim --ports)",
                      launch->first_port, launch->last_port);
-}
-
-static int write_script(const char *path, const char *script, struct diag *diag)
-{
-    owned(fd_close) int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0700);
-
-    if (fd < 0 || dprintf(fd, "%s%s", strncmp(script, "#!", 2) ? "#!/bin/sh\n" : "", script) < 0)
-        return diag_fail(diag, -errno, "cannot write %s: %s", path, strerror(errno));
-    return 0;
-}
-
-/* An activated environment puts its directory first in PATH. */
-static int not_in_path(const char *name, const char *search, struct diag *diag)
-{
-    owned(free) char *first = text_copy_length(search, strcspn(search, ":"));
-
-    if (*first == '/' && access(first, F_OK) < 0)
-        return diag_fail(diag, -ENOENT, "cannot execute %s: %s (this host has no %s; PATH is %s)",
-                         name, strerror(ENOENT), first, search);
-    return diag_fail(diag, -ENOENT, "cannot execute %s: %s (PATH is %s)", name, strerror(ENOENT),
-                     search);
 }
 
 /* The kernel reports a missing interpreter as if the script itself were missing. */
@@ -139,15 +118,17 @@ __attribute__((noinline)) static pid_t start_process(const char *path, char **ar
     return pid;
 }
 
-static int spawn(struct ranks *ranks, const char *path, char **arguments,
-                 const struct strings *variables, int input, bool is_in_slurm, struct diag *diag)
+static int spawn(struct ranks *ranks, const struct attempt *attempt, const struct command *command,
+                 struct diag *diag)
 {
+    bool is_in_slurm = attempt->launch->n_inherited > 0;
     struct rank *rank = &ranks->items[ranks->count];
     int out[2], err[2], result[2], error;
 
     if (pipe2(out, O_CLOEXEC) < 0 || pipe2(err, O_CLOEXEC) < 0 || pipe2(result, O_CLOEXEC) < 0 ||
-        (rank->pid = start_process(path, arguments, variables,
-                                   (int[]){ out[1], err[1], result[1], input }, is_in_slurm)) < 0)
+        (rank->pid =
+             start_process(command->path, command->arguments.items, &command->variables,
+                           (int[]){ out[1], err[1], result[1], command->input }, is_in_slurm)) < 0)
         return diag_fail(diag, -EAGAIN, "cannot create a process: %s", strerror(errno));
     close(out[1]);
     close(err[1]);
@@ -159,7 +140,7 @@ static int spawn(struct ranks *ranks, const char *path, char **arguments,
         close(err[0]);
         waitpid(rank->pid, NULL, 0);
         rank->pid = 0;
-        return cannot_execute(path, error, diag);
+        return cannot_execute(command->path, error, diag);
     }
     fcntl(out[0], F_SETFL, O_NONBLOCK);
     fcntl(err[0], F_SETFL, O_NONBLOCK);
@@ -208,17 +189,27 @@ static void warn_of_mpi(const struct attempt *attempt, const struct strings *var
         job_log_warn(job_log, "%s", warning);
 }
 
+static void report_start(const struct attempt *attempt, const struct command *command,
+                         uint32_t count, struct job_log *job_log)
+{
+    const char *name =
+        command->wrapper_count ? command->arguments.items[command->wrapper_count] : command->path;
+
+    job_log_note(job_log, "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",
+                 attempt->launch->start->attempt, count, count == 1 ? "" : "es",
+                 attempt->spec->program->batch ? "the batch script" : name, attempt->launch->pool);
+    warn_of_other_command(attempt, &command->variables, job_log);
+    warn_of_mpi(attempt, &command->variables, job_log);
+}
+
 int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct start_facts *facts,
                 struct job_log *job_log, struct diag *diag)
 {
     const Wafer__Program *program = attempt->spec->program;
     uint32_t count = program->launch == WAFER__PROGRAM__LAUNCH__per_rank ? attempt->local_ranks : 1;
-    owned(free) char *script = text_format("%s/script", attempt->scratch_dir);
-    int r = program->script ? write_script(script, program->script, diag) : 0;
-
     owned(strings_done) struct strings exported = { NULL, 0 };
-    if (r == 0)
-        r = exports_read(attempt, &exported, diag);
+    int r = exports_read(attempt, &exported, diag);
+
     /* Once for a job, and again if it moves to another pool. */
     bool is_new_place =
         attempt->launch->start->attempt == 1 ||
@@ -231,58 +222,86 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
     strays_link(attempt);
     ranks->items = memory_new(count * sizeof(*ranks->items));
     for (uint32_t rank = 0; r == 0 && rank < count; rank++) {
-        owned(strings_done) struct strings variables = { NULL, 0 }, arguments = { NULL, 0 };
-        redirect_add_prefix(attempt, &arguments);
-        if (program->batch && (r = tasks_wrap_batch(attempt, facts->port, &arguments, diag)) < 0)
+        const struct command_request request = { COMMAND_RANK, attempt, facts, &exported, rank };
+        owned(command_done) struct command command = { .path = NULL };
+        r = command_build(&request, &command, diag);
+        if (r < 0)
             return r;
-        int input = program->interactive && attempt->first_rank + rank == 0
-                        ? tasks_wrap_interactive(&arguments)
-                    : program->batch ? tasks_batch_input()
-                                     : -1;
-        serving_wrap(attempt, &arguments);
-        size_t wrapper_count = arguments.count;
-        if (program->script)
-            strings_add(&arguments, text_copy(script));
-        environment_make(attempt, facts, &exported, rank, &variables, &arguments);
-
-        const char *name = arguments.items[0], *search = environment_get(&variables, "PATH");
-        owned(free) char *path =
-            strchr(name, '/') ? text_copy(name) : executable_find(search, name);
-        if (!path)
-            return not_in_path(name, search, diag);
         if (rank == 0)
-            job_log_note(job_log,
-                         "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",
-                         attempt->launch->start->attempt, count, count == 1 ? "" : "es",
-                         program->batch  ? "the batch script"
-                         : wrapper_count ? arguments.items[wrapper_count]
-                                         : path,
-                         attempt->launch->pool);
-        if (rank == 0) {
-            warn_of_other_command(attempt, &variables, job_log);
-            warn_of_mpi(attempt, &variables, job_log);
-        }
+            report_start(attempt, &command, count, job_log);
         ranks->items[rank].number = attempt->first_rank + rank;
-        r = spawn(ranks, path, arguments.items, &variables, input, attempt->launch->n_inherited > 0,
-                  diag);
+        r = spawn(ranks, attempt, &command, diag);
     }
     return r;
 }
 
+int ranks_start_converter(struct ranks *ranks, const struct attempt *attempt,
+                          const struct start_facts *facts, struct diag *diag)
+{
+    owned(strings_done) struct strings exported = { NULL, 0 };
+    const struct command_request request = { COMMAND_CONVERTER, attempt, facts, &exported, 0 };
+    owned(command_done) struct command command = { .path = NULL };
+    int r = exports_read(attempt, &exported, diag);
+
+    strays_link(attempt);
+    if (r == 0)
+        r = command_build(&request, &command, diag);
+    if (r < 0)
+        return r;
+    ranks->items = NEW(struct rank);
+    ranks->items->number = attempt->first_rank;
+    return spawn(ranks, attempt, &command, diag);
+}
+
 void ranks_start_task(const struct attempt *attempt, const struct start_facts *facts, int client)
 {
-    owned(strings_done) struct strings exported = { NULL, 0 }, variables = { NULL, 0 };
-    owned(strings_done) struct strings arguments = { NULL, 0 }, unused = { NULL, 0 };
+    owned(strings_done) struct strings exported = { NULL, 0 };
+    const struct command_request request = { COMMAND_TASK, attempt, facts, &exported, 0 };
+    owned(command_done) struct command command = { .path = NULL };
     struct rank task = { .streams = { { .fd = -1 }, { .fd = -1 } } };
 
     exports_read(attempt, &exported, NULL);
-    environment_make(attempt, facts, &exported, 0, &variables, &unused);
-    redirect_add_prefix(attempt, &arguments);
-    tasks_add_server(&arguments);
-    spawn(&(struct ranks){ .items = &task }, arguments.items[0], arguments.items, &variables,
-          client, attempt->launch->n_inherited > 0, NULL);
+    if (command_build(&request, &command, NULL) < 0)
+        return;
+    command.input = client;
+    spawn(&(struct ranks){ .items = &task }, attempt, &command, NULL);
     fd_closep(&task.streams[0].fd);
     fd_closep(&task.streams[1].fd);
+}
+
+/* A shortage on the host may pass, so the job is retried. A wrong command would fail again. */
+Wafer__Cause ranks_start_cause(int error)
+{
+    bool is_shortage =
+        error == -EADDRINUSE || error == -EAGAIN || error == -ENOMEM || error == -ENOSPC;
+
+    return is_shortage ? WAFER__CAUSE__LAUNCH_REFUSED : WAFER__CAUSE__CONFIG;
+}
+
+void ranks_read_output(struct ranks *ranks, struct job_log *job_log)
+{
+    for (uint32_t i = 0; i < 2 * ranks->count; i++) {
+        struct stream *stream = &ranks->items[i / 2].streams[i % 2];
+        job_log_read(job_log, stream);
+        job_log_tick(job_log, stream);
+    }
+}
+
+void ranks_close_output(struct ranks *ranks, struct job_log *job_log)
+{
+    for (uint32_t i = 0; i < 2 * ranks->count; i++) {
+        struct stream *stream = &ranks->items[i / 2].streams[i % 2];
+        for (int reads = 0; reads < LAST_READS && job_log_read(job_log, stream); reads++)
+            ;
+        job_log_close(job_log, stream);
+    }
+}
+
+void ranks_kill(const struct ranks *ranks, const struct attempt *attempt)
+{
+    ranks_signal(ranks, SIGKILL);
+    if (!processes_kill_descendants(attempt->settings.kill_timeout_us / 2))
+        _exit(EX_OSERR); /* the guard may have the right that we lack */
 }
 
 void ranks_reap(struct ranks *ranks)

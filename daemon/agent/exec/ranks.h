@@ -28,9 +28,21 @@ int ranks_reserve_port(const Wafer__RunLaunch *launch, unsigned *ret, struct dia
 int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct start_facts *facts,
                 struct job_log *job_log, struct diag *diag);
 
+/* Start fallback.convert as the only process of `ranks`. */
+int ranks_start_converter(struct ranks *ranks, const struct attempt *attempt,
+                          const struct start_facts *facts, struct diag *diag);
+/* The cause with which an attempt ends after an error of the functions above. */
+Wafer__Cause ranks_start_cause(int error);
+
 /* Start the server of a `wafer exec` like the first rank. Its exit status does not count. */
 void ranks_start_task(const struct attempt *attempt, const struct start_facts *facts, int client);
 
+void ranks_read_output(struct ranks *ranks, struct job_log *job_log);
+/* Log the remaining output of ranks that have ended. */
+void ranks_close_output(struct ranks *ranks, struct job_log *job_log);
+
+/* Kill every descendant of the supervisor. The supervisor exits if one of them survives. */
+void ranks_kill(const struct ranks *ranks, const struct attempt *attempt);
 /* Collect the state changes of all children. */
 void ranks_reap(struct ranks *ranks);
 void ranks_signal(const struct ranks *ranks, int signal);

@@ -28,7 +28,6 @@
 #include "exec/tasks.h"
 #include "exec/temporary.h"
 #include "exec/usage.h"
-#include "io/shell_state.h"
 #include "model/job.h"
 #include "model/limits.h"
 #include "model/unstored.h"
@@ -42,7 +41,7 @@
 #define LEASE_NOTICE_US MINUTE_US        /* to save before the lease ends; at most a fifth of it */
 #define SILENCE_US      (8 * SECOND_US)  /* over two heartbeats */
 #define CALM_US         (2 * SECOND_US)  /* without input, until a job counts as idle */
-enum { TICK_MS = 50, LAST_READS = 32, CLOCK_TICK_US = 11000 };
+enum { TICK_MS = 50 };
 
 /* ---- ending ---- */
 
@@ -57,7 +56,7 @@ static void decide(struct supervisor *self, Wafer__Cause cause, const char *deta
 static void kill_processes(struct supervisor *self, enum writers writers)
 {
     const Wafer__FallbackSpec *fallback = self->attempt->spec->fallback;
-    bool has_run = self->stage == STAGE_RUN && !self->move.must_convert;
+    bool has_run = self->stage == STAGE_RUN;
 
     if (self->stage >= STAGE_DRAIN)
         return;
@@ -66,17 +65,10 @@ static void kill_processes(struct supervisor *self, enum writers writers)
     self->writers = writers;
     self->drained_us = boottime_us();
     self->is_urgent |= writers != WRITERS_EXITED;
-    ranks_signal(&self->ranks, SIGKILL);
-    if (!processes_kill_descendants(self->attempt->settings.kill_timeout_us / 2))
-        _exit(EX_OSERR); /* the guard may have the right that we lack */
+    ranks_kill(&self->ranks, self->attempt);
     self->attempt->shared->has_no_processes = true;
     usage_finish(&self->usage);
-    for (uint32_t i = 0; i < 2 * self->ranks.count; i++) {
-        struct stream *stream = &self->ranks.items[i / 2].streams[i % 2];
-        for (int reads = 0; reads < LAST_READS && job_log_read(&self->job_log, stream); reads++)
-            ;
-        job_log_close(&self->job_log, stream);
-    }
+    ranks_close_output(&self->ranks, &self->job_log);
 }
 
 void supervisor_kill(struct supervisor *self, Wafer__Cause cause, const char *detail)
@@ -149,7 +141,7 @@ void supervisor_pause(struct supervisor *self)
  * so because another host has signalled theirs. */
 static bool has_finished(struct supervisor *self)
 {
-    if (self->move.must_convert || self->attempt->launch->start->gang)
+    if (self->attempt->launch->start->gang)
         return false;
     ranks_reap(&self->ranks);
     return self->ranks.alive == 0 && !self->ranks.first_failure;
@@ -319,22 +311,6 @@ static void on_ranks_exited(struct supervisor *self)
     decide(self, WAFER__CAUSE__FINISHED, NULL);
 }
 
-static void on_conversion_exited(struct supervisor *self)
-{
-    kill_processes(self, WRITERS_KILLED);
-    if (self->ranks.first_failure)
-        decide(self, WAFER__CAUSE__PROGRAM, "fallback.convert failed; see the job's log");
-    if (self->cause != WAFER__CAUSE__NO_CAUSE)
-        return;
-    free(self->ranks.items);
-    self->ranks = (struct ranks){ .count = 0 };
-    self->move.must_convert = false;
-    self->drained_us = 0;
-    self->writers = WRITERS_RUNNING;
-    usleep(CLOCK_TICK_US); /* the converted save is older than any new one */
-    supervisor_start_ranks(self);
-}
-
 static void watch_ranks(struct supervisor *self)
 {
     const struct ranks *ranks = &self->ranks;
@@ -343,9 +319,7 @@ static void watch_ranks(struct supervisor *self)
 
     ranks_reap(&self->ranks);
     bool is_saving = stop_pass_on(&self->stop, self->kill_us);
-    if (self->move.must_convert && ranks->alive == 0)
-        on_conversion_exited(self);
-    else if (ranks->first_failure && !self->is_signalled)
+    if (ranks->first_failure && !self->is_signalled)
         on_rank_failure(self);
     else if (ranks->alive == 0 && (!ranks->has_descendants || (is_due && !is_saving)))
         on_ranks_exited(self);
@@ -463,8 +437,9 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
 
     if (self->attempt->launch->start->replica) /* a server has no steps, and may print prompts */
         return;
-    if (self->attempt->first_rank > 0 || self->move.must_convert ||
-        !progress_read(&self->progress, rank, line, boottime_us()))
+    if (!self->started_us) /* the line is from a preparation step */
+        return;
+    if (self->attempt->first_rank > 0 || !progress_read(&self->progress, rank, line, boottime_us()))
         return;
     self->has_news = true;
     status_add_sample(self);
@@ -475,98 +450,38 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
 
 void supervisor_read_output(struct supervisor *self)
 {
-    for (uint32_t i = 0; i < 2 * self->ranks.count; i++) {
-        struct stream *stream = &self->ranks.items[i / 2].streams[i % 2];
-        job_log_read(&self->job_log, stream);
-        job_log_tick(&self->job_log, stream);
-    }
+    ranks_read_output(&self->ranks, &self->job_log);
 }
 
 /* ---- starting ---- */
 
-void supervisor_start_ranks(struct supervisor *self)
+static void start_ranks(struct supervisor *self)
 {
     struct diag diag;
 
-    self->stage = STAGE_RENDEZVOUS;
-    if (self->attempt->first_rank > 0 && !self->facts.port)
-        return;
     self->is_urgent |= self->attempt->launch->start->gang != NULL;
     self->oom_kills = processes_oom_kills(self->attempt->cgroup);
     self->stage = STAGE_RUN;
     checkpoints_begin(self);
-    self->attempt->shared->has_no_processes = false;
     usage_start(&self->usage, self->attempt, &self->job_log);
     bool was_unstored = scratch_is_unstored(self->attempt);
     scratch_set_unstored(self->attempt, true);
     self->started_us = self->blocked_us = boottime_us();
-    int r =
-        self->facts.port ? 0 : ranks_reserve_port(self->attempt->launch, &self->facts.port, &diag);
+    int r = code_verify(self->attempt, &diag);
     if (r == 0)
-        r = code_verify(self->attempt, &diag);
-    if (r == 0)
-        r = self->move.must_convert
-                ? move_start_conversion(self, &diag)
-                : ranks_start(&self->ranks, self->attempt, &self->facts, &self->job_log, &diag);
+        r = ranks_start(&self->ranks, self->attempt, &self->facts, &self->job_log, &diag);
     if (r < 0 && !self->ranks.alive && !was_unstored) /* no process has changed a file */
         scratch_set_unstored(self->attempt, false);
-    if (r < 0) /* a shortage on the host may pass; a wrong command will not */
-        supervisor_abort(self,
-                         r == -EADDRINUSE || r == -EAGAIN || r == -ENOMEM || r == -ENOSPC
-                             ? WAFER__CAUSE__LAUNCH_REFUSED
-                             : WAFER__CAUSE__CONFIG,
-                         diag.text);
+    if (r < 0)
+        supervisor_abort(self, ranks_start_cause(r), diag.text);
     supervisor_pause(self);
     self->has_news = true;
 }
 
-/* Whether its data must stay where Waferd can delete it, out of other users' reach. */
-static bool is_protected(const struct attempt *attempt)
+static void prepare(struct supervisor *self)
 {
-    return attempt->launch->start->classified || attempt->launch->start->confinement;
-}
-
-/* Waferd's own files have explicit modes, so the supervisor can share the program's umask. */
-static void set_umask(const struct attempt *attempt)
-{
-    owned(free) char *mask = environment_submitted(attempt, UMASK_VARIABLE);
-
-    shell_state_set_umask(is_protected(attempt) ? "077" : mask);
-}
-
-/* TMPDIR may be relative to the working directory. */
-static void make_temporary(struct supervisor *self, struct attempt *attempt)
-{
-    owned(free) char *parent =
-        is_protected(attempt) ? NULL : environment_submitted(attempt, TMPDIR_VARIABLE);
-    int error = temporary_make(attempt, parent);
-
-    if (error)
-        job_log_note(&self->job_log, "cannot use TMPDIR %s on this host: %s; the job uses %s",
-                     parent, strerror(error), attempt->temporary_dir);
-}
-
-static void prepare(struct supervisor *self, struct attempt *attempt)
-{
-    struct diag diag;
-
-    set_umask(attempt);
-    if (boottime_us() >= spool_lease_us(attempt->spool[SPOOL_LEASE]))
-        supervisor_abort(self, WAFER__CAUSE__SYSTEM_LOST, LEASE_EXPIRED);
-    else if (!attempt->launch->pieces || !attempt->launch->start->pieces)
-        supervisor_abort(self, WAFER__CAUSE__LAUNCH_REFUSED,
-                         attempt->launch->pieces
-                             ? "the controller is older than this host's agent; upgrade it first"
-                             : "Waferd was upgraded on this host; restart its agent");
-    else if (scratch_make(attempt, &diag) < 0)
-        supervisor_abort(self, WAFER__CAUSE__CHECKPOINT_UNREACHABLE, diag.text);
-    else if (scratch_enter(attempt, &diag) < 0 ||
-             secrets_read(attempt, &self->facts.secrets, &diag) < 0)
-        supervisor_abort(self, WAFER__CAUSE__CONFIG, diag.text);
-    if (self->stage != STAGE_RESTORE)
-        return;
-    make_temporary(self, attempt);
-    resumption_tick(self);
+    if (prepare_tick(self))
+        start_ranks(self);
 }
 
 /* ---- the loop ---- */
@@ -691,9 +606,9 @@ static void turn(struct supervisor *self, int signals)
     if (fds[ANNOUNCE].revents && !self->announcement)
         announce_on_input(self);
     move_compare_losses(self, self->cause == WAFER__CAUSE__FINISHED);
-    if (self->stage == STAGE_RESTORE)
-        resumption_tick(self);
-    else if ((self->stage == STAGE_RUN || self->stage == STAGE_DRAIN) && !self->move.must_convert)
+    if (self->stage == STAGE_PREPARE)
+        prepare(self);
+    else if (self->stage != STAGE_DONE)
         checkpoints_tick(self);
     if (self->stage == STAGE_DRAIN)
         handover_tick(self);
@@ -724,7 +639,7 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
     worker_wait(&self->backup.capture);
     worker_wait(&self->backup.transfer);
     self->backup.report = NULL;
-    resumption_remove_alias(self);
+    prepare_release(self);
     if (self->started_us && self->job_files.tree.is_users)
         self->exit.output_host = attempt->host;
     self->job_files.mark.has_ended = true;
@@ -788,6 +703,7 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
 {
     const Wafer__StartJob *start = attempt->launch->start;
     struct supervisor self = { .attempt = attempt,
+                               .preparation.attempt = attempt,
                                .agent = -1,
                                .announcer = -1,
                                .alarm = -1,
@@ -821,12 +737,7 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     job_files_init(&self.job_files, attempt, save_patterns(attempt));
     self.job_files.tree.scratch_limit_bytes = attempt->limits.scratch_bytes;
     accept_agent(&self);
-    if (attempt->world_size > LIMIT_RANKS || attempt->local_ranks > LIMIT_HOST_RANKS ||
-        (start->gang && start->gang->member_count > LIMIT_JOB_HOSTS))
-        supervisor_abort(&self, WAFER__CAUSE__CONFIG,
-                         "a job may have at most 8,192 ranks, 256 on one host, and 1,024 hosts");
-    else
-        prepare(&self, attempt);
+    prepare(&self);
     while (self.stage != STAGE_DONE) {
         self.has_news |= job_log_flush(&self.job_log);
         status_send(&self);

@@ -236,7 +236,7 @@ void gang_on_note(struct supervisor *self, const Wafer__GangNote *note)
         supervisor_kill(self, WAFER__CAUSE__PROGRAM, NULL);
     }
     if (self->attempt->first_rank == 0) {
-        if (self->stage == STAGE_RESTORE)
+        if (!prepare_has_restored(&self->preparation))
             note_disk(self, note->disk);
         if (note->disk && note->disk->is_leaders && note->disk->member > 0 &&
             note->disk->member < member_count(self))
@@ -262,8 +262,6 @@ void gang_on_note(struct supervisor *self, const Wafer__GangNote *note)
     if (note->port)
         self->facts.port = note->port;
     self->is_urgent |= !self->facts.port; /* the leader may have missed this host's first note */
-    if (self->stage == STAGE_RENDEZVOUS)
-        supervisor_start_ranks(self);
 }
 
 static Wafer__GangNote__Part *describe_part(const struct supervisor *self,
@@ -308,7 +306,8 @@ Wafer__GangNote *gang_describe(const struct supervisor *self)
         note->disk = message_create(&wafer__gang_note__disk__descriptor);
         note->disk->member = self->job_files.tree.member;
         note->disk->mark_ns = self->gang.mark.seen_ns;
-        SET(note->disk, is_leaders, self->stage > STAGE_RESTORE && self->job_files.tree.is_leaders);
+        SET(note->disk, is_leaders,
+            prepare_has_restored(&self->preparation) && self->job_files.tree.is_leaders);
         return note;
     }
     SET(note, port, self->facts.port);

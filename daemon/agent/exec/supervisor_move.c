@@ -1,5 +1,4 @@
-/* Resuming from a checkpoint of another pool: converting it, and checking that the loss continues.
- */
+/* Checks that the loss continues after a job resumes from a checkpoint of another pool. */
 #include <math.h>
 #include <string.h>
 
@@ -14,29 +13,9 @@ void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state)
     if (!fallback || !state->pool || (strcmp(state->pool, launch->pool) == 0 && !fallback->drill))
         return;
     self->facts.restored_pool = text_copy(state->pool);
-    self->move.must_convert = fallback->n_convert > 0 && strcmp(state->pool, launch->pool) != 0;
     self->move.must_compare =
         state->has_recent_loss_micro && launch->start->loss_tolerance_micro > 0;
     self->move.loss_before = (double)state->recent_loss_micro / 1e6;
-}
-
-int move_start_conversion(struct supervisor *self, struct diag *diag)
-{
-    struct attempt attempt = *self->attempt;
-    Wafer__JobSpec spec = *attempt.spec;
-    Wafer__Program program = *spec.program;
-
-    program.command = spec.fallback->convert;
-    program.n_command = spec.fallback->n_convert;
-    program.script = NULL;
-    program.batch = NULL;
-    program.interactive = false;
-    program.n_resume_args = 0;
-    program.launch = WAFER__PROGRAM__LAUNCH__per_host;
-    spec.program = &program;
-    attempt.spec = &spec;
-    job_log_note(&self->job_log, "converting the checkpoint of pool %s", self->facts.restored_pool);
-    return ranks_start(&self->ranks, &attempt, &self->facts, &self->job_log, diag);
 }
 
 /* A checkpoint of this pool would end all further checks, so the verdict cannot wait beyond it. */

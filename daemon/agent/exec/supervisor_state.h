@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "exec/files/resume.h"
 #include "exec/files/scanner.h"
+#include "exec/prepare/prepare.h"
 #include "exec/progress.h"
 #include "exec/ranks.h"
 #include "exec/stop.h"
@@ -17,8 +18,7 @@
 enum { BACKUP_QUEUE = 3 };
 
 enum stage {
-    STAGE_RESTORE,
-    STAGE_RENDEZVOUS, /* waiting for the leader's port */
+    STAGE_PREPARE, /* see prepare/prepare.h */
     STAGE_RUN,
     STAGE_DRAIN, /* the processes are gone; their outputs are being stored */
     STAGE_DONE,
@@ -59,6 +59,7 @@ struct supervisor {
     const struct attempt *attempt;
     enum stage stage;
     int64_t started_us, drained_us; /* when STAGE_RUN and STAGE_DRAIN began */
+    struct preparation preparation;
     struct start_facts facts;
     struct ranks ranks;
     struct job_log job_log;
@@ -93,7 +94,6 @@ struct supervisor {
     bool is_frozen, are_stopped;
 
     struct {
-        bool must_convert; /* until then, `ranks` is the conversion command */
         bool must_compare;
         double loss_before;
     } move;
@@ -128,7 +128,6 @@ struct supervisor {
 };
 
 /* supervisor.c */
-void supervisor_start_ranks(struct supervisor *self);
 /* Kill the job. Its outputs are still stored. */
 void supervisor_kill(struct supervisor *self, Wafer__Cause cause, const char *detail);
 /* Kill the job and store nothing more. What is not stored stays on the host. */
@@ -143,8 +142,7 @@ bool supervisor_is_cut_off(const struct supervisor *self);
 void supervisor_pause(struct supervisor *self);
 void supervisor_read_output(struct supervisor *self);
 
-/* supervisor_resume.c */
-void resumption_tick(struct supervisor *self);
+/* prepare/restore.c */
 void resumption_remove_alias(struct supervisor *self);
 
 /* supervisor_checkpoints.c */
@@ -196,7 +194,6 @@ bool handover_lost_files(struct supervisor *self);
 
 /* supervisor_move.c */
 void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state);
-int move_start_conversion(struct supervisor *self, struct diag *diag);
 void move_compare_losses(struct supervisor *self, bool is_saving);
 
 #endif

@@ -19,7 +19,6 @@ struct resumption {
     struct strings warnings;                /* they name no file */
     struct strings notes;                   /* for the job's log */
     bool is_guess;
-    bool has_waited; /* for the checkpoint store; only the supervisor uses this */
 };
 
 /* Blocks, and takes a resumption. -EBADMSG: the checkpoint is damaged */

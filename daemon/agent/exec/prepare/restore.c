@@ -1,9 +1,9 @@
-/* The start of an attempt: restoring its files, and telling the program where they are. */
+/* The step that restores the job's files and finds the resume point. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
-#include "exec/supervisor_state.h"
+#include "exec/prepare/steps.h"
 #include "model/message.h"
 
 enum { MOVES_LOGGED = 20 };
@@ -93,58 +93,74 @@ static void use_resumption(struct supervisor *self)
     else if (resumption->path || resumption->init_path)
         job_log_note(&self->job_log, "%s from %s", resumption->path ? "resuming" : "starting",
                      resumption->path ? resumption->path : resumption->init_path);
-    supervisor_start_ranks(self);
 }
 
 static void report_wait(struct supervisor *self)
 {
     owned(free) char *why =
-        self->resumption.has_waited ? NULL : transfer_failure(&self->job_files.store);
+        self->preparation.restore.has_warned ? NULL : transfer_failure(&self->job_files.store);
 
     if (!why)
         return;
-    self->resumption.has_waited = true;
+    self->preparation.restore.has_warned = true;
     job_log_warn(&self->job_log, "the restore is waiting for the checkpoint store: %s", why);
 }
 
-void resumption_tick(struct supervisor *self)
+/* File names stay out of the journal, so most reasons go only to the job's log. */
+static struct step_result report_failure(struct supervisor *self, struct diag *diag)
 {
-    const Wafer__StartJob *start = self->attempt->launch->start;
-    struct worker *worker = &self->backup.transfer;
+    const struct worker *worker = &self->preparation.restore.worker;
+    int error = worker->error;
+    bool is_damage = error == -EBADMSG || error == -ENOENT;
+    bool names_no_file = error == -ENOKEY || error == -EAGAIN;
 
-    if (!self->resumption.job_files) {
+    report_moves(self);
+    if (error == -ENOPKG) {
+        *diag = worker->diag;
+        return STEP_FAILED(WAFER__CAUSE__CONFIG);
+    }
+    job_log_note(&self->job_log, "%s", worker->diag.text);
+    const char *why = names_no_file ? worker->diag.text : strerror(-error);
+    diag_fail(diag, error, "cannot restore the checkpoint: %s", is_damage ? "it is damaged" : why);
+    if (is_damage && self->attempt->launch->start->resume)
+        return STEP_FAILED(WAFER__CAUSE__CHECKPOINT_UNREADABLE);
+    return STEP_FAILED(WAFER__CAUSE__CHECKPOINT_UNREACHABLE);
+}
+
+/* A first attempt without inputs has nothing to copy, and starts sooner without a thread. */
+static bool may_block(const Wafer__StartJob *start)
+{
+    bool has_checkpoint = start->resume || start->in_place || start->init_in_place;
+    bool is_restart = start->has_continued_job || start->attempt > 1;
+
+    return has_checkpoint || is_restart || start->has_snapshot_job;
+}
+
+struct step_result prepare_restore(struct supervisor *self, struct diag *diag)
+{
+    struct worker *worker = &self->preparation.restore.worker;
+
+    if (!worker->is_busy) {
         if (!gang_is_ready_to_restore(self))
-            return;
+            return STEP_WAITING;
         self->resumption.job_files = &self->job_files;
-        if (start->resume || start->in_place || start->init_in_place || start->has_continued_job ||
-            start->attempt > 1 || start->has_snapshot_job) {
+        if (may_block(self->attempt->launch->start)) {
             worker_start(worker, self->wake, resume_prepare, &self->resumption);
-            return;
+            return STEP_WAITING;
         }
         worker->error = resume_prepare(&self->resumption, &worker->diag);
     } else if (!worker_collect(worker)) {
         report_wait(self);
-        return;
+        return STEP_WAITING;
     }
-    if (worker->error == 0) {
-        use_resumption(self);
-        return;
-    }
-    report_moves(self);
-    if (worker->error == -ENOPKG) {
-        supervisor_abort(self, WAFER__CAUSE__CONFIG, worker->diag.text);
-        return;
-    }
-    job_log_note(&self->job_log, "%s", worker->diag.text);
-    bool is_damage = worker->error == -EBADMSG || worker->error == -ENOENT;
-    owned(free) char *detail = /* file names stay out of the journal */
-        text_format("cannot restore the checkpoint: %s",
-                    is_damage ? "it is damaged"
-                    : worker->error == -ENOKEY || worker->error == -EAGAIN
-                        ? worker->diag.text
-                        : strerror(-worker->error));
-    supervisor_abort(self,
-                     is_damage && start->resume ? WAFER__CAUSE__CHECKPOINT_UNREADABLE
-                                                : WAFER__CAUSE__CHECKPOINT_UNREACHABLE,
-                     detail);
+    if (worker->error)
+        return report_failure(self, diag);
+    use_resumption(self);
+    return STEP_DONE;
+}
+
+void prepare_restore_release(struct supervisor *self)
+{
+    worker_wait(&self->preparation.restore.worker);
+    resumption_remove_alias(self);
 }

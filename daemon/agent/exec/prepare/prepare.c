@@ -1,0 +1,44 @@
+#include "exec/prepare/prepare.h"
+
+#include "exec/prepare/steps.h"
+
+enum { CHECK, SCRATCH, SECRETS, RESTORE, CONVERT, RENDEZVOUS, STEPS };
+
+static const struct {
+    struct step_result (*run)(struct supervisor *self, struct diag *diag);
+    void (*release)(struct supervisor *self); /* may be NULL */
+} steps[STEPS] = {
+    [CHECK] = { prepare_check, NULL },
+    [SCRATCH] = { prepare_scratch, NULL },
+    [SECRETS] = { prepare_secrets, NULL },
+    [RESTORE] = { prepare_restore, prepare_restore_release },
+    [CONVERT] = { prepare_convert, prepare_convert_release },
+    [RENDEZVOUS] = { prepare_rendezvous, NULL },
+};
+
+bool prepare_tick(struct supervisor *self)
+{
+    for (; self->preparation.step < STEPS; self->preparation.step++) {
+        struct diag diag;
+        struct step_result result = steps[self->preparation.step].run(self, &diag);
+        if (result.is_waiting)
+            return false;
+        if (result.cause != WAFER__CAUSE__NO_CAUSE) {
+            supervisor_abort(self, result.cause, diag.text);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool prepare_has_restored(const struct preparation *preparation)
+{
+    return preparation->step > RESTORE;
+}
+
+void prepare_release(struct supervisor *self)
+{
+    for (unsigned step = STEPS; step-- > 0;)
+        if (step <= self->preparation.step && steps[step].release)
+            steps[step].release(self);
+}

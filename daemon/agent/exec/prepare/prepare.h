@@ -1,0 +1,37 @@
+/* prepare — the steps that run before an attempt's program starts.
+ *
+ * prepare.c lists the steps in order. The supervisor calls the current step in each turn of its
+ * loop until the step is done or has failed. A step does slow work in a thread or a process, so
+ * that the job can be cancelled meanwhile. */
+#ifndef WAFERD_EXEC_PREPARE_PREPARE_H
+#define WAFERD_EXEC_PREPARE_PREPARE_H
+
+#include "exec/files/worker.h"
+#include "exec/ranks.h"
+
+struct supervisor;
+
+struct restore_step {
+    struct worker worker;
+    bool has_warned; /* that the checkpoint store does not answer */
+};
+
+struct convert_step {
+    struct ranks converter;
+    int64_t started_us; /* 0: the converter has not started */
+};
+
+struct preparation {
+    struct attempt *attempt; /* the steps fill in its paths */
+    unsigned step;           /* the current one */
+    struct restore_step restore;
+    struct convert_step convert;
+};
+
+/* Run steps until one has to wait. Returns true when all are done. A failure ends the attempt. */
+bool prepare_tick(struct supervisor *self);
+bool prepare_has_restored(const struct preparation *preparation);
+/* Clean up after every step that has begun, the latest first. All processes must have ended. */
+void prepare_release(struct supervisor *self);
+
+#endif
