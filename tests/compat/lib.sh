@@ -4,9 +4,12 @@
 
 top_builddir=$(realpath "$top_builddir")
 
+# An agent deletes a job's cache after a day, and the fixtures are older than that.
+renew_caches() { find "$folder" -path '*/spool/kept/*' -exec touch {} +; }
+
 unpack() { # FIXTURE
     umask 022
-    tar --no-same-owner --xattrs -xzf "$top_srcdir/tests/compat/$1.tar.gz" -C "$folder" || exit 99
+    tar --no-same-owner --xattrs -xzf "$top_srcdir/tests/compat/$1.tar.gz" -C "$folder" && renew_caches || exit 99
     # The recorded jobs belong to root, so the user who runs the test needs root's role.
     sed -i "s/uids: \[0\]/uids: [$(id -u)]/" "$folder/policies/roles.yaml"
 }
@@ -89,6 +92,12 @@ enter_home() {
 job_ids() { wafer -o json ls --all | jq -r '[.items[].id] | sort | join(" ")'; }
 
 # ---- the executables of several releases, installed in $top_builddir ----
+
+needs_releases() { # VERSION...
+    for version; do
+        [ -d "${WAFERD_RELEASES_DIR-}/$version" ] || { echo "1..0 # SKIP WAFERD_RELEASES_DIR has no release $version" && exit; }
+    done
+}
 
 # As a package manager does: running processes keep their old executables.
 install_release() {

@@ -8,7 +8,7 @@ if [ "${1-}" != inside ]; then
 fi
 . "$(dirname "$0")/lib.sh"
 top_srcdir=$(realpath "$top_srcdir")
-tar --no-same-owner --xattrs -xzf "$top_srcdir/tests/compat/0.4.0-personal.tar.gz" -C "$folder" && enter_home || exit 99
+tar --no-same-owner --xattrs -xzf "$top_srcdir/tests/compat/0.4.0-personal.tar.gz" -C "$folder" && renew_caches && enter_home || exit 99
 trap 'wafer -q down --yes; clean' EXIT
 
 # 0.4.0 accepted this period. A reload now rejects it, but it must not prevent a start.

@@ -171,6 +171,7 @@ START_TEST(a_note_that_room_ran_out_for_is_ended_when_there_is_some)
     }
     limit_files(2 * BLOCK + 150);
     await_length(2 * BLOCK + 150);
+    workers_finish(workers); /* its write must fail before the limit is lifted */
     add(1, 1, offset, "lost too\n");
     offset += 9;
     limit_files(RLIM_INFINITY);

@@ -20,7 +20,7 @@ sed "/^bindings:/a\\  - {role: member, uids: [$owner, $colleague], projects: [nl
 { site_places && echo "policies_dir: $folder/policies
 pools: [{name: wafer, platform: cs3}, {name: gpu, platform: h100x8}]"; } >"$folder/site.yaml"
 site_begin && site_systems --pool wafer=cs3:8:s --pool gpu=h100x8:2:g && within 20 are_up 10
-set -- pilot new "$folder/pilot.yaml" --set runs=1 --set job.project=nlp
+set -- pilot new "$folder/pilot.yaml" --set runs=1 --set job.project=nlp --set thresholds.recovery=10d
 
 as $stranger 77 "$@" && as $owner 77 "$@" --set job.data.class=restricted && as $owner 0 "$@"
 ok 'registering needs the rights to submit the job'
