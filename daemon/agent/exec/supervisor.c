@@ -69,6 +69,8 @@ static void kill_processes(struct supervisor *self, enum writers writers)
     self->attempt->shared->has_no_processes = true;
     usage_finish(&self->usage);
     ranks_close_output(&self->ranks, &self->job_log);
+    if (has_run)
+        prepare_after_run(self);
 }
 
 void supervisor_kill(struct supervisor *self, Wafer__Cause cause, const char *detail)

@@ -12,7 +12,9 @@ static const struct {
     const char *attribute;
     size_t bytes;
 } lists[] = {
-    [HINTS_FILES] = { "user.waferd.files", BYTES_MAX }, [HINTS_LINKS] = { "user.waferd.links", 256 }
+    [HINTS_FILES] = { "user.waferd.files", BYTES_MAX },
+    [HINTS_LINKS] = { "user.waferd.links", 256 },
+    [HINTS_EDITS] = { "user.waferd.edits", 640 },
 };
 
 struct strings hints_read(const char *directory, enum hint_list list)

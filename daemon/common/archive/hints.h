@@ -11,6 +11,7 @@
 enum hint_list {
     HINTS_FILES, /* paths of the essential files of recent checkpoints */
     HINTS_LINKS, /* "JOB SINCE_NS" for jobs that wrote behind links */
+    HINTS_EDITS, /* "AFTER_NS UNTIL_NS" for periods between attempts in which files changed */
 };
 
 /* Newest first. The caller frees the result. */

@@ -5,6 +5,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/cache.c daemon/agent/exec/files/cache.h \
   daemon/agent/exec/files/checkpoint.c daemon/agent/exec/files/checkpoint.h \
   daemon/agent/exec/files/checkpoint_upload.c \
+  daemon/agent/exec/files/conversion.c daemon/agent/exec/files/conversion.h \
   daemon/agent/exec/files/format.c daemon/agent/exec/files/format.h \
   daemon/agent/exec/files/format_check.c \
   daemon/agent/exec/files/job_files.c daemon/agent/exec/files/job_files.h \
@@ -14,6 +15,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/resume.c daemon/agent/exec/files/resume.h \
   daemon/agent/exec/files/resume_choose.c daemon/agent/exec/files/resume_choose.h \
   daemon/agent/exec/files/resume_in_place.c daemon/agent/exec/files/resume_in_place.h \
+  daemon/agent/exec/files/rollback.c daemon/agent/exec/files/rollback.h \
   daemon/agent/exec/files/save_name.c daemon/agent/exec/files/save_name.h \
   daemon/agent/exec/files/saves.c daemon/agent/exec/files/saves.h \
   daemon/agent/exec/files/scanner.c daemon/agent/exec/files/scanner.h \

@@ -55,6 +55,13 @@ static bool has_contents(int fd, const struct indexed_file *file, struct buffer 
     return true;
 }
 
+bool restore_is_prefix(const struct indexed_file *stored, int fd)
+{
+    owned(buffer_done) struct buffer room = BUFFER_EMPTY;
+
+    return has_contents(fd, stored, &room);
+}
+
 /* The resume point is always read, because damage need not change a file's times. */
 static bool is_present(const struct restore *restore, const struct indexed_file *file,
                        const struct indexed_file *found, struct buffer *room)

@@ -21,5 +21,7 @@ struct restore {
 /* Restore the entries that have FILE_WANTED, and clear that flag. Those that are then in place are
  * recorded in the tree's scan, so that they are not uploaded again. */
 int restore_files(struct restore *restore, struct file_index *index, struct diag *diag);
+/* Whether the file `fd` begins with the bytes of this stored version. */
+bool restore_is_prefix(const struct indexed_file *stored, int fd);
 
 #endif

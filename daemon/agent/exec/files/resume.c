@@ -10,10 +10,12 @@
 #include "archive/archive.h"
 #include "base/strings.h"
 #include "exec/files/cache.h"
+#include "exec/files/conversion.h"
 #include "exec/files/links.h"
 #include "exec/files/restore.h"
 #include "exec/files/resume_choose.h"
 #include "exec/files/resume_in_place.h"
+#include "exec/files/rollback.h"
 #include "exec/files/workdir.h"
 #include "io/files.h"
 #include "io/system.h"
@@ -331,6 +333,36 @@ static void point_to_kept(struct job_files *job_files, const struct restart *res
     }
 }
 
+/* The later saves are gone. Bring the files beside them in line with the resume point. */
+static int complete_rollback(struct resumption *self, const struct restart *restart,
+                             const struct choice *choice, struct diag *diag)
+{
+    const Wafer__IndexedSave *point = restart->stored->header->save;
+    const struct save *kept = NULL;
+    struct save stored;
+
+    if (!restart->is_rollback || restart->is_shared || !choice->path)
+        return 0;
+    if (restart->in_place && choice->path == restart->in_place->path) {
+        kept = restart->in_place;
+    } else if (point && choice->path == point->path && !restart->has_other_hosts) {
+        stored = save_of_point(point);
+        kept = &stored;
+    }
+    for (size_t i = 0; !point && i < restart->listing->count; i++)
+        if (choice->path == restart->listing->items[i].path)
+            kept = &restart->listing->items[i];
+    if (kept && self->job_files->aside.count)
+        point_to_kept(self->job_files, restart, kept);
+    int r = choice->is_guess ? 0 : rollback_state_files(self, restart, choice, diag);
+    if (!cannot_rename(r) && r != -ENOSPC)
+        return r;
+    strings_add(&self->notes, text_format("%s; it stays in place", diag->text));
+    strings_add(&self->warnings,
+                text_copy("the rollback could not restore a state file; see the job's log"));
+    return 0;
+}
+
 /* Some scripts take the directory that changed last for their newest save. */
 static void keep_order_of_directories(const struct tree *tree, const char *path)
 {
@@ -393,6 +425,7 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     restart.listing = &listing;
     restart.hosts_share_disk = self->hosts_share_disk;
     restart.is_rollback &= !has_later_save(job_files, &listing);
+    rollback_note_edits(job_files, &restart);
     int r = later_describe(self, later, &restart, diag);
     if (r < 0)
         return r;
@@ -410,20 +443,8 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     self->step = choice.step;
     self->is_guess = choice.is_guess;
     r = choice.count ? carry_out(self, &choice, diag) : 0;
-    const Wafer__IndexedSave *point = job_files->settled.header->save;
-    if (r == 0 && choice.path && job_files->aside.count && restart.is_rollback &&
-        !restart.is_shared) {
-        if (restart.in_place && choice.path == restart.in_place->path) {
-            point_to_kept(job_files, &restart, restart.in_place);
-        } else if (point && choice.path == point->path && !restart.has_other_hosts) {
-            const struct save stored = save_of_point(point);
-            point_to_kept(job_files, &restart, &stored);
-        } else if (!point) {
-            for (size_t i = 0; i < listing.count; i++)
-                if (choice.path == listing.items[i].path)
-                    point_to_kept(job_files, &restart, &listing.items[i]);
-        }
-    }
+    if (r == 0)
+        r = complete_rollback(self, &restart, &choice, diag);
     if (!self->leaders && !linked.save &&
         (job_files->aside.count || !job_files_are_current(job_files, "")))
         keep_order_of_directories(&job_files->tree, choice.is_guess ? NULL : self->path);
@@ -530,7 +551,9 @@ int resume_prepare(void *resumption, struct diag *diag)
     if (r < 0 || (r = workdir_fetch(job_files, diag)) < 0)
         return r;
     job_files_claim(job_files);
-    r = later_find(self, &later, diag);
+    r = conversion_recover(job_files, diag);
+    if (r == 0)
+        r = later_find(self, &later, diag);
     if (r < 0)
         return r;
     if (resumes && !start->resume->has_file_bytes) {
@@ -539,6 +562,8 @@ int resume_prepare(void *resumption, struct diag *diag)
                (!start->gang && links_noted_since_ns(job_files))) {
         r = restore_outputs(self, diag);
         later_add_files(job_files, &later);
+        if (r == 0) /* the backup may be from an attempt that had converted its save */
+            r = conversion_recover(job_files, diag);
         if (r == 0)
             r = return_to_save(self, &later, diag);
         if (r == 0)

@@ -6,14 +6,17 @@ enum { CHECK, SCRATCH, SECRETS, RESTORE, CONVERT, RENDEZVOUS, STEPS };
 
 static const struct {
     struct step_result (*run)(struct supervisor *self, struct diag *diag);
-    void (*release)(struct supervisor *self); /* may be NULL */
+    void (*after_run)(struct supervisor *self); /* may be NULL */
+    void (*release)(struct supervisor *self);   /* may be NULL */
 } steps[STEPS] = {
-    [CHECK] = { prepare_check, NULL },
-    [SCRATCH] = { prepare_scratch, NULL },
-    [SECRETS] = { prepare_secrets, NULL },
-    [RESTORE] = { prepare_restore, prepare_restore_release },
-    [CONVERT] = { prepare_convert, prepare_convert_release },
-    [RENDEZVOUS] = { prepare_rendezvous, NULL },
+    [CHECK] = { .run = prepare_check },
+    [SCRATCH] = { .run = prepare_scratch },
+    [SECRETS] = { .run = prepare_secrets },
+    [RESTORE] = { .run = prepare_restore, .release = prepare_restore_release },
+    [CONVERT] = { .run = prepare_convert,
+                  .after_run = prepare_convert_undo,
+                  .release = prepare_convert_release },
+    [RENDEZVOUS] = { .run = prepare_rendezvous },
 };
 
 bool prepare_tick(struct supervisor *self)
@@ -34,6 +37,13 @@ bool prepare_tick(struct supervisor *self)
 bool prepare_has_restored(const struct preparation *preparation)
 {
     return preparation->step > RESTORE;
+}
+
+void prepare_after_run(struct supervisor *self)
+{
+    for (unsigned step = STEPS; step-- > 0;)
+        if (steps[step].after_run)
+            steps[step].after_run(self);
 }
 
 void prepare_release(struct supervisor *self)

@@ -6,6 +6,7 @@
 #ifndef WAFERD_EXEC_PREPARE_PREPARE_H
 #define WAFERD_EXEC_PREPARE_PREPARE_H
 
+#include "exec/files/conversion.h"
 #include "exec/files/worker.h"
 #include "exec/ranks.h"
 
@@ -17,8 +18,17 @@ struct restore_step {
 };
 
 struct convert_step {
+    enum {
+        CONVERT_NEW,
+        CONVERT_COPYING,
+        CONVERT_COPIED,
+        CONVERT_RUNNING,
+        CONVERT_COMMITTING
+    } phase;
+    struct conversion files;
+    struct worker worker;
     struct ranks converter;
-    int64_t started_us; /* 0: the converter has not started */
+    int64_t started_us; /* of the converter */
 };
 
 struct preparation {
@@ -31,6 +41,8 @@ struct preparation {
 /* Run steps until one has to wait. Returns true when all are done. A failure ends the attempt. */
 bool prepare_tick(struct supervisor *self);
 bool prepare_has_restored(const struct preparation *preparation);
+/* Tell the steps that the program has ended. Its last backup follows. */
+void prepare_after_run(struct supervisor *self);
 /* Clean up after every step that has begun, the latest first. All processes must have ended. */
 void prepare_release(struct supervisor *self);
 

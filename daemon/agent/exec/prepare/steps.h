@@ -25,6 +25,7 @@ void prepare_restore_release(struct supervisor *self);
 
 /* convert.c */
 struct step_result prepare_convert(struct supervisor *self, struct diag *diag);
+void prepare_convert_undo(struct supervisor *self);
 void prepare_convert_release(struct supervisor *self);
 
 #endif
