@@ -1,7 +1,7 @@
 #!/bin/sh
 # The executables of earlier releases work with this controller. build_releases.sh fills WAFERD_RELEASES_DIR.
 . "$(dirname "$0")/lib.sh"
-[ -n "${WAFERD_RELEASES_DIR-}" ] || { echo '1..0 # SKIP WAFERD_RELEASES_DIR is not set' && exit; }
+needs_releases 0.1.0 0.2.0 0.3.0
 speed=1
 current=$top_builddir v1=$WAFERD_RELEASES_DIR/0.1.0/build v2=$WAFERD_RELEASES_DIR/0.2.0/build v3=$WAFERD_RELEASES_DIR/0.3.0/build
 top_builddir=$folder/bin

@@ -2,9 +2,9 @@
 # releases_0.4.0.sh [RELEASE]: the executables of a release (default 0.4.0) and of this one work together.
 # build_releases.sh fills WAFERD_RELEASES_DIR.
 . "$(dirname "$0")/lib.sh"
-[ -n "${WAFERD_RELEASES_DIR-}" ] || { echo '1..0 # SKIP WAFERD_RELEASES_DIR is not set' && exit; }
 speed=1
 release=${1:-0.4.0}
+needs_releases "$release"
 current=$top_builddir old=$WAFERD_RELEASES_DIR/$release/build
 top_builddir=$folder/bin
 mkdir "$top_builddir" "$folder/work"
