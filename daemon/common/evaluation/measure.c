@@ -91,6 +91,16 @@ static double step_time_s(const Wafer__Series *series)
     return sum_us > 0 ? sum_us / 1e6 / steps : NAN;
 }
 
+/* The step of an attempt's first loss, or NaN. */
+static double first_loss_step(const Wafer__Series *series, uint32_t attempt)
+{
+    for (size_t i = 0; i < series->n_points; i++)
+        if (series->points[i]->attempt == attempt &&
+            (series->points[i]->loss || series->points[i]->eval_loss))
+            return (double)series->points[i]->step;
+    return NAN;
+}
+
 /* Recovery lasts from the kill until the job reports a step that it had not reached before. */
 static void measure_recovery(const Wafer__PilotRun *run, const Wafer__JobReport *report,
                              const Wafer__Series *series, Wafer__RunResult *result)
@@ -107,9 +117,11 @@ static void measure_recovery(const Wafer__PilotRun *run, const Wafer__JobReport 
     result->has_killed = result->killed = killed->cause == WAFER__CAUSE__REQUEUED;
     if (!next)
         return;
-    PUT(result, resumed_step, run->ignored_checkpoint ? 0 : VALUE(next, first_step));
-    PUT(result, steps_lost,
-        run->ignored_checkpoint ? VALUE(killed, last_step) : VALUE(killed, steps_lost));
+    /* A program that reports only when it saves repeats the step of its first save. */
+    bool has_restarted = run->ignored_checkpoint || first_loss_step(series, next->attempt) ==
+                                                        first_loss_step(series, killed->attempt);
+    PUT(result, resumed_step, has_restarted ? 0 : VALUE(next, first_step));
+    PUT(result, steps_lost, has_restarted ? VALUE(killed, last_step) : VALUE(killed, steps_lost));
     for (size_t i = 0; i < series->n_points && !result->has_recovery_s; i++)
         if (series->points[i]->attempt > killed->attempt &&
             series->points[i]->step > killed->last_step)

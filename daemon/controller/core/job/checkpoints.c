@@ -54,12 +54,25 @@ uint64_t checkpoint_committed_without(const struct job *job, const struct checkp
     return origin ? checkpoint_resume_step(origin) : 0;
 }
 
-/* Whether the checkpoint only adds outputs, or repeats steps that an earlier one had. */
-static bool repeats(const State *state)
+static Wafer__ResumeState *unpack_resume(const State *state)
 {
-    Wafer__ResumeState *resume =
-        state->has_resume ? wafer__resume_state__unpack(NULL, state->resume.len, state->resume.data)
-                          : NULL;
+    return state->has_resume
+               ? wafer__resume_state__unpack(NULL, state->resume.len, state->resume.data)
+               : NULL;
+}
+
+bool checkpoint_suits_drill(const State *state)
+{
+    Wafer__ResumeState *resume = unpack_resume(state);
+    bool is_unfit = resume && resume->unfit_for_drill;
+
+    wafer__resume_state__free_unpacked(resume, NULL);
+    return !is_unfit && checkpoint_resume_step(state) > 0;
+}
+
+bool checkpoint_repeats(const State *state)
+{
+    Wafer__ResumeState *resume = unpack_resume(state);
     bool is_repeated = resume && resume->repeats;
 
     wafer__resume_state__free_unpacked(resume, NULL);
@@ -72,7 +85,7 @@ static bool advances(const struct job *job, const State *state, uint64_t step)
     bool is_later = state->has_file_bytes ? state->fence->epoch == job->state.epoch || step == 0
                                           : state->step > step;
 
-    return is_later && !given_up(&job->state, state) && !repeats(state);
+    return is_later && !given_up(&job->state, state) && !checkpoint_repeats(state);
 }
 
 bool checkpoint_advances(const struct job *job, uint64_t step)
@@ -267,7 +280,7 @@ bool checkpoint_is_awaited(const struct job *job)
 bool checkpoint_may_advance(const struct job *job)
 {
     list_foreach (&job->checkpoints, link)
-        if (is_undecided(of_link(link)) && !repeats(&of_link(link)->state))
+        if (is_undecided(of_link(link)) && !checkpoint_repeats(&of_link(link)->state))
             return checkpoint_is_awaited(job);
     return false;
 }

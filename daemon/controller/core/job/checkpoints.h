@@ -30,6 +30,10 @@ void checkpoint_hold_if_lost(struct core *core, uint64_t id);
 bool checkpoint_loss_is_reported(const struct job *job);
 /* A verdict is to come that may give it a newer one. */
 bool checkpoint_is_awaited(const struct job *job);
+/* Whether the checkpoint only adds outputs, or repeats steps that an earlier one had. */
+bool checkpoint_repeats(const Wafer__CheckpointState *state);
+/* Whether it has a save, and a restart from it would show that the program loads that save. */
+bool checkpoint_suits_drill(const Wafer__CheckpointState *state);
 /* Whether a usable checkpoint shows training progress beyond `step`. */
 bool checkpoint_advances(const struct job *job, uint64_t step);
 /* Whether an awaited checkpoint may still show progress. */

@@ -7,6 +7,7 @@
 #include "core/governance/disposal.h"
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
+#include "core/job/in_place.h"
 #include "core/job/origins.h"
 #include "core/state/state.h"
 #include "model/given_up.h"
@@ -87,6 +88,27 @@ static void keep_from_before(const Wafer__JobState *job, State *const *states, s
         ret[next] = RETAINED_BEFORE;
 }
 
+/* A program that starts from the beginning again may delete its earlier saves. Its checkpoints are
+ * still numbered upwards, so rotation would drop the save that got furthest. */
+static void keep_highest_save(const Wafer__JobState *job, State *const *states, size_t count,
+                              enum retention *ret)
+{
+    size_t newest = count, highest = count;
+
+    for (size_t i = count; i-- > 0;) {
+        if (!checkpoint_is_usable(states[i]) || given_up(job, states[i]))
+            continue;
+        if (newest == count)
+            newest = highest = i;
+        if (checkpoint_resume_step(states[i]) > checkpoint_resume_step(states[highest]))
+            highest = i;
+        if (!checkpoint_repeats(states[i])) /* it has overtaken all earlier ones */
+            break;
+    }
+    if (highest != newest && ret[highest] == RETAINED_NOT)
+        ret[highest] = RETAINED_HIGHEST;
+}
+
 void retention_decide(const struct core *core, const Wafer__JobState *job,
                       const struct job_terms *terms, State *const *states, size_t count,
                       enum retention *ret)
@@ -124,6 +146,7 @@ void retention_decide(const struct core *core, const Wafer__JobState *job,
         *has_newest |= is_counted;
         *newer += is_counted && !state->outputs_only;
     }
+    keep_highest_save(job, states, count, ret);
     keep_from_before(job, states, count, ret);
 }
 
@@ -144,6 +167,7 @@ char *retention_text(enum retention why, const struct job_terms *terms)
     case RETAINED_NEXT: return text_copy("kept: the next attempt starts from it");
     case RETAINED_ORIGIN: return text_copy("kept: another job may start from it");
     case RETAINED_BEFORE: return text_copy("kept: for a rollback if training diverges");
+    case RETAINED_HIGHEST: return text_copy("kept: no later save has reached its step");
     case RETAINED_LAST: return text_format("kept: one of the last %u", terms->keep_last);
     case RETAINED_EVERY:
         return text_format("kept: at a step divisible by %llu",

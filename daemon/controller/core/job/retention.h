@@ -15,6 +15,7 @@ enum retention {
     RETAINED_NEXT,
     RETAINED_ORIGIN,
     RETAINED_BEFORE,
+    RETAINED_HIGHEST,
     RETAINED_LAST, /* from here on the rules of the job: checkpoint.keep */
     RETAINED_EVERY,
     RETAINED_BEST,

@@ -227,7 +227,7 @@ static void move_to_baseline(struct core *core, const Wafer__Pilot *pilot, const
     core_record(core, &record);
 }
 
-/* Kill the job without a last save once it has a verified checkpoint. Unlike a fault, this needs no
+/* Kill the job without a last save once an earlier save is verified. Unlike a fault, this needs no
  * operator and does not count against the system's health. */
 static void advance_drill(struct core *core, const Wafer__Pilot *pilot, Wafer__PilotRun run)
 {
@@ -240,11 +240,18 @@ static void advance_drill(struct core *core, const Wafer__Pilot *pilot, Wafer__P
         SET(&run, ignored_checkpoint, true);
         pilot_record_run(core, pilot, &run);
     }
+    if (job->state.state == WAFER__JOB__STATE__HELD && job_used(&job->state)->accepts_start) {
+        job_end(core, job, WAFER__JOB__STATE__FAILED, WAFER__CAUSE__CONFIG,
+                "the program did not continue from its save", NULL);
+        return;
+    }
     const Wafer__CheckpointState *from = checkpoint_to_resume(job);
     const struct pool *other = core_pool(core, pilot->spec->baseline->pool);
-    if (run.has_killed_attempt || job->state.state != WAFER__JOB__STATE__RUNNING || !from ||
-        from->step == 0 || from->step == job->spec->terms.max_steps ||
-        (moves && !(other && pool_accepts_job(other, job))))
+    if (run.has_killed_attempt || job->state.state != WAFER__JOB__STATE__RUNNING)
+        return;
+    if (!from || !checkpoint_suits_drill(from) || from->step == job->spec->terms.max_steps)
+        return;
+    if (moves && !(other && pool_accepts_job(other, job)))
         return;
     SET(&run, killed_attempt, job->state.attempt);
     pilot_record_run(core, pilot, &run);
