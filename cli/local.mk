@@ -136,6 +136,7 @@ libcli_a_SOURCES = \
   cli/spec/batch_spec.c cli/spec/batch_spec.h \
   cli/spec/git_state.c cli/spec/git_state.h \
   cli/spec/exclusive.c cli/spec/exclusive.h \
+  cli/spec/framework_file.c cli/spec/framework_file.h \
   cli/spec/gpu_request.c cli/spec/gpu_request.h \
   cli/spec/model_files.c cli/spec/model_files.h \
   cli/spec/launcher.c cli/spec/launcher.h \

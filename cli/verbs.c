@@ -72,6 +72,9 @@ const struct flag flags[FLAGS] = {
     [FLAG_OUTPUT_DIR] = { "output-dir", 0, "DIR",
                           .summary = "back up and restore what the program writes there",
                           .key = "checkpoint.output_dir", .is_text = true },
+    [FLAG_FRAMEWORK] = { "framework", 0, "NAME",
+                         .summary = "modelzoo, transformers, lightning or a file",
+                         .key = "program.framework", .is_text = true },
     [FLAG_SAVES] = { "saves", 0, "PATTERN",
                      .summary = "the names of the program's saves, such as 'step-*.pt'",
                      .repeats = REPEATS, .key = "checkpoint.saves", .is_text = true },
@@ -326,7 +329,7 @@ const struct flag flags[FLAGS] = {
 #define PROGRAM_FLAGS                                                                              \
     FLAG_CHECKPOINT_FORMAT, FLAG_OUTPUT_DIR, FLAG_SAVES, FLAG_RESUME_ARGS, FLAG_RANKS_PER_SYSTEM,  \
         FLAG_GPUS, FLAG_MEM, FLAG_CPUS_PER_TASK, FLAG_FALLBACK, FLAG_ENV, FLAG_SECRET,             \
-        FLAG_SNAPSHOT, FLAG_ON_HOST
+        FLAG_SNAPSHOT, FLAG_ON_HOST, FLAG_FRAMEWORK
 
 const struct verb verbs[] = {
     { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,

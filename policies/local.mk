@@ -19,6 +19,12 @@ dist_formats_DATA = \
   policies/formats/modelzoo.yaml \
   policies/formats/orbax.yaml
 
+frameworksdir = $(pkgdatadir)/frameworks
+dist_frameworks_DATA = \
+  policies/frameworks/lightning.yaml \
+  policies/frameworks/modelzoo.yaml \
+  policies/frameworks/transformers.yaml
+
 samplesdir = $(pkgdatadir)/samples
 dist_samples_DATA = \
   policies/approvals.yaml \

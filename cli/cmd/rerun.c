@@ -64,8 +64,7 @@ static int submit_again(const struct command *command, const Wafer__ShowResponse
     if (earlier->job->has_resumed_from && spec->resume)
         free(TAKE(spec->resume->from));
     if (spec->program)
-        program_change_arguments(spec->program, command->targets + first_word,
-                                 command->after_dashes);
+        program_change_arguments(spec, command->targets + first_word, command->after_dashes);
     if (indices) {
         const char *limit = spec->array ? strchr(spec->array, '%') : NULL;
         char *tasks = text_format("%s%s", indices, limit ? limit : "");

@@ -29,6 +29,7 @@ static const struct {
     { "site-file", &wafer__site__descriptor, "Site" },
     { "pool-file", &wafer__pool_file__descriptor, "Pool" },
     { "platform-file", &wafer__platform__descriptor, "Platform" },
+    { "framework-file", &wafer__framework__descriptor, "Framework" },
     { "roles-file", &wafer__roles__descriptor, "Roles" },
     { "scheduling-file", &wafer__scheduling__descriptor, "Scheduling" },
     { "recovery-file", &wafer__recovery__descriptor, "Recovery" },

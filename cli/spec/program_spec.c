@@ -9,6 +9,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/options/message.h"
+#include "cli/spec/framework_file.h"
 #include "cli/spec/git_state.h"
 #include "cli/spec/launcher.h"
 #include "cli/spec/private_env.h"
@@ -246,6 +247,8 @@ static void warn(const struct command *command, const Wafer__JobSpec *spec)
     if (spec->checkpoint && spec->checkpoint->every)
         message_note(command, "warning: a program decides when it saves; checkpoint.every only "
                               "sets WAFER_CKPT_EVERY_STEPS and WAFER_CKPT_EVERY_SECONDS");
+    if (!command->verb->group)
+        framework_file_suggest(command, spec);
 }
 
 int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
@@ -274,6 +277,8 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
                             "'-' is not a program" HINT "to submit each line of a file, run "
                             "xargs -d '\\n' -n 1 wafer run -d <FILE");
     int exit = apply_flags(command, program);
+    if (!exit)
+        exit = framework_file_apply(command, spec);
     if (!exit && !command->ssh_host)
         exit = inherit(command, program);
     if (!exit && !command->ssh_host && command_runs_program(command))

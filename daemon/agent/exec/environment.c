@@ -278,6 +278,8 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
         set(job, "WAFER_CKPT_EVERY_STEPS=%" PRIu64, every->steps->value);
     if (every && every->time)
         set(job, "WAFER_CKPT_EVERY_SECONDS=%" PRId64, every->time->us / SECOND_US);
+    if (attempt->spec->limit && attempt->spec->limit->us)
+        set(job, "WAFER_LIMIT_SECONDS=%" PRId64, attempt->spec->limit->us / SECOND_US);
     if (facts->initial)
         set(job, "WAFER_INIT_FROM=%s", facts->initial);
     if (facts->restored) {

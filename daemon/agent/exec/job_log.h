@@ -15,7 +15,7 @@
 #include "base/buffer.h"
 #include "exec/environment.h"
 
-enum alert { ALERT_NAN, ALERT_RESTART, ALERT_STALL, ALERTS };
+enum alert { ALERT_NAN, ALERT_RESTART, ALERT_STALL, ALERT_OVERRUN, ALERTS };
 
 struct job_log {
     const struct attempt *attempt;

@@ -2,6 +2,8 @@
 noinst_LIBRARIES += libexec.a
 libexec_a_SOURCES = \
   daemon/agent/exec/alerts.c daemon/agent/exec/alerts.h \
+  daemon/agent/exec/advance.c daemon/agent/exec/advance.h \
+  daemon/agent/exec/framework_watch.c daemon/agent/exec/framework_watch.h \
   daemon/agent/exec/code.c daemon/agent/exec/code.h \
   daemon/agent/exec/command.c daemon/agent/exec/command.h \
   daemon/agent/exec/environment.c daemon/agent/exec/environment.h \
@@ -26,6 +28,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor_announce.c \
   daemon/agent/exec/supervisor_backup.c \
   daemon/agent/exec/supervisor_checkpoints.c \
+  daemon/agent/exec/supervisor_framework.c \
   daemon/agent/exec/supervisor_gang.c \
   daemon/agent/exec/supervisor_finished.c \
   daemon/agent/exec/supervisor_move.c \

@@ -11,12 +11,12 @@
 #include "base/memory.h"
 
 #define VALUE(name)    WAFER__PROGRESS_PATTERN__VALUE__##name
-#define VALUES         (VALUE(epoch) + 1)
+#define VALUES         (VALUE(steps_per_s) + 1)
 #define NUMBER_MAX     1e12 /* of a step or an epoch */
 #define STATUS_PREFIX  "wafer: "
 #define DEFAULT_FORMAT "file"
 #define ESCAPE         '\033'
-enum { GROUPS_MAX = 10, MATCHED_BYTES = 1024 };
+enum { GROUPS_MAX = 10 };
 
 struct reading {
     bool has[VALUES];
@@ -60,6 +60,7 @@ void progress_resume(struct progress *progress, uint64_t step, const Wafer__Resu
     progress->resume_step = progress->step = progress->finite_step = step;
     if (step > 0)
         progress->steps.expected = step;
+    progress->earlier_plan = state->planned_steps;
     metrics_load(&progress->metrics, state);
 }
 
@@ -128,11 +129,29 @@ static void compile_patterns(struct progress *progress)
     }
 }
 
+/* Whether a guessed loss, whose value is at `place`, continues the same curve. A program may also
+ * print means under other names. */
+static bool is_same_loss(struct progress *progress, const char *line, const char *place)
+{
+    uint64_t name = 1;
+
+    /* The Trainer's summary divides the losses of this attempt by the steps of all attempts. */
+    if (progress->previous_step + progress->resume_step > 0 && strstr(line, "'train_runtime'"))
+        return false;
+    while (place > line && strchr(" =:'\"", place[-1]))
+        place--;
+    for (; place > line && (isalpha((unsigned char)place[-1]) || place[-1] == '_'); place--)
+        name = name * 131 + (unsigned char)tolower((unsigned char)place[-1]);
+    if (!progress->loss_name)
+        progress->loss_name = name;
+    return name == progress->loss_name;
+}
+
 static void read_patterns(struct progress *progress, const char *line, struct reading *reading)
 {
     regmatch_t groups[GROUPS_MAX];
 
-    if (strlen(line) > MATCHED_BYTES) /* matching takes quadratic time at worst */
+    if (strlen(line) > MATCHED_BYTES)
         return;
     if (progress->is_default_format && !has_keyword(line))
         return;
@@ -147,6 +166,8 @@ static void read_patterns(struct progress *progress, const char *line, struct re
     }
     if (reading->places[VALUE(loss)] == reading->places[VALUE(eval_loss)])
         reading->has[VALUE(loss)] = false;
+    if (reading->has[VALUE(loss)] && !progress_is_certain(progress))
+        reading->has[VALUE(loss)] = is_same_loss(progress, line, reading->places[VALUE(loss)]);
 }
 
 /* Any tqdm bar whose count moves is a sign of progress, whatever it counts. */
@@ -184,7 +205,20 @@ static void interpret(struct progress *progress, const char *line, struct readin
     if (!counters.has_count && counters.total)
         steps->total = steps->last.total = counters.total;
     reading->has[VALUE(total)] = true;
-    reading->values[VALUE(total)] = (double)steps->total;
+    if (reading->has[VALUE(steps_left)])
+        progress->planned_steps = progress->step + (uint64_t)reading->values[VALUE(steps_left)];
+    reading->values[VALUE(total)] = (double)(steps->total ?: progress->planned_steps);
+}
+
+/* An evaluation's bar has a rate too, but gives no step. */
+static void take_rates(struct progress *progress, const struct reading *reading)
+{
+    if (reading->has[VALUE(samples_per_s)]) {
+        progress->samples_per_s = reading->values[VALUE(samples_per_s)];
+        latest_set(&progress->latest, "samples_per_s", progress->samples_per_s);
+    }
+    if (reading->has[VALUE(steps_per_s)] && reading->has[VALUE(step)])
+        latest_set(&progress->latest, "steps_per_s", reading->values[VALUE(steps_per_s)]);
 }
 
 /* A more reliable source of steps replaces what was read so far. */
@@ -255,8 +289,7 @@ bool progress_mean_loss(const struct progress *progress, enum losses which, doub
     return count > 0;
 }
 
-/* Without the control sequences of ECMA-48, such as colours. NULL: the line has none. */
-static char *without_escapes(const char *line)
+char *progress_without_escapes(const char *line)
 {
     char *plain = strchr(line, ESCAPE) ? text_copy(line) : NULL, *to = plain;
 
@@ -277,7 +310,7 @@ static char *without_escapes(const char *line)
 
 bool progress_read(struct progress *progress, uint32_t rank, const char *printed, int64_t now_us)
 {
-    owned(free) char *plain = without_escapes(printed);
+    owned(free) char *plain = progress_without_escapes(printed);
     const char *line = plain ? plain : printed;
     const char *status = strstr(line, STATUS_PREFIX); /* a logger may put its own prefix first */
     struct reading reading = { .any = false };
@@ -312,6 +345,7 @@ bool progress_read(struct progress *progress, uint32_t rank, const char *printed
         progress->total = (uint64_t)reading.values[VALUE(total)];
     if (reading.has[VALUE(step)])
         take_step(progress, (uint64_t)reading.values[VALUE(step)], now_us);
+    take_rates(progress, &reading);
     progress->reported = (struct sample){ .step = progress->step,
                                           .loss_micro = SAMPLE_NONE,
                                           .eval_micro = SAMPLE_NONE };
@@ -349,6 +383,19 @@ bool progress_has_restarted(const struct progress *progress)
            progress->first_step < progress->previous_step;
 }
 
+/* Whether the program continued from an older save than the one that it was given. A bar, or a
+ * counter within an epoch, cannot show that. */
+static bool is_behind(const struct progress *progress)
+{
+    const struct step_counter *steps = &progress->steps;
+    bool has_global_step =
+        progress->has_status_lines || (steps->source == SOURCE_TEXT_WITH_LOSS && !steps->has_epoch);
+
+    if (!progress->has_step || !has_global_step || !progress->is_resume_step_exact)
+        return false;
+    return progress->first_step + 1 < progress->resume_step; /* it may count from 0 */
+}
+
 void progress_report_exit(const struct progress *progress, Wafer__ProgramExit *ret)
 {
     const struct metric_seen *seen = progress->metrics.seen;
@@ -377,14 +424,17 @@ void progress_report(const struct progress *progress, Wafer__Progress *ret)
     ret->loss_micro = seen[METRIC_LOSS].micro;
     ret->has_eval_micro = seen[METRIC_EVAL_LOSS].known;
     ret->eval_micro = seen[METRIC_EVAL_LOSS].micro;
+    ret->has_samples_per_s_micro = progress->samples_per_s > 0;
+    ret->samples_per_s_micro = (int64_t)(progress->samples_per_s * 1e6);
     ret->has_loss = seen[METRIC_LOSS].known;
     ret->loss = seen[METRIC_LOSS].value;
     ret->has_start_step = estimate_start(progress, &ret->start_step);
     if (progress_has_restarted(progress))
         ret->start_step = 0;
-    else if (ret->start_step <= 2 * progress->resume_step) /* else the save is named by epoch */
-        ret->start_step = progress->resume_step;
-    ret->has_restarted_step = progress->resume_step && progress_has_restarted(progress);
+    else if (!is_behind(progress) && ret->start_step <= 2 * progress->resume_step)
+        ret->start_step = progress->resume_step; /* above that, the save is named by epoch */
+    ret->has_restarted_step =
+        progress->resume_step && (progress_has_restarted(progress) || is_behind(progress));
     ret->restarted_step = progress->first_step;
     if (progress->advanced_us == progress->first_us || progress->total < progress->step)
         return;

@@ -21,7 +21,10 @@
 #include "model/curve.h"
 #include "run.pb-c.h"
 
-enum { LOSSES_COMPARED = 5 };
+enum {
+    LOSSES_COMPARED = 5,
+    MATCHED_BYTES = 1024, /* of a line; matching takes quadratic time at worst */
+};
 enum losses { LOSSES_FIRST, LOSSES_LAST };
 
 struct progress {
@@ -37,7 +40,12 @@ struct progress {
     uint64_t resume_step, previous_step;        /* restored; reached by the previous attempt */
     bool has_step;                              /* the program has reported one */
     uint64_t first_step, second_step, own_step; /* the first two and the highest it reported */
-    uint64_t step, total; /* own_step, but at least resume_step; total 0: unknown */
+    uint64_t step, total;      /* own_step, but at least resume_step; total 0: unknown */
+    bool is_resume_step_exact; /* the name of the save has it; the caller may set this */
+    uint64_t planned_steps,
+        earlier_plan;     /* the last step, as this and an earlier attempt announced */
+    double samples_per_s; /* 0: unknown */
+    uint64_t loss_name;   /* a hash of the first name that a guessed loss had; 0: none yet */
     struct metrics metrics;
     struct latest latest;
     struct sample reported; /* the step and losses of the last line that matched */
@@ -56,6 +64,8 @@ void progress_start(struct progress *progress, const Wafer__RunLaunch *launch);
 void progress_done(struct progress *progress);
 void progress_resume(struct progress *progress, uint64_t step, const Wafer__ResumeState *state);
 
+/* A copy without the control sequences of ECMA-48, such as colours. NULL: the line has none. */
+char *progress_without_escapes(const char *line);
 /* Returns true if the line reported anything. */
 bool progress_read(struct progress *progress, uint32_t rank, const char *printed, int64_t now_us);
 

@@ -87,6 +87,18 @@ bool supervisor_has_succeeded(const struct supervisor *self)
            self->cause == WAFER__CAUSE__STOP_COST;
 }
 
+bool supervisor_rejects_saves(const struct supervisor *self)
+{
+    return self->exit.loss_jumped || self->framework.wrong_start;
+}
+
+bool supervisor_ignores_nan(const struct supervisor *self)
+{
+    const Wafer__DivergenceSpec *spec = self->attempt->spec->divergence;
+
+    return spec && spec->has_nan && spec->nan == WAFER__DIVERGENCE_SPEC__ANSWER__ignore;
+}
+
 static bool is_stored(const struct supervisor *self)
 {
     return self->backup.is_complete && !self->job_files.tree.omitted;
@@ -277,8 +289,10 @@ static void on_rank_failure(struct supervisor *self)
             : full_disk_find(self->attempt, self->job_files.room_bytes / 2,
                              rank->streams[1].saw_quota_error, &self->full_device);
     why = full ? full : why;
+    const Wafer__Framework__Error *error = why ? NULL : framework_error(self, rank->status);
+    why = error ? error->text : why;
     owned(free) char *detail = why ? text_format("%s: %s", failure, why) : TAKE(failure);
-    decide(self, WAFER__CAUSE__PROGRAM, detail);
+    decide(self, error ? error->cause : WAFER__CAUSE__PROGRAM, detail);
     if (!why && rank->streams[1].saw_ranks && may_need_plain_launch(self))
         job_log_note(&self->job_log, "if this command works in your shell, try --launch plain, "
                                      "which does not set RANK and WORLD_SIZE");
@@ -412,11 +426,9 @@ static void apply_stop_conditions(struct supervisor *self)
 {
     const Wafer__JobSpec *spec = self->attempt->spec;
     const struct progress *progress = &self->progress;
-    bool ignores_nan = spec->divergence && spec->divergence->has_nan &&
-                       spec->divergence->nan == WAFER__DIVERGENCE_SPEC__ANSWER__ignore;
     Wafer__Cause cause = metrics_stop(&progress->metrics, spec->stop, progress->step);
 
-    if (progress->saw_nan && !ignores_nan) {
+    if (progress->saw_nan && !supervisor_ignores_nan(self)) {
         owned(free) char *detail =
             text_format("the loss is not finite at step %" PRIu64, progress->step);
         decide(self, WAFER__CAUSE__NAN_LOSS, detail);
@@ -441,7 +453,11 @@ static void on_line(void *userdata, uint32_t rank, const char *line)
         return;
     if (!self->started_us) /* the line is from a preparation step */
         return;
-    if (self->attempt->first_rank > 0 || !progress_read(&self->progress, rank, line, boottime_us()))
+    if (self->attempt->first_rank > 0)
+        return;
+    bool has_progress = progress_read(&self->progress, rank, line, boottime_us());
+    framework_watch_line(&self->framework, &self->progress, line);
+    if (!has_progress)
         return;
     self->has_news = true;
     status_add_sample(self);
@@ -465,6 +481,7 @@ static void start_ranks(struct supervisor *self)
     self->oom_kills = processes_oom_kills(self->attempt->cgroup);
     self->stage = STAGE_RUN;
     checkpoints_begin(self);
+    framework_on_start(self);
     usage_start(&self->usage, self->attempt, &self->job_log);
     bool was_unstored = scratch_is_unstored(self->attempt);
     scratch_set_unstored(self->attempt, true);
@@ -607,6 +624,7 @@ static void turn(struct supervisor *self, int signals)
         accept_agent(self);
     if (fds[ANNOUNCE].revents && !self->announcement)
         announce_on_input(self);
+    framework_judge_start(self);
     move_compare_losses(self, self->cause == WAFER__CAUSE__FINISHED);
     if (self->stage == STAGE_PREPARE)
         prepare(self);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "exec/advance.h"
 #include "exec/files/links.h"
 #include "exec/strays.h"
 #include "exec/supervisor_state.h"
@@ -31,34 +32,6 @@ static struct moment moment_of(const struct supervisor *self)
 
 /* ---- describing a checkpoint ---- */
 
-/* A save can be later without a higher `number`, as `epoch_1_step_10` after `epoch_0_step_90`. */
-static bool has_later_name(const Wafer__IndexHeader *header)
-{
-    if (!header->previous || !paths_are_of_one_series(header->save->path, header->previous->path))
-        return false;
-    return header->save->number <= header->previous->number &&
-           paths_compare_numbers(basename(header->save->path), basename(header->previous->path)) >
-               0;
-}
-
-/* Without a step, nothing shows that a restarted program has got any further. */
-static bool is_progress(const struct supervisor *self, Wafer__IndexHeader *header)
-{
-    uint64_t step = self->progress.has_step ? self->progress.own_step : header->save->step;
-
-    if (header->save->number != UNNUMBERED || header->save->certainty == SAVE_ANNOUNCED)
-        step = header->save->step;
-    if (has_later_name(header) && !progress_has_restarted(&self->progress))
-        return true;
-    if (header->has_highest_step && step <= header->highest_step &&
-        (!header->previous || progress_has_restarted(&self->progress) ||
-         paths_are_of_one_series(header->save->path, header->previous->path) ||
-         self->progress.own_step <= self->attempt->launch->start->previous_step))
-        return false;
-    SET(header, highest_step, step);
-    return true;
-}
-
 static Wafer__ResumeState *state_now(const struct supervisor *self)
 {
     Wafer__ResumeState *state = message_create(&wafer__resume_state__descriptor);
@@ -68,6 +41,8 @@ static Wafer__ResumeState *state_now(const struct supervisor *self)
     state->has_recent_loss_micro = progress_mean_loss(&self->progress, LOSSES_LAST, &loss);
     state->recent_loss_micro = (int64_t)(loss * 1e6);
     state->pool = text_copy(self->attempt->launch->pool);
+    if (self->progress.planned_steps)
+        SET(state, planned_steps, self->progress.planned_steps);
     return state;
 }
 
@@ -99,7 +74,11 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
                                                      : MESSAGE_COPY(backup->save_state);
     UNSET(state, archive);
     SET(state, pieces, true);
-    SET(state, repeats, !((is_new && is_progress(self, header)) || backup->has_progressed));
+    const struct advance advance = { header, &self->job_files.saves.listing, &self->progress,
+                                     backup->began_ns };
+    SET(state, repeats, !((is_new && advance_is_progress(&advance)) || backup->has_progressed));
+    if (is_new)
+        state->has_unfit_for_drill = state->unfit_for_drill = !advance_suits_drill(&advance);
     state->save_step = !is_new ? backup->save_step : step ? step : report->step;
     state->has_save_step = !header->succeeded && state->save_step < report->step;
     return report;
@@ -109,7 +88,7 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
 {
     if (checkpoint->has_new_save)
         move_compare_losses(self, true);
-    if (self->stage == STAGE_DONE || (checkpoint->has_new_save && self->exit.loss_jumped)) {
+    if (self->stage == STAGE_DONE || (checkpoint->has_new_save && supervisor_rejects_saves(self))) {
         checkpoint_free(checkpoint);
         return;
     }
@@ -117,6 +96,8 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
         job_log_warn(&self->job_log, "checkpoint.keep drops older saves from the vault");
     SET(checkpoint->index.header, open_save, self->job_files.mark.open_save);
     checkpoint->report = report_new(self, checkpoint);
+    if (checkpoint->has_new_save && checkpoint->report->resume->repeats)
+        SET(&self->exit, saved_guess, true);
     checkpoint->round = ++self->backup.round;
     backup_add(self, checkpoint);
 }
@@ -232,6 +213,8 @@ static void on_scanned(struct supervisor *self)
     const struct listing *listing = &job_files->saves.listing;
 
     warn_of_limits(self);
+    if (self->stage == STAGE_RUN && self->attempt->first_rank == 0)
+        framework_watch_saves(&self->framework, listing, self->backup.began_ns);
     if (self->stage != STAGE_RUN)
         return;
     supervisor_read_output(self); /* what is pending is no progress after the save */
@@ -342,7 +325,7 @@ static const struct save *find_last_save(struct supervisor *self)
 {
     struct moment moment = moment_of(self);
 
-    return is_announcing(self) || self->exit.loss_jumped || self->backup.has_tried_last_save
+    return is_announcing(self) || supervisor_rejects_saves(self) || self->backup.has_tried_last_save
                ? NULL
                : saves_find(&self->job_files.saves, self->writers, &moment);
 }

@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "exec/files/resume.h"
 #include "exec/files/scanner.h"
+#include "exec/framework_watch.h"
 #include "exec/prepare/prepare.h"
 #include "exec/progress.h"
 #include "exec/ranks.h"
@@ -65,6 +66,7 @@ struct supervisor {
     struct job_log job_log;
     struct usage usage;
     struct progress progress;
+    struct framework_watch framework;
     struct curve samples; /* not yet sent to the agent */
 
     pid_t guard;
@@ -135,6 +137,9 @@ void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *d
 /* End the attempt, now that storing has succeeded or failed. */
 void supervisor_finish(struct supervisor *self);
 bool supervisor_has_succeeded(const struct supervisor *self);
+/* Whether the program did not continue from its resume point. Its saves must not replace that. */
+bool supervisor_rejects_saves(const struct supervisor *self);
+bool supervisor_ignores_nan(const struct supervisor *self);
 bool supervisor_has_private_files(const struct supervisor *self);
 /* Whether the controller has been silent for a while. */
 bool supervisor_is_cut_off(const struct supervisor *self);
@@ -191,6 +196,12 @@ void handover_tick(struct supervisor *self); /* in STAGE_DRAIN */
 /* Whether the last scan shows that something, such as the next job, has changed the program's files
  * since the handover. They must then not be stored as this job's result. */
 bool handover_lost_files(struct supervisor *self);
+
+/* supervisor_framework.c */
+void framework_on_start(struct supervisor *self);
+void framework_judge_start(struct supervisor *self); /* ends the attempt after a wrong start */
+/* The framework's error that explains a rank's failure with this wait status, or NULL. */
+const Wafer__Framework__Error *framework_error(const struct supervisor *self, int status);
 
 /* supervisor_move.c */
 void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state);

@@ -162,6 +162,25 @@ static void describe_resources(const struct programs_config *config, const Wafer
             SET(launch, assigns_gpus, true);
 }
 
+/* A framework's patterns are certain. They extend those of an exact format, and replace others. */
+static void add_framework_patterns(const Wafer__Framework *rules, Wafer__RunLaunch *launch)
+{
+    if (!rules || !rules->n_progress)
+        return;
+    if (!launch->format) {
+        launch->format = message_create(&wafer__checkpoint_format__descriptor);
+        launch->format->apiversion = text_copy(rules->apiversion);
+        launch->format->kind = text_copy("CheckpointFormat");
+        launch->format->name = text_copy(rules->name);
+    }
+    Wafer__CheckpointFormat *format = launch->format;
+    while (!format->exact_progress && format->n_progress > 0)
+        wafer__progress_pattern__free_unpacked(format->progress[--format->n_progress], NULL);
+    for (size_t i = 0; i < rules->n_progress; i++)
+        MESSAGE_APPEND(format, progress, MESSAGE_COPY(rules->progress[i]));
+    SET(format, exact_progress, true);
+}
+
 static int read_spec(const struct programs_config *config, Wafer__RunLaunch *launch,
                      struct diag *diag)
 {
@@ -182,6 +201,11 @@ static int read_spec(const struct programs_config *config, Wafer__RunLaunch *lau
         r = checkpoint_format_read(config->platforms, format ? format->name : "unknown",
                                    &launch->format, &errors);
     }
+    const Wafer__Framework *rules = spec->program->framework_rules;
+    bool has_own_format =
+        rules && rules->has_format && spec->checkpoint && spec->checkpoint->format != rules->format;
+    if (!has_own_format)
+        add_framework_patterns(rules, launch);
     wafer__job_spec__free_unpacked(spec, NULL);
     owned(free) char *text = buffer_text(&errors);
     return r < 0 ? diag_fail(diag, r, "%.*s", (int)strcspn(text, "\n"), text) : 0;

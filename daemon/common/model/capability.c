@@ -153,6 +153,11 @@ static bool needs_in_place(const struct capability_job *job)
     return job->needs_in_place;
 }
 
+static bool has_framework(const struct capability_job *job)
+{
+    return job->spec->program && job->spec->program->framework_rules;
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -177,6 +182,7 @@ static const struct {
     [CAPABILITY_SAME_PATHS] = { "same-paths", needs_workdir },
     [CAPABILITY_BATCH_INPUT] = { "batch-input", has_batch_input },
     [CAPABILITY_IN_PLACE] = { "in-place", needs_in_place },
+    [CAPABILITY_FRAMEWORKS] = { "frameworks", has_framework },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "model/bind/bind.h"
 #include "model/code_snapshot.h"
+#include "model/framework.h"
 #include "model/limits.h"
 
 bool variable_name_is_valid(const char *name, size_t length)
@@ -240,7 +241,7 @@ char *program_output_dir(const Wafer__JobSpec *spec)
     return text_format("%s/%s", spec->program->workdir, path);
 }
 
-void program_change_arguments(Wafer__Program *program, const char *const *words, size_t count)
+static void change_words(Wafer__Program *program, const char *const *words, size_t count)
 {
     char ***old = program->script ? &program->args : &program->command;
     size_t *old_count = program->script ? &program->n_args : &program->n_command;
@@ -262,6 +263,19 @@ void program_change_arguments(Wafer__Program *program, const char *const *words,
             (*old)[(*old_count)++] = text_copy(words[i]);
         }
     }
+}
+
+void program_change_arguments(Wafer__JobSpec *spec, const char *const *words, size_t count)
+{
+    const char *before = framework_output_dir(spec->program);
+    const char *directory = spec->checkpoint ? spec->checkpoint->output_dir : NULL;
+    bool follows = before && directory && strcmp(before, directory) == 0;
+
+    change_words(spec->program, words, count);
+    if (!follows)
+        return;
+    free(spec->checkpoint->output_dir);
+    spec->checkpoint->output_dir = text_copy(framework_output_dir(spec->program));
 }
 
 bool path_stays_inside(const char *path)

@@ -33,8 +33,9 @@ static inline bool env_name_suggests_secret(const char *name)
 
 /* checkpoint.output_dir with the working directory, or NULL. The caller frees it. */
 char *program_output_dir(const Wafer__JobSpec *spec);
-/* `--name VALUE` and `name=VALUE` replace the value that the command has. The rest is appended. */
-void program_change_arguments(Wafer__Program *program, const char *const *words, size_t count);
+/* `--name VALUE` and `name=VALUE` replace the value that the command has. The rest is appended.
+ * An output directory that a framework took from the command follows the change. */
+void program_change_arguments(Wafer__JobSpec *spec, const char *const *words, size_t count);
 /* Whether a path of a job file is certain to be below the program's working directory, as `out` and
  * `run-${WAFER_ARRAY_INDEX}` are. `../out`, `~/out` and `${SCRATCH}/out` are not. NULL is. */
 bool path_stays_inside(const char *path);

@@ -53,7 +53,7 @@ static bool is_of_kind(struct format *format, enum kind kind, const char *name)
         }
         if (format->chosen)
             add_patterns(format, format->chosen);
-        for (size_t i = 0; i < format->known_count; i++)
+        for (size_t i = 0; i < format->known_count && !format->is_exclusive; i++)
             if (!format->known[i]->n_required) /* those are recognised by their contents */
                 add_patterns(format, format->known[i]);
     }
@@ -320,28 +320,38 @@ static enum certainty recognise(struct format *format, const struct file_index *
     return holds_marked_part(format, files, found->entry) ? SAVE_NAMED : SAVE_NONE;
 }
 
-/* Rank 0: weights or a name like `state`; 1: a best or final model; 2: any other data. */
+/* The ranks of guesses, the most likely first. */
+enum { GUESS_STATE, GUESS_JSON_STATE, GUESS_RESULT, GUESS_DATA };
+
 static enum certainty guess(struct format *format, const struct file_index *files,
                             struct candidate *found)
 {
     const char *path = without_prefix(found->save.path), *name = basename(path);
     bool is_weights = is_of_kind(format, WEIGHTS, name), is_state = is_of_kind(format, STATE, name);
+    bool is_report = !found->save.is_directory && is_of_kind(format, REPORT, name);
+    bool is_json_state = is_state && strstr(name, ".json") && !strstr(name, "trainer_state");
 
+    if (strstr(path, "events.out.")) /* the metrics of TensorBoard and of ModelZoo */
+        return SAVE_NONE;
     if (found->save.is_directory) {
         if (!isdigit((unsigned char)name[strlen(name) - 1]) ||
             !holds_state(format, files, found->entry, false))
             return SAVE_NONE;
         is_state |= !name[strspn(name, DIGITS)];
         is_weights = holds_state(format, files, found->entry, true);
-    } else if (is_of_kind(format, REPORT, name) &&
-               !(is_state && strstr(name, ".json") && !strstr(name, "trainer_state"))) {
+    } else if (is_report && !is_json_state) {
         return SAVE_NONE;
     }
     bool is_nested = strchr(path, '/') != strrchr(path, '/'); /* as downloaded data sets are */
     if (!is_weights && !is_state && (is_nested || found->entry->flags & FILE_APPENDED))
         return SAVE_NONE;
-    found->rank = !is_weights && !is_state ? 2 : is_of_kind(format, RESULT, path);
-    bool is_likely = found->rank == 0 && (is_weights || found->save.is_directory);
+    if (!is_weights && !is_state)
+        found->rank = GUESS_DATA;
+    else if (is_of_kind(format, RESULT, path))
+        found->rank = is_report ? GUESS_DATA : GUESS_RESULT;
+    else /* Ray Train lists its saves in checkpoint_manager_snapshot.json */
+        found->rank = is_report ? GUESS_JSON_STATE : GUESS_STATE;
+    bool is_likely = found->rank == GUESS_STATE && (is_weights || found->save.is_directory);
     return is_likely || format->expects_saves ? SAVE_GUESSED : SAVE_NONE;
 }
 
@@ -544,7 +554,7 @@ static struct candidates find_candidates(struct format *format, const struct fil
     collect(format, files, announced, false, &none, &first);
     if (first.count) {
         collect(format, files, announced, false, &first, &found);
-    } else if (!format->globs.count && !announced) {
+    } else if (!format->globs.count && !announced && !format->is_exclusive) {
         collect(format, files, NULL, true, &none, &found);
         keep_best_guesses(&found);
     }

@@ -31,6 +31,7 @@ struct format {
     size_t known_count;
     uint32_t first_rank, local_ranks, world_size; /* the last two are 0 if they are unknown */
     bool expects_saves; /* the job's flags say that it saves, so a guess may have any name */
+    bool is_exclusive;  /* only the names of `chosen` are saves, and none is guessed */
     const struct probe_ops *probes;
 
     struct name_pattern *patterns; /* compiled when the first file appears */

@@ -124,8 +124,9 @@ static int check_index(const struct check *check)
         text_format("%.*s%s", (int)(name - save->path), save->path, save->rules->index);
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
-    if (save->rules != check->format->chosen && check->format->probes->size(check->tree, index) < 0)
-        return 0; /* only the name was that of this format */
+    /* A plain cstorch.save writes no index, and checkpoint_root puts the saves elsewhere. */
+    if (check->format->probes->size(check->tree, index) < 0)
+        return 0;
     check->format->probes->read(check->tree, index, 0, TEXT_BYTES, &text);
     return text.length && memmem(buffer_data(&text), text.length, name, strlen(name))
                ? 0

@@ -5,12 +5,32 @@
 #include "base/cleanup.h"
 #include "model/message.h"
 
+/* Whether only the job's framework writes its saves. Another trainer may have other names. */
+static bool has_one_framework(const struct attempt *attempt)
+{
+    const Wafer__JobSpec *spec = attempt->spec;
+    const Wafer__CheckpointFormat *format = attempt->launch->format;
+    bool may_have_other = spec->fallback && spec->fallback->program;
+
+    return spec->program->framework_rules && format && format->n_checkpoints && !may_have_other;
+}
+
+/* On one system, a framework's command may be a launcher that starts several ranks. */
+static bool has_known_ranks(const struct attempt *attempt)
+{
+    const Wafer__Program *program = attempt->spec->program;
+
+    if (program->framework_rules)
+        return program->launch == WAFER__PROGRAM__LAUNCH__per_rank && attempt->world_size > 1;
+    return program->launch != WAFER__PROGRAM__LAUNCH__plain;
+}
+
 void job_files_init(struct job_files *job_files, const struct attempt *attempt,
                     struct strings globs)
 {
     const Wafer__StartJob *start = attempt->launch->start;
     const Wafer__CheckpointSpec *spec = attempt->spec->checkpoint;
-    bool knows_ranks = attempt->spec->program->launch != WAFER__PROGRAM__LAUNCH__plain;
+    bool knows_ranks = has_known_ranks(attempt);
     bool says_it_saves = (spec && (spec->has_format || spec->output_dir)) ||
                          attempt->spec->program->n_resume_args > 0;
 
@@ -29,6 +49,7 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
                                .local_ranks = knows_ranks ? attempt->local_ranks : 0,
                                .world_size = knows_ranks ? attempt->world_size : 0,
                                .expects_saves = says_it_saves || globs.count,
+                               .is_exclusive = has_one_framework(attempt),
                                .probes = &tree_probes },
                    .files = &job_files->tree.files,
                    .latest = &job_files->latest },

@@ -1,6 +1,7 @@
 #include "exec/files/save_name.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -101,6 +102,26 @@ int64_t name_last_number(const char *name)
         if (strspn(name, DIGITS) <= STEP_DIGITS)
             number = strtoll(name, NULL, 10);
     return number;
+}
+
+bool name_has_number(const char *name, uint64_t number)
+{
+    for (; *(name += strcspn(name, DIGITS)); name += strspn(name, DIGITS))
+        if (strtoull(name, NULL, 10) == number)
+            return true;
+    return false;
+}
+
+bool name_has_time(const char *name)
+{
+    static const char date[] = "20[2-9][0-9]?([-_.])@(0[1-9]|1[0-2])?([-_.])[0-3][0-9]*";
+
+    for (; *(name += strcspn(name, DIGITS)); name += strspn(name, DIGITS)) {
+        bool is_epoch_time = strspn(name, DIGITS) >= strlen("1700000000") && strchr("12", *name);
+        if (is_epoch_time || fnmatch(date, name, FNM_EXTMATCH) == 0)
+            return true;
+    }
+    return false;
 }
 
 bool paths_are_of_one_series(const char *a, const char *b)

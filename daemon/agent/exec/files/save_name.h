@@ -21,6 +21,11 @@ struct name_numbers name_numbers_read(const char *name, size_t begin, size_t end
 /* The last number in a name, apart from its extension; or UNNUMBERED. */
 int64_t name_last_number(const char *name);
 
+/* Whether one of the numbers in a name has this value. */
+bool name_has_number(const char *name, uint64_t number);
+/* Whether a name has a date, such as 20260131 or 2026-01-31, or seconds since 1970. */
+bool name_has_time(const char *name);
+
 /* Equal apart from their digits. */
 bool paths_are_of_one_series(const char *a, const char *b);
 /* Compare all their numbers from left to right: -1, 0 or 1. */

@@ -32,6 +32,8 @@ struct step_result prepare_check(struct supervisor *self, struct diag *diag)
     if (!start->pieces)
         return refuse(WAFER__CAUSE__LAUNCH_REFUSED,
                       "the controller is older than this host's agent; upgrade it first", diag);
+    if (framework_watch_init(&self->framework, attempt->spec->program->framework_rules, diag) < 0)
+        return STEP_FAILED(WAFER__CAUSE__CONFIG);
     return STEP_DONE;
 }
 

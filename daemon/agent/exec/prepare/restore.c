@@ -76,6 +76,8 @@ static void use_resumption(struct supervisor *self)
         link_alias(self);
         move_on_restored(self, state);
         progress_resume(&self->progress, resumption->step, state);
+        self->progress.is_resume_step_exact =
+            !resumption->is_guess && name_has_number(basename(resumption->path), resumption->step);
         self->backup.save_state = TAKE(state);
     }
     wafer__resume_state__free_unpacked(state, NULL);

@@ -173,7 +173,8 @@ static void normalise_header(struct node *item)
     static const char *const values[] = { "wafer/v1",   "Job",       "Site",     "Roles",
                                           "Scheduling", "Recovery",  "Platform", "Pool",
                                           "Client",     "Pilot",     "Costs",    "Labels",
-                                          "Approvals",  "Retention", "Fallback", "PolicyTests" };
+                                          "Approvals",  "Retention", "Fallback", "PolicyTests",
+                                          "Framework" };
 
     if (item->kind != NODE_SCALAR || !keyword_in(item->key, "apiVersion kind"))
         return;

@@ -129,8 +129,9 @@ static Wafer__Job__Progress *progress_new(const struct job *job, bool brief)
         SET(progress, samples, progress->step * terms->batch);
     if (runs && live->has_rate) {
         progress->samples_per_s = view_decimal(live->samples_per_s_micro);
-        SET(progress, tokens_per_s,
-            (uint64_t)((__int128)live->samples_per_s_micro * terms->seq / 1000000));
+        if (!job->spec->message->program) /* a program's sequence length is unknown */
+            SET(progress, tokens_per_s,
+                (uint64_t)((__int128)live->samples_per_s_micro * terms->seq / 1000000));
     }
     if (runs && live->has_eta)
         SET(progress, eta_s, live->eta_us / SECOND_US);

@@ -49,6 +49,8 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
         SET(used, estimated, true);
     UNSET(used, price_micro);
     used->progress = NULL;
+    if (ending->exit ? ending->exit->stepped : known > job->state.resume_step)
+        UNSET(used, accepts_start);
     /* The output directory counts only if the job succeeds; see end_with(). */
     if (ending->exit && ending->exit->unstored &&
         strcmp(ending->exit->unstored, UNSTORED_RESULT) != 0)
@@ -297,6 +299,8 @@ static bool failed_at_start_up(const struct core *core, const struct job *job,
     if (!exit->has_code || job->state.attempt != 1U + (suspect != NULL) + sharing_runs_alone(job) +
                                                      start_failures_count(core, job))
         return false;
+    if (exit->saved_guess) /* it is no progress, but a retry may resume from it */
+        return false;
     if (!exit->has_stepped)
         return outcome->step == 0;
     return (exit->guessed || !exit->stepped) && !job->state.resume_step &&
@@ -476,6 +480,17 @@ static void hold_for_loss(struct core *core, const struct job *job, Wafer__JobSt
 
     hold_for_limit(next, WAFER__CAUSE__DIVERGED);
     SET(next->used, loss_jumped_from, newest ? newest->number : job->state.resume_checkpoint);
+    SET(attempt, held, true);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* The program did not continue from its save. Releasing the job accepts that, for one start. */
+static void hold_for_start(struct core *core, Wafer__JobState *next, const char *text,
+                           Wafer__AttemptState *attempt)
+{
+    next->state = WAFER__JOB__STATE__HELD;
+    next->detail = (char *)text;
+    SET(next->used, accepts_start, true);
     SET(attempt, held, true);
     attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
 }
@@ -697,6 +712,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         end_with(core, &next, (Wafer__Job__State) final, text, NULL, &over.state);
     else if (ending->exit && ending->exit->loss_jumped)
         hold_for_loss(core, job, &next, text, &over.state);
+    else if (ending->exit && ending->exit->wrong_start)
+        hold_for_start(core, &next, ending->detail, &over.state);
     else if (ending->trouble && cause == ending->cause)
         go_back(core, job, &next, ending, text, &over.state);
     else

@@ -244,6 +244,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     /* A guessed resume point may be why it fails. The last attempt is a plain restart. */
     if (used->load_failures && job->state.failures >= retries + attempt_extra_tries(job, retries))
         SET(&start, no_guess, true);
+    start.has_accepts_start = start.accepts_start = used->accepts_start;
     if (used->continues || fencing_is_independent(core, job)) {
         int64_t left_us = job_limit_left_us(job);
         int64_t until_deadline_us =

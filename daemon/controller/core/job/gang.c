@@ -182,7 +182,7 @@ void gang_release(struct core *core, const struct job *job, const struct host *o
 /* Which end explains the others best: a rank exits with an error when its peer disappears. */
 static int weight(const Wafer__AttemptEnd *end)
 {
-    if (end->exit && end->exit->loss_jumped)
+    if (end->exit && (end->exit->loss_jumped || end->exit->wrong_start))
         return 6;
     switch (end->cause) {
     case WAFER__CAUSE__STOP_METRIC:

@@ -77,9 +77,10 @@ static bool no_process_started(const struct core *core, const struct job *job, W
     const Wafer__Program *program = job->spec->message->program;
     const struct pool *pool = job_pool(core, job);
 
+    if (exit && (exit->has_rank || exit->stepped || exit->has_loss_jumped || exit->wrong_start))
+        return false;
     return cause == WAFER__CAUSE__CONFIG && program && !program->interactive && pool &&
-           !pool->is_slurm && !gang_has_several(core, job) && !job_is_replica(core, job) &&
-           !(exit && (exit->has_rank || exit->stepped || exit->has_loss_jumped));
+           !pool->is_slurm && !gang_has_several(core, job) && !job_is_replica(core, job);
 }
 
 bool start_failures_retry(struct core *core, const struct job *job, Wafer__Cause cause,

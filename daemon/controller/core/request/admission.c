@@ -261,6 +261,19 @@ static bool check_output_dir(struct request *request, const struct candidate *jo
     return false;
 }
 
+/* A client of the HTTP API may send the name alone. */
+static bool check_framework(struct request *request, const struct candidate *job)
+{
+    const Wafer__Program *program = job->asked->spec->program;
+
+    if (!program || !program->framework || program->framework_rules)
+        return true;
+    refuse(request, 0, "E_FIELD", EX_DATAERR, "program.framework",
+           text_copy("the controller reads no framework files" HINT
+                     "submit the job with 'wafer submit'"));
+    return false;
+}
+
 static bool check_reservation(struct request *request, const struct candidate *job)
 {
     const char *queue = job->asked->queue;
@@ -608,6 +621,7 @@ static const struct {
     { check_clearance, USES_FIXED },
     { check_class, USES_POOL },
     { check_output_dir, USES_FIXED },
+    { check_framework, USES_FIXED },
     { check_zone, USES_POOL | USES_START },
     { check_reservation, USES_POOL | USES_RESERVATION },
     { check_currency, USES_POOL },

@@ -194,8 +194,7 @@ static bool change_arguments(struct request *request, uint64_t job, Wafer__JobSp
                text_copy("the job has no program that could take arguments"));
         return false;
     }
-    program_change_arguments(spec->program, (const char *const *)asked->arguments,
-                             asked->n_arguments);
+    program_change_arguments(spec, (const char *const *)asked->arguments, asked->n_arguments);
     return spec_is_valid(request, job, spec);
 }
 
@@ -411,6 +410,10 @@ static void resume_live(struct request *request, struct job *job)
     if (pool && next.used) { /* a person has chosen the pool, and has accepted no loss there */
         UNSET(&used, may_return);
         UNSET(&used, loss_jumped_from);
+        next.used = &used;
+    }
+    if ((pool || !any) && used.accepts_start) { /* the job starts from somewhere else */
+        UNSET(&used, accepts_start);
         next.used = &used;
     }
     next.after = dependencies_released(request->core, job);

@@ -1,0 +1,259 @@
+#include "cli/spec/framework_file.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/keyword.h"
+#include "base/memory.h"
+#include "base/strings.h"
+#include "cli/options/message.h"
+#include "io/files.h"
+#include "io/system.h"
+#include "model/framework.h"
+#include "model/message.h"
+
+enum { FILE_BYTES_MAX = 16 << 10 }; /* every job carries a copy */
+
+/* ---- reading ---- */
+
+static int is_yaml(const struct dirent *entry)
+{
+    return fnmatch("*.yaml", entry->d_name, FNM_PERIOD) == 0;
+}
+
+/* The frameworks are beside the platforms: in the source tree, or in an installation. */
+static void list_installed(struct strings *ret_paths)
+{
+    owned(free) char *platforms =
+        installed_path("policies/platforms", "../share/waferd/platforms", PKGDATADIR "/platforms");
+    owned(free) char *directory = text_format("%s/../frameworks", platforms);
+    owned(free) struct dirent **entries = NULL;
+    int count = scandir(directory, &entries, is_yaml, alphasort);
+
+    for (int i = 0; i < count; i++) {
+        strings_add(ret_paths, text_format("%s/%s", directory, entries[i]->d_name));
+        free(entries[i]);
+    }
+}
+
+static int find_path(const struct command *command, const char *name, char **ret_path)
+{
+    owned(strings_done) struct strings paths = { NULL, 0 };
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+
+    if (strpbrk(name, "/.")) {
+        *ret_path = text_copy(name);
+        return 0;
+    }
+    list_installed(&paths);
+    for (size_t i = 0; i < paths.count; i++) {
+        const char *file = basename(paths.items[i]);
+        owned(free) char *known = text_copy_length(file, strcspn(file, "."));
+        if (keyword_equal(name, known)) {
+            *ret_path = text_copy(paths.items[i]);
+            return 0;
+        }
+        buffer_format(&names, "%s, ", known);
+    }
+    owned(free) char *list = buffer_text(&names);
+    return message_fail(command, EXIT_USAGE,
+                        "unknown framework '%.80s'" HINT
+                        "use %sor the path of a file; see wafer-framework(5)",
+                        name, list);
+}
+
+/* NULL if the file cannot be read; `errors` then says why. */
+static Wafer__Framework *read_file(const char *path, struct bind_errors *errors)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    ProtobufCMessage *message = NULL;
+    int r = files_read_path(AT_FDCWD, path, FILE_BYTES_MAX, &text);
+
+    if (r < 0)
+        bind_errors_add(errors, 0, 0, NULL, "cannot read the framework file: %s", strerror(-r));
+    else
+        bind_yaml(&wafer__framework__descriptor, (const char *)buffer_data(&text), text.length,
+                  FILE_BYTES_MAX, &message, NULL, errors);
+    return (Wafer__Framework *)message;
+}
+
+static int read_rules(const struct command *command, Wafer__Program *program)
+{
+    struct bind_errors errors = { .count = 0 };
+    struct diag diag;
+    owned(free) char *path = NULL;
+    int exit = find_path(command, program->framework, &path);
+
+    if (exit)
+        return exit;
+    program->framework_rules = read_file(path, &errors);
+    if (program->framework_rules && framework_check(program->framework_rules, &diag) < 0)
+        bind_errors_add(&errors, 0, 0, NULL, "%s", diag.text);
+    exit = errors.count ? message_bind(command, path, &errors) : 0;
+    bind_errors_done(&errors);
+    return exit;
+}
+
+/* ---- filling in ---- */
+
+/* Each word with a space after it. */
+static char *joined(char *const *words, size_t count)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < count; i++)
+        buffer_format(&text, "%s ", words[i]);
+    return buffer_text(&text);
+}
+
+static void remove_leading(char **words, size_t *count, char *const *leading, size_t leading_count)
+{
+    for (size_t i = 0; i < leading_count; i++)
+        if (i == *count || strcmp(words[i], leading[i]) != 0)
+            return;
+    for (size_t i = 0; i < leading_count; i++)
+        free(words[i]);
+    *count -= leading_count;
+    for (size_t i = 0; i < *count; i++)
+        words[i] = words[i + leading_count];
+}
+
+/* Undo fill(), for `wafer rerun --framework`. */
+static void forget_rules(Wafer__Program *program, Wafer__CheckpointSpec *checkpoint)
+{
+    Wafer__Framework *rules = TAKE(program->framework_rules);
+
+    if (rules->has_format && rules->format == checkpoint->format)
+        UNSET(checkpoint, format);
+    if (rules->has_launch && rules->launch == program->launch && !program->batch)
+        UNSET(program, launch);
+    remove_leading(checkpoint->saves, &checkpoint->n_saves, rules->saves, rules->n_saves);
+    wafer__framework__free_unpacked(rules, NULL);
+}
+
+static int fill_output_dir(const struct command *command, Wafer__JobSpec *spec,
+                           struct buffer *filled)
+{
+    const Wafer__Framework *rules = spec->program->framework_rules;
+    const char *directory = framework_output_dir(spec->program);
+    bool is_private = directory && strstr(directory, "WAFER_CKPT_DIR");
+
+    if (spec->checkpoint->output_dir || spec->checkpoint->dir || is_private)
+        return 0;
+    if (!directory || strstr(directory, "://") || strstr(directory, "WAFER_OUTPUT_DIR"))
+        return message_fail(command, EXIT_USAGE,
+                            "framework %s: the command has no %s with a local directory" HINT
+                            "name the directory of the saves with --output-dir",
+                            rules->name,
+                            rules->n_output_options ? rules->output_options[0] : "option");
+    spec->checkpoint->output_dir = text_copy(directory);
+    buffer_format(filled, " --output-dir %s", directory);
+    return 0;
+}
+
+static const char *enum_name(const ProtobufCEnumDescriptor *type, unsigned value)
+{
+    return protobuf_c_enum_descriptor_get_value(type, (int)value)->name;
+}
+
+/* `filled` gets the flags that would have the same effect. */
+static void fill(const struct command *command, Wafer__JobSpec *spec, struct buffer *filled)
+{
+    Wafer__Program *program = spec->program;
+    Wafer__CheckpointSpec *checkpoint = spec->checkpoint;
+    const Wafer__Framework *rules = program->framework_rules;
+    bool has_saves = checkpoint->n_saves > 0;
+    bool has_resume_args = program->n_resume_args || command_has(command, FLAG_RESUME_ARGS);
+
+    if (rules->has_format && !checkpoint->has_format) {
+        SET(checkpoint, format, rules->format);
+        buffer_format(filled, " --checkpoint-format %s",
+                      enum_name(&wafer__checkpoint_spec__format__descriptor, rules->format));
+    }
+    for (size_t i = 0; !has_saves && i < rules->n_saves; i++) {
+        MESSAGE_APPEND(checkpoint, saves, text_copy(rules->saves[i]));
+        buffer_format(filled, " --saves '%s'", rules->saves[i]);
+    }
+    if (rules->has_launch && !program->has_launch) {
+        SET(program, launch, rules->launch);
+        buffer_format(filled, " --launch %s",
+                      enum_name(&wafer__program__launch__descriptor, rules->launch));
+    }
+    for (size_t i = 0; !has_resume_args && i < rules->n_resume_args; i++) {
+        MESSAGE_APPEND(program, resume_args, text_copy(rules->resume_args[i]));
+        buffer_format(filled, " %s%s%s", i ? "" : "--resume-args '", rules->resume_args[i],
+                      i + 1 < rules->n_resume_args ? "" : "'");
+    }
+}
+
+/* A shell passes appended words on only through "$@". */
+static void warn_of_shell(const struct command *command, const Wafer__Program *program)
+{
+    owned(free) char *line = joined(program->command, program->n_command);
+    const char *text = program->script ? program->script : line;
+    bool is_shell =
+        program->script || fnmatch("?(*[ /])?(ba|da|z)sh -*([a-z])c *", line, FNM_EXTMATCH) == 0;
+
+    if (is_shell && program->n_resume_args && fnmatch("*$?({)[@*]*", text, FNM_EXTMATCH) != 0)
+        message_note(command, "warning: the resume arguments reach the trainer only if the shell "
+                              "passes them on with \"$@\"");
+}
+
+int framework_file_apply(const struct command *command, Wafer__JobSpec *spec)
+{
+    Wafer__Program *program = spec->program;
+    const Wafer__Framework *earlier = program->framework_rules;
+    owned(buffer_done) struct buffer filled = BUFFER_EMPTY;
+    bool is_named_again = command_has(command, FLAG_FRAMEWORK);
+
+    if (earlier && (is_named_again || command_has(command, FLAG_RESUME_ARGS)))
+        remove_leading(program->resume_args, &program->n_resume_args, earlier->resume_args,
+                       earlier->n_resume_args);
+    if (!program->framework || (earlier && !is_named_again))
+        return 0;
+    if (!spec->checkpoint)
+        spec->checkpoint = message_create(&wafer__checkpoint_spec__descriptor);
+    if (earlier)
+        forget_rules(program, spec->checkpoint);
+    int exit = read_rules(command, program);
+    if (exit || (exit = fill_output_dir(command, spec, &filled)))
+        return exit;
+    fill(command, spec, &filled);
+    owned(free) char *text = buffer_text(&filled);
+    if (*text && !command_has(command, FLAG_QUIET))
+        message_note(command, "framework %s adds%s", program->framework_rules->name, text);
+    warn_of_shell(command, program);
+    return 0;
+}
+
+/* ---- suggesting ---- */
+
+void framework_file_suggest(const struct command *command, const Wafer__JobSpec *spec)
+{
+    const Wafer__Program *program = spec->program;
+    owned(strings_done) struct strings paths = { NULL, 0 };
+    owned(free) char *line = joined(program->command, program->n_command);
+    bool can_resume = program->framework_rules || program->n_resume_args;
+    bool matches = false;
+
+    if (can_resume || program->n_command < 3 || command_has(command, FLAG_QUIET))
+        return;
+    list_installed(&paths);
+    for (size_t i = 0; i < paths.count && !matches; i++) {
+        struct bind_errors errors = { .count = 0 };
+        Wafer__Framework *rules = read_file(paths.items[i], &errors);
+        for (size_t j = 0; rules && j < rules->n_commands; j++)
+            matches |= fnmatch(rules->commands[j], line, FNM_EXTMATCH) == 0;
+        if (matches)
+            message_note(command,
+                         "this looks like a %s command; add --framework %s so that a restart "
+                         "continues from its last save",
+                         rules->name, rules->name);
+        wafer__framework__free_unpacked(rules, NULL);
+        bind_errors_done(&errors);
+    }
+}

@@ -1,0 +1,80 @@
+#include "model/framework.h"
+
+#include <errno.h>
+#include <regex.h>
+#include <string.h>
+
+#include "model/job_name.h"
+
+static int check_pattern(const char *key, const char *pattern, size_t least_groups,
+                         struct diag *diag)
+{
+    regex_t compiled;
+
+    if (!pattern)
+        return 0;
+    if (strstr(pattern, "\\d"))
+        return diag_fail(diag, -EINVAL,
+                         "%s: an extended regular expression has no \\d; write [0-9]", key);
+    if (!*pattern || regcomp(&compiled, pattern, REG_EXTENDED) != 0)
+        return diag_fail(diag, -EINVAL, "%s: '%.80s' is not an extended regular expression", key,
+                         pattern);
+    size_t groups = compiled.re_nsub;
+    regfree(&compiled);
+    if (groups < least_groups || groups > PATTERN_GROUPS_MAX)
+        return diag_fail(diag, -EINVAL, "%s: '%.80s' must have %zu to %d groups in parentheses",
+                         key, pattern, least_groups, PATTERN_GROUPS_MAX);
+    return 0;
+}
+
+static int check_error(const Wafer__Framework__Error *error, struct diag *diag)
+{
+    switch (error->cause) {
+    case WAFER__CAUSE__NAN_LOSS:
+    case WAFER__CAUSE__CONFIG:
+    case WAFER__CAUSE__COMPILE:
+    case WAFER__CAUSE__UNSUPPORTED_OPERATOR:
+    case WAFER__CAUSE__NOTHING_TO_DO: return check_pattern("errors", error->pattern, 0, diag);
+    default:
+        return diag_fail(diag, -EINVAL,
+                         "errors: the cause must be NAN_LOSS, CONFIG, COMPILE, "
+                         "UNSUPPORTED_OPERATOR or NOTHING_TO_DO");
+    }
+}
+
+int framework_check(const Wafer__Framework *rules, struct diag *diag)
+{
+    if (strcmp(rules->apiversion, "wafer/v1") != 0 || strcmp(rules->kind, "Framework") != 0)
+        return diag_fail(diag, -EINVAL, "apiVersion must be wafer/v1, and kind must be Framework");
+    if (!job_name_is_valid(rules->name))
+        return diag_fail(diag, -EINVAL, "name: use only letters, digits, . _ and -");
+    int r = check_pattern("loaded", rules->loaded, 1, diag);
+    if (r == 0)
+        r = check_pattern("optimizer_step", rules->optimizer_step, 1, diag);
+    for (size_t i = 0; r == 0 && i < rules->n_progress; i++)
+        r = check_pattern("progress", rules->progress[i]->pattern, rules->progress[i]->n_groups,
+                          diag);
+    for (size_t i = 0; r == 0 && i < rules->n_errors; i++)
+        r = check_error(rules->errors[i], diag);
+    return r;
+}
+
+const char *framework_output_dir(const Wafer__Program *program)
+{
+    const Wafer__Framework *rules = program->framework_rules;
+    char *const *words = program->script ? program->args : program->command;
+    size_t count = program->script ? program->n_args : program->n_command;
+
+    for (size_t at = count; rules && at-- > 0;) {
+        for (size_t i = 0; i < rules->n_output_options; i++) {
+            size_t length = strlen(rules->output_options[i]);
+            if (strncmp(words[at], rules->output_options[i], length) != 0)
+                continue;
+            if (words[at][length] == '=')
+                return words[at] + length + 1;
+            if (!words[at][length] && at + 1 < count)
+                return words[at + 1];
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,18 @@
+/* framework — checks a framework file, and finds the output directory in a job's command. */
+#ifndef WAFERD_MODEL_FRAMEWORK_H
+#define WAFERD_MODEL_FRAMEWORK_H
+
+#include "base/diag.h"
+#include "job.pb-c.h"
+
+enum { PATTERN_GROUPS_MAX = 9 };
+
+/* Compiles the user's patterns, which can take any amount of memory. Only the user's own processes
+ * call this: the client and the supervisor. */
+int framework_check(const Wafer__Framework *rules, struct diag *diag);
+
+/* The value of the last output option of the program's framework, in the form `--name VALUE` or
+ * `--name=VALUE`. NULL if there is none. The result is borrowed. */
+const char *framework_output_dir(const Wafer__Program *program);
+
+#endif
