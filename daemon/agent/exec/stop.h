@@ -1,8 +1,8 @@
-/* stop — delivers the stop signal to the trainer, also if a shell has started it.
+/* stop — delivers the stop signal to the trainer, also behind shells and other wrappers.
  *
- * The signal goes to each rank's main process. It goes on to the processes that a signalled shell
- * leaves behind, or that it is still waiting for after a few seconds. The workers of a trainer, and
- * filters such as tee, are spared. */
+ * The signal goes to each rank's main process. It goes on to every process whose parent ends during
+ * the stop, at any depth. After a few seconds, it also goes to the command that a shell is still
+ * waiting for. The workers of a running trainer, and filters such as tee, are spared. */
 #ifndef WAFERD_EXEC_STOP_H
 #define WAFERD_EXEC_STOP_H
 
@@ -12,10 +12,9 @@
 struct stop { /* zeroed: no signal was sent */
     int signal;
     int64_t sent_us;
-    struct process *processes; /* all of the job at that time, parents first */
-    bool *is_signalled;
+    struct stop_process *processes; /* all of the job at that time, parents first */
     size_t count;
-    bool has_handler; /* a signalled process other than a rank catches it */
+    bool has_handler; /* a signalled command of a rank catches it */
     bool has_victim;  /* ... or does not */
 };
 
