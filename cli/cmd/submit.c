@@ -20,6 +20,7 @@
 #include "cli/options/run.h"
 #include "cli/personal/session.h"
 #include "cli/spec/approved_code.h"
+#include "cli/spec/launcher.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/snapshot.h"
@@ -29,6 +30,7 @@
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
 #include "gpu/devices.h"
+#include "gpu/vendor.h"
 #include "model/job.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -144,8 +146,17 @@ static void warn_of_program(const struct command *command, struct connection *co
     if (command->address->level == LEVEL_PERSONAL && personal_init(&personal))
         session_warn_of_groups(command, personal.state_dir);
     vault_outputs_warn_of_dependency(command, connection, spec);
-    /* An attached command prints the job's own warning. */
-    for (size_t i = 0; !is_attached(command) && i < spec->program->n_env; i++)
+    bool shares_hosts = !program_whole_nodes(spec);
+    if (shares_hosts)
+        launcher_warn_of_gpus(command, spec->program);
+    if (is_attached(command)) /* it prints the job's own warnings */
+        return;
+    if (shares_hosts && devices_are_overridden(spec->program, ""))
+        message_note(command,
+                     "warning: the command sets %s itself, so it may use the GPU of another job; "
+                     "remove the assignment",
+                     gpu_vendor.variable);
+    for (size_t i = 0; i < spec->program->n_env; i++)
         if (devices_is_variable(spec->program->env[i]->key))
             message_note(command,
                          "warning: a job that is given GPUs ignores your %s; request them with "

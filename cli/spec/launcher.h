@@ -5,8 +5,10 @@
 #include "cli/options/command.h"
 #include "job.pb-c.h"
 
-/* For a program with several ranks and no program.launch: start a known launcher once on each
- * host, and warn if a shell will run several times. */
+/* For a program without program.launch: start a known launcher once on each host, and warn if a
+ * shell will run several times. */
 void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec);
+/* Warn of a launcher's option that selects GPUs by their index on the host. */
+void launcher_warn_of_gpus(const struct command *command, const Wafer__Program *program);
 
 #endif

@@ -32,24 +32,6 @@ bool gpu_variables_drop(const Wafer__RunLaunch *launch, const char *entry)
     return assigned && *assigned;
 }
 
-/* Whether `text` assigns a literal list other than `held`, outside a comment. A list that is
- * computed, as from $LOCAL_RANK, may be right. */
-static bool assigns_other_list(const char *text, const char *held)
-{
-    owned(free) char *key = text_format("%s=", gpu_vendor.variable);
-
-    for (const char *found = text; (found = strstr(found, key)); found++) {
-        const char *line = memrchr(text, '\n', (size_t)(found - text));
-        const char *value = found + strlen(key);
-        line = line ? line + 1 : text;
-        value += strspn(value, "\"'");
-        owned(free) char *list = text_copy_length(value, strcspn(value, "\"'; \t\r\n"));
-        if (line[strspn(line, " \t")] != '#' && devices_are_valid(list) && strcmp(list, held) != 0)
-            return true;
-    }
-    return false;
-}
-
 /* Whether `text` has Docker's option for all GPUs of the host, outside a comment. */
 static bool requests_all_gpus(const char *text)
 {
@@ -116,15 +98,12 @@ void gpu_variables_warn(const struct attempt *attempt, const struct strings *exp
     owned(free) char *held = gpus_visible(launch, 0, launch->n_systems);
     owned(free) char *holds = *held ? text_format("GPU %s", held) : text_copy("no GPU");
     const char *chosen = program_variable(program, name);
-    bool overrides = program->script && assigns_other_list(program->script, held);
 
-    for (size_t i = 0; i < program->n_command; i++)
-        overrides |= assigns_other_list(program->command[i], held);
     warn_of_docker(program, holds, job_log);
     warn_of_uuids(launch, held, job_log);
     if (!chosen && *held) /* a shell's value says nothing about a job without GPUs */
         chosen = environment_get(exported, name);
-    if (overrides)
+    if (devices_are_overridden(program, held))
         job_log_warn(job_log,
                      "the command sets %s itself, but the job holds %s, so it may use the GPU of "
                      "another job; remove the assignment",

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "gpu/vendor.h"
 
 const char *const device_variables[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
                                          "ZE_AFFINITY_MASK", NULL };
@@ -62,4 +63,30 @@ bool devices_include(const char *list, const Wafer__Gpu *gpu)
                 : *each && strncmp(gpu->uuid, each, strlen(each)) == 0)
             return true;
     return false;
+}
+
+/* Whether `text` assigns a literal list other than `held`, outside a comment. A list that is
+ * computed, as from $LOCAL_RANK, may be right. */
+static bool assigns_other_list(const char *text, const char *held)
+{
+    owned(free) char *key = text_format("%s=", gpu_vendor.variable);
+
+    for (const char *found = text; (found = strstr(found, key)); found++) {
+        const char *line = memrchr(text, '\n', (size_t)(found - text));
+        const char *value = found + strlen(key);
+        line = line ? line + 1 : text;
+        value += strspn(value, "\"'");
+        owned(free) char *list = text_copy_length(value, strcspn(value, "\"'; \t\r\n"));
+        if (line[strspn(line, " \t")] != '#' && devices_are_valid(list) && strcmp(list, held) != 0)
+            return true;
+    }
+    return false;
+}
+
+bool devices_are_overridden(const Wafer__Program *program, const char *held)
+{
+    for (size_t i = 0; i < program->n_command; i++)
+        if (assigns_other_list(program->command[i], held))
+            return true;
+    return program->script && assigns_other_list(program->script, held);
 }

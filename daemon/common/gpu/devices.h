@@ -17,5 +17,7 @@ bool devices_are_valid(const char *list);
 uint32_t devices_count(const char *list);
 /* Whether `list` names the GPU, by index or by the beginning of its UUID. */
 bool devices_include(const char *list, const Wafer__Gpu *gpu);
+/* Whether the command or the script assigns a literal list of GPUs other than `held`. */
+bool devices_are_overridden(const Wafer__Program *program, const char *held);
 
 #endif
