@@ -39,10 +39,12 @@ dist_quickstart_DATA = \
 
 programexamplesdir = $(examplesdir)/programs
 dist_programexamples_DATA = \
+  examples/programs/cerebras.yaml \
   examples/programs/charlm.c \
   examples/programs/ddp.yaml \
   examples/programs/hf.yaml \
   examples/programs/lightning.yaml \
+  examples/programs/train_cerebras.py \
   examples/programs/train_ddp.py \
   examples/programs/train_hf.py \
   examples/programs/train_lightning.py
