@@ -20,6 +20,9 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the lint and the compatibility tests need earlier releases
+      - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
