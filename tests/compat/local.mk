@@ -15,4 +15,7 @@ dist_check_SCRIPTS += tests/compat/upgrade_0.5.0.sh tests/compat/programs_0.5.0.
   tests/compat/pilots.sh tests/compat/releases_0.5.0.sh
 EXTRA_DIST += tests/compat/0.5.0.tar.gz tests/compat/0.5.0-programs.tar.gz tests/compat/0.5.0-hosts.tar.gz \
   tests/compat/0.5.0-pilots.tar.gz tests/compat/hosts_lib.sh tests/compat/record_hosts.sh tests/compat/record_pilots.sh
+dist_check_SCRIPTS += tests/compat/upgrade_0.6.0.sh tests/compat/programs_0.6.0.sh tests/compat/in_place.sh
+EXTRA_DIST += tests/compat/0.6.0.tar.gz tests/compat/0.6.0-programs.tar.gz tests/compat/0.6.0-in-place.tar.gz \
+  tests/compat/record_in_place.sh
 EXTRA_DIST += tests/compat/previous_tests.sh tests/compat/previous_tests.known
