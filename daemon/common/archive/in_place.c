@@ -21,7 +21,10 @@
 #define TEMPORARY   ".waferd-copy"
 #define SLICE_BYTES (UINT64_C(64) << 20)
 #define ESSENTIAL   UINT64_C(1) /* the lowest bit of a path's hash in the index */
+#define FILE_NEWER  (1U << 26)  /* it shares an entry, and has changed since the checkpoint */
 enum { ENTRIES_MAX = 256, DEPTH_MAX = 8 };
+
+/* Records store the results of the next four functions, so those must never change. */
 
 /* The hash of at most `depth` components of the path. */
 static uint64_t key_of(const char *path, uint32_t depth)
@@ -72,13 +75,24 @@ bool in_place_lists(const struct file_index *index, const struct indexed_file *f
            (file->flags & IN_TREE && !index_find(index, file->path, PART_OF_SAVE));
 }
 
+bool index_is_in_model(const struct file_index *index, const struct indexed_file *file)
+{
+    const Wafer__IndexedSave *save = index->header->save;
+    const char *model = index->header->result ?: "";
+
+    /* A save may have several parts, such as model-10.pt and opt-10.pt. */
+    if (save && file->flags & PART_OF_SAVE && strcmp(model, save->path) == 0)
+        return true;
+    return (!*model || path_is_within(file->path, model)) && !is_log(file->path);
+}
+
 bool in_place_is_essential(const struct file_index *index, const struct indexed_file *file)
 {
-    const Wafer__IndexHeader *header = index->header;
-    const char *model = header->succeeded ? header->result ?: "" : header->save ? NULL : "";
-
-    return file->flags & PART_OF_SAVE ||
-           (model && (!*model || path_is_within(file->path, model)) && !is_log(file->path));
+    if (file->flags & PART_OF_SAVE)
+        return true;
+    if (index->header->succeeded)
+        return index_is_in_model(index, file);
+    return !index->header->save && !is_log(file->path);
 }
 
 /* False if the index needs too many entries at this depth. */
@@ -108,6 +122,44 @@ static bool fill_index(const struct file_index *index, Wafer__Originals *origina
     return fits;
 }
 
+static void make_index(const struct file_index *index, Wafer__Originals *originals)
+{
+    originals->index = memory_resize(NULL, ENTRIES_MAX, 2 * sizeof(uint64_t));
+    for (uint32_t depth = DEPTH_MAX; !fill_index(index, originals); depth--)
+        SET(originals, depth, depth);
+}
+
+/* Whether `top` is essential, or a directory with an essential file. */
+static bool holds_essential(const struct file_index *index, const struct indexed_file *top)
+{
+    for (const struct indexed_file *file = top;
+         file < index->files + index->count && path_is_within(file->path, top->path); file++)
+        if (in_place_lists(index, file) && in_place_is_essential(index, file))
+            return true;
+    return false;
+}
+
+/* Add what a reader needs to tell apart the files that share an entry. */
+static void refine_index(const struct file_index *index, Wafer__Originals *originals)
+{
+    owned(index_done) struct file_index essential = { .header = MESSAGE_COPY(index->header) };
+    Wafer__Originals second = WAFER__ORIGINALS__INIT;
+
+    index_foreach (index, file) {
+        if (!in_place_lists(index, file))
+            continue;
+        if (file->changed_ns > originals->until_ns)
+            SET(originals, until_ns, file->changed_ns);
+        if (holds_essential(index, file))
+            index_add(&essential, file);
+    }
+    make_index(&essential, &second);
+    originals->essential_index = second.index;
+    originals->n_essential_index = second.n_index;
+    if (second.has_depth)
+        SET(originals, essential_depth, second.depth);
+}
+
 Wafer__Originals *in_place_describe(const struct file_index *index)
 {
     const Wafer__IndexHeader *header = index->header;
@@ -115,9 +167,9 @@ Wafer__Originals *in_place_describe(const struct file_index *index)
     Wafer__Originals *originals = message_create(&wafer__originals__descriptor);
 
     originals->directory = text_copy(header->directory);
-    originals->index = memory_resize(NULL, ENTRIES_MAX, 2 * sizeof(uint64_t));
-    for (uint32_t depth = DEPTH_MAX; !fill_index(index, originals); depth--)
-        SET(originals, depth, depth);
+    make_index(index, originals);
+    if (originals->has_depth)
+        refine_index(index, originals);
     SET(originals, since_ns, header->since_ns);
     SET(originals, is_result, header->succeeded);
     if (header->has_highest_step)
@@ -147,12 +199,14 @@ void in_place_note_paths(const struct file_index *index)
 
 struct entry {
     uint64_t wanted, found; /* sums of version_of() */
+    uint64_t newer;         /* the part of `found` that has FILE_NEWER */
     bool is_essential, is_seen;
 };
 
 struct walk {
     const Wafer__Originals *originals;
     struct map entries;
+    size_t older_count; /* of the files without FILE_NEWER */
     struct file_index *files;
     struct diag *diag;
     char path[INDEX_PATH_BYTES + NAME_MAX + 2];
@@ -172,7 +226,7 @@ static int walk_entry(struct walk *walk, int directory, const char *name, uint32
 {
     struct entry *entry = map_get(&walk->entries, entry_key(walk->path, depth_of(walk->originals)));
     bool is_listed = depth <= depth_of(walk->originals);
-    size_t count = walk->files->count;
+    size_t count = walk->files->count, older_count = walk->older_count;
     struct stat status;
 
     if (!entry || strlen(walk->path) > INDEX_PATH_BYTES ||
@@ -198,6 +252,13 @@ static int walk_entry(struct walk *walk, int directory, const char *name, uint32
                                  .bytes = S_ISREG(status.st_mode) ? (uint64_t)status.st_size : 0,
                                  .modified_ns = timespec_ns(status.st_mtim),
                                  .changed_ns = timespec_ns(status.st_ctim) };
+    bool is_newer = walk->originals->has_until_ns && file.changed_ns > walk->originals->until_ns;
+    if (is_newer && !is_listed && walk->older_count == older_count) {
+        file.flags |= FILE_NEWER;
+        entry->newer += version_of(&file);
+    } else {
+        walk->older_count++;
+    }
     entry->found += version_of(&file);
     entry->is_seen = true;
     index_add(walk->files, &file);
@@ -230,9 +291,16 @@ static const struct entry *entry_of(const struct walk *walk, const char *path)
     return map_get(&walk->entries, entry_key(path, depth_of(walk->originals)));
 }
 
+/* Files may have been added below it. */
+static bool is_intact(const struct entry *entry)
+{
+    return entry->is_seen &&
+           (entry->found == entry->wanted || entry->found - entry->newer == entry->wanted);
+}
+
 static bool is_damaged(const struct entry *entry)
 {
-    return entry && entry->is_essential && (!entry->is_seen || entry->found != entry->wanted);
+    return entry && entry->is_essential && !is_intact(entry);
 }
 
 /* Below the index's depth, an entry covers many files. The one that changed last is named then. */
@@ -258,21 +326,36 @@ static int name_damage(const struct walk *walk)
                          : " or a file near it");
 }
 
+/* The flags of a file whose entry has another sum than the index says. 0 drops an added file. */
+static uint32_t flags_in_changed_entry(const struct walk *walk, const struct indexed_file *file)
+{
+    const Wafer__Originals *originals = walk->originals;
+    bool shares_entry = key_of(file->path, depth_of(originals)) != key_of(file->path, UINT32_MAX);
+    bool is_older = originals->has_until_ns && shares_entry && !(file->flags & FILE_NEWER);
+
+    if (is_intact(entry_of(walk, file->path)))
+        return file->flags & FILE_NEWER ? 0 : file->flags;
+    /* Before the program's end, an older file may be part of a save that was unfinished. */
+    return is_older && originals->is_result ? file->flags : file->flags | FILE_CHANGED;
+}
+
 static int compare_entries(const struct walk *walk, struct in_place *found)
 {
     size_t cursor = 0;
 
     index_foreach (&found->files, file) {
         const struct entry *entry = entry_of(walk, file->path);
-        file->flags |= entry->found == entry->wanted ? 0 : FILE_CHANGED;
+        if (entry->found != entry->wanted)
+            file->flags = flags_in_changed_entry(walk, file);
+        file->flags &= ~FILE_NEWER;
     }
-    for (const struct entry *entry; (entry = map_next(&walk->entries, &cursor));) {
-        if (is_damaged(entry))
-            return name_damage(walk);
-        found->lost_count += !entry->is_seen || entry->found != entry->wanted;
-    }
+    index_sort(&found->files);
     found->is_usable = true;
-    return 0;
+    for (const struct entry *entry; (entry = map_next(&walk->entries, &cursor));) {
+        found->is_usable &= !is_damaged(entry);
+        found->lost_count += !is_intact(entry);
+    }
+    return found->is_usable ? 0 : name_damage(walk);
 }
 
 char *in_place_lost_text(const struct in_place *found)
@@ -292,11 +375,11 @@ void in_place_donep(struct in_place *found)
     index_donep(&found->files);
 }
 
-int in_place_scan(const Wafer__Originals *originals, struct in_place *ret, struct diag *diag)
+static int scan_index(const Wafer__Originals *originals, struct in_place *ret, struct diag *diag)
 {
     owned(free) struct entry *entries = memory_new((originals->n_index + 1) * sizeof(*entries));
     struct in_place found = { .lost_count = 0 };
-    struct walk walk = { originals, MAP_EMPTY, &found.files, diag, "" };
+    struct walk walk = { originals, MAP_EMPTY, 0, &found.files, diag, "" };
 
     for (size_t i = 0; i + 1 < originals->n_index; i += 2) {
         entries[i] = (struct entry){ .wanted = originals->index[i + 1],
@@ -317,12 +400,78 @@ int in_place_scan(const Wafer__Originals *originals, struct in_place *ret, struc
     return r;
 }
 
+/* The first index has a changed entry that covers essential files. The second tells whether one of
+ * those is the cause. */
+static int scan_essential(const Wafer__Originals *originals, struct in_place *found,
+                          struct diag *diag)
+{
+    owned(in_place_done) struct in_place essential = { .lost_count = 0 };
+    Wafer__Originals second = *originals;
+
+    second.index = originals->essential_index;
+    second.n_index = originals->n_essential_index;
+    second.has_depth = originals->has_essential_depth;
+    second.depth = originals->essential_depth;
+    if (scan_index(&second, &essential, diag) < 0)
+        return -ESTALE;
+    index_foreach (&found->files, file)
+        if (index_find(&essential.files, file->path, IN_TREE))
+            file->flags = 0;
+    index_foreach (&essential.files, file)
+        index_add(&found->files, file);
+    index_sort(&found->files);
+    found->is_usable = true;
+    return 0;
+}
+
+int in_place_scan(const Wafer__Originals *originals, struct in_place *ret, struct diag *diag)
+{
+    int r = scan_index(originals, ret, diag);
+    bool differs = r == -ESTALE && ret->lost_count; /* NFS returns that error too */
+
+    return differs && originals->n_essential_index ? scan_essential(originals, ret, diag) : r;
+}
+
 const char *in_place_path(const struct file_index *files, uint64_t hash)
 {
     index_foreach (files, file)
         if (key_of(file->path, UINT32_MAX) == hash)
             return file->path;
     return NULL;
+}
+
+/* ---- syncing ---- */
+
+/* Some file systems cannot sync a directory. */
+static int sync_path(int root, const char *path, bool waits)
+{
+    owned(fd_close) int fd = openat(root, path, READ_FLAGS);
+
+    if (fd < 0)
+        return errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
+    if (!waits)
+        sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    return waits && fsync(fd) < 0 && errno != EINVAL ? -errno : 0;
+}
+
+/* All writes are started first, so that many small files share one commit of the journal. */
+int in_place_sync(const char *directory, const struct file_index *files,
+                  const atomic_bool *is_ended)
+{
+    owned(fd_close) int root = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+    if (root < 0)
+        return -errno;
+    for (int waits = 0; waits <= 1; waits++)
+        index_foreach (files, file) {
+            if (is_ended && *is_ended)
+                return -ECANCELED;
+            int r = file->target ? 0 : sync_path(root, file->path, waits);
+            if (r < 0)
+                return r;
+        }
+    sync_path(root, "..", true); /* the user may lack the right to read it */
+    return sync_path(root, ".", true);
 }
 
 /* ---- copying ---- */

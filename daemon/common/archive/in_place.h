@@ -7,6 +7,9 @@
  * The essential files are those of the save, and of the model if the checkpoint is a result. If it
  * is not known which files those are, all but the logs are essential. The others may have changed.
  *
+ * An index has at most 256 entries. With more files, one entry covers all that are below a
+ * directory, and a second index lists only the essential files.
+ *
  * Errors  0, or a negative errno with the reason in `diag` */
 #ifndef WAFERD_ARCHIVE_IN_PLACE_H
 #define WAFERD_ARCHIVE_IN_PLACE_H
@@ -21,6 +24,8 @@
 /* Whether this entry of `index` must be in the directory for the checkpoint to be whole. */
 bool in_place_lists(const struct file_index *index, const struct indexed_file *file);
 bool in_place_is_essential(const struct file_index *index, const struct indexed_file *file);
+/* Whether the file is part of the final model. `index` is a result. */
+bool index_is_in_model(const struct file_index *index, const struct indexed_file *file);
 /* The caller frees the result. */
 Wafer__Originals *in_place_describe(const struct file_index *index);
 /* Leave the essential paths with the directory, so that a scan can name a file that is missing. */
@@ -40,6 +45,11 @@ char *in_place_lost_text(const struct in_place *found);
 int in_place_scan(const Wafer__Originals *originals, struct in_place *ret, struct diag *diag);
 /* The path in `files` that has this hash from Wafer__Originals, or NULL. */
 const char *in_place_path(const struct file_index *files, uint64_t hash);
+
+/* Write these files and their directories to the disk. A missing file is skipped. `is_ended` is as
+ * below. Returns 0 or a negative errno. */
+int in_place_sync(const char *directory, const struct file_index *files,
+                  const atomic_bool *is_ended);
 
 struct in_place_copy {
     const char *to;              /* a directory; a file that it has already stays */

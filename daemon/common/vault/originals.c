@@ -57,9 +57,11 @@ bool originals_have_save(const Wafer__Originals *originals)
 {
     owned(in_place_done) struct in_place found = { .lost_count = 0 };
     struct diag diag;
+    bool needs_all = originals->is_result || !originals->save;
 
-    return in_place_scan(originals, &found, &diag) == 0 &&
-           (!found.lost_count || (originals->save && !originals->is_result));
+    if (in_place_scan(originals, &found, &diag) < 0 || (needs_all && found.lost_count))
+        return false;
+    return in_place_sync(originals->directory, &found.files, NULL) == 0;
 }
 
 static void compare_files(const struct file_index *index, struct originals_check *check)

@@ -19,7 +19,8 @@ struct originals_check {
 int vault_check_originals(struct vault *vault, const Wafer__CheckpointState *checkpoint,
                           struct originals_check *ret, struct diag *diag);
 /* Whether this host has the save of a checkpoint in place. For a result, or without a save, it must
- * have all files, because the model's files are only a guess. */
+ * have all files, because the model's files are only a guess. It syncs them, because
+ * their backup may be deleted next. */
 bool originals_have_save(const Wafer__Originals *originals);
 /* False for a directory in memory, unless the vault is on the same file system. */
 bool originals_will_last(const char *directory, uint64_t vault_device);

@@ -29,7 +29,7 @@ typedef Wafer__CheckpointState State;
  * it goes on from an older one after so many tries: a cause that may pass may also stay. */
 #define AGAIN_FIRST_US (10 * SECOND_US)
 #define AGAIN_MAX_US   (600 * SECOND_US)
-enum { TRIES_AWAITED = 6, ORIGINALS_BYTES_MAX = 10000 };
+enum { TRIES_AWAITED = 6, ORIGINALS_BYTES_MAX = 14000 };
 #define BYTES_MASK (INT64_MAX >> 12) /* sums of what agents report cannot overflow */
 
 static struct checkpoint *of_link(struct list *link)
