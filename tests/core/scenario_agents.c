@@ -212,6 +212,9 @@ static void on_progress(struct scenario *scenario)
     progress.phase = WAFER__JOB__PHASE__EXECUTE;
     progress.step = value(scenario, "step", 0);
     progress.has_finished = progress.finished = value(scenario, "finished", 0) != 0;
+    progress.has_last_backup = progress.finished;
+    progress.last_backup = value(scenario, "stalled", 0) ? WAFER__JOB__LAST_BACKUP__STALLED
+                                                         : WAFER__JOB__LAST_BACKUP__IN_PROGRESS;
     progress.has_eta_us = word(scenario, "eta", NULL) != NULL;
     progress.eta_us = progress.has_eta_us ? parse_time(word(scenario, "eta", NULL)) : 0;
     if (word(scenario, "load", NULL)) {

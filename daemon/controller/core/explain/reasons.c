@@ -51,6 +51,11 @@ static bool has_open_dependency(const struct pending *pending)
     return pending->job->state.n_after && dependency_open(pending->job);
 }
 
+static bool dependency_wait_is_brief(const struct pending *pending)
+{
+    return dependencies_end_soon(pending->core, pending->job);
+}
+
 static char *dependency_detail(const struct pending *pending, uint64_t *ret_blocker)
 {
     const Wafer__DependencyState *open = dependency_open(pending->job);
@@ -106,11 +111,12 @@ static bool awaits_checkpoint(const struct pending *pending)
     return awaits_own_checkpoint(pending) || storing_blocker(pending->core, pending->job);
 }
 
-/* A job that waits for the backup of its output directory keeps its place in the queue. */
+/* A job that waits for the backup of its output directory keeps its place, unless that stalls. */
 static bool checkpoint_wait_is_brief(const struct pending *pending)
 {
-    return !awaits_own_checkpoint(pending) ||
-           pending->core->now_us < schedule_keeps_place_us(pending->job);
+    if (awaits_own_checkpoint(pending))
+        return pending->core->now_us < schedule_keeps_place_us(pending->job);
+    return storing_ends_soon(pending->core, storing_blocker(pending->core, pending->job));
 }
 
 static char *checkpoint_detail(const struct pending *pending, uint64_t *ret_blocker)
@@ -182,15 +188,20 @@ bool schedule_is_put_off(const struct core *core, const struct job *job)
 {
     const struct pending pending = { .core = core, .job = job };
 
-    return awaits_checkpoint(&pending) || waits_after_failure(&pending);
+    return has_open_dependency(&pending) || awaits_checkpoint(&pending) ||
+           waits_after_failure(&pending);
 }
 
 bool schedule_keeps_place(const struct core *core, const struct job *job)
 {
     const struct pending pending = { .core = core, .job = job };
 
+    if (!dependency_wait_is_brief(&pending))
+        return false;
     if (awaits_own_checkpoint(&pending))
         return checkpoint_wait_is_brief(&pending);
+    if (awaits_checkpoint(&pending) && !checkpoint_wait_is_brief(&pending))
+        return false;
     return !waits_after_failure(&pending) || retry_wait_is_brief(&pending);
 }
 
@@ -463,6 +474,7 @@ static const struct reason reasons[] = {
       .no_estimate = never },
     { .code = REASON(Dependency),
       .is_obstacle = has_open_dependency,
+      .is_brief = dependency_wait_is_brief,
       .wait_list = WAIT_DORMANT,
       .detail = dependency_detail,
       .checklist = dependency_line,

@@ -364,6 +364,8 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
         view->detail = fencing_text(core, job);
     if (!view->detail && job_has_systems(job))
         view->detail = host_silence_text(core, gang_leader(core, job));
+    if (job_last_backup(core, job))
+        SET(view, last_backup, job_last_backup(core, job));
     if (!view->detail && job_is_storing(job))
         view->detail = text_format("the program has finished and its systems are free; %s",
                                    state->detail ? state->detail : "its files are being backed up");

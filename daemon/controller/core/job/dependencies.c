@@ -5,6 +5,8 @@
 
 #include "base/memory.h"
 #include "core/job/attempts.h"
+#include "core/job/storing.h"
+#include "core/placement/schedule.h"
 #include "core/state/state.h"
 #include "batch/batch_script.h"
 
@@ -167,6 +169,48 @@ struct job **dependents_of(const struct core *core, uint64_t id, size_t *ret_cou
         }
     *ret_count = count;
     return jobs;
+}
+
+bool job_is_awaited(const struct core *core, const struct job *job)
+{
+    if (map_get(&core->dependents, slot_of(job->state.id, false)))
+        return true;
+    return job->array && map_get(&core->dependents, slot_of(job->array->id, true)) &&
+           outcomes_left(core, job->array->id) != BIT(NOT_STARTED);
+}
+
+static bool is_met_soon(const struct core *core, const Wafer__DependencyState *open)
+{
+    if (!open->array)
+        return open->kind != AFTERNOTOK && storing_ends_soon(core, core_job(core, open->job));
+    const struct array *array = map_get(&core->arrays, open->job);
+    if (!array)
+        return false;
+    list_foreach (&array->elements, link) {
+        const struct job *task = CONTAINER_OF(link, struct job, array_link);
+        if (!job_state_is_terminal(task->state.state) && !storing_ends_soon(core, task))
+            return false;
+    }
+    return true;
+}
+
+bool dependencies_end_soon(const struct core *core, const struct job *job)
+{
+    bool needs_alternative = false, has_alternative = false;
+
+    for (size_t i = 0; i < job->state.n_after; i++) {
+        const Wafer__DependencyState *each = job->state.after[i];
+        if (each->status != WAITING)
+            continue;
+        if (each->delay_us || list_is_empty(&core->storing))
+            return false;
+        bool is_soon = is_met_soon(core, each);
+        if (!is_soon && !each->any)
+            return false;
+        needs_alternative |= each->any;
+        has_alternative |= each->any && is_soon;
+    }
+    return has_alternative || !needs_alternative;
 }
 
 static void add_news(struct core *core, uint64_t slot, enum outcome outcome)
@@ -384,6 +428,18 @@ struct listeners {
     size_t count, capacity;
 };
 
+/* The last running task of an array may end before the backup of an earlier task does. */
+static void queue_for_last_backups(struct core *core, const struct dependents *dependents)
+{
+    if (list_is_empty(&core->storing) || !(dependents->left & BIT(STARTED)))
+        return;
+    list_foreach (&dependents->waiting, link) {
+        struct job *job = CONTAINER_OF(link, struct dependency, link)->job;
+        if (dependencies_end_soon(core, job))
+            schedule_review(core, job);
+    }
+}
+
 /* An array that is cancelled ends in one step, and another may wait for it: they are gone through
  * once, and not for each element. Nor are they when one more element starts, or ends like others:
  * that tells nobody anything. */
@@ -395,8 +451,10 @@ static void gather(struct core *core, const struct news *news, struct listeners 
         return;
     unsigned outcomes = dependents->outcomes, left = dependents->left;
     dependents->outcomes |= BIT(news->outcome);
-    if (!dependents->is_told)
+    if (!dependents->is_told) {
         dependents->left = outcomes_left(core, news->slot >> 1);
+        queue_for_last_backups(core, dependents);
+    }
     dependents->is_told = true;
     bool is_news =
         dependents->has_new || dependents->outcomes != outcomes || dependents->left != left;

@@ -64,6 +64,11 @@ void dependency_take(Wafer__DependencyState *dependency, Wafer__Job__State state
 void dependency_take_array(const struct core *core, Wafer__DependencyState *dependency);
 void dependencies_free(Wafer__DependencyState **states, size_t count);
 
+/* Whether a job waits for this one, or for its array when all tasks of that have started. */
+bool job_is_awaited(const struct core *core, const struct job *job);
+/* Whether the job's open dependencies wait only for last backups that make progress. */
+bool dependencies_end_soon(const struct core *core, const struct job *job);
+
 /* The jobs that wait for the single job `id`, or NULL. The caller frees the array. */
 struct job **dependents_of(const struct core *core, uint64_t id, size_t *ret_count);
 

@@ -79,12 +79,11 @@ void program_reported(struct core *core, struct job *job, const Wafer__Progress 
         job_progress_change(job)->metrics = MESSAGE_COPY(report->metrics);
     }
     replica_reported(core, job, report->endpoint);
+    storing_reported(core, job, report);
     if (core->journal_full)
         return;
     suspects_on_progress(core, job);
     record_warnings(core, job, report);
-    if (report->finished)
-        storing_begin(core, job);
 
     Wafer__JobState next = job->state;
     Wafer__UsedState used = *job_used(&next);

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "core/cluster/hosts.h"
 #include "core/job/attempts_inside.h"
+#include "core/job/dependencies.h"
 #include "core/job/gang.h"
 #include "model/program.h"
 
@@ -40,12 +41,43 @@ bool storing_is_allowed(const struct core *core, const struct job *job)
     return job->spec->message->program && pool && !pool->is_slurm && !gang_has_several(core, job);
 }
 
-void storing_begin(struct core *core, struct job *job)
+static bool is_stalled(const struct core *core, const struct job *job)
+{
+    const struct host *host = gang_leader(core, job);
+
+    return job->state.state == WAFER__JOB__STATE__SUSPENDED || (host && host->lost) ||
+           job_progress(job)->last_backup == WAFER__JOB__LAST_BACKUP__STALLED;
+}
+
+Wafer__Job__LastBackup job_last_backup(const struct core *core, const struct job *job)
+{
+    bool is_reported = job_has_systems(job) && job_progress(job)->last_backup;
+
+    if (!is_reported && !job_is_storing(job))
+        return 0;
+    return is_stalled(core, job) ? WAFER__JOB__LAST_BACKUP__STALLED
+                                 : WAFER__JOB__LAST_BACKUP__IN_PROGRESS;
+}
+
+bool storing_ends_soon(const struct core *core, const struct job *job)
+{
+    return job && job_is_storing(job) && !is_stalled(core, job);
+}
+
+/* The jobs that wait for a backup may be in any pool. */
+static void review_waiting_jobs(struct core *core)
+{
+    for (size_t i = 0; i < core->pool_count; i++)
+        core->pools[i].review_wanted = true;
+    core->pass_wanted = true;
+}
+
+static void give_up_systems(struct core *core, struct job *job)
 {
     Wafer__JobState next = job->state;
     Wafer__UsedState used = *job_used(&next);
 
-    if (!storing_is_allowed(core, job))
+    if (!storing_is_allowed(core, job) || (job_is_awaited(core, job) && !is_stalled(core, job)))
         return;
     for (size_t i = 0; i < next.n_systems; i++)
         if (core_system(core, next.systems[i])->storing)
@@ -53,6 +85,17 @@ void storing_begin(struct core *core, struct job *job)
     SET(&used, held_us, core->now_us > next.granted_us ? core->now_us - next.granted_us : 0);
     next.used = &used;
     attempt_record_job(core, WAFER__RECORD_KIND__JOB_PROGRESS, &next, NULL, NULL);
+}
+
+void storing_reported(struct core *core, struct job *job, const Wafer__Progress *report)
+{
+    bool ended_soon = storing_ends_soon(core, job);
+
+    job_progress_change(job)->last_backup = report->has_last_backup ? report->last_backup : 0;
+    if (ended_soon != storing_ends_soon(core, job))
+        review_waiting_jobs(core);
+    if (report->finished && !core->journal_full)
+        give_up_systems(core, job);
 }
 
 /* ---- output directories ---- */
@@ -121,6 +164,8 @@ void storing_follow(struct core *core, struct job *job, bool is_storing)
 
     for (size_t i = 0; i < job->state.n_systems; i++)
         core_system(core, job->state.systems[i])->storing = is_storing ? job : NULL;
+    if (is_stalled(core, job) || job_is_awaited(core, job))
+        review_waiting_jobs(core);
     if (!is_storing) {
         list_remove(&progress->storing_link);
         return;

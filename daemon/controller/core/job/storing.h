@@ -5,7 +5,10 @@
  * cost limit applies to it. `system->storing` points to it instead of `system->job`.
  *
  * A system has at most one storing job. The next job that finishes there keeps the system until the
- * earlier backup has ended, so a slow vault delays new jobs and does not fill the host's disk. */
+ * earlier backup has ended, so a slow vault delays new jobs and does not fill the host's disk.
+ *
+ * Giving up the systems changes no order. A job keeps them if other jobs wait for its end. A job
+ * that begins to wait later keeps its place in the queue. Both rules end if the backup stalls. */
 #ifndef WAFERD_CORE_JOB_STORING_H
 #define WAFERD_CORE_JOB_STORING_H
 
@@ -20,8 +23,12 @@ int64_t job_held_until_us(const struct job *job, int64_t until_us);
 
 /* Whether the job's attempt may give up its systems once its program has finished. */
 bool storing_is_allowed(const struct core *core, const struct job *job);
-/* The job's host reports that the program has finished. It repeats that every second. */
-void storing_begin(struct core *core, struct job *job);
+/* The job's host repeats this report every second. */
+void storing_reported(struct core *core, struct job *job, const Wafer__Progress *report);
+/* 0 unless the job's program has succeeded, and the job ends with its backup. */
+Wafer__Job__LastBackup job_last_backup(const struct core *core, const struct job *job);
+/* Whether the job is storing, and its backup has not stalled. `job` may be NULL. */
+bool storing_ends_soon(const struct core *core, const struct job *job);
 /* For changes.c: the job is storing from now on, or no longer. */
 void storing_follow(struct core *core, struct job *job, bool is_storing);
 

@@ -84,7 +84,7 @@ struct supply schedule_supply_known(const struct core *core, const struct job *j
  */
 void schedule_start(struct core *core, struct job *job, struct system *const *systems,
                     uint32_t count);
-/* It may not start yet: its newest checkpoint is being read back, or its back-off is not over. */
+/* It may not start yet: it waits for a checkpoint, a dependency or the end of its back-off. */
 bool schedule_is_put_off(const struct core *core, const struct job *job);
 /* One that is put off takes its turn all the same. */
 bool schedule_keeps_place(const struct core *core, const struct job *job);

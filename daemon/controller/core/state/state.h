@@ -186,6 +186,7 @@ struct progress {                 /* live */
     struct list interrupted_link; /* core->interrupted, while spares are for it */
     struct list storing_link;     /* core->storing; this and the next are for job/storing.c */
     uint64_t output_key;
+    Wafer__Job__LastBackup last_backup; /* as in Progress; 0: none */
     struct job *job;
     uint64_t listed;    /* the last report that listed it, as core->report_count counts them */
     uint32_t slow_left; /* the last system that it left for being slow; 0: none */
