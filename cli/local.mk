@@ -7,6 +7,7 @@ libcli_a_SOURCES = \
   cli/client/follow.c cli/client/follow.h \
   cli/client/helper.c cli/client/helper.h \
   cli/client/job_names.c cli/client/job_names.h \
+  cli/client/last_backup.c cli/client/last_backup.h \
   cli/client/list_pages.c cli/client/list_pages.h \
   cli/client/list_poll.c cli/client/list_poll.h \
   cli/client/list_watch.c cli/client/list_watch.h \
@@ -61,6 +62,7 @@ libcli_a_SOURCES = \
   cli/cmd/serve_load.c \
   cli/cmd/serve_plan.c \
   cli/cmd/show.c \
+  cli/cmd/in_place/comparison.c cli/cmd/in_place/comparison.h cli/cmd/in_place/store.c \
   cli/cmd/submit.c cli/cmd/submit.h \
   cli/cmd/system.c \
   cli/cmd/token.c \

@@ -474,6 +474,10 @@ const struct verb verbs[] = {
       "CKPT is JOB@STEP, or a job for its newest checkpoint. DIR gets a program's original\n"
       "files, or the shards and manifest.json of a modelled workload. See wafer-ckpt(1).\n",
       run_ckpt_export },
+    { "ckpt", "store", "CKPT", 1, 1, FLAG_LIST(FLAG_QUEUE), "back up a checkpoint that is in place",
+      "CKPT is JOB@STEP, or a job for its newest checkpoint. A new job copies the files to\n"
+      "the vault. Its checkpoint can be pinned, registered and served.\n",
+      run_ckpt_store },
     { "ckpt", "announce", "PATH", 1, 1, FLAG_LIST(FLAG_STEP),
       "store a checkpoint, from inside a running program",
       "PATH is a file or directory. The command returns once the program may overwrite it.\n",

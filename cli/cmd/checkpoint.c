@@ -7,6 +7,7 @@
 #include "cli/client/connection.h"
 #include "cli/client/list_poll.h"
 #include "cli/client/targets.h"
+#include "cli/cmd/in_place/comparison.h"
 #include "cli/cmd/list.h"
 #include "cli/options/run.h"
 #include "cli/text/table.h"
@@ -15,6 +16,7 @@
 #include "cli/view/output.h"
 #include "cli/view/page.h"
 #include "model/message.h"
+#include "model/unstored.h"
 
 /* ---- how checkpoints are shown -------------------------------------------------------------- */
 
@@ -24,7 +26,7 @@ static const char *state_name(const Wafer__Checkpoint *checkpoint)
         &wafer__checkpoint__state__descriptor, (int)checkpoint->state);
 
     if (checkpoint->directory)
-        return "in place";
+        return in_place_state(checkpoint);
     return checkpoint->has_state && value ? value->name : NULL;
 }
 
@@ -102,8 +104,11 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
         { "DETAIL", 32, 0, false },
     };
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
+    owned(comparison_done) struct comparison comparison = { .command = command };
     int64_t bytes = 0;
 
+    for (size_t i = 0; i < list->n_in_place; i++)
+        comparison_check(&comparison, list->in_place[i]);
     for (size_t i = 0, other = 0; i < list->n_items || other < list->n_in_place;) {
         bool is_stored = other == list->n_in_place ||
                          (i < list->n_items && list->items[i]->step <= list->in_place[other]->step);
@@ -299,6 +304,9 @@ static int each_checkpoint(const struct command *command, Wafer__Request *reques
 static void print_whole(const struct command *command, const Wafer__Checkpoint *checkpoint,
                         bool is_line)
 {
+    owned(comparison_done) struct comparison comparison = { .command = command };
+
+    comparison_check(&comparison, (Wafer__Checkpoint *)checkpoint);
     if (!noun_print_item(command, &checkpoint_noun, &checkpoint->base, is_line))
         print_page(command, checkpoint);
 }

@@ -15,6 +15,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
+#include "cli/client/last_backup.h"
 #include "cli/client/targets.h"
 #include "cli/client/vault_outputs.h"
 #include "cli/options/message.h"
@@ -283,6 +284,8 @@ static int find_newest(struct export *export, const char *job)
     Wafer__Target target;
     int exit = target_read(export->command, job, &target);
 
+    if (!exit)
+        exit = last_backup_await(export->command, &target);
     body.target = &target;
     request.body_case = WAFER__REQUEST__BODY_CHECKPOINT_LIST;
     request.checkpoint_list = &body;

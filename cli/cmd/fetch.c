@@ -256,13 +256,15 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
                               id, id));
         return 0;
     }
-    if (!job_state_is_terminal(job->state)) {
+    /* The export waits for a last backup. */
+    bool has_result = job->has_last_backup || job->state == WAFER__JOB__STATE__SUCCEEDED;
+    if (!has_result && !job_state_is_terminal(job->state)) {
         bool has_files = job->checkpoint && job->checkpoint->has_last_good_step;
         message_note(self->command, "warning: job %s has not ended, and %s", id,
                      has_files ? "its files may be incomplete" : "has no files yet");
         if (!has_files)
             return 0;
-    } else if (job->state != WAFER__JOB__STATE__SUCCEEDED) {
+    } else if (!has_result) {
         message_note(self->command, "warning: job %s ended as %s, so its files may be incomplete",
                      id, job_state_name(job->state));
     }

@@ -12,6 +12,7 @@
 #include "cli/client/job_names.h"
 #include "cli/client/list_pages.h"
 #include "cli/client/list_watch.h"
+#include "cli/cmd/in_place/comparison.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/text/user.h"
@@ -125,6 +126,9 @@ static int print_jobs(const struct command *command, const struct job_filter *fi
         job_csv_print(command, jobs);
         noun_tell_rest(command, jobs->n_items, jobs->total);
     } else if (!exit && !noun_print_list(command, &job_noun, &jobs->base)) {
+        owned(comparison_done) struct comparison comparison = { .command = command };
+        for (size_t i = 0; i < jobs->n_items; i++)
+            comparison_check_job(&comparison, jobs->items[i]);
         job_list_print_all(command, jobs, systems);
     }
     return exit;
@@ -135,6 +139,7 @@ static int print_rows(const struct command *command, const Wafer__JobRows *rows,
                       const Wafer__SystemList *systems)
 {
     owned(job_list_free) struct job_list *list = job_list_new(command);
+    owned(comparison_done) struct comparison comparison = { .command = command };
     ProtobufCBinaryData rest = rows->jobs, packed;
     struct diag diag = { .text = "invalid length" };
     size_t count = 0;
@@ -146,6 +151,7 @@ static int print_rows(const struct command *command, const Wafer__JobRows *rows,
         if (!job)
             break;
         user_fill(job);
+        comparison_check_job(&comparison, job);
         if (!noun_print_item(command, &job_noun, &job->base, true))
             job_list_add(list, job, rows->generated_at);
         wafer__job__free_unpacked(job, NULL);

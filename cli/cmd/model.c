@@ -1,6 +1,7 @@
 /* model — `wafer model register`. */
 #include "base/cleanup.h"
 #include "cli/client/connection.h"
+#include "cli/client/last_backup.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -22,6 +23,8 @@ int run_model_register(const struct command *command)
                          : message_fail(command, EXIT_USAGE, "--name is required");
     if (!exit)
         exit = target_read(command, command->targets[0], &target);
+    if (!exit)
+        exit = last_backup_await(command, &target);
     if (!exit)
         exit = connection_ask(command, &request, BODY_BIT(WAFER__RESPONSE__BODY_MODEL_VERSION),
                               &response);

@@ -1,5 +1,6 @@
 /* `wafer serve up`, `ls`, `show`, `rollback` and `down`. */
 #include "cli/cmd/serve.h"
+#include "cli/client/last_backup.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -477,6 +478,8 @@ static int find_job(const struct command *command, struct model *model)
     Wafer__Target target;
     int exit = target_read(command, job, &target);
 
+    if (!exit && !strchr(given, '@'))
+        exit = last_backup_await(command, &target);
     if (!exit)
         exit = show_job(command, &target, &response);
     if (exit)

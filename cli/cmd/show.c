@@ -9,6 +9,7 @@
 #include "cli/client/connection.h"
 #include "cli/client/sweep.h"
 #include "cli/client/targets.h"
+#include "cli/cmd/in_place/comparison.h"
 #include "cli/cmd/report.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -160,6 +161,7 @@ static int read_sweep(const struct command *command, struct connection *connecti
 
 static int print_pages(const struct shown *shown)
 {
+    owned(comparison_done) struct comparison comparison = { .command = shown->command };
     int exit = 0;
 
     for (size_t i = 0, printed = 0; i < shown->count; i++) {
@@ -167,6 +169,7 @@ static int print_pages(const struct shown *shown)
             continue;
         if (printed++)
             putchar('\n');
+        comparison_check_job(&comparison, shown->responses[i]->show->job);
         if (!shown->sweeps[i].tasks)
             job_page_print(shown->command, shown->responses[i]->show, shown->gpus[i]);
         else if (!exit)

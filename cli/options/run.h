@@ -44,6 +44,7 @@ int run_ckpt_verify(const struct command *command);
 int run_ckpt_pin(const struct command *command);
 int run_ckpt_unpin(const struct command *command);
 int run_ckpt_export(const struct command *command);
+int run_ckpt_store(const struct command *command);
 int run_fetch(const struct command *command);
 int run_ckpt_announce(const struct command *command);
 int run_ckpt_prune(const struct command *command);

@@ -89,7 +89,7 @@ static void add_checkpoint(struct table *table, const Wafer__Job *job, const Waf
     const Wafer__Job__LastCheckpoint *checkpoint = job->checkpoint;
 
     if (checkpoint && checkpoint->in_place)
-        table_cell(table, STYLE_NONE, "in place");
+        table_cell(table, STYLE_NONE, in_place_state(checkpoint->in_place));
     else if (result_is_unstored(job->unstored_files))
         table_cell(table, STYLE_NONE, "skipped");
     else if (job->unstored_files && strstr(job->unstored_files, UNSTORED_LINK))

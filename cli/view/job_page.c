@@ -205,9 +205,10 @@ static void print_checkpoint(const struct command *command, const Wafer__Job *jo
 
     if (in_place)
         page_format(
-            command, "checkpoint", "%s  step %s  %s  in place, in %s on %s", in_place->id,
+            command, "checkpoint", "%s  step %s  %s  %s, in %s on %s", in_place->id,
             units_grouped(in_place->resume_step ? in_place->resume_step : in_place->step).text,
-            units_bytes(in_place->bytes).text, in_place->directory, in_place->host);
+            units_bytes(in_place->bytes).text, in_place_state(in_place), in_place->directory,
+            in_place->host);
     if (!checkpoint || !checkpoint->has_last_good_step) {
         if (in_place || (job->output_dir && !result_is_unstored(job->unstored_files) &&
                          !job_ended_unsaved(job)))

@@ -132,6 +132,21 @@ stores_copy() { # COMMAND: a job writes a result; the command that the refusal o
 }
 stores_copy 'echo a >model-10.pt && echo b >opt-10.pt' && stores_copy 'echo a >config.json && echo b >model.safetensors'
 ok 'the command in the refusal of a pin stores all files of the save, under their own paths'
+run 0 run -q --set 'quality={metric: eval_loss, target: 1}' --output-dir kept sh -c 'echo a >kept/model.pt; mkdir kept/more; date >kept/more/notes; echo wafer: step=9 eval_loss=0.5' &&
+    id=$(last_job) && run 0 ckpt store -q "$id" && stored=$(cat "$folder/out") && exported "$stored" copy && diff -r kept copy &&
+    is "$(last_job)" .result.target_met true && run 0 run --init-from "$stored" sh -c 'grep -x a $WAFER_INIT_FROM' &&
+    run 2 ckpt store "$stored" && err_has 'is not in place' && echo b >kept/model.pt && run 1 ckpt store "$id" && err_has 'is not stored'
+ok 'ckpt store keeps all files, the path of the model and its metric, and refuses a changed model'
+says_changed() { run 0 "$@" && grep -q "${id}[@ ].* changed" "$folder/out"; }
+says_changed ckpt ls "$id" && says_changed ls --all -o wide && says_changed show "$id" && ! has_event "$id" CHECKPOINT_EXPORTED
+ok 'ls, show and ckpt ls say that it has changed'
+run 0 run -q --output-dir pictures sh -c 'cd pictures && seq -f %g.png 256 | xargs touch && echo a >model.pt' && id=$(last_job) &&
+    mkdir pictures/new && touch pictures/notes.txt && exported "$id" copy && ! err_has lacks &&
+    same "$(diff -r pictures copy | sed 's/.*: //' | xargs)" 'new notes.txt' &&
+    echo b >pictures/7.png && rm pictures/8.png && chmod 400 pictures/model.pt && exported "$id" copy && err_has 'lacks 7.png' &&
+    same "$(diff -r pictures copy | sed 's/.*: //' | xargs)" '7.png new notes.txt' && run 0 run --init-from "$id" sh -c 'grep -x a $WAFER_INIT_FROM' &&
+    touch pictures/model.pt && run 74 ckpt export "$id" none && err_has 'model.pt has changed'
+ok 'among many files too, an added file costs nothing, and a changed one only itself'
 touch many.go && run 0 run -q --output-dir many ./result many 600 && id=$(last_job) && exported "$id" copy && diff -r many/model copy/model &&
     echo 0 >>many/model/part-300 && run 74 ckpt export "$id" none && run 0 ckpt prune --all "$id" && within 30 is "$id" .checkpoint.in_place null &&
     run 0 data delete --yes "$pre" && within 30 is "$pre" .checkpoint.in_place null && [ -e pre/model/c.json ]

@@ -11,8 +11,21 @@
 #include "record.pb-c.h"
 
 #define UNSTORED_RESULT "the job's output directory"
-/* A job's saves are there, and are not backed up. */
+/* A job's saves or weights are there, and are not backed up. */
 #define UNSTORED_LINK "a directory behind a link in the job's output directory"
+
+/* The detail of a job that has succeeded begins with this if a write may have failed. */
+#define RESULT_IN_DOUBT "the job's files may be incomplete"
+
+/* The client sets this detail of a checkpoint in place if its save no longer matches. */
+#define IN_PLACE_CHANGED "changed"
+
+static inline const char *in_place_state(const Wafer__Checkpoint *checkpoint)
+{
+    bool has_changed = checkpoint->detail && strcmp(checkpoint->detail, IN_PLACE_CHANGED) == 0;
+
+    return has_changed ? IN_PLACE_CHANGED : "in place";
+}
 
 /* `where` is ProgramExit.unstored, UsedState.unstored or Job.unstored_files, and may be NULL. */
 static inline bool result_is_unstored(const char *where)

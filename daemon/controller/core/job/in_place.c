@@ -43,27 +43,43 @@ const char *in_place_host(const struct job *job)
     return state ? state->originals->host : NULL;
 }
 
+/* The checkpoint is another job's. The user has chosen it, unless `wafer resume` had no --from. */
+static void describe_first_start(const Wafer__JobState *state, Wafer__InPlaceStart *order)
+{
+    bool is_chosen = !job_used(state)->resumes_newest;
+
+    SET(order, rolled_back, is_chosen);
+    SET(order, is_named, is_chosen && !state->n_older_origins);
+}
+
+/* A user's choice binds only the attempt that follows it. */
+static void describe_retry(const Wafer__JobState *state, Wafer__InPlaceStart *order)
+{
+    const Wafer__ResumeWish *wish = state->resume_wish;
+
+    SET(order, rolled_back, given_up_after(state, order->checkpoint));
+    SET(order, is_named, wish && wish->asked_epoch + 1 == state->epoch);
+}
+
 void in_place_describe_start(const struct job *job, Wafer__InPlaceStart *room,
                              Wafer__StartJob *start)
 {
     const Wafer__JobState *state = &job->state;
-    const Wafer__ResumeWish *wish = state->resume_wish;
     const State *from = in_place_to_resume(job);
+    bool is_first = start->attempt == 1;
+    bool uses_origin = (is_first && !state->resume_wish) || !checkpoint_to_resume(job);
 
     start->init_in_place = (State *)in_place_initial(job);
-    if (job_used(state)->resumes_newest &&
-        ((start->attempt == 1 && !wish) || !checkpoint_to_resume(job)))
+    if (job_used(state)->resumes_newest && uses_origin)
         SET(start, continued_job, state->resumed_from);
     if (!from)
         return;
-    bool is_first_from_origin = from->job != state->id && start->attempt == 1;
     wafer__in_place_start__init(room);
     room->checkpoint = (State *)from;
-    SET(room, rolled_back,
-        is_first_from_origin ? !job_used(state)->resumes_newest : given_up_after(state, from));
-    SET(room, is_named,
-        is_first_from_origin ? !job_used(state)->resumes_newest && !state->n_older_origins
-                             : wish && wish->asked_epoch + 1 == state->epoch);
+    if (is_first && from->job != state->id)
+        describe_first_start(state, room);
+    else
+        describe_retry(state, room);
     start->in_place = room;
 }
 
@@ -109,15 +125,12 @@ void in_place_trim(struct core *core, const struct checkpoint *newest)
     }
 }
 
-/* The command copies a directory's entries, because a server expects config.json at the top. It
- * copies a file with its neighbours, because model-10.pt and opt-10.pt are one save. */
 char *in_place_refusal(const State *state)
 {
-    return text_format(
-        "checkpoint %" PRIu64 "@%" PRIu64 " has no backup, and the next run in %s on "
-        "%s could overwrite it" HINT "store a copy as a new job: wafer run --init-from %" PRIu64
-        "@%" PRIu64 " -- sh -c 'd=$WAFER_INIT_FROM; [ -d \"$d\" ] || d=${d%%/*}; "
-        "cp -a \"$d/.\" \"$WAFER_CKPT_DIR\"'",
-        state->job, state->step, state->originals->directory, state->originals->host, state->job,
-        state->step);
+    return text_format("checkpoint %" PRIu64 "@%" PRIu64
+                       " has no backup, and the next run in %s on "
+                       "%s could overwrite it" HINT
+                       "store a copy as a new job: wafer ckpt store %" PRIu64 "@%" PRIu64,
+                       state->job, state->step, state->originals->directory, state->originals->host,
+                       state->job, state->step);
 }

@@ -190,12 +190,32 @@ static void reply_in_place(struct request *request, const Wafer__CheckpointState
     effect_reply(request->core, request->input, response);
 }
 
+/* Another machine may have other files under the same path, so its client could not compare them. */
+static void reply_for_comparison(struct request *request, const Wafer__CheckpointState *state,
+                                 const char *hostname)
+{
+    const struct host *host =
+        state->in_place ? core_host(request->core, state->originals->host) : NULL;
+
+    if (host && strcmp(host->hostname, hostname) == 0)
+        reply_in_place(request, state);
+    else
+        refuse(request, state->job, "E_STATE", EXIT_STATE, NULL,
+               text_copy("the checkpoint is not in place on that host"));
+}
+
 void on_checkpoint_read(struct request *request)
 {
     owned(chosen_done) struct chosen chosen = { .job = NULL };
 
-    if (!choose_one(request, request->message->checkpoint_read->target, &chosen) ||
-        !export_is_allowed(request, chosen.job))
+    if (!choose_one(request, request->message->checkpoint_read->target, &chosen))
+        return;
+    if (request->message->checkpoint_read->compare_on) {
+        reply_for_comparison(request, chosen.states[0],
+                             request->message->checkpoint_read->compare_on);
+        return;
+    }
+    if (!export_is_allowed(request, chosen.job))
         return;
     bool is_in_place = chosen.states[0]->in_place && request->message->checkpoint_read->in_place;
     if (!is_in_place && !was_complete(request, chosen.states[0]))
