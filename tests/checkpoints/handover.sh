@@ -28,8 +28,10 @@ first=$(stalled --output-dir a ./saves) && after=$(start --after "afterok:$first
     ! wafer exec "$first" true 2>/dev/null
 ok 'after the epilog the next job runs, but the finished job has not ended and its dependents wait'
 same_directory=$(start --output-dir ./a/ true) && within 30 is "$same_directory" '.reason.blockers[0].id' "$first" &&
-    is "$same_directory" .reason.code CheckpointBlocked && run 0 cancel "$same_directory"
-ok 'a job with the same output directory waits'
+    is "$same_directory" .reason.code CheckpointBlocked && run 0 run --timeout "$patience" true && run 0 cancel "$same_directory"
+ok 'a job with the same output directory waits, and lets other jobs pass while the backup is stalled'
+run 75 ckpt export "$first" none && err_has 'has stalled' && run 75 fetch "$first" && run 75 resume "$first"
+ok 'a reader of the result gets an error'
 second=$(stalled ./saves) && keeps_system "$second" && third=$(start true) && is "$third" .reason.code Resources
 ok 'a system has one such backup at a time'
 unstall "$first" && stored "$first" && ends 0 "$after" && ends 0 "$third" && is_freed "$second" && same "$(grep -cx "$first" epilogs)" 1

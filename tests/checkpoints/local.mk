@@ -6,3 +6,5 @@ dist_check_SCRIPTS += tests/checkpoints/resume_points.sh tests/checkpoints/piece
   tests/checkpoints/disks.sh
 EXTRA_DIST += tests/checkpoints/lib.sh tests/checkpoints/differential.py tests/checkpoints/differential_disk.py \
   tests/checkpoints/differential_vault.py tests/checkpoints/generated.py tests/checkpoints/s3_proxy.py
+dist_check_SCRIPTS += tests/checkpoints/result.sh tests/checkpoints/quota.sh
+EXTRA_DIST += tests/checkpoints/slow_backup.sh

@@ -58,4 +58,22 @@ ok 'the short log of a failed job survives'
 curve=$(start --hold sh -c 'for i in 1 2 3; do echo "wafer: step=$i loss=0.${i}25"; done') && cut_power "$curve" && is "$curve" .state SUCCEEDED &&
     run 0 -o json metrics "$curve" && out_has 0.125 && out_has 0.325
 ok 'a curve survives'
+
+. "$top_srcdir/tests/checkpoints/slow_backup.sh"
+if can_gate; then
+    trap 'open_gate; power_off; clean' EXIT
+    vault=$(echo "$XDG_STATE_HOME"/waferd/*/vault)
+    # The record that follows the sync ends with the field result_is_synced. The cut must also wait until that record is on the disk.
+    is_synced() { [ "$(tail -c 4 "$vault/../spool/attempts/$id".*/state | od -An -tx1 | xargs)" = 'a8 d8 01 01' ] && sync "$vault/../spool/attempts/$id".*/[ls][at]*; }
+    freed_slow --output-dir "$folder/disk/slow" && within 30 is_synced && cut_power && open_gate && has_result && ran 1 && logged "$id" 'only its last backup'
+    ok 'a program that had finished does not run again'
+fi
+
+is_full() { [ "$(wafer -o json quota show | jq .personal_vault.is_full)" = true ]; }
+run 0 run -q --output-dir "$folder/disk/freed" cp helpers "$folder/disk/freed/model.pt" && id=$(last_job) &&
+    run 0 quota set user:0 --set storage=1M && within 30 is "$id" .checkpoint.in_place.is_result true && cut_power && cmp helpers "$folder/disk/freed/model.pt"
+ok 'a model whose backup was freed survives'
+within 30 is_full && id=$(start --hold --output-dir "$folder/disk/skipped" cp helpers "$folder/disk/skipped/model.pt") && cut_power "$id" &&
+    is "$id" .checkpoint.in_place.is_result true && cmp helpers "$folder/disk/skipped/model.pt"
+ok 'so does one whose backup was skipped'
 finish

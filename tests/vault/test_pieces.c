@@ -228,8 +228,11 @@ END_TEST
 
 START_TEST(a_backup_is_refused_if_it_takes_the_room_of_the_next_saves)
 {
-    ck_assert_int_eq(vault_check_room(vault, 7, PIECE(1), 4, NULL), 0);
-    ck_assert_int_eq(vault_check_room(vault, 7, PIECE(1), UINT64_C(1) << 60, NULL), -ENOSPC);
+    ck_assert_int_eq(vault_check_room(vault, 7, PIECE(1), (struct room_wanted){ .bytes = 4 }, NULL),
+                     0);
+    ck_assert_int_eq(vault_check_room(vault, 7, PIECE(1),
+                                      (struct room_wanted){ .bytes = UINT64_C(1) << 60 }, NULL),
+                     -ENOSPC);
 }
 END_TEST
 

@@ -1,6 +1,5 @@
 #include "exec/full_disk.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,16 +8,18 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "io/disk_quota.h"
 #include "io/system.h"
 
-enum { PROBE_BYTES = 1 << 20 };
+enum { MARGIN_BYTES = 1 << 20, BLOCK_BYTES = 4096 };
 
-/* statvfs() does not show a user's quota, so this allocates space in an unnamed file. */
-static bool is_over_quota(const char *directory)
+/* Other programs may be running, so the probe takes no more space than a line of a log does. */
+static bool is_over_quota(const char *directory, uint64_t needed_bytes)
 {
-    owned(fd_close) int fd = open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+    const struct disk_quota quota = disk_quota_read(AT_FDCWD, directory);
 
-    return (fd < 0 || fallocate(fd, 0, 0, PROBE_BYTES) < 0) && errno == EDQUOT;
+    return quota.left_bytes < needed_bytes ||
+           (quota.may_be_hidden && disk_quota_refuses(AT_FDCWD, directory, BLOCK_BYTES));
 }
 
 /* A program may delete its partial save before it exits, so a disk without room for one is full. */
@@ -30,9 +31,9 @@ static const char *shortage_of(const char *directory, uint64_t save_bytes)
         return NULL;
     if (disk.f_files && !disk.f_favail)
         return "has no free inodes";
-    if (disk.f_blocks && disk_free_bytes(&disk) < save_bytes + PROBE_BYTES)
+    if (disk.f_blocks && disk_free_bytes(&disk) < save_bytes + MARGIN_BYTES)
         return "is full";
-    return is_over_quota(directory) ? "is full (quota)" : NULL;
+    return is_over_quota(directory, save_bytes + MARGIN_BYTES) ? "is full (quota)" : NULL;
 }
 
 /* The message names the mount point, because the journal holds no paths of a job's files. */

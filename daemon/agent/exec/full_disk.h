@@ -1,4 +1,4 @@
-/* full_disk — finds a full file system among those that a failed program has written to. */
+/* full_disk — finds a full file system among those that a program has written to. */
 #ifndef WAFERD_EXEC_FULL_DISK_H
 #define WAFERD_EXEC_FULL_DISK_H
 

@@ -50,14 +50,17 @@
 #define UNKILLABLE     "processes of the job cannot be killed"
 enum { STOPPED_CHECKS = 30, NO_GROUP = 65534 };
 
-static bool has_recorded_end(const struct attempt *attempt)
+/* If the program had finished, the agent starts another supervisor for its backup. */
+static bool has_recorded_outcome(const struct attempt *attempt)
 {
     Wafer__RunStatus *last =
         spool_read_last(attempt->spool[SPOOL_STATE], &wafer__run_status__descriptor);
-    bool has_end = last && last->end;
+    struct stat launch;
+    bool is_wanted = fstat(attempt->spool[SPOOL_LAUNCH], &launch) == 0 && launch.st_nlink > 0;
+    bool has_outcome = last && (last->end || (last->finished && is_wanted));
 
     wafer__run_status__free_unpacked(last, NULL);
-    return has_end;
+    return has_outcome;
 }
 
 /* `system` is the one that has failed, or NULL. */
@@ -205,6 +208,21 @@ static Wafer__Cause watch(const struct attempt *attempt, pid_t supervisor, const
     }
 }
 
+static void prepare_systems(struct attempt *attempt)
+{
+    struct diag diag;
+    bool is_tool_slow;
+    const char *broken = gpu_tool_prepare(attempt, &is_tool_slow, &diag);
+
+    if (broken)
+        end_on(attempt, WAFER__CAUSE__SYSTEM_FAILED, diag.text, broken);
+    int unavailable = gpu_tool_find_unavailable(attempt, is_tool_slow);
+    if (unavailable >= 0)
+        leave_used_gpu(attempt, unavailable);
+    if (!run_hook(attempt, "prolog", attempt->settings.prolog))
+        refuse(attempt, "the site's prolog failed");
+}
+
 __attribute__((noreturn)) static void guard(struct attempt *attempt, const struct owner *owner,
                                             const char *work)
 {
@@ -226,15 +244,12 @@ __attribute__((noreturn)) static void guard(struct attempt *attempt, const struc
     attempt->shared = shared;
     if (limits_apply(attempt, work, &diag) < 0)
         end_with(attempt, WAFER__CAUSE__LAUNCH_REFUSED, diag.text);
-    bool is_tool_slow;
-    const char *broken = gpu_tool_prepare(attempt, &is_tool_slow, &diag);
-    if (broken)
-        end_on(attempt, WAFER__CAUSE__SYSTEM_FAILED, diag.text, broken);
-    int unavailable = gpu_tool_find_unavailable(attempt, is_tool_slow);
-    if (unavailable >= 0)
-        leave_used_gpu(attempt, unavailable);
-    if (!run_hook(attempt, "prolog", attempt->settings.prolog))
-        refuse(attempt, "the site's prolog failed");
+    if (attempt->launch->backup_restarts) { /* another job may have the systems */
+        attempt->shared->has_no_processes = true;
+        attempt->shared->epilog = EPILOG_DONE;
+    } else {
+        prepare_systems(attempt);
+    }
     if (unit_restrict(attempt, &diag) < 0 ||
         sandbox_create(attempt, owner, work, &sandbox, &diag) < 0)
         refuse(attempt, diag.text);
@@ -260,7 +275,7 @@ __attribute__((noreturn)) static void guard(struct attempt *attempt, const struc
         detail = UNKILLABLE;
     }
     /* Once the end is reported, the scratch directory may belong to the job's next attempt. */
-    if (cause == WAFER__CAUSE__NO_CAUSE || has_recorded_end(attempt))
+    if (cause == WAFER__CAUSE__NO_CAUSE || has_recorded_outcome(attempt))
         _exit(EX_OK);
     attempt->is_unstored = owner_become(owner, &diag) == 0;
     end_with(attempt, cause, detail);

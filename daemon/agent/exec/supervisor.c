@@ -659,6 +659,7 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
     worker_wait(&self->backup.capture);
     worker_wait(&self->backup.transfer);
     self->backup.report = NULL;
+    result_release(self);
     prepare_release(self);
     if (self->started_us && self->job_files.tree.is_users)
         self->exit.output_host = attempt->host;
@@ -757,7 +758,10 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     job_files_init(&self.job_files, attempt, save_patterns(attempt));
     self.job_files.tree.scratch_limit_bytes = attempt->limits.scratch_bytes;
     accept_agent(&self);
-    prepare(&self);
+    if (attempt->launch->backup_restarts)
+        result_recall(&self, attempt);
+    else
+        prepare(&self);
     while (self.stage != STAGE_DONE) {
         self.has_news |= job_log_flush(&self.job_log);
         status_send(&self);

@@ -11,7 +11,7 @@
 #include "model/message.h"
 
 #define KIND(name) WAFER__CHECKPOINT_REPORT__KIND__##name
-enum { STRICT_TRIES = 3, DETECTED_MAX = 2, PARTS_NAMED = 8 };
+enum { STRICT_TRIES = 3, DETECTED_MAX = 2, PARTS_NAMED = 8, CHANGES_NAMED = 100 };
 
 static void prune_cache(struct supervisor *self)
 {
@@ -255,6 +255,19 @@ static void end_upload(struct supervisor *self, const char *error)
     prune_cache(self);
 }
 
+static void name_changed_files(struct supervisor *self, const struct strings *paths,
+                               const char *consequence)
+{
+    for (size_t i = 0; i < paths->count && i < CHANGES_NAMED; i++)
+        job_log_note(&self->job_log, "%s changed after the program had ended", paths->items[i]);
+    if (paths->count > CHANGES_NAMED)
+        job_log_note(&self->job_log, "%zu more files changed", paths->count - CHANGES_NAMED);
+    job_log_warn(&self->job_log,
+                 "the output directory changed before its last backup was complete, so %s; give "
+                 "each job its own directory, or start the next job with --after",
+                 consequence);
+}
+
 void backup_on_verified(struct supervisor *self)
 {
     struct checkpoint *checkpoint = self->backup.queue[0];
@@ -273,9 +286,13 @@ void backup_on_verified(struct supervisor *self)
         job_log_warn(&self->job_log, "an open file changes while it is copied, so checkpoints keep "
                                      "its last stable copy, if any; the job's log names the first");
     }
+    if (checkpoint->changed.count)
+        name_changed_files(self, &checkpoint->changed,
+                           "the backup lacks the files that the job's log names");
     /* The upload leaves out an earlier save that has been overwritten; the files are all there. */
-    self->backup.is_complete =
-        checkpoint->is_final && index_has_same_tree(&checkpoint->index, &job_files->latest);
+    bool has_all = index_has_same_tree(&checkpoint->index, &job_files->latest);
+    bool has_all_that_remain = checkpoint->changed.count && !checkpoint->changing;
+    self->backup.is_complete = checkpoint->is_final && (has_all || has_all_that_remain);
     self->backup.verified_round = checkpoint->round;
     self->backup.was_refused = false;
     index_donep(&job_files->settled);
@@ -302,6 +319,10 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
     const struct checkpoint *checkpoint = backup->queue[0];
     bool is_skipped = why && checkpoint->may_skip && error != -ESTALE;
 
+    if (error == -ESTALE && checkpoint->changed.count) {
+        name_changed_files(self, &checkpoint->changed, "the final model has no backup");
+        self->result.has_lost_model = true;
+    }
     if (is_skipped)
         warn_of_skip(self, why);
     else if (why)

@@ -15,7 +15,6 @@
 #define OUTPUTS_US    (5 * MINUTE_US)  /* the same if only logs and the like have changed */
 #define FIRST_SCAN_US 50000
 #define CLOCK_TICK_NS INT64_C(11000000)
-enum { FINAL_TRIES = 3 };
 
 static bool is_announcing(const struct supervisor *self)
 {
@@ -84,6 +83,15 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     return report;
 }
 
+/* After a crash, only the recorded report has the program's metrics. */
+static Wafer__CheckpointReport *report_recalled(const struct supervisor *self)
+{
+    Wafer__CheckpointReport *report = MESSAGE_COPY(self->result.report);
+
+    report->step = self->backup.last_step + 1;
+    return report;
+}
+
 void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
 {
     if (checkpoint->has_new_save)
@@ -95,7 +103,10 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
     if (self->job_files.has_dropped)
         job_log_warn(&self->job_log, "checkpoint.keep drops older saves from the vault");
     SET(checkpoint->index.header, open_save, self->job_files.mark.open_save);
-    checkpoint->report = report_new(self, checkpoint);
+    checkpoint->report =
+        self->result.recalled ? report_recalled(self) : report_new(self, checkpoint);
+    if (checkpoint->is_final && !self->result.report)
+        self->result.report = MESSAGE_COPY(checkpoint->report);
     if (checkpoint->has_new_save && checkpoint->report->resume->repeats)
         SET(&self->exit, saved_guess, true);
     checkpoint->round = ++self->backup.round;
@@ -360,12 +371,31 @@ static bool judge_links(struct supervisor *self)
     return true;
 }
 
+static void judge_linked_weights(struct supervisor *self)
+{
+    const struct strings *links = &self->job_files.tree.file_links;
+
+    for (size_t i = 0; i < links->count; i++) {
+        if (!format_is_weights(&self->job_files.saves.format, links->items[i]))
+            continue;
+        job_log_note(&self->job_log, "%s is a link, and its contents are not backed up",
+                     links->items[i]);
+        job_log_warn(&self->job_log,
+                     "a model file is a link to another directory, so its contents are not backed "
+                     "up; give that directory to --output-dir");
+        self->backup.has_linked_saves = true;
+    }
+}
+
 static void judge_outputs(struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
     bool has_exited = self->cause == WAFER__CAUSE__FINISHED || self->cause == WAFER__CAUSE__PROGRAM;
 
-    if (judge_links(self))
+    result_measure(self);
+    bool has_linked_files = judge_links(self);
+    judge_linked_weights(self);
+    if (has_linked_files || self->backup.has_linked_saves)
         return;
     if (supervisor_has_succeeded(self) && self->job_files.saves.format.globs.count &&
         tree->files.count && !self->job_files.saves.listing.count && !is_announcing(self))
@@ -377,41 +407,100 @@ static void judge_outputs(struct supervisor *self)
 }
 
 /* On several hosts the last save is a checkpoint of its own, because any of them may reject it. */
+static struct checkpoint *checkpoint_at_end(struct supervisor *self)
+{
+    bool in_gang = self->attempt->launch->start->gang != NULL;
+
+    if (!self->backup.has_tried_last_save)
+        judge_outputs(self);
+    const struct save *save = find_last_save(self);
+    struct checkpoint *checkpoint = checkpoint_of(self, save);
+    checkpoint->is_final = !in_gang || !save || self->writers == WRITERS_EXITED;
+    if (supervisor_has_succeeded(self) && checkpoint->is_final)
+        describe_result(self, &checkpoint->index);
+    self->backup.has_tried_last_save = true;
+    return checkpoint;
+}
+
+void checkpoints_fix_result(struct supervisor *self)
+{
+    struct result *result = &self->result;
+
+    if (self->backup.has_tried_last_save) {
+        index_copy(&result->index, &self->job_files.latest);
+        if (self->backup.count)
+            self->backup.queue[0]->is_fixed = true;
+        return;
+    }
+    struct checkpoint *checkpoint = checkpoint_at_end(self);
+    index_copy(&result->index, &checkpoint->index);
+    result->has_new_save = checkpoint->has_new_save;
+    result->report = report_new(self, checkpoint);
+    checkpoint_free(checkpoint);
+}
+
+static struct checkpoint *checkpoint_of_result(struct supervisor *self)
+{
+    struct checkpoint *checkpoint = checkpoint_of(self, NULL);
+
+    index_copy(&checkpoint->index, &self->result.index);
+    checkpoint->has_new_save = self->result.has_new_save;
+    checkpoint->is_final = true;
+    checkpoint->is_fixed = true;
+    self->result.has_new_save = false;
+    return checkpoint;
+}
+
+/* Only the first final round proves that no host still writes to a directory that they share. */
+static bool needs_recheck(const struct supervisor *self)
+{
+    const struct attempt *attempt = self->attempt;
+    bool may_share = attempt->launch->start->gang && (attempt->link || attempt->output_dir);
+
+    return may_share && self->backup.is_complete && self->backup.final_count == 1;
+}
+
+static bool needs_another_try(const struct supervisor *self)
+{
+    const struct backup *backup = &self->backup;
+    bool is_skipped = backup->final_count > 0 && backup->skipped_round == backup->round;
+
+    if (backup->final_count == FINAL_TRIES || self->result.has_lost_model)
+        return false;
+    if (is_skipped && !backup->must_repeat)
+        return false;
+    return !backup->is_complete || needs_recheck(self);
+}
+
+static bool is_stored_already(const struct supervisor *self, const struct file_index *index)
+{
+    const Wafer__IndexHeader *header = index->header;
+    const char *resume_point = header->save ? header->save->path : "";
+    bool names_other_model = header->result && strcmp(header->result, resume_point) != 0;
+
+    return index_is_same(index, &self->job_files.settled) && !self->backup.must_repeat &&
+           !names_other_model;
+}
+
 static void store_at_end(struct supervisor *self)
 {
     struct backup *backup = &self->backup;
     bool in_gang = self->attempt->launch->start->gang != NULL;
-    /* Only the first final round proves that no host still writes to a directory that they share.
-     */
-    bool is_recheck = in_gang && backup->is_complete && backup->final_count == 1 &&
-                      (self->attempt->link || self->attempt->output_dir);
-    bool is_skipped = backup->final_count > 0 && backup->skipped_round == backup->round;
+    bool is_fixed = self->result.index.header != NULL;
 
-    if ((backup->is_complete && !is_recheck) || backup->final_count == FINAL_TRIES ||
-        (is_skipped && !backup->must_repeat)) {
-        supervisor_finish(self);
+    if (!needs_another_try(self)) {
+        /* A job on one host can free its systems during the sync. */
+        if (in_gang || !result_needs_sync(self) || result_sync(self))
+            supervisor_finish(self);
         return;
     }
-    checkpoints_scan(self, true);
-    if (handover_lost_files(self)) {
-        supervisor_finish(self);
-        return;
-    }
-    if (!backup->has_tried_last_save)
-        judge_outputs(self);
-    const struct save *save = find_last_save(self);
-    struct checkpoint *checkpoint = checkpoint_of(self, save);
-    const Wafer__IndexHeader *header = checkpoint->index.header;
-    checkpoint->is_final = !in_gang || !save || self->writers == WRITERS_EXITED;
-    if (supervisor_has_succeeded(self) && checkpoint->is_final)
-        describe_result(self, &checkpoint->index);
-    backup->has_tried_last_save = true;
+    if (!is_fixed)
+        checkpoints_scan(self, true);
+    struct checkpoint *checkpoint = is_fixed ? checkpoint_of_result(self) : checkpoint_at_end(self);
+    checkpoint->is_unchanged = needs_recheck(self)
+                                   ? index_is_same(&checkpoint->index, &self->job_files.settled)
+                                   : is_stored_already(self, &checkpoint->index);
     backup->final_count += checkpoint->is_final;
-    checkpoint->is_unchanged =
-        index_is_same(&checkpoint->index, &self->job_files.settled) &&
-        (is_recheck || (!backup->must_repeat &&
-                        (!header->result ||
-                         strcmp(header->result, header->save ? header->save->path : "") == 0)));
     backup->is_complete &= checkpoint->is_unchanged;
     if (checkpoint->is_unchanged && !in_gang) {
         checkpoint_free(checkpoint);

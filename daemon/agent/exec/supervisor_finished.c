@@ -2,11 +2,12 @@
 #include <sys/statvfs.h>
 
 #include "base/duration.h"
+#include "base/minmax.h"
 #include "exec/supervisor_state.h"
 #include "io/system.h"
-#include "model/message.h"
 
 #define QUICK_BACKUP_US (SECOND_US / 10) /* a shorter one is not worth a journal record */
+#define STALL_US        MINUTE_US
 enum { PRIVATE_DISK_FRACTION = 10 };
 
 /* Private files stay in the spool until they are stored, and the next job must not lack that space.
@@ -34,64 +35,59 @@ static bool has_exited_with_zero(const struct supervisor *self)
            self->writers == WRITERS_EXITED && !self->exit.loss_jumped;
 }
 
-/* A restarted agent must know at once that the attempt needs no systems. */
-static void record_in_spool(const struct attempt *attempt)
-{
-    Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
-
-    status.cgroup = (char *)attempt->cgroup;
-    SET(&status, finished, true);
-    spool_append(attempt->spool[SPOOL_STATE], &status.base);
-}
-
 /* In a directory that other jobs write to, the next of them would have to wait for this backup even
  * on other systems. */
 static enum handover begin(struct supervisor *self)
 {
-    if (!has_exited_with_zero(self))
+    bool has_failed = self->backup.has_tried_last_save && !self->job_files.latest.header->succeeded;
+
+    if (!has_exited_with_zero(self) || has_failed)
         return HANDOVER_NEVER;
     if (!self->backup.has_tried_last_save) /* an earlier save is still being uploaded */
         checkpoints_scan(self, true);
     if (self->job_files.is_shared || !leaves_room(self))
         return HANDOVER_NEVER;
-    index_copy(&self->final_files, &self->job_files.tree.files);
+    checkpoints_fix_result(self);
     self->attempt->shared->epilog = EPILOG_DUE;
     return HANDOVER_EPILOG;
+}
+
+/* The controller reads a backup again to verify it, which may take as long as the upload did. */
+bool handover_is_stalled(const struct supervisor *self)
+{
+    const struct backup *backup = &self->backup;
+    int64_t since_us = max_i64(self->result.advanced_us, self->drained_us);
+    bool is_uploading = backup->count && backup->queue[0]->stage == UPLOADING;
+    int64_t extra_us = is_uploading ? 0 : since_us - self->drained_us;
+
+    return self->suspended || boottime_us() - since_us > STALL_US + extra_us;
+}
+
+/* Between two tries of the last backup, the queue is empty. */
+static bool is_slow(const struct supervisor *self)
+{
+    const struct backup *backup = &self->backup;
+    bool is_working = backup->count > 0 || self->result.sync.is_busy;
+
+    return is_working && !backup->capture.is_busy &&
+           boottime_us() - self->drained_us >= QUICK_BACKUP_US;
 }
 
 void handover_tick(struct supervisor *self)
 {
     const struct attempt *attempt = self->attempt;
+    bool has_run_epilog = !attempt->settings.epilog || attempt->shared->epilog == EPILOG_DONE;
 
-    if (self->handover == HANDOVER_UNDECIDED && !self->backup.capture.is_busy &&
-        boottime_us() - self->drained_us >= QUICK_BACKUP_US)
+    if (atomic_exchange(&self->job_files.store.has_advanced, false) || supervisor_is_cut_off(self))
+        self->result.advanced_us = boottime_us();
+    if (self->handover == HANDOVER_UNDECIDED && is_slow(self))
         self->handover = begin(self);
-    if (self->handover != HANDOVER_EPILOG ||
-        (attempt->settings.epilog && attempt->shared->epilog != EPILOG_DONE))
-        return;
-    /* After a failed epilog, the end of the attempt drains the systems. */
-    self->handover = *attempt->shared->hook_failure.text ? HANDOVER_NEVER : HANDOVER_DONE;
-    if (self->handover == HANDOVER_NEVER)
-        return;
-    record_in_spool(attempt);
-    self->is_urgent = true;
-}
-
-bool handover_lost_files(struct supervisor *self)
-{
-    const struct tree *tree = &self->job_files.tree;
-
-    if (self->handover != HANDOVER_DONE || supervisor_has_private_files(self))
-        return false;
-    /* A file that was open belongs to a process outside the job, such as `tee out/log`. */
-    index_foreach (&self->final_files, file)
-        if (file_is_regular(file) && !(file->flags & FILE_OPEN) &&
-            !index_find_version(&tree->files, file)) {
-            job_log_note(&self->job_log, "%s changed after the program had ended", file->path);
-            job_log_warn(&self->job_log,
-                         "the output directory changed before its last backup was complete; give "
-                         "each job its own directory, or start the next job with --after");
-            return true;
-        }
-    return false;
+    if (self->handover == HANDOVER_EPILOG && has_run_epilog) {
+        /* After a failed epilog, the end of the attempt drains the systems. */
+        bool may_free = !*attempt->shared->hook_failure.text && result_record(self) == 0;
+        self->handover = may_free ? HANDOVER_DONE : HANDOVER_NEVER;
+        self->is_urgent = true;
+    }
+    if (self->handover == HANDOVER_DONE)
+        result_sync(self);
 }

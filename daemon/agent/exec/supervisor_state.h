@@ -16,7 +16,7 @@
 #include "model/limits.h"
 
 #define CANNOT_STORE "a checkpoint could not be stored; the job's log has the reason"
-enum { BACKUP_QUEUE = 3 };
+enum { BACKUP_QUEUE = 3, FINAL_TRIES = 3 };
 
 enum stage {
     STAGE_PREPARE, /* see prepare/prepare.h */
@@ -53,6 +53,20 @@ struct backup {
     bool was_overtaken;     /* see struct checkpoint */
     uint64_t skipped_round; /* the last that was skipped; 0: none */
     bool is_complete;       /* the vault has everything that the program left */
+};
+
+struct result {                       /* see supervisor_result.c */
+    struct file_index index;          /* without a header until the result is fixed */
+    Wafer__CheckpointReport *report;  /* of its first backup */
+    const Wafer__RunStatus *recalled; /* the record of an earlier supervisor, or NULL */
+    bool has_new_save;                /* `index` has a save that no checkpoint has had */
+    bool has_lost_model;              /* a file of the model changed before it was stored */
+    bool may_skip;                    /* its backup, which needs at most `unstored_bytes` */
+    uint64_t unstored_bytes;
+    char *warning;       /* why its files may be incomplete, or NULL */
+    int64_t advanced_us; /* when its backup last made progress */
+    struct worker sync;
+    atomic_bool needs_no_sync;
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */
@@ -105,8 +119,8 @@ struct supervisor {
     struct resumption resumption;
     struct backup backup;
     enum handover handover;
-    struct file_index final_files; /* what the program left, once the handover has begun */
-    int wake;                      /* an eventfd for the workers */
+    struct result result;
+    int wake; /* an eventfd for the workers */
     Wafer__RunStatus__Kept kept;
 
     int announce_listener, announcer; /* one client at a time; -1: none */
@@ -157,6 +171,8 @@ void checkpoints_begin(struct supervisor *self);
 /* Scan in this thread, which may block. */
 void checkpoints_scan(struct supervisor *self, bool is_full);
 void checkpoints_warn_of_guess(struct supervisor *self, const char *path);
+/* Make the last scan the job's result. */
+void checkpoints_fix_result(struct supervisor *self);
 /* Announce the checkpoint, which this takes. The queue must have room. */
 void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint);
 
@@ -189,13 +205,31 @@ Wafer__GangNote *gang_describe(const struct supervisor *self); /* the caller fre
 /* supervisor_status.c */
 void status_add_sample(struct supervisor *self); /* of the line that was just read */
 void status_send(struct supervisor *self);
+struct outcome { /* it borrows from the supervisor, and from itself */
+    Wafer__AttemptEnd end;
+    Wafer__Progress progress;
+    Wafer__PhaseTimes times;
+    Wafer__Trouble trouble;
+};
+void status_describe_outcome(struct supervisor *self, struct outcome *ret);
 void status_record_end(struct supervisor *self);
 
 /* supervisor_finished.c */
 void handover_tick(struct supervisor *self); /* in STAGE_DRAIN */
-/* Whether the last scan shows that something, such as the next job, has changed the program's files
- * since the handover. They must then not be stored as this job's result. */
-bool handover_lost_files(struct supervisor *self);
+bool handover_is_stalled(const struct supervisor *self);
+
+/* supervisor_result.c */
+void result_measure(struct supervisor *self); /* once, after the first scan of STAGE_DRAIN */
+/* Whether the job is about to succeed with files that only the user's directory has. */
+bool result_needs_sync(const struct supervisor *self);
+/* Sync the files of the last scan in the background. Returns true once that has ended. No scan may
+ * follow. */
+bool result_sync(struct supervisor *self);
+void result_release(struct supervisor *self); /* blocks if a sync is needed */
+/* Write the fixed result to the spool. Returns 0 or a negative errno. */
+int result_record(struct supervisor *self);
+/* Continue in STAGE_DRAIN from that record, or end the attempt if its files are not there. */
+void result_recall(struct supervisor *self, struct attempt *attempt);
 
 /* supervisor_framework.c */
 void framework_on_start(struct supervisor *self);

@@ -45,7 +45,10 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
     times->checkpoint_us = now_us - drained_us;
 
     wafer__progress__init(progress);
-    progress_report(&self->progress, progress);
+    if (self->result.recalled)
+        *progress = *self->result.recalled->progress;
+    else
+        progress_report(&self->progress, progress);
     job_log_report(&self->job_log, progress);
     progress->endpoint = serving_endpoint(self->attempt);
     if (!self->progress.has_step && self->backup.has_saved && self->job_files.latest.header->save)
@@ -62,6 +65,11 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
     }
     if (self->handover == HANDOVER_DONE && self->stage == STAGE_DRAIN)
         SET(progress, finished, true);
+    UNSET(progress, last_backup);
+    if (self->stage == STAGE_DRAIN && supervisor_has_succeeded(self))
+        SET(progress, last_backup,
+            handover_is_stalled(self) ? WAFER__JOB__LAST_BACKUP__STALLED
+                                      : WAFER__JOB__LAST_BACKUP__IN_PROGRESS);
     if (self->usage.started_us)
         progress->use = (Wafer__ResourceUse *)&self->usage.use;
     progress->phase = self->stage < STAGE_RUN    ? WAFER__JOB__PHASE__LOAD
@@ -108,6 +116,8 @@ void status_send(struct supervisor *self)
     status.has_stalled_us = status.stalled_us > 0;
     status.suspended = self->suspended;
     status.checkpoint = self->backup.report;
+    if (self->result.may_skip)
+        SET(&status, unstored_bytes, self->result.unstored_bytes);
     if (in_gang && (self->is_urgent || now_us - self->gang.sent_us >= REPEAT_US)) {
         status.gang = gang_describe(self);
         self->gang.sent_us = now_us;
@@ -126,16 +136,61 @@ void status_send(struct supervisor *self)
     self->sent_us = now_us;
 }
 
+static void describe_metrics(struct supervisor *self, Wafer__AttemptEnd *end)
+{
+    const Wafer__RunStatus *recalled = self->result.recalled;
+
+    if (recalled) {
+        end->has_metric_micro = recalled->result->end->has_metric_micro;
+        end->metric_micro = recalled->result->end->metric_micro;
+    } else {
+        progress_report_exit(&self->progress, &self->exit);
+        end->has_metric_micro = metrics_newest(&self->progress.metrics, &end->metric_micro);
+    }
+}
+
+void status_describe_outcome(struct supervisor *self, struct outcome *ret)
+{
+    const struct attempt *attempt = self->attempt;
+    bool in_gang = attempt->launch->start->gang != NULL;
+    Wafer__AttemptEnd *end = &ret->end;
+
+    *end = launch_end(attempt->launch, self->cause, self->detail);
+    if (!end->detail && !in_gang) /* there, a detail says that this host has stopped the others */
+        end->detail = self->result.warning;
+    describe(self, &ret->progress, &ret->times);
+    end->step = ret->progress.step;
+    end->times = &ret->times;
+    ret->times.checkpoint_us -= self->lease.waited_us; /* a job does not pay for an outage */
+    end->time_us -= self->lease.waited_us;
+    if (in_gang && self->cause == WAFER__CAUSE__PROGRAM)
+        end->time_us -= ret->times.checkpoint_us; /* the first failure explains the others */
+    describe_metrics(self, end);
+    end->exit = &self->exit;
+    SET(&self->usage.use, log_bytes, self->job_log.bytes);
+    self->exit.use = ret->progress.use;
+    if (self->usage.excess)
+        SET(&self->exit, over_limit, true);
+    if (*attempt->shared->hook_failure.text)
+        end->hook_failure = attempt->shared->hook_failure.text;
+    end->has_signal = self->signal != 0;
+    end->signal = self->signal;
+    if (self->cause ==
+        WAFER__CAUSE__NAN_LOSS) { /* any step after the last finite loss may be bad */
+        wafer__trouble__init(&ret->trouble);
+        ret->trouble.batch = self->progress.finite_step;
+        ret->trouble.step = ret->trouble.next_batch = ret->trouble.batch + 1;
+        end->trouble = &ret->trouble;
+    }
+}
+
 void status_record_end(struct supervisor *self)
 {
     const struct attempt *attempt = self->attempt;
     const ProtobufCEnumValue *cause =
         protobuf_c_enum_descriptor_get_value(&wafer__cause__descriptor, (int)self->cause);
-    Wafer__AttemptEnd end = launch_end(attempt->launch, self->cause, self->detail);
     Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
-    Wafer__Trouble trouble = WAFER__TROUBLE__INIT;
-    Wafer__Progress progress;
-    Wafer__PhaseTimes times;
+    struct outcome outcome;
 
     job_log_note(&self->job_log, "attempt %" PRIu32 " ended: %s", attempt->launch->start->attempt,
                  self->detail ? self->detail
@@ -143,43 +198,22 @@ void status_record_end(struct supervisor *self)
                               : "stopped");
     owned(buffer_done) struct buffer unwritten = BUFFER_EMPTY;
     job_log_finish(&self->job_log, &unwritten);
-    describe(self, &progress, &times);
-    end.step = progress.step;
-    end.times = &times;
-    times.checkpoint_us -= self->lease.waited_us; /* a job does not pay for an outage */
-    end.time_us -= self->lease.waited_us;
-    if (attempt->launch->start->gang && self->cause == WAFER__CAUSE__PROGRAM)
-        end.time_us -= times.checkpoint_us; /* the host that failed first explains the others */
-    progress_report_exit(&self->progress, &self->exit);
-    end.exit = &self->exit;
-    SET(&self->usage.use, log_bytes, self->job_log.bytes);
-    self->exit.use = progress.use;
-    if (self->usage.excess)
-        SET(&self->exit, over_limit, true);
-    if (*attempt->shared->hook_failure.text)
-        end.hook_failure = attempt->shared->hook_failure.text;
-    end.has_signal = self->signal != 0;
-    end.signal = self->signal;
-    end.has_metric_micro = metrics_newest(&self->progress.metrics, &end.metric_micro);
-    if (self->cause ==
-        WAFER__CAUSE__NAN_LOSS) { /* any step after the last finite loss may be bad */
-        trouble.batch = self->progress.finite_step;
-        trouble.step = trouble.next_batch = trouble.batch + 1;
-        end.trouble = &trouble;
-    }
+    status_describe_outcome(self, &outcome);
     /* The last verdict lets other hosts remove their files. Samples and lines may not fit in one
      * message. */
     if (attempt->launch->start->gang || unwritten.length) {
         self->is_urgent = true;
         status_send(self);
     }
-    status.progress = &progress;
-    status.end = &end;
+    status.progress = &outcome.progress;
+    status.end = &outcome.end;
     status.has_kept = !attempt->has_other_directory;
     status.kept = self->kept;
     if (unwritten.length)
         SET(&status, unwritten_log,
             ((ProtobufCBinaryData){ unwritten.length, buffer_data(&unwritten) }));
+    if (self->result.may_skip)
+        SET(&status, unstored_bytes, 0);
     if (self->full_device)
         SET(&status, full_device, self->full_device);
     owned(free) Wafer__Samples *samples = unsent_samples(self);
@@ -187,7 +221,7 @@ void status_record_end(struct supervisor *self)
     spool_append(attempt->spool[SPOOL_STATE], &status.base);
     channel_send(self->agent, &status.base, NULL, 0); /* also works when the disk is full */
     /* A power failure before the controller knows must not repeat a long run. */
-    if (times.execute_us > SECOND_US) {
+    if (outcome.times.execute_us > SECOND_US) {
         fdatasync(attempt->spool[SPOOL_LOG]);
         fsync(attempt->spool[SPOOL_STATE]);
     }

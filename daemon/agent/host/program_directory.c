@@ -61,15 +61,28 @@ char *hosted_socket_path(const struct hosted *attempt)
     return text_format("/proc/self/fd/%d/socket", attempt->directory);
 }
 
+/* An attempt whose backup is restarted has its directory already. */
+static bool open_directory(struct hosted *attempt)
+{
+    int parent = attempt->programs->directory;
+
+    if (attempt->directory >= 0) {
+        fd_closep(&attempt->log);
+        unlinkat(attempt->directory, "socket", 0);
+        return true;
+    }
+    if (!(may_reuse(attempt) && take_spare(attempt)) && mkdirat(parent, attempt->name, 0700) < 0)
+        return false;
+    attempt->directory = openat(parent, attempt->name, O_DIRECTORY | O_CLOEXEC);
+    return attempt->directory >= 0;
+}
+
 int hosted_create_directory(struct hosted *attempt, int *ret_launch, int *ret_state,
                             int *ret_socket)
 {
-    int parent = attempt->programs->directory;
     struct stat lock;
 
-    if ((!(may_reuse(attempt) && take_spare(attempt)) &&
-         mkdirat(parent, attempt->name, 0700) < 0) ||
-        (attempt->directory = openat(parent, attempt->name, O_DIRECTORY | O_CLOEXEC)) < 0 ||
+    if (!open_directory(attempt) ||
         (attempt->log = openat(attempt->directory, "log", OPEN_FLAGS, 0600)) < 0 ||
         (*ret_state = openat(attempt->directory, "state", OPEN_FLAGS, 0600)) < 0 ||
         (*ret_launch = openat(attempt->directory, "launch", OPEN_FLAGS, 0600)) < 0 ||

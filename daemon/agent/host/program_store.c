@@ -15,6 +15,8 @@
 #include "vault/reserve.h"
 
 #define KIND(name) WAFER__STORE_REQUEST__KIND__##name
+#define BYTES_MASK (INT64_MAX >> 12) /* sums of what supervisors report cannot overflow */
+enum { PROBED_BYTES_MIN = 1 << 20 };
 
 struct store_task {
     struct task task;
@@ -22,7 +24,7 @@ struct store_task {
     struct hosted *attempt;
     Wafer__StoreRequest *request;
     int stream, channel;
-    uint64_t needed_bytes; /* for the rest of the upload and the programs' next saves */
+    struct room_wanted room;
 };
 
 static int from_supervisor(void *stream, void *bytes, size_t length)
@@ -50,7 +52,7 @@ static int serve_write(struct store_task *task, struct vault *vault, struct diag
         struct piece piece = piece_from_message(request->piece);
         if (piece.term != place.term || piece.epoch != place.epoch || piece.member != member)
             return -EPERM;
-        int r = vault_check_room(vault, place.job, &piece, task->needed_bytes, diag);
+        int r = vault_check_room(vault, place.job, &piece, task->room, diag);
         return r < 0 ? r : vault_piece_write(vault, place.job, &piece, &io, diag);
     }
     if (request->bytes > INDEX_BYTES_MAX)
@@ -128,6 +130,36 @@ static uint64_t programs_room_bytes(const struct programs *programs)
     return bytes;
 }
 
+static bool has_running_program(const struct programs *programs)
+{
+    list_foreach (&programs->attempts, link) {
+        const struct hosted *each = CONTAINER_OF(link, struct hosted, link);
+        if (!each->last && !each->has_exited)
+            return true;
+    }
+    return false;
+}
+
+/* A probe takes the room that it tests, so it needs a host on which no program runs. It blocks this
+ * thread, so that none starts meanwhile. */
+void hosted_follow_room(struct hosted *attempt, const Wafer__RunStatus *status)
+{
+    struct programs *programs = attempt->programs;
+
+    if (!status->progress)
+        return;
+    attempt->room_bytes = status->progress->room_bytes & BYTES_MASK;
+    attempt->room_device = status->progress->room_device;
+    attempt->has_exited = status->progress->phase == WAFER__JOB__PHASE__CHECKPOINT;
+    bool is_due = status->has_unstored_bytes && attempt->quota == QUOTA_UNTESTED;
+    bool matters =
+        attempt->room_device == programs->vault_device && attempt->room_bytes >= PROBED_BYTES_MIN;
+    if (!is_due || !matters || has_running_program(programs))
+        return;
+    uint64_t bytes = attempt->room_bytes + (status->unstored_bytes & BYTES_MASK);
+    attempt->quota = vault_probe_quota(programs->vault, bytes) ? QUOTA_HAS_ROOM : QUOTA_LACKS_ROOM;
+}
+
 void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, int fds[2])
 {
     struct store_task *task = NEW(struct store_task);
@@ -138,7 +170,9 @@ void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, in
                                  .stream = fd_take(&fds[0]),
                                  .channel = fd_take(&fds[1]) };
     uint64_t room_bytes = programs_room_bytes(attempt->programs);
-    task->needed_bytes = room_bytes ? room_bytes + request->left_bytes : 0;
+    task->room = (struct room_wanted){ .bytes = room_bytes ? room_bytes + request->left_bytes : 0,
+                                       .is_optional = attempt->may_skip,
+                                       .was_refused = attempt->quota == QUOTA_LACKS_ROOM };
     list_push_tail(&attempt->store_tasks, &task->link);
     workers_add(attempt->programs->transfer_workers, &task->task);
 }
@@ -163,6 +197,7 @@ void hosted_on_report(struct hosted *attempt, const Wafer__CheckpointReport *rep
 {
     Wafer__CheckpointReport own = *report;
 
+    attempt->may_skip = report->may_skip;
     if (attempt->verdict && attempt->verdict->step == report->step)
         send_verdict(attempt);
     /* A paused job repeats its write, and the controller hears of each further refusal. */

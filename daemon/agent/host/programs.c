@@ -24,7 +24,7 @@
 #define BURST_US      (3 * SECOND_US)  /* the longest gap between starts in quick succession */
 #define DEAF_US       (40 * SECOND_US) /* after a kill order, until the guard takes over */
 #define UNKILLABLE_US (60 * SECOND_US)
-enum { TRANSFER_THREADS = 8 };
+enum { TRANSFER_THREADS = 8, BACKUP_RESTARTS_MAX = 3 };
 
 static void arm_timer(struct programs *programs)
 {
@@ -89,8 +89,10 @@ static void set_last(struct hosted *attempt, Wafer__RunStatus *status)
     attempt->log_is_dirty = attempt->log >= 0;
     if (!status->end->detail)
         status->end->detail = TAKE(attempt->restore_error);
-    if (status->end->exit && status->full_device &&
-        status->full_device == attempt->programs->vault_device)
+    bool is_full = status->full_device && status->full_device == attempt->programs->vault_device;
+    bool lacks_room =
+        attempt->quota == QUOTA_LACKS_ROOM && status->end->cause == WAFER__CAUSE__FINISHED;
+    if (status->end->exit && (is_full || lacks_room))
         SET(status->end->exit, filled_vault_disk, true);
     pause_on_end(attempt);
     leftovers_on_end(attempt);
@@ -124,6 +126,40 @@ static bool is_own_end(const struct hosted *attempt, const Wafer__AttemptEnd *en
            end->fence->epoch == start->fence->epoch;
 }
 
+static void connect_supervisor(struct hosted *attempt);
+
+static void note_result_time(void *ret_time_us, ProtobufCMessage *message)
+{
+    const Wafer__RunStatus *record = (Wafer__RunStatus *)message;
+
+    if (record->result)
+        *(int64_t *)ret_time_us = record->result->end->time_us;
+    protobuf_c_message_free_unpacked(message, NULL);
+}
+
+/* If the program had finished, start a supervisor that repeats only its backup. A reboot resets
+ * CLOCK_BOOTTIME, so the attempt's time continues from its record. */
+static bool restart_backup(struct hosted *attempt, int state)
+{
+    Wafer__RunLaunch *launch = attempt->launch;
+    bool is_wanted = !attempt->killed_us && !attempt->is_acknowledged;
+    int64_t fixed_us = INT64_MIN;
+    struct diag diag;
+
+    spool_read(state, &wafer__run_status__descriptor, note_result_time, &fixed_us);
+    if (!is_wanted || fixed_us < launch->started_us ||
+        launch->backup_restarts >= BACKUP_RESTARTS_MAX)
+        return false;
+    SET(launch, backup_restarts, launch->backup_restarts + 1);
+    launch->boottime_us = boottime_us() - (fixed_us - launch->started_us);
+    if (launch_supervisor(attempt, &diag) < 0) {
+        log_warning("job %" PRIu64 ": %s", launch->start->job, diag.text);
+        return false;
+    }
+    connect_supervisor(attempt);
+    return true;
+}
+
 /* The supervisor is gone. Without its record, the attempt has ended only when the guard has
  * released the lock and no process of the job is left. */
 static void look_for_end(struct hosted *attempt)
@@ -138,11 +174,17 @@ static void look_for_end(struct hosted *attempt)
         set_last(attempt, status);
         return;
     }
-    if (is_unguarded && !(status && status->cgroup && cgroup_is_populated(status->cgroup)) &&
-        processes_signal_marked(mark, is_copied_lock(attempt, lock) ? 0 : SIGKILL) == 0)
+    bool has_unit = status && status->cgroup && cgroup_is_populated(status->cgroup);
+    bool is_copy = is_copied_lock(attempt, lock);
+    wafer__run_status__free_unpacked(status, NULL);
+    if (!is_unguarded || has_unit || processes_signal_marked(mark, is_copy ? 0 : SIGKILL) != 0)
+        return;
+    if (attempt->log_is_busy) /* a restart reopens the log */
+        return;
+    flock(lock, LOCK_UN);
+    if (is_copy || !restart_backup(attempt, state))
         end_with(attempt, WAFER__CAUSE__HOST_RESTARTED,
                  "the job's supervisor is gone: it was killed, or its host restarted");
-    wafer__run_status__free_unpacked(status, NULL);
 }
 
 static void enforce_kill(struct hosted *attempt)
@@ -222,6 +264,8 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
     int r = channel_receive(fd, &wafer__run_status__descriptor, &status, fds, 2);
 
     attempt->awaits_gpu_check &= r < 0;
+    if (r == 0)
+        hosted_follow_room(attempt, status);
     if (r == -EPIPE) {
         disconnect(attempt);
     } else if (r == 0 && status->end) {
@@ -233,10 +277,6 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
         if (attempt->killed_us && status->progress &&
             status->progress->phase == WAFER__JOB__PHASE__CHECKPOINT)
             attempt->killed_us = boottime_us(); /* the processes are gone; it stores their files */
-        if (status->progress) {
-            attempt->room_bytes = status->progress->room_bytes & (INT64_MAX >> 12);
-            attempt->room_device = status->progress->room_device;
-        }
         if (status->progress && status->progress->finished && !attempt->has_finished) {
             attempt->has_finished = true;
             gpu_use_on_exit(attempt);
@@ -374,7 +414,7 @@ static bool announce_found(struct hosted *attempt)
     Wafer__RunLaunch launch = *attempt->launch;
     Wafer__StartJob start = *launch.start;
 
-    attempt->has_finished = status && status->finished;
+    attempt->has_finished = launch.backup_restarts || (status && status->finished);
     if (attempt->has_finished || (status && status->end))
         start.n_systems = 0;
     wafer__run_status__free_unpacked(status, NULL);

@@ -82,8 +82,11 @@ struct hosted { /* one attempt */
     uint64_t room_bytes, room_device; /* as in Progress */
     uint64_t reported_step;           /* of the last checkpoint report that was passed on */
     Wafer__CheckpointReport__Kind reported_kind;
-    atomic_bool is_over_quota;     /* a write failed with EDQUOT since the last report */
-    Wafer__CheckpointAck *verdict; /* the last one */
+    atomic_bool is_over_quota; /* a write failed with EDQUOT since the last report */
+    bool has_exited;           /* its program writes nothing any more */
+    bool may_skip;             /* as in the last checkpoint report */
+    enum { QUOTA_UNTESTED, QUOTA_HAS_ROOM, QUOTA_LACKS_ROOM } quota; /* for its last backup */
+    Wafer__CheckpointAck *verdict;                                   /* the last one */
 
     /* For a supervisor of release 0.2.0. */
     uint64_t transfer_number; /* the newest that was served */
@@ -155,6 +158,8 @@ bool gpu_use_has_new_gpu(const struct programs *programs);
 /* Takes the request and its two descriptors. */
 void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, int fds[2]);
 void hosted_interrupt_transfers(const struct hosted *attempt);
+/* Take note of the room that the attempt needs. Call this before its systems are freed. */
+void hosted_follow_room(struct hosted *attempt, const Wafer__RunStatus *status);
 void hosted_on_report(struct hosted *attempt, const Wafer__CheckpointReport *report);
 void hosted_on_ack(struct hosted *attempt, const Wafer__CheckpointAck *ack);
 

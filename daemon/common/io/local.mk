@@ -4,6 +4,7 @@ libio_a_SOURCES = \
   daemon/common/io/clock.c daemon/common/io/clock.h \
   daemon/common/io/code_file.c daemon/common/io/code_file.h \
   daemon/common/io/credential.c daemon/common/io/credential.h \
+  daemon/common/io/disk_quota.c daemon/common/io/disk_quota.h \
   daemon/common/io/files.c daemon/common/io/files.h \
   daemon/common/io/git.c daemon/common/io/git.h \
   daemon/common/io/http_client.c daemon/common/io/http_client.h \

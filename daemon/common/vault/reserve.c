@@ -7,6 +7,7 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
+#include "io/disk_quota.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/file_index.h"
@@ -66,20 +67,43 @@ bool vault_room(struct vault *vault, uint64_t *ret_device, uint64_t *ret_room_by
     return space_room(vault->checkpoints, SPACE_CHECKPOINT, ret_room_bytes, &total);
 }
 
+bool vault_probe_quota(struct vault *vault, uint64_t bytes)
+{
+    /* A disk that visibly lacks the room refuses the backup anyway. */
+    if (space_check(vault->checkpoints, SPACE_CHECKPOINT, bytes) < 0)
+        return true;
+    return !disk_quota_read(vault->checkpoints, ".").may_be_hidden ||
+           !disk_quota_refuses(vault->checkpoints, ".", bytes);
+}
+
+static int find_shortage(const struct vault *vault, struct room_wanted room)
+{
+    if (!room.bytes)
+        return 0;
+    if (space_check(vault->checkpoints, SPACE_CHECKPOINT, room.bytes) < 0)
+        return -ENOSPC;
+    if (!room.is_optional)
+        return 0;
+    return room.was_refused || disk_quota_read(vault->checkpoints, ".").left_bytes < room.bytes
+               ? -EDQUOT
+               : 0;
+}
+
 int vault_check_room(struct vault *vault, uint64_t job, const struct piece *piece,
-                     uint64_t needed_bytes, struct diag *diag)
+                     struct room_wanted room, struct diag *diag)
 {
     const struct vault_place place = { job, piece->step, piece->term, piece->epoch };
     Wafer__PieceAccess *access = NULL;
+    int shortage = find_shortage(vault, room);
 
-    if (!needed_bytes || space_check(vault->checkpoints, SPACE_CHECKPOINT, needed_bytes) == 0)
+    if (!shortage)
         return 0;
     int r = vault_piece_locate(vault, &place, piece, (struct piece_use){ .writes = true }, &access,
                                diag);
     if (r == 0 && !access)
-        r = diag_fail(diag, -ENOSPC,
-                      "no space left on the disk for a backup and the program's "
-                      "next two saves");
+        r = diag_fail(diag, shortage,
+                      "no space left %s for a backup and the program's next two saves",
+                      shortage == -EDQUOT ? "under the disk quota" : "on the disk");
     wafer__piece_access__free_unpacked(access, NULL);
     return r;
 }

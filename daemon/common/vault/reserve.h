@@ -25,10 +25,18 @@ int vault_admit(struct vault *vault, const uint64_t *jobs, const bool *is_refuse
 /* The file system of the vault, and its free space above the margin. False if it reports no size.
  */
 bool vault_room(struct vault *vault, uint64_t *ret_device, uint64_t *ret_room_bytes);
-/* -ENOSPC if the piece would go to the vault's directory, and that has less room than
- * `needed_bytes`, which is what an upload and the saves of programs need together. */
+
+struct room_wanted {
+    uint64_t bytes;   /* that an upload and the next saves of programs need together */
+    bool is_optional; /* the job continues without this backup, so it also yields to a quota */
+    bool was_refused; /* by vault_probe_quota() */
+};
+/* -ENOSPC or -EDQUOT if the piece would go to the vault's directory, and that lacks the room. */
 int vault_check_room(struct vault *vault, uint64_t job, const struct piece *piece,
-                     uint64_t needed_bytes, struct diag *diag);
+                     struct room_wanted room, struct diag *diag);
+/* False if a quota that the kernel does not report refuses `bytes` more. The test takes that space
+ * for a moment; see io/disk_quota.h. */
+bool vault_probe_quota(struct vault *vault, uint64_t bytes);
 /* Check that the job may write `bytes` more. `held_bytes` begins as -1 and keeps the result of
  * vault_job_bytes() for the checks of one piece, because measuring a large job is slow.
  * -ENOSPC  the job holds too much

@@ -14,6 +14,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "io/disk_quota.h"
 #include "io/files.h"
 #include "io/system.h"
 
@@ -181,10 +182,13 @@ static bool may_hold(int fd)
 /* Whether `bytes` fit at `path` twice, because the vault may be on the same disk. */
 static bool has_room(const char *path, uint64_t bytes, uint64_t room_bytes)
 {
+    uint64_t needed_bytes = 2 * bytes + room_bytes + MARGIN_BYTES;
     struct statvfs system;
 
+    if (disk_quota_read(AT_FDCWD, path).left_bytes < needed_bytes)
+        return false;
     return statvfs(path, &system) < 0 || !system.f_blocks ||
-           disk_free_bytes(&system) >= 2 * bytes + room_bytes + MARGIN_BYTES;
+           disk_free_bytes(&system) >= needed_bytes;
 }
 
 static bool may_copy(const struct tree *tree, uint64_t bytes, uint64_t room_bytes)

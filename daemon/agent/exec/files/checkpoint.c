@@ -107,6 +107,7 @@ struct checkpoint *checkpoint_free(struct checkpoint *checkpoint)
     capture_release(&checkpoint->capture);
     free(checkpoint->skip_reason);
     free(checkpoint->changing);
+    strings_done(&checkpoint->changed);
     free(checkpoint->unstored);
     free(checkpoint->versions);
     free(checkpoint);

@@ -18,6 +18,7 @@ struct checkpoint {
     const struct tree *tree;
     struct tree external; /* holds the announced save, if that is elsewhere; owns its root */
     bool has_new_save, is_final;
+    atomic_bool is_fixed;      /* it is a result that no later scan will correct */
     bool is_unchanged;         /* so it is uploaded only if another host has changes */
     bool is_awaited;           /* by `wafer ckpt announce` */
     bool may_skip;             /* see job_files_may_skip() */
@@ -36,8 +37,9 @@ struct checkpoint {
     const struct file_index *base; /* whose pieces it may name; NULL: none */
     struct piece first_piece;
     /* The results of the upload. */
-    char *changing;     /* an open file that changed while it was read, or NULL */
-    bool was_overtaken; /* the program rewrote a closed file before it was read */
+    char *changing;         /* an open file that changed while it was read, or NULL */
+    bool was_overtaken;     /* the program rewrote a closed file before it was read */
+    struct strings changed; /* the files of a fixed result that changed before they were read */
     struct digest index_digest;
     uint64_t index_bytes, file_bytes, piece_bytes, new_bytes;
 };

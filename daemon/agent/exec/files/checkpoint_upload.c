@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "archive/in_place.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "exec/files/cache.h"
@@ -154,6 +155,7 @@ static int send_batch(void *userdata, size_t batch, struct buffer *room, struct 
     }
     pthread_mutex_unlock(&upload->lock);
     map_done(&packed);
+    checkpoint->store->has_advanced = true;
     return piece.bytes
                ? transfer_put_piece(checkpoint->store, &piece, bytes, first->left_bytes, diag)
                : 0;
@@ -183,6 +185,26 @@ static void lose_pairs(struct upload *upload)
     }
 }
 
+/* An older version must not stand in for a file of a result. A file that was open belongs to a
+ * process outside the job, such as `tee out/log`. -ESTALE: the model has changed */
+static int leave_out_changed(struct upload *upload, struct diag *diag)
+{
+    struct checkpoint *checkpoint = upload->checkpoint;
+
+    for (size_t i = 0; i < upload->count; i++) {
+        struct indexed_file *file = upload->chunks[i].file;
+        if (!upload->chunks[i].is_lost || (file->flags & (IN_TREE | FILE_OPEN)) != IN_TREE)
+            continue;
+        strings_add(&checkpoint->changed, text_copy(file->path));
+        if (index_is_in_model(&checkpoint->index, file))
+            return diag_fail(diag, -ESTALE, "%s is part of the final model", file->path);
+        if (file->flags & PART_OF_SAVE)
+            wafer__indexed_save__free_unpacked(TAKE(checkpoint->index.header->save), NULL);
+        file->flags = 0;
+    }
+    return 0;
+}
+
 /* A file that changed before it could be read keeps its stored version until the next checkpoint.
  */
 static int drop_lost(struct upload *upload, struct diag *diag)
@@ -192,6 +214,8 @@ static int drop_lost(struct upload *upload, struct diag *diag)
     Wafer__IndexHeader *header = checkpoint->index.header;
 
     lose_pairs(upload);
+    if (checkpoint->is_fixed && checkpoint->tree->is_users && leave_out_changed(upload, diag) < 0)
+        return -ESTALE;
     for (size_t i = 0; i < upload->count; i++) {
         struct indexed_file *file = upload->chunks[i].file;
         if (!upload->chunks[i].is_lost)

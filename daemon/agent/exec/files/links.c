@@ -64,6 +64,7 @@ static void add_files(const struct job_files *job_files, const char *link, struc
     }
     index_donep(&tree.files);
     strings_done(&tree.links);
+    strings_done(&tree.file_links);
     free(tree.omitted);
 }
 

@@ -18,7 +18,8 @@ struct transfer {
     atomic_bool is_patient; /* a failed write is repeated until it succeeds ... */
     atomic_bool may_skip;   /* ... unless the files being written have another lasting home */
     atomic_bool is_closed;
-    unsigned failing_count; /* of such writes */
+    atomic_bool has_advanced; /* an upload has dealt with a piece; its observer clears this */
+    unsigned failing_count;   /* of such writes */
     struct diag failure;
     _Atomic uint64_t fetched_bytes;
 };

@@ -313,15 +313,19 @@ static void note_link(struct scan *scan, int directory, const char *name)
     struct tree *tree = scan->tree;
     struct stat status;
 
-    if (tree->links.count == LINKS_MAX || fstatat(directory, name, &status, 0) < 0 ||
-        !S_ISDIR(status.st_mode))
+    if (fstatat(directory, name, &status, 0) < 0)
+        return;
+    bool is_used = timespec_ns(status.st_ctim) >= tree->since_ns;
+    bool is_written_file = S_ISREG(status.st_mode) && is_used;
+    struct strings *links = is_written_file ? &tree->file_links : &tree->links;
+    if (!(is_written_file || S_ISDIR(status.st_mode)) || links->count == LINKS_MAX)
         return;
     owned(free) char *link = tree_path(tree, scan->path), *target = realpath(link, NULL);
     owned(free) char *inside = target ? tree_relative(tree, target) : NULL;
     if (!target || inside || path_is_within(tree->root, target))
         return;
-    strings_add(&tree->links, text_copy(scan->path));
-    tree->has_used_link |= timespec_ns(status.st_ctim) >= tree->since_ns;
+    strings_add(links, text_copy(scan->path));
+    tree->has_used_link |= is_used && !is_written_file;
 }
 
 static void scan_entry(struct scan *scan, int directory, const char *name)
@@ -367,7 +371,8 @@ void tree_scan(struct tree *tree, bool is_full)
 
     free(TAKE(tree->omitted));
     strings_done(&tree->links);
-    tree->links = (struct strings){ .count = 0 };
+    strings_done(&tree->file_links);
+    tree->file_links = tree->links = (struct strings){ .count = 0 };
     int root = open(tree->root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     tree->is_missing = root < 0;
     tree->has_unwatched = root < 0;

@@ -41,8 +41,9 @@ struct tree {
 
     /* The last scan. Every entry is IN_TREE. */
     struct file_index files;
-    char *omitted;        /* why a file is not among them; NULL: all are */
-    struct strings links; /* the first few that lead to a directory outside `root` */
+    char *omitted;             /* why a file is not among them; NULL: all are */
+    struct strings links;      /* the first few that lead to a directory outside `root` */
+    struct strings file_links; /* the same for files that have changed since `since_ns` */
     bool is_missing, has_other_jobs;
     bool has_used_link; /* one of those directories has changed since `since_ns` */
 };

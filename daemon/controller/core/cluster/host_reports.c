@@ -186,6 +186,8 @@ static void end_attempt(struct core *core, struct job *job, const Wafer__Attempt
                                    : NULL;
     if (detail)
         ending.detail = detail;
+    else if (end->exit && end->exit->filled_vault_disk)
+        storage_note_refusal(core);
     if (job->spec->message->program && end->has_digest) { /* it simulated the workload */
         ending.cause = WAFER__CAUSE__CONFIG;
         ending.detail = "the agent is too old to run programs; restart wafersim";
