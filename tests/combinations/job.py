@@ -87,6 +87,9 @@ class Job:
         self.flags, self.keys = [], {}
         self.directory, self.styles = "private", []
         self.has_snapshot = self.has_output_dir = self.stops_while_away = False
+        self.last_backup = None  # a function that lets the program end, in place of the order at step 5
+        self.independent = None  # the next job, if it does not wait for this one
+        self.repeats = 0  # of the program, after it has finished
         self.next = None  # the generator of the next stage
         self.tasks = []  # the event happens to the last one
         self.backup_step = 0

@@ -115,6 +115,8 @@ class Run:
         job.task.reaches(5)
 
     def run_to_end(self):
+        if self.job.last_backup:
+            self.job.last_backup()
         self.job.task.order(5)
         self.job.task.becomes("SUCCEEDED")
         next(self.vault, None)
@@ -175,7 +177,8 @@ class Run:
                     floor = self.job.backup_step if task is self.job.task else 0
             has_event = self.job.stops_while_away or self.row.event not in ("no-event", "away")
             interrupted = task is self.job.task and has_event
-            expect(f"the number of starts of {task.name}", starts, 1 + interrupted)
+            repeats = self.job.repeats if task is self.job.task else 0
+            expect(f"the number of starts of {task.name}", starts, 1 + interrupted + repeats)
 
     def had_its_devices(self):
         """A job that falls back gets one whole system there."""

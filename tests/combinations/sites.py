@@ -6,6 +6,7 @@ All of its processes end with it. The home directory is /mnt.
 """
 
 import contextlib
+import glob
 import json
 import os
 import re
@@ -48,6 +49,22 @@ def is_running(command):
             if file.read_text(errors="replace").partition("\0")[2] == wanted:
                 return True
     return False
+
+
+def processes_with_file(pattern):
+    """Maps each process that has such a file open to a path of that file."""
+    found = {}
+    for process in Path("/proc").glob("[0-9]*"):
+        for link in glob.glob(f"{process}/fd/*"):
+            with contextlib.suppress(OSError):
+                if re.search(pattern, os.readlink(link)):
+                    found[int(process.name)] = Path(link)
+    return found
+
+
+def supervisors_of(job):
+    """Maps the wafer-run processes of a job to their record in the spool."""
+    return processes_with_file(rf"/attempts/{job}\.[0-9.]+/state$")
 
 
 def enter_machine(folder, install):
@@ -183,6 +200,12 @@ class Personal:
         wait_for("the controller to exit", lambda: not Path(f"/proc/{process}").exists())
         yield
         self.up()
+
+    def crash_host(self, job):
+        """Kills the agent and the supervisors of one job, but spares the bystander. The controller restarts the agent."""
+        for process in sorted(processes_with_file(rf"/attempts/{job}\.[0-9.]+/log$")):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process, signal.SIGKILL)
 
     def gpus_of_host(self, pool):
         return self.gpu_count
@@ -333,6 +356,7 @@ class Site(Personal):
               - {{name: cpu, platform: cpu, {CLASSES}}}
             """)
         self.up()
+        self.agents = {}
         for host in "ab":
             self.add_host(host)
         wait_for("both hosts", lambda: sum(system["state"] == "UP" for system in self.systems()) == 12)
@@ -351,7 +375,7 @@ class Site(Personal):
             return self.call("wafer-enroll", "--config", self.state / "waferd.yaml", *words, user="root").stdout.strip()
 
         add_gpus(self.state / host, self.gpu_count)
-        self.spawn(
+        self.agents[host] = self.spawn(
             host, "wafer-agent", "--host", host, "--controller", "127.0.0.1:7411", "--controller-key", enroll(),
             "--key-file", self.state / host / "key", "--spool", self.state / host / "spool",
             "--platforms", BIN / "policies/platforms", f"--pool=gpu=h100x8:auto:{host}-g",
@@ -361,6 +385,13 @@ class Site(Personal):
         log = self.state / f"{host}.log"
         key = wait_for("the key of a host", lambda: re.search(r"has the public key (\S+)\n", log.read_text()))
         enroll("--fabric", "one", host, key[1], "gpu", "wafer", "cpu")
+
+    def crash_host(self, job):
+        super().crash_host(job)
+        for host, agent in self.agents.items():
+            agent.kill()
+            agent.wait()
+            self.spawn(host, *agent.args, WAFER_RUN_NVIDIA_SMI=str(self.state / host / "nvidia-smi"))
 
     def accept_restricted_data(self):
         pass

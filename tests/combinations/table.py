@@ -1,8 +1,10 @@
 """The dimensions of the test, the set-up of each value, and the pairs that Waferd does not support."""
 
+import contextlib
 from collections import namedtuple
 
 import sites
+from gate import Gate
 from job import MODEL, Program, exported, read
 from sites import BIN, CONTROL, PATIENCE_S, PROJECT, Failure, wait_for
 
@@ -83,6 +85,42 @@ def freed_vault(job):
     job.site.free_vault(job)
 
 
+def slow_backup(job, reboots=False):
+    """The program ends during the upload of a save. That goes on until the next job has had its chance."""
+
+    def end_slowly():
+        site, task, item = job.site, job.task, job.task.show()
+        wait_for("the backup of step 4", lambda: site.backed_up_step(task.id) >= 4)
+        gate = Gate(site.state / f"vault/ckpt/{item['id']}/pieces")
+        try:
+            task.order(5, "linger")
+            task.reaches(6)
+            task.wait_until("to upload its save", gate.is_reached)
+            task.order(6)
+            task.wait_until("to finish", lambda: task.trace("finishes"))
+            hosts = {s["host"] for s in site.systems() if s["name"] in item["systems"]["allocated"]}
+            keeps_systems = len(hosts) > 1 or (job.row.where == "slurm" and item["queue"] == "gpu")
+            if not keeps_systems:
+                task.wait_until("to fix its result", lambda: has_fixed_result(task))
+                if job.independent:
+                    job.independent.becomes("SUCCEEDED")
+            if reboots:
+                job.repeats = int(keeps_systems)
+                site.crash_host(item["id"])
+        finally:
+            gate.open()
+
+    job.last_backup = end_slowly
+    yield
+
+
+def has_fixed_result(task):
+    """A job that others wait for keeps its systems, so only its spool tells."""
+    item = task.show()
+    records = sites.supervisors_of(item["id"]).values()
+    return item["systems"].get("freed") or any(MODEL.encode() in record.read_bytes() for record in records)
+
+
 # ---- Event: up to the `yield` before the submission, and the rest while the program waits after step 3 ----
 
 
@@ -113,16 +151,22 @@ def cancel_and_resume(job):
     job.task.id = newest_job(job.site)
 
 
+@contextlib.contextmanager
+def no_idle_system(site, pool):
+    idle = [s["name"] for s in site.systems() if s["pool"] == pool and s["state"] == "UP" and not s["job"]]
+    if idle:
+        site.wafer("system", "drain", *idle, user=site.operator)
+    yield
+    if idle:
+        site.wafer("system", "undrain", *idle, user=site.operator)
+
+
 def preemption(job):
     yield
     site = job.site
-    idle = [s["name"] for s in site.systems() if s["pool"] == job.devices.pool and s["state"] == "UP" and not s["job"]]
-    if idle:
-        site.wafer("system", "drain", *idle, user=site.operator)
     flags = ["--priority", "p1", *site.one_system(job.devices.pool), "--timeout", f"{PATIENCE_S}s"]
-    site.wafer("run", "--name", "urgent", *flags, "true", user=site.neighbour)
-    if idle:
-        site.wafer("system", "undrain", *idle, user=site.operator)
+    with no_idle_system(site, job.devices.pool):
+        site.wafer("run", "--name", "urgent", *flags, "true", user=site.neighbour)
     restarts(job)
 
 
@@ -180,10 +224,32 @@ def dependent_job(job):
     """Without a directory of the user, the model is only in the vault. The job must then only start after the end."""
     model = f"out{job.task.index}/{MODEL}"
     script = f"cat {model}" if job.directory == "out" else f"grep finishes {CONTROL}/{job.task.name}.trace"
-    follower, copy = follow(job, script, "--after", f"afterok:{job.task.id}")
-    yield
+    with no_idle_system(job.site, job.task.show()["queue"]):
+        follower, copy = follow(job, script, "--after", f"afterok:{job.task.id}")
+        later, _ = follow(job, "exit;")
+        yield
     follower.becomes("SUCCEEDED")
+    later.becomes("SUCCEEDED")
+    if granted_at(later) < granted_at(follower) and not job.repeats:
+        raise Failure("a later job has overtaken the dependent one")
     yield read(copy) if job.directory == "out" else job.model(job.task)
+
+
+def granted_at(program):
+    events = program.site.query("events", program.id)["items"]
+    return next(event["sequence"] for event in events if event["kind"] == "JOB_GRANTED")
+
+
+def independent_job(job):
+    """It waits only for the systems, and adds a model of its own to the same directory."""
+    directory = f"out{job.task.index}"
+    with no_idle_system(job.site, job.task.show()["queue"]):
+        job.independent, _ = follow(job, f"mkdir -p {directory} && echo other | tee {directory}/final_model.pt")
+        yield
+    job.independent.becomes("SUCCEEDED")
+    if exported(job.site, job.task.id, "final_model.pt") and not job.repeats:
+        raise Failure("the result has a file of the next job")
+    yield exported(job.site, job.task.id, job.stored_model(job.task))
 
 
 def rerun(job):
@@ -226,6 +292,8 @@ DIMENSIONS = {
         "roomy": roomy_vault,
         "full": full_vault,
         "freed": freed_vault,
+        "slow": slow_backup,
+        "reboot": lambda job: slow_backup(job, reboots=True),
     },
     "policy": {
         "no-policy": lambda job: None,
@@ -246,6 +314,7 @@ DIMENSIONS = {
         "init-from": init_from,
         "after": dependent_job,
         "rerun": rerun,
+        "independent": independent_job,
     },
 }
 
@@ -266,7 +335,7 @@ def skips_backups_in_slurm(job):
 
 
 def expect_no_checkpoint(job):
-    if job.keys.get("fallback.pool", job.devices.pool) == "gpu" and job.row.next in ("export", "init-from"):
+    if job.keys.get("fallback.pool", job.devices.pool) == "gpu" and job.row.next in ("export", "init-from", "independent"):
         job.next = errors_name_directory(job)
 
 

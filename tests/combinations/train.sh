@@ -2,6 +2,7 @@
 # train.sh NAME DIRECTORY [STYLE...] - the training program of every row: six steps, a save after steps 2 and 4, and a model.
 #
 # It appends what it does to $CONTROL/NAME.trace. After steps 3 and 5, it waits for an order in $CONTROL/NAME.3 or NAME.5.
+# The order "linger" at step 5 makes it save once more, and wait after step 6.
 # The style "scratch" works in TMPDIR and copies the files out. The style "rewrite" saves to one file again and again.
 set -eu
 name=$1${WAFER_ARRAY_INDEX:+-$WAFER_ARRAY_INDEX} out=$2 styles=" ${*:3} "
@@ -47,6 +48,7 @@ while ((step < 6)); do
     echo "wafer: step=$step total=6 loss=1.5"
     case $step in 2 | 4) save ;; 3 | 5) await_order "$step" ;; esac
     [ "$order" != crash ] || crash
+    [ "$order" != linger ] || if ((step == 5)); then save; else await_order 6; fi
 done
 
 rm -rf "$out/final"
