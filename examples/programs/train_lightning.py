@@ -25,7 +25,8 @@ class Regression(pl.LightningModule):
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--output_dir", required=True)
+    parser.add_argument("--output_dir", "--default_root_dir", required=True)
+    parser.add_argument("--ckpt_path", default="last")
     parser.add_argument("--epochs", type=int, default=10)
     parser.add_argument("--devices", type=int, default=1)
     args = parser.parse_args()
@@ -38,7 +39,7 @@ def main() -> None:
         # Lightning repeats batches after a resume within an epoch, so this saves between epochs.
         callbacks=[ModelCheckpoint(args.output_dir, save_last=True), TQDMProgressBar()],
     )
-    trainer.fit(Regression(), DataLoader(torch.randn(6400, 8), batch_size=32), ckpt_path="last")
+    trainer.fit(Regression(), DataLoader(torch.randn(6400, 8), batch_size=32), ckpt_path=args.ckpt_path)
 
 
 if __name__ == "__main__":
