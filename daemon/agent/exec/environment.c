@@ -281,6 +281,8 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
     if (attempt->spec->limit && attempt->spec->limit->us)
         set(job, "WAFER_LIMIT_SECONDS=%" PRId64, attempt->spec->limit->us / SECOND_US);
     if (facts->initial)
+        set(job, "WAFER_BASE_MODEL=%s", facts->initial);
+    if (facts->initial && !facts->restored)
         set(job, "WAFER_INIT_FROM=%s", facts->initial);
     if (facts->restored) {
         set(job, "WAFER_RESUME_FROM=%s", facts->restored);
@@ -289,6 +291,17 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
     if (facts->restored_pool)
         set(job, "WAFER_RESUME_POOL=%s", facts->restored_pool);
     set_ranks(attempt, facts->port, role, job);
+}
+
+/* Scripts test WAFER_INIT_FROM to tell a first start from a resume, so the environment has it only
+ * on a first start. The command needs its value in every attempt. */
+static void set_base_model(const struct attempt *attempt, const struct start_facts *facts,
+                           struct strings *expanded)
+{
+    if (!attempt->spec->resume || !attempt->spec->resume->init_from)
+        return;
+    set(expanded, "WAFER_INIT_FROM=%s", facts->initial ?: "");
+    set(expanded, "WAFER_BASE_MODEL=%s", facts->initial ?: "");
 }
 
 /* Replace ${NAME} and $NAME for the variables of `job`. Any other text is left for the program. */
@@ -437,6 +450,8 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
     for (size_t i = 0; i < program->n_env; i++) /* so that it is expanded in the command */
         if (strcmp(program->env[i]->key, PILOT_SEED_VARIABLE) == 0)
             set(&job, PILOT_SEED_VARIABLE "=%s", program->env[i]->value);
+    size_t job_count = job.count; /* the variables after these are only for expansion */
+    set_base_model(attempt, facts, &job);
     set_defaults(attempt, ret_variables);
     for (size_t i = 0; i < exported->count; i++)
         if (!gpu_variables_drop(attempt->launch, exported->items[i]))
@@ -448,7 +463,7 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
     for (size_t i = 0; i < program->n_secrets; i++)
         set(ret_variables, "%s=%s", program->secrets[i], facts->secrets.items[i]);
     set_systems(attempt, role.rank, ret_variables);
-    for (size_t i = 0; i < job.count; i++)
+    for (size_t i = 0; i < job_count; i++)
         set(ret_variables, "%s", job.items[i]);
     add_cli_to_path(ret_variables);
     bind_in_containers(attempt, ret_variables);

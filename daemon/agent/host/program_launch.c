@@ -221,6 +221,7 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
         return diag_fail(diag, -EIO, "cannot get random bytes: %s", strerror(errno));
     launch->token = text_format("@wafer-%016" PRIx64 "%016" PRIx64, random[0], random[1]);
     launch->has_pieces = launch->pieces = true;
+    launch->has_serves_initial = launch->serves_initial = true;
     SET(launch, excludes_owner, launch->start->confinement && config->facts->excludes_owner);
     launch->gpu_sample =
         attempt->programs->sample ? text_copy(attempt->programs->sample->gpu_sample) : NULL;

@@ -65,7 +65,8 @@ static int serve_write(struct store_task *task, struct vault *vault, struct diag
 
 static int serve_read(struct store_task *task, struct vault *vault, struct diag *diag)
 {
-    const Wafer__CheckpointState *from = task->attempt->launch->start->resume;
+    const Wafer__StartJob *start = task->attempt->launch->start;
+    const Wafer__CheckpointState *from = task->request->of_initial ? start->initial : start->resume;
     const Wafer__StoreRequest *request = task->request;
     const struct vault_io io = { to_supervisor, &task->stream };
 

@@ -158,6 +158,11 @@ static bool has_framework(const struct capability_job *job)
     return job->spec->program && job->spec->program->framework_rules;
 }
 
+static bool needs_initial(const struct capability_job *job)
+{
+    return job->needs_initial;
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -183,6 +188,7 @@ static const struct {
     [CAPABILITY_BATCH_INPUT] = { "batch-input", has_batch_input },
     [CAPABILITY_IN_PLACE] = { "in-place", needs_in_place },
     [CAPABILITY_FRAMEWORKS] = { "frameworks", has_framework },
+    [CAPABILITY_BASE_MODEL] = { "base-model", needs_initial },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

@@ -34,6 +34,7 @@ enum capability {
     CAPABILITY_BATCH_INPUT,
     CAPABILITY_IN_PLACE,
     CAPABILITY_FRAMEWORKS,
+    CAPABILITY_BASE_MODEL,
     CAPABILITY_COUNT,
 };
 
@@ -57,6 +58,7 @@ struct capability_job {
     bool may_span_hosts;
     const Wafer__ResumeState *resume; /* of the checkpoint that it starts from, or NULL */
     bool needs_in_place;              /* it must start from a checkpoint in place */
+    bool needs_initial;               /* it has no save, and must get StartJob.initial */
 };
 
 const char *capability_name(enum capability capability);

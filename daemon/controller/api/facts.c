@@ -266,6 +266,8 @@ static int refresh_origins(struct store *store, Wafer__JobState *state, struct d
 
     for (size_t i = 0; i < state->n_older_origins && r >= 0; i++)
         r = refresh_origin(store, state->older_origins[i], diag);
+    if (r >= 0 && state->used && state->used->initial)
+        r = refresh_origin(store, state->used->initial, diag);
     return r;
 }
 

@@ -8,6 +8,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/conversion.c daemon/agent/exec/files/conversion.h \
   daemon/agent/exec/files/format.c daemon/agent/exec/files/format.h \
   daemon/agent/exec/files/format_check.c \
+  daemon/agent/exec/files/initial.c daemon/agent/exec/files/initial.h \
   daemon/agent/exec/files/job_files.c daemon/agent/exec/files/job_files.h \
   daemon/agent/exec/files/links.c daemon/agent/exec/files/links.h \
   daemon/agent/exec/files/mark.c daemon/agent/exec/files/mark.h \
@@ -19,6 +20,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/save_name.c daemon/agent/exec/files/save_name.h \
   daemon/agent/exec/files/saves.c daemon/agent/exec/files/saves.h \
   daemon/agent/exec/files/scanner.c daemon/agent/exec/files/scanner.h \
+  daemon/agent/exec/files/stored.c daemon/agent/exec/files/stored.h \
   daemon/agent/exec/files/transfer.c daemon/agent/exec/files/transfer.h \
   daemon/agent/exec/files/tree.c daemon/agent/exec/files/tree.h \
   daemon/agent/exec/files/workdir.c daemon/agent/exec/files/workdir.h \

@@ -7,74 +7,23 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-#include "archive/archive.h"
+#include "base/cleanup.h"
 #include "base/strings.h"
 #include "exec/files/cache.h"
 #include "exec/files/conversion.h"
+#include "exec/files/initial.h"
 #include "exec/files/links.h"
 #include "exec/files/restore.h"
 #include "exec/files/resume_choose.h"
 #include "exec/files/resume_in_place.h"
 #include "exec/files/rollback.h"
+#include "exec/files/stored.h"
 #include "exec/files/workdir.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/message.h"
 
 enum { REWRITTEN_BYTES_MAX = 64 << 20, CLOCK_TICK_US = 11000 };
-
-static int load_index(struct job_files *job_files, struct file_index *ret, struct diag *diag)
-{
-    const Wafer__StartJob *start = job_files->attempt->launch->start;
-    const Wafer__CheckpointSpec *spec = job_files->attempt->spec->checkpoint;
-    owned(index_done) struct file_index index = { .header = NULL };
-    owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
-    bool only_own = spec && spec->restore == WAFER__CHECKPOINT_SPEC__RESTORE__own &&
-                    !start->weights_only && !job_files->attempt->output_dir;
-
-    for (uint32_t member = 0; member < start->resume->n_shards; member++) {
-        int r = transfer_get_shard(&job_files->store, member, &packed, diag);
-        if (r == 0)
-            r = index_parse(&index, member, &packed, diag);
-        if (r < 0)
-            return r;
-    }
-    index_merge(&index, job_files->tree.member, start->gang ? start->gang->member_count : 1);
-    index_foreach (&index, file)
-        if (only_own && file->flags & FILE_BORROWED && file->bytes >= SMALL_FILE_BYTES)
-            file->flags = 0;
-    index_sort(&index);
-    index_donep(ret);
-    *ret = index;
-    index = (struct file_index){ .header = NULL };
-    return 0;
-}
-
-static int feed(void *extraction, const uint8_t *bytes, size_t length, struct diag *diag)
-{
-    return extraction_feed(extraction, bytes, length, diag);
-}
-
-/* A checkpoint of release 0.2.0. `ret_path` is absolute. */
-static int extract_archive(struct job_files *job_files, const char *directory, char **ret_path,
-                           uint64_t *ret_step, struct diag *diag)
-{
-    owned(fd_close) int root = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    struct extraction extraction;
-    int r = 0;
-
-    extraction_init(&extraction, root, false);
-    for (uint32_t i = 0; r == 0 && i < job_files->attempt->launch->start->resume->n_shards; i++)
-        r = transfer_stream_shard(&job_files->store, i, feed, &extraction, diag);
-    if (r == 0 && !extraction.is_complete)
-        r = diag_fail(diag, -EBADMSG, "the checkpoint is truncated");
-    if (r == 0) {
-        *ret_path = text_format("%s%s%s", directory, *extraction.path ? "/" : "", extraction.path);
-        *ret_step = extraction.resume_step;
-    }
-    extraction_done(&extraction);
-    return r;
-}
 
 /* An archive has no index, so it goes into an emptied private directory and becomes a new save. */
 static int resume_archive(struct resumption *self, struct diag *diag)
@@ -90,7 +39,8 @@ static int resume_archive(struct resumption *self, struct diag *diag)
             r = aside_move(&job_files->aside, &private, file->path, diag);
     index_donep(&private.files);
     if (r == 0)
-        r = extract_archive(job_files, private.root, &self->path, &self->step, diag);
+        r = stored_extract_archive(job_files, job_files->attempt->launch->start->resume,
+                                   private.root, &self->path, &self->step, diag);
     if (r < 0)
         return r;
     owned(free) char *path = tree_relative(&job_files->tree, self->path);
@@ -108,34 +58,6 @@ static int resume_archive(struct resumption *self, struct diag *diag)
     job_files->settled.header->save = MESSAGE_COPY(&described);
     checkpoint_free(checkpoint);
     return 0;
-}
-
-/* Initial weights stay outside the job's directories, where a program would resume from them. */
-static int restore_initial(struct resumption *self, struct diag *diag)
-{
-    struct job_files *job_files = self->job_files;
-    owned(free) char *directory = text_format("%s/init", job_files->tree.scratch);
-    owned(index_done) struct file_index index = { .header = NULL };
-    struct tree tree = { .root = directory, .scratch = job_files->tree.scratch };
-    struct restore restore = { &job_files->store, &tree, .essential = FILE_VIEWS };
-    uint64_t step;
-
-    mkdir(directory, 0700);
-    if (!job_files->attempt->launch->start->resume->has_file_bytes)
-        return extract_archive(job_files, directory, &self->init_path, &step, diag);
-    int r = load_index(job_files, &index, diag);
-    if (r < 0)
-        return r;
-    const Wafer__IndexedSave *save = index.header->result ? NULL : index.header->save;
-    index_foreach (&index, file)
-        if (file->flags & (save ? IN_SAVE : IN_TREE))
-            file->flags |= FILE_WANTED;
-    self->init_path = tree_path(&tree, save                   ? save->path
-                                       : index.header->result ? index.header->result
-                                                              : "");
-    r = restore_files(&restore, &index, diag);
-    index_donep(&tree.files);
-    return r;
 }
 
 /* The scan then finds the stored paths even if they are older than this host's mark. A host that
@@ -541,10 +463,10 @@ int resume_prepare(void *resumption, struct diag *diag)
     const Wafer__StartJob *start = job_files->attempt->launch->start;
     owned(later_done) struct later later = { .order = NULL };
     bool resumes = start->resume && !start->weights_only;
-    int r = start->resume && !resumes ? restore_initial(self, diag) : 0;
+    int r = 0;
 
     if (resumes && start->resume->has_file_bytes) {
-        r = load_index(job_files, &job_files->settled, diag);
+        r = stored_load_index(job_files, start->resume, &job_files->settled, diag);
         job_files->may_share = start->resume->job == start->job;
         job_files_set_latest(job_files, &job_files->settled);
     }
@@ -569,10 +491,8 @@ int resume_prepare(void *resumption, struct diag *diag)
         if (r == 0)
             relocate(job_files);
     }
-    /* A job that has a save of its own must not fail because its initial weights have changed. */
-    if (r == 0 && start->init_in_place &&
-        !(self->path && self->in_place && self->in_place->originals->save))
-        r = resume_copy_initial(self, diag);
+    if (r == 0)
+        r = initial_restore(self, diag);
     if (r < 0)
         return r;
     cache_resume_point(job_files);

@@ -13,7 +13,7 @@ struct resumption {
     const Wafer__GangNote__Resume *leaders; /* ... and for another host, the leader's choice */
     Wafer__GangNote__Resume *for_others;    /* the leader's result, or NULL */
     char *path;      /* for WAFER_RESUME_FROM; NULL: the program starts from the beginning */
-    char *init_path; /* for WAFER_INIT_FROM, or NULL */
+    char *init_path; /* of the base model, or NULL */
     uint64_t step;
     const Wafer__CheckpointState *in_place; /* what it continues, if that is not StartJob.resume */
     struct strings warnings;                /* they name no file */

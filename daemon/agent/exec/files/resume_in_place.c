@@ -197,20 +197,17 @@ void later_continue(struct job_files *job_files, const struct later *later)
         SET(job_files->latest.header, highest_step, originals->highest_step);
 }
 
-int resume_copy_initial(struct resumption *self, struct diag *diag)
+int resume_copy_initial(struct resumption *self, const Wafer__CheckpointState *checkpoint,
+                        const char *directory, struct diag *diag)
 {
     struct job_files *job_files = self->job_files;
-    const Wafer__CheckpointState *checkpoint = job_files->attempt->launch->start->init_in_place;
     const Wafer__Originals *originals = checkpoint->originals;
-    owned(free) char *directory = text_format("%s/init", job_files->tree.scratch);
     owned(in_place_done) struct in_place found = { .lost_count = 0 };
     const struct in_place_copy copy = { directory, false, &job_files->store.is_closed };
     struct diag why;
 
     if (in_place_scan(originals, &found, &why) < 0)
         return refuse(self, checkpoint, why.text, diag);
-    files_remove_tree(AT_FDCWD, directory);
-    mkdir(directory, 0700);
     int r = in_place_copy(originals, &found, &copy, &why);
     if (r == -ESTALE || r == -EACCES || r == -ENOENT || r == -ELOOP || r == -ENOTDIR)
         return refuse(self, checkpoint, why.text, diag);

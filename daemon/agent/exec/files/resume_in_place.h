@@ -33,7 +33,8 @@ int later_describe(struct resumption *self, const struct later *later, struct re
  */
 void later_continue(struct job_files *job_files, const struct later *later);
 
-/* Take a private copy of StartJob.init_in_place. */
-int resume_copy_initial(struct resumption *self, struct diag *diag);
+/* Copy the base model to the empty `directory`, and set `init_path`. */
+int resume_copy_initial(struct resumption *self, const Wafer__CheckpointState *checkpoint,
+                        const char *directory, struct diag *diag);
 
 #endif

@@ -146,6 +146,7 @@ static int call_agent(struct transfer *store, Wafer__StoreRequest__Kind kind, st
     int r;
 
     call->request.kind = kind;
+    call->request.has_of_initial = call->request.of_initial = store->reads_initial;
     while ((r = call_once(store, call, diag)) < 0 && !store->is_closed) {
         bool may_pass = call->bytes
                             ? !store->may_skip && r != -EPERM && r != -EEXIST && r != -EINVAL

@@ -18,6 +18,7 @@ struct transfer {
     atomic_bool is_patient; /* a failed write is repeated until it succeeds ... */
     atomic_bool may_skip;   /* ... unless the files being written have another lasting home */
     atomic_bool is_closed;
+    bool reads_initial;       /* reads are from StartJob.initial, not from StartJob.resume */
     atomic_bool has_advanced; /* an upload has dealt with a piece; its observer clears this */
     unsigned failing_count;   /* of such writes */
     struct diag failure;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "exec/files/initial.h"
 #include "exec/prepare/steps.h"
 #include "model/message.h"
 
@@ -49,6 +50,33 @@ static void report_moves(struct supervisor *self)
         job_log_note(&self->job_log, "moved %zu more files there", aside->count - MOVES_LOGGED);
     for (size_t i = 0; i < self->resumption.notes.count; i++)
         job_log_note(&self->job_log, "%s", self->resumption.notes.items[i]);
+}
+
+/* A script that reads only WAFER_INIT_FROM would start from random weights. */
+static void report_base_model(struct supervisor *self)
+{
+    const struct resumption *resumption = &self->resumption;
+
+    if (!resumption->init_path || !resumption->path)
+        return;
+    job_log_note(&self->job_log, "the base model is %s (WAFER_BASE_MODEL)", resumption->init_path);
+    if (resumption->is_guess)
+        job_log_warn(&self->job_log,
+                     "WAFER_INIT_FROM is unset because the job seems to have a save; a script that "
+                     "needs its base model at every start must read WAFER_BASE_MODEL");
+}
+
+static void warn_of_adapter(struct supervisor *self)
+{
+    const char *path = initial_find_reference(&self->job_files);
+
+    if (!path)
+        return;
+    job_log_note(&self->job_log, "%s names %s as its base model", path, self->facts.initial);
+    job_log_warn(&self->job_log,
+                 "the adapter names a copy of its base model that is deleted with the job; run "
+                 "'wafer ckpt export %s DIR' and load the adapter onto that model",
+                 self->attempt->spec->resume->init_from);
 }
 
 static void use_resumption(struct supervisor *self)
@@ -158,6 +186,7 @@ struct step_result prepare_restore(struct supervisor *self, struct diag *diag)
     if (worker->error)
         return report_failure(self, diag);
     use_resumption(self);
+    report_base_model(self);
     return STEP_DONE;
 }
 
@@ -165,4 +194,6 @@ void prepare_restore_release(struct supervisor *self)
 {
     worker_wait(&self->preparation.restore.worker);
     resumption_remove_alias(self);
+    if (self->facts.initial && supervisor_has_succeeded(self))
+        warn_of_adapter(self);
 }

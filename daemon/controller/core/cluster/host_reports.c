@@ -12,6 +12,7 @@
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
 #include "core/job/gang.h"
+#include "core/job/init_from.h"
 #include "core/job/late.h"
 #include "core/job/program_reports.h"
 #include "core/job/redate.h"
@@ -359,6 +360,8 @@ void host_message(struct core *core, uint64_t link, const Wafer__ToController *m
     host->contact_mono_us = core->mono_us;
     if (message->started) {
         job = job_running_here(core, host, message->started->job, message->started->fence);
+        if (job && message->started->ignores_initial)
+            init_from_warn_of_agent(core, job);
         if (job)
             attempt_started(core, job, message->started->time_us);
         else if (late_member(core, core_job(core, message->started->job), host,

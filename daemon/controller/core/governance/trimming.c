@@ -71,6 +71,7 @@ static void each_reference(const Wafer__JobState *job, const Wafer__JobSpec *spe
         job->resumed_from,
         job->array_id,
         job->origin ? job->origin->job : 0,
+        job_used(job)->initial ? job_used(job)->initial->job : 0,
         spec && spec->program && spec->program->snapshot ? spec->program->snapshot->job : 0,
     };
 

@@ -21,6 +21,7 @@
 #include "core/job/fallback_policy.h"
 #include "core/job/gang.h"
 #include "core/job/in_place.h"
+#include "core/job/init_from.h"
 #include "core/job/origins.h"
 #include "core/job/storing.h"
 #include "core/placement/capable.h"
@@ -273,6 +274,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         start.has_quota_left_bytes = storage_left(core, job, &start.quota_left_bytes);
         SET(&start, rolled_back,
             given_up_after(&job->state, start.weights_only ? NULL : start.resume));
+        start.initial = (Wafer__CheckpointState *)init_from_for_restart(core, job);
         in_place_describe_start(job, &in_place, &start);
     }
     if ((start.resume || start.in_place) && fallback_loss_tolerance(core, job))

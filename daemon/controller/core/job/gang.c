@@ -9,6 +9,7 @@
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/fallback.h"
+#include "core/job/init_from.h"
 #include "core/job/late.h"
 #include "core/job/origins.h"
 #include "core/usage/resource_use.h"
@@ -271,6 +272,12 @@ bool core_grant(const struct core *core, const char *host, uint64_t id, struct g
     return true;
 }
 
+static bool is_checkpoint(const Wafer__CheckpointState *state, uint64_t id, uint64_t step,
+                          uint64_t epoch)
+{
+    return state && state->job == id && state->step == step && state->fence->epoch == epoch;
+}
+
 bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, uint64_t step,
                         uint64_t epoch)
 {
@@ -280,8 +287,8 @@ bool core_grant_resumes(const struct core *core, const char *name, uint64_t id, 
         return false;
     list_foreach (&host->hosted, link)
         system_foreach_job (CONTAINER_OF(link, struct system, agent_link), job) {
-            const Wafer__CheckpointState *from = attempt_resumes_from(core, job);
-            if (from && from->job == id && from->step == step && from->fence->epoch == epoch)
+            if (is_checkpoint(attempt_resumes_from(core, job), id, step, epoch) ||
+                is_checkpoint(init_from_for_restart(core, job), id, step, epoch))
                 return true;
         }
     return false;

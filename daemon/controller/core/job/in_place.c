@@ -39,8 +39,8 @@ const char *in_place_host(const struct job *job)
     const State *state = in_place_to_resume(job);
 
     if (!state || !state->originals->save)
-        state = in_place_initial(job);
-    return state ? state->originals->host : NULL;
+        state = origin_base_model(&job->state);
+    return state && state->in_place ? state->originals->host : NULL;
 }
 
 /* The checkpoint is another job's. The user has chosen it, unless `wafer resume` had no --from. */

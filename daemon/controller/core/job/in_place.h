@@ -16,11 +16,11 @@ static inline bool checkpoint_is_usable(const Wafer__CheckpointState *state)
 
 /* What the job continues from, if that is in place. Otherwise NULL. */
 const Wafer__CheckpointState *in_place_to_resume(const struct job *job);
-/* The checkpoint of resume.init_from, if it is in place and the job may still need it. */
+/* The checkpoint of resume.init_from, if it is in place and the job has stored no checkpoint. */
 const Wafer__CheckpointState *in_place_initial(const struct job *job);
-/* The host with the files of one of those two, if the job needs them. Otherwise NULL. */
+/* The host that has the job's save in place, or else its base model. NULL: there is none. */
 const char *in_place_host(const struct job *job);
-/* Add those two to the job's start order, which borrows from `room`. */
+/* Add those two checkpoints to the job's start order, which borrows from `room`. */
 void in_place_describe_start(const struct job *job, Wafer__InPlaceStart *room,
                              Wafer__StartJob *start);
 

@@ -19,4 +19,12 @@ char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *j
 /* The job is about to succeed with the state `next`, and may leave memory with that record. */
 void init_from_hand_over(struct core *core, const struct job *job, const Wafer__JobState *next);
 
+/* For StartJob.initial: the base model of a program that restarts from other files, or NULL. */
+const Wafer__CheckpointState *init_from_for_restart(const struct core *core, const struct job *job);
+/* Whether the program restarts from outputs that include no save. An agent of release 0.6.0 would
+ * run it without its base model. */
+bool init_from_is_essential(const struct job *job);
+/* Such an agent has started the job. Warn if the job has no base model there. */
+void init_from_warn_of_agent(struct core *core, struct job *job);
+
 #endif

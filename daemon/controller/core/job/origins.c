@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "core/job/checkpoints.h"
+#include "core/job/in_place.h"
 #include "core/state/state.h"
 #include "model/given_up.h"
 
@@ -14,6 +15,12 @@ static State *origin_at(const Wafer__JobState *state, size_t i)
     if (i == 0)
         return state->origin;
     return i <= state->n_older_origins ? state->older_origins[i - 1] : NULL;
+}
+
+/* The same, followed by the base model of a resumed job. */
+static State *held_at(const Wafer__JobState *state, size_t i)
+{
+    return i == state->n_older_origins + 1 ? job_used(state)->initial : origin_at(state, i);
 }
 
 /* How many hold on to each is kept as a number in place of a pointer. */
@@ -31,7 +38,7 @@ void origins_count(struct core *core, const Wafer__JobState *state, int change)
 {
     const State *origin;
 
-    for (size_t i = 0; (origin = origin_at(state, i)); i++)
+    for (size_t i = 0; (origin = held_at(state, i)); i++)
         count_one(core, origin->number, change);
 }
 
@@ -44,7 +51,7 @@ static bool follow_one(const Wafer__JobState *state, const State *next)
 {
     State *origin;
 
-    for (size_t i = 0; (origin = origin_at(state, i)); i++) {
+    for (size_t i = 0; (origin = held_at(state, i)); i++) {
         if (origin->number != next->number)
             continue;
         State before = *origin;
@@ -90,6 +97,11 @@ const State *origin_to_resume(const Wafer__JobState *job)
     return NULL;
 }
 
+const State *origin_base_model(const Wafer__JobState *job)
+{
+    return job->weights_only ? job->origin : job_used(job)->initial;
+}
+
 bool origin_is_awaited(const struct core *core, const struct job *job)
 {
     const State *origin = checkpoint_to_resume(job) ? NULL : origin_to_resume(&job->state);
@@ -113,6 +125,16 @@ static void add(const struct core *core, struct origins *origins, const State *s
                         : state->state == WAFER__CHECKPOINT__STATE__VERIFIED &&
                               origins->count < ORIGINS_MAX)
         origins->states[origins->count++] = (State *)state;
+}
+
+const State *origin_inherited_base(const struct core *core, const Wafer__JobState *ended)
+{
+    const State *base = origin_base_model(ended);
+    const struct checkpoint *held = base ? core_checkpoint(core, base->number) : NULL;
+
+    if (held)
+        base = &held->state;
+    return base && checkpoint_is_usable(base) ? base : NULL;
 }
 
 void origins_of(const struct core *core, const Wafer__JobState *ended, State *const *checkpoints,

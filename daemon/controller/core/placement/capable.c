@@ -7,6 +7,7 @@
 #include "core/governance/compliance.h"
 #include "core/job/checkpoints.h"
 #include "core/job/in_place.h"
+#include "core/job/init_from.h"
 #include "model/capability.h"
 #include "model/message.h"
 
@@ -81,6 +82,7 @@ static uint32_t needed(const struct core *core, const struct job *job, uint32_t 
         .spec = job->spec->message,
         .needs_in_place = in_place_initial(job) ||
                           (in_place && (in_place == job->state.origin || job->state.resume_wish)),
+        .needs_initial = init_from_is_essential(job),
         .is_replica = job_is_replica(core, job),
         .level = job_object(core, job).level,
         .confinement = confinement,

@@ -136,7 +136,8 @@ void submission_make(struct request *request, const struct submission *submissio
         SET(&used, snapshot_bytes, submission->snapshot_bytes);
     if (submission->resumes_newest)
         SET(&used, resumes_newest, true);
-    if (submission->snapshot_bytes || submission->resumes_newest)
+    used.initial = (Wafer__CheckpointState *)submission->initial;
+    if (submission->snapshot_bytes || submission->resumes_newest || submission->initial)
         state.used = &used;
     state.spec_digest = (ProtobufCBinaryData){ sizeof(digest), digest };
     record.kind = WAFER__RECORD_KIND__JOB_SUBMITTED;

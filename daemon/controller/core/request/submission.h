@@ -20,6 +20,7 @@ struct submission {
     const Wafer__CheckpointState *origin;
     Wafer__CheckpointState **older_origins; /* to fall back on */
     size_t older_origin_count;
+    const Wafer__CheckpointState *initial; /* as in UsedState */
     bool weights_only, resumes_newest; /* the second as in UsedState */
     uint64_t awaited_job; /* whose final checkpoint will be the origin; 0: none */
     Wafer__JobData *data;

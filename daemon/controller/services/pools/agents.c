@@ -146,6 +146,9 @@ static void pass_on(struct agent_link *agent, Wafer__ToController *message)
     struct input input = { .type = INPUT_AGENT,
                            .agent = { .link = agent->number, .message = message } };
 
+    /* The core does not know the capabilities of an agent in Slurm. */
+    if (message->started && agent->lacks & CAPABILITY_BIT(CAPABILITY_BASE_MODEL))
+        message->started->has_ignores_initial = message->started->ignores_initial = true;
     if (!peer)
         daemon_step(agent->agents->daemon, &input);
     else if (!slurm_pools_from_agent(agent->agents->slurm, agent->number, peer, message))
