@@ -44,6 +44,7 @@ dist_programexamples_DATA = \
   examples/programs/ddp.yaml \
   examples/programs/hf.yaml \
   examples/programs/lightning.yaml \
+  examples/programs/modelzoo-cluster.yaml \
   examples/programs/train_cerebras.py \
   examples/programs/train_ddp.py \
   examples/programs/train_hf.py \

@@ -61,6 +61,26 @@ new forgets runs=1 job.program.env.FORGETS=1 && run 0 pilot run -d forgets &&
     reports forgets '.verdict == "REJECT" and .checks[4].result == "FAIL"'
 ok 'a program that ignores its checkpoint fails the drill'
 
+program sparse <<'END'
+[ -z "$WAFER_RESUME_FROM" ] || echo 'loaded other.pt'
+echo "wafer: step=30 total=40 eval_loss=2.5" && echo state >"$D/state" && wafer ckpt announce "$D/state" --step 30
+case $WAFER_ATTEMPT/$WAFER_JOB_NAME in 1/*-drill-*) await never ;; esac
+echo "wafer: step=40 total=40 eval_loss=2.4"
+END
+new sparse runs=1 'job.program.command=[./sparse]' && completes sparse && reports sparse '.checks[4].text | test("without loading")'
+ok 'so does one that reports only when it saves'
+echo '{apiVersion: wafer/v1, kind: Framework, name: own, output_options: [-o], loaded: "^loaded (.*)"}' >own.yaml &&
+    new other runs=1 'job.program.command=[./sparse, -o, "${WAFER_CKPT_DIR}"]' job.program.framework=own.yaml && completes other &&
+    reports other '.checks[4].text | test("did not continue")'
+ok 'so does one whose framework names another save'
+program cache <<'END'
+echo "wafer: step=1 total=40 eval_loss=2.5" && echo 1 >"$D/cache_7.bin"
+until wafer ckpt ls "$WAFER_JOB_ID" | grep -qi verified; do sleep 0.1; done
+echo "wafer: step=40 total=40 eval_loss=2.4"
+END
+new guess runs=1 'job.program.command=[./cache]' && completes guess && reports guess '.checks[4].result == "NOT_TESTED"'
+ok 'one guessed save proves no recovery'
+
 run 65 pilot new "$example" --set quality.metric=accuracy && err_has quality.direction &&
     new exact runs=2 "$limits" 'quality={metric: accuracy, direction: above, target: 0.85, margin: 0.05}' && completes exact &&
     reports exact '.runs[0].steps_to_target == 35 and .runs[0].values.quality + 0 == 0.901 and .checks[2].result == "PASS"' &&
