@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import shlex
 import time
 from collections import namedtuple
 
@@ -90,6 +91,8 @@ class Job:
         self.last_backup = None  # a function that lets the program end, in place of the order at step 5
         self.independent = None  # the next job, if it does not wait for this one
         self.repeats = 0  # of the program, after it has finished
+        self.earlier = None  # the id of a job that has left a model
+        self.wrapper, self.base_word = [], None
         self.next = None  # the generator of the next stage
         self.tasks = []  # the event happens to the last one
         self.backup_step = 0
@@ -106,8 +109,16 @@ class Job:
         return self.tasks[-1]
 
     @property
-    def command(self):
+    def program(self):
         return ["bash", "train.sh", "train", self.directory, *self.styles]
+
+    @property
+    def command(self):
+        return [*self.wrapper, *self.program, *([f"base={self.base_word}"] if self.base_word else [])]
+
+    @property
+    def script_line(self):
+        return " ".join(word if word.startswith("base=") else shlex.quote(word) for word in self.command)
 
     def write_file(self):
         document = {"apiVersion": "wafer/v1", "kind": "Job", "name": "train"}

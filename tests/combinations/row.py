@@ -70,7 +70,9 @@ class Run:
         values.policy(job)
 
         script = "printf %-2097152s model >$WAFER_CKPT_DIR/model.pt"
-        self.earlier = site.wafer("run", "-qd", "--wait", "--queue", "wafer", "sh", "-c", script).stdout.split()[0]
+        job.earlier = site.wafer("run", "-qd", "--wait", "--queue", "wafer", "sh", "-c", script).stdout.split()[0]
+        values.start(job)
+        values.command(job)
         flags = ["--name", "bystander", "--priority", "p1", *site.one_system(job.devices.pool)]
         command = ["bash", "-c", (BIN / "source/train.sh").read_text(), "-", "bystander", "private"]
         started = site.wafer("run", "-qd", *flags, *command, user=site.neighbour, quiet=True)
@@ -132,6 +134,8 @@ class Run:
                 del self.verdicts["next"]  # it has only begun
             if self.check("succeeds", self.run_to_end):
                 self.check("steps", self.repeats_no_more_steps)
+                self.check("inputs", self.had_the_same_inputs)
+                self.check("grace", self.had_its_grace_period)
                 self.check("devices", self.had_its_devices)
                 # Without a result, the next stage has nothing to work on.
                 if self.check("result", self.equals_plain_run) and "next" not in self.verdicts:
@@ -180,6 +184,20 @@ class Run:
             repeats = self.job.repeats if task is self.job.task else 0
             expect(f"the number of starts of {task.name}", starts, 1 + interrupted + repeats)
 
+    def had_the_same_inputs(self):
+        base = "model" if self.job.base_word else "none"
+        for task in self.job.tasks:
+            first, *others = task.trace("reads")
+            expect(f"the base model of {task.name}", (first["argument"], first["variable"]), (base, base))
+            for inputs in others:
+                for name, value in inputs.items():
+                    expect(f"the input {name!r} of {task.name} after a restart", value, first[name])
+
+    def had_its_grace_period(self):
+        """The children of a batch script follow Slurm's rules instead."""
+        if self.row.event in ("cancel", "preemption", "fallback") and self.row.how != "sbatch":
+            expect("whether the signal handler finished", bool(self.job.task.trace("stops")), True)
+
     def had_its_devices(self):
         """A job that falls back gets one whole system there."""
         devices = self.job.devices
@@ -196,7 +214,7 @@ class Run:
 
     def keeps_only_copies(self):
         """The earlier job's model is only in the vault. A save in an output directory may be moved, but not deleted."""
-        expect("the model of the earlier job", exported(self.site, self.earlier, "model.pt"), ONLY_COPY)
+        expect("the model of the earlier job", exported(self.site, self.job.earlier, "model.pt"), ONLY_COPY)
         for task in self.job.tasks if self.job.has_output_dir else []:
             for entry in task.trace("starts", "saves"):
                 if entry["kind"] == "starts":

@@ -46,7 +46,7 @@ def is_running(command):
     wanted = "\0".join(command[1:]) + "\0"
     for file in Path("/proc").glob("[0-9]*/cmdline"):
         with contextlib.suppress(OSError):
-            if file.read_text(errors="replace").partition("\0")[2] == wanted:
+            if file.read_text(errors="replace").partition("\0")[2].startswith(wanted):
                 return True
     return False
 

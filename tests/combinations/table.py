@@ -24,7 +24,7 @@ def job_file(job):
 def batch_script(job):
     """sbatch has no options for Waferd's own features. `wafer submit` takes the same script with them."""
     directive = job.devices.directive
-    (PROJECT / "job.sh").write_text(f"#!/bin/sh\n#SBATCH -J train {directive or ''}\n{' '.join(job.command)}\n")
+    (PROJECT / "job.sh").write_text(f"#!/bin/sh\n#SBATCH -J train {directive or ''}\n{job.script_line}\n")
     flags = job.flags + ([] if directive else job.devices.flags)
     command = ["wafer", "submit", *flags] if flags else [BIN / "slurm-bin/sbatch"]
     return job.site.call(*command, "job.sh", check=False)
@@ -32,6 +32,20 @@ def batch_script(job):
 
 def array(job):
     return wafer_run(job, "--array", "1-2")
+
+
+# ---- Start and command ----
+
+
+def base_model(job):
+    """A batch script reads the variable itself. Waferd expands the other commands."""
+    job.add({"resume.init_from": job.earlier}, "--init-from", job.earlier)
+    job.base_word = "${WAFER_BASE_MODEL}" if job.row.how == "sbatch" else "${WAFER_INIT_FROM}"
+
+
+def wrapper(job):
+    """The shell does not pass signals on, and `timeout` starts a new process group."""
+    job.wrapper = ["sh", "-c", 'timeout 1h "$@"; exit', "-"]
 
 
 # ---- Files ----
@@ -176,7 +190,7 @@ def controller_away(job):
         job.task.order(3)
         job.site.let_run(job.task)
         if job.stops_while_away:
-            wait_for("the host to stop the job", lambda: not sites.is_running(job.command))
+            wait_for("the host to stop the job", lambda: not sites.is_running(job.program))
 
 
 def fallback(job):
@@ -275,6 +289,14 @@ DIMENSIONS = {
         "job-file": job_file,
         "sbatch": batch_script,
         "array": array,
+    },
+    "start": {
+        "no-base": lambda job: None,
+        "base-model": base_model,
+    },
+    "command": {
+        "direct": lambda job: None,
+        "wrapper": wrapper,
     },
     "on": {
         "simulated": lambda job: job.request("wafer", 0, ["--queue", "wafer"], directive="--partition=wafer"),

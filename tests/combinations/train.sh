@@ -4,6 +4,7 @@
 # It appends what it does to $CONTROL/NAME.trace. After steps 3 and 5, it waits for an order in $CONTROL/NAME.3 or NAME.5.
 # The order "linger" at step 5 makes it save once more, and wait after step 6.
 # The style "scratch" works in TMPDIR and copies the files out. The style "rewrite" saves to one file again and again.
+# The last word may be base=PATH, which names the base model.
 set -eu
 name=$1${WAFER_ARRAY_INDEX:+-$WAFER_ARRAY_INDEX} out=$2 styles=" ${*:3} "
 control=${CONTROL:-/srv/control}
@@ -36,6 +37,20 @@ load() { # FILE: a torn save is ignored
     step=$saved_step state=$saved_state
 }
 
+model_in() { # PATH: the model, or a directory that has it
+    [ -n "$1" ] || { echo none && return; }
+    find "$1" -name model.pt -exec head -c 5 {} +
+}
+digest() { cksum | tr ' ' -; }
+trace_inputs() {
+    local words=$* base=''
+    [[ $words != *base=* ]] || base=${words##*base=}
+    trace "reads argument=$(model_in "$base") variable=$(model_in "${WAFER_BASE_MODEL-}") words=$(digest <<<"${words%base=*}")" \
+        "code=$(declare -f | digest) umask=$(umask) name=${WAFER_JOB_NAME-} language=${LANG-}"
+}
+
+trap 'trap "" TERM; sleep 0.2; trace stops; trap - TERM; kill $$' TERM
+trace_inputs "$@"
 mkdir -p "$out"
 step=0 state=$((${WAFER_ARRAY_INDEX:-0} + 1)) order=go disk=$(stat -L -c %d:%i "$out")
 [ -z "${WAFER_RESUME_FROM-}" ] || load "$WAFER_RESUME_FROM"
