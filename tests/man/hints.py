@@ -52,6 +52,12 @@ READERS = {
 }
 # Flags of other programs that our texts mention on their own.
 FOREIGN = {
+    "--checkpoint_path",  # ModelZoo, as the next five
+    "--job_labels",
+    "--job_time_sec",
+    "--load_checkpoint_states",
+    "--num_csx",
+    "--target_device",
     "--container-image",  # Pyxis
     "--embeddings",  # llama.cpp
     "--enable-werror",  # configure

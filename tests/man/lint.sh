@@ -123,8 +123,10 @@ result "waferd.yaml(5) has every key of the site file" \
     "$(keys site.proto 'EnrolledHost|PoolFile|PoolHost|PoolGroups' | counted 12 | lacks waferd.yaml.5 '^\.\(It \)\?Cm @\( \|$\)')"
 # What is below a key that is refused has no meaning yet.
 result "wafer-job(5) has every key of the job file" \
-    "$(keys job.proto 'Dependency|DivergenceSpec|Fallback|RetentionSpec|CostSpec|NotifySpec' |
+    "$(keys job.proto 'Dependency|DivergenceSpec|Fallback|Framework|ProgressPattern|RetentionSpec|CostSpec|NotifySpec' |
         counted 70 | lacks wafer-job.5 '^\.\(It \)\?\(Cm\|Ql\|Ss\) \(.*[ {,.]\)\?@\($\|[ :,]\)')"
+result "wafer-framework(5) has every key of a framework file" \
+    "$(wafer schema framework-file | jq -r '.. | .properties? // empty | keys[]' | counted 13 | lacks wafer-framework.5 '^\.\(It \)\?Cm \(.* \)\?@\( \|$\)')"
 result "waferd.policies(5) has every key and action of the roles" \
     "$({ keys policy.proto; sed -n '/enum Action/,/}/s/^ *\([a-z]*\) = .*/\1/p' "$top_srcdir/proto/policy.proto"; } |
         counted 30 | lacks waferd.policies.5 '^\.It Cm \(.* \)\?@\( \|$\)')"

@@ -78,7 +78,7 @@ echo "wafer: step=1 total=40 eval_loss=2.5" && echo 1 >"$D/cache_7.bin"
 until wafer ckpt ls "$WAFER_JOB_ID" | grep -qi verified; do sleep 0.1; done
 echo "wafer: step=40 total=40 eval_loss=2.4"
 END
-new guess runs=1 'job.program.command=[./cache]' && completes guess && reports guess '.checks[4].result == "NOT_TESTED"'
+new guess runs=1 'job.program.command=[./cache]' && completes guess && reports guess '.checks[4].text | test("before it could be killed")'
 ok 'one guessed save proves no recovery'
 
 run 65 pilot new "$example" --set quality.metric=accuracy && err_has quality.direction &&
