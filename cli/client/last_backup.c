@@ -6,6 +6,7 @@
 #include "base/hint.h"
 #include "cli/options/message.h"
 #include "cli/view/job_text.h"
+#include "model/job.h"
 
 #define POLL_US (SECOND_US / 10)
 
@@ -21,6 +22,7 @@ int last_backup_await(const struct command *command, Wafer__Target *target)
 {
     owned(connection_close) struct connection *connection = NULL;
     int64_t began_us = connection_now_us();
+    uint32_t attempt = 0;
     int exit = connection_open(command, &connection);
 
     for (bool is_first = true; !exit; is_first = false) {
@@ -29,10 +31,13 @@ int last_backup_await(const struct command *command, Wafer__Target *target)
         if (exit || !response)
             break;
         const Wafer__Job *job = response->show->job;
-        if (!job->has_last_backup) {
-            bool has_result = job->state == WAFER__JOB__STATE__SUCCEEDED;
-            return is_first || has_result ? 0 : give_up(command, job, "was interrupted");
-        }
+        if (job->state == WAFER__JOB__STATE__SUCCEEDED || (is_first && !job->has_last_backup))
+            return 0;
+        if (is_first)
+            attempt = job->attempt;
+        /* Between the backup and the job's end, an epilog may run. */
+        if (!job_state_has_systems(job->state) || job->attempt != attempt)
+            return give_up(command, job, "was interrupted");
         if (job->last_backup == WAFER__JOB__LAST_BACKUP__STALLED)
             return give_up(command, job, "has stalled");
         if (command->timeout_us && connection_now_us() - began_us > command->timeout_us)

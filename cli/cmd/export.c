@@ -200,9 +200,10 @@ static int cannot_use_originals(const struct export *export, const struct diag *
 
     return message_fail(export->command, EXIT_IO,
                         "checkpoint %" PRIu64 "@%" PRIu64
-                        " has no backup, and was left in %s on %s: %s",
+                        " has no backup, and was left in %s on %s: %s" HINT
+                        "if that is another machine, copy it to the vault with 'wafer ckpt store %s'",
                         checkpoint->job, checkpoint->step, checkpoint->originals->directory,
-                        checkpoint->originals->host, diag->text);
+                        checkpoint->originals->host, diag->text, export->command->targets[0]);
 }
 
 static int copy_originals(const struct export *export)

@@ -6,7 +6,7 @@
 can_gate || { echo '1..0 # SKIP requires root and fanotify' && exit; }
 trap 'open_gate; clean' EXIT
 vault=$folder/vault
-for hook in prolog epilog; do printf '#!/bin/sh\necho "$WAFER_JOB_ID" >>%s/hooks\n' "$PWD" >$hook && chmod +x $hook; done
+for hook in prolog epilog; do printf '#!/bin/sh\necho "$WAFER_JOB_ID" >>%s/hooks\nwhile [ -e %s/slow.%s ]; do sleep 0.1; done\n' "$PWD" "$PWD" $hook >$hook && chmod +x $hook; done
 export WAFER_RUN_PROLOG="$PWD/prolog" WAFER_RUN_EPILOG="$PWD/epilog"
 agent() { site_systems --pool wafer=cs3:1:s --spool "$folder/spool"; }
 { site_places && echo 'pools: [{name: wafer, platform: cs3}]'; } >"$folder/site.yaml" && site_begin && agent && within 20 are_up 1 || exit 99
@@ -32,6 +32,12 @@ freed_slow --output-dir e && run 75 --timeout 1s ckpt export "$id" none && err_h
     reader=$(start "$top_builddir/wafer" --socket "$WAFER_SOCKET" ckpt export "$id" read) &&
     within 30 logged "$reader" 'waiting for the last backup' && open_gate && ends 0 "$reader" && diff -r e read
 ok 'an export waits for the result'
+# A job with both kinds of files keeps its systems, so its epilog runs between the backup and the end.
+has_no_last_backup() { is "$id" .last_backup null; }
+begin_slow --output-dir both sh -c 'date >"$WAFER_CKPT_DIR/notes"; exec "$0"' && end_program && touch slow.epilog &&
+    { wafer ckpt export "$id" late >said 2>&1 & } && reader=$! && within 30 grep -q waiting said && open_gate &&
+    within 30 has_no_last_backup && is "$id" .state RUNNING && rm slow.epilog && wait "$reader" && cmp both/model.pt late/model.pt
+ok 'it also waits for a job that keeps its systems'
 
 supervisors() { find /proc/[0-9]*/fd -lname "$folder/spool/attempts/$id.*/state" 2>/dev/null | cut -d/ -f3 | sort -un; }
 # shellcheck disable=SC2046,SC2086 # process ids

@@ -395,6 +395,7 @@ static void begin_upload(struct supervisor *self, struct checkpoint *checkpoint)
     const Wafer__Fence *fence = self->attempt->launch->start->fence;
 
     checkpoint->stage = UPLOADING;
+    self->job_files.store.has_advanced = true;
     self->job_files.store.may_skip = checkpoint->may_skip;
     checkpoint->base = job_files_base(&self->job_files);
     checkpoint->first_piece = (struct piece){ .term = fence->term,
