@@ -148,9 +148,10 @@ run 0 run -q --output-dir pictures sh -c 'cd pictures && seq -f %g.png 256 | xar
     touch pictures/model.pt && run 74 ckpt export "$id" none && err_has 'model.pt has changed'
 ok 'among many files too, an added file costs nothing, and a changed one only itself'
 touch many.go && run 0 run -q --output-dir many ./result many 600 && id=$(last_job) && exported "$id" copy && diff -r many/model copy/model &&
-    echo 0 >>many/model/part-300 && run 74 ckpt export "$id" none && run 0 ckpt prune --all "$id" && within 30 is "$id" .checkpoint.in_place null &&
+    echo 0 >>many/model/part-300 && exported "$id" copy && err_has 'lacks model/part-300' &&
+    echo 0 >>many/model/w.bin && run 74 ckpt export "$id" none && run 0 ckpt prune --all "$id" && within 30 is "$id" .checkpoint.in_place null &&
     run 0 data delete --yes "$pre" && within 30 is "$pre" .checkpoint.in_place null && [ -e pre/model/c.json ]
-ok 'so is one among many, and prune --all and data delete end the record but leave the files'
+ok 'the same holds below a directory, and prune --all and data delete end the record but leave the files'
 
 limit 1G && within 30 is_full false && mkdir linked scratch && ln -s ../scratch linked/checkpoints && echo 99 >scratch/step-99.pt &&
     sleep 0.1 && program elsewhere <<'END' && run 0 run -q --set "$quick" --output-dir linked ./elsewhere && id=$(last_job) &&
