@@ -20,7 +20,12 @@ def read(path):
 def exported(site, job, path, user=None):
     """Returns the text of one file of a job's newest checkpoint."""
     directory = CONTROL / f"export-{next(exports)}"
-    site.wafer("ckpt", "export", job, directory, user=user)
+    done = site.wafer("ckpt", "export", job, directory, user=user, check=False)
+    if "on server: " in done.stderr and "wafer ckpt store" in done.stderr:  # it is in place on the added host
+        job = site.wafer("ckpt", "store", "-q", job, user=user).stdout.strip()
+        site.wafer("ckpt", "export", job, directory, user=user)
+    elif done.returncode:
+        raise Failure(f"the export of {job} failed: {done.stderr.strip()}")
     return read(directory / path)
 
 

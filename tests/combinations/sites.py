@@ -67,6 +67,12 @@ def supervisors_of(job):
     return processes_with_file(rf"/attempts/{job}\.[0-9.]+/state$")
 
 
+def kill_all(processes):
+    for process in sorted(processes):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(process, signal.SIGKILL)
+
+
 def enter_machine(folder, install):
     """Sets up the row's namespaces. The source and the build may be below a directory that this hides."""
     users = "".join(f"{name}:*:{uid}:{uid}::{home}:/bin/bash\n" for name, (uid, home) in ACCOUNTS.items())
@@ -202,10 +208,8 @@ class Personal:
         self.up()
 
     def crash_host(self, job):
-        """Kills the agent and the supervisors of one job, but spares the bystander. The controller restarts the agent."""
-        for process in sorted(processes_with_file(rf"/attempts/{job}\.[0-9.]+/log$")):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(process, signal.SIGKILL)
+        """Kills the job's supervisors and their agent, which the controller restarts. The bystander is spared."""
+        kill_all(processes_with_file(rf"/attempts/{job}\.[0-9.]+/log$"))
 
     def gpus_of_host(self, pool):
         return self.gpu_count
@@ -319,6 +323,10 @@ class SlurmPool(Personal):
         return self.gpu_count if pool == "gpu" else 0
 
     gpus_of_system = gpus_of_host
+
+    def crash_host(self, job):
+        """Spares the agent, because the lease of a lost one would outlast the test."""
+        kill_all(supervisors_of(job))
 
     def request(self, job):
         if job.row.on == "cpus":

@@ -191,6 +191,8 @@ def controller_away(job):
         job.site.let_run(job.task)
         if job.stops_while_away:
             wait_for("the host to stop the job", lambda: not sites.is_running(job.program))
+    if job.stops_while_away:
+        restarts(job)
 
 
 def fallback(job):
