@@ -221,7 +221,7 @@ static void serve(void)
 static void set_variables(char **arguments)
 {
     static const char *const keys[] = { "WAFER_SERVE_KEY", "LLAMA_API_KEY", "VLLM_API_KEY" };
-    owned(free) char *model = text_copy(getenv("WAFER_INIT_FROM"));
+    owned(free) char *model = text_copy(getenv("WAFER_BASE_MODEL") ?: getenv("WAFER_INIT_FROM"));
     struct stat status;
     struct digest random;
 
