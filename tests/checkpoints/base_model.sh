@@ -1,0 +1,61 @@
+#!/bin/sh
+# Every attempt of a job with --init-from gets its base model. tests/combinations adds Slurm and full vaults.
+# shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/checkpoints/lib.sh"
+remote_site 127.0.0.1 'single_user: true'
+for host in w:wafer g:gpu; do remote_agent "${host%:*}" "${host#*:}" && enroll "$name" "$(key_of "$name")" "$pool"; done
+within 60 are_up 2
+
+# tune MODEL FILE: prints the base model as its argument and its two variables give it, and writes FILE.
+program tune <<'END'
+show() { if [ -n "$1" ]; then cat "$1"; else echo none; fi; }
+[ -e "$WAFER_OUTPUT_DIR/$2" ] || echo tuned >"$WAFER_OUTPUT_DIR/$2"
+echo "attempt $WAFER_ATTEMPT gets $(show "$1") $(show "$WAFER_BASE_MODEL") $(show "$WAFER_INIT_FROM")"
+[ -z "$1" ] || echo ruined >"$1"
+for step in $(seq 11 9999); do echo "wafer: step=$step" && sleep 0.2; done
+END
+new_base() { base=$(start --queue wafer --saves model.pt sh -c 'echo base >$WAFER_CKPT_DIR/model.pt') && ends 0 "$base"; }
+gets() { within 30 logged "$id" "attempt $1 gets $2\$"; }
+tunes() { # FILE
+    id=$(start --queue wafer --fallback gpu --init-from "$base" ./tune '${WAFER_INIT_FROM}' "$1") && gets 1 'base base base'
+}
+ended() { run 0 cancel "$id" && within 30 is "$id" .state CANCELLED; }
+try_resume() { resumed=$(wafer -q resume "$id" 2>"$folder/err"); }
+resumes() { within 30 try_resume && id=$resumed; }
+prunes_base() { run 0 ckpt prune --all --yes "$base"; }
+
+new_base && tunes step-10.pt && within 30 has_verified "$id" 10 && run 0 requeue "$id" && gets 2 'base base none' &&
+    run 0 fallback "$id" && gets 3 'base base none'
+ok 'a restart gets a fresh copy on any host, and WAFER_INIT_FROM is unset beside a save'
+ended && resumes && gets 1 'base base none' && ended && resumes && gets 1 'base base none'
+ok 'a resumed job gets it, and so does the job that resumes that one'
+held "$id" && kill_daemon && site_begin && prunes_base && run 0 release "$id" && gets 2 'base base none'
+ok 'the vault keeps the base model of a resumed job, also after a restart of the controller'
+is_pruned() { prunes_base && [ -z "$(find "$folder/vault/ckpt/$base" -path '*/pieces/*' 2>/dev/null)" ]; }
+ended && within 30 is_pruned && resumes && gets 1 'none none none' && within 30 has_event "$id" 'base model.*is unavailable' && ended
+ok 'a job with a save resumes with a warning if its base model was deleted'
+
+new_base && tunes net.pt && within 30 has_verified "$id" 1 && run 0 requeue "$id" && gets 2 'base base none' &&
+    within 30 has_event "$id" 'must read WAFER_BASE_MODEL' && ended
+ok 'a guessed save causes a warning about WAFER_INIT_FROM'
+adapts() { id=$(start --queue wafer --init-from "$base" sh -c "echo $1 >\$WAFER_CKPT_DIR/adapter_config.json") && ends 0 "$id"; }
+adapts '${WAFER_INIT_FROM}' && has_event "$id" "wafer ckpt export $base DIR" && adapts org/model && ! has_event "$id" adapter
+ok 'an adapter that names the temporary copy causes a warning'
+
+tunes train.log && run 0 requeue "$id" && gets 2 'base base base' && ended && resumes && gets 1 'base base base'
+ok 'a job that has written only a log starts from its base model again'
+held "$id" && rm "$folder/vault/ckpt/$base"/pieces/* && run 0 release "$id" && within 30 is "$id" .state FAILED &&
+    has_event "$id" 'has no save of its own' && ! logged "$id" 'attempt 2 gets'
+ok 'it fails if that model is damaged'
+
+# A personal vault that is over its limit skips backups, so this base model stays in place.
+vault_limit() { run 0 quota set "user:$(id -u)" --set "storage=$1" && within 30 is_full "$2"; }
+is_full() { [ "$(wafer -o json quota show | jq .personal_vault.is_full)" = "$1" ]; }
+run 0 run -q --queue wafer sh -c 'cp weights $WAFER_CKPT_DIR' && vault_limit 1M true &&
+    base=$(start --queue wafer --output-dir base --saves model.pt sh -c 'echo base >base/model.pt') && ends 0 "$base" &&
+    run 0 ckpt ls "$base" && out_has 'in place' && vault_limit 1G false && tunes step-10.pt && within 30 has_verified "$id" 10 &&
+    run 0 fallback "$id" && gets 2 'base base none' && ended && resumes && gets 1 'base base none'
+ok 'a base model in place reaches a moved job and a resumed one'
+echo other >base/model.pt && run 0 requeue "$id" && gets 2 'none none none' && logged "$id" 'model.pt has changed' && ended
+ok 'a job with a save does not get a base model that has changed'
+finish
