@@ -359,7 +359,8 @@ def skips_backups_in_slurm(job):
 
 
 def expect_no_checkpoint(job):
-    if job.keys.get("fallback.pool", job.devices.pool) == "gpu" and job.row.next in ("export", "init-from", "independent"):
+    reads_checkpoint = job.row.next in ("export", "init-from", "independent")
+    if job.keys.get("fallback.pool", job.devices.pool) == "gpu" and reads_checkpoint:
         job.next = errors_name_directory(job)
 
 
