@@ -54,7 +54,7 @@ moves --output-dir f --env 'CONVERTER=echo other >f/checkpoint-10.bin' ./train s
     loads 3 weights && same "$(ls f)" step-10.pt
 ok 'a save that the converter adds is no resume point'
 moves --output-dir g --systems 2 ./train step-10.pt && within 30 logged "$id" '1] attempt 2 loads weights gpu$' &&
-    cancels && only_has g step-10.pt
+    ! logged "$id" '1] converter' && cancels && only_has g step-10.pt
 ok 'hosts that share a directory convert its save once'
 trains --output-dir h --resume-args '${WAFER_RESUME_FROM}' ./train step-10.pt && held "$id" && other=$(start --output-dir h sleep 999) &&
     within 30 logged "$other" starting && run 0 fallback "$id" && run 0 release "$id" && loads 2 'weights weights gpu' && run 0 cancel "$other"
