@@ -69,6 +69,25 @@ static int check_drill(const struct command *command, struct connection *connect
     return exit;
 }
 
+/* A return that carries only the weights discards the rest of the training state. */
+static int confirm_return(const struct command *command, struct connection *connection,
+                          Wafer__Target *target)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    int exit = command_has(command, FLAG_YES) ? 0 : connection_show(connection, target, &response);
+    const Wafer__JobSpec *spec = response && !exit ? response->show->spec : NULL;
+
+    if (!spec || !spec->fallback || spec->fallback->carries != WAFER__FALLBACK_SPEC__CARRIES__weights)
+        return exit;
+    if (!targets_may_ask(command))
+        return message_fail(command, EXIT_USAGE,
+                            "the job would return with only its weights (fallback.carries), and "
+                            "lose its optimizer state and step" HINT "add --yes to confirm");
+    if (targets_ask(command, "the job with only its weights, and lose its optimizer state and step"))
+        return 0;
+    return message_fail(command, EXIT_INTERRUPTED, "nothing was changed");
+}
+
 static int resume(const struct command *command, Wafer__ResumeRequest__Move move)
 {
     char key[SUBMISSION_KEY_SIZE];
@@ -120,6 +139,8 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     exit = connection_open(command, &connection);
     if (!exit && body.drill)
         exit = check_drill(command, connection, &target);
+    if (!exit && !plans && move == WAFER__RESUME_REQUEST__MOVE__back)
+        exit = confirm_return(command, connection, &target);
     if (!exit && !plans)
         exit = restore_environment(command, connection, &target);
     if (!exit)

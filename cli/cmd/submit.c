@@ -203,6 +203,8 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
 
     if ((*response)->warning)
         message_note(command, "warning: %s", (*response)->warning);
+    if ((*response)->note && !command_has(command, FLAG_QUIET))
+        message_note(command, "%s", (*response)->note);
     const Wafer__Job__WaitReason *reason = jobs[0]->reason;
     if (reason && reason->code == WAFER__JOB__REASON__NeverFits)
         message_note(command, "warning: the job cannot start as submitted: %s", reason->detail);

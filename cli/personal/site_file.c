@@ -32,6 +32,11 @@ static const char roles[] =
     "    all: [submit, urgent, show, read, hold, release, cancel, requeue, resume, update,\n"
     "          checkpoint, systems, operate, queues, reserve, audit, classify, approve, erase]\n";
 
+static const char fallback[] =
+    "# When a job with --fallback POOL moves by itself. See waferd.policies(5).\n"
+    "# After a change, increase `serial` and run `wafer policy reload`.\n"
+    "apiVersion: wafer/v1\nkind: Fallback\nserial: 1\nwhen: [NO_HEALTHY_SYSTEM]\n";
+
 char *controller_executable(void)
 {
     return installed_path("waferd", "../sbin/waferd", SBINDIR "/waferd");
@@ -117,8 +122,11 @@ static int write_policies(const struct command *command, const struct personal *
         "apiVersion: wafer/v1\nkind: Scheduling\nserial: 1\nquotas:\n"
         "  - {every: user, storage: %" PRIu64 "M}\n",
         storage_limit_mib(personal->state_dir));
+    owned(free) char *fallback_path = text_format("%s/fallback.yaml", personal->config_dir);
     int exit = write_text(command, roles_path, roles_text, true);
 
+    if (!exit)
+        exit = write_text(command, fallback_path, fallback, true);
     return exit ? exit : write_text(command, quota_path, quota_text, true);
 }
 

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "cli/options/message.h"
+#include "cli/spec/launcher.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/framework.h"
@@ -81,17 +82,17 @@ static Wafer__Framework *read_file(const char *path, struct bind_errors *errors)
     return (Wafer__Framework *)message;
 }
 
-static int read_rules(const struct command *command, Wafer__Program *program)
+static int read_rules(const struct command *command, const char *name, Wafer__Framework **rules)
 {
     struct bind_errors errors = { .count = 0 };
     struct diag diag;
     owned(free) char *path = NULL;
-    int exit = find_path(command, program->framework, &path);
+    int exit = find_path(command, name, &path);
 
     if (exit)
         return exit;
-    program->framework_rules = read_file(path, &errors);
-    if (program->framework_rules && framework_check(program->framework_rules, &diag) < 0)
+    *rules = read_file(path, &errors);
+    if (*rules && framework_check(*rules, &diag) < 0)
         bind_errors_add(&errors, 0, 0, NULL, "%s", diag.text);
     exit = errors.count ? message_bind(command, path, &errors) : 0;
     bind_errors_done(&errors);
@@ -203,7 +204,7 @@ static void warn_of_shell(const struct command *command, const Wafer__Program *p
                               "passes them on with \"$@\"");
 }
 
-int framework_file_apply(const struct command *command, Wafer__JobSpec *spec)
+static int apply_to_program(const struct command *command, Wafer__JobSpec *spec)
 {
     Wafer__Program *program = spec->program;
     const Wafer__Framework *earlier = program->framework_rules;
@@ -219,7 +220,7 @@ int framework_file_apply(const struct command *command, Wafer__JobSpec *spec)
         spec->checkpoint = message_create(&wafer__checkpoint_spec__descriptor);
     if (earlier)
         forget_rules(program, spec->checkpoint);
-    int exit = read_rules(command, program);
+    int exit = read_rules(command, program->framework, &program->framework_rules);
     if (exit || (exit = fill_output_dir(command, spec, &filled)))
         return exit;
     fill(command, spec, &filled);
@@ -228,6 +229,64 @@ int framework_file_apply(const struct command *command, Wafer__JobSpec *spec)
         message_note(command, "framework %s adds%s", program->framework_rules->name, text);
     warn_of_shell(command, program);
     return 0;
+}
+
+/* Both pools back up one directory, so the second trainer must write there too. */
+static int check_same_directory(const struct command *command, const Wafer__JobSpec *spec,
+                                const Wafer__Program *second)
+{
+    const char *directory = framework_output_dir(second);
+    const char *own = spec->checkpoint->output_dir ?: spec->checkpoint->dir;
+
+    if (!directory || strchr(directory, '$') || (own && strchr(own, '$')))
+        return 0;
+    if (own && (*own == '.' || *own == '/' || strstr(directory, own) || strstr(own, directory)))
+        return 0;
+    return message_fail(command, EXIT_USAGE,
+                        "fallback.program writes to %s, which would not be backed up" HINT
+                        "give it the job's output directory, or one below that",
+                        directory);
+}
+
+static int apply_to_fallback(const struct command *command, Wafer__JobSpec *spec)
+{
+    Wafer__FallbackProgram *other = spec->fallback ? spec->fallback->program : NULL;
+
+    if (!other || !other->framework || other->framework_rules)
+        return 0;
+    int exit = read_rules(command, other->framework, &other->framework_rules);
+    if (exit)
+        return exit;
+    if (!spec->checkpoint)
+        spec->checkpoint = message_create(&wafer__checkpoint_spec__descriptor);
+    const Wafer__Framework *rules = other->framework_rules;
+    bool has_resume_args = other->n_resume_args > 0;
+    for (size_t i = 0; !has_resume_args && i < rules->n_resume_args; i++)
+        MESSAGE_APPEND(other, resume_args, text_copy(rules->resume_args[i]));
+    for (size_t i = 0; i < rules->n_saves; i++) /* each pool must find the other's saves */
+        MESSAGE_APPEND(spec->checkpoint, saves, text_copy(rules->saves[i]));
+    if (!other->has_launch && rules->has_launch)
+        SET(other, launch, rules->launch);
+
+    Wafer__Program second = {
+        .command = other->n_command ? other->command : spec->program->command,
+        .n_command = other->n_command ?: spec->program->n_command,
+        .ranks_per_system = other->ranks_per_system ?: spec->program->ranks_per_system,
+        .framework_rules = other->framework_rules,
+    };
+    if (!other->has_launch)
+        launcher_choose_mode(command,
+                             &(Wafer__JobSpec){ .program = &second, .systems = spec->systems });
+    if (second.has_launch)
+        SET(other, launch, second.launch);
+    return check_same_directory(command, spec, &second);
+}
+
+int framework_file_apply(const struct command *command, Wafer__JobSpec *spec)
+{
+    int exit = apply_to_program(command, spec);
+
+    return exit ? exit : apply_to_fallback(command, spec);
 }
 
 /* ---- suggesting ---- */

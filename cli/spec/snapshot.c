@@ -209,6 +209,7 @@ int snapshot_send(const struct command *command, struct connection **connection,
         return exit;
     free(released->warning);
     released->warning = TAKE((*response)->warning);
+    released->note = TAKE((*response)->note);
     response_free(*response);
     *response = TAKE(released);
     return 0;

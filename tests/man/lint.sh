@@ -101,7 +101,7 @@ counted() { # LEAST: the lines on standard input, or a complaint that they are t
     fi
 }
 
-echo 1..13
+echo 1..14
 lint "the pages are without a warning of mandoc"
 result "each verb has a page under its name" "$(verbs_lack)"
 result "which has every flag of it" "$(flags_lack)"

@@ -30,36 +30,56 @@ void progress_init(struct progress *progress, const Wafer__CheckpointFormat *for
     *progress = (struct progress){ .format = format, .rank = UINT32_MAX };
 }
 
+static const Wafer__CheckpointFormat *default_format(const Wafer__RunLaunch *launch)
+{
+    for (size_t i = 0; i < launch->n_formats; i++)
+        if (strcmp(launch->formats[i]->name, DEFAULT_FORMAT) == 0)
+            return launch->formats[i];
+    return NULL;
+}
+
+void progress_borrow_default(struct progress *progress, const Wafer__RunLaunch *launch)
+{
+    if (progress_is_certain(progress))
+        progress->borrowed.format = default_format(launch);
+}
+
 void progress_start(struct progress *progress, const Wafer__RunLaunch *launch)
 {
-    const Wafer__CheckpointFormat *format = launch->format;
-
-    for (size_t i = 0; !format && i < launch->n_formats; i++)
-        if (strcmp(launch->formats[i]->name, DEFAULT_FORMAT) == 0)
-            format = launch->formats[i];
-    progress_init(progress, format);
+    progress_init(progress, launch->format ?: default_format(launch));
     progress->is_default_format = !launch->format;
     progress->previous_step = progress->steps.expected = launch->start->previous_step;
 }
 
 bool progress_is_certain(const struct progress *progress)
 {
-    return progress->has_status_lines ||
-           (progress->format && progress->format->exact_progress && !progress->is_default_format);
+    bool is_exact =
+        progress->format && progress->format->exact_progress && !progress->is_default_format;
+
+    return progress->has_status_lines || (is_exact && !progress->borrowed.is_used);
+}
+
+static void free_patterns(const Wafer__CheckpointFormat *format, regex_t *patterns)
+{
+    for (size_t i = 0; patterns && i < format->n_progress; i++)
+        regfree(&patterns[i]);
+    free(patterns);
 }
 
 void progress_done(struct progress *progress)
 {
-    for (size_t i = 0; progress->patterns && i < progress->format->n_progress; i++)
-        regfree(&progress->patterns[i]);
-    free(progress->patterns);
+    free_patterns(progress->format, progress->patterns);
+    free_patterns(progress->borrowed.format, progress->borrowed.patterns);
 }
 
 void progress_resume(struct progress *progress, uint64_t step, const Wafer__ResumeState *state)
 {
-    progress->resume_step = progress->step = progress->finite_step = step;
     if (step > 0)
-        progress->steps.expected = step;
+        progress->steps.expected = progress->may_count_again ? 0 : step;
+    progress->step_offset = state->step_offset;
+    if (progress->is_resume_step_exact) /* a name has the program's own count */
+        step += state->step_offset;
+    progress->resume_step = progress->step = progress->finite_step = step;
     progress->earlier_plan = state->planned_steps;
     metrics_load(&progress->metrics, state);
 }
@@ -116,16 +136,51 @@ static bool has_keyword(const char *line)
 }
 
 /* Compiling takes longer than a short job, so it waits for the first line that needs it. */
-static void compile_patterns(struct progress *progress)
+static void match(const Wafer__CheckpointFormat *format, regex_t **patterns, const char *line,
+                  struct reading *reading)
 {
-    const Wafer__CheckpointFormat *format = progress->format;
+    regmatch_t groups[GROUPS_MAX];
 
-    if (!format || progress->patterns)
-        return;
-    progress->patterns = memory_new((format->n_progress + 1) * sizeof(regex_t));
+    if (!*patterns) {
+        *patterns = memory_new((format->n_progress + 1) * sizeof(regex_t));
+        for (size_t i = 0; i < format->n_progress; i++) {
+            int r = regcomp(&(*patterns)[i], format->progress[i]->pattern, REG_EXTENDED);
+            assert(r == 0);
+        }
+    }
     for (size_t i = 0; i < format->n_progress; i++) {
-        int r = regcomp(&progress->patterns[i], format->progress[i]->pattern, REG_EXTENDED);
-        assert(r == 0);
+        const Wafer__ProgressPattern *pattern = format->progress[i];
+        if (regexec(&(*patterns)[i], line, GROUPS_MAX, groups, 0) != 0)
+            continue;
+        for (size_t j = 1; j <= pattern->n_groups && j < GROUPS_MAX; j++)
+            if (groups[j].rm_so >= 0)
+                read_value(reading, pattern->groups[j - 1], line + groups[j].rm_so);
+    }
+}
+
+/* Complete the reading of the job's own format. Whatever that gives replaces earlier guesses. */
+static void borrow(struct progress *progress, const char *line, struct reading *reading)
+{
+    struct reading guessed = { .any = false };
+
+    if (reading->has[VALUE(step)] && !progress->borrowed.only_loss) {
+        progress->borrowed.only_loss = true;
+        progress->steps = (struct step_counter){ .expected = progress->steps.expected };
+    }
+    if (reading->has[VALUE(loss)]) {
+        free_patterns(progress->borrowed.format, progress->borrowed.patterns);
+        memset(&progress->borrowed, 0, sizeof(progress->borrowed));
+        progress->loss_count = 0;
+        return;
+    }
+    if (has_keyword(line))
+        match(progress->borrowed.format, &progress->borrowed.patterns, line, &guessed);
+    for (unsigned kind = 0; kind < VALUES; kind++) {
+        bool is_loss = kind == VALUE(loss) || kind == VALUE(eval_loss);
+        if (!guessed.has[kind] || reading->has[kind] || (progress->borrowed.only_loss && !is_loss))
+            continue;
+        read_value(reading, kind, guessed.places[kind]);
+        progress->borrowed.is_used = true;
     }
 }
 
@@ -149,21 +204,13 @@ static bool is_same_loss(struct progress *progress, const char *line, const char
 
 static void read_patterns(struct progress *progress, const char *line, struct reading *reading)
 {
-    regmatch_t groups[GROUPS_MAX];
-
-    if (strlen(line) > MATCHED_BYTES)
+    if (!progress->format || strlen(line) > MATCHED_BYTES)
         return;
     if (progress->is_default_format && !has_keyword(line))
         return;
-    compile_patterns(progress);
-    for (size_t i = 0; progress->format && i < progress->format->n_progress; i++) {
-        const Wafer__ProgressPattern *pattern = progress->format->progress[i];
-        if (regexec(&progress->patterns[i], line, GROUPS_MAX, groups, 0) != 0)
-            continue;
-        for (size_t j = 1; j <= pattern->n_groups && j < GROUPS_MAX; j++)
-            if (groups[j].rm_so >= 0)
-                read_value(reading, pattern->groups[j - 1], line + groups[j].rm_so);
-    }
+    match(progress->format, &progress->patterns, line, reading);
+    if (progress->borrowed.format)
+        borrow(progress, line, reading);
     if (reading->places[VALUE(loss)] == reading->places[VALUE(eval_loss)])
         reading->has[VALUE(loss)] = false;
     if (reading->has[VALUE(loss)] && !progress_is_certain(progress))
@@ -207,7 +254,7 @@ static void interpret(struct progress *progress, const char *line, struct readin
     reading->has[VALUE(total)] = true;
     if (reading->has[VALUE(steps_left)])
         progress->planned_steps = progress->step + (uint64_t)reading->values[VALUE(steps_left)];
-    reading->values[VALUE(total)] = (double)(steps->total ?: progress->planned_steps);
+    reading->values[VALUE(total)] = (double)steps->total;
 }
 
 /* An evaluation's bar has a rate too, but gives no step. */
@@ -234,6 +281,9 @@ static void forget_steps(struct progress *progress)
 
 static void take_step(struct progress *progress, uint64_t step, int64_t now_us)
 {
+    if (!progress->has_step && progress->may_count_again)
+        progress->step_offset = step < progress->resume_step ? progress->resume_step : 0;
+    step += progress->step_offset;
     if (!progress->has_step) {
         progress->has_step = true;
         progress->first_step = progress->own_step = step;
@@ -341,10 +391,11 @@ bool progress_read(struct progress *progress, uint32_t rank, const char *printed
     }
     progress->rank = rank;
     progress->reported_us = now_us;
-    if (reading.has[VALUE(total)])
-        progress->total = (uint64_t)reading.values[VALUE(total)];
     if (reading.has[VALUE(step)])
         take_step(progress, (uint64_t)reading.values[VALUE(step)], now_us);
+    uint64_t total = (uint64_t)reading.values[VALUE(total)];
+    if (reading.has[VALUE(total)])
+        progress->total = total ? total + progress->step_offset : progress->planned_steps;
     take_rates(progress, &reading);
     progress->reported = (struct sample){ .step = progress->step,
                                           .loss_micro = SAMPLE_NONE,
@@ -378,7 +429,7 @@ bool progress_has_restarted(const struct progress *progress)
     if (!progress->has_status_lines && progress->steps.first_epoch > 1)
         return false;
     if (progress->resume_step)
-        return progress->first_step * 2 < progress->resume_step;
+        return progress->first_step * 2 < progress->resume_step + progress->step_offset;
     return estimate_start(progress, &start) && start * 10 < progress->previous_step &&
            progress->first_step < progress->previous_step;
 }

@@ -30,6 +30,12 @@ enum losses { LOSSES_FIRST, LOSSES_LAST };
 struct progress {
     const Wafer__CheckpointFormat *format; /* NULL: status lines only */
     regex_t *patterns;
+    struct { /* the default format, until `format` has given a loss */
+        const Wafer__CheckpointFormat *format;
+        regex_t *patterns;
+        bool is_used;   /* it has given a reading */
+        bool only_loss; /* `format` gives the steps */
+    } borrowed;
     bool is_default_format; /* the job names none */
     const char *metric;     /* read in place of eval_loss, or NULL; the caller may set it */
     bool has_status_lines;
@@ -46,6 +52,8 @@ struct progress {
         earlier_plan;     /* the last step, as this and an earlier attempt announced */
     double samples_per_s; /* 0: unknown */
     uint64_t loss_name;   /* a hash of the first name that a guessed loss had; 0: none yet */
+    bool may_count_again; /* the program starts from weights alone; the caller may set this */
+    uint64_t step_offset; /* added to the steps of a program that counts from zero again */
     struct metrics metrics;
     struct latest latest;
     struct sample reported; /* the step and losses of the last line that matched */
@@ -61,6 +69,8 @@ struct progress {
 void progress_init(struct progress *progress, const Wafer__CheckpointFormat *format);
 /* Initialize for an attempt, with the format that its job names or the default. */
 void progress_start(struct progress *progress, const Wafer__RunLaunch *launch);
+/* The format was chosen for another trainer, so the default patterns supply what it misses. */
+void progress_borrow_default(struct progress *progress, const Wafer__RunLaunch *launch);
 void progress_done(struct progress *progress);
 void progress_resume(struct progress *progress, uint64_t step, const Wafer__ResumeState *state);
 

@@ -28,11 +28,11 @@
 #include "exec/tasks.h"
 #include "exec/temporary.h"
 #include "exec/usage.h"
+#include "model/adapt.h"
 #include "model/job.h"
 #include "model/limits.h"
 #include "model/unstored.h"
 #include "net/channel.h"
-#include "spool/adapt.h"
 #include "spool/processes.h"
 #include "spool/spool.h"
 
@@ -625,7 +625,7 @@ static void turn(struct supervisor *self, int signals)
     if (fds[ANNOUNCE].revents && !self->announcement)
         announce_on_input(self);
     framework_judge_start(self);
-    move_compare_losses(self, self->cause == WAFER__CAUSE__FINISHED);
+    move_compare_losses(self, false);
     if (self->stage == STAGE_PREPARE)
         prepare(self);
     else if (self->stage != STAGE_DONE)
@@ -741,7 +741,8 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     const Wafer__Program *program = attempt->spec ? attempt->spec->program : NULL;
     if (!program || signal_fd < 0)
         return EX_SOFTWARE;
-    program_adapt(spec, attempt->launch->pool);
+    attempt->has_two_trainers = program_has_two_trainers(spec);
+    bool inherits_format = program_adapt(spec, attempt->launch->pool);
     attempt->ranks_per_system = program->ranks_per_system ? program->ranks_per_system : 1;
     attempt->world_size = attempt->local_ranks =
         attempt->ranks_per_system * (uint32_t)start->n_systems;
@@ -754,6 +755,8 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     };
     set_up_process();
     progress_start(&self.progress, attempt->launch);
+    if (inherits_format)
+        progress_borrow_default(&self.progress, attempt->launch);
     self.progress.metric = job_named_metric(attempt->spec);
     job_files_init(&self.job_files, attempt, save_patterns(attempt));
     self.job_files.tree.scratch_limit_bytes = attempt->limits.scratch_bytes;

@@ -40,6 +40,8 @@ static Wafer__ResumeState *state_now(const struct supervisor *self)
     state->has_recent_loss_micro = progress_mean_loss(&self->progress, LOSSES_LAST, &loss);
     state->recent_loss_micro = (int64_t)(loss * 1e6);
     state->pool = text_copy(self->attempt->launch->pool);
+    if (self->progress.step_offset)
+        SET(state, step_offset, self->progress.step_offset);
     if (self->progress.planned_steps)
         SET(state, planned_steps, self->progress.planned_steps);
     return state;
@@ -59,6 +61,8 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     uint64_t step = is_new ? header->save->step : 0;
     Wafer__Progress progress = WAFER__PROGRESS__INIT;
 
+    if (is_new && header->save->number != UNNUMBERED)
+        step += self->progress.step_offset;
     if (header->succeeded && self->progress.step > step)
         step = self->progress.step;
     report->job = self->attempt->launch->start->job;

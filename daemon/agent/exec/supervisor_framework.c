@@ -12,6 +12,8 @@ void framework_on_start(struct supervisor *self)
 
     if (!path || launch->start->accepts_start || self->resumption.is_guess)
         return;
+    if (self->progress.may_count_again) /* a start from weights alone is no resume */
+        return;
     self->framework.expected = (struct resume_point){
         .path = path,
         .step = self->facts.resume_step,

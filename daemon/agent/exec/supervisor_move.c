@@ -1,55 +1,143 @@
-/* Checks that the loss continues after a job resumes from a checkpoint of another pool. */
+/* Checks that the loss continues after a job resumes from a save of another pool. */
 #include <math.h>
 #include <string.h>
 
 #include "base/memory.h"
+#include "exec/files/last_move.h"
 #include "exec/supervisor_state.h"
+#include "model/message.h"
+
+static bool is_drill(const struct supervisor *self)
+{
+    return self->attempt->spec->fallback && self->attempt->spec->fallback->drill;
+}
+
+static bool carries_only_weights(const Wafer__FallbackSpec *fallback)
+{
+    return fallback->carries == WAFER__FALLBACK_SPEC__CARRIES__weights;
+}
+
+/* The pool that wrote the resume point, or NULL. Also notes a move in the output directory. */
+static char *find_writer(struct supervisor *self, const Wafer__ResumeState *state)
+{
+    const Wafer__JobSpec *spec = self->attempt->spec;
+    const struct tree *tree = &self->job_files.tree;
+    const char *pool = self->attempt->launch->pool;
+    bool saves_differ = spec->fallback->n_convert || carries_only_weights(spec->fallback);
+    bool is_in_fallback = strcmp(pool, spec->fallback->pool) == 0;
+    int64_t saved_ns = self->resumption.unstored_ns;
+
+    if (!saves_differ || !tree->is_users || self->job_files.is_shared)
+        return text_copy(state->pool);
+    char *writer = saved_ns ? last_move_pool_at(tree, saved_ns) : NULL;
+    if (!writer)
+        writer = text_copy(state->pool ?: spec->queue);
+    bool is_move = writer ? strcmp(writer, pool) != 0 : is_in_fallback;
+    if (is_move && !tree->is_leaders)
+        last_move_write(tree, writer ?: pool, pool);
+    return writer;
+}
 
 void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state)
 {
     const Wafer__RunLaunch *launch = self->attempt->launch;
     const Wafer__FallbackSpec *fallback = self->attempt->spec->fallback;
+    owned(free) char *writer = fallback ? find_writer(self, state) : NULL;
 
-    if (!fallback || !state->pool || (strcmp(state->pool, launch->pool) == 0 && !fallback->drill))
+    self->move.must_compare = is_drill(self) && self->attempt->first_rank == 0;
+    if (!writer || !self->facts.restored || (strcmp(writer, launch->pool) == 0 && !is_drill(self)))
         return;
-    self->facts.restored_pool = text_copy(state->pool);
-    self->move.must_compare =
-        state->has_recent_loss_micro && launch->start->loss_tolerance_micro > 0;
-    self->move.loss_before = (double)state->recent_loss_micro / 1e6;
+    self->facts.restored_pool = TAKE(writer);
+    self->move.must_compare |=
+        launch->start->loss_tolerance_micro > 0 && self->attempt->first_rank == 0;
+    self->move.loss_before =
+        state->has_recent_loss_micro ? (double)state->recent_loss_micro / 1e6 : NAN;
+    self->progress.may_count_again = carries_only_weights(fallback);
+    if (self->progress.may_count_again) /* its next save is progress, whatever its number */
+        UNSET(self->job_files.latest.header, highest_step);
+}
+
+/* Why the losses cannot be compared, or NULL if they can or still may. */
+static const char *obstacle_of(const struct supervisor *self)
+{
+    const struct progress *progress = &self->progress;
+    bool has_saved_and_ended = self->move.save_count > 0 && self->stage > STAGE_RUN;
+    bool is_too_late = self->move.save_count > 1 || supervisor_has_succeeded(self) ||
+                       (has_saved_and_ended && !is_drill(self));
+    bool counts_from_start = progress->has_step && progress->first_step <= 1;
+
+    if (!self->facts.restored_pool)
+        return "the checkpoint has no save to resume from";
+    if (isnan(self->move.loss_before))
+        return "the program reported no loss before its save";
+    if (is_drill(self) && self->resumption.is_guess && counts_from_start)
+        return "the save is only a guess, and the program counts from the beginning; name its "
+               "saves "
+               "with --saves";
+    if (!progress->loss_count && is_too_late)
+        return "the program reported no loss in this pool; set fallback.program.framework, or "
+               "print "
+               "status lines";
+    return NULL;
+}
+
+static void end_attempt(struct supervisor *self, Wafer__Cause cause, const char *detail)
+{
+    self->cause = WAFER__CAUSE__NO_CAUSE; /* also if the program has exited meanwhile */
+    supervisor_kill(self, cause, detail);
+}
+
+/* A check that could not be made has not passed. */
+static void give_up(struct supervisor *self, const char *why)
+{
+    owned(free) char *detail = text_format("drill failed: no loss was compared, because %s", why);
+
+    self->move.must_compare = false;
+    if (!is_drill(self)) {
+        job_log_warn(&self->job_log, "fallback.loss_tolerance was not checked, because %s", why);
+        return;
+    }
+    SET(&self->exit, wrong_start, true);
+    end_attempt(self, WAFER__CAUSE__CONFIG, detail);
+}
+
+static void judge(struct supervisor *self, double after)
+{
+    double before = self->move.loss_before;
+    double tolerance = (double)self->attempt->launch->start->loss_tolerance_micro / 1e6;
+    bool continues = fabs(after - before) <= tolerance * fabs(before);
+    const char *verdict = continues ? "drill passed: " : "drill failed: ";
+    owned(free) char *text = text_format(
+        "%sthe loss was %.4g in pool %s and is %.4g in pool %s, %s the tolerance of %g%%",
+        is_drill(self) ? verdict : "", before, self->facts.restored_pool, after,
+        self->attempt->launch->pool, continues ? "within" : "outside", tolerance * 100);
+
+    self->move.must_compare = false;
+    if (continues && !is_drill(self)) {
+        job_log_note(&self->job_log, "%s", text);
+        return;
+    }
+    SET(&self->exit, loss_jumped, !continues);
+    if (is_drill(self))
+        end_attempt(self, continues ? WAFER__CAUSE__FINISHED : WAFER__CAUSE__CONFIG, text);
+    else
+        end_attempt(self, WAFER__CAUSE__REQUEUED, text);
 }
 
 /* A checkpoint of this pool would end all further checks, so the verdict cannot wait beyond it. */
 void move_compare_losses(struct supervisor *self, bool is_saving)
 {
-    double before = self->move.loss_before, after;
+    bool has_succeeded = supervisor_has_succeeded(self);
+    bool has_failed = self->stage == STAGE_DONE && !has_succeeded;
+    double after;
 
-    if (!self->move.must_compare ||
-        (self->stage == STAGE_DONE && self->cause != WAFER__CAUSE__FINISHED) ||
-        !progress_mean_loss(&self->progress, LOSSES_FIRST, &after) ||
-        (self->progress.loss_count < LOSSES_COMPARED && !is_saving))
+    if (!self->move.must_compare || !self->started_us || has_failed || self->exit.wrong_start)
         return;
-    double tolerance = (double)self->attempt->launch->start->loss_tolerance_micro / 1e6;
-    bool continues = fabs(after - before) <= tolerance * fabs(before);
-    bool is_drill = self->attempt->spec->fallback->drill;
-    owned(free) char *text = text_format(
-        "%sthe loss was %.4g in pool %s and is %.4g in pool %s, %s the tolerance of %g%%",
-        !is_drill   ? ""
-        : continues ? "drill passed: "
-                    : "drill failed: ",
-        before, self->facts.restored_pool, after, self->attempt->launch->pool,
-        continues ? "within" : "outside", tolerance * 100);
-
-    self->move.must_compare = false;
-    if (continues && !is_drill) {
-        job_log_note(&self->job_log, "%s", text);
-        return;
-    }
-    self->exit.has_loss_jumped = true;
-    self->exit.loss_jumped = !continues;
-    self->cause = WAFER__CAUSE__NO_CAUSE; /* also if the program has exited meanwhile */
-    supervisor_kill(self,
-                    !is_drill   ? WAFER__CAUSE__REQUEUED
-                    : continues ? WAFER__CAUSE__FINISHED
-                                : WAFER__CAUSE__CONFIG,
-                    text);
+    self->move.save_count += is_saving;
+    const char *obstacle = obstacle_of(self);
+    bool is_due = is_saving || has_succeeded || self->progress.loss_count >= LOSSES_COMPARED;
+    if (obstacle)
+        give_up(self, obstacle);
+    else if (is_due && progress_mean_loss(&self->progress, LOSSES_FIRST, &after))
+        judge(self, after);
 }

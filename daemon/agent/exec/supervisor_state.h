@@ -111,7 +111,8 @@ struct supervisor {
 
     struct {
         bool must_compare;
-        double loss_before;
+        double loss_before;  /* NaN: none was reported */
+        unsigned save_count; /* while the comparison is open */
     } move;
     char *suspended; /* why, under checkpoint.on_error: pause */
 

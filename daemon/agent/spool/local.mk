@@ -1,7 +1,6 @@
 # daemon/agent/spool — what the agent, wafer-run and wafer-step share
 noinst_LIBRARIES += libspool.a
 libspool_a_SOURCES = \
-  daemon/agent/spool/adapt.c daemon/agent/spool/adapt.h \
   daemon/agent/spool/attempt.h \
   daemon/agent/spool/gpus.c daemon/agent/spool/gpus.h \
   daemon/agent/spool/capacity.c daemon/agent/spool/capacity.h \

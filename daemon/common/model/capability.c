@@ -155,7 +155,13 @@ static bool needs_in_place(const struct capability_job *job)
 
 static bool has_framework(const struct capability_job *job)
 {
-    return job->spec->program && job->spec->program->framework_rules;
+    const Wafer__FallbackSpec *fallback = job->spec->fallback;
+    const Wafer__FallbackProgram *other = fallback ? fallback->program : NULL;
+
+    if (other && (other->framework_rules || other->has_launch))
+        return true;
+    return job->spec->program &&
+           (job->spec->program->framework_rules || (fallback && fallback->carries));
 }
 
 static bool needs_initial(const struct capability_job *job)

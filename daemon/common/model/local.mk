@@ -1,6 +1,7 @@
 # daemon/common/model — the nouns: schema and text; protobuf-c, libyaml, jansson
 noinst_LIBRARIES += libmodel.a
 libmodel_a_SOURCES = \
+  daemon/common/model/adapt.c daemon/common/model/adapt.h \
   daemon/common/model/audit.c daemon/common/model/audit.h \
   daemon/common/model/bind/bind.h \
   daemon/common/model/bind/bind_anchors.c daemon/common/model/bind/bind_anchors.h \

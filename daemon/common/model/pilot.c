@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "model/adapt.h"
 #include "model/message.h"
 
 const char *pilot_kind_name(Wafer__PilotRun__Kind kind)
@@ -165,35 +166,19 @@ static void put_pair(Wafer__KeyValue ***pairs, size_t *count, const char *key, c
 }
 
 /* A baseline run starts in the fallback pool, so fallback.program becomes its program. */
-static Wafer__Program *program_new(const Wafer__JobSpec *job, Wafer__PilotRun__Kind kind,
-                                   uint64_t seed)
+static void use_fallback_program(Wafer__JobSpec *job, const Wafer__FallbackSpec *fallback)
 {
-    static const Wafer__FallbackProgram none = WAFER__FALLBACK_PROGRAM__INIT;
-    bool differs = kind == RUN_KIND(baseline) && job->fallback && job->fallback->program;
-    const Wafer__FallbackProgram *other = differs ? job->fallback->program : &none;
-    owned(free) char *seed_text = text_format("%" PRIu64, seed);
-    Wafer__Program draft = *job->program;
+    job->fallback = MESSAGE_COPY(fallback);
+    Wafer__FallbackProgram *other = job->fallback->program;
 
-    if (other->n_command) {
-        draft.command = other->command;
-        draft.n_command = other->n_command;
-        draft.script = NULL;
+    while (other->n_env > 0) { /* a stored job has each variable once */
+        Wafer__KeyValue *pair = other->env[--other->n_env];
+        put_pair(&job->program->env, &job->program->n_env, pair->key, pair->value);
+        wafer__key_value__free_unpacked(pair, NULL);
     }
-    if (other->n_resume_args) {
-        draft.resume_args = other->resume_args;
-        draft.n_resume_args = other->n_resume_args;
-    }
-    if (other->has_ranks_per_system) {
-        draft.has_ranks_per_system = true;
-        draft.ranks_per_system = other->ranks_per_system;
-    }
-    if (other->workdir)
-        draft.workdir = other->workdir;
-    Wafer__Program *program = MESSAGE_COPY(&draft);
-    for (size_t i = 0; i < other->n_env; i++)
-        put_pair(&program->env, &program->n_env, other->env[i]->key, other->env[i]->value);
-    put_pair(&program->env, &program->n_env, PILOT_SEED_VARIABLE, seed_text);
-    return program;
+    job->program->has_ranks_per_system |= other->has_ranks_per_system;
+    program_adapt(job, fallback->pool);
+    wafer__fallback_spec__free_unpacked(TAKE(job->fallback), NULL);
 }
 
 /* A job without a target gets the pilot's, so that its model can be registered. A job's target
@@ -239,15 +224,17 @@ Wafer__JobSpec *pilot_job_new(const Wafer__PilotSpec *spec, Wafer__PilotRun__Kin
     draft.systems = &systems;
     draft.fallback = kind == RUN_KIND(fallback_drill) ? &fallback : NULL;
     draft.quality = job_quality(spec, &quality);
-    draft.program = NULL;
     draft.has_run_class = true;
     if (draft.run_class != WAFER__JOB_SPEC__RUN_CLASS__benchmark)
         draft.run_class = WAFER__JOB_SPEC__RUN_CLASS__pilot;
 
     Wafer__JobSpec *job = MESSAGE_COPY(&draft);
     put_pair(&job->labels, &job->n_labels, "pilot", spec->name);
-    if (spec->job->program)
-        job->program = program_new(spec->job, kind, seed);
+    if (job->program && fallback.program && kind == RUN_KIND(baseline))
+        use_fallback_program(job, &fallback);
+    owned(free) char *seed_text = text_format("%" PRIu64, seed);
+    if (job->program)
+        put_pair(&job->program->env, &job->program->n_env, PILOT_SEED_VARIABLE, seed_text);
     if (job->workload) {
         job->workload->has_seed = true;
         job->workload->seed = seed;

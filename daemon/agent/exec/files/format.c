@@ -303,7 +303,7 @@ static enum certainty recognise(struct format *format, const struct file_index *
                                 const char *announced, struct candidate *found)
 {
     struct save *save = &found->save;
-    bool has_globs = format->globs.count > 0;
+    bool has_globs = format->extends_globs ? matches_glob(format, found) : format->globs.count > 0;
 
     if (announced)
         return paths_are_of_one_series(announced, save->path) ? SAVE_ANNOUNCED : SAVE_NONE;

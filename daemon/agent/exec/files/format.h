@@ -32,6 +32,7 @@ struct format {
     uint32_t first_rank, local_ranks, world_size; /* the last two are 0 if they are unknown */
     bool expects_saves; /* the job's flags say that it saves, so a guess may have any name */
     bool is_exclusive;  /* only the names of `chosen` are saves, and none is guessed */
+    bool extends_globs; /* the conventional names count too, for a second trainer */
     const struct probe_ops *probes;
 
     struct name_pattern *patterns; /* compiled when the first file appears */

@@ -10,9 +10,9 @@ static bool has_one_framework(const struct attempt *attempt)
 {
     const Wafer__JobSpec *spec = attempt->spec;
     const Wafer__CheckpointFormat *format = attempt->launch->format;
-    bool may_have_other = spec->fallback && spec->fallback->program;
 
-    return spec->program->framework_rules && format && format->n_checkpoints && !may_have_other;
+    return spec->program->framework_rules && format && format->n_checkpoints &&
+           !attempt->has_two_trainers;
 }
 
 /* On one system, a framework's command may be a launcher that starts several ranks. */
@@ -30,6 +30,8 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
 {
     const Wafer__StartJob *start = attempt->launch->start;
     const Wafer__CheckpointSpec *spec = attempt->spec->checkpoint;
+    const Wafer__FallbackProgram *other =
+        attempt->spec->fallback ? attempt->spec->fallback->program : NULL;
     bool knows_ranks = has_known_ranks(attempt);
     bool says_it_saves = (spec && (spec->has_format || spec->output_dir)) ||
                          attempt->spec->program->n_resume_args > 0;
@@ -50,6 +52,7 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
                                .world_size = knows_ranks ? attempt->world_size : 0,
                                .expects_saves = says_it_saves || globs.count,
                                .is_exclusive = has_one_framework(attempt),
+                               .extends_globs = other && other->framework,
                                .probes = &tree_probes },
                    .files = &job_files->tree.files,
                    .latest = &job_files->latest },

@@ -10,6 +10,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/format_check.c \
   daemon/agent/exec/files/initial.c daemon/agent/exec/files/initial.h \
   daemon/agent/exec/files/job_files.c daemon/agent/exec/files/job_files.h \
+  daemon/agent/exec/files/last_move.c daemon/agent/exec/files/last_move.h \
   daemon/agent/exec/files/links.c daemon/agent/exec/files/links.h \
   daemon/agent/exec/files/mark.c daemon/agent/exec/files/mark.h \
   daemon/agent/exec/files/restore.c daemon/agent/exec/files/restore.h \

@@ -330,6 +330,14 @@ static bool has_later_save(const struct job_files *job_files, const struct listi
            listing->items[0].modified_ns > point->modified_ns;
 }
 
+static int64_t time_if_unstored(const struct restart *restart, const char *path)
+{
+    const Wafer__IndexedSave *point = restart->stored->header->save;
+    int64_t time_ns = listing_time_of(restart->listing, path);
+
+    return point && (path == point->path || time_ns == point->modified_ns) ? 0 : time_ns;
+}
+
 static int return_to_save(struct resumption *self, const struct later *later, struct diag *diag)
 {
     struct job_files *job_files = self->job_files;
@@ -364,6 +372,9 @@ static int return_to_save(struct resumption *self, const struct later *later, st
         self->path = tree_path(&job_files->tree, choice.path ? choice.path : "");
     self->step = choice.step;
     self->is_guess = choice.is_guess;
+    self->unstored_ns = linked.save && choice.path == linked.save
+                            ? linked.modified_ns
+                            : time_if_unstored(&restart, choice.path);
     r = choice.count ? carry_out(self, &choice, diag) : 0;
     if (r == 0)
         r = complete_rollback(self, &restart, &choice, diag);

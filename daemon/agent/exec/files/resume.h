@@ -15,6 +15,7 @@ struct resumption {
     char *path;      /* for WAFER_RESUME_FROM; NULL: the program starts from the beginning */
     char *init_path; /* of the base model, or NULL */
     uint64_t step;
+    int64_t unstored_ns; /* when the resume point was written, if it is not the stored one; or 0 */
     const Wafer__CheckpointState *in_place; /* what it continues, if that is not StartJob.resume */
     struct strings warnings;                /* they name no file */
     struct strings notes;                   /* for the job's log */

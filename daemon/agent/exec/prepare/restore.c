@@ -100,12 +100,13 @@ static void use_resumption(struct supervisor *self)
         self->backup.last_step = from->step - from->outputs_only;
         self->backup.save_step = from->has_save_step ? from->save_step : from->step;
     }
+    if (state)
+        move_on_restored(self, state);
     if (resumption->path && state) {
         link_alias(self);
-        move_on_restored(self, state);
-        progress_resume(&self->progress, resumption->step, state);
         self->progress.is_resume_step_exact =
             !resumption->is_guess && name_has_number(basename(resumption->path), resumption->step);
+        progress_resume(&self->progress, resumption->step, state);
         self->backup.save_state = TAKE(state);
     }
     wafer__resume_state__free_unpacked(state, NULL);

@@ -1,5 +1,6 @@
 #include "core/job/fallback.h"
 
+#include "base/duration.h"
 #include "base/memory.h"
 #include "core/governance/compliance.h"
 #include "core/job/fallback_policy.h"
@@ -74,6 +75,31 @@ int64_t fallback_after_us(const struct core *core, const struct job *job)
     const Wafer__Duration *after = fallback_settings(core, job).after;
 
     return after ? after->us : AFTER_US;
+}
+
+char *fallback_describe(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec settings = fallback_settings(core, job);
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    char after[DURATION_TEXT_SIZE];
+
+    if (!job->spec->message->fallback || job_is_moved(job))
+        return NULL;
+    if (!settings.n_when)
+        return text_format("only 'wafer fallback' moves the job to pool %s; for a move in an "
+                           "outage, add --set 'fallback.when=[NO_HEALTHY_SYSTEM]'",
+                           settings.pool);
+    duration_format(fallback_after_us(core, job), after);
+    buffer_format(&text, "the job %s to pool %s", settings.ask ? "asks to move" : "moves",
+                  settings.pool);
+    for (size_t i = 0; i < settings.n_when; i++) {
+        if (settings.when[i] == WAFER__CAUSE__NO_HEALTHY_SYSTEM)
+            buffer_format(&text, "%s after %s without enough healthy systems", i ? ", or" : "",
+                          after);
+        else
+            buffer_format(&text, "%s on %s", i ? ", or" : "", cause_name(settings.when[i]));
+    }
+    return buffer_text(&text);
 }
 
 int64_t fallback_next_us(const struct core *core, const struct job *job)

@@ -47,4 +47,7 @@ bool fallback_is_early(const struct core *core, const struct job *job);
 /* Is a job that is held asked whether it should? */
 bool fallback_is_asked(const struct core *core, const struct job *job);
 
+/* One sentence on when the job moves, or NULL without a fallback. The caller frees it. */
+char *fallback_describe(const struct core *core, const struct job *job);
+
 #endif

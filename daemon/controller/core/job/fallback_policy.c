@@ -51,10 +51,12 @@ int64_t fallback_return_next_us(const struct core *core, const struct job *job)
 {
     const Wafer__UsedState *used = job_used(&job->state);
 
-    if (!used->may_return)
+    if (!used->may_return || !job_is_moved(job))
         return INT64_MAX;
     const Wafer__FallbackSpec settings = fallback_settings(core, job);
     if (!settings.return_after || used->moves >= settings.max_moves)
+        return INT64_MAX;
+    if (settings.carries == WAFER__FALLBACK_SPEC__CARRIES__weights) /* it would lose state again */
         return INT64_MAX;
     /* On a grid, because each record of the job sets its timer again. */
     int64_t interval_us = fallback_interval_us(settings.return_after->us);
@@ -89,36 +91,54 @@ bool fallback_could_start_in(const struct core *core, const struct pool *pool,
            groups_hold(core, pool, &demand, GROUPS_FREE);
 }
 
-void fallback_return_due(struct core *core, struct job *job)
+/* Jobs return one at a time, or all of them would count on the same free systems. */
+static bool awaits_returning_job(const struct core *core, const struct pool *home)
+{
+    const struct job *job = home->returning ? core_job(core, home->returning) : NULL;
+
+    if (!job)
+        return false;
+    return job->state.next_queue ||
+           (job->state.state == WAFER__JOB__STATE__PENDING && !job_is_moved(job));
+}
+
+bool fallback_return_due(struct core *core, struct job *job)
 {
     struct pool *home = core_pool(core, job->spec->terms.queue);
-    struct progress *progress = job_progress_change(job);
 
     job_timer_set(core, job);
     if (fallback_return_next_us(core, job) == INT64_MAX ||
         !fallback_could_start_in(core, home, job)) {
-        progress->home_free_us = 0;
-        return;
+        if (job_progress(job)->home_free_us)
+            job_progress_change(job)->home_free_us = 0;
+        return false;
     }
+    struct progress *progress = job_progress_change(job);
     if (!progress->home_free_us)
         progress->home_free_us = core->now_us;
-    /* One at a time, or all jobs would return to the same free systems. */
-    const struct job *returning = home->returning ? core_job(core, home->returning) : NULL;
     if (core->now_us - progress->home_free_us < fallback_settings(core, job).return_after->us ||
-        (returning &&
-         (returning->state.next_queue || returning->state.state == WAFER__JOB__STATE__PENDING)))
-        return;
+        awaits_returning_job(core, home))
+        return false;
     home->returning = job->state.id;
+    progress->home_free_us = 0;
 
     owned(free) char *text = text_format("to pool %s: it has working systems again", home->name);
-    attempt_stop(core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), text, NULL);
+    if (job_has_systems(job))
+        attempt_stop(core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), text, NULL);
     Wafer__JobState next = job->state;
     Wafer__UsedState used = *job_used(&next);
     SET(&used, moves, used.moves + 1);
     UNSET(&used, may_return);
     next.used = &used;
-    next.next_queue = home->name;
+    if (job_has_systems(job)) {
+        next.next_queue = home->name;
+    } else {
+        next.queue = home->name;
+        job_end_back_off(&next);
+    }
     record_state(core, WAFER__RECORD_KIND__JOB_MOVED, &next, text);
+    effect_changed(core, job);
+    return true;
 }
 
 int64_t fallback_drill_due_us(const struct core *core, const struct job *job)

@@ -14,9 +14,10 @@ int64_t fallback_interval_us(int64_t period_us);
 bool fallback_could_start_in(const struct core *core, const struct pool *pool,
                              const struct job *job);
 
-/* When fallback_return_due() is to be called for a job with systems; INT64_MAX: never. */
+/* When fallback_return_due() is to be called for a job; INT64_MAX: never. */
 int64_t fallback_return_next_us(const struct core *core, const struct job *job);
-void fallback_return_due(struct core *core, struct job *job);
+/* Also sets the timer again. Returns true if the job has been sent back to its own pool. */
+bool fallback_return_due(struct core *core, struct job *job);
 
 /* When a job with systems is to be held for lack of a drill; INT64_MAX: never. */
 int64_t fallback_drill_due_us(const struct core *core, const struct job *job);

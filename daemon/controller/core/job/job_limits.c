@@ -109,6 +109,7 @@ void job_timer_set(struct core *core, struct job *job)
     case WAFER__JOB__STATE__PENDING:
         due_us = deadline_due_us(core, job, job_too_late_us(job));
         due_us = earlier(due_us, fallback_next_us(core, job));
+        due_us = earlier(due_us, fallback_return_next_us(core, job));
         due_us = earlier(due_us, projection_next_us(core, job));
         due_us = earlier(due_us, health_avoids_until_us(core, job));
         due_us = earlier(due_us, suspects_next_us(core, job));
@@ -162,7 +163,8 @@ void job_timer_due(struct core *core, struct job *job)
         }
         if (suspects_due(core, job) || fallback_due(core, job) || projection_due(core, job))
             break;
-        job_timer_set(core, job);
+        if (fallback_return_due(core, job)) /* also sets the timer again */
+            break;
         schedule_review(core, job);
         core->pass_wanted = true;
         break;

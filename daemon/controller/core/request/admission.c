@@ -265,8 +265,12 @@ static bool check_output_dir(struct request *request, const struct candidate *jo
 static bool check_framework(struct request *request, const struct candidate *job)
 {
     const Wafer__Program *program = job->asked->spec->program;
+    const Wafer__FallbackSpec *fallback = job->asked->spec->fallback;
+    const Wafer__FallbackProgram *other = fallback ? fallback->program : NULL;
+    bool lacks_own = program && program->framework && !program->framework_rules;
+    bool lacks_other = other && other->framework && !other->framework_rules;
 
-    if (!program || !program->framework || program->framework_rules)
+    if (!lacks_own && !lacks_other)
         return true;
     refuse(request, 0, "E_FIELD", EX_DATAERR, "program.framework",
            text_copy("the controller reads no framework files" HINT

@@ -8,6 +8,7 @@
 #include "core/cluster/fencing.h"
 #include "core/job/compatibility.h"
 #include "core/job/dependencies.h"
+#include "core/job/fallback.h"
 #include "core/job/in_place.h"
 #include "core/job/init_from.h"
 #include "core/request/request.h"
@@ -172,6 +173,7 @@ void submission_make(struct request *request, const struct submission *submissio
         answer_view(request, view_job(core, job));
     else
         answer_job(request, job);
+    core->effects->items[core->effects->count - 1].response->note = fallback_describe(core, job);
     if (warning)
         effect_warn(core, warning);
     if (job->state.n_after)

@@ -1,0 +1,83 @@
+#!/bin/sh
+# A fallback to another trainer: its framework, the check of its loss, and the way back.
+# shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+site_with ''
+cp "$top_srcdir/tests/checkpoints/cszoo" .
+echo 'at_step() { [ $1 != 12 ] || await never; }' >params
+# It prints and saves as the Transformers Trainer does, and counts from zero after a conversion.
+program trainer <<'END'
+out=$2 first=0
+echo "rank ${RANK-none} has $*"
+case $4 in */checkpoint-*) first=${4##*-} ;; esac
+for step in $((first + 2)) $((first + 4)); do
+    printf ' 10%%|#| %s/30 [00:01<00:09]\n' $step
+    [ "${LOSS-}" = none ] || echo "{'loss': '${LOSS:-3.4}', 'epoch': '0.1'}"
+    [ -z "${EXITS-}" ] || exit 0
+    mkdir -p "$out/checkpoint-$step" && echo w >"$out/checkpoint-$step/model.safetensors" && echo {} >"$out/checkpoint-$step/trainer_state.json"
+    [ "${LOSS-}" != none ] || until wafer ckpt ls "$WAFER_JOB_ID" | grep -qi verified; do sleep 0.2; done
+done
+await never
+END
+program convert <<'END'
+echo "converts ${WAFER_RESUME_FROM##*/} of $WAFER_RESUME_POOL"
+END
+count=0
+describe() { # PROGRAM_KEYS FALLBACK_KEYS
+    count=$((count + 1)) && out=out$count &&
+        echo "{apiVersion: wafer/v1, kind: Job, name: t, checkpoint: {output_dir: $out},
+            program: {framework: modelzoo, command: [./cszoo, fit, params, --model_dir, $out]},
+            fallback: {pool: gpu, program: {command: [./trainer, --output_dir, '\${WAFER_OUTPUT_DIR}'], $1}, ${2-}}}" >t.yaml
+}
+training() {
+    [ -z "${id-}" ] || wafer cancel -q --now "$id" >/dev/null
+    describe "$@" && id=$(submit t.yaml) && within 30 has_verified "$id" 10
+}
+drill() { copy=$(wafer -q fallback "$id" --drill 2>"$folder/err") && ends "$1" "$copy" && field "$copy" .detail >"$folder/out"; }
+is_in() { is "$1" ' | "\(.state) \(.pool)"' "$2"; }
+each_system() { for system in s1 s2 s3 s4; do run 0 system "$1" $system ${2:+"$2"} || return; done; }
+conversions() { wafer logs "$id" | grep -c ' converts '; }
+
+training 'framework: transformers' 'carries: weights, convert: [./convert], loss_tolerance: 0.25' && drill 0 && run 0 fallback "$id" &&
+    within 30 has_verified "$id" 14 && logged "$id" 'rank 0 has .* --resume_from_checkpoint [^ ]*checkpoint_10.mdl$' &&
+    is "$id" '.progress | "\(.step) \(.max_steps)"' '14 40' && ! wafer events "$id" | grep WARNING
+ok 'the second trainer has its own framework, and its steps are added to those of the first'
+run 0 requeue "$id" && within 30 has_verified "$id" 18 && logged "$id" 'checkpoint-4$' && is "$id" .progress.step 18 && [ "$(conversions)" = 1 ]
+ok 'it resumes from its own save'
+run 64 return "$id" && err_has 'only its weights' && is_in "$id" 'RUNNING gpu' && run 0 return --yes "$id" && within 30 logged "$id" 'converts checkpoint-8 of gpu'
+ok 'a return with only the weights needs a confirmation'
+
+program idle <<'END'
+echo "idle with $*" && await never
+END
+wafer cancel -q --now "$id" >/dev/null && describe 'framework: transformers' 'convert: [./convert]' && sed -i 's,./trainer,./idle,' t.yaml &&
+    id=$(submit t.yaml) && within 30 has_verified "$id" 10 && run 0 fallback "$id" && within 30 logged "$id" 'idle with' &&
+    run 0 requeue --hold "$id" && within 30 is "$id" .state HELD && cp -r out1/checkpoint-4 "$out" && run 0 release "$id" &&
+    within 30 logged "$id" 'idle with.*checkpoint-4' && [ "$(conversions)" = 1 ]
+ok 'a save of the fallback pool that has no backup is not converted'
+describe 'framework: transformers' && sed -i "s/'.{WAFER_OUTPUT_DIR}'/elsewhere/" t.yaml && run 64 submit t.yaml && err_has 'would not be backed up'
+ok 'the second trainer must write to the output directory'
+
+training 'env: {LOSS: "12.8"}' 'loss_tolerance: 0.25' && drill 1 && out_has 'was 3.5 in pool wafer and is 12.8' &&
+    run 0 fallback "$id" && within 30 is "$id" .state HELD
+ok 'the default patterns supply a loss that the inherited format misses'
+training 'env: {LOSS: none}' 'loss_tolerance: 0.25' && drill 1 && out_has 'reported no loss in this pool'
+ok 'a drill without a loss fails at its second save'
+training 'env: {LOSS: none, EXITS: "1"}' 'loss_tolerance: 0.25' && drill 1 && out_has 'no loss was compared' &&
+    run 0 fallback "$id" && ends 0 "$id" && has_event "$id" 'loss_tolerance was not checked'
+ok 'or at its exit; a real move gets a warning'
+id=$(start --fallback gpu -- sh -c '. ./helpers; echo step 1 loss 3; echo 1 >$D/cache_7.bin; await never') && within 30 has_verified "$id" 1 &&
+    drill 1 && out_has 'only a guess' && run 0 cancel --now "$id"
+ok 'a drill fails if the program counts from the beginning after a guessed save'
+
+run 0 run --fallback gpu true && err_has "only 'wafer fallback' moves the job" &&
+    echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM, RETRY_LIMIT], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml" &&
+    run 0 policy reload && run 0 run --fallback gpu true && err_has 'moves to pool gpu after 1s without enough healthy systems, or on RETRY_LIMIT'
+ok 'a submission says when the job moves'
+blocker=$(start --queue gpu --systems 2 ./idle) && within 30 is "$blocker" .state RUNNING && each_system fault crash &&
+    stays=$(start --fallback gpu --set fallback.carries=weights ./idle) && id=$(start --fallback gpu ./idle) &&
+    within 30 is_in "$id" 'PENDING gpu' && within 30 is_in "$stays" 'PENDING gpu' && each_system heal && within 90 is_in "$id" 'RUNNING wafer' &&
+    is_in "$stays" 'PENDING gpu'
+ok 'a job that waits in the fallback pool returns, unless it carries only weights'
+wafer cancel -q --now --yes "$stays" "$id" "$blocker" >/dev/null && within 30 all_free
+finish
