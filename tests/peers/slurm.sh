@@ -1,6 +1,6 @@
 # slurm.sh - sourced: a private Slurm cluster on loopback, run by the current user.
 # shellcheck shell=sh
-slurm_dir=
+slurm_dir='' slurm_cgroup=''
 PATH=$PATH:/usr/sbin
 
 slurm_is_installed() {
@@ -76,6 +76,13 @@ END
     echo "TaskProlog=$slurm_dir/prolog" >>"$SLURM_CONF"
 }
 
+# slurmdbd reads associations with stored procedures, which need MariaDB's system tables.
+slurm_create_system_tables() {
+    { printf '%s mysql;\n' 'CREATE DATABASE' USE && cat /usr/share/m*/m*_system_tables.sql; } |
+        mariadbd --no-defaults --bootstrap --user="$(id -un)" --datadir="$slurm_dir/database" \
+            --innodb-flush-method=nosync --innodb-log-file-size=8M >>"$slurm_dir/log" 2>&1
+}
+
 slurm_start_accounting() {
     mkdir "$slurm_dir/database"
     (umask 077 && cat >"$slurm_dir/slurmdbd.conf") <<END
@@ -97,14 +104,42 @@ AccountingStoragePort=$((slurm_port + 13))
 AccountingStoragePass=$slurm_dir/munge.sock
 AccountingStoreFlags=job_comment
 END
+    [ -z "${slurm_policies-}" ] || slurm_create_system_tables || return
     slurm_daemon mariadbd
     slurm_await test -S "$slurm_dir/database.sock" && slurm_daemon slurmdbd && slurm_await sacctmgr -n list cluster
+}
+
+slurm_admin() { sacctmgr -i "$@" >>"$slurm_dir/log"; }
+
+# The user has the accounts research (the default) and grant2. The default QOS, normal, allows 2 days and 4 submitted
+# jobs; the QOS long allows 5 days. A job in the partition urgent preempts jobs in main after $slurm_grace seconds.
+slurm_enforce_policies() {
+    sed -i "s/^PartitionName=main .*/& MaxTime=7-0 GraceTime=${slurm_grace:-30}/; /^Preempt[TM]/d; /^PartitionName=urgent /d" "$SLURM_CONF"
+    cat >>"$SLURM_CONF" <<END
+AccountingStorageEnforce=limits,qos
+PreemptType=preempt/partition_prio
+PreemptMode=CANCEL
+PartitionName=urgent Nodes=ALL PriorityTier=9
+END
+    slurm_admin add cluster test && slurm_admin add qos long MaxWall=5-0 &&
+        slurm_admin modify qos normal set MaxWall=2-0 MaxSubmitJobsPerUser=4 && slurm_admin add account research,grant2 &&
+        slurm_admin add user "$(id -un)" Account=research,grant2 DefaultAccount=research QOS=normal,long DefaultQOS=normal
+}
+
+# Sets $slurm_cgroup if the user can write to a cgroup v1 freezer. Each cluster has its own subtree, because job ids repeat.
+slurm_track_with_cgroups() {
+    [ -w /sys/fs/cgroup/freezer/tasks ] || return 0
+    slurm_cgroup=$(mktemp -d "/sys/fs/cgroup/freezer$(sed -n 's/^[0-9]*:freezer://p' /proc/self/cgroup)/waferd-slurm.XXXXXX") || return 0
+    mkdir "$slurm_dir/cgroup" && ln -s "$slurm_cgroup" "$slurm_dir/cgroup/freezer"
+    printf '%s\n' CgroupPlugin=cgroup/v1 "CgroupMountpoint=$slurm_dir/cgroup" >"$slurm_dir/cgroup.conf"
+    sed -i 's,proctrack/linuxproc,proctrack/cgroup,' "$SLURM_CONF"
 }
 
 slurm_is_idle() { [ "$(sinfo -h -t idle -r -o %D)" = "$1" ]; }
 
 # slurm_start DIR NODES CPUS LINES: LINES are added to slurm.conf. Exports SLURM_CONF.
 # slurmrestd listens at $slurm_url, and DIR/token is a token for it. With slurm_accounting=1, sacct works too.
+# slurm_policies=1 adds slurm_enforce_policies and slurm_track_with_cgroups to that.
 slurm_start() {
     slurm_dir=$1
     for slurm_port in $(seq 30000 16 32700 | shuf); do # 16 ports that no other test is using
@@ -149,7 +184,8 @@ END
     (umask 077 && head -c 128 /dev/urandom >"$1/munge.key" && head -c 32 /dev/urandom >"$1/jwt.key")
     slurm_daemon munged
     slurm_await test -S "$1/munge.sock" || return
-    [ -z "${slurm_accounting-}" ] || slurm_start_accounting || return
+    [ -z "${slurm_accounting-}${slurm_policies-}" ] || slurm_start_accounting || return
+    [ -z "${slurm_policies-}" ] || { slurm_enforce_policies && slurm_track_with_cgroups; } || return
     for n in slurmctld slurmrestd $(seq -f n%g "$2"); do slurm_daemon "$n"; done
     slurm_await slurm_is_idle "$2" && (umask 077 && scontrol token lifespan=7200 >"$1/token")
 }
@@ -165,5 +201,6 @@ slurm_stop() {
     for n in slurmdbd mariadbd; do slurm_kill $n KILL; done
     slurm_kill munged TERM
     rm -f "${slurm_public_conf-}" "/tmp/waferd-slurm-$(id -u)-$slurm_port.lock"
-    slurm_dir='' slurm_public_conf=''
+    [ -z "$slurm_cgroup" ] || find "$slurm_cgroup" -depth -type d -exec rmdir {} + || :
+    slurm_dir='' slurm_public_conf='' slurm_cgroup=''
 }
