@@ -14,8 +14,8 @@
 #include "cli/spec/launcher.h"
 #include "io/files.h"
 #include "io/system.h"
-#include "model/framework.h"
 #include "model/message.h"
+#include "model/trainer/framework.h"
 
 enum { FILE_BYTES_MAX = 16 << 10 }; /* every job carries a copy */
 

@@ -68,7 +68,7 @@ fit "at_step() { [ \$1 != 7 ] || fail '$nan'; }" --framework modelzoo --set dive
     fit "at_step() { [ \$1/\$WAFER_ATTEMPT != 7/1 ] || fail '$nan'; }" --framework modelzoo && ends 0 "$id" && is "$id" '.rollbacks | length' 1
 ok 'an error that means a divergence stops the job or rolls it back'
 fit "$(pause_at 20)" --framework modelzoo && within 30 grep -qs _20 "$out/checkpoints_index.yaml" && run 0 requeue "$id" && ends 1 "$id" && ended 'FAILED 2' &&
-    run 0 explain "$id" && out_has 'already reached max_steps'
+    run 0 explain "$id" && out_has 'already reached max_steps' && is "$id" .progress.step 20
 ok 'an error that no retry repairs ends the job once, with its reason'
 fatal='echo ApplianceCompilationError: no'
 fit "at_step() { [ \$1 != 20 ] || $fatal; }" --framework modelzoo && ends 0 "$id" &&

@@ -4,7 +4,7 @@ dist_check_SCRIPTS += tests/programs/trl.sh tests/programs/cerebras.sh tests/pro
 EXTRA_DIST += tests/programs/trainers_lib.sh tests/programs/interrupted.py
 dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/programs/kills.sh \
   tests/programs/torch_hosts.sh tests/programs/remote.sh tests/programs/governance.sh tests/programs/cases.sh \
-  tests/programs/run.sh tests/programs/moves.sh tests/programs/trainers.sh tests/programs/series.sh tests/programs/provenance.sh \
+  tests/programs/run.sh tests/programs/moves.sh tests/programs/second_trainer.sh tests/programs/series.sh tests/programs/provenance.sh \
   tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
   tests/programs/fetch.sh tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \

@@ -31,7 +31,7 @@ static const char *restart_advice(const Wafer__JobSpec *spec)
 static void check_overrun(const struct progress *progress, struct job_log *job_log)
 {
     const Wafer__Count *steps = job_log->attempt->spec->program->steps;
-    bool plans_more = !progress->has_step && progress->earlier_plan &&
+    bool plans_more = progress->first_step > progress->resume_step && progress->earlier_plan &&
                       progress->planned_steps == progress->earlier_plan + progress->resume_step;
 
     if (plans_more && progress->resume_step && is_first(job_log, ALERT_OVERRUN))

@@ -7,7 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "model/framework.h"
+#include "model/trainer/framework.h"
 
 static void compile(regex_t *regex, const char *pattern)
 {

@@ -38,7 +38,7 @@ struct attempt {
     bool is_unstored;       /* the checkpoint directory may hold files that the vault lacks */
     /* An attempt with another confinement has left files elsewhere; see isolation/privacy.h. */
     bool has_other_directory;
-    bool has_two_trainers; /* see model/adapt.h */
+    bool has_two_trainers; /* see model/trainer/adapt.h */
     struct shared *shared;
     struct host_settings settings;
     struct limits limits;

@@ -1,7 +1,7 @@
 # daemon/common/model — the nouns: schema and text; protobuf-c, libyaml, jansson
 noinst_LIBRARIES += libmodel.a
 libmodel_a_SOURCES = \
-  daemon/common/model/adapt.c daemon/common/model/adapt.h \
+  daemon/common/model/trainer/adapt.c daemon/common/model/trainer/adapt.h \
   daemon/common/model/audit.c daemon/common/model/audit.h \
   daemon/common/model/bind/bind.h \
   daemon/common/model/bind/bind_anchors.c daemon/common/model/bind/bind_anchors.h \
@@ -29,7 +29,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/curve.c daemon/common/model/curve.h \
   daemon/common/model/data_label.c daemon/common/model/data_label.h \
   daemon/common/model/fault.c daemon/common/model/fault.h \
-  daemon/common/model/framework.c daemon/common/model/framework.h \
+  daemon/common/model/trainer/framework.c daemon/common/model/trainer/framework.h \
   daemon/common/model/file_index.c daemon/common/model/file_index.h \
   daemon/common/model/given_up.c daemon/common/model/given_up.h \
   daemon/common/model/unstored.h \

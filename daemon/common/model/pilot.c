@@ -6,8 +6,8 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "model/adapt.h"
 #include "model/message.h"
+#include "model/trainer/adapt.h"
 
 const char *pilot_kind_name(Wafer__PilotRun__Kind kind)
 {

@@ -9,8 +9,8 @@
 #include "base/memory.h"
 #include "model/bind/bind.h"
 #include "model/code_snapshot.h"
-#include "model/framework.h"
 #include "model/limits.h"
+#include "model/trainer/framework.h"
 
 bool variable_name_is_valid(const char *name, size_t length)
 {

@@ -36,8 +36,11 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
 {
     uint64_t known = job_step(job);
     /* The final files of a program may be stored under the number after its last step. */
-    bool is_exact =
-        ending->exit && (ending->cause == WAFER__CAUSE__FINISHED || ending->exit->stepped);
+    bool prints_steps =
+        job->spec->message->program && job->spec->message->program->framework_rules;
+    bool is_exact = ending->exit && (ending->cause == WAFER__CAUSE__FINISHED ||
+                                     ending->exit->stepped ||
+                                     (prints_steps && ending->step >= job->state.resume_step));
     uint64_t step = ending->step > known || is_exact ? ending->step : known;
     int64_t held_until_us = job_held_until_us(job, over->ended_us);
 

@@ -1,4 +1,4 @@
-#include "model/framework.h"
+#include "model/trainer/framework.h"
 
 #include <errno.h>
 #include <regex.h>

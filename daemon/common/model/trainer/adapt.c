@@ -1,4 +1,4 @@
-#include "model/adapt.h"
+#include "model/trainer/adapt.h"
 
 #include <string.h>
 
