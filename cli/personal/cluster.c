@@ -157,6 +157,7 @@ static int read_flags(const struct command *command, Wafer__SlurmPool *slurm)
     slurm->partition = text_copy(command->values[FLAG_SLURM_PARTITION]);
     slurm->account = text_copy(command->values[FLAG_SLURM_ACCOUNT]);
     slurm->setup = text_copy(command->values[FLAG_SLURM_SETUP]);
+    SET(slurm, on_lost_contact, WAFER__PROGRAM__LOST_CONTACT__continue);
     for (size_t i = 0; !exit && i < sets.count; i++)
         if (bind_set(&slurm->base, sets.items[i], &errors) < 0)
             exit = message_bind(command, "--set", &errors);
@@ -193,7 +194,7 @@ int cluster_add(const struct command *command, Wafer__Site *site, const Wafer__P
     free(pool->platform);
     pool->platform = text_copy(gpu_vendor.platform_of(nodes.gres));
     set_listener(site, slurm);
-    UNSET(site, on_lost_contact); /* a job must not hold nodes for a controller that is gone */
+    UNSET(site, on_lost_contact); /* it would also cover the jobs that the pool's excludes */
     *ret_pool = pool;
     return 0;
 }

@@ -242,6 +242,9 @@ static char *describe_pool(const Wafer__Site *site, const struct status *status,
     if (pool->slurm) {
         buffer_format(&line, "%u Slurm node%s at most, on %s", tally.all, plural,
                       pool->slurm->ssh ? pool->slurm->ssh : "this cluster");
+        if (!pool->slurm->has_on_lost_contact && !site->has_on_lost_contact)
+            buffer_append_text(&line, "; its jobs stop without this controller, unless you add "
+                                      "'on_lost_contact: continue' under 'slurm' in waferd.yaml");
     } else if (pool->per_gpu || strcmp(pool->name, "cpu") == 0) {
         buffer_format(&line, "%u %s%s", tally.all, pool->per_gpu ? "GPU" : "CPU", plural);
         append_hosts(&line, site, status, pool->name);

@@ -439,6 +439,10 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
                  classes_of(site->pools[i]), errors);
     for (size_t i = 0; i < settings->pool_count; i++) {
         settings->pools[i].is_slurm = site->pools[i]->slurm != NULL;
+        const Wafer__SlurmPool *slurm = site->pools[i]->slurm;
+        settings->pools[i].sets_lost_contact = slurm && slurm->has_on_lost_contact;
+        settings->pools[i].programs_continue =
+            slurm && slurm->on_lost_contact == WAFER__PROGRAM__LOST_CONTACT__continue;
         if (site->pools[i]->slurm)
             settings->pools[i].gpus = slurm_gres_gpus(site->pools[i]->slurm->gres);
         set_pool_users(&settings->pools[i], site->pools[i]->slurm);

@@ -72,6 +72,8 @@ struct core *core_new(const struct core_config *config)
         pool->currency = text_copy(config->pools[i].currency);
         pool->price_micro = config->pools[i].price_micro;
         pool->is_slurm = config->pools[i].is_slurm;
+        pool->sets_lost_contact = config->pools[i].sets_lost_contact;
+        pool->programs_continue = config->pools[i].programs_continue;
         pool->is_cpu = config->pools[i].figures &&
                        config->pools[i].figures->target == WAFER__PLATFORM__TARGET__cpu;
         pool->gpus = config->pools[i].gpus;

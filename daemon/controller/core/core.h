@@ -49,6 +49,7 @@ struct core_pool {
     unsigned classes; /* bits of Label.Level: what may run here; 0: whatever */
     int64_t mtbf_us;  /* of one system, before anything was seen of them; 0: not known */
     bool is_slurm;
+    bool sets_lost_contact, programs_continue; /* slurm.on_lost_contact */
     uint32_t gpus;                  /* of one system; 0: as its platform says */
     const Wafer__Platform *figures; /* its platform file; NULL: nothing is estimated */
     bool is_hardware;               /* programs run on the real platform */

@@ -24,6 +24,22 @@ static bool policy_stops(const struct core *core, const struct job *job)
            job_object(core, job).level >= labels->stop_on_lost_contact;
 }
 
+static bool is_classified(const struct core *core, const struct job *job)
+{
+    return job_object(core, job).level >= WAFER__LABEL__LEVEL__confidential;
+}
+
+/* A pool's `continue` does not cover classified jobs, which a revoked approval must stop, or
+ * programs that would hold a node while nobody can use them. */
+static bool follows_pool(const struct core *core, const struct job *job, const struct pool *pool)
+{
+    bool needs_controller = job->spec->message->program->interactive || job_is_replica(core, job);
+
+    if (!pool || !pool->sets_lost_contact)
+        return false;
+    return !pool->programs_continue || !(needs_controller || is_classified(core, job));
+}
+
 bool fencing_is_needed(const struct core *core, const struct job *job, const struct host *host)
 {
     const Wafer__Program *program = job->spec->message ? job->spec->message->program : NULL;
@@ -32,6 +48,9 @@ bool fencing_is_needed(const struct core *core, const struct job *job, const str
         return false;
     if (program->has_on_lost_contact)
         return asks_to_continue(program);
+    const struct pool *pool = job_pool(core, job);
+    if (follows_pool(core, job, pool))
+        return pool->programs_continue;
     return core->config.programs_continue &&
            !(core->config.has_added_hosts && host && host->state.address);
 }
@@ -52,7 +71,7 @@ bool fencing_holds(const struct core *core, const struct system *system, const s
 /* What keeps a program from being independent, or NULL. */
 static const char *reason_to_stop(const struct core *core, const struct job *job)
 {
-    if (policy_stops(core, job) || job_object(core, job).level >= WAFER__LABEL__LEVEL__confidential)
+    if (policy_stops(core, job) || is_classified(core, job))
         return "classified data";
     if (program_outputs_are_private(job->spec->message))
         return NULL;
