@@ -40,7 +40,10 @@ dist_quickstart_DATA = \
 programexamplesdir = $(examplesdir)/programs
 dist_programexamples_DATA = \
   examples/programs/cerebras.yaml \
+  examples/programs/cerebras-fallback.yaml \
   examples/programs/charlm.c \
+  examples/programs/convert_cerebras.py \
+  examples/programs/train_torch.py \
   examples/programs/ddp.yaml \
   examples/programs/hf.yaml \
   examples/programs/lightning.yaml \

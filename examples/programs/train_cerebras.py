@@ -37,7 +37,8 @@ def main() -> None:
     if args.checkpoint_path:
         state = cstorch.load(args.checkpoint_path)
         model.load_state_dict(state["model"])
-        optimizer.load_state_dict(state["optimizer"])
+        if "optimizer" in state:  # a converted save has none
+            optimizer.load_state_dict(state["optimizer"])
         first_step = state["global_step"]
     if first_step >= args.steps:
         return

@@ -69,6 +69,13 @@ ok 'or at its exit; a real move gets a warning'
 id=$(start --fallback gpu -- sh -c '. ./helpers; echo step 1 loss 3; echo 1 >$D/cache_7.bin; await never') && within 30 has_verified "$id" 1 &&
     drill 1 && out_has 'only a guess' && run 0 cancel --now "$id"
 ok 'a drill fails if the program counts from the beginning after a guessed save'
+program fast <<'END'
+[ -z "$WAFER_RESUME_FROM" ] || exec echo 'wafer: step=11 loss=3'
+echo 'wafer: step=10 loss=3' && echo 1 >"$D/tmp.save" && sleep 0.1 && seq -f 'wafer: step=%g loss=1' 11 19
+mv "$D/tmp.save" "$D/step-10.pt" && await never
+END
+id=$(start --fallback gpu ./fast) && within 30 has_verified "$id" 10 && drill 0 && out_has 'was 3 in' && run 0 cancel --now "$id"
+ok 'the loss of a save is that of its step, and not that of the steps before its backup'
 
 run 0 run --fallback gpu true && err_has "only 'wafer fallback' moves the job" &&
     echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM, RETRY_LIMIT], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml" &&

@@ -68,6 +68,7 @@ static void free_patterns(const Wafer__CheckpointFormat *format, regex_t *patter
 
 void progress_done(struct progress *progress)
 {
+    free(progress->recent);
     free_patterns(progress->format, progress->patterns);
     free_patterns(progress->borrowed.format, progress->borrowed.patterns);
 }
@@ -313,8 +314,11 @@ static void take_loss(struct progress *progress, enum metric metric, double valu
         progress->finite_step = progress->step;
     if (metric == METRIC_LOSS) {
         if (progress->loss_count < LOSSES_COMPARED)
-            progress->losses[LOSSES_FIRST][progress->loss_count] = value;
-        progress->losses[LOSSES_LAST][progress->loss_count++ % LOSSES_COMPARED] = value;
+            progress->first_losses[progress->loss_count] = value;
+        if (!progress->recent)
+            progress->recent = memory_new(LOSSES_KEPT * sizeof(*progress->recent));
+        progress->recent[progress->loss_count++ % LOSSES_KEPT] =
+            (struct recent_loss){ progress->step, progress->reported_us, value };
     }
     metrics_see_value(&progress->metrics, metric, progress->step, value);
     int64_t micro = progress->metrics.seen[metric].micro;
@@ -328,14 +332,33 @@ static void take_loss(struct progress *progress, enum metric metric, double valu
     }
 }
 
-bool progress_mean_loss(const struct progress *progress, enum losses which, double *ret)
+bool progress_first_loss(const struct progress *progress, double *ret)
 {
     uint64_t count =
         progress->loss_count < LOSSES_COMPARED ? progress->loss_count : LOSSES_COMPARED;
 
     *ret = 0;
     for (uint64_t i = 0; i < count; i++)
-        *ret += progress->losses[which][i] / (double)count;
+        *ret += progress->first_losses[i] / (double)count;
+    return count > 0;
+}
+
+bool progress_loss_before(const struct progress *progress, uint64_t step, int64_t saved_us,
+                          double *ret)
+{
+    uint64_t oldest = progress->loss_count > LOSSES_KEPT ? progress->loss_count - LOSSES_KEPT : 0;
+    unsigned count = 0;
+    double sum = 0;
+
+    for (uint64_t i = progress->loss_count; i-- > oldest && count < LOSSES_COMPARED;) {
+        const struct recent_loss *loss = &progress->recent[i % LOSSES_KEPT];
+        bool is_nearest = i == oldest; /* if all are later */
+        if (loss->step <= step || loss->read_us <= saved_us || is_nearest) {
+            sum += loss->value;
+            count++;
+        }
+    }
+    *ret = count ? sum / count : 0;
     return count > 0;
 }
 

@@ -23,9 +23,9 @@
 
 enum {
     LOSSES_COMPARED = 5,
+    LOSSES_KEPT = 1024,
     MATCHED_BYTES = 1024, /* of a line; matching takes quadratic time at worst */
 };
-enum losses { LOSSES_FIRST, LOSSES_LAST };
 
 struct progress {
     const Wafer__CheckpointFormat *format; /* NULL: status lines only */
@@ -58,7 +58,12 @@ struct progress {
     struct latest latest;
     struct sample reported; /* the step and losses of the last line that matched */
     uint64_t finite_step;   /* the last with a finite loss */
-    double losses[LOSSES_LAST + 1][LOSSES_COMPARED];
+    double first_losses[LOSSES_COMPARED];
+    struct recent_loss {
+        uint64_t step;
+        int64_t read_us;
+        double value;
+    } * recent; /* a ring of LOSSES_KEPT; NULL until the first loss */
     uint64_t loss_count;
     bool saw_nan, guessed_nan;                     /* in a certain reading; in a guess */
     int64_t first_us, advanced_us, longest_gap_us; /* of steps */
@@ -79,8 +84,12 @@ char *progress_without_escapes(const char *line);
 /* Returns true if the line reported anything. */
 bool progress_read(struct progress *progress, uint32_t rank, const char *printed, int64_t now_us);
 
-/* The mean of this attempt's first or last LOSSES_COMPARED losses. False: it has reported none. */
-bool progress_mean_loss(const struct progress *progress, enum losses which, double *ret);
+/* The mean of this attempt's first LOSSES_COMPARED losses. False: it has reported none. */
+bool progress_first_loss(const struct progress *progress, double *ret);
+/* The same for the last losses before a save, which a fast program has long passed when the save is
+ * found. A loss is before the save if its step or the time of its line says so. */
+bool progress_loss_before(const struct progress *progress, uint64_t step, int64_t saved_us,
+                          double *ret);
 
 bool progress_is_certain(const struct progress *progress);
 /* Whether the program began far below its restored step or, without one, began from zero again. */

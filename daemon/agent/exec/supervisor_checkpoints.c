@@ -31,13 +31,23 @@ static struct moment moment_of(const struct supervisor *self)
 
 /* ---- describing a checkpoint ---- */
 
-static Wafer__ResumeState *state_now(const struct supervisor *self)
+/* `save` is the new resume point, or NULL. */
+static bool loss_at(const struct supervisor *self, const Wafer__IndexedSave *save, double *ret)
+{
+    if (!save)
+        return progress_loss_before(&self->progress, UINT64_MAX, INT64_MAX, ret);
+    int64_t age_ns = realtime_ns() + self->job_files.tree.clock_offset_ns - save->modified_ns;
+    return progress_loss_before(&self->progress, save->step + self->progress.step_offset,
+                                boottime_us() - age_ns / 1000, ret);
+}
+
+static Wafer__ResumeState *state_now(const struct supervisor *self, const Wafer__IndexedSave *save)
 {
     Wafer__ResumeState *state = message_create(&wafer__resume_state__descriptor);
     double loss = 0;
 
     metrics_save(&self->progress.metrics, state);
-    state->has_recent_loss_micro = progress_mean_loss(&self->progress, LOSSES_LAST, &loss);
+    state->has_recent_loss_micro = loss_at(self, save, &loss);
     state->recent_loss_micro = (int64_t)(loss * 1e6);
     state->pool = text_copy(self->attempt->launch->pool);
     if (self->progress.step_offset)
@@ -73,7 +83,7 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     report->has_metric_micro = progress.has_eval_micro && (is_new || header->succeeded);
     report->metric_micro = progress.eval_micro;
     Wafer__ResumeState *state = report->resume = is_new || header->succeeded || !backup->save_state
-                                                     ? state_now(self)
+                                                     ? state_now(self, is_new ? header->save : NULL)
                                                      : MESSAGE_COPY(backup->save_state);
     UNSET(state, archive);
     SET(state, pieces, true);

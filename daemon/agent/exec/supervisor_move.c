@@ -105,7 +105,10 @@ static void judge(struct supervisor *self, double after)
 {
     double before = self->move.loss_before;
     double tolerance = (double)self->attempt->launch->start->loss_tolerance_micro / 1e6;
-    bool continues = fabs(after - before) <= tolerance * fabs(before);
+    /* The recorded loss is that of an older save if the resume point has no checkpoint. */
+    bool may_have_fallen = self->resumption.unstored_ns && !self->resumption.in_place;
+    bool continues =
+        fabs(after - before) <= tolerance * fabs(before) || (may_have_fallen && after < before);
     const char *verdict = continues ? "drill passed: " : "drill failed: ";
     owned(free) char *text = text_format(
         "%sthe loss was %.4g in pool %s and is %.4g in pool %s, %s the tolerance of %g%%",
@@ -138,6 +141,6 @@ void move_compare_losses(struct supervisor *self, bool is_saving)
     bool is_due = is_saving || has_succeeded || self->progress.loss_count >= LOSSES_COMPARED;
     if (obstacle)
         give_up(self, obstacle);
-    else if (is_due && progress_mean_loss(&self->progress, LOSSES_FIRST, &after))
+    else if (is_due && progress_first_loss(&self->progress, &after))
         judge(self, after);
 }
