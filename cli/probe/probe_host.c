@@ -189,7 +189,7 @@ static void check_directory(const char *directory)
 
 static void check_mount(void)
 {
-    int r = private_mount_check();
+    int r = private_mount_check_for_job();
 
     if (r < 0)
         report("mount", PROBE_WARN, PRIVATE_MOUNT_REMEDY,

@@ -40,4 +40,20 @@ ok 'the production job has run in the project, and shows who is responsible'
 run 'useradd -m -G wafer ben && id -u ben' && run "! runuser -u ben -- wafer logs $job" && out_has 'lack permission' &&
     run '! runuser -u ben -- wafer run true' && out_has 'without a project' && run 'wafer audit ls survey' && out_has 'JOB_SUBMITTED.*by anna'
 ok 'the next account inherits neither the results nor the project'
+
+cat >"$root/train" <<'END'
+for step in 1 2 3 4 5 6; do echo "wafer: step=$((${WAFER_RESUME_STEP:-0} + step)) loss=2"; done
+echo "$WAFER_POOL" >out/step-6.pt && sleep 999
+END
+as_ben() { run "cd ~ben && runuser -u ben -- $1"; }
+run 'chmod 644 /train && usermod -aG nlp ben' && as_ben 'wafer doctor --probe gpu' && out_has '^(ok|warn) +mount'
+ok 'the probe tries the private mount of a drill'
+if out_has '^ok +mount'; then
+    as_ben 'wafer run -q --detach --fallback gpu --output-dir out sh /train 2>/dev/null' && job=$(cat "$folder/out") &&
+        run "until wafer -o json show $job | grep -q '\"verified\": *true'; do sleep 0.1; done" &&
+        as_ben "wafer -q fallback --drill $job 2>/dev/null" && as_ben "wafer wait $(cat "$folder/out")" && as_ben 'grep -x wafer out/step-6.pt'
+    ok 'an ordinary user passes a drill with an output directory'
+else
+    ok 'a drill with an output directory # SKIP ordinary users cannot mount here'
+fi
 finish

@@ -34,6 +34,7 @@
 #include "exec/isolation/unit.h"
 #include "exec/scratch.h"
 #include "exec/supervisor.h"
+#include "io/private_mount.h"
 #include "io/system.h"
 #include "model/message.h"
 #include "model/shape.h"
@@ -426,6 +427,8 @@ int main(int argc, char **argv)
 
     if (argc > 4 && strcmp(argv[1], REDIRECT_OPTION) == 0)
         return redirect_main(argv + 2);
+    if (argc == 2 && strcmp(argv[1], CHECK_MOUNT_OPTION) == 0)
+        return private_mount_check_main();
     if (argc >= 2 && !getenv(LAUNCHER_VARIABLE))
         serve_old_agent(argv);
     signal(SIGCHLD, SIG_DFL);

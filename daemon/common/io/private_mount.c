@@ -10,6 +10,11 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "io/process.h"
+#include "io/system.h"
+
+#define ERROR_LABEL "errno="
+enum { ANSWER_BYTES = 64 };
 
 bool private_mount_is_needed(const Wafer__Program *program)
 {
@@ -57,4 +62,27 @@ int private_mount_check(void)
     while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
         continue;
     return WIFEXITED(status) ? -WEXITSTATUS(status) : 0;
+}
+
+/* The job's owner can inspect the new process, so it gets none of our descriptors or variables. */
+int private_mount_check_for_job(void)
+{
+    owned(free) char *path = installed_path("wafer-run", NULL, HELPERDIR "/wafer-run");
+    owned(buffer_done) struct buffer answer = BUFFER_EMPTY;
+    const struct process_options process = {
+        .arguments = (char *[]){ path, (char *)CHECK_MOUNT_OPTION, NULL },
+        .environment = (char *[]){ NULL },
+        .input = PROCESS_DEV_NULL,
+        .errors = PROCESS_DEV_NULL,
+        .group = PROCESS_OWN_SESSION,
+    };
+
+    process_run(&process, -1, ANSWER_BYTES, &answer);
+    buffer_append(&answer, "", 1);
+    return -(int)number_after((const char *)buffer_data(&answer), ERROR_LABEL);
+}
+
+int private_mount_check_main(void)
+{
+    return dprintf(STDOUT_FILENO, ERROR_LABEL "%d\n", -private_mount_check()) < 0;
 }

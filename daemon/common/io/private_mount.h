@@ -9,6 +9,7 @@
 #include "job.pb-c.h"
 
 #define OUTPUT_DIR_VARIABLE "WAFER_OUTPUT_DIR"
+#define CHECK_MOUNT_OPTION  "--check-mount"
 #define PRIVATE_MOUNT_REMEDY                                                                       \
     "pass ${WAFER_OUTPUT_DIR} to the program as its output directory, or have root allow user "    \
     "namespaces (on Ubuntu: sysctl kernel.apparmor_restrict_unprivileged_userns=0)"
@@ -21,5 +22,11 @@ bool private_mount_is_needed(const Wafer__Program *program);
 int private_mount(const char *source, const char *target);
 /* Try such a mount in a child process. Returns 0 if it works or cannot be tried. */
 int private_mount_check(void);
+/* The same in a new wafer-run process, which is where a job's mount is made. A supervisor cannot
+ * use private_mount_check(): it is not dumpable, so its children cannot write their uid_map until
+ * they have executed a program. */
+int private_mount_check_for_job(void);
+/* wafer-run --check-mount: prints the errno of private_mount_check(), or 0. */
+int private_mount_check_main(void);
 
 #endif

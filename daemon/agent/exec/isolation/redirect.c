@@ -36,7 +36,7 @@ int redirect_prepare(struct attempt *attempt, struct diag *diag)
     if (!directory || path_is_within(directory, users))
         return diag_fail(diag, -EINVAL,
                          "a drill or pilot run would write to the working directory; " ADVICE);
-    int r = private_mount_check();
+    int r = private_mount_check_for_job();
     if (r < 0)
         return diag_fail(diag, -EINVAL, CANNOT_MOUNT, "the output directory", strerror(-r));
     attempt->hidden_dir = users;

@@ -1,0 +1,41 @@
+#!/bin/sh
+# The private mount of a drill, for an ordinary user of an agent that runs as root.
+# The user and /srv exist only in a private namespace.
+# shellcheck disable=SC1091,SC2154,SC2016
+if [ "${1-}" != inside ]; then
+    [ "$(id -u)" -eq 0 ] && unshare --mount setpriv --reuid=5001 --regid=5001 --clear-groups unshare -rm true 2>/dev/null &&
+        exec unshare --mount "$0" inside
+    echo '1..0 # SKIP requires root, and mounts in user namespaces' && exit
+fi
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+
+umask 022
+chmod 711 "$folder"
+{ echo 'user1:x:5001:5001::/srv/user1:/bin/sh' && cat /etc/passwd; } >passwd &&
+    mount --bind passwd /etc/passwd && mount -t tmpfs -o mode=755 none /srv &&
+    mkdir /srv/bin && install -d -o user1 /srv/user1 && cp helpers /srv/user1 && cd /srv/user1 || exit 99
+for name in wafer waferd wafersim wafer-run wafer-step; do cp "$top_builddir/$name" /srv/bin; done
+top_builddir=/srv/bin
+as_user() {
+    HOME=/srv/user1 XDG_CONFIG_HOME='' PATH=/srv/bin:/usr/bin:/bin ASAN_OPTIONS=$quick_asan timeout "$patience" \
+        setpriv --reuid=5001 --regid=5001 --clear-groups "$@" >"$folder/out" 2>"$folder/err" </dev/null
+}
+program train <<'END'
+echo "$WAFER_POOL" >out/pool && echo $PPID >"supervisor.$WAFER_POOL"
+[ "$WAFER_POOL" = wafer ] || await go
+for step in 1 2 3 4 5 6; do echo "wafer: step=$((${WAFER_RESUME_STEP:-0} + step)) loss=2"; done
+echo weights >out/step-6.pt && sleep 999
+END
+
+site_with '' && as_user wafer doctor --probe gpu && grep -q '^ok *mount' "$folder/out"
+ok 'the probe says that the user can make the mount'
+
+as_user wafer run -q --detach --fallback gpu --output-dir out ./train && id=$(cat "$folder/out") &&
+    within 30 has_verified "$id" 6 && as_user wafer -q fallback --drill "$id" && drill=$(cat "$folder/out") &&
+    within 30 test -s supervisor.gpu && ! as_user ls "/proc/$(cat supervisor.gpu)/fd" && err_has 'Permission denied'
+ok "the drill starts, and the user cannot see its supervisor's descriptors"
+
+touch go && ends 0 "$drill" && same "$(cat out/pool)" wafer && runs_attempt "$id" 1
+ok 'it passes, and leaves the output directory unchanged'
+run 0 cancel --now "$id" && within 30 all_free
+finish
