@@ -146,7 +146,7 @@ static const struct {
       "script|"
       "\tsrun -l echo \"task ${SLURM_PROCID}|GPUS_ON_NODE=4|!skipped|!queue=|!\narray=" },
     { "#SBATCH -t 0 -N 2-4 --qos=high\r\nsrun -n1 a\r\n", NULL,
-      "limit=unlimited|min=2\n|count=4\n|skipped line 1: --qos|!\r" },
+      "limit=unlimited|min=2\n|count=4\n|WAFER_SLURM_QOS|!\r" },
     { "#SBATCH --job a --mem=2GB -p x,y --signal=10\na\n", NULL,
       "name=a\n|NODE=2048|queue=x\n|SIGUSR1|signal=steps" },
     { "#SBATCH -n 8 --ntasks-per-node 4 --gpus-per-task 2\na\n", NULL, "count=2\n|GPUS_ON_NODE=8" },

@@ -4,14 +4,15 @@ dist_check_SCRIPTS += tests/slurm/slurm_torch.sh tests/slurm/slurm_kills.sh test
   tests/slurm/slurm_ssh.sh tests/slurm/batch.sh \
   tests/slurm/batch_slurm.sh tests/slurm/batch_torch.sh tests/slurm/batch_hosts.sh tests/slurm/clients.sh \
   tests/slurm/commands.sh tests/slurm/jobs.sh tests/slurm/personal.sh tests/slurm/pool.sh
-dist_check_SCRIPTS += tests/slurm/shared_host.sh tests/slurm/gpu_cluster.sh
+dist_check_SCRIPTS += tests/slurm/shared_host.sh tests/slurm/gpu_cluster.sh tests/slurm/slurm_policies.sh
 EXTRA_DIST += tests/slurm/gpu_cluster_lib.sh tests/bench/gpu_cluster.sh
 EXTRA_DIST += tests/slurm/slurm_lib.sh tests/slurm/batch_lib.sh tests/slurm/clients.py \
   tests/slurm/commands.txt tests/peers/sshd.sh tests/bench/steps.sh tests/bench/slurm_commands.sh
 
 if HAVE_CHECK
-check_PROGRAMS += tests/slurm/test_api tests/slurm/test_commands
-TESTS += tests/slurm/test_api tests/slurm/test_commands
+check_PROGRAMS += tests/slurm/test_api tests/slurm/test_commands tests/slurm/test_fit
+TESTS += tests/slurm/test_api tests/slurm/test_commands tests/slurm/test_fit
 endif
 tests_slurm_test_api_LDADD = libslurm.a $(MODEL_LIBS) $(CHECK_LIBS)
+tests_slurm_test_fit_LDADD = libslurm.a $(MODEL_LIBS) $(CHECK_LIBS)
 tests_slurm_test_commands_LDADD = $(CLI_LIBS) $(CHECK_LIBS)

@@ -39,6 +39,8 @@ START_TEST(a_submission_has_the_published_form)
                                     .directory = (char *)"/d",
                                     .script = (char *)"s",
                                     .nodes = 2,
+                                    .account = config.account,
+                                    .qos = config.qos,
                                     .gres = config.gres,
                                     .cpus = 1,
                                     .memory_mib = memory.bytes >> 20,

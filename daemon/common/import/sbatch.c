@@ -12,6 +12,7 @@
 #include "base/number.h"
 #include "base/size.h"
 #include "batch/dependency_list.h"
+#include "batch/pool_options.h"
 #include "import/draft.h"
 #include "model/job.h"
 
@@ -84,8 +85,19 @@ static bool as_job_name(struct script *script, const char *key, const char *valu
            as_variable(script, "SLURM_JOB_NAME", value);
 }
 
+/* An empty value asks for the default. */
+static bool as_slurm_option(struct script *script, const char *name, const char *value)
+{
+    owned(free) char *prefix = text_format("program.env.%s=", name);
+
+    remove_sets(script->draft, prefix);
+    return !*value || as_variable(script, name, value);
+}
+
 static bool as_account(struct script *script, const char *key, const char *value)
 {
+    if (!as_slurm_option(script, SCRIPT_ACCOUNT_VARIABLE, value))
+        return false;
     draft_set_name(script->draft, key, value);
     return !*value || draft_is_overridden(script->draft, key) ||
            as_variable(script, "SLURM_JOB_ACCOUNT", value);
@@ -411,6 +423,7 @@ static const struct option {
     { "job-name", "J", as_job_name, "name" },
     { "comment", "", as_text, "title" },
     { "account", "A", as_account, "project" },
+    { "qos", "q", as_slurm_option, SCRIPT_QOS_VARIABLE },
     { "partition", "p", as_partition, "queue" },
     { "reservation", "", as_text, "reservation" },
     { "time", "t", as_time, "limit" },
@@ -472,7 +485,7 @@ static const struct option {
       "core-spec extra-node-info mem-bind gres-flags",
       "BS", NULL, "tasks are not bound to cores, and nodes are not chosen by these" },
     { "cpu-freq gpu-freq", "", NULL, "clock frequencies are not changed" },
-    { "qos priority nice", "q", NULL, "use 'wafer submit --priority'" },
+    { "priority nice", "", NULL, "use 'wafer submit --priority'" },
     { "mail-type mail-user", "", NULL, "no mail is sent; set notify in a job file" },
     { "time-min", "", NULL, "the job waits until it can have its whole time limit" },
     { "no-kill", "k", NULL, "the failure of one node ends the job's attempt" },
@@ -621,6 +634,7 @@ void sbatch_call_read_environment(struct sbatch_call *call, const char *prefix,
         { "NO_REQUEUE", "--no-requeue" },
         { "OPEN_MODE", "--open-mode" },
         { "OUTPUT", "--output" },
+        { "QOS", "--qos" },
         { "SIGNAL", "--signal" },
     };
     size_t count = strcmp(prefix, "SLURM") == 0 ? 4 : ELEMENTS(names);

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "batch/gres.h"
+#include "batch/pool_options.h"
 #include "config/http_settings.h"
 #include "config/mlflow_settings.h"
 #include "config/policy_files.h"
@@ -443,8 +444,11 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
         settings->pools[i].sets_lost_contact = slurm && slurm->has_on_lost_contact;
         settings->pools[i].programs_continue =
             slurm && slurm->on_lost_contact == WAFER__PROGRAM__LOST_CONTACT__continue;
-        if (site->pools[i]->slurm)
+        if (site->pools[i]->slurm) {
             settings->pools[i].gpus = slurm_gres_gpus(site->pools[i]->slurm->gres);
+            settings->pools[i].account = slurm_pool_option(site->pools[i]->slurm, POOL_ACCOUNT);
+            settings->pools[i].qos = slurm_pool_option(site->pools[i]->slurm, POOL_QOS);
+        }
         set_pool_users(&settings->pools[i], site->pools[i]->slurm);
         settings->pools[i].is_hardware = site->pools[i]->hardware;
         settings->pools[i].on_request = site->pools[i]->on_request;

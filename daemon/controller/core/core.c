@@ -74,6 +74,8 @@ struct core *core_new(const struct core_config *config)
         pool->is_slurm = config->pools[i].is_slurm;
         pool->sets_lost_contact = config->pools[i].sets_lost_contact;
         pool->programs_continue = config->pools[i].programs_continue;
+        pool->account = text_copy(config->pools[i].account);
+        pool->qos = text_copy(config->pools[i].qos);
         pool->is_cpu = config->pools[i].figures &&
                        config->pools[i].figures->target == WAFER__PLATFORM__TARGET__cpu;
         pool->gpus = config->pools[i].gpus;
@@ -160,6 +162,8 @@ struct core *core_free(struct core *core)
         free(core->pools[i].name);
         free(core->pools[i].platform);
         free(core->pools[i].currency);
+        free(core->pools[i].account);
+        free(core->pools[i].qos);
         free(core->pools[i].users);
         wafer__platform__free_unpacked(core->pools[i].figures, NULL);
         scheduler_free(core->pools[i].scheduler);

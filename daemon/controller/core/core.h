@@ -49,6 +49,7 @@ struct core_pool {
     unsigned classes; /* bits of Label.Level: what may run here; 0: whatever */
     int64_t mtbf_us;  /* of one system, before anything was seen of them; 0: not known */
     bool is_slurm;
+    const char *account, *qos;      /* that a Slurm pool sets, or NULL */
     bool sets_lost_contact, programs_continue; /* slurm.on_lost_contact */
     uint32_t gpus;                  /* of one system; 0: as its platform says */
     const Wafer__Platform *figures; /* its platform file; NULL: nothing is estimated */
@@ -504,6 +505,8 @@ struct hosted_attempt {
     uint32_t cpus;  /* that it requests of each node, as the next two; 0: nothing */
     uint32_t gpus;
     uint64_t memory_bytes;
+    uint32_t ranks;            /* on each node; 0: not given */
+    const char *account, *qos; /* of its script, under a personal controller; or NULL */
     bool is_leader, has_started;
     bool is_served;         /* the pool accepts jobs of its owner */
     bool takes_checkpoints; /* the job has one, or its job file says that it writes them */

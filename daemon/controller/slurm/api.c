@@ -49,6 +49,19 @@ static json_t *encode_tres(int version, const char *gres)
     return all;
 }
 
+json_t *slurm_encode_update(int version, const struct slurm_submission *job)
+{
+    json_t *body = json_object();
+
+    if (job->minutes)
+        json_object_set_new(body, "time_limit", encode_number(version, job->minutes));
+    if (job->gres && version == SLURM_API_OLDEST)
+        json_object_set_new(body, "gres", json_string(job->gres));
+    else if (job->gres)
+        json_object_set_new(body, "tres_per_node", encode_tres(version, job->gres));
+    return body;
+}
+
 json_t *slurm_encode_submission(int version, const Wafer__SlurmPool *config,
                                 const struct slurm_submission *job)
 {
@@ -56,7 +69,7 @@ json_t *slurm_encode_submission(int version, const Wafer__SlurmPool *config,
     json_t *body =
         json_pack("{s:s,s:s,s:s?,s:s*,s:s*,s:s*,s:i,s:o}", "name", job->name, "dependency",
                   "singleton", "current_working_directory", job->directory, "partition",
-                  config->partition, "account", config->account, "qos", config->qos, "tasks",
+                  config->partition, "account", job->account, "qos", job->qos, "tasks",
                   (int)job->nodes, "environment", encode_environment(version, config));
     json_t *request = json_pack("{s:o}", "job", body);
 
@@ -65,20 +78,16 @@ json_t *slurm_encode_submission(int version, const Wafer__SlurmPool *config,
         json_object_set_new(body, "cpus_per_task", json_integer(job->cpus));
     else if (job->least_cpus > 1)
         json_object_set_new(body, "minimum_cpus_per_node", json_integer(job->least_cpus));
-    if (job->minutes)
-        json_object_set_new(body, "time_limit", encode_number(version, job->minutes));
+    json_auto_t *adjustable = slurm_encode_update(version, job);
+    json_object_update(body, adjustable);
     if (job->memory_mib)
         json_object_set_new(body, "memory_per_node", encode_number(version, job->memory_mib));
     if (version == SLURM_API_OLDEST) {
         json_object_set_new(body, "nodes", json_integer(job->nodes));
         json_object_set_new(body, "no_requeue", json_true());
-        if (job->gres)
-            json_object_set_new(body, "gres", json_string(job->gres));
     } else {
         json_object_set_new(body, "nodes", json_sprintf("%u", job->nodes));
         json_object_set_new(body, "requeue", json_false());
-        if (job->gres)
-            json_object_set_new(body, "tres_per_node", encode_tres(version, job->gres));
     }
     return request;
 }
@@ -165,8 +174,9 @@ static int decode_job(const json_t *job, struct slurm_status *ret, struct diag *
         ret->id = json_integer_value(json_object_get(job, "job_id"));
         ret->minutes = decode_number(json_object_get(job, "time_limit"));
         ret->left_s = decode_number(json_object_get(job, "end_time")) - time(NULL);
+        const char *reason = text_of(job, "state_description");
         return slurm_status_describe(ret, states[i].name, text_of(job, "nodes"),
-                                     text_of(job, "state_reason"), diag);
+                                     *reason ? reason : text_of(job, "state_reason"), diag);
     }
     return diag_fail(diag, -EBADMSG, "slurmrestd reports an unknown job state");
 }

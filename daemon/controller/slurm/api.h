@@ -26,6 +26,7 @@ enum slurm_state {
 
 struct slurm_submission {
     char *name, *user, *directory, *script;
+    char *account, *qos; /* NULL: the default */
     uint32_t uid, nodes;
     char *gres;    /* of each node, as the next three; or NULL */
     uint32_t cpus; /* 0: Slurm's default, but at least `least_cpus` */
@@ -59,6 +60,8 @@ static inline int64_t slurm_shorter(int64_t a, int64_t b)
 
 json_t *slurm_encode_submission(int version, const Wafer__SlurmPool *config,
                                 const struct slurm_submission *job);
+/* The time and the gres, for a job that is pending. */
+json_t *slurm_encode_update(int version, const struct slurm_submission *job);
 
 /* Find the oldest job with this name and owner in a reply. -EBADMSG leaves `ret` unchanged. */
 int slurm_decode_status(const json_t *reply, const char *name, uint32_t uid,

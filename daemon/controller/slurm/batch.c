@@ -2,10 +2,12 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <time.h>
 
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "slurm/fit.h"
 
 /* A submission without an answer may still reach slurmctld for this long. */
 #define SETTLE_US (60 * SECOND_US)
@@ -19,6 +21,30 @@ void slurm_batch_on_cancelled(struct slurm_batch *batch, const struct diag *faul
 {
     batch->is_busy = false;
     batch->fault = *fault;
+}
+
+void slurm_batch_on_updated(struct slurm_batch *batch, const struct diag *fault)
+{
+    batch->is_busy = false;
+    batch->fault = *fault;
+    batch->is_fitted = !fault->text[0];
+}
+
+static void fit_once(struct slurm_batch *batch)
+{
+    if (!batch->is_fitted)
+        fit_to_limits(batch);
+    batch->is_fitted = true;
+}
+
+/* The job is changed in place, so it keeps its id, its options and its place in the queue. */
+static void review_pending(struct slurm_batch *batch)
+{
+    fit_once(batch);
+    if (!fit_to_pending_reason(batch, time(NULL)))
+        return;
+    batch->is_busy = true;
+    batch->transport->ops->update(batch->transport, batch);
 }
 
 void slurm_batch_on_status(struct slurm_batch *batch, const struct slurm_status *status,
@@ -40,6 +66,8 @@ void slurm_batch_on_status(struct slurm_batch *batch, const struct slurm_status 
     if (batch->cancels && status->state < SLURM_COMPLETING) {
         batch->is_busy = true;
         batch->transport->ops->cancel(batch->transport, batch);
+    } else if (status->state == SLURM_PENDING && !batch->has_run) {
+        review_pending(batch);
     }
 }
 
@@ -47,6 +75,21 @@ static void reject(struct slurm_batch *batch, const char *why)
 {
     batch->status.state = SLURM_REJECTED;
     snprintf(batch->status.text, sizeof(batch->status.text), "%.300s", why);
+}
+
+static void on_refused(struct slurm_batch *batch, const char *message)
+{
+    batch->may_exist = false;
+    switch (fit_to_refusal(batch, message)) {
+    case REFUSAL_ANSWERED: batch->due_us = 0; break;
+    case REFUSAL_PERMANENT: reject(batch, message); break;
+    case REFUSAL_TEMPORARY:
+        batch->is_fitted = false;
+        batch->status.state = SLURM_PENDING;
+        snprintf(batch->status.text, sizeof(batch->status.text),
+                 "waiting until Slurm accepts the job; %.280s", message);
+        break;
+    }
 }
 
 void slurm_batch_on_submitted(struct slurm_batch *batch, int64_t id,
@@ -62,7 +105,7 @@ void slurm_batch_on_submitted(struct slurm_batch *batch, int64_t id,
         *status = (struct slurm_status){ .id = id, .state = SLURM_PENDING };
         snprintf(status->text, sizeof(status->text), "Slurm job %" PRId64 ": submitted", id);
     } else if (failure == SUBMISSION_REFUSED) {
-        reject(batch, fault->text);
+        on_refused(batch, fault->text);
     } else {
         diag_fail(&batch->fault, -EIO, "a submission returned no job id: %s", fault->text);
     }
@@ -71,11 +114,8 @@ void slurm_batch_on_submitted(struct slurm_batch *batch, int64_t id,
 static void submit(struct slurm_batch *batch)
 {
     struct slurm_transport *transport = batch->transport;
-    const Wafer__Duration *max_time = transport->config->max_time;
-    int64_t allowed =
-        slurm_shorter(transport->max_minutes, max_time ? max_time->us / MINUTE_US : 0);
 
-    batch->submission.minutes = slurm_shorter(batch->wanted_minutes, allowed);
+    fit_once(batch);
     free(batch->submission.script);
     batch->submission.script = slurm_script(transport, &batch->agents);
     batch->is_busy = true;
@@ -124,6 +164,8 @@ void slurm_batch_done(struct slurm_batch *batch)
     free(batch->agents.private_key);
     free(batch->agents.hosts);
     free(batch->submission.name);
+    free(batch->submission.account);
+    free(batch->submission.qos);
     free(batch->submission.gres);
     free(batch->submission.user);
     free(batch->submission.directory);

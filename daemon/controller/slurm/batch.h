@@ -15,10 +15,17 @@ struct slurm_agents {
     int64_t linger_s;
 };
 
+struct slurm_asked {      /* by the user; 0: Waferd chooses */
+    int64_t minutes;      /* the rest of the job's limit, without its grace period */
+    uint32_t gpus, ranks; /* on each node */
+    bool takes_checkpoints;
+};
+
 struct slurm_batch {
     /* Set by the owner. The batch owns the texts that are not const. */
     struct slurm_transport *transport;
-    struct slurm_submission submission; /* except for its script and minutes */
+    struct slurm_submission submission; /* except for its script, time and gres */
+    struct slurm_asked asked;
     struct slurm_agents agents;
     int64_t wanted_minutes; /* 0: no limit */
     const char *refusal;    /* why it must not be submitted, or NULL */
@@ -31,7 +38,9 @@ struct slurm_batch {
     int64_t status_us;  /* when the request for that status was sent */
     struct diag fault;  /* of the last request; empty: none */
     struct diag output; /* the last lines of a job whose agents never connected; empty: unknown */
+    bool is_cut_short;  /* by a maintenance, to less time than sbatch would get */
 
+    bool is_fitted; /* the submission has its time and gres */
     bool is_busy;
     bool cancels; /* after this poll; an earlier one would give the agents no time to exit */
     int64_t now_us, sent_us, settled_us;
@@ -51,6 +60,7 @@ void slurm_batch_on_submitted(struct slurm_batch *batch, int64_t id,
                               enum submission_failure failure, const struct diag *fault);
 void slurm_batch_on_status(struct slurm_batch *batch, const struct slurm_status *status,
                            const struct diag *fault);
+void slurm_batch_on_updated(struct slurm_batch *batch, const struct diag *fault);
 void slurm_batch_on_cancelled(struct slurm_batch *batch, const struct diag *fault);
 
 /* A batch script that runs one agent on each node. The caller frees it. */

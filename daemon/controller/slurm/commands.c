@@ -11,7 +11,9 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "batch/batch_script.h"
+#include "batch/pool_options.h"
 #include "slurm/batch.h"
+#include "slurm/limits.h"
 #include "slurm/listing.h"
 #include "ssh/login.h"
 #include "ssh/shell.h"
@@ -114,7 +116,10 @@ static void on_partitions(void *userdata, int status, char *output)
         fail_probe(self, "sinfo failed", output);
         return;
     }
-    self->transport.max_minutes = listing_max_minutes(output, self->transport.config->partition);
+    self->transport.max_minutes =
+        listing_max_minutes(output, slurm_pool_option(self->transport.config, POOL_PARTITION));
+    free(self->transport.limits);
+    self->transport.limits = text_copy(output);
     self->transport.fault.text[0] = '\0';
     self->transport.is_healthy = true;
     self->is_probing = false;
@@ -141,6 +146,8 @@ static void on_checked(void *userdata, int status, char *output)
         return;
     }
     struct buffer script = BUFFER_EMPTY;
+    if (!self->clusters) /* the limits would be those of another cluster */
+        buffer_format(&script, "%s\n", slurm_limits_script);
     buffer_append_text(&script, "sinfo -h -a -o '" SINFO_FORMAT "'");
     append_clusters(self, &script);
     run(self->session, &script, on_partitions, self);
@@ -276,8 +283,8 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
         buffer_format(&script, " --mincpus=%u", job->least_cpus);
     shell_quote(&script, " --chdir=", job->directory);
     shell_quote(&script, " --partition=", config->partition);
-    shell_quote(&script, " --account=", config->account);
-    shell_quote(&script, " --qos=", config->qos);
+    shell_quote(&script, " --account=", job->account);
+    shell_quote(&script, " --qos=", job->qos);
     shell_quote(&script, " --gres=", job->gres);
     if (job->memory_mib)
         buffer_format(&script, " --mem=%" PRId64 "M", job->memory_mib);
@@ -290,6 +297,35 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
                   " --parsable --no-requeue --dependency=singleton --nodes=%u --ntasks=%u)",
                   job->nodes, job->nodes);
     run(commands_of(transport)->session, &script, on_submitted, batch);
+}
+
+static void on_updated(void *userdata, int status, char *output)
+{
+    struct diag fault = status ? login_fault("scontrol failed", output) : (struct diag){ "" };
+
+    slurm_batch_on_updated(userdata, &fault);
+}
+
+/* scontrol takes one cluster at a time, and another cluster may have a job with the same id. */
+static void update(struct slurm_transport *transport, struct slurm_batch *batch)
+{
+    struct commands *self = commands_of(transport);
+    const struct slurm_submission *job = &batch->submission;
+    owned(free) char *clusters = text_copy(self->clusters);
+    struct buffer script = BUFFER_EMPTY;
+    char *rest = clusters;
+
+    do {
+        buffer_append_text(&script, script.length ? " || scontrol" : "scontrol");
+        shell_quote(&script, " -M ", strsep(&rest, ","));
+        shell_quote(&script, " update JobName=", job->name);
+        buffer_append_text(&script, " UserID=\"$w_uid\"");
+        if (job->minutes)
+            buffer_format(&script, " TimeLimit=%" PRId64, job->minutes);
+        if (!slurm_pool_option(transport->config, POOL_GRES))
+            shell_quote(&script, " Gres=", job->gres);
+    } while (rest);
+    run(self->session, &script, on_updated, batch);
 }
 
 static void on_cancelled(void *userdata, int status, char *output)
@@ -404,6 +440,7 @@ static void commands_free(struct slurm_transport *transport)
     free(self->name);
     free(self->clusters);
     free(self->relay_to);
+    free(transport->limits);
     free(transport->agent_dir);
     free(transport->relay_file);
     free(self);
@@ -412,7 +449,8 @@ static void commands_free(struct slurm_transport *transport)
 struct slurm_transport *slurm_commands_new(sd_event *event, const Wafer__SlurmPool *config,
                                            const char *name, const char *relay_to)
 {
-    static const struct slurm_ops ops = { probe, submit, collect, cancel, flush, commands_free };
+    static const struct slurm_ops ops = { probe,  submit, collect,      update,
+                                          cancel, flush,  commands_free };
     struct commands *self = NEW(struct commands);
 
     *self = (struct commands){ .transport = { .ops = &ops, .config = config },

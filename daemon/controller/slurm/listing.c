@@ -7,15 +7,14 @@
 #include "base/memory.h"
 #include "base/number.h"
 
-static int64_t id_of(const char *text)
+int64_t listing_number(const char *text)
 {
-    uint64_t id = 0;
+    uint64_t number = 0;
 
-    return text && number_parse_whole(text, UINT32_MAX, &id) == 0 ? (int64_t)id : 0;
+    return text && number_parse_whole(text, UINT32_MAX, &number) == 0 ? (int64_t)number : 0;
 }
 
-/* 0 for words such as UNLIMITED. */
-static int64_t seconds_of(const char *text)
+int64_t listing_seconds(const char *text)
 {
     int64_t us = 0;
 
@@ -29,7 +28,7 @@ int listing_status(const char *text, const char *name, struct slurm_status *ret,
     char *oldest = NULL;
 
     for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
-        int64_t id = strcmp(strsep(&line, "|"), name) == 0 ? id_of(strsep(&line, "|")) : 0;
+        int64_t id = strcmp(strsep(&line, "|"), name) == 0 ? listing_number(strsep(&line, "|")) : 0;
         if (id > 0 && id < status.id && line && strchr(line, '|')) {
             status.id = id;
             oldest = line;
@@ -42,8 +41,8 @@ int listing_status(const char *text, const char *name, struct slurm_status *ret,
     char *state = strsep(&oldest, "|"), *nodes = strsep(&oldest, "|");
     bool is_from_sacct = !oldest;
     state[strcspn(state, " +")] = '\0'; /* "CANCELLED by 1000" */
-    status.minutes = seconds_of(strsep(&oldest, "|")) / 60;
-    status.left_s = seconds_of(strsep(&oldest, "|"));
+    status.minutes = listing_seconds(strsep(&oldest, "|")) / 60;
+    status.left_s = listing_seconds(strsep(&oldest, "|"));
     int r = slurm_status_describe(&status, state, strcmp(nodes, "None assigned") ? nodes : "",
                                   oldest ? oldest : "", diag);
     if (r == 0 && is_from_sacct && status.state < SLURM_ENDED) /* slurmctld has lost the job */
@@ -63,7 +62,7 @@ int64_t listing_max_minutes(const char *text, const char *partitions)
         if (star)
             *star = '\0';
         if (slurm_uses_partition(partitions, name, star != NULL))
-            shortest = slurm_shorter(shortest, seconds_of(line) / 60);
+            shortest = slurm_shorter(shortest, listing_seconds(line) / 60);
     }
     return shortest;
 }
@@ -74,7 +73,7 @@ int64_t listing_job_id(const char *text)
     int64_t last = 0;
 
     for (char *rest = copy, *line; (line = strsep(&rest, "\n"));) {
-        int64_t id = id_of(strsep(&line, ";"));
+        int64_t id = listing_number(strsep(&line, ";"));
         last = id ? id : last;
     }
     return last;

@@ -9,6 +9,9 @@
 #define SACCT_FORMAT  "JobName,JobID,State,NodeList"
 #define SINFO_FORMAT  "%P|%l"
 
+int64_t listing_number(const char *text);  /* 0 for NULL or any other text */
+int64_t listing_seconds(const char *text); /* 0 for NULL or words such as UNLIMITED */
+
 /* As slurm_decode_status(), for the output of squeue followed by that of sacct. */
 int listing_status(const char *text, const char *name, struct slurm_status *ret, struct diag *diag);
 /* The shortest MaxTime of the partitions that slurm_uses_partition() selects; 0: no limit. */

@@ -210,6 +210,23 @@ static void poll_job(struct slurm_transport *transport, struct slurm_batch *batc
                  &(struct slurm_request){ "GET", path, .done = on_status, .userdata = batch });
 }
 
+static void on_updated(void *userdata, struct slurm_reply *reply)
+{
+    slurm_decode_error(reply->body, &reply->fault);
+    slurm_batch_on_updated(userdata, &reply->fault);
+}
+
+/* As the owner, because a limit that an administrator sets is exempt from the QOS. */
+static void update(struct slurm_transport *transport, struct slurm_batch *batch)
+{
+    struct slurm_rest *rest = rest_of(transport);
+    owned(free) char *path = text_format("job/%" PRId64, batch->status.id);
+    json_t *body = slurm_encode_update(rest->version, &batch->submission);
+
+    send_request(rest, &(struct slurm_request){ "POST", path, batch->submission.user, body,
+                                                on_updated, batch });
+}
+
 static void on_cancelled(void *userdata, struct slurm_reply *reply)
 {
     slurm_decode_error(reply->body, &reply->fault);
@@ -240,7 +257,9 @@ static void rest_free(struct slurm_transport *transport)
 int slurm_rest_new(sd_event *event, const Wafer__SlurmPool *config, struct slurm_transport **ret,
                    struct diag *diag)
 {
-    static const struct slurm_ops ops = { probe, submit, poll_job, cancel, NULL, rest_free };
+    static const struct slurm_ops ops = {
+        probe, submit, poll_job, update, cancel, NULL, rest_free
+    };
     struct slurm_rest *rest = NEW(struct slurm_rest);
 
     *rest = (struct slurm_rest){ .transport = { .ops = &ops, .config = config },

@@ -19,6 +19,7 @@ struct slurm_transport {
     bool is_healthy;
     struct diag fault;   /* empty: none */
     int64_t max_minutes; /* MaxTime of the partition; 0: no limit */
+    char *limits;        /* for slurm_limits_of(); NULL: not known */
     uint32_t uid;        /* of the account that runs the commands */
     char *agent_dir;     /* where the agent was copied to; NULL: it is installed */
     char *relay_file;    /* holds the relay's address; NULL: the nodes connect directly */
@@ -28,6 +29,8 @@ struct slurm_ops {
     void (*probe)(struct slurm_transport *transport);
     void (*submit)(struct slurm_transport *transport, struct slurm_batch *batch);
     void (*poll)(struct slurm_transport *transport, struct slurm_batch *batch);
+    /* Give a pending job the time and the gres of its submission. */
+    void (*update)(struct slurm_transport *transport, struct slurm_batch *batch);
     void (*cancel)(struct slurm_transport *transport, struct slurm_batch *batch);
     /* Send the polls that have been collected. NULL if each is sent at once. */
     void (*flush)(struct slurm_transport *transport, int64_t now_us);

@@ -6,6 +6,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "base/strings.h"
+#include "batch/pool_options.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/fallback.h"
@@ -348,6 +349,24 @@ static struct node_request node_request_of(const struct job *job)
     return program_node_request(&program, (uint32_t)job->state.n_systems);
 }
 
+static uint32_t node_ranks(const struct job *job)
+{
+    const Wafer__JobSpec *spec = job->spec->message;
+    const Wafer__FallbackProgram *other = spec->fallback ? spec->fallback->program : NULL;
+
+    if (other && other->has_ranks_per_system && job_is_moved(job))
+        return other->ranks_per_system;
+    return spec->program && !spec->program->batch ? spec->program->ranks_per_system : 0;
+}
+
+/* At a shared site, only the operator decides which Slurm account is charged. */
+static const char *script_option(const struct core *core, const struct job *job, const char *name)
+{
+    const Wafer__Program *program = job->spec->message->program;
+
+    return core->config.is_personal && program ? program_variable(program, name) : NULL;
+}
+
 bool core_attempt_on(const struct core *core, const char *name, struct hosted_attempt *ret)
 {
     const struct system *system = core_system_named(core, name);
@@ -362,6 +381,9 @@ bool core_attempt_on(const struct core *core, const char *name, struct hosted_at
         .tasks = request.tasks,
         .cpus = request.cpus,
         .gpus = request.gpus,
+        .ranks = node_ranks(job),
+        .account = script_option(core, job, SCRIPT_ACCOUNT_VARIABLE),
+        .qos = script_option(core, job, SCRIPT_QOS_VARIABLE),
         .memory_bytes = request.memory_bytes,
         .continues = job_used(&job->state)->continues,
         .job = job->state.id,

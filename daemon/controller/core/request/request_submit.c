@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "batch/pool_options.h"
 #include "core/cluster/fencing.h"
 #include "core/job/compatibility.h"
 #include "core/job/dependencies.h"
@@ -16,6 +17,7 @@
 #include "model/given_up.h"
 #include "model/priority.h"
 #include "model/program.h"
+#include "model/program_resources.h"
 
 ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes)
 {
@@ -564,6 +566,37 @@ static char *full_vault_warning(const struct core *core, const Wafer__JobSpec *s
                                      : "");
 }
 
+/* A warning if a Slurm pool does not pass on the script's value of an option, or NULL. */
+static char *override_warning(const struct pool *pool, const char *option, const char *of_script,
+                              const char *of_pool)
+{
+    if (!of_script || (of_pool ? strcasecmp(of_script, of_pool) == 0 : pool->core->config.is_personal))
+        return NULL;
+    return text_format("--%s=%s is not passed to Slurm, because pool %s uses %s", option,
+                       of_script, pool->name, of_pool ? of_pool : "the cluster's default");
+}
+
+static void warn_of_slurm_options(struct request *request, const Wafer__JobSpec *spec)
+{
+    const char *names[] = { spec->queue, spec->fallback ? spec->fallback->pool : NULL };
+    const char *account = program_variable(spec->program, SCRIPT_ACCOUNT_VARIABLE);
+    const char *qos = program_variable(spec->program, SCRIPT_QOS_VARIABLE);
+    bool may_use_slurm = false;
+
+    for (size_t i = 0; i < (spec->fallback ? 2U : 1U); i++) {
+        const struct pool *pool = core_pool(request->core, names[i]);
+        if (!pool || !pool->is_slurm)
+            continue;
+        may_use_slurm = true;
+        request_warn(request, override_warning(pool, "account", account, pool->account));
+        request_warn(request, override_warning(pool, "qos", qos, pool->qos));
+    }
+    if (qos && !may_use_slurm)
+        request_warn(request, text_format("--qos=%s has no effect outside a Slurm pool; use "
+                                          "'wafer submit --priority'",
+                                          qos));
+}
+
 /* Resolve the checkpoint, label and dependencies of a new job, and admit it. The caller frees
  * submission->data in any case. False: answered. */
 static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
@@ -582,6 +615,8 @@ static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
         return false;
     }
     request_warn(request, full_vault_warning(request->core, spec));
+    if (spec->program)
+        warn_of_slurm_options(request, spec);
     if (!submission->origin && !submission->awaited_job)
         submission->data = submission_data(request, spec, NULL);
     const struct admission admission = {

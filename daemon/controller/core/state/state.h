@@ -348,6 +348,7 @@ struct pool {
     int64_t start_us; /* live: until the first step of the last attempt; 0: not known */
     unsigned classes; /* bits of Label.Level; 0: whatever */
     bool stopped;     /* durable, in core->queues */
+    char *account, *qos; /* that a Slurm pool sets, or NULL */
     bool is_slurm;
     bool sets_lost_contact, programs_continue; /* slurm.on_lost_contact */
     bool is_cpu;   /* each system is one CPU */

@@ -6,7 +6,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "batch/gres.h"
+#include "batch/pool_options.h"
 #include "log/log.h"
 #include "model/message.h"
 #include "model/personal.h"
@@ -20,15 +20,31 @@
 static void request_resources(struct slurm_submission *submission, const Wafer__SlurmPool *config,
                               const struct hosted_attempt *attempt)
 {
+    const char *account = slurm_pool_option(config, POOL_ACCOUNT);
+    const char *qos = slurm_pool_option(config, POOL_QOS);
+
+    submission->account = text_copy(account ? account : attempt->account);
+    submission->qos = text_copy(qos ? qos : attempt->qos);
     submission->cpus = config->cpus ? config->cpus : attempt->cpus;
     submission->least_cpus = attempt->tasks;
-    submission->gres = slurm_gres_limit(config->gres, attempt->gpus);
     submission->memory_mib = (int64_t)((attempt->memory_bytes + (1 << 20) - 1) >> 20);
     for (size_t i = 0; i < config->n_sbatch_options; i++)
         if (strncmp(config->sbatch_options[i], "--mem-per-", strlen("--mem-per-")) == 0)
             submission->memory_mib = 0;
     if (config->memory)
         submission->memory_mib = config->memory->bytes >> 20;
+}
+
+static struct slurm_asked asked_by(const struct hosted_attempt *attempt)
+{
+    int64_t left_us = attempt->longest_us - attempt->grace_us;
+
+    return (struct slurm_asked){
+        .minutes = attempt->longest_us == INT64_MAX ? 0 : (left_us - 1) / MINUTE_US + 1,
+        .gpus = attempt->gpus,
+        .ranks = attempt->ranks,
+        .takes_checkpoints = attempt->takes_checkpoints,
+    };
 }
 
 static void describe(struct allocation *allocation, const struct slurm_pool *pool,
@@ -55,6 +71,7 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
         allocation->batch.refusal = "the job's owner is not in the `users` of this Slurm pool";
     else if (config->url && !owner)
         allocation->batch.refusal = "Slurm needs a user name, but the owner's uid has none";
+    allocation->batch.asked = asked_by(attempt);
     allocation->batch.wanted_minutes =
         attempt->longest_us == INT64_MAX ? 0 : attempt->longest_us / MINUTE_US + 1;
     allocation->batch.agents = (struct slurm_agents){

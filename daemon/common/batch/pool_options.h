@@ -1,0 +1,17 @@
+/* pool_options — the sbatch options that a Slurm pool sets, and those that a script may set. */
+#ifndef WAFERD_BATCH_POOL_OPTIONS_H
+#define WAFERD_BATCH_POOL_OPTIONS_H
+
+#include "site.pb-c.h"
+
+/* A script's --account and --qos. SLURM_JOB_ACCOUNT may hold a project that Slurm does not know. */
+#define SCRIPT_ACCOUNT_VARIABLE "WAFER_SLURM_ACCOUNT"
+#define SCRIPT_QOS_VARIABLE     "WAFER_SLURM_QOS"
+
+enum pool_option { POOL_ACCOUNT, POOL_QOS, POOL_PARTITION, POOL_TIME, POOL_GRES };
+
+/* The value from `sbatch_options`, the pool's own key or its `env`, in that order; or NULL.
+ * The time and the gres come only from `sbatch_options`, because Waferd adjusts the other ones. */
+const char *slurm_pool_option(const Wafer__SlurmPool *config, enum pool_option option);
+
+#endif

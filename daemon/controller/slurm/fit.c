@@ -1,0 +1,167 @@
+#include "slurm/fit.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "batch/gres.h"
+#include "batch/pool_options.h"
+#include "slurm/limits.h"
+
+/* Patterns for pending reasons and for the errors of a submission. */
+#define TOO_LONG      "*@(MaxWall|PartitionTimeLimit|Min?(ute)sPerJob|time limit is invalid)*"
+#define TOO_MANY_GPUS "*MaxGRESPer@(Job|Node)*"
+#define OVER_BUDGET   "*Grp*@(Minutes|Wall)*"
+#define MAINTENANCE   "*Reserved for maintenance*"
+#define GPU_LIMIT     "*@(Max|Grp)GRES*"
+#define TEMPORARY     "*@(SubmitJob|inactive or drain|job record, try again|submissions disabled)*"
+#define UNNAMED_LIMIT "Slurm reports: Job violates accounting/QOS policy*" /* from slurmrestd */
+
+enum { HOUR = 60, DAY = 24 * HOUR };
+
+static bool matches(const char *text, const char *pattern)
+{
+    return fnmatch(pattern, text, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+}
+
+static bool pool_sets(const struct slurm_batch *batch, enum pool_option option)
+{
+    return slurm_pool_option(batch->transport->config, option) != NULL;
+}
+
+static struct slurm_limits limits_of(const struct slurm_batch *batch)
+{
+    const struct slurm_transport *transport = batch->transport;
+
+    return slurm_limits_of(transport->limits, slurm_pool_option(transport->config, POOL_PARTITION),
+                           &batch->submission);
+}
+
+static void set_gpus(struct slurm_batch *batch, uint32_t gpus)
+{
+    free(batch->submission.gres);
+    batch->submission.gres = slurm_gres_limit(batch->transport->config->gres, gpus);
+}
+
+/* A job keeps the GPUs that it asked for, and one for each rank. */
+static bool reduce_gpus(struct slurm_batch *batch, uint32_t gpus)
+{
+    if (!gpus || batch->asked.gpus || pool_sets(batch, POOL_GRES))
+        return false;
+    if (gpus < batch->asked.ranks)
+        gpus = batch->asked.ranks;
+    if (gpus >= slurm_gres_gpus(batch->submission.gres))
+        return false;
+    set_gpus(batch, gpus);
+    return true;
+}
+
+static bool halve_gpus(struct slurm_batch *batch)
+{
+    return reduce_gpus(batch, slurm_gres_gpus(batch->submission.gres) / 2);
+}
+
+static bool reduce_time(struct slurm_batch *batch, int64_t minutes)
+{
+    struct slurm_submission *job = &batch->submission;
+
+    if (!minutes || (job->minutes && minutes >= job->minutes) || pool_sets(batch, POOL_TIME))
+        return false;
+    job->minutes = minutes;
+    return true;
+}
+
+/* Slurm does not say what it would allow, so a job without a limit tries the usual values. */
+static bool shorten(struct slurm_batch *batch)
+{
+    static const int usual[] = { 14 * DAY, 7 * DAY,  5 * DAY,   4 * DAY,  3 * DAY,
+                                 2 * DAY,  DAY,      12 * HOUR, 8 * HOUR, 6 * HOUR,
+                                 4 * HOUR, 2 * HOUR, HOUR,      30,       10 };
+
+    if (batch->asked.minutes)
+        return reduce_time(batch, batch->asked.minutes);
+    for (size_t i = 0; i < ELEMENTS(usual); i++)
+        if (reduce_time(batch, usual[i]))
+            return true;
+    return false;
+}
+
+/* The time that the job would get from sbatch; 0: the most that is allowed. */
+static int64_t plain_minutes(const struct slurm_batch *batch)
+{
+    return batch->asked.minutes ? batch->asked.minutes : limits_of(batch).default_minutes;
+}
+
+/* Only a job that can continue from a checkpoint accepts less time than it would get from sbatch.
+ * A tenth of the time is left for the wait in the queue. --time-min is no alternative, because
+ * Slurm 22.05 may then grant only the minimum. */
+static bool end_before_maintenance(struct slurm_batch *batch, int64_t now_s)
+{
+    int64_t left = slurm_minutes_to_maintenance(batch->transport->limits, now_s);
+    int64_t plain = plain_minutes(batch), minutes = left * 9 / 10;
+
+    if (plain && plain <= left)
+        return reduce_time(batch, plain > minutes ? plain : minutes);
+    bool may_cut = batch->asked.takes_checkpoints && !batch->asked.minutes && minutes >= HOUR;
+    if (!may_cut || !reduce_time(batch, minutes))
+        return false;
+    batch->is_cut_short = true;
+    return true;
+}
+
+void fit_to_limits(struct slurm_batch *batch)
+{
+    const Wafer__Duration *max_time = batch->transport->config->max_time;
+
+    set_gpus(batch, batch->asked.gpus);
+    const struct slurm_limits limits = limits_of(batch);
+    int64_t allowed = limits.overrides_partition && limits.minutes
+                          ? limits.minutes
+                          : slurm_shorter(limits.minutes, batch->transport->max_minutes);
+
+    allowed = slurm_shorter(allowed, max_time ? max_time->us / MINUTE_US : 0);
+    batch->submission.minutes = slurm_shorter(batch->wanted_minutes, allowed);
+    reduce_gpus(batch, limits.gpus);
+}
+
+bool fit_to_pending_reason(struct slurm_batch *batch, int64_t now_s)
+{
+    const char *reason = batch->status.text;
+
+    batch->submission.minutes = batch->status.minutes;
+    if (matches(reason, TOO_LONG))
+        return shorten(batch);
+    if (matches(reason, TOO_MANY_GPUS))
+        return halve_gpus(batch);
+    if (matches(reason, OVER_BUDGET))
+        return reduce_time(batch, plain_minutes(batch));
+    return matches(reason, MAINTENANCE) && end_before_maintenance(batch, now_s);
+}
+
+/* For a refusal that does not name its limit, such as that of a submit plugin. */
+static bool request_plain_time(struct slurm_batch *batch)
+{
+    if (batch->asked.minutes)
+        return reduce_time(batch, batch->asked.minutes);
+    bool had_time = batch->submission.minutes != 0;
+    batch->submission.minutes = 0;
+    return had_time;
+}
+
+enum refusal fit_to_refusal(struct slurm_batch *batch, const char *message)
+{
+    bool is_reduced;
+
+    if (matches(message, TEMPORARY))
+        return REFUSAL_TEMPORARY;
+    if (matches(message, TOO_LONG))
+        is_reduced = shorten(batch);
+    else if (matches(message, GPU_LIMIT))
+        is_reduced = halve_gpus(batch);
+    else
+        is_reduced = matches(message, "*time*") && request_plain_time(batch);
+    if (is_reduced)
+        return REFUSAL_ANSWERED;
+    return matches(message, UNNAMED_LIMIT) ? REFUSAL_TEMPORARY : REFUSAL_PERMANENT;
+}

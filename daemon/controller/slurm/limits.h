@@ -1,0 +1,23 @@
+/* limits — what a cluster's associations and QOS allow one job. No I/O. */
+#ifndef WAFERD_SLURM_LIMITS_H
+#define WAFERD_SLURM_LIMITS_H
+
+#include "slurm/api.h"
+
+struct slurm_limits { /* 0: no limit, or not known */
+    int64_t minutes, default_minutes;
+    uint32_t gpus;            /* on each node */
+    bool overrides_partition; /* the QOS may exceed the partition's MaxTime */
+};
+
+/* Shell commands that print the limits of the user, as far as the cluster shows them. */
+extern const char slurm_limits_script[];
+
+/* `text` is the output of that script, or NULL. `partition` is NULL for the default one. */
+struct slurm_limits slurm_limits_of(const char *text, const char *partition,
+                                    const struct slurm_submission *job);
+
+/* The time until the next maintenance in that text begins; 0: none is known. */
+int64_t slurm_minutes_to_maintenance(const char *text, int64_t now_s);
+
+#endif
