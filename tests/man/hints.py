@@ -52,11 +52,12 @@ READERS = {
 }
 # Flags of other programs that our texts mention on their own.
 FOREIGN = {
-    "--checkpoint_path",  # ModelZoo, as the next five
+    "--checkpoint_path",  # ModelZoo, as the next six
     "--job_labels",
     "--job_time_sec",
     "--load_checkpoint_states",
     "--num_csx",
+    "--src-fmt",
     "--target_device",
     "--container-image",  # Pyxis
     "--embeddings",  # llama.cpp
