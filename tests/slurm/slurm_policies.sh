@@ -59,7 +59,7 @@ within 30 slurm_is_empty && sbatch -Q --hold --array=1-4 -J mine --wrap true && 
 ok 'jobs wait under a submit limit, and use no retry'
 
 within 30 slurm_is_empty && scontrol create reservation StartTime=now+5hours Duration=60 Flags=MAINT Nodes=ALL Accounts=grant2 >/dev/null &&
-    kill_daemon && site_begin && run 0 run -q --queue wafer true && id=$(start --queue mine --output-dir out true) && got "$id" %.2l 4:
+    kill_daemon && site_begin && run 0 run -q --queue wafer true && id=$(start --queue mine --output-dir out true) && ends 0 "$id" && squeue -h -t all -j "$(slurm_id "$id")" -o %l | grep -q '^4:..:00'
 ok 'a job that saves checkpoints runs until a maintenance begins'
 
 echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml" &&
