@@ -2,11 +2,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <string.h>
 #include <time.h>
 
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "batch/gres.h"
 #include "slurm/fit.h"
 
 /* A submission without an answer may still reach slurmctld for this long. */
@@ -47,6 +49,17 @@ static void review_pending(struct slurm_batch *batch)
     batch->transport->ops->update(batch->transport, batch);
 }
 
+static void mention_fewer_gpus(struct slurm_batch *batch)
+{
+    uint32_t gpus = slurm_gres_gpus(batch->submission.gres);
+    uint32_t all = slurm_gres_gpus(batch->transport->config->gres);
+    size_t length = strlen(batch->status.text);
+
+    if (gpus && gpus < all && !batch->asked.gpus)
+        snprintf(batch->status.text + length, sizeof(batch->status.text) - length,
+                 "; reduced to %u of a node's %u GPUs to fit the cluster's limits", gpus, all);
+}
+
 void slurm_batch_on_status(struct slurm_batch *batch, const struct slurm_status *status,
                            const struct diag *fault)
 {
@@ -61,6 +74,7 @@ void slurm_batch_on_status(struct slurm_batch *batch, const struct slurm_status 
     }
     batch->fault.text[0] = '\0';
     batch->status = *status;
+    mention_fewer_gpus(batch);
     batch->status_us = batch->sent_us;
     /* Only after the name has been checked, because Slurm can reuse an id. */
     if (batch->cancels && status->state < SLURM_COMPLETING) {
