@@ -1,6 +1,7 @@
 # tests/slurm — Slurm pools, sbatch scripts and Slurm's commands, compared with a real Slurm
 dist_check_SCRIPTS += tests/slurm/slurm_torch.sh tests/slurm/slurm_kills.sh tests/slurm/slurm.sh \
   tests/slurm/slurm_losses.sh tests/slurm/slurm_runbook.sh tests/slurm/slurm_personal.sh \
+  tests/slurm/slurm_absent.sh \
   tests/slurm/slurm_ssh.sh tests/slurm/batch.sh \
   tests/slurm/batch_slurm.sh tests/slurm/batch_torch.sh tests/slurm/batch_hosts.sh tests/slurm/clients.sh \
   tests/slurm/commands.sh tests/slurm/jobs.sh tests/slurm/personal.sh tests/slurm/pool.sh

@@ -32,6 +32,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor_gang.c \
   daemon/agent/exec/supervisor_finished.c \
   daemon/agent/exec/supervisor_move.c \
+  daemon/agent/exec/supervisor_provisional.c \
   daemon/agent/exec/supervisor_result.c \
   daemon/agent/exec/supervisor_state.h \
   daemon/agent/exec/supervisor_status.c \

@@ -407,7 +407,7 @@ static void watch_lease(struct supervisor *self)
         self->gang.has_failed = true;
 }
 
-/* The host is shutting down, or the guard has died. */
+/* The host is shutting down, Slurm is ending the job, or the guard has died. */
 static void on_terminated(struct supervisor *self)
 {
     const char *detail = "the job's supervisor was terminated";
@@ -415,9 +415,26 @@ static void on_terminated(struct supervisor *self)
     self->terminated_us = boottime_us();
     self->job_files.store.is_patient = false;
     if (getppid() == self->guard)
-        stop_within(self, SHUTDOWN_US, WAFER__CAUSE__HOST_RESTARTED, detail);
+        stop_within(self, self->attempt->launch->in_slurm ? INT64_MAX : SHUTDOWN_US,
+                    WAFER__CAUSE__HOST_RESTARTED, detail);
     else
         supervisor_kill(self, WAFER__CAUSE__HOST_RESTARTED, detail);
+}
+
+/* A Slurm job ends with its agent, and the next attempt may then start. Without cgroups, Slurm does
+ * not find this process, so a program that has no lease is ended here. */
+static void watch_host(struct supervisor *self)
+{
+    const Wafer__RunLaunch *launch = self->attempt->launch;
+    bool delays_shutdown =
+        self->terminated_us && self->stage == STAGE_DRAIN && supervisor_is_cut_off(self);
+
+    if (self->stage == STAGE_DONE || (launch->in_slurm && !self->has_lost_agent))
+        return;
+    if (launch->in_slurm && launch->start->continues)
+        supervisor_abort(self, WAFER__CAUSE__SYSTEM_LOST, "the Slurm job has ended");
+    else if (delays_shutdown)
+        supervisor_abort(self, WAFER__CAUSE__HOST_RESTARTED, "the host is shutting down");
 }
 
 /* ---- progress ---- */
@@ -527,6 +544,7 @@ static void read_order(struct supervisor *self)
         if (r != -EAGAIN) {
             transfer_connect(&self->job_files.store, -1);
             close(fd_take(&self->agent));
+            self->has_lost_agent = true;
         }
         return;
     }
@@ -632,8 +650,9 @@ static void turn(struct supervisor *self, int signals)
         checkpoints_tick(self);
     if (self->stage == STAGE_DRAIN)
         handover_tick(self);
-    if (self->terminated_us && self->stage == STAGE_DRAIN && supervisor_is_cut_off(self))
-        supervisor_abort(self, WAFER__CAUSE__HOST_RESTARTED, "the host is shutting down");
+    watch_host(self);
+    if (self->stage == STAGE_DRAIN)
+        provisional_tick(self);
 }
 
 static void set_up_process(void)

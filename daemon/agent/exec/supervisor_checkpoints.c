@@ -436,6 +436,22 @@ static struct checkpoint *checkpoint_at_end(struct supervisor *self)
     return checkpoint;
 }
 
+bool checkpoints_review_end(struct supervisor *self)
+{
+    if (self->backup.has_tried_last_save)
+        return self->backup.has_progressed;
+    checkpoints_scan(self, true);
+    if (self->attempt->first_rank > 0)
+        return false;
+    judge_outputs(self);
+    const struct save *save = find_last_save(self);
+    if (save && !backup_make_room(self, false))
+        return true;
+    if (save) /* this also marks it as complete in the output directory */
+        checkpoints_submit(self, checkpoint_of(self, save));
+    return self->backup.has_progressed;
+}
+
 void checkpoints_fix_result(struct supervisor *self)
 {
     struct result *result = &self->result;

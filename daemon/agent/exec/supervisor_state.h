@@ -61,6 +61,7 @@ struct result {                       /* see supervisor_result.c */
     const Wafer__RunStatus *recalled; /* the record of an earlier supervisor, or NULL */
     bool has_new_save;                /* `index` has a save that no checkpoint has had */
     bool has_lost_model;              /* a file of the model changed before it was stored */
+    bool is_provisional;              /* the agent has a ProvisionalEnd */
     bool may_skip;                    /* its backup, which needs at most `unstored_bytes` */
     uint64_t unstored_bytes;
     char *warning;       /* why its files may be incomplete, or NULL */
@@ -84,7 +85,8 @@ struct supervisor {
     struct curve samples; /* not yet sent to the agent */
 
     pid_t guard;
-    int agent; /* -1: not connected */
+    int agent;           /* -1: not connected */
+    bool has_lost_agent; /* at least once */
     bool has_news, is_urgent;
     int64_t sent_us;
     int64_t input_us; /* when the loop last had any input */
@@ -172,6 +174,8 @@ void checkpoints_begin(struct supervisor *self);
 /* Scan in this thread, which may block. */
 void checkpoints_scan(struct supervisor *self, bool is_full);
 void checkpoints_warn_of_guess(struct supervisor *self, const char *path);
+/* Find the last save while an upload is blocked. Returns whether the attempt has saved progress. */
+bool checkpoints_review_end(struct supervisor *self);
 /* Make the last scan the job's result. */
 void checkpoints_fix_result(struct supervisor *self);
 /* Announce the checkpoint, which this takes. The queue must have room. */
@@ -218,6 +222,9 @@ void status_record_end(struct supervisor *self);
 /* supervisor_finished.c */
 void handover_tick(struct supervisor *self); /* in STAGE_DRAIN */
 bool handover_is_stalled(const struct supervisor *self);
+
+/* supervisor_provisional.c */
+void provisional_tick(struct supervisor *self); /* in STAGE_DRAIN */
 
 /* supervisor_result.c */
 void result_measure(struct supervisor *self); /* once, after the first scan of STAGE_DRAIN */

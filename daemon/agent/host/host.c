@@ -41,6 +41,7 @@ enum {
     PROGRESS_US = 500 * 1000,     /* between progress messages of a job, real time */
     PROGRESS_MIN_US = 100 * 1000, /* at most ten a second leave, whatever the job does */
     HEARTBEAT_MIN_US = 10 * 1000,
+    SLURM_TICK_US = 500 * 1000,
 };
 
 /* What must not wait for anything comes first; catching up with time comes last. */
@@ -75,8 +76,6 @@ struct host {
     struct link *cut;          /* still open, and nobody listens to it or speaks on it; or NULL */
     int64_t cut_until_us;
     bool ending;
-    uint64_t program_job; /* with --once: the job whose program has been started */
-    bool is_terminated;   /* with --once: Slurm has sent SIGTERM */
     int connect_error;    /* logged already */
     int64_t backoff_us;
     struct random random;
@@ -85,6 +84,7 @@ struct host {
 
     /* All on CLOCK_BOOTTIME: a machine that slept has not renewed its lease. */
     sd_event_source *on_time, *on_heartbeat, *on_lease, *on_connect, *on_welcome, *on_linger;
+    sd_event_source *on_slurm_tick;
 };
 
 struct sent {
@@ -310,7 +310,6 @@ static void carry_out_one(struct host *host, struct agent_effect *effect)
         break;
     case AGENT_CUT_OFF: link_cut(host, effect->until_us); break;
     case AGENT_PROGRAM:
-        host->program_job = effect->job;
         if (effect->start)
             programs_start(host->programs, effect->start, effect->text, host->pace.clock.speed,
                            take_time(host) - host->pace.ahead_us);
@@ -367,9 +366,6 @@ static void on_program_status(void *userdata, uint64_t job, const Wafer__RunStat
 {
     struct host *host = userdata;
 
-    /* The program may have got the same signal, so even exit status 0 does not mean success. */
-    if (status->end && host->is_terminated)
-        status->end->cause = WAFER__CAUSE__PREEMPTED;
     /* The last progress is exempt from the rate limit, and so is one that frees the systems. */
     if (status->end || (status->progress && status->progress->finished))
         free(map_remove(&host->progress_sent, job));
@@ -707,30 +703,34 @@ static int on_linger(sd_event_source *source, uint64_t usec, void *userdata)
 {
     struct host *host = userdata;
 
+    if (programs_wait_for_slurm(host->programs))
+        return 0;
     log_notice("the controller has been unreachable for %" PRId64 " s: exiting",
                host->config->linger_us / SECOND_US);
     return sd_event_exit(host->event, 0);
+}
+
+static int on_slurm_tick(sd_event_source *source, uint64_t usec, void *userdata)
+{
+    struct host *host = userdata;
+    int64_t silent_us = boottime_us() - host->lease.from_us;
+    const struct absence absence = {
+        .is_absent = !host->welcomed || silent_us / 2 > HEARTBEAT_MOST_US,
+        .has_outlasted_lease = silent_us > host->program_lease_us,
+        .host = host->config->agent.host,
+        .samples = &host->samples,
+    };
+
+    timer_in(source, SLURM_TICK_US);
+    return programs_slurm_tick(host->programs, &absence) ? sd_event_exit(host->event, 0) : 0;
 }
 
 /* --- life --- */
 
 void host_terminate(struct host *host)
 {
-    Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
-    Wafer__StopJob stop = WAFER__STOP_JOB__INIT;
-    Wafer__Fence fence = WAFER__FENCE__INIT;
-
-    if (!host->config->once || !host->program_job || !host->welcomed) {
+    if (!programs_on_slurm_signal(host->programs))
         sd_event_exit(host->event, 0);
-        return;
-    }
-    host->is_terminated = true;
-    stop.job = host->program_job;
-    stop.fence = &fence;
-    stop.save = true;
-    stop.cause = WAFER__CAUSE__PREEMPTED;
-    order.stop = &stop;
-    programs_order(host->programs, stop.job, &order);
 }
 
 static int add_timers(struct host *host)
@@ -746,6 +746,7 @@ static int add_timers(struct host *host)
         { &host->on_connect, on_connect, SD_EVENT_PRIORITY_NORMAL },
         { &host->on_welcome, on_no_welcome, SD_EVENT_PRIORITY_NORMAL },
         { &host->on_linger, on_linger, SD_EVENT_PRIORITY_NORMAL },
+        { &host->on_slurm_tick, on_slurm_tick, SD_EVENT_PRIORITY_NORMAL },
     };
 
     for (size_t i = 0; i < ELEMENTS(timers); i++) {
@@ -811,6 +812,8 @@ int host_new(sd_event *event, const struct host_config *config, struct host **re
     if (r < 0)
         return r;
     timer_in(host->on_connect, 0);
+    if (config->once)
+        timer_in(host->on_slurm_tick, SLURM_TICK_US);
     if (config->linger_us > 0)
         timer_in(host->on_linger, config->linger_us);
     *ret = TAKE(host);
@@ -852,6 +855,7 @@ struct host *host_free(struct host *host)
     sd_event_source_disable_unref(host->on_connect);
     sd_event_source_disable_unref(host->on_welcome);
     sd_event_source_disable_unref(host->on_linger);
+    sd_event_source_disable_unref(host->on_slurm_tick);
     sd_event_unref(host->event);
     free(host->address);
     free(host);

@@ -7,6 +7,7 @@ libsim_a_SOURCES = \
   daemon/agent/host/host.c daemon/agent/host/host.h \
   daemon/agent/host/identity.c daemon/agent/host/identity.h \
   daemon/agent/host/logs.c daemon/agent/host/logs.h \
+  daemon/agent/host/program_slurm.c \
   daemon/agent/host/notices.c daemon/agent/host/notices.h \
   daemon/agent/host/options.c daemon/agent/host/options.h \
   daemon/agent/host/pace.c daemon/agent/host/pace.h \

@@ -65,6 +65,7 @@ const char options_usage[] =
     "  --controller-key K that controller's public key, as wafer-enroll prints it\n"
     "  --key-file FILE    this host's private key; created if it is missing\n"
     "  --once             exit when the controller refuses or dismisses this agent\n"
+    "  --outbox DIR       with --once, leave the job's end there if the controller is away\n"
     "  --help, --version\n";
 
 /* --- values --- */
@@ -332,6 +333,7 @@ enum {
     OPTION_CONTROLLER_KEY,
     OPTION_KEY_FILE,
     OPTION_ONCE,
+    OPTION_OUTBOX,
     OPTION_HELP,
     OPTION_VERSION
 };
@@ -379,6 +381,7 @@ static int option_take(struct options *options, int option, const char *value, s
     case OPTION_CONTROLLER_KEY: options->controller_key = value; return 0;
     case OPTION_KEY_FILE: options->key_file = value; return 0;
     case OPTION_ONCE: options->once = true; return 0;
+    case OPTION_OUTBOX: options->programs.outbox = value; return 0;
     case OPTION_HELP: options->what = OPTIONS_HELP; return 0;
     case OPTION_VERSION: options->what = OPTIONS_VERSION; return 0;
     default: return -EINVAL;
@@ -443,6 +446,7 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "controller-key", required_argument, NULL, OPTION_CONTROLLER_KEY },
         { "key-file", required_argument, NULL, OPTION_KEY_FILE },
         { "once", no_argument, NULL, OPTION_ONCE },
+        { "outbox", required_argument, NULL, OPTION_OUTBOX },
         { "help", no_argument, NULL, OPTION_HELP },
         { "version", no_argument, NULL, OPTION_VERSION },
         { NULL, 0, NULL, 0 },

@@ -222,6 +222,7 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
     launch->token = text_format("@wafer-%016" PRIx64 "%016" PRIx64, random[0], random[1]);
     launch->has_pieces = launch->pieces = true;
     launch->has_serves_initial = launch->serves_initial = true;
+    launch->has_in_slurm = launch->in_slurm = attempt->programs->config->is_temporary;
     SET(launch, excludes_owner, launch->start->confinement && config->facts->excludes_owner);
     launch->gpu_sample =
         attempt->programs->sample ? text_copy(attempt->programs->sample->gpu_sample) : NULL;

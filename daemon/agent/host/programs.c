@@ -67,6 +67,7 @@ static void hosted_free(struct hosted *attempt)
     fd_closep(&attempt->log);
     wafer__run_launch__free_unpacked(attempt->launch, NULL);
     wafer__run_status__free_unpacked(attempt->last, NULL);
+    wafer__run_status__free_unpacked(attempt->slurm.provisional, NULL);
     wafer__checkpoint_ack__free_unpacked(attempt->verdict, NULL);
     free(attempt->restore_error);
     free(attempt->name);
@@ -223,6 +224,7 @@ void hosted_advance(struct hosted *attempt)
         attempt->is_reported = true;
         if (attempt->log_retry_us)
             hosted_show_log_tail(attempt);
+        slurm_judge_end(attempt, attempt->last->end);
         programs->ops->on_status(programs->userdata, attempt->launch->start->job, attempt->last);
     }
     if (!attempt->is_acknowledged || attempt->log_is_dirty)
@@ -270,6 +272,8 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
         disconnect(attempt);
     } else if (r == 0 && status->end) {
         set_last(attempt, status);
+    } else if (r == 0 && status->provisional && !attempt->slurm.provisional) {
+        attempt->slurm.provisional = status;
     } else if (r == 0 && status->store) {
         hosted_serve_store(attempt, TAKE(status->store), fds);
         wafer__run_status__free_unpacked(status, NULL);
@@ -370,6 +374,8 @@ void programs_on_message(struct programs *programs, const Wafer__ToAgent *messag
                              : ended ? find(programs, ended->job, ended->fence)
                                      : NULL;
 
+    if (message->beat)
+        slurm_on_beat(programs, message->beat);
     if (message->kept)
         leftovers_on_answer(programs, message->kept);
     if (message->signal &&

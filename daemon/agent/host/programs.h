@@ -9,6 +9,7 @@
 #include <systemd/sd-event.h>
 
 #include "base/diag.h"
+#include "engine/samples.h"
 #include "run.pb-c.h"
 #include "vault/vault.h"
 
@@ -30,7 +31,8 @@ struct programs_config {    /* borrowed */
     const char *run_socket; /* of wafer-run.socket; NULL: start wafer-run directly */
     const char *platforms;  /* the directory `formats` is beside it */
     uint32_t first_port, last_port;
-    bool is_temporary; /* the agent serves one job, as inside Slurm */
+    bool is_temporary;  /* the agent serves one job, as inside Slurm */
+    const char *outbox; /* see program_slurm.c; or NULL */
     struct system_variable *variables;
     size_t variable_count;
     Wafer__HostFacts *facts;
@@ -77,6 +79,18 @@ void programs_end_tasks(struct programs *programs); /* when the link to the cont
 void programs_renew(struct programs *programs, int64_t deadline_boottime_us);
 /* Files on this host expire only when the controller's time agrees with the system clock. */
 void programs_set_time(struct programs *programs, int64_t cluster_us);
+
+struct absence { /* of the controller */
+    bool is_absent, has_outlasted_lease;
+    const char *host;        /* the name of this agent */
+    struct samples *samples; /* that it has not sent */
+};
+/* Call this regularly inside Slurm. Returns true when the agent should exit to free its node. */
+bool programs_slurm_tick(struct programs *programs, const struct absence *absence);
+/* Whether the agent must stay without contact until that function or Slurm ends it. */
+bool programs_wait_for_slurm(const struct programs *programs);
+/* Ask the program inside Slurm to save and stop. Returns false if there is none. */
+bool programs_on_slurm_signal(struct programs *programs);
 
 #define SPOOL_MODE 0711
 /* Open a directory, and create it if it is missing. Returns a descriptor, or -1 with errno set. */

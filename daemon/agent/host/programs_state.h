@@ -51,6 +51,7 @@ struct programs {
     bool is_closing;
     char *spool_error; /* why the host is paused, or NULL; see program_pause.c */
     int64_t probed_us;
+    int64_t slurm_stop_us; /* Beat.stop_in_us by CLOCK_BOOTTIME; 0: none */
 
     bool is_in_burst;    /* jobs are starting in quick succession */
     int64_t launched_us; /* the last one, by CLOCK_BOOTTIME */
@@ -63,6 +64,15 @@ struct programs {
     struct map leftovers; /* by job */
     int64_t reviewed_us;
     size_t asked_count; /* of them, in the current pass */
+};
+
+struct slurm_attempt {    /* see program_slurm.c; times are CLOCK_BOOTTIME, or 0 */
+    bool is_signalled;    /* by Slurm */
+    bool has_ended_first; /* before that signal */
+    bool is_at_limit;     /* this agent has stopped the program ahead of Slurm's time limit */
+    int64_t ended_us, retry_us, exit_us;
+    Wafer__RunStatus *provisional;   /* the status with a ProvisionalEnd, or NULL */
+    const Wafer__RunStatus *written; /* the status that the outbox has, or NULL */
 };
 
 struct hosted { /* one attempt */
@@ -104,6 +114,7 @@ struct hosted { /* one attempt */
 
     Wafer__RunStatus *last; /* with the end */
     bool is_reported, is_acknowledged;
+    struct slurm_attempt slurm;
 };
 
 /* programs.c */
@@ -141,6 +152,11 @@ void monitor_start(struct programs *programs);
 void pause_on_end(const struct hosted *attempt); /* may set AttemptEnd.spool_error */
 void pause_tick(struct programs *programs);
 void pause_report(const struct programs *programs, Wafer__HostHealth *health);
+
+/* program_slurm.c */
+void slurm_on_beat(struct programs *programs, const Wafer__Beat *beat);
+/* Say in the end what part Slurm had in it. */
+void slurm_judge_end(const struct hosted *attempt, Wafer__AttemptEnd *end);
 
 /* program_gpus.c */
 void gpu_use_on_sample(struct programs *programs, const Wafer__HostFacts *facts);

@@ -13,6 +13,7 @@ struct slurm_agents {
     char *hosts; /* their names, one for each node, separated by spaces */
     uint64_t job;
     int64_t linger_s;
+    const char *outbox; /* its name, or NULL; see outbox.h */
 };
 
 struct slurm_asked {      /* by the user; 0: Waferd chooses */

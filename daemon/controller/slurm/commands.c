@@ -429,6 +429,12 @@ static void flush(struct slurm_transport *transport, int64_t now_us)
     list_jobs(self);
 }
 
+static void run_script(struct slurm_transport *transport, const char *script, shell_done_fn *done,
+                       void *userdata)
+{
+    shell_run(commands_of(transport)->session, script, done, userdata);
+}
+
 static void commands_free(struct slurm_transport *transport)
 {
     struct commands *self = commands_of(transport);
@@ -449,8 +455,8 @@ static void commands_free(struct slurm_transport *transport)
 struct slurm_transport *slurm_commands_new(sd_event *event, const Wafer__SlurmPool *config,
                                            const char *name, const char *relay_to)
 {
-    static const struct slurm_ops ops = { probe,  submit, collect,      update,
-                                          cancel, flush,  commands_free };
+    static const struct slurm_ops ops = { probe,  submit, collect,       update,
+                                          cancel, flush,  commands_free, run_script };
     struct commands *self = NEW(struct commands);
 
     *self = (struct commands){ .transport = { .ops = &ops, .config = config },

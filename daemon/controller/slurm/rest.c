@@ -257,9 +257,8 @@ static void rest_free(struct slurm_transport *transport)
 int slurm_rest_new(sd_event *event, const Wafer__SlurmPool *config, struct slurm_transport **ret,
                    struct diag *diag)
 {
-    static const struct slurm_ops ops = {
-        probe, submit, poll_job, update, cancel, NULL, rest_free
-    };
+    static const struct slurm_ops ops = { probe,  submit, poll_job,  update,
+                                          cancel, NULL,   rest_free, NULL };
     struct slurm_rest *rest = NEW(struct slurm_rest);
 
     *rest = (struct slurm_rest){ .transport = { .ops = &ops, .config = config },

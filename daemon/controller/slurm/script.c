@@ -8,6 +8,7 @@
 #include "batch/batch_script.h"
 #include "gpu/devices.h"
 #include "slurm/batch.h"
+#include "slurm/outbox.h"
 
 /* The program gets the variables that the set-up command has changed. */
 static const char setup[] =
@@ -34,6 +35,7 @@ static const char body[] =
     "set -e -- $W_HOSTS\n"
     "shift \"$SLURM_NODEID\"\n"
     "set -- --host \"$1\" --pool \"$W_POOL=$W_PLATFORM:1:slurm\"\n"
+    "[ -z \"$W_OUTBOX\" ] || set -- \"$@\" --outbox \"$W_OUTBOX\"\n"
     "for name in $W_CHANGED; do set -- \"$@\" --env \"$W_POOL:$name\"; done\n"
     "for name in $W_DEVICES; do\n"
     "    if value=$(printenv $name); then set -- \"$@\" --env \"$W_POOL:$name=$value\"; fi\n"
@@ -81,6 +83,8 @@ char *slurm_script(const struct slurm_transport *transport, const struct slurm_a
                 transport->relay_file ? transport->relay_file : config->controller);
     shell_quote(&script, " W_CONTROLLER_KEY=", agents->controller_key);
     shell_quote(&script, " W_KEY=", agents->private_key);
+    owned(free) char *outbox = outbox_path(transport, agents);
+    shell_quote(&script, " W_OUTBOX=", outbox ? outbox : "");
     for (const char *const *name = device_variables; *name; name++)
         buffer_format(&script, "%s%s", name == device_variables ? " W_DEVICES=" : "\\ ", *name);
     shell_quote(&script, "\nW_SETUP=", config->setup);

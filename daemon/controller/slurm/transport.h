@@ -8,6 +8,7 @@
 #include <systemd/sd-event.h>
 
 #include "slurm/api.h"
+#include "ssh/shell.h"
 
 struct slurm_batch;
 
@@ -35,6 +36,9 @@ struct slurm_ops {
     /* Send the polls that have been collected. NULL if each is sent at once. */
     void (*flush)(struct slurm_transport *transport, int64_t now_us);
     void (*free)(struct slurm_transport *transport); /* answers no request */
+    /* Run a script on the login node; `done` may be NULL. NULL if there is no shell. */
+    void (*run)(struct slurm_transport *transport, const char *script, shell_done_fn *done,
+                void *userdata);
 };
 
 /* `config` must outlive a transport. */

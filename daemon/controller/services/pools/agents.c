@@ -322,6 +322,7 @@ static int on_beat(sd_event_source *source, uint64_t usec, void *userdata)
             agent->heard_from = false;
             beat.has_echo_us = agent->has_sent_us;
             beat.echo_us = agent->sent_us;
+            slurm_pools_complete_beat(agents->slurm, agent->number, &beat);
             /* Not fitting, the agent does not read: its lease may end. */
             link_send(agent->link, &message.base);
         }

@@ -12,6 +12,7 @@
 #include "model/personal.h"
 #include "remote/enrolment.h"
 #include "services/pools/slurm_slots.h"
+#include "slurm/outbox.h"
 
 #define ROUND_US  (SECOND_US / 4)
 #define LINGER_US (10 * MINUTE_US) /* an agent keeps its result for this long beyond the lease */
@@ -74,6 +75,9 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
     allocation->batch.asked = asked_by(attempt);
     allocation->batch.wanted_minutes =
         attempt->longest_us == INT64_MAX ? 0 : attempt->longest_us / MINUTE_US + 1;
+    bool has_outbox = attempt->continues && !config->url && !config->agent;
+    /* With an outbox, an agent applies --linger only until its program has started. */
+    int64_t lease_us = attempt->continues && !has_outbox ? 365 * DAY_US : attempt->lease_us;
     allocation->batch.agents = (struct slurm_agents){
         .pool = pool->config->name,
         .platform = pool->config->platform,
@@ -81,9 +85,8 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
         .private_key = text_copy(private_key),
         .hosts = core_attempt_hosts(daemon->core, attempt->job),
         .job = attempt->job,
-        .linger_s = ((attempt->continues ? 365 * DAY_US : attempt->lease_us) + pool->outage_us +
-                     LINGER_US) /
-                    SECOND_US,
+        .outbox = has_outbox ? submission->name : NULL,
+        .linger_s = (lease_us + pool->outage_us + LINGER_US) / SECOND_US,
     };
 }
 
@@ -139,10 +142,12 @@ static int on_round(sd_event_source *source, uint64_t usec, void *userdata)
         slot_advance(&pools->slots[i]);
     list_foreach_safe (&pools->allocations, link) {
         struct allocation *allocation = CONTAINER_OF(link, struct allocation, link);
-        if (allocation->slot_count == 0 && slurm_batch_is_over(&allocation->batch))
+        if (allocation->slot_count == 0 && slurm_batch_is_over(&allocation->batch)) {
+            outbox_remove(&allocation->batch);
             allocation_free(allocation);
-        else
+        } else {
             slurm_batch_advance(&allocation->batch, now_us);
+        }
     }
     for (struct slurm_pool *pool = pools->pools; pool < pools->pools + pools->pool_count; pool++)
         if (pool->transport->ops->flush)

@@ -30,6 +30,8 @@ uint64_t slurm_pools_job_of(struct slurm_pools *pools, const struct tls_peer *pe
 bool slurm_pools_from_agent(struct slurm_pools *pools, uint64_t link, const struct tls_peer *peer,
                             const Wafer__ToController *message);
 void slurm_pools_agent_closed(struct slurm_pools *pools, uint64_t link);
+/* Each beat may be the last, so it says when an agent in Slurm must stop its program by itself. */
+void slurm_pools_complete_beat(struct slurm_pools *pools, uint64_t link, Wafer__Beat *beat);
 
 /* `link` is a slot's. Without a message, the core has dropped that link. */
 void slurm_pools_from_core(struct slurm_pools *pools, uint64_t link, const Wafer__ToAgent *message);

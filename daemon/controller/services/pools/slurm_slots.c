@@ -7,11 +7,15 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "model/message.h"
 #include "services/pools/agents.h"
+#include "slurm/outbox.h"
+#include "ssh/login.h"
 
-#define EXIT_US  (5 * SECOND_US)  /* for dismissed agents to exit before their job is cancelled */
-#define CAUSE_US (60 * SECOND_US) /* for Slurm to say whether it caused a failure */
+#define EXIT_US    (5 * SECOND_US)  /* for dismissed agents to exit before their job is cancelled */
+#define CAUSE_US   (60 * SECOND_US) /* for Slurm to say whether it caused a failure */
+#define COURIER_US (40 * SECOND_US) /* for a courier to connect, before another is started */
 
 static struct daemon *daemon_of(const struct slot *slot)
 {
@@ -74,6 +78,48 @@ void slot_recover(struct slot *slot)
     slot->use.allocation->batch.has_run = attempt.has_started;
 }
 
+/* ---- the outbox ---- */
+
+/* Whether the Slurm job has ended, and only its outbox can say how the attempt did. */
+static bool awaits_outbox(const struct slot_use *use)
+{
+    const struct slurm_batch *batch = &use->allocation->batch;
+
+    return batch->agents.outbox && batch->status.state >= SLURM_ENDED && use->may_run &&
+           !use->end && !use->has_empty_outbox && use->stop != WAFER__CAUSE__CANCELLED;
+}
+
+static void on_outbox_opened(void *userdata, int status, char *output)
+{
+    struct slot *slot = userdata;
+
+    slot->is_opening_outbox = false;
+    if (!slot->use.courier_us)
+        return;
+    slot->use.has_empty_outbox = status == OUTBOX_IS_EMPTY;
+    if (status != 0 && status != OUTBOX_IS_EMPTY)
+        slot->use.allocation->batch.fault = login_fault("cannot read the end of a job", output);
+}
+
+/* The link of the node's agent may look open for a long time, as after the laptop has slept. */
+static void open_outbox(struct slot *slot)
+{
+    struct slot_use *use = &slot->use;
+    const struct slurm_batch *batch = &use->allocation->batch;
+    int64_t now_us = daemon_mono_us();
+    bool has_agent = use->agent && now_us < use->contact_us + COURIER_US;
+    bool expects_courier = use->courier_us && now_us < use->courier_us + COURIER_US;
+
+    if (has_agent || expects_courier || slot->is_opening_outbox || !batch->transport->is_healthy)
+        return;
+    free(TAKE(use->boot_id));
+    free(TAKE(use->address));
+    use->agent = 0;
+    use->courier_us = now_us;
+    slot->is_opening_outbox = true;
+    outbox_start_courier(batch, slot->name, on_outbox_opened, slot);
+}
+
 /* ---- to the core ---- */
 
 static void tell_core(struct slot *slot, Wafer__ToController *message)
@@ -88,6 +134,8 @@ static char *describe_status(const struct slot *slot)
 {
     const struct slurm_status *status = &slot->use.allocation->batch.status;
 
+    if (awaits_outbox(&slot->use))
+        return text_format("%s; reading its result on the login node", status->text);
     if (status->state != SLURM_RUNNING || slot->use.boot_id)
         return text_copy(status->text[0] ? status->text : "waiting for Slurm");
     return text_format("%s; its agent has not yet connected to %s", status->text,
@@ -123,7 +171,7 @@ static void report(struct slot *slot, const Wafer__Report *agent)
         body.has_sent_us = agent->has_sent_us;
         body.sent_us = agent->sent_us;
         body.running = agent->running;
-        body.n_running = agent->n_running;
+        body.n_running = slot->use.courier_us ? 0 : agent->n_running;
         body.checkpoints = agent->checkpoints;
         body.n_checkpoints = agent->n_checkpoints;
     }
@@ -137,7 +185,8 @@ static Wafer__Cause cause_in_slurm(enum slurm_state state, bool has_started)
     switch (state) {
     case SLURM_CANCELLED: return WAFER__CAUSE__CANCELLED;
     case SLURM_PREEMPTED: return WAFER__CAUSE__PREEMPTED;
-    case SLURM_TIMEOUT: return WAFER__CAUSE__TIME_LIMIT;
+    case SLURM_TIMEOUT:
+        return has_started ? WAFER__CAUSE__TIME_LIMIT : WAFER__CAUSE__LAUNCH_REFUSED;
     case SLURM_OUT_OF_MEMORY: return WAFER__CAUSE__PROGRAM;
     default: return has_started ? WAFER__CAUSE__SYSTEM_LOST : WAFER__CAUSE__LAUNCH_REFUSED;
     }
@@ -153,20 +202,34 @@ static void judge_time_limit(const struct allocation *allocation, Wafer__Attempt
             : (char *)"Slurm's time limit was reached, and this attempt saved no progress";
 }
 
+/* Whether the agent's cause holds although the Slurm job has ended. */
+static bool has_own_cause(const Wafer__AttemptEnd *end, enum slurm_state state)
+{
+    bool is_killed = state > SLURM_ENDED && state < SLURM_FORGOTTEN;
+
+    if (end->cause == WAFER__CAUSE__FINISHED)
+        return end->before_slurm_signal || !is_killed;
+    if (state == SLURM_CANCELLED || state == SLURM_OUT_OF_MEMORY)
+        return false;
+    return end->before_slurm_signal || end->at_slurm_limit ||
+           (state == SLURM_FORGOTTEN && end->cause == WAFER__CAUSE__PREEMPTED);
+}
+
 static void report_end(struct slot *slot, bool has_started)
 {
     struct slot_use *use = &slot->use;
     struct slurm_batch *batch = &use->allocation->batch;
     Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
     Wafer__AttemptEnd end = use->end ? *use->end : (Wafer__AttemptEnd)WAFER__ATTEMPT_END__INIT;
-    bool is_killed = batch->status.state > SLURM_ENDED && batch->status.state < SLURM_FORGOTTEN;
+    bool is_own = has_own_cause(&end, batch->status.state);
     owned(free) char *detail = NULL;
 
     end.job = use->allocation->job;
     end.fence = &use->allocation->fence;
-    end.time_us = daemon_time_us(daemon_of(slot));
+    if (!use->end || !use->courier_us) /* otherwise the node has been free since then */
+        end.time_us = daemon_time_us(daemon_of(slot));
     end.system = NULL; /* a slot is not a machine that could be blamed */
-    if (batch->status.state >= SLURM_ENDED && (end.cause != WAFER__CAUSE__FINISHED || is_killed)) {
+    if (batch->status.state >= SLURM_ENDED && !is_own) {
         end.cause = cause_in_slurm(batch->status.state, has_started);
         /* Slurm also reports a launch that it has aborted itself as cancelled. */
         if (batch->status.state == SLURM_CANCELLED && batch->status.has_nodes && !has_started)
@@ -178,7 +241,8 @@ static void report_end(struct slot *slot, bool has_started)
                                  batch->submission.directory ? batch->submission.directory : "~",
                                  batch->status.id);
         /* The script has failed before any agent ran, as it would again. */
-        if (batch->status.has_exited && !batch->has_run && batch->output.text[0]) {
+        if (batch->status.has_exited && !batch->has_run && batch->output.text[0] &&
+            !strstr(batch->output.text, "the controller has been unreachable")) {
             end.cause = WAFER__CAUSE__CONFIG;
             free(detail);
             detail = text_format("%s; %s", batch->status.text, batch->output.text);
@@ -189,8 +253,10 @@ static void report_end(struct slot *slot, bool has_started)
         end.detail =
             use->stop ? NULL : (char *)"no contact with the Slurm node within program_lease";
     }
-    if (!use->stop && (batch->status.state == SLURM_TIMEOUT ||
-                       (use->allocation->is_expiring && end.cause == WAFER__CAUSE__PREEMPTED)))
+    bool was_killed_at_limit = batch->status.state == SLURM_TIMEOUT && has_started && !is_own;
+    bool was_stopped_for_limit =
+        use->allocation->is_expiring && end.cause == WAFER__CAUSE__PREEMPTED;
+    if (!use->stop && (was_killed_at_limit || was_stopped_for_limit))
         judge_time_limit(use->allocation, &end);
     use->is_ended = true;
     message.ended = &end;
@@ -212,10 +278,12 @@ static bool has_ended(const struct slot_use *use, const struct hosted_attempt *a
     if (!use->may_run) /* Slurm may take half an hour to notice that it has lost a launch */
         return use->stop || state >= SLURM_ENDED ||
                (state == SLURM_RUNNING && batch->status_us > silent_us + attempt->lease_us);
+    if (awaits_outbox(use))
+        return false;
     if (!use->agent && state > SLURM_ENDED && state != SLURM_FORGOTTEN)
         return true; /* Slurm has killed its processes */
-    if (attempt->continues && state < SLURM_ENDED && (batch->has_run || state > SLURM_PENDING))
-        return false;
+    if (attempt->continues && state < SLURM_ENDED && (batch->has_run || batch->may_exist))
+        return false; /* only Slurm can say that the program has ended */
     return now_us > silent_us + attempt->lease_us &&
            (batch->has_run || use->stop || state > SLURM_PENDING);
 }
@@ -234,22 +302,48 @@ static void stop_agent(struct slot *slot, Wafer__Cause cause, bool may_save)
     agents_send(daemon_of(slot)->agents, slot->use.agent, &message);
 }
 
-/* Ask the program to save before Slurm's time limit. The last quarter of the margin is for the
- * upload. A program that takes no checkpoints keeps all of its time. */
+static int64_t time_left_us(const struct slurm_batch *batch)
+{
+    return batch->status_us + batch->status.left_s * SECOND_US - daemon_mono_us();
+}
+
+static bool own_limit_is_first(const struct slurm_batch *batch)
+{
+    return batch->wanted_minutes && batch->status.minutes >= batch->wanted_minutes;
+}
+
+/* How long before Slurm's time limit the program must be asked to save. 0: it keeps all of its
+ * time, because it takes no checkpoints or there is no limit. */
+static int64_t stop_margin_us(const struct slurm_batch *batch, const struct hosted_attempt *attempt)
+{
+    const struct slurm_status *status = &batch->status;
+
+    if (status->state != SLURM_RUNNING || !status->minutes || !attempt->takes_checkpoints)
+        return 0;
+    if (own_limit_is_first(batch))
+        return attempt->grace_us;
+    return slurm_shorter(attempt->grace_us * 4 / 3 + 1, status->minutes * MINUTE_US / 4);
+}
+
+/* The last quarter of the margin is for the upload. The core enforces the job's own limit. */
 static void stop_before_time_limit(struct slot *slot, const struct hosted_attempt *attempt)
 {
     const struct slurm_batch *batch = &slot->use.allocation->batch;
-    const struct slurm_status *status = &batch->status;
-    int64_t margin_us =
-        slurm_shorter(attempt->grace_us * 4 / 3 + 1, status->minutes * MINUTE_US / 4);
-    int64_t left_us = batch->status_us + status->left_s * SECOND_US - daemon_mono_us();
-    bool own_limit_is_first = batch->wanted_minutes && status->minutes >= batch->wanted_minutes;
+    int64_t margin_us = stop_margin_us(batch, attempt), left_us = time_left_us(batch);
 
-    if (status->state != SLURM_RUNNING || !status->minutes || own_limit_is_first ||
-        !attempt->takes_checkpoints || left_us > margin_us)
+    if (!margin_us || own_limit_is_first(batch) || left_us > margin_us)
         return;
     slot->use.allocation->is_expiring = true;
     stop_agent(slot, WAFER__CAUSE__PREEMPTED, left_us > margin_us / 4);
+}
+
+/* Without contact and without an end, the program may have saved at any time. */
+static bool may_have_saved(const struct slot_use *use, const struct hosted_attempt *attempt)
+{
+    bool is_unknown = use->allocation->batch.status.state == SLURM_TIMEOUT && !use->agent &&
+                      !use->end && !awaits_outbox(use) && !use->allocation->is_expiring;
+
+    return attempt->has_saved || (is_unknown && attempt->takes_checkpoints);
 }
 
 void slot_advance(struct slot *slot)
@@ -268,7 +362,9 @@ void slot_advance(struct slot *slot)
     if (!batch->transport->is_healthy && daemon_mono_us() < use->contact_us + slot->pool->outage_us)
         use->cut_off_us = daemon_mono_us();
     bool is_active = is_current(slot, &attempt);
-    use->allocation->has_saved |= is_active && attempt.has_saved;
+    use->allocation->has_saved |= is_active && may_have_saved(use, &attempt);
+    if (is_active && awaits_outbox(use))
+        open_outbox(slot);
     if (!is_active || has_ended(use, &attempt))
         report_end(slot, attempt.has_started);
     else if (use->agent && batch->status.state >= SLURM_ENDED) /* Slurm has given the node up */
@@ -293,6 +389,8 @@ static void pass_start(struct slot *slot, const Wafer__StartJob *start)
 
     if (!use->agent || use->is_started || use->is_ended || !use->allocation->leader_address)
         return;
+    if (use->courier_us) /* nothing may run on the login node */
+        return;
     if (own.has_uid && !slot->pool->config->slurm->url) { /* all jobs run under one account */
         if (!slot->pool->transport->is_healthy)
             return;
@@ -310,16 +408,35 @@ static void pass_start(struct slot *slot, const Wafer__StartJob *start)
     agents_send(daemon_of(slot)->agents, use->agent, &message);
 }
 
-/* Behind a relay, the lease of programs also covers an outage of the login node. */
+/* Behind a relay, the lease of programs also covers an outage of the login node. A program that
+ * continues needs no such cover; its lease is the time until it may free its node. */
 static void pass_welcome(struct slot *slot, Wafer__Welcome welcome)
 {
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+    struct hosted_attempt attempt;
+    bool continues = is_current(slot, &attempt) && attempt.continues;
 
     SET(&welcome, program_lease_us,
         (welcome.has_program_lease_us ? welcome.program_lease_us : welcome.lease_us) +
-            slot->pool->outage_us);
+            (continues ? 0 : slot->pool->outage_us));
     message.welcome = &welcome;
     agents_send(daemon_of(slot)->agents, slot->use.agent, &message);
+}
+
+void slurm_pools_complete_beat(struct slurm_pools *pools, uint64_t link, Wafer__Beat *beat)
+{
+    struct hosted_attempt attempt;
+
+    UNSET(beat, stop_in_us);
+    for (size_t i = 0; pools && i < pools->slot_count; i++) {
+        const struct slot *slot = &pools->slots[i];
+        if (slot->use.agent != link || !is_current(slot, &attempt))
+            continue;
+        const struct slurm_batch *batch = &slot->use.allocation->batch;
+        int64_t margin_us = stop_margin_us(batch, &attempt);
+        if (margin_us)
+            SET(beat, stop_in_us, max_i64(time_left_us(batch) - margin_us, 0));
+    }
 }
 
 void slurm_pools_from_core(struct slurm_pools *pools, uint64_t link, const Wafer__ToAgent *message)
@@ -403,6 +520,10 @@ static void on_registration(struct slot *slot, uint64_t link, const struct tls_p
         use->allocation->batch.due_us = 0;
     use->allocation->batch.has_run = true;
     use->agent = link;
+    if (use->courier_us && !report->n_running && !report->n_ended) { /* its spool is damaged */
+        use->has_empty_outbox = true;
+        use->agent = 0;
+    }
 }
 
 static void keep_end(struct slot *slot, const Wafer__AttemptEnd *end)
@@ -411,6 +532,8 @@ static void keep_end(struct slot *slot, const Wafer__AttemptEnd *end)
         return;
     slot->use.end = MESSAGE_COPY(end);
     slot->use.end_us = daemon_mono_us();
+    slot->use.allocation->is_expiring |= end->at_slurm_limit;
+    slot->use.allocation->has_saved |= end->saved_in_directory;
     slot->use.allocation->has_leader_ended |= slot->use.is_leader;
     slot->use.allocation->batch.due_us = 0;
     slurm_pools_wake(slot->pool->all);

@@ -42,6 +42,7 @@ struct slot {
     struct slurm_pool *pool;
     char *name;
     bool is_registered;
+    bool is_opening_outbox; /* the script runs, perhaps for an earlier use */
     struct slot_use {
         struct allocation *allocation; /* NULL: the slot is free */
         bool is_leader;
@@ -54,7 +55,9 @@ struct slot {
         Wafer__Cause stop;      /* as the core has ordered */
         Wafer__AttemptEnd *end; /* from the agent */
         int64_t end_us;
-        bool is_ended; /* the core has been told */
+        bool is_ended;      /* the core has been told */
+        int64_t courier_us; /* when a courier was last started (slurm/outbox.h); 0: never */
+        bool has_empty_outbox;
     } use;
 };
 

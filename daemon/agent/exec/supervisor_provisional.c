@@ -1,0 +1,57 @@
+/* Slurm may end the allocation before the controller returns. So once the program has ended without
+ * contact, the supervisor tells its agent how the attempt ends if the last backup never arrives.
+ * It goes on waiting for that backup; host/program_slurm.c decides when to give up. */
+#include "archive/in_place.h"
+#include "exec/isolation/redirect.h"
+#include "exec/supervisor_state.h"
+#include "model/message.h"
+#include "model/unstored.h"
+#include "net/channel.h"
+
+/* Whether all files of the job have reached the disk in the user's own directory. This blocks. */
+static bool sync_output_directory(const struct supervisor *self)
+{
+    const struct tree *tree = &self->job_files.tree;
+    const atomic_bool is_cancelled = false;
+
+    return job_files_may_skip(&self->job_files, &tree->files) &&
+           !redirect_is_needed(self->attempt) &&
+           in_place_sync(tree->root, &tree->files, &is_cancelled) == 0;
+}
+
+static int send_provisional_end(struct supervisor *self)
+{
+    const struct tree *tree = &self->job_files.tree;
+    Wafer__ProvisionalEnd provisional = WAFER__PROVISIONAL_END__INIT;
+    Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
+    bool has_progress = checkpoints_review_end(self);
+    bool has_files = tree->files.count > 0 || tree->omitted;
+    struct outcome outcome;
+
+    provisional.needs_vault = has_files && !sync_output_directory(self);
+    if (has_files && !provisional.needs_vault)
+        provisional.directory = (char *)tree->root;
+    job_log_note(&self->job_log, "the program has ended, and the controller is out of reach");
+    job_log_flush(&self->job_log);
+    status_describe_outcome(self, &outcome);
+    Wafer__ProgramExit exit = self->exit;
+    if (tree->is_users) {
+        exit.output_host = (char *)self->attempt->host;
+        exit.unstored = (char *)UNSTORED_RESULT;
+    }
+    outcome.end.exit = &exit;
+    SET(&outcome.end, saved_in_directory, has_progress);
+    provisional.end = &outcome.end;
+    status.progress = &outcome.progress;
+    status.provisional = &provisional;
+    return channel_send(self->agent, &status.base, NULL, 0);
+}
+
+void provisional_tick(struct supervisor *self)
+{
+    const Wafer__RunLaunch *launch = self->attempt->launch;
+    bool is_due = launch->in_slurm && launch->start->continues && supervisor_is_cut_off(self);
+
+    if (is_due && !self->result.is_provisional && !self->backup.capture.is_busy)
+        self->result.is_provisional = send_provisional_end(self) >= 0;
+}

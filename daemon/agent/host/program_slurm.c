@@ -1,0 +1,292 @@
+/* The one attempt of an agent inside a Slurm job: how it stops and ends without the controller.
+ *
+ * The *outbox* is a directory that the nodes share with the login node. It has:
+ *   HOST/    a spool with the log and the end of the attempt on that host
+ *   done.N   member N has ended, and has no files that would be lost with its node
+ *   left     an agent has exited, so the others cannot complete the last backup
+ * After the Slurm job, the controller starts an agent with each spool on the login node. */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <string.h>
+#include <sys/vfs.h>
+
+#include "base/duration.h"
+#include "base/later.h"
+#include "base/memory.h"
+#include "host/programs_state.h"
+#include "io/files.h"
+#include "log/log.h"
+#include "model/file_index.h"
+#include "model/message.h"
+
+#define SIGNAL_US SECOND_US /* Slurm signals all processes of a step within this time */
+#define RETRY_US  (30 * SECOND_US)
+#define EXIT_US   (10 * SECOND_US) /* for the supervisor to clean up */
+enum { COPY_BYTES = 256 << 10 };
+
+static struct hosted *only_attempt(const struct programs *programs)
+{
+    size_t cursor = 0;
+
+    return programs->config->is_temporary ? map_next(&programs->newest, &cursor) : NULL;
+}
+
+/* ---- stopping ---- */
+
+static void stop_program(struct hosted *attempt, bool may_save)
+{
+    Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
+    Wafer__StopJob stop = WAFER__STOP_JOB__INIT;
+
+    stop.job = attempt->launch->start->job;
+    stop.fence = attempt->launch->start->fence;
+    stop.save = may_save;
+    SET(&stop, power_off, !may_save);
+    stop.cause = WAFER__CAUSE__PREEMPTED;
+    order.stop = &stop;
+    hosted_send(attempt, &order, NULL);
+}
+
+bool programs_on_slurm_signal(struct programs *programs)
+{
+    struct hosted *attempt = only_attempt(programs);
+
+    if (!attempt)
+        return false;
+    attempt->slurm.is_signalled = true;
+    stop_program(attempt, true);
+    return true;
+}
+
+void slurm_on_beat(struct programs *programs, const Wafer__Beat *beat)
+{
+    programs->slurm_stop_us = beat->has_stop_in_us ? later_us(boottime_us(), beat->stop_in_us) : 0;
+}
+
+void slurm_judge_end(const struct hosted *attempt, Wafer__AttemptEnd *end)
+{
+    if (attempt->slurm.has_ended_first)
+        SET(end, before_slurm_signal, true);
+    else if (attempt->slurm.is_signalled) /* the program may have exited with 0 because of it */
+        end->cause = WAFER__CAUSE__PREEMPTED;
+    if (attempt->slurm.is_at_limit)
+        SET(end, at_slurm_limit, true);
+}
+
+/* ---- the outbox ---- */
+
+static bool is_on_cluster_file_system(const char *path)
+{
+    enum { LUSTRE = 0x0bd00bd0, GPFS = 0x47504653, CEPH = 0x00c36400 };
+    static const uint32_t types[] = { NFS_SUPER_MAGIC, LUSTRE, GPFS, CEPH };
+    struct statfs system;
+
+    if (statfs(path, &system) < 0)
+        return false;
+    for (size_t i = 0; i < ELEMENTS(types); i++)
+        if ((uint32_t)system.f_type == types[i])
+            return true;
+    return false;
+}
+
+/* Sites delete these directories after the job, whatever their file system. */
+static bool is_temporary(const char *path)
+{
+    const char *const roots[] = { "/tmp", getenv("TMPDIR"), getenv("SLURM_TMPDIR") };
+
+    for (size_t i = 0; i < ELEMENTS(roots); i++) {
+        owned(free) char *root = roots[i] ? realpath(roots[i], NULL) : NULL;
+        if (root && path_is_within(path, root))
+            return true;
+    }
+    return false;
+}
+
+/* Whether the directory outlasts the Slurm job, and other nodes can read it. */
+static bool is_shared(const char *directory, const char *outbox)
+{
+    owned(free) char *path = realpath(directory, NULL);
+    struct stat own, shared;
+
+    if (!path || stat(path, &own) < 0 || stat(outbox, &shared) < 0)
+        return false;
+    if (is_temporary(path) && !is_temporary(outbox))
+        return false;
+    return own.st_dev == shared.st_dev || is_on_cluster_file_system(path);
+}
+
+static bool needs_node(const struct hosted *attempt)
+{
+    if (attempt->last)
+        return attempt->last->has_kept && attempt->last->kept == WAFER__RUN_STATUS__KEPT__UNSTORED;
+    const Wafer__ProvisionalEnd *end = attempt->slurm.provisional->provisional;
+
+    return end->needs_vault ||
+           (end->directory && !is_shared(end->directory, attempt->programs->config->outbox));
+}
+
+/* The last status of the attempt if its node is lost now. The caller frees it. */
+static Wafer__RunStatus *final_status(const struct hosted *attempt, bool loses_files)
+{
+    const Wafer__RunStatus *known = attempt->last ? attempt->last : attempt->slurm.provisional;
+    Wafer__RunStatus status = *known;
+    Wafer__AttemptEnd end = attempt->last ? *known->end : *known->provisional->end;
+    bool succeeds = end.cause == WAFER__CAUSE__FINISHED ||
+                    (status.progress && status.progress->has_last_backup);
+
+    if (!attempt->last && succeeds && loses_files) {
+        end.cause = WAFER__CAUSE__SYSTEM_LOST;
+        end.detail = (char *)"the program had finished, but the Slurm job ended before its files "
+                             "were stored; use an output directory on a shared file system";
+    }
+    slurm_judge_end(attempt, &end);
+    status.end = &end;
+    status.provisional = NULL;
+    status.has_kept = false;
+    return MESSAGE_COPY(&status);
+}
+
+/* The spool's files only grow, so a second call appends what is new. */
+static int copy_file(const struct hosted *attempt, const char *directory, const char *name)
+{
+    owned(free) char *path = text_format("%s/%s", directory, name);
+    owned(free) uint8_t *bytes = memory_new(COPY_BYTES);
+    owned(fd_close) int from = openat(attempt->directory, name, O_RDONLY | O_CLOEXEC);
+    owned(fd_close) int to = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    ssize_t length;
+
+    if (from < 0 || to < 0 || lseek(from, lseek(to, 0, SEEK_END), SEEK_SET) < 0)
+        return -errno;
+    while ((length = files_read_up_to(from, bytes, COPY_BYTES)) > 0)
+        if (files_write_all(to, bytes, (size_t)length) < 0)
+            return -errno;
+    return length < 0 || fsync(to) < 0 ? -errno : 0;
+}
+
+static int write_state(const char *path, const Wafer__RunStatus *status)
+{
+    owned(free) char *temporary = text_format("%s.new", path);
+    owned(fd_close) int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int r = fd < 0 ? -errno : spool_append(fd, &status->base);
+
+    if (r < 0)
+        return r;
+    return fsync(fd) < 0 || rename(temporary, path) < 0 ? -errno : 0;
+}
+
+static char *done_path(const char *outbox, uint32_t member)
+{
+    return text_format("%s/done.%u", outbox, member);
+}
+
+/* The end comes before the log, which may exceed the user's disk quota. */
+static int fill_outbox(const struct hosted *attempt, const struct absence *absence)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    const char *outbox = attempt->programs->config->outbox;
+    owned(free) char *directory =
+        text_format("%s/%s/attempts/%s", outbox, absence->host, attempt->name);
+    owned(free) char *state = text_format("%s/state", directory);
+    owned(free) char *done = done_path(outbox, start->gang ? start->gang->member : 0);
+
+    int r = files_make_parents(AT_FDCWD, state);
+    if (r == 0)
+        r = copy_file(attempt, directory, "launch");
+    if (r < 0)
+        return r;
+    bool must_stay = needs_node(attempt);
+    Wafer__RunStatus *status = final_status(attempt, must_stay);
+    Wafer__RunStatus with_samples = *status;
+    struct curve *curve = samples_of(absence->samples, start->job);
+    if (status->samples)
+        curve_add_all(curve, status->samples);
+    owned(free) Wafer__Samples *samples = curve->count ? curve_samples(curve, start->job) : NULL;
+    with_samples.samples = samples;
+    r = write_state(state, &with_samples);
+    wafer__run_status__free_unpacked(status, NULL);
+    if (r == 0)
+        r = copy_file(attempt, directory, "log");
+    if (r == 0 && must_stay)
+        log_notice("the job's files are only on this node: waiting for the controller");
+    return r < 0 || must_stay ? r : files_replace(AT_FDCWD, done, "", 0, NULL);
+}
+
+static void update_outbox(struct hosted *attempt, const struct absence *absence)
+{
+    const Wafer__RunStatus *known = attempt->last ? attempt->last : attempt->slurm.provisional;
+
+    if (attempt->slurm.written == known || boottime_us() < attempt->slurm.retry_us)
+        return;
+    int r = fill_outbox(attempt, absence);
+    if (r == 0) {
+        attempt->slurm.written = known;
+        return;
+    }
+    log_warning("cannot write to %s: %s", attempt->programs->config->outbox, strerror(-r));
+    attempt->slurm.retry_us = boottime_us() + RETRY_US;
+}
+
+/* ---- leaving ---- */
+
+bool programs_wait_for_slurm(const struct programs *programs)
+{
+    return programs->config->outbox && only_attempt(programs);
+}
+
+static bool all_are_done(const struct hosted *attempt)
+{
+    const Wafer__Gang *gang = attempt->launch->start->gang;
+
+    for (uint32_t i = 0; i < (gang ? gang->member_count : 1); i++) {
+        owned(free) char *path = done_path(attempt->programs->config->outbox, i);
+        if (access(path, F_OK) < 0)
+            return false;
+    }
+    return true;
+}
+
+/* After Slurm's signal, the rest of the grace time is a chance to store the last save. */
+static void leave_if_done(struct hosted *attempt, const struct absence *absence)
+{
+    owned(free) char *left = text_format("%s/left", attempt->programs->config->outbox);
+    bool may_store = attempt->slurm.is_signalled && !attempt->last;
+
+    if (absence->has_outlasted_lease && !may_store && all_are_done(attempt))
+        files_replace(AT_FDCWD, left, "", 0, NULL);
+    if (access(left, F_OK) < 0)
+        return;
+    log_notice("the program has ended without the controller: freeing the node");
+    attempt->slurm.exit_us = boottime_us() + EXIT_US;
+    attempt->is_reported = true; /* only the end in the outbox counts */
+    stop_program(attempt, false);
+}
+
+bool programs_slurm_tick(struct programs *programs, const struct absence *absence)
+{
+    struct hosted *attempt = only_attempt(programs);
+    int64_t now_us = boottime_us();
+
+    if (!attempt)
+        return false;
+    struct slurm_attempt *slurm = &attempt->slurm;
+    if (slurm->exit_us)
+        return attempt->last || now_us > slurm->exit_us;
+    bool is_due = programs->slurm_stop_us && now_us >= programs->slurm_stop_us;
+    if (is_due && absence->is_absent && !slurm->is_at_limit) {
+        slurm->is_at_limit = true;
+        stop_program(attempt, true);
+    }
+    if (!programs->config->outbox || attempt->launch->start->classified)
+        return false;
+    if (!slurm->ended_us && (attempt->last || attempt->has_exited))
+        slurm->ended_us = now_us;
+    if (!slurm->ended_us || (!slurm->is_signalled && now_us - slurm->ended_us < SIGNAL_US))
+        return false;
+    slurm->has_ended_first |= !slurm->is_signalled;
+    if (absence->is_absent && (attempt->last || slurm->provisional))
+        update_outbox(attempt, absence);
+    if (slurm->written)
+        leave_if_done(attempt, absence);
+    return false;
+}

@@ -1,0 +1,66 @@
+#include "slurm/outbox.h"
+
+#include <libgen.h>
+
+#include "base/buffer.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/ssh_command.h"
+
+/* The courier works on a copy, so the outbox stays complete until the end is in the journal. */
+static const char courier[] =
+    "spool=$(mktemp -d) || exit 1\n"
+    "cp -R \"$from/attempts\" \"$spool\" && (umask 077 && echo \"$key\" >\"$spool/key\") ||\n"
+    "    { rm -rf \"$spool\"; exit 1; }\n"
+    "{ \"$agent/bin/wafersim\" --host \"$host\" --pool \"$pool=$platform:1:slurm\" --once \\\n"
+    "    --linger 30s --platforms \"$agent/platforms\" --controller \"$controller\" \\\n"
+    "    --controller-key \"$controller_key\" --key-file \"$spool/key\" --spool \"$spool\"\n"
+    "rm -rf \"$spool\"; } >/dev/null 2>&1 3<&- &\n";
+
+/* Outside the directory of one version, for jobs that outlive an upgrade. */
+char *outbox_path(const struct slurm_transport *transport, const struct slurm_agents *agents)
+{
+    if (!agents->outbox || !transport->agent_dir)
+        return NULL;
+    owned(free) char *directory = text_copy(transport->agent_dir);
+    return text_format("%s/outbox/%s", dirname(directory), agents->outbox);
+}
+
+void outbox_start_courier(const struct slurm_batch *batch, const char *host, shell_done_fn *done,
+                          void *userdata)
+{
+    struct slurm_transport *transport = batch->transport;
+    const struct slurm_agents *agents = &batch->agents;
+    owned(buffer_done) struct buffer script = BUFFER_EMPTY;
+    owned(free) char *path = outbox_path(transport, agents);
+
+    shell_quote(&script, "(host=", host);
+    shell_quote(&script, " outbox=", path);
+    shell_quote(&script, " agent=", transport->agent_dir);
+    shell_quote(&script, " pool=", agents->pool);
+    shell_quote(&script, " platform=", agents->platform);
+    shell_quote(&script, " controller=",
+                transport->relay_file ? transport->relay_file : transport->config->controller);
+    shell_quote(&script, " controller_key=", agents->controller_key);
+    shell_quote(&script, " key=", agents->private_key);
+    /* Listing the parents refreshes NFS's cache, and fails if the file system is unavailable. */
+    buffer_format(
+        &script,
+        "\nfrom=$outbox/$host\nls \"${agent%%/*}\" >/dev/null || exit 1\n"
+        "ls \"${outbox%%/*}\" >/dev/null && ls \"$from\"/attempts/*/state || exit %d\n%s)",
+        OUTBOX_IS_EMPTY, courier);
+    owned(free) char *text = buffer_text(&script);
+    transport->ops->run(transport, text, done, userdata);
+}
+
+void outbox_remove(const struct slurm_batch *batch)
+{
+    owned(buffer_done) struct buffer script = BUFFER_EMPTY;
+    owned(free) char *path = outbox_path(batch->transport, &batch->agents);
+
+    if (!path)
+        return;
+    shell_quote(&script, "rm -rf -- ", path);
+    owned(free) char *text = buffer_text(&script);
+    batch->transport->ops->run(batch->transport, text, NULL, NULL);
+}

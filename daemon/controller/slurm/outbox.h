@@ -1,0 +1,21 @@
+/* outbox — where the agents of a Slurm job leave the log and the end of an attempt that ended
+ * without the controller. agent/host/program_slurm.c writes it.
+ *
+ * A *courier* is an agent on the login node that reports one node's part of it, and runs nothing.
+ * Only a pool whose agent is copied has outboxes, because its `agent_dir` is known to be shared. */
+#ifndef WAFERD_SLURM_OUTBOX_H
+#define WAFERD_SLURM_OUTBOX_H
+
+#include "slurm/batch.h"
+
+enum { OUTBOX_IS_EMPTY = 66 }; /* an exit status */
+
+/* NULL if the job has none, or the agent has not been copied yet. The caller frees it. */
+char *outbox_path(const struct slurm_transport *transport, const struct slurm_agents *agents);
+/* `done` gets 0 if the courier has been started, OUTBOX_IS_EMPTY, or another status after an error.
+ * The transport must be healthy. */
+void outbox_start_courier(const struct slurm_batch *batch, const char *host, shell_done_fn *done,
+                          void *userdata);
+void outbox_remove(const struct slurm_batch *batch);
+
+#endif
