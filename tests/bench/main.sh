@@ -290,6 +290,7 @@ say 'real programs'
 "$jobs/isolation.sh" >>"$dir/figures" || die 'failed: isolation.sh'
 "$jobs/serving.sh" >>"$dir/figures" || die 'failed: serving.sh'
 "$jobs/fallback.sh" >>"$dir/figures" || die 'failed: fallback.sh'
+"$jobs/move.sh" >>"$dir/figures" || die 'failed: move.sh'
 "$jobs/standby.sh" >>"$dir/figures" || die 'failed: standby.sh'
 "$jobs/hosts.sh" >>"$dir/figures" || die 'failed: hosts.sh'
 
