@@ -39,3 +39,7 @@ tests_controller_test_settings_LDADD = $(tests_controller_libs)
 tests_controller_test_streams_LDADD = $(tests_controller_libs)
 
 tests_controller_test_workers_LDADD = $(tests_controller_libs)
+
+check_PROGRAMS += tests/controller/test_login
+TESTS += tests/controller/test_login
+tests_controller_test_login_LDADD = libssh.a $(NET_LIBS) $(CHECK_LIBS)
