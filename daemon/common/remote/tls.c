@@ -308,17 +308,36 @@ int tls_read(struct tls *tls, void *bytes, size_t length)
     return 0;
 }
 
-int tls_write(struct tls *tls, const void *bytes, size_t length)
+static void set_cork(const struct tls *tls, int is_on)
 {
-    return stream_write(tls, bytes, length) == (ssize_t)length ? 0 : -ENOTCONN;
+    setsockopt(tls->fd, IPPROTO_TCP, TCP_CORK, &is_on, sizeof(is_on));
 }
 
+/* Without the cork, each record of 16 KiB would be a segment of its own and wake the reader. */
+int tls_write(struct tls *tls, const void *bytes, size_t length)
+{
+    bool has_several_records = length > SSL3_RT_MAX_PLAIN_LENGTH;
+
+    if (has_several_records)
+        set_cork(tls, true);
+    ssize_t written = stream_write(tls, bytes, length);
+    if (has_several_records)
+        set_cork(tls, false);
+    return written == (ssize_t)length ? 0 : -ENOTCONN;
+}
+
+/* frame_append() is made for small messages, and would copy a block of a piece several times. */
 int tls_send(struct tls *tls, const ProtobufCMessage *message)
 {
-    owned(buffer_done) struct buffer frame = BUFFER_EMPTY;
-    int r = frame_append(&frame, message, LIMIT_AGENT_BYTES);
+    size_t length = protobuf_c_message_get_packed_size(message);
+    uint32_t header = htole32((uint32_t)length);
 
-    return r < 0 ? r : tls_write(tls, buffer_data(&frame), frame.length);
+    if (length > LIMIT_AGENT_BYTES)
+        return -EMSGSIZE;
+    owned(free) uint8_t *frame = memory_resize(NULL, 1, sizeof(header) + length);
+    memcpy(frame, &header, sizeof(header));
+    protobuf_c_message_pack(message, frame + sizeof(header));
+    return tls_write(tls, frame, sizeof(header) + length);
 }
 
 void *tls_receive(struct tls *tls, const ProtobufCMessageDescriptor *type)
