@@ -27,6 +27,16 @@ ok 'a file may begin like an encrypted one'
 run 0 run sh -c 'cd $WAFER_CKPT_DIR; seq 17000 | xargs touch' && exported "$(last_job)" copy && [ -e copy/17000 ]
 ok 'a job may have many files'
 
+# The two pieces of `large` are streamed. The twins share one piece, and so do the small files.
+mkdir mixed && head -c 17000000 /dev/urandom >mixed/large && tee mixed/twin1 <weights >mixed/twin2 && echo a >mixed/a && echo b >mixed/b
+program restores <<'END'
+[ -z "$WAFER_RESUME_FROM" ] || exec diff -r mixed "$WAFER_RESUME_FROM"
+cp -r mixed "$D" && wafer ckpt announce "$D/mixed" --step 1 && await never
+END
+id=$(start ./restores) && within 20 has_verified "$id" 1 && held "$id" && rm -r "$(scratch "$id")" && run 0 release "$id" &&
+    ends 0 "$id" && is "$id" .attempt 2
+ok 'a restore assembles whole, shared and packed pieces'
+
 run 0 data register notes --class internal && run 0 run --data notes --output-dir noted true &&
     id=$(start --data notes --set checkpoint.on_error=continue --set retry.max=0 sh -c '. ./helpers; await full; cp weights $D') &&
     within 20 logged "$id" starting && prlimit --pid "$(systems_pid)" --fsize=1000000: && touch full &&

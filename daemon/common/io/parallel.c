@@ -31,21 +31,37 @@ static void *run_loop(void *userdata)
     return NULL;
 }
 
+static int run_on_threads(struct loop *loop, size_t thread_count)
+{
+    pthread_t threads[PARALLEL_STREAMS - 1];
+    size_t started = 0;
+
+    while (started + 1 < thread_count && started + 1 < loop->count &&
+           pthread_create(&threads[started], NULL, run_loop, loop) == 0)
+        started++;
+    run_loop(loop);
+    while (started > 0)
+        pthread_join(threads[--started], NULL);
+    return loop->error;
+}
+
 int parallel_for_each(size_t count,
                       int (*each)(void *userdata, size_t i, struct buffer *room, struct diag *diag),
                       void *userdata, struct diag *diag)
 {
     struct loop loop = { .count = count, .each = each, .userdata = userdata, .diag = diag };
-    pthread_t threads[PARALLEL_THREADS - 1];
-    size_t started = 0;
 
-    while (started + 1 < PARALLEL_THREADS && started + 1 < count &&
-           pthread_create(&threads[started], NULL, run_loop, &loop) == 0)
-        started++;
-    run_loop(&loop);
-    while (started > 0)
-        pthread_join(threads[--started], NULL);
-    return loop.error;
+    return run_on_threads(&loop, PARALLEL_THREADS);
+}
+
+int parallel_stream_each(size_t count,
+                         int (*each)(void *userdata, size_t i, struct buffer *room,
+                                     struct diag *diag),
+                         void *userdata, struct diag *diag)
+{
+    struct loop loop = { .count = count, .each = each, .userdata = userdata, .diag = diag };
+
+    return run_on_threads(&loop, PARALLEL_STREAMS);
 }
 
 /* On Linux the nice value belongs to a thread, and the threads that it starts inherit it. */

@@ -147,7 +147,8 @@ static int compare_fetches(const void *left, const void *right)
     return piece_compare(&a->extent->piece, &b->extent->piece);
 }
 
-static int write_extent(const struct tree *tree, const struct fetch *fetch, const uint8_t *piece)
+/* Open the temporary file at the offset of the extent. */
+static int open_extent(const struct tree *tree, const struct fetch *fetch)
 {
     owned(fd_close) int parent = tree_open_parent(tree, fetch->item->file->path, false);
     owned(fd_close) int fd =
@@ -155,27 +156,101 @@ static int write_extent(const struct tree *tree, const struct fetch *fetch, cons
 
     if (fd < 0 || lseek(fd, (off_t)fetch->offset, SEEK_SET) < 0)
         return -errno;
+    return fd_take(&fd);
+}
+
+static int write_extent(const struct tree *tree, const struct fetch *fetch, const uint8_t *piece)
+{
+    owned(fd_close) int fd = open_extent(tree, fetch);
+
+    if (fd < 0)
+        return fd;
     int r = files_write_all(fd, piece + fetch->extent->offset, fetch->extent->bytes);
     return r == 0 && close(fd_take(&fd)) < 0 ? -errno : r;
 }
 
-/* The first fetch of each piece also serves the others. */
+static int mark_damaged(const struct work *work, struct item *item, struct diag *diag)
+{
+    item->is_damaged = true;
+    if (!(item->file->flags & work->restore->essential))
+        return 0;
+    return diag_fail(diag, -EBADMSG, "the stored copy of %s is damaged or missing",
+                     item->file->path);
+}
+
+static bool is_first_of_piece(const struct work *work, size_t i)
+{
+    return i == 0 || compare_fetches(&work->fetches[i - 1], &work->fetches[i]) != 0;
+}
+
+/* Whether the whole piece goes to one place, as most pieces of a large file do. */
+static bool can_stream(const struct work *work, size_t i)
+{
+    const struct extent *extent = work->fetches[i].extent;
+    bool is_last = i + 1 == work->fetch_count || is_first_of_piece(work, i + 1);
+
+    return is_first_of_piece(work, i) && is_last && extent->bytes == extent->piece.bytes;
+}
+
+struct stream {
+    struct digest_stream digest;
+    size_t left_bytes;
+    int fd, write_error;
+};
+
+static int write_block(void *userdata, const uint8_t *bytes, size_t length, struct diag *diag)
+{
+    struct stream *stream = userdata;
+
+    if (length > stream->left_bytes)
+        return -EBADMSG;
+    stream->left_bytes -= length;
+    digest_add(&stream->digest, bytes, length);
+    stream->write_error = files_write_all(stream->fd, bytes, length);
+    return stream->write_error < 0 ? -EIO : 0; /* the transfer would retry some other errors */
+}
+
+/* Write a piece while it arrives. If its digest is wrong, finish() removes the temporary file. */
+static int stream_piece(void *userdata, size_t i, struct buffer *room, struct diag *diag)
+{
+    const struct work *work = userdata;
+    const struct fetch *fetch = &work->fetches[i];
+    struct digest digest;
+
+    if (!can_stream(work, i))
+        return 0;
+    struct stream stream = { .fd = open_extent(work->restore->tree, fetch),
+                             .left_bytes = fetch->extent->bytes };
+    if (stream.fd < 0)
+        return cannot_write(fetch->item, stream.fd, diag);
+    digest_begin(&stream.digest);
+    int r = transfer_stream_piece(work->restore->store, &fetch->extent->piece, write_block, &stream,
+                                  diag);
+    if (close(stream.fd) < 0 && !stream.write_error)
+        stream.write_error = -errno;
+    if (stream.write_error)
+        return cannot_write(fetch->item, stream.write_error, diag);
+    digest_end(&stream.digest, &digest);
+    bool is_damaged =
+        r == -EBADMSG || (r == 0 && !digest_is_equal(&digest, &fetch->extent->digest));
+    return is_damaged ? mark_damaged(work, fetch->item, diag) : r;
+}
+
+/* Load any other piece into memory. The first fetch of each piece also serves the others. */
 static int fetch_piece(void *userdata, size_t i, struct buffer *room, struct diag *diag)
 {
     const struct work *work = userdata;
     const struct fetch *first = &work->fetches[i], *end = work->fetches + work->fetch_count;
 
-    if (i > 0 && compare_fetches(first - 1, first) == 0)
+    if (!is_first_of_piece(work, i) || can_stream(work, i))
         return 0;
     int error = transfer_get_piece(work->restore->store, &first->extent->piece, room, diag);
     if (error < 0 && error != -EBADMSG)
         return error;
     for (const struct fetch *each = first; each < end && !compare_fetches(each, first); each++) {
         if (error || !extent_is_intact(each->extent, buffer_data(room))) {
-            each->item->is_damaged = true;
-            if (each->item->file->flags & work->restore->essential)
-                return diag_fail(diag, -EBADMSG, "the stored copy of %s is damaged or missing",
-                                 each->item->file->path);
+            if (mark_damaged(work, each->item, diag) < 0)
+                return -EBADMSG;
             continue;
         }
         int r = write_extent(work->restore->tree, each, buffer_data(room));
@@ -248,7 +323,9 @@ static int fetch_missing(struct work *work, struct diag *diag)
     buffer_done(&room);
     if (r == 0 && work->fetch_count) {
         qsort(work->fetches, work->fetch_count, sizeof(struct fetch), compare_fetches);
-        r = parallel_for_each(work->fetch_count, fetch_piece, work, diag);
+        r = parallel_stream_each(work->fetch_count, stream_piece, work, diag);
+        if (r == 0)
+            r = parallel_for_each(work->fetch_count, fetch_piece, work, diag);
     }
     free(work->fetches);
     return r;

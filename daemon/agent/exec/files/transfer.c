@@ -225,3 +225,17 @@ int transfer_stream_shard(struct transfer *store, uint32_t shard,
     SET(&call.request, shard, shard);
     return call_agent(store, KIND(SHARD_READ), &call, diag);
 }
+
+int transfer_stream_piece(struct transfer *store, const struct piece *piece,
+                          int (*take)(void *userdata, const uint8_t *bytes, size_t length,
+                                      struct diag *diag),
+                          void *userdata, struct diag *diag)
+{
+    owned(buffer_done) struct buffer block = BUFFER_EMPTY;
+    struct call call = { WAFER__STORE_REQUEST__INIT, .buffer = &block, .take = take,
+                         .userdata = userdata };
+    Wafer__Piece message = piece_message(piece);
+
+    call.request.piece = &message;
+    return call_agent(store, KIND(PIECE_READ), &call, diag);
+}

@@ -46,5 +46,10 @@ int transfer_stream_shard(struct transfer *store, uint32_t shard,
                           int (*take)(void *userdata, const uint8_t *bytes, size_t length,
                                       struct diag *diag),
                           void *userdata, struct diag *diag);
+/* The same for a piece. The caller checks its length. */
+int transfer_stream_piece(struct transfer *store, const struct piece *piece,
+                          int (*take)(void *userdata, const uint8_t *bytes, size_t length,
+                                      struct diag *diag),
+                          void *userdata, struct diag *diag);
 
 #endif
