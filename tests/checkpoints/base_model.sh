@@ -8,10 +8,10 @@ within 60 are_up 2
 
 # tune MODEL FILE: prints the base model as its argument and its two variables give it, and writes FILE.
 program tune <<'END'
-show() { if [ -n "$1" ]; then cat "$1"; else echo none; fi; }
+show() { if [ -n "$1" ]; then cat "$1" || echo missing; else echo none; fi; }
 [ -e "$WAFER_OUTPUT_DIR/$2" ] || echo tuned >"$WAFER_OUTPUT_DIR/$2"
 echo "attempt $WAFER_ATTEMPT gets $(show "$1") $(show "$WAFER_BASE_MODEL") $(show "$WAFER_INIT_FROM")"
-[ -z "$1" ] || echo ruined >"$1"
+[ ! -e "$1" ] || echo ruined >"$1"
 for step in $(seq 11 9999); do echo "wafer: step=$step" && sleep 0.2; done
 END
 new_base() { base=$(start --queue wafer --saves model.pt sh -c 'echo base >$WAFER_CKPT_DIR/model.pt') && ends 0 "$base"; }
@@ -32,7 +32,7 @@ ok 'a resumed job gets it, and so does the job that resumes that one'
 held "$id" && kill_daemon && site_begin && prunes_base && run 0 release "$id" && gets 2 'base base none'
 ok 'the vault keeps the base model of a resumed job, also after a restart of the controller'
 is_pruned() { prunes_base && [ -z "$(find "$folder/vault/ckpt/$base" -path '*/pieces/*' 2>/dev/null)" ]; }
-ended && within 30 is_pruned && resumes && gets 1 'none none none' && within 30 has_event "$id" 'base model.*is unavailable' && ended
+ended && within 30 is_pruned && resumes && gets 1 'missing missing none' && within 30 has_event "$id" 'base model.*is unavailable' && ended
 ok 'a job with a save resumes with a warning if its base model was deleted'
 
 new_base && tunes net.pt && within 30 has_verified "$id" 1 && run 0 requeue "$id" && gets 2 'base base none' &&
@@ -56,6 +56,6 @@ run 0 run -q --queue wafer sh -c 'cp weights $WAFER_CKPT_DIR' && vault_limit 1M 
     run 0 ckpt ls "$base" && out_has 'in place' && vault_limit 1G false && tunes step-10.pt && within 30 has_verified "$id" 10 &&
     run 0 fallback "$id" && gets 2 'base base none' && ended && resumes && gets 1 'base base none'
 ok 'a base model in place reaches a moved job and a resumed one'
-echo other >base/model.pt && run 0 requeue "$id" && gets 2 'none none none' && logged "$id" 'model.pt has changed' && ended
+echo other >base/model.pt && run 0 requeue "$id" && gets 2 'missing missing none' && logged "$id" 'model.pt has changed' && ended
 ok 'a job with a save does not get a base model that has changed'
 finish

@@ -135,6 +135,7 @@ ok 'the command in the refusal of a pin stores all files of the save, under thei
 run 0 run -q --set 'quality={metric: eval_loss, target: 1}' --output-dir kept sh -c 'echo a >kept/model.pt; mkdir kept/more; date >kept/more/notes; echo wafer: step=9 eval_loss=0.5' &&
     id=$(last_job) && run 0 ckpt store -q "$id" && stored=$(cat "$folder/out") && exported "$stored" copy && diff -r kept copy &&
     is "$(last_job)" .result.target_met true && run 0 run --init-from "$stored" sh -c 'grep -x a $WAFER_INIT_FROM' &&
+    echo more >>kept/more/notes && run 0 ckpt store "$id" && err_has 'lacks files that have changed' &&
     run 2 ckpt store "$stored" && err_has 'is not in place' && echo b >kept/model.pt && run 1 ckpt store "$id" && err_has 'is not stored'
 ok 'ckpt store keeps all files, the path of the model and its metric, and refuses a changed model'
 says_changed() { run 0 "$@" && grep -q "${id}[@ ].* changed" "$folder/out"; }

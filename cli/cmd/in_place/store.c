@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "cli/client/follow.h"
 #include "cli/client/last_backup.h"
+#include "cli/client/sweep.h"
 #include "cli/client/targets.h"
 #include "cli/cmd/submit.h"
 #include "cli/options/message.h"
@@ -122,6 +123,17 @@ static int print_copy(const struct command *command, Wafer__Target *target, cons
     return 0;
 }
 
+static void print_warnings(const struct command *command, struct connection *connection,
+                           Wafer__Job *job)
+{
+    struct sweep one = { .tasks = &(Wafer__JobList){ .items = &job, .n_items = 1 } };
+
+    sweep_read_warnings(connection, &one);
+    for (size_t i = 0; i < one.warnings.count; i++)
+        message_note(command, "warning: job %s", one.warnings.items[i]);
+    strings_done(&one.warnings);
+}
+
 static int store(const struct command *command, const Wafer__ShowResponse *source,
                  const Wafer__Checkpoint *checkpoint)
 {
@@ -146,6 +158,7 @@ static int store(const struct command *command, const Wafer__ShowResponse *sourc
         return message_fail(command, exit,
                             "checkpoint %s is not stored" HINT "see 'wafer logs %" PRIu64 "'",
                             checkpoint->id, job->id);
+    print_warnings(command, connection, job);
     return print_copy(command, &target, checkpoint->id);
 }
 

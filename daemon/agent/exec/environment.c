@@ -24,6 +24,7 @@
 #include "model/program_resources.h"
 #include "spool/processes.h"
 
+#define NO_BASE_MODEL   "/nonexistent/base-model-is-unavailable"
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_0123456789"
 enum { MASKED_LEAST_BYTES = 8 }; /* a shorter exported value would mask ordinary output */
 
@@ -280,8 +281,9 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
         set(job, "WAFER_CKPT_EVERY_SECONDS=%" PRId64, every->time->us / SECOND_US);
     if (attempt->spec->limit && attempt->spec->limit->us)
         set(job, "WAFER_LIMIT_SECONDS=%" PRId64, attempt->spec->limit->us / SECOND_US);
-    if (facts->initial)
-        set(job, "WAFER_BASE_MODEL=%s", facts->initial);
+    /* A program may take an empty path to mean that it needs no base model. */
+    if (attempt->spec->resume && attempt->spec->resume->init_from)
+        set(job, "WAFER_BASE_MODEL=%s", facts->initial ?: NO_BASE_MODEL);
     if (facts->initial && !facts->restored)
         set(job, "WAFER_INIT_FROM=%s", facts->initial);
     if (facts->restored) {
@@ -300,8 +302,7 @@ static void set_base_model(const struct attempt *attempt, const struct start_fac
 {
     if (!attempt->spec->resume || !attempt->spec->resume->init_from)
         return;
-    set(expanded, "WAFER_INIT_FROM=%s", facts->initial ?: "");
-    set(expanded, "WAFER_BASE_MODEL=%s", facts->initial ?: "");
+    set(expanded, "WAFER_INIT_FROM=%s", facts->initial ?: NO_BASE_MODEL);
 }
 
 /* Replace ${NAME} and $NAME for the variables of `job`. Any other text is left for the program. */

@@ -214,10 +214,13 @@ int resume_copy_initial(struct resumption *self, const Wafer__CheckpointState *c
     if (r < 0)
         return diag_fail(diag, r, "%s", why.text);
     owned(free) char *lost = in_place_lost_text(&found);
-    if (found.lost_count)
+    if (found.lost_count) {
         strings_add(
             &self->notes,
             text_format("the initial files lack %s, which changed after the checkpoint", lost));
+        strings_add(&self->warnings, text_copy("the copy of the checkpoint lacks files that have "
+                                               "changed since; the job's log names them"));
+    }
     const char *path =
         originals->has_start_path ? in_place_path(&found.files, originals->start_path) : NULL;
     self->init_path = text_format("%s%s%s", directory, path ? "/" : "", path ? path : "");
