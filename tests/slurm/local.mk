@@ -1,5 +1,5 @@
 # tests/slurm — Slurm pools, sbatch scripts and Slurm's commands, compared with a real Slurm
-dist_check_SCRIPTS += tests/slurm/slurm_torch.sh tests/slurm/slurm_kills.sh tests/slurm/slurm.sh \
+dist_check_SCRIPTS += tests/slurm/cerebras.sh tests/slurm/slurm_torch.sh tests/slurm/slurm_kills.sh tests/slurm/slurm.sh \
   tests/slurm/slurm_losses.sh tests/slurm/slurm_runbook.sh tests/slurm/slurm_personal.sh \
   tests/slurm/slurm_absent.sh \
   tests/slurm/slurm_ssh.sh tests/slurm/batch.sh \
