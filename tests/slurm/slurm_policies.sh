@@ -48,8 +48,10 @@ late=$(script '-p blind -t 2-0 --gres=gpu:1') && wide=$(start --queue blind --li
     scontrol show job "$(slurm_id "$denied")" | grep -q Requeue=0
 ok 'if the limits cannot be read, the request is reduced until Slurm accepts it'
 
-id=$(script '-p mine -q strict --gres=gpu:4') && within 30 has_event "$id" 'LAUNCH_REFUSED.*QOSMaxGRESPerJob' && run 0 cancel "$id"
-ok 'GPUs that the user requested are not reduced'
+echo '{apiVersion: wafer/v1, kind: Recovery, serial: 1, launch: {max: 1}}' >"$folder/policies/recovery.yaml" && run 0 policy reload &&
+    id=$(script '-p mine -q strict --gres=gpu:4') && within 30 is "$id" .state HELD &&
+    has_event "$id" 'LAUNCH_REFUSED.*QOSMaxGRESPerJob' && run 0 cancel "$id"
+ok 'GPUs that the user requested are not reduced, and the refusal holds the job'
 
 within 30 slurm_is_empty && sbatch -Q --hold --array=1-4 -J mine --wrap true && id=$(start --queue mine true) &&
     through_rest=$(start --queue rest --limit 5m true) && unwanted=$(start --queue mine true) &&
@@ -59,12 +61,16 @@ within 30 slurm_is_empty && sbatch -Q --hold --array=1-4 -J mine --wrap true && 
 ok 'jobs wait under a submit limit, and use no retry'
 
 within 30 slurm_is_empty && scontrol create reservation StartTime=now+5hours Duration=60 Flags=MAINT Nodes=ALL Accounts=grant2 >/dev/null &&
-    kill_daemon && site_begin && run 0 run -q --queue wafer true && id=$(start --queue mine --output-dir out true) && ends 0 "$id" && squeue -h -t all -j "$(slurm_id "$id")" -o %l | grep -q '^4:..:00'
-ok 'a job that saves checkpoints runs until a maintenance begins'
+    kill_daemon && site_begin && run 0 run -q --queue wafer true && id=$(start --queue mine --output-dir out sleep 600) &&
+    within 30 is "$id" .state RUNNING && cut=$(slurm_id "$id") && squeue -h -j "$cut" -o %l | grep -q '^4:..:00' &&
+    scontrol update JobId="$cut" TimeLimit=1 && scontrol update JobId="$cut" EndTime=now+15 &&
+    within 30 has_event "$id" 'continues in a new Slurm job' && run 0 cancel --now "$id"
+ok 'a job with checkpoints runs until a maintenance, and continues even if that came before its first save'
 
 echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml" &&
     run 0 policy reload && each_system fault crash && id=$(start --queue wafer --fallback mine --limit 1d sleep 600) &&
-    within 30 detail_has "$id" 'PENDING.*maintenance' && each_system heal && within 90 is_in "$id" 'RUNNING wafer' && within 30 slurm_is_empty &&
+    within 30 detail_has "$id" 'PENDING.*maintenance; reduced to 6 of' &&
+    each_system heal && within 90 is_in "$id" 'RUNNING wafer' && within 30 slurm_is_empty &&
     same "$(squeue -h -t all -j "$(slurm_ids "$id")" -o %T)" CANCELLED && run 0 cancel --now "$id"
 ok "a job that waits in Slurm's queue after a fallback returns, and its Slurm job is cancelled"
 finish

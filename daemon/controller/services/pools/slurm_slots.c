@@ -192,14 +192,16 @@ static Wafer__Cause cause_in_slurm(enum slurm_state state, bool has_started)
     }
 }
 
-/* A job continues after Slurm's time limit, unless it would only repeat the same work. */
+/* A job continues after Slurm's time limit, unless it would only repeat the same work. After a
+ * maintenance it gets more time. */
 static void judge_time_limit(const struct allocation *allocation, Wafer__AttemptEnd *end)
 {
-    end->cause = allocation->has_saved ? WAFER__CAUSE__PREEMPTED : WAFER__CAUSE__TIME_LIMIT;
+    bool continues = allocation->has_saved || allocation->batch.is_cut_short;
+
+    end->cause = continues ? WAFER__CAUSE__PREEMPTED : WAFER__CAUSE__TIME_LIMIT;
     end->detail =
-        allocation->has_saved
-            ? (char *)"Slurm's time limit was reached; the job continues in a new Slurm job"
-            : (char *)"Slurm's time limit was reached, and this attempt saved no progress";
+        continues ? (char *)"Slurm's time limit was reached; the job continues in a new Slurm job"
+                  : (char *)"Slurm's time limit was reached, and this attempt saved no progress";
 }
 
 /* Whether the agent's cause holds although the Slurm job has ended. */
