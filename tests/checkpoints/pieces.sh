@@ -36,6 +36,10 @@ END
 id=$(start ./restores) && within 20 has_verified "$id" 1 && held "$id" && rm -r "$(scratch "$id")" && run 0 release "$id" &&
     ends 0 "$id" && is "$id" .attempt 2
 ok 'a restore assembles whole, shared and packed pieces'
+id=$(start ./restores) && within 20 has_verified "$id" 1 && held "$id" && rm -r "$(scratch "$id")" &&
+    printf bad | dd of="$(echo "$dir/vault/ckpt/$id"/pieces/*.16777216)" conv=notrunc status=none && run 0 release "$id" &&
+    within 20 logged "$id" 'stored copy of mixed/large is damaged' && { wafer cancel "$id" >/dev/null 2>&1 || :; }
+ok 'a streamed piece with a wrong digest is not restored'
 
 run 0 data register notes --class internal && run 0 run --data notes --output-dir noted true &&
     id=$(start --data notes --set checkpoint.on_error=continue --set retry.max=0 sh -c '. ./helpers; await full; cp weights $D') &&
