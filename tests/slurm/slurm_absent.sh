@@ -60,11 +60,11 @@ ok 'a new pool continues without contact, and up names the setting for an older 
 limited=$(on_slurm --output-dir limited ./saver limited) && within 60 have_run "$limited" &&
     scontrol update JobId="$(slurm_id "$limited")" TimeLimit=1 &&
     shared=$(on_slurm --output-dir shared ./train shared) && pair=$(on_slurm --systems 2 --output-dir pair ./train pair) &&
-    failed=$(on_slurm ./train . 3) &&
+    crashed=$(on_slurm ./train . 3) &&
     plain=$(on_slurm ./train .) && private=$(on_slurm ./train) && unshared=$(on_slurm --output-dir "$node_disk" ./train "$node_disk") &&
     run 0 data register notes --class confidential && classified=$(on_slurm --data notes ./saver) &&
-    within 60 have_run "$classified" "$shared" "$pair" "$failed" "$plain" "$private" "$unshared" && within 60 has_verified "$shared" 1 &&
-    within 60 knows_its_limit "$limited" && go_away && touch go && within 60 have_left "$shared" "$pair" "$failed" "$plain"
+    within 60 have_run "$classified" "$shared" "$pair" "$crashed" "$plain" "$private" "$unshared" && within 60 has_verified "$shared" 1 &&
+    within 60 knows_its_limit "$limited" && go_away && touch go && within 60 have_left "$shared" "$pair" "$crashed" "$plain"
 ok 'jobs that end without the controller free their nodes'
 
 within 90 have_left "$limited" && test -e "saved.$limited" && same "$(in_slurm "$limited" %T)" COMPLETED
@@ -80,7 +80,7 @@ ok 'jobs whose files are only on the node wait for the controller'
 
 ends 0 "$shared" && ran "$shared" 1 && logged "$shared" 'last words' && ends 0 "$plain" && ran "$plain" 1 &&
     ends 0 "$pair" && ran "$pair" 2 && logged "$pair" 'last words of 0' && logged "$pair" 'last words of 1' &&
-    within 60 is "$failed" .state FAILED && run 0 show "$failed" && out_has 'exited with code 3' && ran "$failed" 1
+    within 60 is "$crashed" .state FAILED && run 0 show "$crashed" && out_has 'exited with code 3' && ran "$crashed" 1
 ok 'the others report their outcomes and logs, and do not run again'
 
 run 0 show "$shared" && out_has "the job's output directory" && grep -q final shared/model-0.pt &&
