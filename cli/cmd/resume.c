@@ -31,7 +31,11 @@ static void print_sentence(const struct command *command, const Wafer__Job *job,
                   job->has_state ? job_state_name(job->state) : "-", *why ? ": " : "", why);
     if (job->has_resumed_from)
         buffer_format(&line, ", resumes from job %" PRIu64, job->resumed_from);
-    if (job->checkpoint && job->checkpoint->has_last_good_step)
+    const Wafer__Checkpoint *in_place = job->checkpoint ? job->checkpoint->in_place : NULL;
+    if (in_place)
+        buffer_format(&line, ", checkpoint at step %" PRIu64 " in place",
+                      in_place->has_resume_step ? in_place->resume_step : in_place->step);
+    else if (job->checkpoint && job->checkpoint->has_last_good_step)
         buffer_format(&line, ", checkpoint at step %" PRIu64, job->checkpoint->last_good_step);
     owned(free) char *text = buffer_text(&line);
     output_line(command, "%s", text);

@@ -31,7 +31,7 @@ moves() { trains "$@" && run 0 fallback "$id"; }
 loads() { within 30 logged "$id" "attempt $1 loads $2\$"; }
 converts() { within 30 logged "$id" 'converter of attempt 2 has written'; }
 cancels() { run 0 cancel "$id" && within 30 is "$id" .state CANCELLED && within 30 all_free; }
-only_has() { same "$(files_in "$1")" "$2" && same "$(cat "$1/$2")" weights; }
+only_has() { same "$(files_in "$1" | sed 's,.waferd/last-move,,' | xargs)" "$2" && same "$(cat "$1/$2")" weights; }
 
 moves --output-dir a ./train step-10/w.pt && loads 2 'weights gpu' && run 0 requeue "$id" && loads 3 'weights gpu' &&
     run 0 return "$id" && loads 4 weights && only_has a step-10/w.pt

@@ -63,8 +63,8 @@ training 'env: {LOSS: "12.8"}' 'loss_tolerance: 0.25' && drill 1 && out_has 'was
 ok 'the default patterns supply a loss that the inherited format misses'
 training 'env: {LOSS: none}' 'loss_tolerance: 0.25' && drill 1 && out_has 'reported no loss in this pool'
 ok 'a drill without a loss fails at its second save'
-training 'env: {LOSS: none, EXITS: "1"}' 'loss_tolerance: 0.25' && drill 1 && out_has 'no loss was compared' &&
-    run 0 fallback "$id" && ends 0 "$id" && has_event "$id" 'loss_tolerance was not checked'
+training 'env: {LOSS: none, EXITS: "1"}' 'loss_tolerance: 0.25, convert: [./convert]' && drill 1 && out_has 'no loss was compared' &&
+    run 0 fallback "$id" && ends 0 "$id" && has_event "$id" 'loss_tolerance was not checked' && [ ! -e "$out/.waferd" ]
 ok 'or at its exit; a real move gets a warning'
 id=$(start --fallback gpu -- sh -c '. ./helpers; echo step 1 loss 3; echo 1 >$D/cache_7.bin; await never') && within 30 has_verified "$id" 1 &&
     drill 1 && out_has 'only a guess' && run 0 cancel --now "$id"

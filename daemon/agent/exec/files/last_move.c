@@ -22,6 +22,14 @@ void last_move_write(const struct tree *tree, const char *from_pool, const char 
     files_set_time(AT_FDCWD, own, 0); /* some scripts take the newest directory for a save */
 }
 
+void last_move_remove(const struct tree *tree)
+{
+    owned(free) char *path = tree_path(tree, LAST_MOVE), *own = tree_path(tree, OWN_DIRECTORY);
+
+    if (unlink(path) == 0 && rmdir(own) < 0)
+        files_set_time(AT_FDCWD, own, 0);
+}
+
 char *last_move_pool_at(const struct tree *tree, int64_t time_ns)
 {
     owned(fd_close) int fd = tree_open(tree, LAST_MOVE);

@@ -9,6 +9,7 @@
 #include "exec/files/tree.h"
 
 void last_move_write(const struct tree *tree, const char *from_pool, const char *to_pool);
+void last_move_remove(const struct tree *tree);
 /* The job's pool at that time, or NULL if it has not moved on this disk. The caller frees it. */
 char *last_move_pool_at(const struct tree *tree, int64_t time_ns);
 

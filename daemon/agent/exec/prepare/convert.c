@@ -4,6 +4,7 @@
 
 #include "exec/alerts.h"
 #include "exec/code.h"
+#include "exec/files/last_move.h"
 #include "exec/prepare/steps.h"
 
 static bool is_needed(const struct supervisor *self)
@@ -129,6 +130,9 @@ void prepare_convert_undo(struct supervisor *self)
     size_t moved_count = aside->count;
     struct diag diag;
 
+    bool may_have_moved = self->attempt->spec->fallback && !self->job_files.is_shared;
+    if (may_have_moved && self->job_files.tree.is_users && supervisor_has_succeeded(self))
+        last_move_remove(&self->job_files.tree);
     if (!files->holding)
         return;
     scanner_wait(&self->backup.scanner);
