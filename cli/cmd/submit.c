@@ -203,7 +203,9 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
 
     if ((*response)->warning)
         message_note(command, "warning: %s", (*response)->warning);
-    if ((*response)->note && !command_has(command, FLAG_QUIET))
+    /* The client gives an exclusive script a fallback to CPUs that the user has not asked for. */
+    bool has_implied_fallback = program_whole_nodes(spec) && !command_has(command, FLAG_FALLBACK);
+    if ((*response)->note && !has_implied_fallback && !command_has(command, FLAG_QUIET))
         message_note(command, "%s", (*response)->note);
     const Wafer__Job__WaitReason *reason = jobs[0]->reason;
     if (reason && reason->code == WAFER__JOB__REASON__NeverFits)

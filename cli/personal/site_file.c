@@ -35,7 +35,7 @@ static const char roles[] =
 static const char fallback[] =
     "# When a job with --fallback POOL moves by itself. See waferd.policies(5).\n"
     "# After a change, increase `serial` and run `wafer policy reload`.\n"
-    "apiVersion: wafer/v1\nkind: Fallback\nserial: 1\nwhen: [NO_HEALTHY_SYSTEM]\n";
+    "apiVersion: wafer/v1\nkind: Fallback\nserial: 0\nwhen: [NO_HEALTHY_SYSTEM]\n";
 
 char *controller_executable(void)
 {

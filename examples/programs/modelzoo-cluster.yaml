@@ -2,7 +2,7 @@
 apiVersion: wafer/v1
 kind: Job
 name: modelzoo
-queue: cs3
+queue: wafer
 systems: {count: 2}
 limit: 24h
 program:

@@ -66,6 +66,8 @@ quota() {
     printf 'apiVersion: wafer/v1\nkind: Scheduling\nserial: %s\nquotas: [%s]\n' "$1" "$2" >"$policies/scheduling.yaml" && run 0 policy reload
 }
 each_gpu() { for gpu in g1 g2 g3 g4; do run 0 system "$@" $gpu || return; done; }
+run 0 run --queue wafer --fallback cpu true && err_has 'moves to pool cpu after 10m'
+ok 'a new personal controller falls back by itself'
 quota 2 '{every: user, pools: [gpu], systems: 0}' && exclusive_gets cpu && quota 3 '{every: user, systems: 2}' &&
     printf 'apiVersion: wafer/v1\nkind: Fallback\nserial: 1\nafter: 1s\n' >"$policies/fallback.yaml" && run 0 policy reload &&
     id=$("$ours/sbatch" --parsable -H -o all.out --exclusive --wrap 'srun echo $SLURM_JOB_PARTITION $SLURM_NNODES $SLURM_GPUS_ON_NODE $CUDA_VISIBLE_DEVICES' 2>said) &&

@@ -12,14 +12,14 @@ if [ "${1-}" = mount ]; then
     mkdir -p "$stage/source" "$stage/python" "$stage/build" "$stage/home"
     find "${top_builddir:-.}" -maxdepth 1 -name 'wafer*' -xtype f -executable -exec cp -t "$stage/build" {} +
     ln -s "$stage/source/policies" "$stage/build/policies"
-    { cat /etc/passwd && echo "guest:*:61235:61235::$stage/home:/bin/sh"; } >"$stage/passwd"
-    { cat /etc/group && echo guest:x:61235:; } >"$stage/group"
-    chmod -R a+rX "$stage" && chown 61235:61235 "$stage/home"
+    { cat /etc/passwd && echo "guest:*:61290:61290::$stage/home:/bin/sh"; } >"$stage/passwd"
+    { cat /etc/group && echo guest:x:61290:; } >"$stage/group"
+    chmod -R a+rX "$stage" && chown 61290:61290 "$stage/home"
     for file in passwd group; do mount --bind "$stage/$file" "/etc/$file"; done
     mount --bind -o ro "$top_srcdir" "$stage/source"
     mount --bind -o ro "${WAFERD_CEREBRAS_PYTHON%/bin/*}" "$stage/python"
     ip link set lo up && ip address add 127.0.0.2/8 dev lo && cd "$stage/home"
-    exec setpriv --reuid 61235 --regid 61235 --clear-groups env -u TMPDIR HOME="$PWD" USER=guest LOGNAME=guest PATH=/usr/bin:/bin \
+    exec setpriv --reuid 61290 --regid 61290 --clear-groups env -u TMPDIR HOME="$PWD" USER=guest LOGNAME=guest PATH=/usr/bin:/bin \
         top_srcdir="$stage/source" top_builddir="$stage/build" WAFERD_CEREBRAS_PYTHON="$stage/python/bin/python" \
         "$stage/source/tests/slurm/cerebras.sh" inside
 elif [ $# = 0 ] && [ -n "${WAFERD_CEREBRAS_PYTHON-}" ]; then

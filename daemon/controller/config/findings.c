@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "io/files.h"
+#include "job.pb-c.h"
 #include "model/bind/bind_spelling.h"
 #include "model/limits.h"
 
@@ -133,7 +134,8 @@ int findings_read_policy(struct findings *findings, const ProtobufCMessageDescri
         return r;
     findings_check_kind(findings, *(char *const *)member(file, "apiVersion"),
                         *(char *const *)member(file, "kind"), type->short_name);
-    if (!policy_serial(file))
+    /* `wafer up` writes fallback.yaml with serial 0, so that the user's first own file replaces it. */
+    if (!policy_serial(file) && file->descriptor != &wafer__fallback__descriptor)
         findings_add(findings, "serial", "must be at least 1");
     check(findings, file);
     if (findings->warnings)
