@@ -34,7 +34,7 @@ free=$(start --queue mine sh -c 'echo "devices $CUDA_VISIBLE_DEVICES."') && exac
     got "$free" '%l %b' '2-00:00:00 gpu:6' && logged "$free" 'devices \(.,\)\{5\}.\.' && got "$exact" '%l %b' '2-00:00:00 gpu:1'
 ok 'the time and the GPUs that Waferd chooses fit the QOS'
 
-own=$(script '-p mine -A grant2 --qos=long') && ! grep -e --qos "$folder/err" && through_rest=$(script '-p rest -t 5 -A grant2 -q long') &&
+own=$(script '-p mine -A grant2 --qos=long') && ! grep -i qos "$folder/err" && through_rest=$(script '-p rest -t 5 -A grant2 -q long') &&
     script '-p mine' >/dev/null && run 0 submit --project unknown job.sh && got "$(last_job)" %a research &&
     got "$own" '%a %q %l %b' 'grant2 long 5-00:00:00 gpu:3' && got "$through_rest" '%a %q' 'grant2 long'
 ok "a script's account and QOS apply with their limits, but a project is not an account"

@@ -592,7 +592,7 @@ static void warn_of_slurm_options(struct request *request, const Wafer__JobSpec 
         request_warn(request, override_warning(pool, "qos", qos, pool->qos));
     }
     if (qos && !may_use_slurm)
-        request_warn(request, text_format("--qos=%s has no effect outside a Slurm pool; use "
+        request_warn(request, text_format("QOS %s has no effect outside a Slurm pool; use "
                                           "'wafer submit --priority'",
                                           qos));
 }
