@@ -78,7 +78,7 @@ static int confirm_return(const struct command *command, struct connection *conn
                           Wafer__Target *target)
 {
     owned(response_free) Wafer__Response *response = NULL;
-    int exit = command_has(command, FLAG_YES) ? 0 : connection_show(connection, target, &response);
+    int exit = command_has(command, FLAG_YES) ? 0 : connection_try_show(connection, target, &response);
     const Wafer__JobSpec *spec = response && !exit ? response->show->spec : NULL;
 
     if (!spec || !spec->fallback || spec->fallback->carries != WAFER__FALLBACK_SPEC__CARRIES__weights)
@@ -117,7 +117,7 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     if (!exit && from && strchr(from, '@'))
         exit = checkpoint_reference_resolve(command, &from);
     if (!exit && !from && move == WAFER__RESUME_REQUEST__MOVE__none)
-        exit = last_backup_await(command, &target);
+        exit = last_backup_await_own(command, &target);
     if (exit)
         return exit;
 

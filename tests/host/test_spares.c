@@ -40,8 +40,9 @@ static void start(struct fake *fake, const char *name, uid_t uid)
     wafer__start_job__init(&fake->start);
     fake->start.uid = uid;
     fake->launch.start = &fake->start;
-    fake->attempt =
-        (struct hosted){ .programs = &programs, .launch = &fake->launch, .name = (char *)name };
+    fake->attempt = (struct hosted){
+        .programs = &programs, .launch = &fake->launch, .name = (char *)name, .directory = -1
+    };
     ck_assert_int_eq(hosted_create_directory(&fake->attempt, &fake->lock, &state, &listener), 0);
     close(state);
     close(listener);
