@@ -50,10 +50,10 @@ ok 'a return with only the weights needs a confirmation'
 program idle <<'END'
 echo "idle with $*" && await never
 END
-wafer cancel -q --now "$id" >/dev/null && describe 'framework: transformers' 'convert: [./convert]' && sed -i 's,./trainer,./idle,' t.yaml &&
+wafer cancel -q --now "$id" >/dev/null && describe 'framework: transformers' 'convert: [./convert], carries: weights' && sed -i 's,./trainer,./idle,' t.yaml &&
     id=$(submit t.yaml) && within 30 has_verified "$id" 10 && run 0 fallback "$id" && within 30 logged "$id" 'idle with' &&
     run 0 requeue --hold "$id" && within 30 is "$id" .state HELD && cp -r out1/checkpoint-4 "$out" && run 0 release "$id" &&
-    within 30 logged "$id" 'idle with.*checkpoint-4' && [ "$(conversions)" = 1 ]
+    within 30 logged "$id" 'idle with.*checkpoint-4' && [ "$(conversions)" = 1 ] && within 30 is "$id" .progress.step 14
 ok 'a save of the fallback pool that has no backup is not converted'
 describe 'framework: transformers' && sed -i "s/'.{WAFER_OUTPUT_DIR}'/elsewhere/" t.yaml && run 64 submit t.yaml && err_has 'would not be backed up'
 ok 'the second trainer must write to the output directory'
@@ -69,6 +69,26 @@ ok 'or at its exit; a real move gets a warning'
 id=$(start --fallback gpu -- sh -c '. ./helpers; echo step 1 loss 3; echo 1 >$D/cache_7.bin; await never') && within 30 has_verified "$id" 1 &&
     drill 1 && out_has 'only a guess' && run 0 cancel --now "$id"
 ok 'a drill fails if the program counts from the beginning after a guessed save'
+# The weights are the loss. The first conversion spoils them, and the trainer saves before it is held.
+program eager <<'END'
+loss=$(cat "${WAFER_RESUME_FROM:-/dev/null}") step=$((${WAFER_RESUME_STEP:-0} + 10))
+echo "attempt $WAFER_ATTEMPT loads $loss" && echo "wafer: step=$step loss=${loss:=2}"
+echo "$loss" >"$WAFER_OUTPUT_DIR/${1:-step-$step.pt}" && await never
+END
+program spoil <<'END'
+[ "$WAFER_ATTEMPT" != 2 ] || echo 9 >"$WAFER_RESUME_FROM"
+END
+rejected() {
+    id=$(start --fallback gpu --set 'fallback.convert=[./spoil]' --set fallback.loss_tolerance=0.25 "$@") && within 30 has_verified "$id" 10 &&
+        run 0 fallback "$id" && within 30 is "$id" .state HELD
+}
+loads_good() { within 30 logged "$id" "attempt $1 loads" && logged "$id" "attempt $1 loads 2" && run 0 cancel --now "$id"; }
+try_resume() { resumed=$(wafer -q resume "$id" 2>"$folder/err") && id=$resumed; }
+rejected --output-dir r1 ./eager && run 0 return "$id" && loads_good 3 && [ ! -e r1/.waferd/rejected ] &&
+    rejected --output-dir r2 ./eager last.pt && rm -r r2 && run 0 release "$id" && loads_good 3 &&
+    rejected ./eager last.pt && run 0 cancel "$id" && within 30 try_resume && loads_good 1
+ok 'the saves of a held attempt are rolled back, on any disk and in a resumed job'
+
 program fast <<'END'
 [ -z "$WAFER_RESUME_FROM" ] || exec echo 'wafer: step=11 loss=3'
 echo 'wafer: step=10 loss=3' && echo 1 >"$D/tmp.save" && sleep 0.1 && seq -f 'wafer: step=%g loss=1' 11 19

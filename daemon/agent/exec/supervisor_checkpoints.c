@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "exec/advance.h"
 #include "exec/files/links.h"
+#include "exec/files/rollback.h"
 #include "exec/strays.h"
 #include "exec/supervisor_state.h"
 #include "model/message.h"
@@ -269,6 +270,8 @@ void checkpoints_scan(struct supervisor *self, bool is_full)
     if (self->stage == STAGE_DRAIN)
         job_files->tree.superseded_ns = 0;
     job_files_scan(job_files, is_full);
+    if (self->stage == STAGE_DRAIN && supervisor_rejects_saves(self) && rollback_request(job_files))
+        job_files_scan(job_files, is_full);
     if (self->stage == STAGE_DRAIN)
         mark_unfinished_save(self);
     job_files->is_shared |= job_files_mark(job_files, &job_files->mark, false);

@@ -38,12 +38,25 @@ static char *find_writer(struct supervisor *self, const Wafer__ResumeState *stat
     return writer;
 }
 
-void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state)
+/* `state` is still that of the other pool if none of this pool's saves has a backup. A save below
+ * its step shows that the second trainer counts from zero. */
+static void correct_offset(struct supervisor *self, Wafer__ResumeState *state)
+{
+    if (!state->pool || strcmp(state->pool, self->attempt->launch->pool) == 0 ||
+        self->resumption.step >= self->backup.save_step)
+        return;
+    SET(state, step_offset, self->backup.save_step);
+    UNSET(self->job_files.latest.header, highest_step);
+}
+
+void move_on_restored(struct supervisor *self, Wafer__ResumeState *state)
 {
     const Wafer__RunLaunch *launch = self->attempt->launch;
     const Wafer__FallbackSpec *fallback = self->attempt->spec->fallback;
     owned(free) char *writer = fallback ? find_writer(self, state) : NULL;
 
+    if (writer && strcmp(writer, launch->pool) == 0 && carries_only_weights(fallback))
+        correct_offset(self, state);
     self->move.must_compare = is_drill(self) && self->attempt->first_rank == 0;
     if (!writer || !self->facts.restored || (strcmp(writer, launch->pool) == 0 && !is_drill(self)))
         return;

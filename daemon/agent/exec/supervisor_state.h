@@ -246,7 +246,7 @@ void framework_judge_start(struct supervisor *self); /* ends the attempt after a
 const Wafer__Framework__Error *framework_error(const struct supervisor *self, int status);
 
 /* supervisor_move.c */
-void move_on_restored(struct supervisor *self, const Wafer__ResumeState *state);
+void move_on_restored(struct supervisor *self, Wafer__ResumeState *state);
 void move_compare_losses(struct supervisor *self, bool is_saving);
 
 #endif

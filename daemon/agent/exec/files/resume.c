@@ -359,6 +359,7 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     int r = later_describe(self, later, &restart, diag);
     if (r < 0)
         return r;
+    restart.is_rollback |= rollback_is_requested(&files);
     if (self->leaders) {
         choice = (struct choice){ .path = self->leaders->path, .step = self->leaders->step };
     } else {
@@ -378,6 +379,8 @@ static int return_to_save(struct resumption *self, const struct later *later, st
     r = choice.count ? carry_out(self, &choice, diag) : 0;
     if (r == 0)
         r = complete_rollback(self, &restart, &choice, diag);
+    if (r == 0 && rollback_is_requested(&files) && !job_files->tree.is_leaders)
+        rollback_remove_request(&job_files->tree);
     if (!self->leaders && !linked.save &&
         (job_files->aside.count || !job_files_are_current(job_files, "")))
         keep_order_of_directories(&job_files->tree, choice.is_guess ? NULL : self->path);

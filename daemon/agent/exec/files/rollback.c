@@ -1,5 +1,6 @@
 #include "exec/files/rollback.h"
 
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <string.h>
@@ -178,4 +179,33 @@ int rollback_state_files(struct resumption *self, const struct restart *restart,
     struct restore restore = { &job_files->store, &job_files->tree, &job_files->aside,
                                .essential = IN_SAVE };
     return restore_files(&restore, &job_files->settled, diag);
+}
+
+/* ---- the saves of a rejected attempt ---- */
+
+#define REQUEST OWN_DIRECTORY "/rejected"
+
+bool rollback_is_requested(const struct file_index *files)
+{
+    return index_find(files, REQUEST, IN_TREE);
+}
+
+bool rollback_request(const struct job_files *job_files)
+{
+    const struct saves *saves = &job_files->saves;
+    owned(free) char *path = tree_path(&job_files->tree, REQUEST);
+    bool has_saved = saves->listing.count && saves_is_new(saves, &saves->listing.items[0]);
+
+    /* In a directory of several jobs, every restart returns to the stored save. */
+    if (!has_saved || job_files->is_shared || rollback_is_requested(saves->files))
+        return false;
+    files_make_parents(AT_FDCWD, path);
+    return files_replace(AT_FDCWD, path, "\n", 1, NULL) == 0;
+}
+
+void rollback_remove_request(const struct tree *tree)
+{
+    owned(free) char *path = tree_path(tree, REQUEST);
+
+    unlink(path);
 }

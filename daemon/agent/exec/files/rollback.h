@@ -17,4 +17,11 @@ void rollback_note_edits(const struct job_files *job_files, const struct restart
 int rollback_state_files(struct resumption *self, const struct restart *restart,
                          const struct choice *choice, struct diag *diag);
 
+/* An attempt that is held for its start or its loss may have saved already. It leaves the file
+ * .waferd/rejected, which backups include, so that the next attempt rolls those saves back on any
+ * disk. Returns true if this call has created the file. */
+bool rollback_request(const struct job_files *job_files);
+bool rollback_is_requested(const struct file_index *files);
+void rollback_remove_request(const struct tree *tree);
+
 #endif
