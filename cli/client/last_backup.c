@@ -4,7 +4,6 @@
 
 #include "base/duration.h"
 #include "base/hint.h"
-#include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/view/job_text.h"
 #include "model/job.h"
@@ -46,26 +45,6 @@ int last_backup_await(const struct command *command, Wafer__Target *target)
         if (is_first && !command_has(command, FLAG_QUIET))
             message_note(command, "waiting for the last backup of job %s", job_id_text(job).text);
         connection_pause(connection, POLL_US);
-    }
-    return exit;
-}
-
-int last_backup_await_own(const struct command *command, Wafer__Target *target)
-{
-    owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Job__State states[] = { WAFER__JOB__STATE__RUNNING, WAFER__JOB__STATE__SUSPENDED };
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
-
-    body.states = states;
-    body.n_states = ELEMENTS(states);
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &body;
-    int exit = connection_try(command, &request, BIT(WAFER__RESPONSE__BODY_JOBS), &response);
-    for (size_t i = 0; !exit && response && i < response->jobs->n_items; i++) {
-        const Wafer__Job *job = response->jobs->items[i];
-        if (job->has_last_backup && (job->id == target->job || job->array_id == target->job))
-            return last_backup_await(command, target);
     }
     return exit;
 }

@@ -7,8 +7,5 @@
 /* Returns 0 at once unless the job's program has succeeded and its last backup goes on. Returns an
  * exit status after a message if that backup stalls, or outlasts --timeout. */
 int last_backup_await(const struct command *command, Wafer__Target *target);
-/* The same, but only for the caller's own job. Asking for a job that the caller may not see would
- * add a second refusal to the audit log. */
-int last_backup_await_own(const struct command *command, Wafer__Target *target);
 
 #endif

@@ -6,7 +6,6 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "cli/client/connection.h"
-#include "cli/client/last_backup.h"
 #include "cli/client/submission.h"
 #include "cli/client/targets.h"
 #include "cli/cmd/plan_page.h"
@@ -116,8 +115,6 @@ static int resume(const struct command *command, Wafer__ResumeRequest__Move move
     owned(free) char *from = text_copy(command->values[FLAG_FROM]);
     if (!exit && from && strchr(from, '@'))
         exit = checkpoint_reference_resolve(command, &from);
-    if (!exit && !from && move == WAFER__RESUME_REQUEST__MOVE__none)
-        exit = last_backup_await_own(command, &target);
     if (exit)
         return exit;
 
