@@ -89,6 +89,18 @@ rejected --output-dir r1 ./eager && run 0 return "$id" && loads_good 3 && [ ! -e
     rejected ./eager last.pt && run 0 cancel "$id" && within 30 try_resume && loads_good 1
 ok 'the saves of a held attempt are rolled back, on any disk and in a resumed job'
 
+program recount <<'END'
+case $WAFER_ATTEMPT in
+1) echo 1 >r3/step-20.pt ;;
+2) for step in 20 21; do echo 1 >r3/ckpt-$step.pt; done ;;
+esac
+echo "attempt $WAFER_ATTEMPT is ready" && await never
+END
+id=$(start --output-dir r3 --fallback gpu --set fallback.carries=weights ./recount) && within 30 has_verified "$id" 20 && run 0 fallback "$id" &&
+    within 30 logged "$id" '2 is ready' && run 0 requeue "$id" && within 30 logged "$id" '3 is ready' && logged "$id" 'resuming from.*ckpt-21' &&
+    run 0 cancel --now "$id"
+ok 'saves of two trainers with the same number are not one save'
+
 program fast <<'END'
 [ -z "$WAFER_RESUME_FROM" ] || exec echo 'wafer: step=11 loss=3'
 echo 'wafer: step=10 loss=3' && echo 1 >"$D/tmp.save" && sleep 0.1 && seq -f 'wafer: step=%g loss=1' 11 19

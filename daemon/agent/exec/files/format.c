@@ -423,9 +423,12 @@ static uint64_t group_of(const struct format *format, const struct candidate *fo
         save->is_directory || save->certainty == SAVE_ANNOUNCED ||
         (save->number == UNNUMBERED && (!format->globs.count || save->certainty == SAVE_GUESSED));
 
-    return is_alone ? hash64(save->path, strlen(save->path))
-                    : hash64(save->path, (size_t)(basename(save->path) - save->path)) +
-                          (uint64_t)save->number + found->key;
+    if (is_alone)
+        return hash64(save->path, strlen(save->path));
+    size_t shared_length = (size_t)(basename(save->path) - save->path);
+    if (format->counts_again && save->rules) /* checkpoint_20.mdl and step-20.pt are two saves */
+        shared_length += strcspn(basename(save->path), DIGITS);
+    return hash64(save->path, shared_length) + (uint64_t)save->number + found->key;
 }
 
 /* By save, and the file to resume from first: of `model10.pt`, `opt10.pt` and

@@ -33,6 +33,7 @@ struct format {
     bool expects_saves; /* the job's flags say that it saves, so a guess may have any name */
     bool is_exclusive;  /* only the names of `chosen` are saves, and none is guessed */
     bool extends_globs; /* the conventional names count too, for a second trainer */
+    bool counts_again;  /* a second trainer may use the numbers of the first one's saves */
     const struct probe_ops *probes;
 
     struct name_pattern *patterns; /* compiled when the first file appears */

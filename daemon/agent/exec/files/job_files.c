@@ -53,6 +53,9 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
                                .expects_saves = says_it_saves || globs.count,
                                .is_exclusive = has_one_framework(attempt),
                                .extends_globs = other && other->framework,
+                               .counts_again = attempt->spec->fallback &&
+                                               attempt->spec->fallback->carries ==
+                                                   WAFER__FALLBACK_SPEC__CARRIES__weights,
                                .probes = &tree_probes },
                    .files = &job_files->tree.files,
                    .latest = &job_files->latest },
