@@ -57,7 +57,7 @@ ok 'progress and throughput are shown, and a restart loads all states'
 fit "root=out$((count + 1))/saves; $(pause_at 12)" --framework modelzoo && requeued_after 10 && ends 0 "$id" && logged "$id" 'resuming from.*saves/checkpoint_10'
 ok 'a save without an index beside it counts'
 fit "mkdir -p out$((count + 1)) && echo 1 | tee out$((count + 1))/tokens.bin >out$((count + 1))/step_1.pkl; $(pause_at 3)" --framework modelzoo &&
-    within 30 logged "$id" Step=3 && run 0 requeue "$id" && ends 0 "$id" && ended 'SUCCEEDED 2'
+    within 30 logged "$id" Step=3 && run 0 requeue "$id" && ends 0 "$id" && ended 'SUCCEEDED 2' && ! wafer logs "$id" | grep 'Loading weights'
 ok 'no other file is a save of the framework'
 fit "num_steps=20; $(pause_at 12)" --framework modelzoo && requeued_after 10 && ends 0 "$id" && has_event "$id" 'plans all its 20 steps again' &&
     fit '' --framework modelzoo --set program.steps=15 && ends 0 "$id" && has_event "$id" 'beyond step 15'
