@@ -21,7 +21,7 @@ slurm_daemon() {
     mariadbd)
         set -- mariadbd --no-defaults --user="$(id -un)" --datadir="$slurm_dir/database" --skip-grant-tables \
             --socket="$slurm_dir/database.sock" --bind-address=127.0.0.1 --port=$((slurm_port + 12)) \
-            --innodb-flush-method=nosync --innodb-log-file-size=8M
+            --tmpdir="$slurm_dir" --innodb-flush-method=nosync --innodb-log-file-size=8M
         ;;
     slurmctld | slurmdbd) set -- "$1" -D ;;
     slurmrestd)
@@ -79,7 +79,7 @@ END
 # slurmdbd reads associations with stored procedures, which need MariaDB's system tables.
 slurm_create_system_tables() {
     { printf '%s mysql;\n' 'CREATE DATABASE' USE && cat /usr/share/m*/m*_system_tables.sql; } |
-        mariadbd --no-defaults --bootstrap --user="$(id -un)" --datadir="$slurm_dir/database" \
+        mariadbd --no-defaults --bootstrap --user="$(id -un)" --datadir="$slurm_dir/database" --tmpdir="$slurm_dir" \
             --innodb-flush-method=nosync --innodb-log-file-size=8M >>"$slurm_dir/log" 2>&1
 }
 
