@@ -86,6 +86,20 @@ START_TEST(only_what_waferd_chose_is_reduced)
 }
 END_TEST
 
+START_TEST(a_pending_job_is_reduced_to_the_known_limit_at_once)
+{
+    const Wafer__SlurmPool config = { .gres = NULL };
+    struct slurm_transport transport = { .config = &config, .limits = (char *)cluster };
+    struct slurm_batch batch = { .transport = &transport,
+                                 .submission.nodes = 1,
+                                 .status.minutes = 10080 };
+
+    slurm_status_describe(&batch.status, "PENDING", "", "AssocMaxWallDurationPerJobLimit", NULL);
+    ck_assert(fit_to_pending_reason(&batch, 0));
+    ck_assert_int_eq(batch.submission.minutes, 600);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("slurm");
@@ -93,6 +107,7 @@ int main(void)
 
     tcase_add_loop_test(tcase, limits_apply_in_the_order_of_slurm, 0, ELEMENTS(limits));
     tcase_add_loop_test(tcase, only_what_waferd_chose_is_reduced, 0, ELEMENTS(objections));
+    tcase_add_test(tcase, a_pending_job_is_reduced_to_the_known_limit_at_once);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

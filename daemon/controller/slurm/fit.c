@@ -130,8 +130,8 @@ bool fit_to_pending_reason(struct slurm_batch *batch, int64_t now_s)
     const char *reason = batch->status.text;
 
     batch->submission.minutes = batch->status.minutes;
-    if (matches(reason, TOO_LONG))
-        return shorten(batch);
+    if (matches(reason, TOO_LONG)) /* the job may be older than the limits that are known now */
+        return reduce_time(batch, limits_of(batch).minutes) || shorten(batch);
     if (matches(reason, TOO_MANY_GPUS))
         return halve_gpus(batch);
     if (matches(reason, OVER_BUDGET))
