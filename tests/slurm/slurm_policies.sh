@@ -8,7 +8,7 @@ pool() { # NAME KEYS [DIRECTORY], which is searched first for Slurm's commands
     echo "- {name: $1, platform: h100x8, backend: slurm, slurm: {nodes: 3, gres: 'gpu:8', agent: $top_builddir/wafersim,
         output_dir: $folder, poll: 1s, env: {SLURM_CONF: $SLURM_CONF, PATH: '${3:+$3:}$PATH'}, $2}}"
 }
-script() { printf '#!/bin/sh\n#SBATCH %s\ntrue\n' "$1" >job.sh && run 0 submit job.sh && last_job; } # OPTIONS
+script() { printf '#!/bin/sh\n#SBATCH %s\necho "QOS $SLURM_JOB_QOS" >qos.$SLURM_JOB_ID\n' "$1" >job.sh && run 0 submit job.sh && last_job; } # OPTIONS
 # got JOB FORMAT TEXT: the job succeeds in a single Slurm job, which squeue describes as TEXT.
 got() { ends 0 "$1" && same "$(squeue -h -t all -j "$(slurm_ids "$1")" -o "$2" | sed 's,gres[:/],,')" "$3"; }
 each_system() { for system in s1 s2; do run 0 system "$1" $system ${2:+"$2"} || return; done; }
@@ -36,7 +36,7 @@ ok 'the time and the GPUs that Waferd chooses fit the QOS'
 
 own=$(script '-p mine -A grant2 --qos=long') && ! grep -i qos "$folder/err" && through_rest=$(script '-p rest -t 5 -A grant2 -q long') &&
     script '-p mine' >/dev/null && run 0 submit --project unknown job.sh && got "$(last_job)" %a research &&
-    got "$own" '%a %q %l %b' 'grant2 long 5-00:00:00 gpu:3' && got "$through_rest" '%a %q' 'grant2 long'
+    got "$own" '%a %q %l %b' 'grant2 long 5-00:00:00 gpu:3' && got "$through_rest" '%a %q' 'grant2 long' && same "$(cat "qos.$own")" 'QOS long'
 ok "a script's account and QOS apply with their limits, but a project is not an account"
 id=$(script '-p fixed -A research -q normal') && err_has 'account=research is not passed to Slurm, because pool fixed uses grant2' &&
     err_has 'qos=normal is not passed' && got "$id" '%a %q' 'grant2 long' && script '-p wafer -q long' >/dev/null && err_has 'no effect outside'
@@ -64,7 +64,7 @@ within 30 slurm_is_empty && scontrol create reservation StartTime=now+5hours Dur
     kill_daemon && site_begin && run 0 run -q --queue wafer true && id=$(start --queue mine --output-dir out sleep 600) &&
     within 30 is "$id" .state RUNNING && cut=$(slurm_id "$id") && squeue -h -j "$cut" -o %l | grep -q '^4:..:00' &&
     scontrol update JobId="$cut" TimeLimit=1 && scontrol update JobId="$cut" EndTime=now+15 &&
-    within 30 has_event "$id" 'continues in a new Slurm job' && run 0 cancel --now "$id"
+    within 90 has_event "$id" 'continues in a new Slurm job' && run 0 cancel --now "$id"
 ok 'a job with checkpoints runs until a maintenance, and continues even if that came before its first save'
 
 echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM], after: 1s, return_after: 1s}' >"$folder/policies/fallback.yaml" &&
@@ -73,4 +73,8 @@ echo '{apiVersion: wafer/v1, kind: Fallback, serial: 1, when: [NO_HEALTHY_SYSTEM
     each_system heal && within 90 is_in "$id" 'RUNNING wafer' && within 30 slurm_is_empty &&
     same "$(squeue -h -t all -j "$(slurm_ids "$id")" -o %T)" CANCELLED && run 0 cancel --now "$id"
 ok "a job that waits in Slurm's queue after a fallback returns, and its Slurm job is cancelled"
+
+kill_daemon && sed -i /^single_user/d "$folder/site.yaml" && site_begin && id=$(script '-p mine -t 5 -A grant2 -q long') &&
+    got "$id" '%a %q' 'research normal' && same "$(cat "qos.$id")" 'QOS normal'
+ok "a shared site ignores a script's account and QOS"
 finish

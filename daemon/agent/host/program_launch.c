@@ -130,7 +130,8 @@ static Wafer__RunLaunch__System *describe_system(const struct programs_config *c
  * Slurm's plugins and TaskProlog. SLURM_NTASKS and the like would describe the agents. */
 static void inherit_step_environment(Wafer__RunLaunch *launch)
 {
-    static const char own[] = "@(W_*|WAFER_*|SLURM!(_TMPDIR=*)|SRUN_*|SBATCH_*|PMI_*|PMIX_*|SSH_*|"
+    static const char own[] = "@(W_*|WAFER_*|SLURM!(_TMPDIR=*|_JOB_QOS=*)|"
+                              "SRUN_*|SBATCH_*|PMI_*|PMIX_*|SSH_*|"
                               "WATCHDOG_*|LISTEN_*|@(NOTIFY_SOCKET|JOURNAL_STREAM|INVOCATION_ID|"
                               "CREDENTIALS_DIRECTORY|ENVIRONMENT|TMPDIR|PWD|OLDPWD|SHLVL|_)=*)";
 
