@@ -113,10 +113,12 @@ static bool may_stay_in_place(const struct supervisor *self, const struct checkp
            !redirect_is_needed(self->attempt);
 }
 
-static void describe_in_place(struct checkpoint *checkpoint)
+void backup_describe_in_place(const struct supervisor *self, struct checkpoint *checkpoint)
 {
     int64_t bytes = 0;
 
+    if (!may_stay_in_place(self, checkpoint))
+        return;
     index_foreach (&checkpoint->index, file)
         if (in_place_lists(&checkpoint->index, file))
             bytes += (int64_t)file->bytes;
@@ -133,8 +135,7 @@ static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)
     const Wafer__ResumeState *state = checkpoint->report->resume;
 
     checkpoint->stage = CAPTURED;
-    if (may_stay_in_place(self, checkpoint))
-        describe_in_place(checkpoint);
+    backup_describe_in_place(self, checkpoint);
     backup->stale_count = 0;
     backup->last_step = checkpoint->report->step;
     if (checkpoint->has_new_save && !job_files->latest.header->save && state &&

@@ -455,6 +455,24 @@ bool checkpoints_review_end(struct supervisor *self)
     return self->backup.has_progressed;
 }
 
+struct checkpoint *checkpoints_preview_last(struct supervisor *self)
+{
+    const struct backup *backup = &self->backup;
+    const struct checkpoint *queued = backup->count ? backup->queue[backup->count - 1] : NULL;
+    struct checkpoint *checkpoint = checkpoint_of(self, NULL);
+
+    if (self->result.index.header) {
+        index_copy(&checkpoint->index, &self->result.index);
+        checkpoint->has_new_save = self->result.has_new_save;
+    } else if (supervisor_has_succeeded(self)) {
+        describe_result(self, &checkpoint->index);
+    }
+    /* The controller ignores a second report of a step that it knows as written. */
+    bool keeps_step = queued && queued->is_final && queued->stage != REPORTED;
+    checkpoint->report = keeps_step ? MESSAGE_COPY(queued->report) : report_new(self, checkpoint);
+    return checkpoint;
+}
+
 void checkpoints_fix_result(struct supervisor *self)
 {
     struct result *result = &self->result;

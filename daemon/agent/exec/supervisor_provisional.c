@@ -19,6 +19,24 @@ static bool sync_output_directory(const struct supervisor *self)
            in_place_sync(tree->root, &tree->files, &is_cancelled) == 0;
 }
 
+/* The report that leaves the last checkpoint in place, or NULL. The caller frees it. A job on
+ * several hosts has none, because the other hosts may still be writing. */
+static Wafer__CheckpointReport *report_in_place(struct supervisor *self)
+{
+    if (self->attempt->launch->start->gang)
+        return NULL;
+    struct checkpoint *checkpoint = checkpoints_preview_last(self);
+    backup_describe_in_place(self, checkpoint);
+    Wafer__CheckpointReport report = *checkpoint->report;
+    report.kind = WAFER__CHECKPOINT_REPORT__KIND__FAILED;
+    report.detail = (char *)"the Slurm job ended without the controller";
+    report.originals = checkpoint->originals;
+    SET(&report, may_skip, true);
+    Wafer__CheckpointReport *copy = report.originals ? MESSAGE_COPY(&report) : NULL;
+    checkpoint_free(checkpoint);
+    return copy;
+}
+
 static int send_provisional_end(struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
@@ -29,8 +47,10 @@ static int send_provisional_end(struct supervisor *self)
     struct outcome outcome;
 
     provisional.needs_vault = has_files && !sync_output_directory(self);
-    if (has_files && !provisional.needs_vault)
+    if (has_files && !provisional.needs_vault) {
         provisional.directory = (char *)tree->root;
+        status.checkpoint = report_in_place(self);
+    }
     job_log_note(&self->job_log, "the program has ended, and the controller is out of reach");
     job_log_flush(&self->job_log);
     status_describe_outcome(self, &outcome);
@@ -39,12 +59,16 @@ static int send_provisional_end(struct supervisor *self)
         exit.output_host = (char *)self->attempt->host;
         exit.unstored = (char *)UNSTORED_RESULT;
     }
+    if (has_progress) /* the job is retried even if that save gets no record */
+        SET(&exit, saved_guess, true);
     outcome.end.exit = &exit;
     SET(&outcome.end, saved_in_directory, has_progress);
     provisional.end = &outcome.end;
     status.progress = &outcome.progress;
     status.provisional = &provisional;
-    return channel_send(self->agent, &status.base, NULL, 0);
+    int r = channel_send(self->agent, &status.base, NULL, 0);
+    wafer__checkpoint_report__free_unpacked(status.checkpoint, NULL);
+    return r;
 }
 
 void provisional_tick(struct supervisor *self)

@@ -176,6 +176,8 @@ void checkpoints_scan(struct supervisor *self, bool is_full);
 void checkpoints_warn_of_guess(struct supervisor *self, const char *path);
 /* Find the last save while an upload is blocked. Returns whether the attempt has saved progress. */
 bool checkpoints_review_end(struct supervisor *self);
+/* After that review: the last checkpoint and its report, outside the queue. The caller frees it. */
+struct checkpoint *checkpoints_preview_last(struct supervisor *self);
 /* Make the last scan the job's result. */
 void checkpoints_fix_result(struct supervisor *self);
 /* Announce the checkpoint, which this takes. The queue must have room. */
@@ -189,6 +191,8 @@ void announce_answer(struct supervisor *self, const char *error);
 /* supervisor_backup.c */
 bool backup_make_room(struct supervisor *self, bool is_announced);
 void backup_add(struct supervisor *self, struct checkpoint *checkpoint); /* takes it */
+/* Set the checkpoint's originals, unless it cannot be used in place. */
+void backup_describe_in_place(const struct supervisor *self, struct checkpoint *checkpoint);
 void backup_tick(struct supervisor *self);
 void backup_on_verdict(struct supervisor *self, const Wafer__CheckpointAck *ack);
 /* These end the oldest checkpoint. -ESTALE: its save is not usable. `why` may be NULL. */

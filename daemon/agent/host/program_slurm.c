@@ -1,7 +1,7 @@
 /* The one attempt of an agent inside a Slurm job: how it stops and ends without the controller.
  *
  * The *outbox* is a directory that the nodes share with the login node. It has:
- *   HOST/    a spool with the log and the end of the attempt on that host
+ *   HOST/    a spool with the log, the checkpoint in place and the end of the attempt on that host
  *   done.N   member N has ended, and has no files that would be lost with its node
  *   left     an agent has exited, so the others cannot complete the last backup
  * After the Slurm job, the controller starts an agent with each spool on the login node. */
@@ -19,6 +19,7 @@
 #include "log/log.h"
 #include "model/file_index.h"
 #include "model/message.h"
+#include "model/unstored.h"
 
 #define SIGNAL_US SECOND_US /* Slurm signals all processes of a step within this time */
 #define RETRY_US  (30 * SECOND_US)
@@ -126,6 +127,22 @@ static bool needs_node(const struct hosted *attempt)
            (end->directory && !is_shared(end->directory, attempt->programs->config->outbox));
 }
 
+/* The report of the last checkpoint if its files outlast the Slurm job, or NULL. The caller frees
+ * it. Its `host` tells the controller that they do. */
+static Wafer__CheckpointReport *shared_checkpoint(const struct hosted *attempt)
+{
+    const Wafer__RunStatus *status = attempt->slurm.provisional;
+    const Wafer__Originals *originals =
+        status && status->checkpoint ? status->checkpoint->originals : NULL;
+
+    if (!originals || !is_shared(originals->directory, attempt->programs->config->outbox))
+        return NULL;
+    Wafer__CheckpointReport *report = MESSAGE_COPY(status->checkpoint);
+    free(report->originals->host);
+    report->originals->host = text_copy(ANY_SLURM_NODE);
+    return report;
+}
+
 /* The last status of the attempt if its node is lost now. The caller frees it. */
 static Wafer__RunStatus *final_status(const struct hosted *attempt, bool loses_files)
 {
@@ -144,7 +161,10 @@ static Wafer__RunStatus *final_status(const struct hosted *attempt, bool loses_f
     status.end = &end;
     status.provisional = NULL;
     status.has_kept = false;
-    return MESSAGE_COPY(&status);
+    status.checkpoint = NULL;
+    Wafer__RunStatus *copy = MESSAGE_COPY(&status);
+    copy->checkpoint = shared_checkpoint(attempt);
+    return copy;
 }
 
 /* The spool's files only grow, so a second call appends what is new. */

@@ -224,6 +224,8 @@ void hosted_advance(struct hosted *attempt)
         attempt->is_reported = true;
         if (attempt->log_retry_us)
             hosted_show_log_tail(attempt);
+        if (attempt->last->checkpoint) /* from an outbox; see program_slurm.c */
+            hosted_on_report(attempt, attempt->last->checkpoint);
         slurm_judge_end(attempt, attempt->last->end);
         programs->ops->on_status(programs->userdata, attempt->launch->start->job, attempt->last);
     }

@@ -27,6 +27,9 @@ static inline const char *in_place_state(const Wafer__Checkpoint *checkpoint)
     return has_changed ? IN_PLACE_CHANGED : "in place";
 }
 
+/* Originals.host for a directory that the nodes of a Slurm pool share. No host has this name. */
+#define ANY_SLURM_NODE "the Slurm cluster"
+
 /* `where` is ProgramExit.unstored, UsedState.unstored or Job.unstored_files, and may be NULL. */
 static inline bool result_is_unstored(const char *where)
 {

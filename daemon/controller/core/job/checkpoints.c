@@ -22,6 +22,7 @@
 #include "core/usage/storage.h"
 #include "model/given_up.h"
 #include "model/message.h"
+#include "model/unstored.h"
 
 typedef Wafer__CheckpointState State;
 
@@ -573,18 +574,21 @@ static void skip(struct core *core, struct checkpoint *checkpoint, const char *w
 }
 
 /* The report's originals, which borrow from `room`, or NULL. The hosts of a Slurm pool are slots, so
- * a job cannot return to one. */
+ * a job cannot return to one. There, the agent must have found that the nodes share the directory. */
 static Wafer__Originals *originals_of(const struct core *core, const struct job *job,
                                       const struct host *host,
                                       const Wafer__CheckpointReport *report, Wafer__Originals *room)
 {
     const struct pool *pool = job_pool(core, job);
 
-    if (!report->originals || !report->may_skip || !report->resume || !pool || pool->is_slurm ||
+    if (!report->originals || !report->may_skip || !report->resume || !pool ||
         wafer__originals__get_packed_size(report->originals) > ORIGINALS_BYTES_MAX)
         return NULL;
+    bool is_shared = report->originals->host != NULL;
+    if (pool->is_slurm && !is_shared)
+        return NULL;
     *room = *report->originals;
-    room->host = host->state.name;
+    room->host = pool->is_slurm ? (char *)ANY_SLURM_NODE : host->state.name;
     return room;
 }
 
