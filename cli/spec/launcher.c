@@ -168,7 +168,7 @@ void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec)
                      (program->ranks_per_system ? program->ranks_per_system : 1);
 
     read_words(program, &words);
-    if (program->has_launch || mentions_rank(&words))
+    if (!words.items || program->has_launch || mentions_rank(&words))
         return;
     size_t index = find_program(&words);
     const struct launcher *launcher = launcher_at(&words, index);
