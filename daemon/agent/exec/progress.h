@@ -27,6 +27,7 @@ enum {
     MATCHED_BYTES = 1024, /* of a line; matching takes quadratic time at worst */
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */
 struct progress {
     const Wafer__CheckpointFormat *format; /* NULL: status lines only */
     regex_t *patterns;
