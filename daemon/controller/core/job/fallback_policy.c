@@ -105,9 +105,10 @@ static bool awaits_returning_job(const struct core *core, const struct pool *hom
 bool fallback_return_due(struct core *core, struct job *job)
 {
     struct pool *home = core_pool(core, job->spec->terms.queue);
+    const Wafer__Duration *wait = fallback_settings(core, job).return_after;
 
     job_timer_set(core, job);
-    if (fallback_return_next_us(core, job) == INT64_MAX ||
+    if (!wait || fallback_return_next_us(core, job) == INT64_MAX ||
         !fallback_could_start_in(core, home, job)) {
         if (job_progress(job)->home_free_us)
             job_progress_change(job)->home_free_us = 0;
@@ -116,8 +117,7 @@ bool fallback_return_due(struct core *core, struct job *job)
     struct progress *progress = job_progress_change(job);
     if (!progress->home_free_us)
         progress->home_free_us = core->now_us;
-    if (core->now_us - progress->home_free_us < fallback_settings(core, job).return_after->us ||
-        awaits_returning_job(core, home))
+    if (core->now_us - progress->home_free_us < wait->us || awaits_returning_job(core, home))
         return false;
     home->returning = job->state.id;
     progress->home_free_us = 0;
