@@ -63,7 +63,9 @@ const struct flag flags[FLAGS] = {
     [FLAG_STDIN] = { "stdin", 0, NULL, .summary = "forward standard input to rank 0" },
     [FLAG_PTY] = { "pty", 0, NULL, .summary = "run in a terminal" },
     [FLAG_IN_SYSTEM] = { "system", 0, "SYSTEM", .summary = "run on this system of the job" },
-    [FLAG_SNAPSHOT] = { "snapshot", 0, NULL, .summary = "run in a copy of the current directory" },
+    [FLAG_SNAPSHOT] = { "snapshot", 0, NULL,
+                        .summary = "run in a copy of the files here that Git does not ignore" },
+    [FLAG_LINK] = { "link", 0, "PATH", .summary = "let a snapshot read PATH at its original path" },
     [FLAG_DETACH] = { "detach", 'd', NULL, .summary = "only submit the job" },
     [FLAG_CHECKPOINT_FORMAT] = { "checkpoint-format", 0, "NAME",
                                  .summary =

@@ -202,6 +202,7 @@ enum flag_id {
     FLAG_ENV,
     FLAG_SECRET,
     FLAG_SNAPSHOT,
+    FLAG_LINK,
     FLAG_MODEL,
     FLAG_UPDATE,
     FLAG_REPLICAS,

@@ -169,6 +169,13 @@ static bool needs_initial(const struct capability_job *job)
     return job->needs_initial;
 }
 
+static bool has_snapshot_paths(const struct capability_job *job)
+{
+    const Wafer__CodeSnapshot *snapshot = job->spec->program ? job->spec->program->snapshot : NULL;
+
+    return snapshot && (snapshot->n_links || snapshot->n_python_path || snapshot->n_modules);
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -195,6 +202,7 @@ static const struct {
     [CAPABILITY_IN_PLACE] = { "in-place", needs_in_place },
     [CAPABILITY_FRAMEWORKS] = { "frameworks", has_framework },
     [CAPABILITY_BASE_MODEL] = { "base-model", needs_initial },
+    [CAPABILITY_SNAPSHOT_PATHS] = { "snapshot-paths", has_snapshot_paths },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

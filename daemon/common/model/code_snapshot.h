@@ -11,6 +11,10 @@
 
 #define WORKDIR_CHECKPOINTS "wafer-ckpt" /* WAFER_CKPT_DIR, which programs expect to be empty */
 
+/* In program.env: the first few paths that the snapshot leaves out, as text for `wafer explain`.
+ * It is no field, so that an older controller accepts the job. */
+#define OMITTED_VARIABLE "WAFER_SNAPSHOT_OMITS"
+
 enum { CODE_PIECE_BYTES = 1 << 20, CODE_BYTES_MAX = 256 << 20, CODE_FILES_MAX = 100000 };
 
 /* The size of the snapshot that this record charges to a user, or 0. */
