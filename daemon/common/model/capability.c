@@ -176,6 +176,11 @@ static bool has_snapshot_paths(const struct capability_job *job)
     return snapshot && (snapshot->n_links || snapshot->n_python_path || snapshot->n_modules);
 }
 
+static bool serves_without_network(const struct capability_job *job)
+{
+    return job->is_replica && confinement_has_own_network(job->confinement, job->may_span_hosts);
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -203,6 +208,7 @@ static const struct {
     [CAPABILITY_FRAMEWORKS] = { "frameworks", has_framework },
     [CAPABILITY_BASE_MODEL] = { "base-model", needs_initial },
     [CAPABILITY_SNAPSHOT_PATHS] = { "snapshot-paths", has_snapshot_paths },
+    [CAPABILITY_CONFINED_SERVING] = { "confined-serving", serves_without_network },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

@@ -17,6 +17,13 @@ static inline bool confinement_needs_filter(const Wafer__Confinement *rule, bool
            (rule->n_allow || spans_hosts);
 }
 
+/* Whether the job has only a loopback interface of its own. `rule` may be NULL. */
+static inline bool confinement_has_own_network(const Wafer__Confinement *rule, bool spans_hosts)
+{
+    return rule && rule->network != WAFER__CONFINEMENT__NETWORK__any &&
+           !confinement_needs_filter(rule, spans_hosts);
+}
+
 /* Differs between rules with different effects. 0 for NULL. */
 uint64_t confinement_hash(const Wafer__Confinement *rule);
 
