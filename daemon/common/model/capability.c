@@ -181,6 +181,11 @@ static bool serves_without_network(const struct capability_job *job)
     return job->is_replica && confinement_has_own_network(job->confinement, job->may_span_hosts);
 }
 
+static bool has_image(const struct capability_job *job)
+{
+    return job->spec->program && job->spec->program->image;
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -209,6 +214,7 @@ static const struct {
     [CAPABILITY_BASE_MODEL] = { "base-model", needs_initial },
     [CAPABILITY_SNAPSHOT_PATHS] = { "snapshot-paths", has_snapshot_paths },
     [CAPABILITY_CONFINED_SERVING] = { "confined-serving", serves_without_network },
+    [CAPABILITY_IMAGES] = { "images", has_image },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };
