@@ -13,6 +13,7 @@
 #include "core/job/divergence.h"
 #include "core/job/in_place.h"
 #include "core/job/origins.h"
+#include "core/job/storing.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
 #include "model/given_up.h"
@@ -351,6 +352,13 @@ static bool may_resume_live(struct request *request, const struct job *job,
     if (job->state.state == WAFER__JOB__STATE__STOPPING) {
         refuse(request, id, "E_STATE", EX_TEMPFAIL, NULL,
                text_format("job %s is being stopped" HINT "try again when it has stopped",
+                           job_label(&job->state).text));
+        return false;
+    }
+    if (job_last_backup(request->core, job)) { /* a stalled backup may have left it SUSPENDED */
+        refuse(request, id, "E_STATE", EX_TEMPFAIL, NULL,
+               text_format("the program of job %s has finished" HINT
+                           "try again when its last backup has ended",
                            job_label(&job->state).text));
         return false;
     }
