@@ -372,7 +372,7 @@ static bool may_register(struct request *request, const Wafer__PilotSpec *spec)
 
 void on_pilot_new(struct request *request)
 {
-    Wafer__PilotSpec *spec = request->message->pilot_new->spec;
+    Wafer__PilotSpec completed = *request->message->pilot_new->spec, *spec = &completed;
     Wafer__Pilot pilot = WAFER__PILOT__INIT;
     struct bind_errors errors = { .count = 0 };
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
@@ -381,8 +381,13 @@ void on_pilot_new(struct request *request)
     char hex[DIGEST_HEX_SIZE];
 
     pilot_spec_check(&(struct bind_report){ .errors = &errors }, spec);
-    if (!has_no_errors(request, &errors) || !jobs_are_admitted(request, spec) ||
-        !may_register(request, spec))
+    if (!has_no_errors(request, &errors))
+        return;
+    Wafer__JobSpec job = *spec->job;
+    if (!job.project) /* all runs and all later checks use the same project */
+        job.project = (char *)submission_default_project(request, &job);
+    spec->job = &job;
+    if (!jobs_are_admitted(request, spec) || !may_register(request, spec))
         return;
     message_pack(&spec->base, &packed);
     digest_of(buffer_data(&packed), packed.length, &digest);

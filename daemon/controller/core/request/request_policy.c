@@ -198,6 +198,11 @@ void on_policy_explain(struct request *request)
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_POLICY_REPORT);
     Wafer__PolicyReport *report = response->policy_report = NEW(Wafer__PolicyReport);
     access_rights(core->access, subject, core->now_us, &rights);
+    const char *project = rights_project(&rights, NULL);
+    bool has_default = project && !rights_project(&rights, project);
+    if (has_default && !asked->target && !asked->project &&
+        rights_submit_level(&rights, project) >= (int)object.level)
+        object.project = project; /* as in a submission */
     wafer__policy_report__init(report);
     report->schema = text_copy("wafer.policy/v1");
     report->ok = rights_permit(&rights, asked->action, about);

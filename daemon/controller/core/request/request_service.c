@@ -111,10 +111,8 @@ static const char *up_error(const struct request *request, const struct service 
                "snapshot or resume.from";
     if (is_unfinished(request, spec->resume))
         return "the model's job has not ended" HINT "wait for it, or name a checkpoint as JOB@STEP";
-    if (service &&
-        strcmp(spec->project ? spec->project : "", service->state->current->spec->project
-                                                       ? service->state->current->spec->project
-                                                       : "") != 0)
+    const char *project = service ? service->state->current->spec->project : NULL;
+    if (service && spec->project && strcmp(spec->project, project ? project : "") != 0)
         return "an update cannot change the project, which decides who may call the service";
     return NULL;
 }

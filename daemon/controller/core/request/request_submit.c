@@ -14,6 +14,7 @@
 #include "core/job/init_from.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
+#include "core/serving/service.h"
 #include "model/given_up.h"
 #include "model/priority.h"
 #include "model/program.h"
@@ -504,11 +505,17 @@ struct completed {
     Wafer__Limit limit;
 };
 
-/* The label of a checkpoint is not known yet, and may be any. */
+/* The update of a service keeps its project. Other jobs get the caller's only project, if that
+ * accepts their label. The label of a checkpoint is not known yet, and may be any. */
 const char *submission_default_project(const struct request *request, const Wafer__JobSpec *spec)
 {
     const char *project = rights_project(request->rights, NULL);
+    bool is_replica = request->message->body_case == WAFER__REQUEST__BODY_SERVICE_UP;
+    const struct service *service = is_replica ? service_named(request->core, spec->name) : NULL;
+    const char *kept = service ? service->state->current->spec->project : NULL;
 
+    if (kept || (service && rights_submit_level(request->rights, NULL) >= 0))
+        return kept;
     if (!project || rights_project(request->rights, project))
         return NULL;
     int inside = rights_submit_level(request->rights, project);
