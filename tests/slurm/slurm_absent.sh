@@ -34,12 +34,13 @@ echo 'wafer: step=9'
 echo run >>"runs.$WAFER_JOB_ID"
 while :; do sleep 0.2; done
 END
-# crasher DIRECTORY: waits for the file `go`, saves twice, and fails.
+# crasher DIRECTORY: waits for the file `go`, saves twice, and fails. A second rank fails first.
 program crasher <<'END'
 [ -z "$WAFER_RESUME_FROM" ] || exec cat "$WAFER_RESUME_FROM"
 echo run >>"runs.$WAFER_JOB_ID"
 await go
-for step in 10 20; do [ "$RANK" != 0 ] || echo "state $step" >"$1/step-$step.pt"; sleep 3; done
+[ "$RANK" = 0 ] || { await "$1/step-20.pt"; exit 7; }
+for step in 10 20; do echo "state $step" >"$1/step-$step.pt"; sleep 3; done
 exit 7
 END
 

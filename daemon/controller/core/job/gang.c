@@ -223,11 +223,15 @@ static Wafer__AttemptEnd *conclude(struct core *core, const struct job *job)
     }
     Wafer__AttemptEnd *result = MESSAGE_COPY(deciding);
     result->step = leader->step;
-    if (result->exit) { /* only the leader reads progress */
+    if (result->exit) { /* only the leader reads progress and judges saves */
         result->exit->has_stepped = result->exit->has_guessed =
             leader->exit && leader->exit->has_stepped;
         result->exit->stepped = leader->exit && leader->exit->stepped;
         result->exit->guessed = leader->exit && leader->exit->guessed;
+        if (leader->exit && leader->exit->saved_guess)
+            SET(result->exit, saved_guess, true);
+        if (leader->exit && leader->exit->saved_behind_link)
+            SET(result->exit, saved_behind_link, true);
     }
     if (result->exit && result->exit->use)
         *result->exit->use = use;
