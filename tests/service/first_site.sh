@@ -1,31 +1,7 @@
 #!/bin/sh
-# The commands of docs/first-site.md, in a container with systemd.
-# Step 1 is done here, with the packages in WAFERD_PACKAGES_DIR or else `make install`.
-# shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables
-PATH=$PATH:/usr/sbin:/sbin
-if [ $# = 0 ]; then
-    [ "$(id -u)" = 0 ] && unshare -nm true 2>/dev/null && exec unshare -nm "$0" inside
-    echo '1..0 # SKIP cannot create namespaces' && exit
-fi
-. "$(dirname "$0")/lib.sh"
-grep -q __asan_init "$top_builddir/waferd" && skip_all 'sanitizers do not run in the sandbox of the units'
-
-box_make
-sed -n '/^```sh$/,/^```$/{/^```/!p}' "$top_srcdir/docs/first-site.md" >"$root/guide.sh"
-if [ -n "${WAFERD_PACKAGES_DIR-}" ]; then
-    mkdir "$root/packages" && cp "$WAFERD_PACKAGES_DIR"/waferd_*.deb "$WAFERD_PACKAGES_DIR"/wafer_*.deb "$root/packages" || exit 99
-    rm -f "$root/usr/sbin/policy-rc.d" # in a container image, it keeps packages from starting services
-    install='DEBIAN_FRONTEND=noninteractive dpkg -i /packages/*.deb'
-else
-    box_install
-    site=$(configured sysconfdir)/waferd
-    sed -i "s|/etc/waferd|$site|; s|/usr/share/waferd|$(configured pkgdatadir)|g" "$root/guide.sh"
-    install="systemd-sysusers && systemd-tmpfiles --create waferd.conf && wafer-key init && chown waferd: $site/vault.key &&
-        systemctl enable --now waferd"
-fi
-path=$(configured sbindir):$(configured bindir):/usr/sbin:/usr/bin:/sbin:/bin
-run() { inside env -i PATH="$path" timeout $((100 * slowness)) sh -ec "$1" >"$folder/out" 2>&1; }
-out_has() { grep -qE -e "$1" "$folder/out"; }
+# The commands of docs/first-site.md. Ordinary users then follow the other guides on that site.
+# shellcheck disable=SC1091,SC2154,SC2016 # site_lib.sh has the variables
+. "$(dirname "$0")/site_lib.sh"
 
 box_boot
 run "$install"
@@ -45,7 +21,7 @@ cat >"$root/train" <<'END'
 for step in 1 2 3 4 5 6; do echo "wafer: step=$((${WAFER_RESUME_STEP:-0} + step)) loss=2"; done
 echo "$WAFER_POOL" >out/step-6.pt && sleep 999
 END
-as_ben() { run "cd ~ben && runuser -u ben -- $1"; }
+as_ben() { by ben "$1"; }
 run 'chmod 644 /train && usermod -aG nlp ben' && as_ben 'wafer doctor --probe gpu' && out_has '^(ok|warn) +mount'
 ok 'the probe tries the private mount of a drill'
 if out_has '^ok +mount'; then
@@ -55,5 +31,55 @@ if out_has '^ok +mount'; then
     ok 'an ordinary user passes a drill with an output directory'
 else
     ok 'a drill with an output directory # SKIP ordinary users cannot mount here'
+fi
+
+# Only an operator may inject faults.
+run "useradd -m -G wafer olga; sed -i 's/^serial: 2/serial: 3/; /^bindings:/a\\  - {role: operator, users: [olga]}' $site/policies/roles.yaml
+    wafer policy reload; wafer cancel --now --yes --user ben || true; wafer wait --user ben || true" &&
+    as_ben "rm -rf out; cp -r $examples .; cp examples/programs/* .; cp /usr/share/common-licenses/Apache-2.0 LICENSE"
+ok 'the site has an operator, and the examples are installed'
+
+# The guide's run is shortened. Its first attempt waits for the crash after one save.
+if has_peer PyTorch test -n "${WAFERD_TORCH_PYTHON-}"; then
+    as_ben "sed -i 's/^        optimizer.step()/&; step == 20 and not done and __import__(\"signal\").pause()/' train_ddp.py
+        $(line programs.md 'wafer run --output-dir' | sed 's/run/run --detach/; s/20000/30/; s/1000/10/')" &&
+        within 90 as_ben 'wafer ckpt ls train_ddp | grep VERIFIED' && by olga "$(line programs.md 'wafer system fault')" &&
+        as_ben "$(for command in ls wait ckpt; do line programs.md "wafer $command"; done)
+            cmp out/model.pt result/model.pt; wafer logs train_ddp" &&
+        out_has 'attempt 2: starting' && same "$(grep -c 'step 10/30' "$folder/out")" 1 && by olga 'wafer system heal s1'
+    ok 'programs.md: a PyTorch script resumes after a crash, and its result is exported'
+fi
+
+# runbook FROM TO: these lines of the runbook's commands.
+runbook() { sed -n '/^## Runbook/,$p' "$docs/fault-tolerance.md" | blocks - | sed -n "/$1/,\$p" | sed "/${2-$1}/q" | grep . || echo false; }
+as_ben "$(line fault-tolerance.md 'cc ')
+    $(runbook '^cat ' '^wafer show')" && by olga "$(runbook 'system fault')" && as_ben "$(runbook 'pool gpu, within')" &&
+    by olga "$(runbook 'system heal')" && as_ben "$(runbook 'pool wafer, within' cancel)"
+ok 'the runbook: a job passes its drill, moves to the GPUs and returns'
+
+blocks "$docs/pilot.md" yaml >"$root/pilot.yaml"
+cat >"$root/train" <<'END'
+#!/bin/sh
+echo "wafer: step=1 loss=2 eval_loss=2.0$2" && echo weights >"$4/step-1.pt"
+END
+chmod 755 "$root/pilot.yaml" "$root/train"
+as_ben "$(blocks "$docs/pilot.md" | grep trial)" &&
+    as_ben 'cp /train .; wafer pilot new /pilot.yaml --set runs=3; wafer pilot run finetune; wafer pilot report finetune' &&
+    as_ben 'wafer -o json ls --all' &&
+    same "$(jq -c '[.items[] | select(.run_class == "pilot") | [.state, .project]] | unique' "$folder/out")" '[["SUCCEEDED","nlp"]]'
+ok 'pilot.md: one pilot imports its runs, and another runs a program in the default project'
+
+if has_peer HAProxy haproxy -v; then
+    install -m 644 "$top_srcdir/tests/serving/server.py" "$root"
+    says() {
+        as_ben "$(line serving.md 'export OPENAI_BASE' && line serving.md 'export OPENAI_API')"'
+            curl -sSf -H "Authorization: Bearer $OPENAI_API_KEY" -d {} $OPENAI_BASE_URL/chat/completions' && out_has "\"$1\""
+    }
+    start_gateway && within 30 as_ben 'wafer run true' && as_ben 'wafer serve up chat -- python3 /server.py one' && says one &&
+        as_ben 'wafer serve up chat -- python3 /server.py two' && says two && as_ben 'wafer serve rollback chat' && says one
+    ok 'serving.md: a service starts, is updated and rolls back'
+    as_ben "$(line pilot.md 'wafer pilot new examples.inference')
+        wafer serve bench chat --rate 5 --duration 1s; wafer serve down chat"
+    ok 'a pilot without training is accepted, and the service is measured'
 fi
 finish
