@@ -436,7 +436,7 @@ const struct verb verbs[] = {
       "modify a pending or running job",
       "You can change limit, priority, labels, title and deadline. For a pending job, you can "
       "also\n"
-      "change systems, begin and reservation, and replace its dependencies; --after none removes\n"
+      "change systems, begin, project and reservation, and its dependencies; --after none removes\n"
       "them. With --if-version, the command exits with 75 if the job has changed since that version.\n",
       run_update },
     { NULL, "resume", "ID [-- ARG...]", 1, ANY_NUMBER,

@@ -1,7 +1,7 @@
 // The approvals inbox, and the page of one request.
 import { get, loadUserNames, userNames } from './api.js';
 import { h, update } from './dom.js';
-import { NONE, time } from './format.js';
+import { NONE, duration, time } from './format.js';
 import { actionButton, badge, card, empty, facts, table } from './widgets.js';
 
 /** @typedef {import('./api.js').Item} Item */
@@ -51,6 +51,19 @@ function actions(approval, user) {
       !hasDecided && button('Grant', 'The request takes effect once it has all the grants that it needs.', 'primary')]);
 }
 
+/** What `wafer plan` says about the job's data. @param {Item} plan */
+function planFacts(plan) {
+  const kept = (/** @type {number | null} */ seconds) => (seconds === null ? 'no limit' : `${duration(seconds)} after the job ends`);
+  const rule = plan.confinement;
+  return {
+    Confined: rule ? `yes, with network: ${rule.allow.join(', ') || rule.network || 'none'}` : 'no',
+    Zones: /** @type {Item[]} */ (plan.placements).map(({ use, pool, zone, outside, allowed }) =>
+      h('div', {}, `${use}${pool ? ` in ${pool}` : ''}: ${zone} (${outside ? 'outside' : 'inside'})${allowed ? '' : ', forbidden'}`)),
+    Readers: plan.readers.join('; '),
+    Retention: `checkpoints: ${kept(plan.checkpoints_kept_s)}; logs: ${kept(plan.logs_kept_s)}`,
+  };
+}
+
 /** @param {Item} approval @param {Item} user */
 function approvalCard(approval, user) {
   const { change, job } = approval;
@@ -61,6 +74,7 @@ function approvalCard(approval, user) {
       Requested: `${time(approval.requested_at)} by ${userNames.get(approval.uid)}`,
       Project: approval.project,
       'Data label': h('code', {}, approval.label),
+      ...approval.plan && planFacts(approval.plan),
       Change: change && changeText(change),
       Reason: change && change.reason,
       Grants: [grants(approval),

@@ -49,7 +49,7 @@ relay   remote net model base
 mlflow  vault io model base
 services mlflow slurm ssh remote runtime config async core store vault net notify log batch gpu model base
 standby remote io runtime config store vault log model base
-api     standby services runtime config async core policy store vault net log model base
+api     standby services runtime config async core policy store vault net log batch model base
 doctor  main standby remote io policy runtime config store vault net model base
 http    standby api runtime config async policy log model base
 admin   remote policy config vault model base

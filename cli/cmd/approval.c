@@ -169,7 +169,10 @@ static void print_page(const struct command *command, const Wafer__Approval *app
     page_field(command, "request", request);
     if (approval->change && approval->change->reason)
         page_field(command, "reason", approval->change->reason);
-    page_field(command, "label", label);
+    if (approval->plan)
+        data_plan_print(command, approval->plan);
+    else
+        page_field(command, "label", label);
     page_field(command, "digest", approval->digest);
     page_format(command, "requested", "%s by %s",
                 units_time(approval->requested_at->us, command->utc).text,

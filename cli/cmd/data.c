@@ -97,6 +97,8 @@ static void print_uses(const struct command *command, const Wafer__Dataset *data
                     use->job_count == 1 ? "" : "s", jobs,
                     units_time(use->last_at->us, command->utc).text);
     }
+    for (size_t i = 0; i < dataset->n_readers; i++)
+        page_field(command, i ? "" : "readers", dataset->readers[i]);
     for (size_t i = 0; i < dataset->n_copies; i++)
         page_field(command, i ? "" : "copies", dataset->copies[i]);
 }

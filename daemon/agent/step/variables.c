@@ -1,12 +1,12 @@
 #include "step/variables.h"
 
-#include <ctype.h>
 #include <err.h>
 #include <fcntl.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "batch/file_pattern.h"
 #include "gpu/devices.h"
 #include "io/files.h"
 #include "step/allocation.h"
@@ -136,15 +136,15 @@ void variables_set_node(const Wafer__RunLaunch *launch, uint32_t node)
     variables_list_gpus("SLURM_JOB_GPUS", launch);
 }
 
-static const char *pattern_value(char letter)
+/* The bool at `has_job_id` becomes true if the name has the job's ID. */
+static const char *pattern_value(void *has_job_id, char letter)
 {
     bool is_array = getenv("SLURM_ARRAY_TASK_ID");
 
+    *(bool *)has_job_id |= letter == 'A' || letter == 'j';
     switch (letter) {
-    case '%': return "%";
     case 'A': return getenv(is_array ? "SLURM_ARRAY_JOB_ID" : "SLURM_JOB_ID");
     case 'a': return is_array ? getenv("SLURM_ARRAY_TASK_ID") : "4294967294";
-    case 'J':
     case 'j': return getenv("SLURM_JOB_ID");
     case 'N': return getenv("SLURMD_NODENAME");
     case 'n': return getenv("SLURM_NODEID");
@@ -156,36 +156,10 @@ static const char *pattern_value(char letter)
     }
 }
 
-/* `has_job_id` becomes true if the name has the job's ID. */
-static char *pattern_expand(const char *pattern, bool *has_job_id)
-{
-    struct buffer name = BUFFER_EMPTY;
-
-    for (const char *c = pattern; *c; c++) {
-        const char *letter = c + 1 + strspn(c + 1, "0123456789");
-        const char *value = *c == '%' && !strchr(pattern, '\\') ? pattern_value(*letter) : NULL;
-        if (!value) {
-            buffer_append(&name, c, *c != '\\');
-            continue;
-        }
-        size_t width = strchr("AaJjnst", *letter) && isdigit((unsigned char)*value)
-                           ? strtoul(c + 1, NULL, 10)
-                           : 0;
-        for (size_t i = strlen(value); i < width && i < 10; i++)
-            buffer_append_text(&name, "0");
-        buffer_append_text(&name, value);
-        if (*letter == 'J' && getenv("SLURM_STEP_ID"))
-            buffer_format(&name, ".%s", variable_text("SLURM_STEP_ID"));
-        *has_job_id |= strchr("AJj", *letter) != NULL;
-        c = letter;
-    }
-    return buffer_text(&name);
-}
-
 int pattern_open_input(const char *pattern)
 {
     bool unused = false;
-    owned(free) char *path = pattern_expand(pattern, &unused);
+    owned(free) char *path = file_pattern_expand(pattern, pattern_value, &unused);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
 
     if (fd < 0)
@@ -196,7 +170,7 @@ int pattern_open_input(const char *pattern)
 int pattern_open(const char *pattern, bool appends)
 {
     /* A Slurm job may have had the same id, and its output must not be lost. */
-    owned(free) char *path = pattern_expand(pattern, &appends);
+    owned(free) char *path = file_pattern_expand(pattern, pattern_value, &appends);
 
     appends |= variable_number("SLURM_RESTART_COUNT") > 0;
     files_make_parents(AT_FDCWD, path);

@@ -3,6 +3,7 @@ noinst_LIBRARIES += libbatch.a
 libbatch_a_SOURCES = \
   daemon/common/batch/batch_script.c daemon/common/batch/batch_script.h \
   daemon/common/batch/dependency_list.c daemon/common/batch/dependency_list.h \
+  daemon/common/batch/file_pattern.c daemon/common/batch/file_pattern.h \
   daemon/common/batch/gres.c daemon/common/batch/gres.h \
   daemon/common/batch/pool_options.c daemon/common/batch/pool_options.h \
   daemon/common/batch/srun_option.c daemon/common/batch/srun_option.h

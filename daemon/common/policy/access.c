@@ -721,6 +721,38 @@ static void add_principals(struct buffer *text, const char *kind, const uint32_t
         buffer_format(text, "%s%s %s", text->length ? ", " : "", name_kind, names[i]);
 }
 
+static void add_holders(struct buffer *text, const Wafer__Binding *from)
+{
+    add_principals(text, "uid", from->uids, from->n_uids, "user", from->users, from->n_users);
+    add_principals(text, "gid", from->gids, from->n_gids, "group", from->groups, from->n_groups);
+    buffer_format(text, "%s (%s)", from->everyone ? "everyone" : "", from->role);
+}
+
+char **access_class_readers(const struct access *access, Wafer__Label__Level level, int64_t now_us,
+                            size_t *ret_count)
+{
+    char **lines = memory_new((access->binding_count + 1) * sizeof(*lines));
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    *ret_count = 0;
+    for (size_t i = 0; i < access->binding_count; i++) {
+        const Wafer__Binding *from = access->file->bindings[i];
+        const struct role *role = &access->roles[access->bindings[i].role];
+        const bool *read = role->may[WAFER__ROLE__ACTION__read];
+        bool runs = has_action(role, WAFER__ROLE__ACTION__submit);
+        bool reads = read[SCOPE_ALL] || (read[SCOPE_PROJECT] && from->n_projects);
+        if (access->bindings[i].not_after_us <= now_us || role->clearance < level || !(runs || reads))
+            continue;
+        add_holders(&text, from);
+        buffer_format(&text, " may %s%s%s", runs ? "run jobs" : "", runs && reads ? " and " : "",
+                      reads ? "read all results" : "");
+        for (size_t n = 0; n < from->n_projects; n++)
+            buffer_format(&text, "%s%s", n ? ", " : " in project ", from->projects[n]);
+        lines[(*ret_count)++] = buffer_text(&text);
+    }
+    return lines;
+}
+
 char **access_readers(const struct access *access, const struct object *object, int64_t now_us,
                       size_t *ret_count)
 {
@@ -737,10 +769,7 @@ char **access_readers(const struct access *access, const struct object *object, 
             !reaches(&stranger, binding, WAFER__ROLE__ACTION__read, object) ||
             !is_cleared(&access->roles[binding->role], WAFER__ROLE__ACTION__read, object))
             continue;
-        add_principals(&text, "uid", from->uids, from->n_uids, "user", from->users, from->n_users);
-        add_principals(&text, "gid", from->gids, from->n_gids, "group", from->groups,
-                       from->n_groups);
-        buffer_format(&text, "%s (%s)", from->everyone ? "everyone" : "", from->role);
+        add_holders(&text, from);
         lines[(*ret_count)++] = buffer_text(&text);
     }
     return lines;

@@ -105,5 +105,8 @@ char **rights_explain(const struct rights *rights, Wafer__Role__Action action,
                       const struct object *object, size_t *ret_count);
 char **access_readers(const struct access *access, const struct object *object, int64_t now_us,
                       size_t *ret_count);
+/* Likewise: who may run jobs on data of this class, or read the results of other users' jobs. */
+char **access_class_readers(const struct access *access, Wafer__Label__Level level, int64_t now_us,
+                            size_t *ret_count);
 
 #endif

@@ -212,9 +212,10 @@ static void compare_approvers(const struct comparison *comparison, struct data_l
 /* The keys that the questions above do not cover. */
 static void on_setting(void *userdata, const char *key, const char *from, const char *to)
 {
-    static const char *const keys[] = { "separate",         "require_project", "renamed",
-                                        "require_datasets", "decide_within",   "valid_for",
-                                        "same_person" };
+    static const char *const keys[] = {
+        "separate",  "require_project", "renamed", "require_datasets",    "decide_within",
+        "valid_for", "same_person",     "confine", "stop_on_lost_contact"
+    };
 
     for (size_t i = 0; i < ELEMENTS(keys); i++)
         if (strcmp(key, keys[i]) == 0)

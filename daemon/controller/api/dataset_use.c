@@ -85,7 +85,15 @@ static bool add_job(struct search *search, const Wafer__Job *job)
 
 static bool visit(void *userdata, const struct facts *facts)
 {
-    return add_job(userdata, facts->view);
+    struct search *search = userdata;
+    struct daemon *daemon = search->daemon;
+    owned(free) char *pin = core_overdue_pin(daemon->core, facts, daemon_time_us(daemon));
+    struct rights rights;
+
+    if (pin && !search->events && sight_rights(daemon, search->client, &rights) &&
+        sight_job(&rights, WAFER__ROLE__ACTION__show, facts->view))
+        add_copy(search->response->datasets->items[0], pin);
+    return add_job(search, facts->view);
 }
 
 static void finish(void *userdata, const char *error)

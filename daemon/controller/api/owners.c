@@ -76,6 +76,7 @@ struct arrival {
     struct owners *owners;
     uint64_t client;
     uid_t uid;
+    bool needs_groups;
     struct identity *identity;
 };
 
@@ -83,7 +84,7 @@ static void run_arrival(struct task *task)
 {
     struct arrival *arrival = (struct arrival *)task;
 
-    arrival->identity = identity_find_login(arrival->uid);
+    arrival->identity = (arrival->needs_groups ? identity_find : identity_find_login)(arrival->uid);
 }
 
 static void drop_arrival(struct task *task)
@@ -107,6 +108,8 @@ static void finish_arrival(struct task *task)
             start_timer(owners->patience, PATIENCE_US);
         if (tell_login(daemon, arrival->identity))
             follow_names(daemon);
+        core_confirm_groups(daemon->core, arrival->uid, arrival->identity->groups,
+                            arrival->identity->group_count);
         sessions_identified(daemon->sessions, arrival->client);
     }
     drop_arrival(task);
@@ -138,6 +141,9 @@ void owners_identify(struct owners *owners, uint64_t client, uid_t uid)
                                  .owners = owners,
                                  .client = client,
                                  .uid = uid };
+    const Wafer__Roles *roles = access_file(core_access(owners->daemon->core));
+    for (size_t i = 0; i < roles->n_bindings; i++)
+        arrival->needs_groups |= roles->bindings[i]->n_gids > 0;
     if (list_is_empty(&owners->arrivals))
         start_timer(owners->patience, PATIENCE_US);
     list_push_tail(&owners->arrivals, &arrival->link);
@@ -160,7 +166,8 @@ struct turn {
     struct uids uids;
     size_t cleared_count; /* of the first uids, the groups are needed too */
     struct identity **found;
-    struct map names; /* by a hash */
+    struct map names;               /* by a hash */
+    struct uids gids, unknown_gids; /* of the bindings; each is in one of the lists */
 };
 
 static void find_name(struct name *name)
@@ -183,6 +190,12 @@ static void find_names(struct turn *turn)
 
     for (struct name *name; (name = map_next(&turn->names, &cursor));)
         find_name(name);
+    for (size_t i = turn->gids.count; i--;) {
+        if (identity_has_group(turn->gids.items[i]))
+            continue;
+        add_uid(&turn->unknown_gids, turn->gids.items[i]);
+        turn->gids.items[i] = turn->gids.items[--turn->gids.count];
+    }
 }
 
 /* Groups are looked up before and after their members, since an outage may begin or end between. */
@@ -212,6 +225,8 @@ static void drop_turn(struct task *task)
     }
     map_done(&turn->names);
     free(turn->found);
+    free(turn->gids.items);
+    free(turn->unknown_gids.items);
     free(turn->uids.items);
     free(turn);
 }
@@ -236,6 +251,7 @@ static void tell_names(struct daemon *daemon, const struct turn *turn)
     }
     follow_names(daemon);
     core_set_missing_groups(daemon->core, missing.items, missing.count);
+    core_set_unknown_gids(daemon->core, turn->unknown_gids.items, turn->unknown_gids.count);
     free(missing.items);
 }
 
@@ -307,6 +323,20 @@ static void begin_round(struct owners *owners)
     round->count = kept;
 }
 
+static void add_bound_gids(struct uids *gids, const Wafer__Roles *roles)
+{
+    struct map seen = { 0 };
+
+    for (size_t i = 0; i < roles->n_bindings; i++)
+        for (size_t n = 0; n < roles->bindings[i]->n_gids; n++) {
+            gid_t gid = roles->bindings[i]->gids[n];
+            if (gid != ROLES_NOBODY && !map_get(&seen, gid))
+                add_uid(gids, gid);
+            map_put(&seen, gid, &seen);
+        }
+    map_done(&seen);
+}
+
 static int on_timer(sd_event_source *source, uint64_t now_us, void *userdata)
 {
     struct owners *owners = userdata;
@@ -323,6 +353,8 @@ static int on_timer(sd_event_source *source, uint64_t now_us, void *userdata)
     for (int i = 0; i < USERS_PER_TURN && owners->round.count; i++)
         add_uid(&turn->uids, owners->round.items[--owners->round.count]);
     policy_names_each(owners->daemon->settings, add_name, &turn->names);
+    if (turn->cleared_count)
+        add_bound_gids(&turn->gids, access_file(core_access(owners->daemon->core)));
     turn->found = memory_new((turn->uids.count + 1) * sizeof(struct identity *));
     if (turn->uids.count || map_count(&turn->names)) {
         workers_add(owners->daemon->workers, &turn->task);

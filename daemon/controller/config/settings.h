@@ -45,6 +45,8 @@ struct settings {
     bool single_user; /* only the controller's own user may use it */
     bool dev;
     Wafer__Site *site;
+    unsigned missing_policies; /* files whose rules come from the journal, as POLICY_* bits */
+    unsigned lost_policies;    /* those of them that have been missing since start-up */
     char *warnings; /* a line for each policy file or key that has no effect; may be NULL */
 };
 

@@ -13,6 +13,7 @@
 #include "core/explain/forecast.h"
 #include "core/governance/compliance.h"
 #include "core/governance/disposal.h"
+#include "core/governance/stored_policy.h"
 #include "core/governance/tokens.h"
 #include "core/governance/tracking.h"
 #include "core/governance/users.h"
@@ -334,15 +335,16 @@ static void on_reloaded(struct core *core, const struct input *input)
         text_format("%s%.*s", input->reloaded.refused ? "reload: " : "",
                     (int)utf8_cut(input->reloaded.text, RELOAD_TEXT_BYTES), input->reloaded.text);
     Wafer__Record record = WAFER__RECORD__INIT;
-    Wafer__SettingsState settings = WAFER__SETTINGS_STATE__INIT;
 
-    settings.text = (char *)input->reloaded.settings;
-    record.settings = settings.text ? &settings : NULL;
     record.kind = input->reloaded.refused ? WAFER__RECORD_KIND__REFUSED
                                           : WAFER__RECORD_KIND__SETTINGS_CHANGED;
     record.text = text;
     SET(&record, uid, input->reloaded.uid);
-    if (!core->journal_full)
+    if (core->journal_full)
+        return;
+    if (input->reloaded.settings)
+        stored_policy_record(core, &record, input->reloaded.settings);
+    else
         core_record(core, &record);
 }
 
@@ -350,16 +352,13 @@ static void on_reloaded(struct core *core, const struct input *input)
 static void on_settings(struct core *core, const char *text)
 {
     Wafer__Record record = WAFER__RECORD__INIT;
-    Wafer__SettingsState settings = WAFER__SETTINGS_STATE__INIT;
 
-    if (core->settings && strcmp(core->settings->text, text) == 0)
+    if (core->settings && core->settings->policies && strcmp(core->settings->text, text) == 0)
         return;
     owned(free) char *told = text_format("started with %s", text);
-    settings.text = (char *)text;
     record.kind = WAFER__RECORD_KIND__SETTINGS_CHANGED;
-    record.settings = &settings;
     record.text = told;
-    core_record(core, &record);
+    stored_policy_record(core, &record, text);
 }
 
 #define KEYS_AT_ONCE 4096 /* in one record */
@@ -621,7 +620,8 @@ void core_set_access(struct core *core, struct access *access)
 {
     access_free(core->access);
     core->access = access;
-    core->governance.review_owners = true;
+    core->governance.has_roles = true;
+    core->governance.review_owners = core->governance.review_members = true;
 }
 
 const struct access *core_access(const struct core *core)

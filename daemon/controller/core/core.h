@@ -277,6 +277,7 @@ struct input {
             const Wafer__Erasure *certificate; /* an erasure is complete */
             uint64_t job;                      /* these parts of the job have left the vault */
             unsigned deleted;
+            const char *text; /* the copies that remain; without parts, an overdue pin */
         } disposal;
         const struct tracking_news *tracking;
         const char *settings; /* INPUT_SETTINGS */
@@ -560,7 +561,7 @@ const Wafer__TokenState *core_token(const struct core *core, const uint8_t diges
 /* From the next step on, these rules decide. Takes `access`. */
 void core_set_access(struct core *core, struct access *access);
 const struct access *core_access(const struct core *core);
-/* The uids of the owners of active jobs that need a clearance, or NULL. The caller frees. */
+/* The uids of the owners of the jobs that clearance.h checks, or NULL. The caller frees. */
 uid_t *core_cleared_owners(const struct core *core, size_t *ret_count);
 /* A user's groups; none if the uid has no account. The next step holds the jobs that the user may
  * no longer run. */
@@ -568,6 +569,10 @@ void core_set_groups(struct core *core, uid_t uid, const gid_t *groups, size_t c
 /* The groups of the policy that the user database does not have now. Their members keep their jobs.
  * Call this before core_set_groups(). */
 void core_set_missing_groups(struct core *core, const gid_t *groups, size_t count);
+/* Likewise, but including the groups that the policy has only as numbers. */
+void core_set_unknown_gids(struct core *core, const gid_t *groups, size_t count);
+/* The user database lists the user in these groups, and perhaps in others. */
+void core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count);
 
 /* Accounts; see governance/users.h for `id`, `uid` and the numbers that clients see. A result is
  * borrowed until the next step, and NULL if no account is recorded. */
@@ -606,6 +611,15 @@ bool core_may_use_store(const struct core *core, uint64_t id);
 char *core_tracking_refusal(const struct core *core, uint64_t id, const struct facts *facts);
 Wafer__Job *core_view(struct core *core, uint64_t id); /* NULL: not in memory; the caller frees */
 
+/* What the journal has of the site's files, or NULL. */
+const Wafer__SettingsState *core_stored_settings(const struct core *core);
+/* The files that have been missing since start-up. The jobs that their rules cover do not start.
+ * Rules with serial 0 are unknown, and cover all sensitive data. */
+enum { POLICY_LABELS = 1, POLICY_APPROVALS = 2, POLICY_RETENTION = 4 };
+void core_set_lost_policies(struct core *core, unsigned files);
+
+/* A sentence if a pin keeps the job's checkpoints beyond their period, or NULL. The caller frees. */
+char *core_overdue_pin(const struct core *core, const struct facts *facts, int64_t now_us);
 void core_set_retention(struct core *core, const Wafer__Retention *file); /* copied; or NULL */
 /* The parts of an ended job to delete now, and when to ask again (INT64_MAX: after a change). */
 unsigned core_deletion_due(const struct core *core, const struct facts *facts, int64_t now_us,

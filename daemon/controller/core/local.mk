@@ -30,6 +30,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/governance/governance.h \
   daemon/controller/core/governance/lineage.c daemon/controller/core/governance/lineage.h \
   daemon/controller/core/governance/reclaim.c daemon/controller/core/governance/reclaim.h \
+  daemon/controller/core/governance/stored_policy.c daemon/controller/core/governance/stored_policy.h \
   daemon/controller/core/governance/tokens.c daemon/controller/core/governance/tokens.h \
   daemon/controller/core/governance/tracking.c daemon/controller/core/governance/tracking.h \
   daemon/controller/core/governance/trimming.c daemon/controller/core/governance/trimming.h \

@@ -18,6 +18,7 @@
 #include "config/policy_names.h"
 #include "config/webhook_settings.h"
 #include "log/log.h"
+#include "main/missing_policies.h"
 #include "main/self_check.h"
 #include "model/bind/bind.h"
 #include "model/message.h"
@@ -180,7 +181,7 @@ int settings_may_follow(const char *running, const struct settings *fresh, struc
     return r;
 }
 
-/* A file that is not there any more gives way to what holds without one. */
+/* A missing file gives way to the defaults, unless missing_policies_restore() has replaced it. */
 static bool has_changed(const char *name, const ProtobufCMessage *running,
                         const ProtobufCMessage *fresh, struct reload_report *report)
 {
@@ -207,6 +208,8 @@ static void apply_policies(struct settings *running, struct settings *fresh,
     for (const struct policy_file *file = policy_files; file->name; file++)
         if (has_changed(file->name, file->message(running), file->message(fresh), report))
             file->swap(running, fresh);
+    running->missing_policies = fresh->missing_policies;
+    running->lost_policies &= fresh->missing_policies;
 }
 
 static Wafer__Pool *pool_named(const Wafer__Site *site, const char *name)
@@ -356,7 +359,11 @@ void daemon_set_policies(struct daemon *daemon)
     policy_names_recall(settings, daemon->core, true);
     policy_files_install(settings, daemon->core);
     owned(free) char *text = settings->site ? settings_text(settings) : NULL;
-    self_check_set_settings(text);
+    owned(free) char *missing = missing_policies_text(settings);
+    core_set_lost_policies(daemon->core, settings->lost_policies);
+    if (missing)
+        log_warning("%s", missing);
+    self_check_set_settings(text, missing);
 }
 
 /* A credential is given at the start alone: one that is new waits for that. */
@@ -464,8 +471,11 @@ static void reply(const struct reading *reading, const struct reload_report *rep
         result->needs_restart = split_lines(&report->waiting, &result->n_needs_restart);
         result->due = reading->due ? MESSAGE_COPY(reading->due) : NULL;
         SET(result, needs_confirmation, needs_confirmation(reading));
-        const char *warnings = reading->fresh->warnings;
-        if (warnings && *warnings)
+        const char *others = reading->fresh->warnings;
+        owned(free) char *missing = missing_policies_text(reading->fresh);
+        owned(free) char *warnings =
+            text_format("%s%s%s", missing ? missing : "", missing ? "\n" : "", others ? others : "");
+        if (*warnings)
             response->warning = utf8_repair(warnings, strlen(warnings));
     } else {
         response->body_case = WAFER__RESPONSE__BODY_ERROR;
@@ -498,6 +508,10 @@ static void apply(struct reading *reading)
     }
     daemon->counters.reload_failed = false;
     daemon->counters.loaded_real_us = daemon_real_us();
+    if (running->missing_policies & ~fresh->missing_policies) {
+        buffer_append_text(&report.applied, "a missing policy file is back\n");
+        report.applied_count++;
+    }
     settings_apply(running, fresh, &report);
     daemon_set_policies(daemon);
     if (report.applied_count > 0)
@@ -530,6 +544,8 @@ static void finish(struct task *task)
 {
     struct reading *reading = of_task(task);
 
+    if (reading->fresh && !reading->daemon->stopping)
+        missing_policies_restore(reading->fresh, reading->daemon->core);
     if (reading->daemon->stopping)
         drop(task);
     else

@@ -31,7 +31,7 @@ struct self_check {
     struct vault *vault; /* during a run */
     bool has_failed[STANDBY_CHECKS_MAX];
     struct standby_checks results; /* of the last run; under results_mutex */
-    char *settings;                /* likewise; or NULL */
+    char *settings, *missing;      /* likewise; or NULL */
 };
 
 static struct self_check *running;
@@ -165,6 +165,9 @@ static Wafer__Doctor *run_tests(struct self_check *check, bool is_asked)
         add_finding(doctor, "objects", -ENOENT, &diag, "see checkpoint_store in waferd.yaml(5)");
     check->vault = vault_close(check->vault);
     pthread_mutex_lock(&results_mutex);
+    if (check->missing)
+        add_finding(doctor, "policies", diag_fail(&diag, -ENOENT, "%s", check->missing), &diag,
+                    "restore the file, and run 'wafer policy reload'");
     if (check->settings) {
         add_finding(doctor, SELF_CHECK_SETTINGS, 0, &(struct diag){ "" }, NULL);
         free(doctor->items[doctor->n_items - 1]->text);
@@ -183,12 +186,14 @@ void self_check_results(struct standby_checks *ret)
     pthread_mutex_unlock(&results_mutex);
 }
 
-void self_check_set_settings(const char *text)
+void self_check_set_settings(const char *text, const char *missing)
 {
     pthread_mutex_lock(&results_mutex);
     if (running) {
         free(running->settings);
+        free(running->missing);
         running->settings = text_copy(text);
+        running->missing = text_copy(missing);
     }
     pthread_mutex_unlock(&results_mutex);
 }
@@ -219,6 +224,7 @@ static void self_check_free(struct self_check *check)
     free(check->vault_dir);
     free(check->key_path);
     free(check->settings);
+    free(check->missing);
     fd_closep(&check->listener);
     fd_closep(&check->stop);
     free(check);

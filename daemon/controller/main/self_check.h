@@ -21,8 +21,9 @@ void self_check_results(struct standby_checks *ret);
 /* Ask the controller that uses `state_dir`. -ETIMEDOUT; any other error: none is listening */
 int self_check_ask(const char *state_dir, int timeout_ms, Wafer__Doctor **ret);
 
-/* The last finding has this name, and the text that was set here: what settings_text() says. */
+/* The last finding has this name, and the text that was set here: what settings_text() says.
+ * `missing` is missing_policies_text(). */
 #define SELF_CHECK_SETTINGS "settings"
-void self_check_set_settings(const char *text);
+void self_check_set_settings(const char *text, const char *missing);
 
 #endif

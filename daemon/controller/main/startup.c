@@ -15,6 +15,7 @@
 #include "io/system.h"
 #include "log/log.h"
 #include "main/dev.h"
+#include "main/missing_policies.h"
 #include "main/reload.h"
 #include "main/restore.h"
 #include "main/self_check.h"
@@ -315,8 +316,11 @@ int startup(struct daemon *daemon, struct diag *diag)
         r = load(&loading, diag);
     if (r >= 0)
         r = read_floor(daemon, diag);
-    if (r >= 0)
+    if (r >= 0) {
+        missing_policies_restore(daemon->settings, daemon->core);
+        daemon->settings->lost_policies = daemon->settings->missing_policies;
         daemon_set_policies(daemon);
+    }
     if (r >= 0)
         confidential_begin(daemon);
     if (r >= 0)

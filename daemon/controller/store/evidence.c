@@ -142,6 +142,15 @@ int store_exports(struct store *store, uint64_t job, store_user_fn describe, con
     return r;
 }
 
+bool store_has_overdue_pin(struct store *store, uint64_t job)
+{
+    owned(sqlite3_finalize) sqlite3_stmt *statement = NULL;
+
+    return query(store, "SELECT 1 FROM event WHERE job = ?1 AND kind = 'PIN_OVERDUE'", job,
+                 &statement, NULL) >= 0 &&
+           database_next(store->reader, statement, NULL) > 0;
+}
+
 int store_deletion(struct store *store, uint64_t job, unsigned *ret_started, unsigned *ret_finished,
                    struct diag *diag)
 {

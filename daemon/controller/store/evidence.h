@@ -19,6 +19,9 @@ typedef char *(*store_user_fn)(const void *context, uint32_t id);
 int store_exports(struct store *store, uint64_t job, store_user_fn describe, const void *context,
                   store_copy_fn each, void *userdata, struct diag *diag);
 
+/* Whether the job has the event PIN_OVERDUE. */
+bool store_has_overdue_pin(struct store *store, uint64_t job);
+
 /* The sum of the job's Deletion messages. */
 int store_deletion(struct store *store, uint64_t job, unsigned *ret_started, unsigned *ret_finished,
                    struct diag *diag);

@@ -6,10 +6,10 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "api/disposal/copies.h"
 #include "api/disposal/history_walk.h"
 #include "api/disposal/sweeper.h"
 #include "api/facts.h"
-#include "api/owners.h"
 #include "api/session.h"
 #include "async/workers.h"
 #include "base/duration.h"
@@ -128,17 +128,6 @@ static void survey_free(struct survey *survey)
     free(survey);
 }
 
-static void add_output_dir(Wafer__Erasure *result, const Wafer__Job *job)
-{
-    owned(free) char *text = job->output_dir
-                                 ? text_format("unencrypted output directory of job %llu: %s",
-                                               (unsigned long long)job->id, job->output_dir)
-                                 : NULL;
-
-    if (text)
-        add_copy(result, text);
-}
-
 /* Takes `text`. */
 static void add_once(struct survey *survey, char *text)
 {
@@ -202,27 +191,22 @@ static void ignore_hold(void *userdata, int64_t time_us, bool held)
 {
 }
 
-/* The places outside the vault where a program may have left files. */
-static int add_program(struct daemon *daemon, struct survey *survey, const struct facts *facts,
-                       struct diag *diag)
+static void add_job_copy(void *survey, const char *text)
+{
+    add_once(survey, text_copy(text));
+}
+
+/* The places outside the vault where the job may have left files. */
+static int add_places(struct daemon *daemon, struct survey *survey, const struct facts *facts,
+                      struct diag *diag)
 {
     static const struct store_past_ops ops = { add_hosts, ignore_hold };
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
-    const Wafer__JobState *job = facts->state;
-    owned(free) char *who = owners_describe(daemon->core, job->uid);
-    int r = 0;
+    int r = copies_each(daemon, facts, DATA_ALL, add_job_copy, survey, diag);
 
-    if (spec && spec->program) {
-        if (job->epoch > (job->used ? job->used->confined_epochs : 0))
-            add_once(survey, text_format("whatever unconfined jobs of %s wrote, as in %s", who,
-                                         spec->program->workdir ? spec->program->workdir : "~"));
-        if (job->used && job->used->confined_epochs > job->used->private_epochs)
-            add_once(survey, text_format("whatever %s copied from confined jobs, whose hosts "
-                                         "did not keep that user's other processes out",
-                                         who));
-        r = store_history_past(daemon->store, job->id, &ops, &(struct visit){ daemon, survey },
-                               diag);
-    }
+    if (r >= 0 && spec && spec->program)
+        r = store_history_past(daemon->store, facts->state->id, &ops,
+                               &(struct visit){ daemon, survey }, diag);
     wafer__job_spec__free_unpacked(spec, NULL);
     return r;
 }
@@ -241,11 +225,7 @@ static int visit_next(struct daemon *daemon, struct survey *survey, struct diag 
         add_job(daemon, survey, job, held.facts.removed != DATA_ALL);
         if (held.facts.deleted != DATA_ALL && core_is_held(daemon->core, &held.facts))
             add_id(&result->held, &result->n_held, job);
-        add_output_dir(result, held.job.view);
-        r = store_exports(daemon->store, job, owners_describe, daemon->core, add_copy, result,
-                          diag);
-        if (r >= 0)
-            r = add_program(daemon, survey, &held.facts, diag);
+        r = add_places(daemon, survey, &held.facts, diag);
     }
     facts_done(&held);
     return r < 0 ? r : 1;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "api/disposal/copies.h"
 #include "api/disposal/erasures.h"
 #include "api/disposal/reclaimer.h"
 #include "api/disposal/trimmer.h"
@@ -79,6 +80,7 @@ struct deletion {
     uint64_t job;
     uint32_t attempts;
     unsigned parts;
+    struct buffer copies; /* for the audit entry */
     int error;
     struct diag diag;
 };
@@ -87,7 +89,7 @@ static void run(struct task *task)
 {
     struct deletion *work = (struct deletion *)task;
 
-    if (work->parts & DATA_CHECKPOINTS)
+    if (work->parts & DATA_CHECKPOINTS && !work->error)
         work->error = vault_purge_checkpoints(work->vault, work->job, &work->diag);
     if (work->parts & DATA_LOGS && !work->error)
         work->error = vault_purge_logs(work->vault, work->job, work->attempts, &work->diag);
@@ -100,14 +102,17 @@ static void run(struct task *task)
 
 static void drop(struct task *task)
 {
+    buffer_done(&((struct deletion *)task)->copies);
     free(task);
 }
 
 static void finish(struct task *task)
 {
     owned(free) struct deletion *work = (struct deletion *)task;
+    owned(free) char *copies = buffer_text(&work->copies);
     struct input input = { .type = INPUT_DISPOSAL,
-                           .disposal = { .job = work->job, .deleted = work->parts } };
+                           .disposal = {
+                               .job = work->job, .deleted = work->parts, .text = copies } };
 
     map_remove(&work->sweeper->deletions, work->job);
     if (work->error)
@@ -117,8 +122,21 @@ static void finish(struct task *task)
     wake(work->sweeper, 0);
 }
 
-static void remove_files(struct sweeper *sweeper, const Wafer__JobState *job, unsigned parts)
+static void add_copy(void *userdata, const char *text)
 {
+    enum { COPIES_BYTES = 16384 };
+    struct buffer *copies = userdata;
+
+    if (copies->length > COPIES_BYTES)
+        return;
+    buffer_format(copies, "; %s%s", copies->length ? "" : "not deleted: ", text);
+    if (copies->length > COPIES_BYTES)
+        buffer_append_text(copies, "; see the job's events for further exports");
+}
+
+static void remove_files(struct sweeper *sweeper, const struct facts *facts, unsigned parts)
+{
+    const Wafer__JobState *job = facts->state;
     struct deletion *work = NEW(struct deletion);
 
     *work = (struct deletion){
@@ -130,11 +148,22 @@ static void remove_files(struct sweeper *sweeper, const Wafer__JobState *job, un
         .attempts = job->attempt,
         .parts = parts
     };
+    work->error = copies_each(sweeper->daemon, facts, parts, add_copy, &work->copies, &work->diag);
     map_put(&sweeper->deletions, job->id, work);
     workers_add(sweeper->daemon->workers, &work->task);
 }
 
 /* ---- finding what is due ---- */
+
+static void report_overdue_pin(struct daemon *daemon, const struct facts *facts)
+{
+    owned(free) char *text = core_overdue_pin(daemon->core, facts, daemon_time_us(daemon));
+    uint64_t job = facts->state->id;
+
+    if (text && !store_has_overdue_pin(daemon->store, job))
+        daemon_step(daemon, &(struct input){ .type = INPUT_DISPOSAL,
+                                             .disposal = { .job = job, .text = text } });
+}
 
 /* Each record of a deletion brings the job back here, for the next step. */
 static void examine(struct sweeper *sweeper, uint64_t job)
@@ -159,10 +188,12 @@ static void examine(struct sweeper *sweeper, uint64_t job)
     }
     const struct facts *facts = &held.facts;
     if (facts->deleted != facts->removed)
-        remove_files(sweeper, facts->state, facts->deleted & ~facts->removed);
+        remove_files(sweeper, facts, facts->deleted & ~facts->removed);
     else if (facts->state &&
              core_deletion_due(daemon->core, facts, daemon_time_us(daemon), &next_us))
         daemon_step(daemon, &(struct input){ .type = INPUT_DISPOSAL, .disposal.due = facts });
+    else if (facts->state)
+        report_overdue_pin(daemon, facts);
     remind(sweeper, job, next_us, 0);
     facts_done(&held);
 }

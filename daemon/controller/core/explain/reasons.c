@@ -6,6 +6,7 @@
 #include "base/timestamp.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
+#include "core/governance/stored_policy.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
@@ -326,6 +327,11 @@ static bool is_class_denied(const struct pending *pending)
 
 static char *class_detail(const struct pending *pending, uint64_t *ret_blocker)
 {
+    const char *file = job_lost_policy(pending->core, pending->job);
+
+    if (file)
+        return text_format(
+            "%s covers this job's data and is missing; an administrator must restore it", file);
     return job_placement_refusal(pending->core, pending->job, pending->pool);
 }
 

@@ -12,7 +12,9 @@
 
 struct job_owner {
     struct gids groups;
-    struct gids doubted; /* missing groups that it may still be a member of */
+    struct gids doubted;   /* missing groups that it may still be a member of */
+    struct gids of_logins; /* of all its submissions since start-up */
+    struct gids listed;    /* all that the user database has named since start-up */
     bool had_account, is_deleted;
 };
 
@@ -84,6 +86,77 @@ bool clearance_is_lost(const struct core *core, const struct job *job)
                                   rights_permit(&rights, WAFER__ROLE__ACTION__resume, &object));
 }
 
+static bool may_submit(const struct core *core, uid_t uid, const struct gids *groups,
+                       const char *project)
+{
+    const struct subject subject = { .uid = uid,
+                                     .unix_uid = core_user_uid(core, uid),
+                                     .gid = (gid_t)-1,
+                                     .groups = groups->items,
+                                     .group_count = groups->count };
+    struct rights rights;
+
+    access_rights(core->access, &subject, core->now_us, &rights);
+    if (project)
+        return rights_submit_level(&rights, project) >= 0;
+    /* The job may be older than require_project. */
+    return rights_unbound_role(&rights, WAFER__LABEL__LEVEL__public) ||
+           rights_project(&rights, NULL);
+}
+
+bool membership_is_listed(const struct core *core, uid_t uid, const char *project)
+{
+    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+
+    return core->governance.has_roles && owner && may_submit(core, uid, &owner->listed, project);
+}
+
+static bool membership_applies(const struct core *core, const struct job *job)
+{
+    return core->governance.has_roles && job->spec->message &&
+           !job_state_is_terminal(job->state.state);
+}
+
+/* The groups that the user database has not ruled out. */
+static void add_possible_groups(const struct core *core, const struct job_owner *owner,
+                                struct gids *groups)
+{
+    const struct gids *unknown = &core->governance.unknown_gids;
+
+    add_groups(groups, owner->groups.items, owner->groups.count);
+    add_groups(groups, owner->doubted.items, owner->doubted.count);
+    for (size_t i = 0; i < owner->of_logins.count; i++)
+        if (!has_group(&owner->listed, owner->of_logins.items[i]))
+            add_groups(groups, &owner->of_logins.items[i], 1);
+    for (size_t i = 0; i < unknown->count; i++)
+        if (has_group(&owner->listed, unknown->items[i]))
+            add_groups(groups, &unknown->items[i], 1);
+}
+
+bool membership_is_lost(const struct core *core, struct job *job)
+{
+    const struct job_owner *owner = map_get(&core->governance.owners, job->state.uid);
+    const struct gids *unknown = &core->governance.unknown_gids;
+    owned(gids_done) struct gids groups = { 0 };
+
+    if (!membership_applies(core, job) || !owner || !owner->groups.count)
+        return false;
+    const char *project = job->spec->message->project;
+    add_possible_groups(core, owner, &groups);
+    if (may_submit(core, job->state.uid, &groups, project)) {
+        job->was_member = true;
+        return false;
+    }
+    if (job->state.state != WAFER__JOB__STATE__PENDING)
+        return false;
+    if (job->was_member)
+        return true;
+    /* The right ended before start-up, or the controller has started during an outage. */
+    add_groups(&groups, unknown->items, unknown->count);
+    return job_used(&job->state)->owner_is_listed && owner->had_account &&
+           !may_submit(core, job->state.uid, &groups, project);
+}
+
 bool clearance_update_groups(const struct core *core, struct subject *subject)
 {
     const struct job_owner *owner = map_get(&core->governance.owners, subject->uid);
@@ -103,6 +176,8 @@ void clearance_note_caller(struct core *core, const struct subject *caller)
 
     add_groups(&owner->groups, &caller->gid, 1);
     add_groups(&owner->groups, caller->groups, caller->group_count);
+    add_groups(&owner->of_logins, &caller->gid, 1);
+    add_groups(&owner->of_logins, caller->groups, caller->group_count);
 }
 
 uid_t *core_cleared_owners(const struct core *core, size_t *ret_count)
@@ -113,7 +188,8 @@ uid_t *core_cleared_owners(const struct core *core, size_t *ret_count)
 
     *ret_count = 0;
     for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
-        if (map_get(&seen, job->state.uid) || !clearance_applies(core, job))
+        if (map_get(&seen, job->state.uid) ||
+            !(membership_applies(core, job) || clearance_applies(core, job)))
             continue;
         map_put(&seen, job->state.uid, &seen);
         ARRAY_RESERVE(uids, *ret_count, capacity);
@@ -137,6 +213,30 @@ void core_set_missing_groups(struct core *core, const gid_t *groups, size_t coun
     add_groups(&core->governance.missing_groups, groups, count);
 }
 
+static bool are_equal(const struct gids *known, const gid_t *groups, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!has_group(known, groups[i]))
+            return false;
+    return known->count == count;
+}
+
+void core_set_unknown_gids(struct core *core, const gid_t *groups, size_t count)
+{
+    core->governance.review_members |= !are_equal(&core->governance.unknown_gids, groups, count);
+    core->governance.unknown_gids.count = 0;
+    add_groups(&core->governance.unknown_gids, groups, count);
+}
+
+void core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count)
+{
+    struct job_owner *owner = owner_of(core, core_user_id(core, uid));
+
+    add_groups(&owner->listed, groups, count);
+    if (owner->groups.count) /* an empty list means that the groups are unknown */
+        add_groups(&owner->groups, groups, count);
+}
+
 void core_set_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count)
 {
     struct job_owner *owner = owner_of(core, core_user_id(core, uid));
@@ -152,6 +252,9 @@ void core_set_groups(struct core *core, uid_t uid, const gid_t *groups, size_t c
     owner->doubted = doubted;
     /* An account that vanishes together with its groups points to an outage. */
     owner->is_deleted = owner->had_account && !count && !doubted.count;
+    if (count && !(owner->had_account && are_equal(&owner->groups, groups, count)))
+        core->governance.review_members = true;
+    add_groups(&owner->listed, groups, count);
     owner->had_account |= count > 0;
     if (count)
         owner->groups.count = 0;
@@ -166,8 +269,11 @@ void clearance_free(struct core *core)
     for (struct job_owner *owner; (owner = map_next(&core->governance.owners, &cursor));) {
         free(owner->groups.items);
         free(owner->doubted.items);
+        free(owner->of_logins.items);
+        free(owner->listed.items);
         free(owner);
     }
     map_done(&core->governance.owners);
     free(core->governance.missing_groups.items);
+    free(core->governance.unknown_gids.items);
 }

@@ -1,4 +1,4 @@
-/* clearance — whether the owner of a job with classified or registered data may still run it.
+/* clearance — whether the owner of a job may still run it.
  *
  * Roles depend on groups, which the core cannot look up. It learns them from each submission, and
  * from the user database through core_set_groups(). */
@@ -10,6 +10,12 @@
 bool clearance_applies(const struct core *core, const struct job *job);
 /* False while the owner's groups are unknown. True for any job of an account that was replaced. */
 bool clearance_is_lost(const struct core *core, const struct job *job);
+/* Whether the job is pending, and its owner has lost the right to submit it. A login can have
+ * groups that the user database lacks, so only a right that the core has once seen can be lost. */
+bool membership_is_lost(const struct core *core, struct job *job);
+/* Whether that right follows from the user database alone, and so can be checked after a restart.
+ */
+bool membership_is_listed(const struct core *core, uid_t uid, const char *project);
 void clearance_note_caller(struct core *core, const struct subject *caller);
 /* Replace its groups with the current ones, if known. False: the account was deleted. */
 bool clearance_update_groups(const struct core *core, struct subject *subject);

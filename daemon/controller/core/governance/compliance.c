@@ -12,6 +12,7 @@
 #include "core/governance/clearance.h"
 #include "core/governance/datasets.h"
 #include "core/governance/lineage.h"
+#include "core/governance/stored_policy.h"
 #include "core/governance/users.h"
 #include "core/job/attempts.h"
 #include "core/placement/schedule.h"
@@ -105,7 +106,7 @@ bool pool_accepts_job(const struct pool *pool, const struct job *job)
     Wafer__Label__Level level = job_data_label(pool->core, job).level;
     owned(free) char *refusal = data_refusal(pool->core, job, pool, level);
 
-    return pool_takes(pool, level) && !refusal;
+    return pool_takes(pool, level) && !refusal && !job_lost_policy(pool->core, job);
 }
 
 /* ---- noting changes ---- */
@@ -127,10 +128,10 @@ static void note(struct core *core, const struct job *job, bool requeue)
     core->pass_wanted |= requeue;
 }
 
-void compliance_note_job(struct core *core, const struct job *job)
+void compliance_note_job(struct core *core, struct job *job)
 {
     if (core->records && job->state.state == WAFER__JOB__STATE__PENDING &&
-        clearance_is_lost(core, job))
+        (clearance_is_lost(core, job) || membership_is_lost(core, job)))
         note(core, job, false);
     if (!uses_approvals(core))
         return;
@@ -318,6 +319,15 @@ static void review_job(struct core *core, struct job *job, bool requeue)
              user_is_replaced(core, job->state.uid)
                  ? (char *)"its owner's uid now belongs to another account"
                  : (char *)"its owner is no longer cleared for its data");
+    } else if (membership_is_lost(core, job)) {
+        const char *project = job->spec->message->project;
+        owned(free) char *why =
+            project
+                ? text_format("its owner may no longer submit to project %s; change that with "
+                              "'wafer update %" PRIu64 " --set project=NAME', and release the job",
+                              project, job->state.id)
+                : text_copy("its owner may no longer submit jobs");
+        hold(core, job, why);
     } else if (job_has_systems(job)) {
         owned(free) char *why = stop_reason(core, job);
         if (why)
@@ -406,11 +416,13 @@ void compliance_settle(struct core *core)
     for (const struct job *job; governance->review_all && (job = ids_next(&core->jobs, &cursor));)
         note(core, job, true);
     cursor = 0;
-    for (const struct job *job;
-         governance->review_owners && (job = ids_next(&core->jobs, &cursor));)
-        if (job->state.state != WAFER__JOB__STATE__HELD && clearance_is_lost(core, job))
+    for (struct job *job; governance->review_owners && (job = ids_next(&core->jobs, &cursor));) {
+        bool has_left = governance->review_members && membership_is_lost(core, job);
+        if (has_left ||
+            (job->state.state != WAFER__JOB__STATE__HELD && clearance_is_lost(core, job)))
             note(core, job, false);
-    governance->review_all = governance->review_owners = false;
+    }
+    governance->review_all = governance->review_owners = governance->review_members = false;
     if (governance->noted_count > 1) /* records must not depend on the order of a hash table */
         qsort(governance->noted, governance->noted_count, sizeof(*governance->noted), by_number);
     for (size_t i = 0; i < governance->noted_count; i++) { /* the list may grow */

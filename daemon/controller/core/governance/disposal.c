@@ -67,6 +67,21 @@ static int64_t shorter(int64_t us, const Wafer__Duration *period)
     return period && period->us < us ? period->us : us;
 }
 
+static bool rule_covers(const Wafer__RetentionRule *rule, struct data_label label)
+{
+    unsigned categories = category_bits(rule->categories, rule->n_categories);
+
+    return label.level >= rule->class_ && (!categories || categories & label.categories);
+}
+
+bool retention_has_rule(const struct core *core, struct data_label label)
+{
+    for (size_t i = 0; i < core->governance.retention->n_rules; i++)
+        if (rule_covers(core->governance.retention->rules[i], label))
+            return true;
+    return false;
+}
+
 int64_t retention_period_us(const struct core *core, struct lineage lineage, enum data_part part)
 {
     const Wafer__Retention *file = core->governance.retention;
@@ -79,8 +94,7 @@ int64_t retention_period_us(const struct core *core, struct lineage lineage, enu
     const struct data_label label = lineage_label(core, lineage);
     for (size_t i = 0; i < file->n_rules; i++) {
         const Wafer__RetentionRule *rule = file->rules[i];
-        unsigned categories = category_bits(rule->categories, rule->n_categories);
-        if (label.level >= rule->class_ && (!categories || categories & label.categories))
+        if (rule_covers(rule, label))
             us = shorter(us, part == DATA_LOGS ? rule->logs : rule->checkpoints);
     }
     return us;
@@ -125,6 +139,33 @@ const struct job *deletion_snapshot_user(const struct core *core, const struct f
     return NULL;
 }
 
+static int64_t period_end_us(const struct core *core, const struct facts *facts,
+                             const Wafer__JobSpec *spec, enum data_part part)
+{
+    const struct lineage lineage = { facts->state->data, spec };
+    int64_t ended_us = facts->state->ended_us;
+
+    return cluster_time_due_us(core, ended_us,
+                               later_us(ended_us, retention_period_us(core, lineage, part)));
+}
+
+char *core_overdue_pin(const struct core *core, const struct facts *facts, int64_t now_us)
+{
+    const Wafer__CheckpointState *pin = NULL;
+
+    for (size_t i = 0; i < facts->checkpoint_count; i++)
+        if (facts->checkpoints[i]->pinned)
+            pin = facts->checkpoints[i];
+    if (!pin || facts->deleted & DATA_CHECKPOINTS)
+        return NULL;
+    owned(stored_spec_free) Wafer__JobSpec *spec = stored_spec(facts);
+    if (period_end_us(core, facts, spec, DATA_CHECKPOINTS) > now_us)
+        return NULL;
+    return text_format("the checkpoints of job %" PRIu64 " are overdue for deletion, but %" PRIu64
+                       "@%" PRIu64 " is pinned",
+                       pin->job, pin->job, pin->step);
+}
+
 unsigned core_deletion_due(const struct core *core, const struct facts *facts, int64_t now_us,
                            int64_t *ret_next_us)
 {
@@ -140,12 +181,11 @@ unsigned core_deletion_due(const struct core *core, const struct facts *facts, i
     if (cluster_time_is_doubted(core)) /* the sweeper starts again when that changes */
         return 0;
     for (unsigned part = DATA_CHECKPOINTS; part <= DATA_LOGS; part <<= 1) {
-        int64_t ended_us = facts->state->ended_us;
-        int64_t due_us = cluster_time_due_us(
-            core, ended_us, later_us(ended_us, retention_period_us(core, lineage, part)));
+        int64_t due_us = period_end_us(core, facts, spec, part);
         const Wafer__CheckpointState *obstacle =
             part == DATA_CHECKPOINTS ? deletion_obstacle(core, facts) : NULL;
-        if (facts->deleted & part || (obstacle && obstacle->pinned))
+        bool waits_for_unpin = obstacle && obstacle->pinned && due_us <= now_us;
+        if (facts->deleted & part || waits_for_unpin)
             continue;
         if (due_us <= now_us && !obstacle &&
             (part == DATA_LOGS || !deletion_snapshot_user(core, facts)))
@@ -156,12 +196,13 @@ unsigned core_deletion_due(const struct core *core, const struct facts *facts, i
     return due;
 }
 
+/* A deletion starts with `why`, and finishes with the `copies` that remain. */
 static void record_deletion(struct core *core, uint64_t job, unsigned parts, const char *why,
-                            const uid_t *uid)
+                            const char *copies, const uid_t *uid)
 {
     static const char *const names[] = { "", "checkpoints", "logs", "checkpoints and logs" };
-    owned(free) char *text =
-        why ? text_format("%s: %s", names[parts], why) : text_copy(names[parts]);
+    owned(free) char *text = why ? text_format("%s: %s", names[parts], why)
+                                 : text_format("%s%s", names[parts], copies ? copies : "");
     Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__Deletion deletion = WAFER__DELETION__INIT;
 
@@ -179,7 +220,7 @@ static void record_deletion(struct core *core, uint64_t job, unsigned parts, con
 void deletion_start(struct core *core, const struct facts *facts, unsigned parts, const char *why,
                     const uid_t *uid)
 {
-    record_deletion(core, facts->state->id, parts, why, uid);
+    record_deletion(core, facts->state->id, parts, why, NULL, uid);
     for (size_t i = 0; parts & DATA_CHECKPOINTS && i < facts->checkpoint_count; i++) {
         const struct checkpoint *loaded = core_checkpoint(core, facts->checkpoints[i]->number);
         const Wafer__CheckpointState *state = loaded ? &loaded->state : facts->checkpoints[i];
@@ -269,6 +310,16 @@ void erasure_record(struct core *core, const Wafer__Erasure *erasure)
     core_record(core, &record);
 }
 
+static void record_overdue_pin(struct core *core, const struct input *input)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+
+    record.kind = WAFER__RECORD_KIND__PIN_OVERDUE;
+    SET(&record, job, input->disposal.job);
+    record.text = (char *)input->disposal.text;
+    core_record(core, &record);
+}
+
 void disposal_input(struct core *core, const struct input *input)
 {
     if (input->disposal.certificate)
@@ -281,6 +332,9 @@ void disposal_input(struct core *core, const struct input *input)
         trimming_record(core, input->disposal.trim);
     else if (input->disposal.due)
         delete_due(core, input->disposal.due);
+    else if (input->disposal.deleted)
+        record_deletion(core, input->disposal.job, input->disposal.deleted, NULL,
+                        input->disposal.text, NULL);
     else
-        record_deletion(core, input->disposal.job, input->disposal.deleted, NULL, NULL);
+        record_overdue_pin(core, input);
 }

@@ -24,5 +24,7 @@ void deletion_start(struct core *core, const struct facts *facts, unsigned parts
 
 void erasure_record(struct core *core, const Wafer__Erasure *erasure);
 void disposal_input(struct core *core, const struct input *input);
+/* Whether a rule of retention.yaml, which must exist, covers the label. */
+bool retention_has_rule(const struct core *core, struct data_label label);
 
 #endif

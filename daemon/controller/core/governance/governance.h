@@ -35,6 +35,8 @@ struct governance {
     Wafer__Labels *labels;
     Wafer__Approvals *approval_rules;
     Wafer__Retention *retention;
+    unsigned lost_policies; /* core_set_lost_policies() */
+    bool has_roles;         /* the site has a roles.yaml */
 
     /* Durable. */
     struct map datasets;      /* by the hash of the name */
@@ -53,10 +55,10 @@ struct governance {
     /* For the next compliance_settle(). */
     struct noted_job *noted;
     size_t noted_count, noted_capacity;
-    bool review_all, review_owners;
+    bool review_all, review_owners, review_members;
 
     struct map owners; /* live, by id: clearance.h */
-    struct gids missing_groups;
+    struct gids missing_groups, unknown_gids;
 };
 
 #endif

@@ -296,6 +296,9 @@ static void verify_again(struct core *core, struct checkpoint *checkpoint)
         effect_checkpoint(core, EFFECT_VERIFY, checkpoint);
 }
 
+/* Both records of a deletion name the user's own files, which Waferd never deletes. */
+#define ORIGINALS_STAY "the files in"
+
 static void delete_backup(struct core *core, State next, const char *why, const uid_t *uid)
 {
     record_state(core, next, WAFER__CHECKPOINT__STATE__DELETING, why, uid);
@@ -306,10 +309,14 @@ void checkpoint_delete_unheld(struct core *core, const State *state, const char 
                               const uid_t *uid)
 {
     State next = *state;
+    owned(free) char *text = next.originals
+                                 ? text_format("%s; " ORIGINALS_STAY " %s on %s stay", why,
+                                               next.originals->directory, next.originals->host)
+                                 : text_copy(why);
 
     UNSET(&next, in_place);
     next.originals = NULL;
-    delete_backup(core, next, why, uid);
+    delete_backup(core, next, text, uid);
 }
 
 void checkpoint_delete(struct core *core, struct checkpoint *checkpoint, const char *why,
@@ -946,7 +953,8 @@ void checkpoint_verdict(struct core *core, const struct input *input)
         if (input->verdict.error) /* until then it stays listed */
             try_later(core, checkpoint);
         else
-            change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__DELETED, NULL, NULL);
+            change_state(core, checkpoint, WAFER__CHECKPOINT__STATE__DELETED,
+                         checkpoint->state.detail ? strstr(checkpoint->state.detail, ORIGINALS_STAY) : NULL, NULL);
         break;
     default: assert(false);
     }

@@ -41,6 +41,7 @@ enum {
     USES_RESERVATION = 1 << 6,
     USES_SPEC = 1 << 7,  /* the job file as a whole */
     USES_START = 1 << 8, /* the request starts the job, or starts it again */
+    USES_PROJECT = 1 << 9,
 };
 
 /* An admission with its names and defaults resolved. */
@@ -627,22 +628,22 @@ static const struct {
     { check_output_dir, USES_FIXED },
     { check_framework, USES_FIXED },
     { check_zone, USES_POOL | USES_START },
-    { check_reservation, USES_POOL | USES_RESERVATION },
+    { check_reservation, USES_PROJECT | USES_POOL | USES_RESERVATION },
     { check_currency, USES_POOL },
     { check_fallback_pool, USES_FIXED },
     { check_fallback_zone, USES_FIXED },
     { check_approval, USES_SPEC },
     { check_fallback_size, USES_SYSTEMS_MIN },
     { check_fallback_quota, USES_SYSTEMS | USES_LIMIT },
-    { check_webhooks, USES_FIXED },
-    { check_quota, USES_POOL | USES_SYSTEMS | USES_LIMIT },
+    { check_webhooks, USES_PROJECT },
+    { check_quota, USES_PROJECT | USES_POOL | USES_SYSTEMS | USES_LIMIT },
     { check_snapshot_size, USES_FIXED },
     { check_spec_size, USES_SPEC },
     { check_deadline, USES_TIMES | USES_LIMIT },
     { check_extension, USES_TIMES | USES_LIMIT },
     { check_capacity, USES_POOL | USES_SYSTEMS },
-    { check_budget, USES_FIXED },
-    { check_project, USES_FIXED },
+    { check_budget, USES_PROJECT },
+    { check_project, USES_PROJECT },
     { check_fit_cached, USES_POOL | USES_SYSTEMS },
 };
 
@@ -675,6 +676,9 @@ static unsigned changed_inputs(const struct core *core, const struct job *previo
     if (after->reservation &&
         (!before->reservation || strcmp(after->reservation, before->reservation) != 0))
         changed |= USES_RESERVATION;
+    const char *project = previous->spec->message->project;
+    if (strcmp(project ? project : "", job->spec->project ? job->spec->project : "") != 0)
+        changed |= USES_PROJECT;
     if (job->spec != previous->spec->message)
         changed |= USES_SPEC;
     if (job->asked->job_count)

@@ -116,8 +116,12 @@ void answer_approval(struct request *request, uint64_t id)
         return;
     Wafer__Response *response = list_new(request, &approval, 1);
     const Wafer__JobSpec *spec = readable_spec(request, approval);
-    if (spec)
+    if (spec) {
+        const struct job *job = approval_job(request->core, approval, NULL);
+        const struct pool *pool = job_pool(request->core, job);
         response->approvals->items[0]->spec = MESSAGE_COPY(spec);
+        response->approvals->items[0]->plan = pool ? data_plan_new(request->core, job, pool) : NULL;
+    }
     effect_reply(request->core, request->input, response);
 }
 

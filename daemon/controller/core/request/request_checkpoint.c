@@ -85,8 +85,12 @@ void on_checkpoint_list(struct request *request)
 {
     owned(chosen_done) struct chosen chosen = { .job = NULL };
 
-    if (choose_all(request, request->message->checkpoint_list->target, &chosen))
-        effect_reply_checkpoints(request->core, request->input, chosen.states, NULL, chosen.count);
+    if (!choose_all(request, request->message->checkpoint_list->target, &chosen))
+        return;
+    if (!chosen.job)
+        request_warn(request, core_overdue_pin(request->core, request->input->request.facts,
+                                               request->core->now_us));
+    effect_reply_checkpoints(request->core, request->input, chosen.states, NULL, chosen.count);
 }
 
 void on_checkpoint_show(struct request *request)
@@ -117,6 +121,11 @@ void on_checkpoint_pin(struct request *request)
     const Wafer__CheckpointPinRequest *asked = request->message->checkpoint_pin;
     owned(chosen_done) struct chosen chosen = { .job = NULL };
 
+    /* A custodian may delete an ended job's data, and so may remove the pin that prevents it. */
+    const struct facts *facts = request->input->request.facts;
+    bool has_ended = facts && facts->state && facts->view;
+    if (!asked->pinned && has_ended && may_ended(request, WAFER__ROLE__ACTION__erase, facts))
+        request->action = WAFER__ROLE__ACTION__erase;
     if (!choose_one(request, asked->target, &chosen))
         return;
     Wafer__CheckpointState next = *chosen.states[0];

@@ -52,6 +52,12 @@ static void answer_datasets(struct request *request, const Wafer__DatasetState *
     LIST_BEGIN(list, "wafer.dataset.list/v1", request->core->now_us, count, total);
     for (size_t i = 0; i < count; i++)
         list->items[i] = dataset_view(datasets[i], with_history);
+    bool sees_roles = rights_permit(request->rights, WAFER__ROLE__ACTION__audit, NULL) ||
+                      rights_permit(request->rights, WAFER__ROLE__ACTION__classify, NULL);
+    if (with_history && count && sees_roles)
+        list->items[0]->readers =
+            access_class_readers(request->core->access, list->items[0]->class_,
+                                 request->core->now_us, &list->items[0]->n_readers);
     if (with_history && count && request->message->body_case == WAFER__REQUEST__BODY_DATASET_LIST)
         hand_on(request, EFFECT_HISTORY, 0)->response = response; /* which adds its users */
     else

@@ -9,6 +9,7 @@
 #include "core/governance/compliance.h"
 #include "core/governance/datasets.h"
 #include "core/governance/disposal.h"
+#include "core/governance/stored_policy.h"
 #include "core/governance/tracking.h"
 #include "core/placement/capable.h"
 #include "core/request/request_data.h"
@@ -130,12 +131,8 @@ Wafer__DataPlan *data_plan_new(const struct core *core, const struct job *job,
 void on_policy_show(struct request *request)
 {
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_POLICY);
-    Wafer__PolicySet set = WAFER__POLICY_SET__INIT;
+    Wafer__PolicySet set = policies_in_force(request->core);
 
-    set.roles = (Wafer__Roles *)access_file(request->core->access);
-    set.labels = request->core->governance.labels;
-    set.approvals = request->core->governance.approval_rules;
-    set.retention = request->core->governance.retention;
     response->policy = MESSAGE_COPY(&set);
     if (request->message->policy_show->retention)
         hand_on(request, EFFECT_HISTORY, 0)->response = response;

@@ -268,7 +268,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
         if (asked->plan)
             plan_resume_ended(request, ended, &submission, times);
         else
-            submission_make(request, &submission);
+            submission_make(request, &submission, spec->project);
         if (lowered)
             effect_warn(request->core, lowered);
         if (late)

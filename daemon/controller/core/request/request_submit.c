@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "batch/pool_options.h"
 #include "core/cluster/fencing.h"
+#include "core/governance/clearance.h"
 #include "core/job/compatibility.h"
 #include "core/job/dependencies.h"
 #include "core/job/fallback.h"
@@ -127,7 +128,8 @@ static char *submission_warning(struct core *core, const struct job *job)
     return meter_warning(core, &party);
 }
 
-void submission_make(struct request *request, const struct submission *submission)
+void submission_make(struct request *request, const struct submission *submission,
+                     const char *project)
 {
     struct core *core = request->core;
     Wafer__Record record = WAFER__RECORD__INIT;
@@ -141,7 +143,9 @@ void submission_make(struct request *request, const struct submission *submissio
     if (submission->resumes_newest)
         SET(&used, resumes_newest, true);
     used.initial = (Wafer__CheckpointState *)submission->initial;
-    if (submission->snapshot_bytes || submission->resumes_newest || submission->initial)
+    if (membership_is_listed(core, request->uid, project))
+        SET(&used, owner_is_listed, true);
+    if (used.snapshot_bytes || used.resumes_newest || used.initial || used.owner_is_listed)
         state.used = &used;
     state.spec_digest = (ProtobufCBinaryData){ sizeof(digest), digest };
     record.kind = WAFER__RECORD_KIND__JOB_SUBMITTED;
@@ -693,7 +697,7 @@ void submission_handle(struct request *request, const Wafer__SubmitRequest *aske
         return;
     /* A retried submit has returned its job above, even if it would not be admitted now. */
     if (read_submission(request, &completed.spec, &submission)) {
-        submission_make(request, &submission);
+        submission_make(request, &submission, completed.spec.project);
         dependencies_free(submission.after, submission.after_count);
     }
     wafer__job_data__free_unpacked(submission.data, NULL);

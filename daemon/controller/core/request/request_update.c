@@ -24,11 +24,12 @@ static const struct {
     { "limit", true },    { "priority", true }, { "labels", true }, { "title", true },
     { "deadline", true }, { "systems", false }, { "begin", false }, { "reservation", false },
     { "queue", false }, { "array", true }, { "program.env.SLURM_JOB_NAME", true },
+    { "project", false },
 };
 
 #define FIELDS_TEXT                                                                                \
     "you can change limit, priority, labels, title, deadline and the % of array; if pending, also " \
-    "systems, begin, reservation and queue"
+    "systems, begin, project, reservation and queue"
 
 /* NULL: no such field may change. */
 static const bool *find_field(const char *key)
@@ -203,6 +204,22 @@ static bool queue_may_change(struct request *request, const struct job *job, con
     return true;
 }
 
+/* The project pays for the job and can read it, so the owner must be allowed to submit it there. */
+static bool project_may_change(struct request *request, const struct job *job, const char *project)
+{
+    struct object object = job_object(request->core, job);
+
+    if (strcmp(project ? project : "", object.project ? object.project : "") == 0)
+        return true;
+    object.project = project;
+    if (job->state.uid == request->uid &&
+        rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object))
+        return true;
+    refuse(request, job->state.id, "E_DENIED", EXIT_DENIED, "project",
+           text_copy("only the job's owner can change it, to a project in which they may submit the job"));
+    return false;
+}
+
 static void replace_after(Wafer__JobSpec *spec, const Wafer__UpdateRequest__After *after)
 {
     while (spec->n_after > 0)
@@ -258,6 +275,7 @@ static bool change_make(struct request *request, const struct job *job, struct c
     bind_errors_done(&errors);
     if (!good || !array_may_change(request, job, change.spec->array) ||
         !queue_may_change(request, job, change.spec->queue) ||
+        !project_may_change(request, job, change.spec->project) ||
         (asked->after && !read_after(request, job, &change)))
         return false;
     const struct quota_party party = job_party(request->core, job);

@@ -84,7 +84,8 @@ Wafer__JobData *submission_data(const struct request *request, const Wafer__JobS
 Wafer__JobState submission_state(const struct request *request,
                                  const struct submission *submission);
 /* Makes the job, or the elements of its array, and answers. */
-void submission_make(struct request *request, const struct submission *submission);
+void submission_make(struct request *request, const struct submission *submission,
+                     const char *project);
 /* Check and make the job as `wafer submit` does, and answer. */
 void submission_handle(struct request *request, const Wafer__SubmitRequest *asked);
 

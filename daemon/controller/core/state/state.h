@@ -239,6 +239,7 @@ struct job {
     bool is_changed : 1;       /* it is among core->changed */
     bool hears : 1;            /* of what it waits for, as soon as all who do are known */
     bool is_choosy : 1;        /* it waits, and not for any systems: named.h */
+    bool was_member : 1; /* live: see membership_is_lost() */
     bool unsure : 1; /* in a replay: a record of it could not be read, and it is not isolated yet */
 };
 /* A hundred thousand of them wait, and allocators have no size between this and 896 bytes. */

@@ -1,0 +1,79 @@
+#include "main/missing_policies.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "model/message.h"
+
+/* Release 0.6.0 stored only the names of the files. Serial 0 then stands for unknown rules. */
+#define UNKNOWN_RULES(type, name)                                                                  \
+    (&(type){ PROTOBUF_C_MESSAGE_INIT(&wafer__##name##__descriptor), .apiversion = (char *)"",     \
+              .kind = (char *)"" })
+
+static bool labels_protect(const Wafer__Labels *file)
+{
+    return file && (!file->serial || file->n_zones || file->n_confine || file->require_datasets ||
+                    file->has_stop_on_lost_contact);
+}
+
+static bool approvals_protect(const Wafer__Approvals *file)
+{
+    return file && (!file->serial || file->n_rules);
+}
+
+static bool retention_protects(const Wafer__Retention *file)
+{
+    return file && (!file->serial || file->n_rules || file->history);
+}
+
+void missing_policies_restore(struct settings *settings, const struct core *core)
+{
+    const Wafer__SettingsState *stored = core_stored_settings(core);
+
+    if (!stored || !settings->site || !settings->site->policies_dir)
+        return;
+    const char *names = stored->text;
+    const Wafer__PolicySet unknown = {
+        .labels = strstr(names, "labels.yaml") ? UNKNOWN_RULES(Wafer__Labels, labels) : NULL,
+        .approvals =
+            strstr(names, "approvals.yaml") ? UNKNOWN_RULES(Wafer__Approvals, approvals) : NULL,
+        .retention =
+            strstr(names, "retention.yaml") ? UNKNOWN_RULES(Wafer__Retention, retention) : NULL,
+    };
+    const Wafer__PolicySet *set = stored->policies ? stored->policies : &unknown;
+    if (!settings->labels && labels_protect(set->labels)) {
+        settings->labels = MESSAGE_COPY(set->labels);
+        settings->missing_policies |= POLICY_LABELS;
+    }
+    if (!settings->approvals && approvals_protect(set->approvals)) {
+        settings->approvals = MESSAGE_COPY(set->approvals);
+        settings->missing_policies |= POLICY_APPROVALS;
+    }
+    if (!settings->retention && retention_protects(set->retention)) {
+        settings->retention = MESSAGE_COPY(set->retention);
+        settings->missing_policies |= POLICY_RETENTION;
+    }
+}
+
+static void add_file(struct buffer *text, const char *name, uint64_t serial)
+{
+    buffer_format(text, "%s (serial %" PRIu64 ") is missing; ", name, serial);
+}
+
+char *missing_policies_text(const struct settings *settings)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    if (!settings->missing_policies)
+        return NULL;
+    if (settings->missing_policies & POLICY_LABELS)
+        add_file(&text, "labels.yaml", settings->labels->serial);
+    if (settings->missing_policies & POLICY_APPROVALS)
+        add_file(&text, "approvals.yaml", settings->approvals->serial);
+    if (settings->missing_policies & POLICY_RETENTION)
+        add_file(&text, "retention.yaml", settings->retention->serial);
+    buffer_append_text(&text, "the rules stay in force until a file with no rules and a higher "
+                              "serial ends them");
+    return buffer_text(&text);
+}
