@@ -90,7 +90,13 @@ static void warn_of_rounds(const struct command *command, const Wafer__ServeBenc
         queued = !queued && bench->rounds[i]->queued ? bench->rounds[i] : queued;
         hidden = !hidden && bench->rounds[i]->has_tokens_hidden ? bench->rounds[i] : hidden;
     }
-    if (hidden)
+    if (hidden && hidden->estimated)
+        message_note(
+            command,
+            "warning: the server billed about %.0f more tokens per answer than its text has, "
+            "probably for reasoning; speeds are estimated from the text that arrived",
+            hidden->tokens_hidden);
+    else if (hidden)
         message_note(command,
                      "warning: the server billed %.0f reasoning tokens per answer that it did not "
                      "send; speeds count only the tokens that arrived",
@@ -277,6 +283,7 @@ static int store_round(const struct command *command, Wafer__PilotBenchRequest b
     if (round.failed == round.requests && !round.rate_limited) /* such as with a wrong key */
         return message_fail(command, EXIT_WOULD_FAIL,
                             "no request succeeded, so the pilot records nothing");
+    UNSET(&round, estimated); /* a controller of 0.6.0 would refuse the field */
     if (is_old_controller) {
         round.n_failures = 0;
         round.has_tokens_hidden = false;

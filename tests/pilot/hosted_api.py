@@ -8,6 +8,7 @@ trial has a rate limit after 3 requests, and spent from the start. busy answers 
 unpaid has no credit after 3 requests. router reports its rate limit in the stream, after status 200.
 GET /count gives the number of requests so far.
 mute sends nothing of an answer. open sends its reasoning, and inline does so in the content.
+parts sends its reasoning as a list, as Mistral does. silent neither sends nor reports its reasoning.
 """
 
 import itertools
@@ -49,6 +50,13 @@ class Handler(BaseHTTPRequestHandler):
             self.wfile.write(f"data: {json.dumps(chunk)}\n\n".encode())
             time.sleep(pause)
 
+    def stream_tokens(self, kind, limit):
+        thought = [{"type": "thinking", "thinking": [{"type": "text", "text": " word"}]}]
+        contents = [thought] * (limit * 9 // 10 if kind == "parts" else 0) + [" word"] * (limit // 10)
+        chunks = [{"choices": [{"delta": {"content": content}}]} for content in contents]
+        chunks.append({"choices": [{"finish_reason": "length"}], "usage": {"completion_tokens": limit}})
+        self.reply(200, "".join(f"data: {json.dumps(chunk)}\n\n" for chunk in chunks))
+
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         kind = self.path.split("/")[1]
@@ -72,6 +80,8 @@ class Handler(BaseHTTPRequestHandler):
             chunk["choices"][0]["text"] = chunk["choices"][0].pop("delta")["content"]
         if kind != "bare":
             chunk["usage"] = {"prompt_tokens": 1000, "completion_tokens": limit if is_full else 6}
+        if kind in ("parts", "silent"):
+            return self.stream_tokens(kind, limit)
         if kind in ("hidden", "apart", "mute", "open", "inline"):
             return self.reason(kind, limit)
         time.sleep(2 if kind == "slow" else 0)

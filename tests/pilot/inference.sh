@@ -89,6 +89,9 @@ once hidden && err_has '180 reasoning tokens' && spread 20 0.3 &&
     once inline && holds '.rounds[0].tokens_hidden == null' &&
     once mute && holds '.rounds[0] | .short_answers and .within_limits == 0' && err_has 'reasoning does not use up'
 ok 'speeds count only the tokens that arrived'
+once parts && holds '.rounds[0] | .tokens_out == 200 and .tokens_hidden == null' &&
+    once silent && err_has 'estimated from the text' && holds '.rounds[0] | .tokens_hidden == 180 and .estimated == 1'
+ok 'reasoning counts if it arrives as a list of parts, and is estimated if the server does not report it'
 
 brief thinks && bench thinks candidate hidden && out_has '20/200' &&
     reports thinks '(.serving.candidate.cost_per_month | round) == 5125 and (.warnings[0] | test("180 were reasoning"))'

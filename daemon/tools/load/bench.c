@@ -45,9 +45,27 @@ struct request {
     double planned_s, first_s, last_s;
     struct traced_request size;
     json_int_t chunks, tokens, prompt_tokens, reasoning_tokens, total_tokens;
+    size_t text_bytes;     /* in all chunks */
     json_int_t error_code; /* from the reply's body; 0: none */
     bool has_finished, has_error, has_reached_limit, has_reasoning_text;
 };
+
+/* `content` is a string or a list of parts. Mistral nests further parts under "thinking". */
+static size_t content_bytes(struct request *request, const json_t *content)
+{
+    size_t bytes = json_string_length(content);
+
+    for (size_t i = 0; i < json_array_size(content); i++) {
+        const json_t *part = json_array_get(content, i),
+                     *thinking = json_object_get(part, "thinking");
+        size_t thought = json_string_length(thinking);
+        for (size_t j = 0; j < json_array_size(thinking); j++)
+            thought += json_string_length(json_object_get(json_array_get(thinking, j), "text"));
+        request->has_reasoning_text |= thought > 0;
+        bytes += thought + json_string_length(json_object_get(part, "text"));
+    }
+    return bytes;
+}
 
 static void read_reply(struct request *request, const char *text, size_t length)
 {
@@ -60,13 +78,14 @@ static void read_reply(struct request *request, const char *text, size_t length)
 
     for (size_t i = 0; i < ELEMENTS(texts); i++) {
         size_t part =
-            json_string_length(json_object_get(json_object_get(choice, "delta"), texts[i]));
+            content_bytes(request, json_object_get(json_object_get(choice, "delta"), texts[i]));
         size_t whole =
-            json_string_length(json_object_get(json_object_get(choice, "message"), texts[i]));
+            content_bytes(request, json_object_get(json_object_get(choice, "message"), texts[i]));
         bytes += part;
         request->has_reasoning_text |= i > 0 && part + whole > 0;
     }
     request->has_reasoning_text |= memmem(text, length, "<think>", 7) != NULL; /* in `content` */
+    request->text_bytes += bytes;
     if (bytes)
         request->last_s = now_s();
     if (bytes && !request->chunks++)
@@ -158,6 +177,18 @@ static double hidden_tokens(const struct request *request, double billed)
     return fmax(0, fmin(reasoning, billed - (double)request->chunks));
 }
 
+/* Some APIs bill reasoning without saying so, or send only its summary. If the text is less than
+ * half as long as `stated` tokens would be, this returns an estimate from the text. */
+static double streamed_tokens(const struct request *request, double stated)
+{
+    enum { TOKEN_BYTES = 4, CHUNKS_LEAST = 3 };
+    double chunks = (double)request->chunks, by_length = (double)request->text_bytes / TOKEN_BYTES;
+
+    if (chunks < CHUNKS_LEAST || 2 * fmax(chunks, by_length) >= stated)
+        return stated;
+    return by_length < 2 * chunks ? chunks : by_length; /* short chunks are single tokens */
+}
+
 /* OpenRouter sends status 200 first, and gives the status of a later error in the body. */
 static long failure_status(const struct request *request)
 {
@@ -208,8 +239,10 @@ static void count(struct bench *bench, struct request *request, Wafer__ServeBenc
         count_failure(bench, request, round);
         return;
     }
-    double billed = billed_tokens(request), hidden = hidden_tokens(request, billed);
-    double tokens = billed - hidden;
+    double billed = billed_tokens(request), stated = billed - hidden_tokens(request, billed);
+    double tokens = streamed_tokens(request, stated), hidden = billed - tokens;
+    if (tokens < stated)
+        SET(round, estimated, round->estimated + 1);
     double ttft_s = request->first_s - request->planned_s;
     double tpot_s = (request->last_s - request->first_s) / fmax(1, tokens - 1);
     round->tokens_in +=
