@@ -564,6 +564,8 @@ static void read_order(struct supervisor *self)
         gang_on_note(self, order->gang);
     if (order->n_gpus && self->stage == STAGE_RUN)
         usage_add_gpus(&self->usage, order->gpus, order->n_gpus, &self->job_log);
+    if (order->has_others_scratch_bytes)
+        usage_set_others(&self->usage, order->others_scratch_bytes);
     if (order->ack)
         backup_on_verdict(self, order->ack);
     wafer__run_order__free_unpacked(order, NULL);

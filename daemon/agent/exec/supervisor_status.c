@@ -116,6 +116,8 @@ void status_send(struct supervisor *self)
     status.has_stalled_us = status.stalled_us > 0;
     status.suspended = self->suspended;
     status.checkpoint = self->backup.report;
+    if (self->attempt->limits.all_scratch_bytes)
+        SET(&status, scratch_bytes, self->usage.disk.used_bytes);
     if (self->result.may_skip)
         SET(&status, unstored_bytes, self->result.unstored_bytes);
     if (in_gang && (self->is_urgent || now_us - self->gang.sent_us >= REPEAT_US)) {

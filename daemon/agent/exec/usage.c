@@ -32,6 +32,7 @@ enum {
     WRITE_BYTES_PER_US = 4000, /* no program is assumed to fill a disk faster */
     IDLE_GPU_MIB = 64,         /* a CUDA context takes more */
     IDLE_SAMPLES = 60,
+    SCRATCH_REPORTS = 32,     /* walks while all jobs fill their scratch space */
     CPU_PERIOD_MS = 3000,     /* a shorter burst, as while modules load, is harmless */
     CPU_EXCESS_PERCENT = 175, /* of the reserved CPUs */
 };
@@ -204,18 +205,38 @@ static uint64_t unlinked_bytes(const char *directory)
     return bytes;
 }
 
+/* The job may use what the other jobs leave, and at least its share. Their last report may include
+ * files that they have since deleted, so it counts only as far as the free space confirms it. */
+static uint64_t scratch_limit_bytes(const struct usage *usage)
+{
+    const struct limits *limits = &usage->attempt->limits;
+    uint64_t whole = limits->all_scratch_bytes + limits->scratch_floor_bytes;
+    uint64_t taken = whole - min_u64(whole, usage->disk.free_bytes + usage->disk.used_bytes);
+    uint64_t others = min_u64(min_u64(usage->disk.others_bytes, taken), limits->all_scratch_bytes);
+
+    return max_u64(limits->scratch_bytes, limits->all_scratch_bytes - others);
+}
+
 /* The cache is Waferd's, so it does not count. Checkpoints count towards a quota once stored. */
 static void measure_scratch(struct usage *usage)
 {
     const struct attempt *attempt = usage->attempt;
     const Wafer__StartJob *start = attempt->launch->start;
     owned(free) char *temporary = text_format("%s/tmp", attempt->scratch_dir);
-    uint64_t unlinked = unlinked_bytes(attempt->scratch_dir), limit = attempt->limits.scratch_bytes;
+    uint64_t unlinked = unlinked_bytes(attempt->scratch_dir);
     uint64_t all = disk_usage_bytes(attempt->scratch_dir, "cache") + unlinked;
     uint64_t quota = start->has_quota_left_bytes ? start->quota_left_bytes : UINT64_MAX;
     uint64_t charged = start->has_quota_left_bytes ? disk_usage_bytes(temporary, "") + unlinked : 0;
 
-    if (all > limit)
+    usage->disk.used_bytes = all;
+    uint64_t limit = scratch_limit_bytes(usage);
+    if (all > limit && attempt->limits.all_scratch_bytes)
+        usage->excess = text_format(
+            "the host's jobs have reached their scratch limit of %" PRIu64
+            " MiB (TMPDIR and WAFER_CKPT_DIR), and this job exceeded its share of %" PRIu64
+            " MiB; keep fewer files, or request more systems",
+            attempt->limits.all_scratch_bytes >> 20, attempt->limits.scratch_bytes >> 20);
+    else if (all > limit)
         usage->excess = text_format(
             "the job exceeded its scratch limit of %" PRIu64
             " MiB (TMPDIR and WAFER_CKPT_DIR); request more systems, or write elsewhere",
@@ -229,7 +250,7 @@ static void measure_scratch(struct usage *usage)
 }
 
 /* A walk is expensive. It is needed only when the whole file system has grown by as much as the
- * job had left. */
+ * job had left, or by so much that the other jobs need a new report. */
 static void check_scratch(struct usage *usage, int64_t now_us)
 {
     struct statvfs disk = { .f_bavail = 0 };
@@ -239,15 +260,28 @@ static void check_scratch(struct usage *usage, int64_t now_us)
     uint64_t growth = max_u64(usage->disk.free_bytes, free_bytes) - free_bytes;
     usage->disk.free_bytes = free_bytes;
     usage->disk.room_bytes = max_u64(usage->disk.room_bytes, growth) - growth;
-    if (now_us >= (usage->disk.room_bytes ? usage->disk.walk_us : usage->disk.rest_us)) {
+    usage->disk.grown_bytes += growth;
+    uint64_t step_bytes = usage->attempt->limits.all_scratch_bytes / SCRATCH_REPORTS;
+    bool is_current =
+        usage->disk.room_bytes && (!step_bytes || usage->disk.grown_bytes < step_bytes);
+    if (now_us >= (is_current ? usage->disk.walk_us : usage->disk.rest_us)) {
         int64_t began_us = boottime_us();
         measure_scratch(usage);
+        usage->disk.grown_bytes = 0;
         int64_t took_us = boottime_us() - began_us;
         usage->disk.rest_us = now_us + 4 * took_us;
         usage->disk.walk_us = now_us + WALK_US + 1000 * took_us;
     }
     int64_t safe_us = (int64_t)(usage->disk.room_bytes / WRITE_BYTES_PER_US);
     usage->disk.check_us = now_us + (safe_us < SAMPLE_US ? safe_us : SAMPLE_US);
+}
+
+void usage_set_others(struct usage *usage, uint64_t bytes)
+{
+    if (bytes > usage->disk.others_bytes)
+        usage->disk.room_bytes -= min_u64(usage->disk.room_bytes, bytes - usage->disk.others_bytes);
+    usage->disk.others_bytes = bytes;
+    usage->disk.check_us = 0;
 }
 
 /* ---- the attempt ---- */
@@ -283,6 +317,7 @@ void usage_start(struct usage *usage, const struct attempt *attempt, struct job_
                              .job_log = job_log,
                              .use = WAFER__RESOURCE_USE__INIT,
                              .started_us = now_us,
+                             .disk.others_bytes = usage->disk.others_bytes,
                              .sample_us = now_us + SECOND_US / 2 };
     if (attempt->limits.memory_bytes)
         SET(&usage->use, memory_limit_bytes, attempt->limits.memory_bytes);

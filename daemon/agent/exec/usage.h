@@ -17,12 +17,16 @@ struct usage {
     struct {
         int64_t check_us, walk_us, rest_us; /* the next check; the latest and earliest next walk */
         uint64_t free_bytes, room_bytes;    /* of the file system; at least left to the job */
+        uint64_t used_bytes, others_bytes;  /* by this job at the last walk; by the other jobs */
+        uint64_t grown_bytes;               /* the growth of the file system since that walk */
     } disk;
     char *excess; /* the limit that was exceeded, as a sentence */
 };
 
 /* Also warns of requests that this host does not meet. */
 void usage_start(struct usage *usage, const struct attempt *attempt, struct job_log *job_log);
+/* The agent has reported the scratch space that the other jobs of the host use. */
+void usage_set_others(struct usage *usage, uint64_t bytes);
 /* Take the samples that are due. */
 void usage_tick(struct usage *usage, int64_t now_us);
 /* Give `cpu_ms`, the program's CPU time as of `use.run_ms`. Returns a warning, once, if it has

@@ -80,6 +80,32 @@ void hosted_send(struct hosted *attempt, const Wafer__RunOrder *order, const int
         channel_send(attempt->channel, &order->base, stream, stream != NULL);
 }
 
+static uint64_t all_scratch_bytes(const struct programs *programs)
+{
+    uint64_t bytes = 0;
+
+    list_foreach (&programs->attempts, link) {
+        const struct hosted *attempt = CONTAINER_OF(link, struct hosted, link);
+        bytes += attempt->channel >= 0 ? attempt->scratch_bytes : 0;
+    }
+    return bytes;
+}
+
+/* A supervisor cannot read the directories of other users, so the agent passes on their sizes. */
+static void share_scratch_use(const struct programs *programs)
+{
+    uint64_t all_bytes = all_scratch_bytes(programs);
+
+    list_foreach (&programs->attempts, link) {
+        struct hosted *attempt = CONTAINER_OF(link, struct hosted, link);
+        Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
+        SET(&order, others_scratch_bytes, all_bytes - attempt->scratch_bytes);
+        if (order.others_scratch_bytes != attempt->others_scratch_bytes)
+            hosted_send(attempt, &order, NULL);
+        attempt->others_scratch_bytes = order.others_scratch_bytes;
+    }
+}
+
 /* ---- the end of an attempt ---- */
 
 /* Takes `status`, which has the end. */
@@ -270,6 +296,10 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
     attempt->awaits_gpu_check &= r < 0;
     if (r == 0)
         hosted_follow_room(attempt, status);
+    if (r == 0 && status->has_scratch_bytes) {
+        attempt->scratch_bytes = status->scratch_bytes >> 20 << 20; /* small jobs cause no orders */
+        share_scratch_use(programs);
+    }
     if (r == -EPIPE) {
         disconnect(attempt);
     } else if (r == 0 && status->end) {
@@ -321,6 +351,7 @@ void programs_start(struct programs *programs, const Wafer__StartJob *start, con
     launch->start = MESSAGE_COPY(start);
     launch->pool = text_copy(pool);
     launch->started_us = now_us;
+    SET(launch, others_scratch_bytes, all_scratch_bytes(programs));
     launch->boottime_us = boottime_us();
     programs->is_in_burst |= launch->boottime_us - programs->launched_us < BURST_US;
     programs->launched_us = launch->boottime_us;

@@ -90,6 +90,8 @@ struct hosted { /* one attempt */
 
     struct list store_tasks;
     uint64_t room_bytes, room_device; /* as in Progress */
+    uint64_t scratch_bytes;           /* as in RunStatus */
+    uint64_t others_scratch_bytes;    /* as in the last RunOrder */
     uint64_t reported_step;           /* of the last checkpoint report that was passed on */
     Wafer__CheckpointReport__Kind reported_kind;
     atomic_bool is_over_quota; /* a write failed with EDQUOT since the last report */

@@ -106,6 +106,19 @@ static bool make_shm_private(void)
            mount("tmpfs", "/dev/shm", "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") == 0;
 }
 
+static void limit_scratch(struct attempt *attempt, uint64_t free_bytes)
+{
+    struct amount amount = attempt->settings.scratch;
+    struct limits *limits = &attempt->limits;
+    uint64_t whole_bytes = free_bytes + attempt->launch->others_scratch_bytes;
+
+    limits->scratch_bytes = share_bytes(attempt->launch, amount, whole_bytes);
+    if (!amount.percent)
+        return;
+    limits->all_scratch_bytes = amount_bytes(amount, whole_bytes);
+    limits->scratch_floor_bytes = whole_bytes - limits->all_scratch_bytes;
+}
+
 int limits_apply(struct attempt *attempt, const char *work, struct diag *diag)
 {
     const struct host_settings *settings = &attempt->settings;
@@ -114,7 +127,7 @@ int limits_apply(struct attempt *attempt, const char *work, struct diag *diag)
     struct statvfs disk;
 
     if (statvfs(work, &disk) == 0 && disk.f_blocks)
-        limits->scratch_bytes = share_bytes(launch, settings->scratch, disk_free_bytes(&disk));
+        limit_scratch(attempt, disk_free_bytes(&disk));
     if (fstatvfs(attempt->spool[SPOOL_LOG], &disk) == 0 && disk.f_blocks)
         limits->log_bytes = share_bytes(launch, settings->logs, disk_free_bytes(&disk));
     if (settings->has_private_shm && geteuid() == 0 && !make_shm_private())

@@ -15,6 +15,9 @@ struct attempt;
 
 struct limits { /* 0: no limit */
     uint64_t memory_bytes, scratch_bytes, log_bytes, tasks;
+    /* Under a percentage, `scratch_bytes` applies only once all jobs together use this much, which
+     * leaves `scratch_floor_bytes` free. */
+    uint64_t all_scratch_bytes, scratch_floor_bytes;
     const char *cgroup; /* of the program; NULL: it has none of its own */
 };
 
