@@ -107,6 +107,12 @@ exit(1)' && id=$(last_job) && within 30 is_delivered "$id" FAILED FAILED &&
 ok "a program's own client may log other parameters in each attempt, and the job decides its status"
 run 0 run --env MLFLOW_TRACKING_URI=file:elsewhere sh -c 'echo "[$MLFLOW_TRACKING_URI$MLFLOW_RUN_ID]"' && out_has '[file:elsewhere]'
 ok 'a program that chooses another server keeps it'
+run 0 run printenv MLFLOW_EXPERIMENT_NAME && out_has waferd &&
+    run 1 run -- "$mlflow_bin/python" -c "import mlflow
+mlflow.set_tracking_uri('$mlflow_url'); mlflow.set_experiment('my own'); mlflow.start_run()" && id=$(last_job) &&
+    run 0 explain "$id" && out_has "wafer rerun $id --set program.mlflow_run=false" &&
+    run 0 rerun "$id" --set program.mlflow_run=false && ends 0 "$(last_job)"
+ok 'a program gets the experiment of its run, and explain says how to do without both'
 id=$(start --set 'fallback={pool: gpu, program: {env: {MLFLOW_RUN_ID: mine}}}' ./train) && within 30 has_verified "$id" 1 &&
     run 0 fallback "$id" && ends 0 "$id" && same "$(xargs <"run-ids.$id")" "$(children "$id" .info.run_id | cut -d' ' -f1) mine"
 ok 'a run that is chosen only for the fallback pool applies there'
@@ -151,4 +157,7 @@ for change in 's/, zone: saas//' 's/zone: saas/zone: sass/' 's|http://||' 's/zon
     [ $? = 78 ] && err_has mlflow.
     ok "the configuration is rejected after $change"
 done
+stop_all && site_with "mlflow: {url: '$mlflow_url', zone: saas, program_run: false}" &&
+    run 1 run printenv MLFLOW_RUN_ID && run 0 run --set program.mlflow_run=true printenv MLFLOW_RUN_ID
+ok 'a site can give a run only to the programs that ask for one'
 finish

@@ -245,6 +245,32 @@ static bool has_own_mlflow(const Wafer__Program *program, const struct strings *
     return false;
 }
 
+static bool is_given(const struct attempt *attempt, const struct strings *exported,
+                     const char *name)
+{
+    return program_variable(attempt->spec->program, name) || environment_get(exported, name);
+}
+
+static void set_mlflow(const struct attempt *attempt, const struct strings *exported,
+                       struct strings *job)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    /* A program without a route to the server would wait for it, and then fail. */
+    bool is_offline =
+        start->confinement && start->confinement->network != WAFER__CONFINEMENT__NETWORK__any;
+    bool is_other_loopback = start->mlflow_host && strcmp(start->mlflow_host, attempt->host) != 0 &&
+                             !program_variable(attempt->spec->program, "MLFLOW_TRACKING_URI");
+
+    if (!start->mlflow_run || !start->mlflow_url || is_offline || is_other_loopback ||
+        has_own_mlflow(attempt->spec->program, exported, start->mlflow_url))
+        return;
+    set(job, "MLFLOW_RUN_ID=%s", start->mlflow_run);
+    set(job, "MLFLOW_TRACKING_URI=%s", start->mlflow_url);
+    if (start->mlflow_experiment && !is_given(attempt, exported, "MLFLOW_EXPERIMENT_NAME") &&
+        !is_given(attempt, exported, "MLFLOW_EXPERIMENT_ID"))
+        set(job, "MLFLOW_EXPERIMENT_NAME=%s", start->mlflow_experiment);
+}
+
 static void set_job(const struct attempt *attempt, const struct start_facts *facts,
                     const struct strings *exported, struct process_role role, struct strings *job)
 {
@@ -266,13 +292,7 @@ static void set_job(const struct attempt *attempt, const struct start_facts *fac
         : attempt->inner_dir ? attempt->inner_dir
                              : environment_get(job, "WAFER_CKPT_DIR"));
     set(job, CONTROL_VARIABLE "=%s", attempt->launch->token);
-    /* A confined program has no route to the server, and would wait for it. */
-    if (start->mlflow_run && start->mlflow_url &&
-        (!start->confinement || start->confinement->network == WAFER__CONFINEMENT__NETWORK__any) &&
-        !has_own_mlflow(attempt->spec->program, exported, start->mlflow_url)) {
-        set(job, "MLFLOW_RUN_ID=%s", start->mlflow_run);
-        set(job, "MLFLOW_TRACKING_URI=%s", start->mlflow_url);
-    }
+    set_mlflow(attempt, exported, job);
     if (start->has_array_index)
         set(job, "WAFER_ARRAY_INDEX=%" PRIu32, start->array_index);
     if (every && every->steps)

@@ -185,6 +185,9 @@ static void parse_line(struct job_log *job_log, struct stream *stream)
     if (stream->is_error && !stream->saw_ranks)
         stream->saw_ranks = strcasestr(line, "rank") || strstr(line, "WORLD_SIZE") ||
                             strcasestr(line, "distributed") || strcasestr(line, "process group");
+    /* "Run 'ID' not found", "Run with id=ID not found" or "Cannot start run with ID ..." */
+    stream->saw_mlflow_run_error |= stream->is_error && strstr(line, "mlflow.exceptions.") &&
+                                    (strstr(line, ": Run ") || strstr(line, "start run"));
     stream->saw_quota_error |= stream->is_error && strstr(line, "Disk quota exceeded");
     if (*line)
         job_log->on_line(job_log->userdata, stream->rank, line);

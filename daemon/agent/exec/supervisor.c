@@ -291,6 +291,8 @@ static void on_rank_failure(struct supervisor *self)
     why = full ? full : why;
     const Wafer__Framework__Error *error = why ? NULL : framework_error(self, rank->status);
     why = error ? error->text : why;
+    if (!why && rank->streams[1].saw_mlflow_run_error && self->attempt->launch->start->mlflow_run)
+        why = "MLflow rejected a run, possibly the one that Waferd passed in MLFLOW_RUN_ID";
     owned(free) char *detail = why ? text_format("%s: %s", failure, why) : TAKE(failure);
     decide(self, error ? error->cause : WAFER__CAUSE__PROGRAM, detail);
     if (!why && rank->streams[1].saw_ranks && may_need_plain_launch(self))

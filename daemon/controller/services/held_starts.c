@@ -1,6 +1,9 @@
 #include "services/held_starts.h"
 
+#include <fnmatch.h>
+#include <limits.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/duration.h"
 #include "base/memory.h"
@@ -17,10 +20,12 @@ struct held_start {
     Wafer__ToAgent *message;
 };
 
-bool start_wants_run(const Wafer__StartJob *start)
+bool start_wants_run(const Wafer__Mlflow *mlflow, const Wafer__StartJob *start)
 {
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
-    bool wants = spec && spec->program;
+    const Wafer__Program *program = spec ? spec->program : NULL;
+    bool by_default = !mlflow->has_program_run || mlflow->program_run;
+    bool wants = program && (program->has_mlflow_run ? program->mlflow_run : by_default);
 
     wafer__job_spec__free_unpacked(spec, NULL);
     return wants;
@@ -60,7 +65,20 @@ static bool is_current(const struct core *core, const Wafer__StartJob *order)
            attempt.epoch == order->fence->epoch;
 }
 
-void held_starts_release(struct list *held, struct daemon *daemon, uint64_t job, const char *run)
+static void add_run(Wafer__StartJob *order, const char *url, const struct run_delivery *delivery)
+{
+    static const char loopback[] = "http?(s)://@(localhost|127.+([0-9.])|\\[::1])?([:/]*)";
+    char host[HOST_NAME_MAX + 1] = "";
+
+    order->mlflow_run = text_copy(delivery->attempt_run);
+    order->mlflow_experiment = text_copy(delivery->experiment);
+    order->mlflow_url = text_copy(url);
+    if (fnmatch(loopback, url, FNM_EXTMATCH) == 0 && gethostname(host, sizeof(host) - 1) == 0)
+        order->mlflow_host = text_copy(host);
+}
+
+void held_starts_release(struct list *held, struct daemon *daemon, uint64_t job,
+                         const struct run_delivery *delivery)
 {
     struct list released; /* sending can lead back here */
 
@@ -75,8 +93,8 @@ void held_starts_release(struct list *held, struct daemon *daemon, uint64_t job,
     list_foreach_safe (&released, link) {
         struct held_start *start = CONTAINER_OF(link, struct held_start, link);
         Wafer__StartJob *order = start->message->start;
-        order->mlflow_run = text_copy(run);
-        order->mlflow_url = run ? text_copy(daemon->settings->mlflow->url) : NULL;
+        if (delivery && delivery->attempt_run)
+            add_run(order, daemon->settings->mlflow->url, delivery);
         if (!daemon->stopping && is_current(daemon->core, order))
             agents_send(daemon->agents, start->agent, start->message);
         wafer__to_agent__free_unpacked(start->message, NULL);

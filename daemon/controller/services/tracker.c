@@ -162,8 +162,8 @@ static int prepare(struct tracker *tracker, const struct tracked *tracked)
     int r = read_job(daemon, tracked->job, &delivery->job, &tracker->diag);
 
     if (r >= 0)
-        r = store_provenance(daemon->store, delivery->job, &delivery->provenance, &delivery->spec,
-                             &tracker->diag);
+        r = store_provenance(daemon->store, daemon->core, delivery->job, &delivery->provenance,
+                             &delivery->spec, &tracker->diag);
     if (r < 0)
         return r;
     if (!delivery->spec)
@@ -271,8 +271,7 @@ static void conclude(struct tracker *tracker)
     }
     /* A start that was held during this delivery has a turn of its own. */
     if (error || delivery->attempt == held_starts_attempt(&tracker->held, turn->job))
-        held_starts_release(&tracker->held, tracker->daemon, turn->job,
-                            error ? NULL : delivery->attempt_run);
+        held_starts_release(&tracker->held, tracker->daemon, turn->job, error ? NULL : delivery);
     run_delivery_done(delivery);
     wake(tracker, 0);
 }
@@ -392,7 +391,8 @@ bool tracker_holds(struct tracker *tracker, uint64_t link, const Wafer__ToAgent 
 {
     if (tracker && message->stop) /* it must not overtake the start */
         held_starts_release(&tracker->held, tracker->daemon, message->stop->job, NULL);
-    if (!tracker || tracker->hangs || !message->start || !start_wants_run(message->start))
+    if (!tracker || tracker->hangs || !message->start ||
+        !start_wants_run(tracker->daemon->settings->mlflow, message->start))
         return false;
     track(tracker, message->start->job);
     if (!held_starts_add(&tracker->held, link, message))
