@@ -30,7 +30,6 @@
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
 #include "gpu/devices.h"
-#include "gpu/vendor.h"
 #include "model/job.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -151,11 +150,14 @@ static void warn_of_program(const struct command *command, struct connection *co
         launcher_warn_of_gpus(command, spec->program);
     if (is_attached(command)) /* it prints the job's own warnings */
         return;
-    if (shares_hosts && devices_are_overridden(spec->program, ""))
+    const char *assigned = NULL;
+    for (const char *const *name = device_selectors; shares_hosts && *name; name++)
+        assigned = devices_are_overridden(spec->program, *name, "") ? *name : assigned;
+    if (assigned)
         message_note(command,
                      "warning: the command sets %s itself, so it may use the GPU of another job; "
                      "remove the assignment",
-                     gpu_vendor.variable);
+                     assigned);
     for (size_t i = 0; i < spec->program->n_env; i++)
         if (devices_is_variable(spec->program->env[i]->key))
             message_note(command,

@@ -79,6 +79,24 @@ static bool set_options(Wafer__Site *site, const struct device_pool *pool, const
     return !is_same;
 }
 
+bool device_pools_keep_instances(Wafer__Site *site, const char *listing)
+{
+    owned(device_pool_done) struct device_pool pool = { MIG_POOL, "--mig", gpu_vendor.variable,
+                                                        .devices = { NULL, 0 } };
+    bool lacks_any = false;
+
+    for (size_t i = 0; i < site->n_agent_options; i++) {
+        const char *option = site->agent_options[i];
+        const char *uuid = is_option_of(&pool, option) ? strstr(option, "MIG-") : NULL;
+        if (uuid && strstr(listing, uuid))
+            strings_add(&pool.devices, text_copy(uuid));
+        else if (uuid)
+            lacks_any = true;
+    }
+    return lacks_any &&
+           set_options(site, &pool, local_gpus_define_pool(site, MIG_POOL, NULL)->platform);
+}
+
 static int fail_while_running(const struct command *command, const struct device_pool *pool)
 {
     return message_fail(command, EXIT_USAGE,
@@ -112,7 +130,9 @@ static int add_mig(const struct command *command, Wafer__Site *site, bool is_run
     bool was_taken = local_gpus_take_divided(site, &pool.devices);
 
     if (!pool.devices.count)
-        return message_fail(command, EXIT_CONFIG, "--mig: '%s %s' lists no MIG instance%s%s",
+        return message_fail(command, EXIT_CONFIG,
+                            "--mig: '%s %s' lists no MIG instance%s%s" HINT
+                            "create the instances, or omit --mig",
                             gpu_vendor.tool, gpu_vendor.instance_query[0],
                             getenv(pool.variable) ? " that is allowed by " : "",
                             getenv(pool.variable) ? pool.variable : "");

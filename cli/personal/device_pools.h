@@ -16,6 +16,8 @@
  */
 int device_pools_update(const struct command *command, Wafer__Site *site, bool is_running,
                         bool *ret_changed);
+/* Keep only the MIG instances whose UUIDs occur in `listing`. Returns whether any was removed. */
+bool device_pools_keep_instances(Wafer__Site *site, const char *listing);
 /* Whether the site's agent offers the pool as one of these. */
 bool device_pools_has(const Wafer__Site *site, const char *pool);
 

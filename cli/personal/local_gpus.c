@@ -250,26 +250,55 @@ static int update_whole_gpus(const struct command *command, Wafer__Site *site, b
     return 0;
 }
 
-int local_gpus_update(const struct command *command, Wafer__Site *site, bool is_running,
-                      bool *ret_changed)
-{
-    int exit = update_whole_gpus(command, site, is_running, ret_changed);
-
-    return exit ? exit : device_pools_update(command, site, is_running, ret_changed);
-}
-
 /* A job that names a pool without systems would wait for ever. Other workstations may need it. */
-static void remove_pool(Wafer__Site *site)
+static void remove_pool(Wafer__Site *site, const char *name)
 {
+    owned(free) char *definition = text_format("--pool=%s=", name);
+    bool is_shared = strcmp(name, GPU_POOL) == 0 && site->n_ssh_hosts;
     size_t kept = 0;
 
-    remove_option(site, "--pool=" GPU_POOL "=");
+    remove_option(site, definition);
     for (size_t i = 0; i < site->n_pools; i++)
-        if (strcmp(site->pools[i]->name, GPU_POOL) == 0 && !site->n_ssh_hosts)
+        if (strcmp(site->pools[i]->name, name) == 0 && !is_shared)
             wafer__pool__free_unpacked(site->pools[i], NULL);
         else
             site->pools[kept++] = site->pools[i];
     site->n_pools = kept;
+}
+
+/* A reboot removes MIG instances. Returns whether the site has changed. */
+static bool drop_missing_instances(const struct command *command, Wafer__Site *site)
+{
+    owned(free) char *listing = run_tool(gpu_vendor.instance_query[0]);
+
+    if (!device_pools_keep_instances(site, listing ?: ""))
+        return false;
+    message_note(command,
+                 "warning: MIG instances of pool " MIG_POOL
+                 " no longer exist, and are not offered; to offer "
+                 "new ones, run 'wafer up --mig', or name whole GPUs in %s",
+                 gpu_vendor.variable);
+    if (device_pools_has(site, MIG_POOL))
+        return true;
+    remove_option(site, "--env=" MIG_POOL ":");
+    remove_pool(site, MIG_POOL);
+    owned(facts_free) Wafer__HostFacts *facts = list_gpus();
+    bool are_whole = true;
+    for (size_t i = 0; i < facts->n_gpus; i++)
+        are_whole &= !facts->gpus[i]->mig;
+    if (are_whole && excludes_all(site)) /* otherwise the default pool would have no GPU */
+        set_limit(site, NULL);
+    return true;
+}
+
+int local_gpus_update(const struct command *command, Wafer__Site *site, bool is_running,
+                      bool *ret_changed)
+{
+    if (!is_running && device_pools_has(site, MIG_POOL) && !command_has(command, FLAG_MIG))
+        *ret_changed |= drop_missing_instances(command, site);
+    int exit = update_whole_gpus(command, site, is_running, ret_changed);
+
+    return exit ? exit : device_pools_update(command, site, is_running, ret_changed);
 }
 
 bool local_gpus_take_divided(Wafer__Site *site, struct strings *ret_instances)
@@ -298,7 +327,7 @@ bool local_gpus_take_divided(Wafer__Site *site, struct strings *ret_instances)
     owned(free) char *rest = buffer_text(&whole);
     set_limit(site, *rest ? rest : NO_GPUS);
     if (!*rest)
-        remove_pool(site);
+        remove_pool(site, GPU_POOL);
     return true;
 }
 
@@ -318,7 +347,8 @@ bool local_gpus_remove_unused(struct connection *connection, const Wafer__Site *
     for (size_t i = 0; i < systems->n_items; i++) {
         const Wafer__System *system = systems->items[i];
         bool is_chosen =
-            (limit_of(site) && is_local_gpu(system)) || device_pools_has(site, system->pool);
+            (limit_of(site) && is_local_gpu(system)) || device_pools_has(site, system->pool) ||
+            (strcmp(system->pool, MIG_POOL) == 0 && strcmp(system->host, LOCAL_HOST) == 0);
         if (is_chosen && system->state == WAFER__SYSTEM__STATE__DOWN && !system->n_gpus &&
             !system->busy)
             strings_add(&names, text_copy(system->name));

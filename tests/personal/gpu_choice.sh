@@ -89,8 +89,19 @@ run 64 up --amd-gpus 0,0 && run 0 up --amd-gpus 0,2 && out_has 'amd: 2 GPUs' && 
     run 0 down && run 0 up --amd-gpus 1 && out_has 'amd: 1 GPU of' && ! out_has unavailable
 ok '--amd-gpus offers the listed GPUs, through one variable'
 
+set -- sh -c 'echo "[$HIP_VISIBLE_DEVICES]"'
+run 0 run --queue amd --env HIP_VISIBLE_DEVICES=1 "$@" && out_has '[]' && has_event "$(last_job)" 'HIP_VISIBLE_DEVICES is ignored' &&
+    run 0 run --queue amd HIP_VISIBLE_DEVICES=1 true && has_event "$(last_job)" 'sets HIP_VISIBLE_DEVICES itself' &&
+    (export HIP_VISIBLE_DEVICES=1 && run 0 run --queue cpu "$@") && out_has '[]'
+ok "AMD's variables are treated like NVIDIA's"
+
 run 0 down && rm -r "$folder/config/waferd" "$folder/.local/state/waferd" && touch mig-0 mig-2 mig-3 && run 0 up --mig &&
     out_has 'mig (default): 8 GPUs' && gets MIG-00000000-1111-2222-3333-444444444444 --gpus 1 && run 0 up && ! grep -q 'gpu:' "$folder/out"
 ok 'where all GPUs are divided, the instances are the default pool'
+
+rm mig-0 && id=$(start --set 'systems={count: 1, names: [mig1]}' touch ran) && within 30 has_event "$id" 'instance no longer exists' &&
+    [ ! -e ran ] && run 0 cancel "$id" && run 0 down && run 0 up && err_has 'no longer exist' && out_has 'mig (default): 6 GPUs' &&
+    run 0 down && rm mig-? && run 0 up && out_has 'gpu (default): 4 GPUs' && ! out_has 'mig:' && gets 0
+ok 'an instance that has been removed gets no job, and is not offered again'
 
 finish

@@ -477,9 +477,11 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
     for (size_t i = 0; i < exported->count; i++)
         if (!gpu_variables_drop(attempt->launch, exported->items[i]))
             set(ret_variables, "%s", exported->items[i]);
+    set_private_caches(attempt, ret_variables);
     for (size_t i = 0; i < program->n_env; i++) {
         owned(free) char *value = expand(&job, program->env[i]->value);
-        set(ret_variables, "%s=%s", program->env[i]->key, value);
+        if (!gpu_variables_ignore(attempt->launch, program->env[i]->key))
+            set(ret_variables, "%s=%s", program->env[i]->key, value);
     }
     for (size_t i = 0; i < program->n_secrets; i++)
         set(ret_variables, "%s=%s", program->secrets[i], facts->secrets.items[i]);

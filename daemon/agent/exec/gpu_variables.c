@@ -29,7 +29,15 @@ bool gpu_variables_drop(const Wafer__RunLaunch *launch, const char *entry)
     owned(free) char *name = text_copy_length(entry, strcspn(entry, "="));
     const char *assigned = devices_is_variable(name) ? pool_value(launch, NULL) : NULL;
 
-    return assigned && *assigned;
+    return assigned && (*assigned || launch->in_cpu_pool);
+}
+
+bool gpu_variables_ignore(const Wafer__RunLaunch *launch, const char *name)
+{
+    for (const char *const *selector = device_selectors; *selector; selector++)
+        if (strcmp(name, *selector) == 0)
+            return gpu_variables_drop(launch, name);
+    return false;
 }
 
 /* Whether `text` has Docker's option for all GPUs of the host, outside a comment. */
@@ -86,27 +94,20 @@ static bool allows(const char *list, const Wafer__RunLaunch *launch, const char 
     return has_all || strcmp(list, held) == 0;
 }
 
-void gpu_variables_warn(const struct attempt *attempt, const struct strings *exported,
-                        struct job_log *job_log)
+static void warn_of_choice(const struct attempt *attempt, const struct strings *exported,
+                           const char *name, const char *holds, struct job_log *job_log)
 {
     const Wafer__RunLaunch *launch = attempt->launch;
     const Wafer__Program *program = attempt->spec->program;
-    const char *name = gpu_vendor.variable;
-
-    if (!pool_value(launch, name))
-        return;
-    owned(free) char *held = gpus_visible(launch, 0, launch->n_systems);
-    owned(free) char *holds = *held ? text_format("GPU %s", held) : text_copy("no GPU");
+    owned(free) char *held = gpus_join(launch, name, 0, launch->n_systems);
     const char *chosen = program_variable(program, name);
 
-    warn_of_docker(program, holds, job_log);
-    warn_of_uuids(launch, held, job_log);
     if (!chosen && *held) /* a shell's value says nothing about a job without GPUs */
         chosen = environment_get(exported, name);
-    if (devices_are_overridden(program, held))
+    if (devices_are_overridden(program, name, held))
         job_log_warn(job_log,
                      "the command sets %s itself, but the job holds %s, so it may use the GPU of "
-                     "another job; remove the assignment",
+                     "another job, or none; remove the assignment",
                      name, holds);
     else if (chosen && !allows(chosen, launch, held))
         job_log_warn(job_log,
@@ -114,4 +115,24 @@ void gpu_variables_warn(const struct attempt *attempt, const struct strings *exp
                      "--gpus MODEL:N, or --set 'systems={count: 1, names: [NAME]}' with a name "
                      "from 'wafer system ls'",
                      name, holds);
+}
+
+void gpu_variables_warn(const struct attempt *attempt, const struct strings *exported,
+                        struct job_log *job_log)
+{
+    const Wafer__RunLaunch *launch = attempt->launch;
+    const char *const *assigned = device_selectors;
+
+    while (*assigned && !pool_value(launch, *assigned))
+        assigned++;
+    if (!*assigned)
+        return;
+    owned(free) char *held = gpus_join(launch, *assigned, 0, launch->n_systems);
+    owned(free) char *holds = *held ? text_format("GPU %s", held) : text_copy("no GPU");
+
+    warn_of_docker(attempt->spec->program, holds, job_log);
+    warn_of_uuids(launch, held, job_log);
+    for (const char *const *name = device_selectors; *name; name++)
+        if (pool_value(launch, *name) || gpu_variables_ignore(launch, *name))
+            warn_of_choice(attempt, exported, *name, holds, job_log);
 }

@@ -6,10 +6,12 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "gpu/vendor.h"
 
 const char *const device_variables[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
                                          "ZE_AFFINITY_MASK", NULL };
+
+const char *const device_selectors[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
+                                         "ZE_AFFINITY_MASK", "HIP_VISIBLE_DEVICES", NULL };
 
 bool devices_is_known(const char *name)
 {
@@ -67,9 +69,9 @@ bool devices_include(const char *list, const Wafer__Gpu *gpu)
 
 /* Whether `text` assigns a literal list other than `held`, outside a comment. A list that is
  * computed, as from $LOCAL_RANK, may be right. */
-static bool assigns_other_list(const char *text, const char *held)
+static bool assigns_other_list(const char *text, const char *name, const char *held)
 {
-    owned(free) char *key = text_format("%s=", gpu_vendor.variable);
+    owned(free) char *key = text_format("%s=", name);
 
     for (const char *found = text; (found = strstr(found, key)); found++) {
         const char *line = memrchr(text, '\n', (size_t)(found - text));
@@ -83,10 +85,10 @@ static bool assigns_other_list(const char *text, const char *held)
     return false;
 }
 
-bool devices_are_overridden(const Wafer__Program *program, const char *held)
+bool devices_are_overridden(const Wafer__Program *program, const char *name, const char *held)
 {
     for (size_t i = 0; i < program->n_command; i++)
-        if (assigns_other_list(program->command[i], held))
+        if (assigns_other_list(program->command[i], name, held))
             return true;
-    return program->script && assigns_other_list(program->script, held);
+    return program->script && assigns_other_list(program->script, name, held);
 }

@@ -8,7 +8,9 @@
 
 /* Those of all vendors, which Slurm sets for a job. The list ends with NULL. */
 extern const char *const device_variables[];
-bool devices_is_known(const char *name); /* it is in that list */
+/* The same, with those that select among the GPUs which such a variable has left. */
+extern const char *const device_selectors[];
+bool devices_is_known(const char *name); /* it is in the first list */
 /* Whether `name` is known, or ends in _VISIBLE_DEVICES as most other vendors' do. */
 bool devices_is_variable(const char *name);
 
@@ -17,7 +19,7 @@ bool devices_are_valid(const char *list);
 uint32_t devices_count(const char *list);
 /* Whether `list` names the GPU, by index or by the beginning of its UUID. */
 bool devices_include(const char *list, const Wafer__Gpu *gpu);
-/* Whether the command or the script assigns a literal list of GPUs other than `held`. */
-bool devices_are_overridden(const Wafer__Program *program, const char *held);
+/* Whether the command or the script assigns a literal list of GPUs other than `held` to `name`. */
+bool devices_are_overridden(const Wafer__Program *program, const char *name, const char *held);
 
 #endif

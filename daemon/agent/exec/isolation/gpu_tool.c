@@ -202,6 +202,25 @@ static int64_t start_timeout_us(const struct attempt *attempt)
     return attempt->launch->gpu_sample ? START_QUERY_US : FIRST_QUERY_US;
 }
 
+/* The system whose MIG instance has been removed, or NULL. CUDA would find no device there, and
+ * many trainers then use the CPU. */
+static const char *find_missing_instance(const struct attempt *attempt, struct diag *diag)
+{
+    for (size_t i = 0; i < attempt->launch->n_systems && !attempt->launch->in_slurm; i++) {
+        owned(free) char *uuid = gpus_visible(attempt->launch, i, 1), *listing = NULL;
+        const char *system = attempt->launch->start->systems[i];
+        bool is_instance = strncmp(uuid, "MIG-", 4) == 0 && !strpbrk(uuid, ",/");
+        if (is_instance &&
+            run_query(&attempt->settings, gpu_vendor.instance_query, START_QUERY_US, &listing,
+                      NULL) == 0 &&
+            !strstr(listing, uuid)) {
+            diag_fail(diag, -ENODEV, "%s: its MIG instance no longer exists", system);
+            return system;
+        }
+    }
+    return NULL;
+}
+
 /* Without persistence mode the driver takes seconds for each GPU. The latest sample then applies.
  */
 const char *gpu_tool_prepare(const struct attempt *attempt, bool *ret_is_slow, struct diag *diag)
@@ -211,7 +230,7 @@ const char *gpu_tool_prepare(const struct attempt *attempt, bool *ret_is_slow, s
 
     *ret_is_slow = false;
     if (!launch->n_systems || !launch->systems[0]->gpu)
-        return NULL;
+        return find_missing_instance(attempt, diag);
     owned(free) char *states = ask_recovery(&attempt->settings, START_QUERY_US);
     *ret_is_slow = launch->gpu_sample && boottime_us() - began_us >= START_QUERY_US;
     if (states || launch->gpu_sample)
