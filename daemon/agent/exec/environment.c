@@ -18,6 +18,7 @@
 #include "gpu/devices.h"
 #include "io/files.h"
 #include "io/system.h"
+#include "model/confinement.h"
 #include "model/limits.h"
 #include "model/pilot.h"
 #include "model/program.h"
@@ -421,6 +422,24 @@ static void set_defaults(const struct attempt *attempt, struct strings *variable
         set(variables, "OMP_NUM_THREADS=1"); /* as torchrun does */
     if (attempt->spec->program->cpus_per_task)
         set(variables, "OMP_NUM_THREADS=%" PRIu32, attempt->spec->program->cpus_per_task);
+}
+
+/* A confined job cannot write to its owner's caches, and classified data must not stay there. */
+static void set_private_caches(const struct attempt *attempt, struct strings *variables)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    const Wafer__Confinement *rule = start->confinement;
+    const Wafer__Program *program = attempt->spec->program;
+    bool names_route = program_variable(program, "HF_ENDPOINT") ||
+                       program_variable(program, "https_proxy") ||
+                       program_variable(program, "HTTPS_PROXY");
+
+    for (const char *const *name = private_caches(rule, start->classified); *name; name++)
+        set(variables, "%s=%s/%s", *name, attempt->temporary_dir, *name);
+    /* Otherwise each cached file is loaded only after many requests have failed. */
+    if (rule && rule->network != WAFER__CONFINEMENT__NETWORK__any &&
+        !(rule->n_allow && names_route))
+        set(variables, "HF_HUB_OFFLINE=1");
 }
 
 /* Apptainer binds only the home, the working directory and /tmp, and fails if a path is missing.

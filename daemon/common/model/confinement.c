@@ -20,8 +20,10 @@ const Wafer__Confinement *confinement_of(const Wafer__Labels *file, struct data_
     for (size_t i = 0; file && i < file->n_confine; i++) {
         const Wafer__Confinement *rule = file->confine[i];
         unsigned categories = category_bits(rule->categories, rule->n_categories);
-        if (label.level >= rule->class_ && (!categories || categories & label.categories) &&
-            strictness(rule) >= strictness(found))
+        bool matches =
+            label.level >= rule->class_ && (!categories || categories & label.categories);
+        bool adds_serving = strictness(rule) == strictness(found) && rule->serve;
+        if (matches && strictness(rule) >= strictness(found) && !adds_serving)
             found = rule;
     }
     return found;
@@ -34,4 +36,14 @@ uint64_t confinement_hash(const Wafer__Confinement *rule)
     for (size_t i = 0; rule && i < rule->n_allow; i++)
         hash += hash64(rule->allow[i], strlen(rule->allow[i]));
     return hash;
+}
+
+const char *confinement_serving_refusal(const Wafer__Confinement *rule, bool spans_hosts)
+{
+    if (!confinement_has_own_network(rule, false) || (rule->serve && !spans_hosts))
+        return NULL;
+    return spans_hosts ? "labels.yaml gives this model no network; its rule must allow the "
+                         "gateway's address"
+                       : "labels.yaml gives this model no network; its rule must have 'serve: "
+                         "true', or allow the gateway's address";
 }
