@@ -12,6 +12,30 @@
 
 enum { DEPENDENCIES_CHECKED = 8 };
 
+/* Returns whether there was a refusal to print. */
+static bool note_refusal(const struct command *command, const Wafer__Response *response)
+{
+    const char *why = response ? response->show->export_refusal : NULL;
+
+    if (why)
+        message_note(command,
+                     "the outputs stay in the vault and cannot be exported: %s; use them with "
+                     "--init-from, or serve them",
+                     why);
+    return why != NULL;
+}
+
+void vault_outputs_announce(const struct command *command, struct connection *connection,
+                            const Wafer__Job *job)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Target target = target_of_job(job);
+
+    if (connection_try_show(connection, &target, &response) || !note_refusal(command, response))
+        message_note(command, "the outputs stay in the vault until you run: wafer fetch %" PRIu64,
+                     job->has_array_id ? job->array_id : job->id);
+}
+
 void vault_outputs_note(const struct command *command, struct connection *connection,
                         const Wafer__Job *job, bool of_array, bool of_several)
 {
@@ -24,6 +48,8 @@ void vault_outputs_note(const struct command *command, struct connection *connec
     const Wafer__Job__LastCheckpoint *checkpoint = response->show->job->checkpoint;
     if (!program_outputs_are_private(response->show->spec) ||
         !(of_array || of_several || (checkpoint && checkpoint->has_last_good_step)))
+        return;
+    if (note_refusal(command, response))
         return;
     owned(free) char *id =
         of_array ? text_format("%" PRIu64, job_names_id(job)) : text_copy(job_id_text(job).text);

@@ -4,6 +4,9 @@
 
 #include "cli/client/connection.h"
 
+/* After the submission of such a job: say whether and how its outputs can be fetched. */
+void vault_outputs_announce(const struct command *command, struct connection *connection,
+                            const Wafer__Job *job);
 /* After a wait: name `wafer fetch` if `job` has such outputs. `of_array`: its whole array was
  * awaited; `of_several`: other jobs were too. */
 void vault_outputs_note(const struct command *command, struct connection *connection,

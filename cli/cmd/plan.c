@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "cli/client/connection.h"
 #include "cli/cmd/plan_page.h"
+#include "cli/spec/preflight.h"
 #include "cli/spec/spec.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
@@ -267,6 +268,8 @@ int run_plan(const struct command *command)
     exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_PLAN), &response);
     if (exit == EXIT_UNREACHABLE && body.spec->workload && !command_is_json(command))
         message_note(command, "to plan without a controller, add --compare or --platform NAME");
+    if (!exit)
+        preflight_warn(command, body.spec, response->plan->data);
     wafer__job_spec__free_unpacked(body.spec, NULL);
     for (size_t i = 0; !exit && i < notes.n_assumed; i++)
         MESSAGE_APPEND(response->plan, assumptions, text_copy(notes.assumed[i]));

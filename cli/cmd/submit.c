@@ -19,8 +19,8 @@
 #include "cli/options/personal.h"
 #include "cli/options/run.h"
 #include "cli/personal/session.h"
-#include "cli/spec/approved_code.h"
 #include "cli/spec/launcher.h"
+#include "cli/spec/preflight.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/snapshot.h"
@@ -185,7 +185,7 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     request.body_case = WAFER__REQUEST__BODY_SUBMIT;
     request.submit = &body;
 
-    int exit = approved_code_record(command, spec);
+    int exit = preflight_run(command, spec);
     if (!exit)
         exit = program_spec_store_secrets(command, spec);
     if (!exit && has_snapshot)
@@ -236,8 +236,7 @@ static int submit_spec(const struct command *command, Wafer__JobSpec *spec)
         exit = follow_submitted(command, &connection, job, spec);
     else if (program_outputs_are_private(spec) && command_is_for_people(command) &&
              !command_has(command, FLAG_QUIET))
-        message_note(command, "the outputs stay in the vault until you run: wafer fetch %" PRIu64,
-                     job->has_array_id ? job->array_id : job->id);
+        vault_outputs_announce(command, connection, job);
     return exit;
 }
 

@@ -14,7 +14,6 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "cli/client/connection.h"
 #include "cli/options/command.h"
 #include "cli/options/message.h"
 #include "cli/spec/snapshot.h"
@@ -383,7 +382,7 @@ static int check_size(const struct command *command, const struct search *search
                         search->code->n_files, search->workdir);
 }
 
-static int record_all(const struct command *command, Wafer__JobSpec *spec)
+int approved_code_record(const struct command *command, Wafer__JobSpec *spec)
 {
     const Wafer__Program *program = spec->program;
     const char *workdir = program->workdir ? program->workdir : ".";
@@ -423,35 +422,4 @@ static int record_all(const struct command *command, Wafer__JobSpec *spec)
     map_done(&search.packed);
     map_done(&search.next_place);
     return exit;
-}
-
-int approved_code_record(const struct command *command, Wafer__JobSpec *spec)
-{
-    owned(response_free) Wafer__Response *response = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__PlanRequest body = WAFER__PLAN_REQUEST__INIT;
-
-    if (!spec->program)
-        return 0;
-    if (spec->code && spec->code->n_files)
-        return record_all(command, spec);
-    if (!spec->data && !spec->resume)
-        return 0;
-    body.spec = spec;
-    request.body_case = WAFER__REQUEST__BODY_PLAN;
-    request.plan = &body;
-    owned(connection_close) struct connection *connection = NULL;
-    int exit = connection_open(command, &connection);
-    if (!exit)
-        exit = connection_send(connection, &request);
-    if (!exit)
-        exit = connection_answer(connection, &response);
-    if (exit || response->body_case != WAFER__RESPONSE__BODY_PLAN)
-        return exit; /* the submission gets the same error, and it is audited */
-    const Wafer__DataPlan *plan = response->plan->data;
-    if (!plan || !plan->approvals_needed || !plan->has_confined) /* 0.2.0 has no code.files */
-        return 0;
-    if (!spec->code)
-        spec->code = message_create(&wafer__code_spec__descriptor);
-    return record_all(command, spec);
 }

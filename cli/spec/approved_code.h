@@ -5,7 +5,7 @@
 #include "cli/options/command.h"
 #include "job.pb-c.h"
 
-/* Acts if the job needs an approval or lists code.files. Returns an exit status. */
+/* The job must have `program` and `code`. Returns an exit status. */
 int approved_code_record(const struct command *command, Wafer__JobSpec *spec);
 
 #endif

@@ -11,6 +11,7 @@
 #include "cli/spec/spec.h"
 #include "import/adapter_modules.h"
 #include "io/files.h"
+#include "model/program_resources.h"
 
 void model_files_donep(struct model_files *files)
 {
@@ -32,7 +33,7 @@ static bool find(struct model_files *files, const char *directory, const char *n
     return true;
 }
 
-static char *hub_cache(void)
+char *model_files_hub_cache(const Wafer__Program *program)
 {
     static const char *const places[][2] = { { "HF_HUB_CACHE", "" },
                                              { "HF_HOME", "/hub" },
@@ -40,17 +41,17 @@ static char *hub_cache(void)
                                              { "HOME", "/.cache/huggingface/hub" } };
 
     for (size_t i = 0; i < ELEMENTS(places); i++) {
-        const char *value = getenv(places[i][0]);
+        const char *name = places[i][0];
+        const char *value = (program ? program_variable(program, name) : NULL) ?: getenv(name);
         if (value && *value)
             return text_format("%s%s", value, places[i][1]);
     }
     return text_copy(".");
 }
 
-static bool find_cached(struct model_files *files, const char *name)
+static bool find_cached(struct model_files *files, const char *cache, const char *name)
 {
     int owner = (int)strcspn(name, "/");
-    owned(free) char *cache = hub_cache();
     owned(free) char *model =
         text_format("%s/models--%.*s%s%s", cache, owner, name, name[owner] ? "--" : "",
                     name[owner] ? name + owner + 1 : "");
@@ -63,6 +64,13 @@ static bool find_cached(struct model_files *files, const char *name)
     owned(free) char *snapshot =
         text_format("%s/snapshots/%.*s", model, (int)strcspn(commit, "\r\n"), commit);
     return find(files, snapshot, "config.json");
+}
+
+bool model_files_are_cached(const char *cache, const char *name)
+{
+    owned(model_files_done) struct model_files files = { NULL, NULL };
+
+    return find_cached(&files, cache, name);
 }
 
 int model_files_read(const struct command *command, const char *path, struct model_files *files,
@@ -80,9 +88,9 @@ int model_files_read(const struct command *command, const char *path, struct mod
     bind_errors_done(&errors);
     if (exit || !base)
         return exit;
-    owned(free) char *own = text_copy(files->path);
+    owned(free) char *own = text_copy(files->path), *cache = model_files_hub_cache(NULL);
     if (!find(files, base, "config.json") && !find(files, dirname(own), "config.json") &&
-        !find_cached(files, base))
+        !find_cached(files, cache, base))
         return message_fail(
             command, EXIT_NO_INPUT,
             "the base model '%.200s' is not on this machine; put its config.json beside '%s'", base,

@@ -15,6 +15,10 @@ struct model_files {
 /* Read the config that `path` stands for, or else `path` itself. Returns an exit status. */
 int model_files_read(const struct command *command, const char *path, struct model_files *files,
                      struct import_notes *notes, struct buffer *text);
+/* The Hugging Face cache that `program` uses, or the caller's if it is NULL. The caller frees it.
+ */
+char *model_files_hub_cache(const Wafer__Program *program);
+bool model_files_are_cached(const char *cache, const char *name);
 void model_files_donep(struct model_files *files);
 
 #endif

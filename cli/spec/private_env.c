@@ -201,9 +201,9 @@ static bool is_from_login(const char *name)
 }
 
 /* The names in `entries` that the job file does not set, or NULL. */
-static char *unrecorded_names(const struct buffer *entries, const Wafer__Program *program)
+static char *unrecorded_names(const struct buffer *entries, const Wafer__Program *program,
+                              size_t most_bytes)
 {
-    enum { NAMES_BYTES = 340 };
     const char *first = (const char *)buffer_data(entries);
     owned(buffer_done) struct buffer names = BUFFER_EMPTY;
 
@@ -214,12 +214,20 @@ static char *unrecorded_names(const struct buffer *entries, const Wafer__Program
             is_set |= strcmp(program->secrets[i], name) == 0;
         if (is_set || is_from_login(name))
             continue;
-        bool fits = names.length + strlen(name) < NAMES_BYTES;
+        bool fits = names.length + strlen(name) < most_bytes;
         buffer_format(&names, "%s%s", names.length ? " " : "", fits ? name : "...");
         if (!fits)
             break;
     }
     return names.length ? buffer_text(&names) : NULL;
+}
+
+char *private_env_unrecorded(const struct command *command, const Wafer__Program *program)
+{
+    owned(buffer_done) struct buffer entries = BUFFER_EMPTY;
+
+    add_all(command, &entries);
+    return unrecorded_names(&entries, program, SIZE_MAX);
 }
 
 static void add_command_path(const Wafer__Program *program, struct buffer *entries)
@@ -236,6 +244,7 @@ static void add_command_path(const Wafer__Program *program, struct buffer *entri
 void private_env_store_environment(const struct command *command, const char *directory,
                                    Wafer__Program *program)
 {
+    enum { NAMES_BYTES = 340 };
     owned(buffer_done) struct buffer entries = BUFFER_EMPTY, request = BUFFER_EMPTY;
     owned(free) char *parent = text_format("%s" SUBMITTED, directory), *stem = NULL;
     owned(free) char *prefix = private_env_prefix(command), *path = NULL;
@@ -244,7 +253,7 @@ void private_env_store_environment(const struct command *command, const char *di
     if (program->env_file || program_variable(program, ENVIRONMENT_FILE_VARIABLE))
         return;
     add_all(command, &entries);
-    owned(free) char *names = unrecorded_names(&entries, program);
+    owned(free) char *names = unrecorded_names(&entries, program, NAMES_BYTES);
     add_command_path(program, &entries);
     /* A request with --key must be the same from every shell. */
     buffer_format(&request, "%s\n%s\n%s", key ? key : "", command->socket_path, program->workdir);

@@ -29,5 +29,7 @@ int private_env_restore(const struct command *command, const Wafer__Program *pro
 
 /* Whether a variable's name matches one of the shell patterns, which start with * or a literal. */
 bool private_env_matches(const char *name, const char *const *patterns, size_t count);
+/* The names of the caller's variables that the job file lacks, or NULL. The caller frees it. */
+char *private_env_unrecorded(const struct command *command, const Wafer__Program *program);
 
 #endif

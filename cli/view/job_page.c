@@ -376,9 +376,10 @@ static void add_word(struct buffer *line, const char *word)
     buffer_append_text(line, quote);
 }
 
-static void print_program(const struct command *command, const Wafer__JobSpec *spec,
-                          const Wafer__Job *job)
+static void print_program(const struct command *command, const Wafer__ShowResponse *show)
 {
+    const Wafer__JobSpec *spec = show->spec;
+    const Wafer__Job *job = show->job;
     const char *output_host = job->output_host;
     const Wafer__Program *program = spec->program;
     owned(buffer_done) struct buffer words = BUFFER_EMPTY;
@@ -389,7 +390,9 @@ static void print_program(const struct command *command, const Wafer__JobSpec *s
     page_field(command, "command", program->script ? "a script; --spec prints it" : line);
     if (program->workdir)
         page_field(command, "directory", program->workdir);
-    if (program_outputs_are_private(spec))
+    if (program_outputs_are_private(spec) && show->export_refusal)
+        page_format(command, "outputs", "in the vault; they cannot be exported: %s", show->export_refusal);
+    else if (program_outputs_are_private(spec))
         page_format(command, "outputs", "in the vault; to copy them here, run: wafer fetch %s",
                     job_id_text(job).text);
     else if (spec->checkpoint && spec->checkpoint->output_dir)
@@ -405,7 +408,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     print_heading(command, job);
     print_owner(command, job);
     if (show->spec && show->spec->program)
-        print_program(command, show->spec, job);
+        print_program(command, show);
     if (job->unstored_files)
         page_format(command, "unstored", "files remain in %s", job->unstored_files);
     print_reason(command, job);

@@ -463,6 +463,8 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
     if (sight_rights(daemon, effect->client, &rights) &&
         sight_job(&rights, WAFER__ROLE__ACTION__read, job.view))
         show.spec = wafer__job_spec__unpack(NULL, job.spec.len, job.spec.data);
+    owned(free) char *refusal = show.spec ? core_export_refusal(daemon->core, job.state, show.spec) : NULL;
+    show.export_refusal = refusal;
     show.n_events = events.count;
     show.events = events.items;
     response.id = effect->request;

@@ -22,8 +22,8 @@
 /* ---- exports ---- */
 
 /* A revocation blocks exports until a later request for the job is granted. */
-static char *export_refusal(const struct core *core, const Wafer__JobState *job,
-                            const Wafer__JobSpec *spec)
+char *core_export_refusal(const struct core *core, const Wafer__JobState *job,
+                          const Wafer__JobSpec *spec)
 {
     const struct lineage lineage = { job->data, spec };
     const char *erased = lineage_erased(core, lineage);
@@ -45,7 +45,8 @@ bool export_is_allowed(struct request *request, const struct job *job)
     owned(spec_free) Wafer__JobSpec *ended =
         job || state->data ? NULL
                            : wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
-    owned(free) char *why = export_refusal(request->core, state, job ? job->spec->message : ended);
+    owned(free) char *why =
+        core_export_refusal(request->core, state, job ? job->spec->message : ended);
 
     if (why)
         refuse(request, state->id, "E_CLASS", EX_DATAERR, NULL,
@@ -65,7 +66,7 @@ static void add_placement(const struct core *core, const struct job *job, const 
                                             : is_export ? zone_of_exports(file)
                                                         : tracking_zone(core));
     owned(free) char *why = pool        ? job_placement_refusal(core, job, pool)
-                            : is_export ? export_refusal(core, &job->state, job->spec->message)
+                            : is_export ? core_export_refusal(core, &job->state, job->spec->message)
                                         : tracking_refusal(core, job_lineage(job));
     Wafer__DataPlan__Placement placement = WAFER__DATA_PLAN__PLACEMENT__INIT;
 

@@ -21,8 +21,9 @@
 /* ---- what exists ---- */
 
 /* What a job is made of is content: whoever may only know that it exists is not shown it. */
-static void show_view(struct request *request, Wafer__Job *view, const struct spec *spec)
+static void show_view(struct request *request, Wafer__Job *view, const struct job *job)
 {
+    const struct spec *spec = may(request, WAFER__ROLE__ACTION__read, job) ? job->spec : NULL;
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_SHOW);
 
     response->show = NEW(Wafer__ShowResponse);
@@ -30,6 +31,8 @@ static void show_view(struct request *request, Wafer__Job *view, const struct sp
     response->show->job = view;
     if (spec)
         response->show->spec = wafer__job_spec__unpack(NULL, spec->length, spec->packed);
+    if (response->show->spec)
+        response->show->export_refusal = core_export_refusal(request->core, &job->state, response->show->spec);
     effect_reply(request->core, request->input, response);
 }
 
@@ -41,7 +44,7 @@ void on_show(struct request *request)
     if (job) {
         Wafer__Job *view = view_job(request->core, job);
         view_add_start(request->core, job, view);
-        show_view(request, view, may(request, WAFER__ROLE__ACTION__read, job) ? job->spec : NULL);
+        show_view(request, view, job);
     } else if (facts) {
         hand_on(request, EFFECT_HISTORY, facts->state->id);
     }
