@@ -48,6 +48,7 @@ dist_programexamples_DATA = \
   examples/programs/hf.yaml \
   examples/programs/lightning.yaml \
   examples/programs/modelzoo-cluster.yaml \
+  examples/programs/serve_transformers.py \
   examples/programs/train_cerebras.py \
   examples/programs/train_ddp.py \
   examples/programs/train_hf.py \

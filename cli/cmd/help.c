@@ -171,7 +171,7 @@ static void print_verb(const struct command *command, const struct verb *verb)
         putchar('\n');
         print_text(command, verb->text);
     }
-    if (verb_has(verb, FLAG_SNAPSHOT)) {
+    if (verb_has(verb, FLAG_SNAPSHOT) && !verb->group) {
         print_sections(command, verb);
     } else if (verb->flags) {
         printf("\nflags\n");

@@ -18,7 +18,9 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/spec/gpu_request.h"
+#include "cli/spec/preflight.h"
 #include "cli/spec/program_spec.h"
+#include "cli/spec/snapshot.h"
 #include "cli/spec/spec.h"
 #include "cli/text/table.h"
 #include "cli/text/user.h"
@@ -595,18 +597,46 @@ static int read_service_flags(const struct command *command, Wafer__ServiceUpReq
     return 0;
 }
 
-static int send_up(const struct command *command, Wafer__ServiceUpRequest *body)
+/* `code` is the snapshot of a new revision, or NULL. */
+static int send_up(const struct command *command, Wafer__ServiceUpRequest *body,
+                   const struct buffer *code)
 {
+    owned(connection_close) struct connection *connection = NULL;
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
 
     request.body_case = WAFER__REQUEST__BODY_SERVICE_UP;
     request.service_up = body;
-    int exit =
-        connection_ask(command, &request, SERVICES | BIT(WAFER__RESPONSE__BODY_JOB), &response);
+    int exit = connection_open(command, &connection);
+    if (!exit)
+        exit = connection_call(connection, &request, SERVICES | BIT(WAFER__RESPONSE__BODY_JOB),
+                               &response);
+    if (!exit && code)
+        exit = snapshot_send(command, &connection, code, &response);
     if (!exit && response->warning)
         message_note(command, "warning: %s", response->warning);
     return exit ? exit : await_rollout(command);
+}
+
+/* Each revision stores its own snapshot, which is erased with the data of that revision's model. */
+static int send_revision(const struct command *command, Wafer__ServiceUpRequest *body)
+{
+    owned(buffer_done) struct buffer code = BUFFER_EMPTY;
+    Wafer__Program *program = body->spec->program;
+    int exit = preflight_run(command, body->spec);
+
+    if (exit || !program || !program->snapshot)
+        return exit ? exit : send_up(command, body, NULL);
+    owned(free) char *before = text_copy(program->snapshot->digest);
+    if ((exit = snapshot_pack(command, program, &code)))
+        return exit;
+    bool has_changed = before && strcmp(before, program->snapshot->digest) != 0;
+    if (has_changed && !command_has(command, FLAG_SNAPSHOT))
+        return message_fail(command, EXIT_USAGE,
+                            "%s has changed since the service's snapshot" HINT
+                            "add --snapshot to serve the current files",
+                            program->workdir);
+    return send_up(command, body, &code);
 }
 
 static void up_request_freep(Wafer__ServiceUpRequest **request)
@@ -680,7 +710,12 @@ static int update_service(const struct command *command, const struct model *mod
     }
     if (is_unchanged && !service->detail)
         return await_rollout(command);
-    return send_up(command, &body);
+    bool has_new_counts = before->replicas != body.replicas || before->standby != body.standby;
+    before->replicas = body.replicas;
+    before->standby = body.standby;
+    bool only_scales = has_new_counts && service->state != WAFER__SERVICE__STATE__FAILED &&
+                       message_is_equal(&before->base, &body.base);
+    return only_scales ? send_up(command, &body, NULL) : send_revision(command, &body);
 }
 
 /* Servers that batch by themselves get vLLM's default batch, so that the gateway does not limit
@@ -728,7 +763,7 @@ int run_serve_up(const struct command *command)
     body.simulated = has_command ? NULL : model.spec->workload->model;
     exit = make_spec(command, &model, &body.spec);
     if (!exit)
-        exit = send_up(command, &body);
+        exit = send_revision(command, &body);
     wafer__job_spec__free_unpacked(body.spec, NULL);
     return exit;
 }

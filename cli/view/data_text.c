@@ -88,6 +88,8 @@ static void print_confinement(const struct command *command, const Wafer__DataPl
                rule->network == WAFER__CONFINEMENT__NETWORK__any ? "not restricted"
                : plan->shares_loopback ? "the job's hosts, including their other services"
                                        : "none, except between the job's ranks");
+    if (rule->serve)
+        page_field(command, "", "a service's replica also accepts the gateway's requests");
     for (size_t i = 0; i < rule->n_allow; i++)
         page_field(command, "", rule->allow[i]);
 }

@@ -26,5 +26,6 @@ zones:
 export_zone: workstations
 
 # Programs with such data have no network, and can write only to their private directories.
+# With `serve`, a service can still answer its readers through the gateway.
 confine:
-  - {class: confidential, network: none}
+  - {class: confidential, network: none, serve: true}

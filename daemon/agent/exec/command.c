@@ -51,6 +51,8 @@ static int add_wrappers(const struct command_request *request, struct command *c
         command->input = tasks_wrap_interactive(&command->arguments);
     else if (program->batch)
         command->input = tasks_batch_input();
+    else if (attempt->gateway_socket)
+        command->input = attempt->gateway_socket;
     serving_wrap(attempt, &command->arguments);
     return 0;
 }

@@ -232,6 +232,8 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
         ranks->items[rank].number = attempt->first_rank + rank;
         r = spawn(ranks, attempt, &command, diag);
     }
+    if (attempt->gateway_socket) /* the port must close when the replica exits */
+        close(attempt->gateway_socket);
     return r;
 }
 

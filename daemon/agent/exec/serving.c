@@ -33,7 +33,8 @@ void serving_wrap(const struct attempt *attempt, struct strings *arguments)
     strings_add(arguments, text_format("%" PRId64, replica->stall_timeout_us));
     strings_add(arguments, text_format("%" PRId64, replica->max_body_bytes));
     for (size_t i = 0; i < replica->n_arguments; i++)
-        strings_add(arguments, text_copy(replica->arguments[i]));
+        strings_add(arguments,
+                    text_copy(i == 0 && attempt->gateway_socket ? "-" : replica->arguments[i]));
 }
 
 Wafer__ReplicaEndpoint *serving_endpoint(const struct attempt *attempt)

@@ -1,13 +1,16 @@
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "io/tcp_port.h"
 #include "replica/replica.h"
 
 enum { CONNECTIONS_MAX = 2048, HANDSHAKE_S = 10, LINGER_MS = 300 };
@@ -26,26 +29,6 @@ OWNED_DEFINE(BIO_free, BIO *);
 OWNED_DEFINE(SSL_free, SSL *);
 OWNED_DEFINE(X509_free, X509 *);
 OWNED_DEFINE(EVP_PKEY_free, EVP_PKEY *);
-
-/* A TCP socket that is bound to *port, or to a free port if that is 0. -1 on failure. */
-static int bound_socket(const char *text, uint16_t *port)
-{
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } address = { .v6 = { .sin6_family = AF_INET6, .sin6_port = htons(*port) } };
-    socklen_t size = sizeof(address);
-
-    if (inet_pton(AF_INET, text, &address.v4.sin_addr) == 1)
-        address.v4.sin_family = AF_INET;
-    owned(fd_close) int fd = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)) < 0 ||
-        bind(fd, &address.any, size) < 0 || getsockname(fd, &address.any, &size) < 0)
-        return -1;
-    *port = ntohs(address.v4.sin_port);
-    return fd_take(&fd);
-}
 
 /* One self-signed certificate identifies both ends. Only the gateway gets its key. */
 static bool make_context(void)
@@ -153,12 +136,18 @@ static char *make_pem(void)
     return text_copy_length(bytes, (size_t)length);
 }
 
+/* The server must not inherit the socket, which belongs to the host's network. */
+static int take_standard_input(void)
+{
+    int fd = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0);
+
+    return freopen("/dev/null", "r", stdin) ? fd : -1;
+}
+
 bool front_init(const char *address)
 {
-    /* A socket keeps its port through shutdown() only if it was bound to that number. */
-    owned(fd_close) int chooser = bound_socket(address, &front.port);
-
-    front.listener = chooser < 0 ? -1 : bound_socket(address, &front.port);
+    front.listener = strcmp(address, "-") == 0 ? take_standard_input() : tcp_port_bind(address);
+    front.port = front.listener < 0 ? 0 : tcp_port_of(front.listener);
     front.pem = front.listener >= 0 && make_context() ? make_pem() : NULL;
     return front.pem;
 }

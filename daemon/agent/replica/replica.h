@@ -52,7 +52,7 @@ char *call_fault(const struct call *call);
 
 /* ---- front.c: the TLS listener ---- */
 
-bool front_init(const char *address);
+bool front_init(const char *address);             /* "-": standard input is a bound socket */
 void front_describe(Wafer__ReplicaEndpoint *ret); /* the port and the PEM text, which is borrowed */
 bool front_open(void);
 void front_close(void); /* open requests continue; safe in a signal handler */

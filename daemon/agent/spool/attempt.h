@@ -45,6 +45,7 @@ struct attempt {
     bool is_restricted; /* see unit.h */
     /* Put before an absolute path, this leads out of the sandbox. Empty without one. */
     const char *outside;
+    int gateway_socket; /* of a replica without a network, until it starts; 0: none */
     char host[HOST_NAME_MAX + 1];
     uint32_t ranks_per_system, world_size;
     uint32_t first_rank, local_ranks; /* of this host */

@@ -12,4 +12,5 @@ libio_a_SOURCES = \
   daemon/common/io/private_mount.c daemon/common/io/private_mount.h \
   daemon/common/io/process.c daemon/common/io/process.h \
   daemon/common/io/shell_state.c daemon/common/io/shell_state.h \
-  daemon/common/io/system.c daemon/common/io/system.h
+  daemon/common/io/system.c daemon/common/io/system.h \
+  daemon/common/io/tcp_port.c daemon/common/io/tcp_port.h

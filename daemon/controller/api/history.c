@@ -527,7 +527,7 @@ static void add_provenance(struct daemon *daemon, uint64_t client, Wafer__JobRep
     struct diag diag;
 
     core_relabel(daemon->core, report->job);
-    if (store_provenance(daemon->store, report->job, &report->provenance, NULL, &diag) < 0)
+    if (store_provenance(daemon->store, daemon->core, report->job, &report->provenance, NULL, &diag) < 0)
         log_error("history: %s", diag.text);
     else if (report->provenance->code &&
              !(sight_rights(daemon, client, &rights) &&

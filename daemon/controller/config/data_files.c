@@ -71,6 +71,8 @@ static void check_confinement(struct findings *findings, const Wafer__Confinemen
         findings_add(findings, field, "requires class or categories");
     if (rule->n_allow && rule->network == WAFER__CONFINEMENT__NETWORK__any)
         findings_add(findings, field, "allow has no effect with 'network: any'");
+    if (rule->serve && (rule->n_allow || rule->network == WAFER__CONFINEMENT__NETWORK__any))
+        findings_add(findings, field, "serve has no effect with allow or 'network: any'");
     for (size_t n = 0; n < rule->n_allow; n++)
         if (!is_prefix(rule->allow[n]))
             findings_add(findings, field,

@@ -57,8 +57,20 @@ static int add_spec(struct store *store, const Wafer__Job *job, Wafer__Provenanc
     return 0;
 }
 
+/* An array, or a revision of a service, is approved under the id of its first job. */
+static uint64_t approved_job(struct store *store, const struct core *core, const Wafer__Job *job)
+{
+    owned(store_job_done) struct store_job ended = { .view = NULL };
+    uint64_t first = job->has_array_id ? job->array_id : core_first_replica(core, job->id);
+    struct diag ignored;
+
+    if (!first && store_history_job(store, job->id, &ended, &ignored) >= 0 && ended.state->used)
+        first = ended.state->used->first_replica;
+    return first ?: job->id;
+}
+
 /* The core forgets closed approvals, so they are read from their events: "approval 7 is ...". */
-static int add_approvals(struct store *store, const Wafer__Job *job, Wafer__Provenance *ret,
+static int add_approvals(struct store *store, uint64_t subject, Wafer__Provenance *ret,
                          struct diag *diag)
 {
     owned(sqlite3_finalize) sqlite3_stmt *rows = NULL;
@@ -68,7 +80,7 @@ static int add_approvals(struct store *store, const Wafer__Job *job, Wafer__Prov
                              &rows, diag);
 
     if (r >= 0)
-        database_bind(rows, 1, job->has_array_id ? job->array_id : job->id);
+        database_bind(rows, 1, subject);
     while (r >= 0 && (r = database_next(store->reader, rows, diag)) > 0) {
         Wafer__Provenance__Grant grant = WAFER__PROVENANCE__GRANT__INIT;
         owned(free) Wafer__Time *at = view_time(sqlite3_column_int64(rows, 1));
@@ -154,11 +166,10 @@ static int add_run(struct store *store, const Wafer__Job *job, Wafer__Provenance
     return r;
 }
 
-int store_provenance(struct store *store, const Wafer__Job *job, Wafer__Provenance **ret,
-                     Wafer__JobSpec **ret_spec, struct diag *diag)
+int store_provenance(struct store *store, const struct core *core, const Wafer__Job *job,
+                     Wafer__Provenance **ret, Wafer__JobSpec **ret_spec, struct diag *diag)
 {
-    static __typeof__(add_run) *const parts[] = { add_approvals, add_placements, add_outputs,
-                                                  add_run };
+    static __typeof__(add_run) *const parts[] = { add_placements, add_outputs, add_run };
     Wafer__Provenance *provenance = NEW(Wafer__Provenance);
     Wafer__JobSpec *spec = NULL;
 
@@ -169,6 +180,8 @@ int store_provenance(struct store *store, const Wafer__Job *job, Wafer__Provenan
     provenance->has_resumed_from = job->has_resumed_from;
     provenance->resumed_from = job->resumed_from;
     int r = add_spec(store, job, provenance, &spec, diag);
+    if (r >= 0)
+        r = add_approvals(store, approved_job(store, core, job), provenance, diag);
     for (size_t i = 0; r >= 0 && i < ELEMENTS(parts); i++)
         r = parts[i](store, job, provenance, diag);
     if (r >= 0)

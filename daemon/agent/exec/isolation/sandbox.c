@@ -22,6 +22,7 @@
 #include "exec/isolation/privacy.h"
 #include "io/files.h"
 #include "io/system.h"
+#include "io/tcp_port.h"
 #include "model/confinement.h"
 #include "spool/processes.h"
 #include "spool/spool.h"
@@ -139,8 +140,7 @@ int sandbox_create(const struct attempt *attempt, const struct owner *owner, con
         return 0;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
         return diag_fail(diag, -errno, "cannot confine the job: %s", strerror(errno));
-    ret->has_own_network = rule->network != WAFER__CONFINEMENT__NETWORK__any &&
-                           !confinement_needs_filter(rule, attempt->launch->start->gang);
+    ret->has_own_network = confinement_has_own_network(rule, attempt->launch->start->gang);
     make_scratch(attempt, owner);
     add_common(&words, ret->has_own_network);
     add_job(&words, attempt, work);
@@ -196,6 +196,11 @@ int sandbox_enter(const struct sandbox *sandbox, struct attempt *attempt, struct
 
     if (!pid)
         return 0;
+    const Wafer__StartJob *start = attempt->launch->start;
+    /* A socket stays in the network in which it was created. */
+    if (sandbox->has_own_network && start->replica && start->confinement->serve &&
+        (attempt->gateway_socket = tcp_port_bind(start->replica->arguments[0])) < 0)
+        return diag_fail(diag, -errno, "cannot open a port for the gateway: %s", strerror(errno));
     int outside = open("/", O_PATH | O_CLOEXEC);
     /* Without MS_PRIVATE, a file system that the host mounts later would arrive writable. */
     if (outside < 0 || (geteuid() != 0 && !join(pid, "user")) || !join(pid, "ipc") ||

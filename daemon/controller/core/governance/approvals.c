@@ -139,8 +139,11 @@ struct job *approval_job(const struct core *core, const Wafer__Approval *approva
     const struct array *array = map_get(&core->arrays, approval->job);
 
     if (!array) {
-        struct job *job = approval->has_job && !previous ? core_job(core, approval->job) : NULL;
-        return covers_active(core, approval, job) ? job : NULL;
+        uint64_t id =
+            previous ? replica_after(core, approval->job, previous->state.id) : approval->job;
+        while (id && !covers_active(core, approval, core_job(core, id)))
+            id = replica_after(core, approval->job, id);
+        return id ? core_job(core, id) : NULL;
     }
     for (struct list *link = previous ? previous->array_link.next : array->elements.next;
          link != &array->elements; link = link->next) {
@@ -160,6 +163,13 @@ const Wafer__Approval *job_refused_approval(const struct core *core, const struc
                       newest->state == APPROVAL(EXPIRED))
                ? newest
                : NULL;
+}
+
+uint64_t core_first_replica(const struct core *core, uint64_t id)
+{
+    const struct job *job = core_job(core, id);
+
+    return job ? job_used(&job->state)->first_replica : 0;
 }
 
 void approvals_view(const struct core *core, const struct job *job, Wafer__Job *view)

@@ -1,8 +1,8 @@
 /* approvals — requests to run a job or to lower a classification, and the decisions on them.
  *
  * An approval is open while it is PENDING or APPROVED; a closed one never reopens. It covers the
- * jobs whose digest it carries: one job, or the unchanged tasks of one array. The digest includes
- * the job id, so no second job can use the approval. */
+ * jobs whose digest it carries: one job, the unchanged tasks of one array, or the replicas of one
+ * revision of a service. The digest includes the first job's id, so no other job can use it. */
 #ifndef WAFERD_CORE_APPROVALS_H
 #define WAFERD_CORE_APPROVALS_H
 
@@ -25,10 +25,16 @@ static inline bool approval_was_granted(const Wafer__Approval *approval)
            approval->state != APPROVAL(REVOKED);
 }
 
-/* The id under which the approvals of a job are kept. */
-static inline uint64_t approval_subject(const Wafer__JobState *job)
+/* The id under which the legal holds of a job are kept. */
+static inline uint64_t hold_subject(const Wafer__JobState *job)
 {
     return job->has_array_id ? job->array_id : job->id;
+}
+
+/* The same for its approvals. */
+static inline uint64_t approval_subject(const Wafer__JobState *job)
+{
+    return job_used(job)->first_replica ?: hold_subject(job);
 }
 
 /* The results are valid until the next record of that approval. */

@@ -142,6 +142,16 @@ void compliance_note_job(struct core *core, struct job *job)
         note(core, job, false);
 }
 
+void compliance_note_subject(struct core *core, uint64_t subject)
+{
+    struct governance *governance = &core->governance;
+
+    if (!core->records || !approval_before(core, subject, NULL))
+        return;
+    ARRAY_RESERVE(governance->noted, governance->noted_count, governance->noted_capacity);
+    governance->noted[governance->noted_count++] = (struct noted_job){ subject, subject, false };
+}
+
 void compliance_note_dataset(struct core *core, const char *name)
 {
     size_t cursor = 0;
@@ -397,7 +407,10 @@ static void close_unused(struct core *core, uint64_t subject, bool has_changed)
     for (const Wafer__Approval *approval = approval_before(core, subject, NULL), *older; approval;
          approval = older) {
         older = approval_before(core, subject, approval);
-        if (!approval_is_open(approval) || approval_job(core, approval, NULL))
+        /* A revision may need another replica at any time, also after a rollback. */
+        bool is_kept =
+            approval->state == APPROVAL(APPROVED) && service_of_first_replica(core, subject);
+        if (!approval_is_open(approval) || is_kept || approval_job(core, approval, NULL))
             continue;
         Wafer__Approval__State ended =
             approval->state == APPROVAL(APPROVED) ? APPROVAL(USED) : APPROVAL(WITHDRAWN);

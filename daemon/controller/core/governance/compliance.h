@@ -14,6 +14,7 @@ char *job_placement_refusal(const struct core *core, const struct job *job,
 bool pool_accepts_job(const struct pool *pool, const struct job *job);
 
 void compliance_note_job(struct core *core, struct job *job);
+void compliance_note_subject(struct core *core, uint64_t subject); /* its approvals may be unused */
 void compliance_note_dataset(struct core *core, const char *name);
 /* What a change of the dataset does to its active jobs, and where they have written without
  * protection. Call it before compliance_settle(). NULL if it affects none. The caller frees. */

@@ -31,7 +31,7 @@ bool is_under_hold(const struct core *core, const Wafer__JobState *job, const Wa
     for (size_t i = 0; holds && i < holds->n_items; i++) {
         const Wafer__LegalHold *hold = holds->items[i];
         if (hold->dataset ? lineage_has((struct lineage){ job->data, spec }, hold->dataset)
-                          : hold->job == approval_subject(job))
+                          : hold->job == hold_subject(job))
             return true;
     }
     return false;
@@ -139,6 +139,14 @@ const struct job *deletion_snapshot_user(const struct core *core, const struct f
     return NULL;
 }
 
+bool deletion_keeps_snapshot(const struct core *core, const struct facts *facts)
+{
+    bool is_served =
+        job_used(facts->state)->snapshot_bytes && service_of_first_replica(core, facts->state->id);
+
+    return is_served || deletion_snapshot_user(core, facts);
+}
+
 static int64_t period_end_us(const struct core *core, const struct facts *facts,
                              const Wafer__JobSpec *spec, enum data_part part)
 {
@@ -188,7 +196,7 @@ unsigned core_deletion_due(const struct core *core, const struct facts *facts, i
         if (facts->deleted & part || waits_for_unpin)
             continue;
         if (due_us <= now_us && !obstacle &&
-            (part == DATA_LOGS || !deletion_snapshot_user(core, facts)))
+            (part == DATA_LOGS || !deletion_keeps_snapshot(core, facts)))
             due |= part;
         else if (due_us < *ret_next_us)
             *ret_next_us = due_us;

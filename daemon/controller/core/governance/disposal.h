@@ -19,6 +19,8 @@ void retention_mark(const struct core *core, Wafer__Record *ended);
 const Wafer__CheckpointState *deletion_obstacle(const struct core *core, const struct facts *facts);
 /* An active job that runs from the code snapshot that this ended job stores, or NULL. */
 const struct job *deletion_snapshot_user(const struct core *core, const struct facts *facts);
+/* Whether such a job, or a revision of a service, needs that snapshot. */
+bool deletion_keeps_snapshot(const struct core *core, const struct facts *facts);
 void deletion_start(struct core *core, const struct facts *facts, unsigned parts, const char *why,
                     const uid_t *uid);
 

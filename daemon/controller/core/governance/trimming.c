@@ -70,6 +70,7 @@ static void each_reference(const Wafer__JobState *job, const Wafer__JobSpec *spe
         job->lineage,
         job->resumed_from,
         job->array_id,
+        job_used(job)->first_replica,
         job->origin ? job->origin->job : 0,
         job_used(job)->initial ? job_used(job)->initial->job : 0,
         spec && spec->program && spec->program->snapshot ? spec->program->snapshot->job : 0,
@@ -104,6 +105,14 @@ void core_each_needed_job(const struct core *core, core_job_fn each, void *userd
     for (size_t i = 0; i < core->pilots.count; i++)
         for (size_t k = 0; k < core->pilots.items[i]->n_runs; k++)
             each(userdata, core->pilots.items[i]->runs[k]->job);
+    for (size_t i = 0; i < core->services.count; i++) {
+        const Wafer__ServiceState *state = service_state(core->services.items[i]);
+        const Wafer__ServiceRevision *revisions[] = { state->current, state->previous,
+                                                      state->earlier };
+        for (size_t k = 0; k < ELEMENTS(revisions); k++)
+            if (revisions[k])
+                each(userdata, revisions[k]->job->id);
+    }
     for (size_t i = 0; i < core->services.model_count; i++)
         each(userdata, strtoull(core->services.models[i]->checkpoint, NULL, 10));
 }

@@ -327,7 +327,7 @@ static uint32_t prunable_snapshot_bytes(const struct core *core, const struct fa
 
     if (!snapshot || snapshot->job != facts->state->id || facts->deleted & DATA_CHECKPOINTS ||
         job_used(facts->state)->unstored || deletion_obstacle(core, facts) ||
-        deletion_snapshot_user(core, facts))
+        deletion_keeps_snapshot(core, facts))
         return 0;
     return snapshot->bytes;
 }

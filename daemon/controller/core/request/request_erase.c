@@ -54,7 +54,7 @@ static bool name_hold(struct request *request, Wafer__LegalHold *hold)
     }
     const struct job *job = seen_target(request, asked->target, &facts);
     if (job || facts)
-        SET(hold, job, approval_subject(job ? &job->state : facts->state));
+        SET(hold, job, hold_subject(job ? &job->state : facts->state));
     return hold->has_job;
 }
 
@@ -128,6 +128,9 @@ static char *deletion_refusal(const struct request *request, const struct facts 
         return text_format("job %s is active and needs the code snapshot of this job" HINT
                            "wait for it to end, or cancel it",
                            job_label(&user->state).text);
+    if (deletion_keeps_snapshot(request->core, facts))
+        return text_format("service %s needs the code snapshot of this job",
+                           service_of_first_replica(request->core, facts->state->id));
     if (!obstacle)
         return NULL;
     owned(free) char *why = retention_text(retention_needed(request->core, obstacle), NULL);

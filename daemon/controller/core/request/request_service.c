@@ -105,10 +105,10 @@ static const char *up_error(const struct request *request, const struct service 
     if (asked->standby && !spec->fallback)
         return "a standby needs a fallback pool" HINT "add --fallback POOL";
     if (!program || program->launch != WAFER__PROGRAM__LAUNCH__plain || program->batch ||
-        program->interactive || program->snapshot || spec->array || spec->n_after ||
-        spec->deadline || (spec->resume && spec->resume->from))
-        return "a replica is a plain program, without an array, a dependency, a deadline, a "
-               "snapshot or resume.from";
+        program->interactive || spec->array || spec->n_after || spec->deadline ||
+        (spec->resume && spec->resume->from))
+        return "a replica is a plain program, without an array, a dependency, a deadline or "
+               "resume.from";
     if (is_unfinished(request, spec->resume))
         return "the model's job has not ended" HINT "wait for it, or name a checkpoint as JOB@STEP";
     const char *project = service ? service->state->current->spec->project : NULL;
@@ -182,6 +182,7 @@ void on_service_up(struct request *request)
     if (error || (service && scale(request, service)))
         return;
     submit.spec = asked->spec;
+    submit.has_hold = submit.hold = submit.spec->program->snapshot != NULL; /* until it is stored */
     submission_handle(request, &submit);
     struct job *job = core_job(core, id);
     if (!job)

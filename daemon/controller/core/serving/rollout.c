@@ -7,6 +7,7 @@
 #include "core/job/fallback_policy.h"
 #include "core/serving/service.h"
 #include "core/usage/quotas.h"
+#include "model/confinement.h"
 
 enum { BACKOFF_DOUBLINGS = 8 };
 
@@ -76,6 +77,7 @@ static void submit(struct core *core, struct service *service, bool is_standby)
     owned(buffer_done) struct buffer spec = BUFFER_EMPTY;
     Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__JobState job = *revision->job;
+    Wafer__UsedState used = *job_used(&job);
     Wafer__CheckpointState origin;
 
     if (job.origin) { /* it may have been verified since; a restore checks its digests again */
@@ -84,6 +86,12 @@ static void submit(struct core *core, struct service *service, bool is_standby)
         origin.state = held ? origin.state : WAFER__CHECKPOINT__STATE__VERIFIED;
         job.origin = &origin;
     }
+    /* The first replica has stored the snapshot, and its approval covers this one. */
+    UNSET(&used, snapshot_bytes);
+    SET(&used, first_replica, job.id);
+    job.used = &used;
+    job.state = WAFER__JOB__STATE__PENDING;
+    job.detail = NULL;
     job.id = job.lineage = core->next_job;
     job.submitted_us = core->now_us;
     if (is_standby)
@@ -133,9 +141,11 @@ static void forget_replica(struct core *core, struct service *service, size_t at
 static const char *obstacle(const struct core *core, const struct job *job)
 {
     const Wafer__Confinement *rule = job_confinement(core, job);
+    const char *why =
+        rule ? confinement_serving_refusal(rule, job_may_span_hosts(core, job)) : NULL;
 
-    if (rule && rule->network == WAFER__CONFINEMENT__NETWORK__none && !rule->n_allow)
-        return "labels.yaml gives this model no network; its rule must allow the gateway's address";
+    if (why)
+        return why;
     if (job->state.state == WAFER__JOB__STATE__HELD &&
         job->state.cause == WAFER__CAUSE__RETRY_LIMIT)
         return "the replica reached its retry limit";
@@ -203,6 +213,15 @@ static void return_waiting_replica(struct core *core, const struct service *serv
     }
 }
 
+/* The first replica is held until the client has stored its snapshot. */
+static bool awaits_snapshot(const struct core *core, const Wafer__ServiceRevision *revision)
+{
+    const struct job *first = active_job(core, revision->job->id);
+
+    return revision->spec->program->snapshot && !revision->proven && first &&
+           first->state.state == WAFER__JOB__STATE__HELD;
+}
+
 /* Start or stop one replica of this kind. An update needs room for one more. False: no change. */
 static bool adjust(struct core *core, struct service *service, bool is_standby)
 {
@@ -235,12 +254,13 @@ static bool adjust(struct core *core, struct service *service, bool is_standby)
     bool is_replaced = state->current->proven && ready + old > wanted;
     /* An update that interrupts another finds the extra replica in use. */
     bool has_too_many = current + old > (wanted > before ? wanted : before) + 1;
+    bool may_submit =
+        core->mono_us >= service->retry_mono_us && !awaits_snapshot(core, state->current);
     if (current > wanted)
         stop(core, spare, "the service needs fewer replicas");
     else if (old && (is_replaced || has_too_many))
         stop(core, outdated, "its revision was replaced");
-    else if (current < wanted && (current + old <= wanted || !current) &&
-             core->mono_us >= service->retry_mono_us)
+    else if (current < wanted && (current + old <= wanted || !current) && may_submit)
         submit(core, service, is_standby);
     else
         return false;

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "core/governance/compliance.h"
 #include "core/job/origins.h"
 #include "core/placement/fabric.h"
 #include "core/serving/service.h"
@@ -55,15 +56,17 @@ struct object service_object(const struct core *core, const struct service *serv
 
 /* ---- durable state ---- */
 
-/* Retention keeps the checkpoints of all stored revisions. */
-static void hold_checkpoints(struct core *core, const Wafer__ServiceState *state, int change)
+/* Retention keeps the checkpoints of all stored revisions, and their approvals stay open. */
+static void hold_revisions(struct core *core, const Wafer__ServiceState *state, int change)
 {
-    if (state)
-        origins_count(core, state->current->job, change);
-    if (state && state->previous)
-        origins_count(core, state->previous->job, change);
-    if (state && state->earlier)
-        origins_count(core, state->earlier->job, change);
+    if (!state)
+        return;
+    const Wafer__ServiceRevision *revisions[] = { state->current, state->previous, state->earlier };
+    for (size_t i = 0; i < ELEMENTS(revisions); i++)
+        if (revisions[i]) {
+            origins_count(core, revisions[i]->job, change);
+            compliance_note_subject(core, revisions[i]->job->id);
+        }
 }
 
 static void service_free(struct service *service)
@@ -84,8 +87,8 @@ static void service_change(struct core *core, const Wafer__ServiceState *state)
         service = all->items[all->count++] = NEW(struct service);
     }
     hash_exchange(core, (ProtobufCMessage *)service->state, (ProtobufCMessage *)next);
-    hold_checkpoints(core, next, 1);
-    hold_checkpoints(core, service->state, -1);
+    hold_revisions(core, next, 1);
+    hold_revisions(core, service->state, -1);
     wafer__service_state__free_unpacked(service->state, NULL);
     service->state = next;
     if (next)
@@ -179,6 +182,32 @@ bool job_is_replica(const struct core *core, const struct job *job)
     uint32_t revision;
 
     return service_of(core, job->state.id, &revision);
+}
+
+const char *service_of_first_replica(const struct core *core, uint64_t job)
+{
+    for (size_t i = 0; i < core->services.count; i++) {
+        const Wafer__ServiceState *state = core->services.items[i]->state;
+        const Wafer__ServiceRevision *revisions[] = { state->current, state->previous,
+                                                      state->earlier };
+        for (size_t j = 0; j < ELEMENTS(revisions); j++)
+            if (revisions[j] && revisions[j]->job->id == job)
+                return state->name;
+    }
+    return NULL;
+}
+
+uint64_t replica_after(const struct core *core, uint64_t first, uint64_t after)
+{
+    for (size_t i = 0; i < core->services.count; i++) {
+        const Wafer__ServiceState *state = core->services.items[i]->state;
+        for (size_t j = 0; j < state->n_replicas; j++) { /* they are in the order of their ids */
+            const struct job *job = core_job(core, state->replicas[j]->job);
+            if (job && job->state.id > after && job_used(&job->state)->first_replica == first)
+                return job->state.id;
+        }
+    }
+    return 0;
 }
 
 /* The figures of a simulated replica depend on the pool that it runs in now. */

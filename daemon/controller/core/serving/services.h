@@ -33,6 +33,11 @@ void services_free(struct core *core);
 void services_settle(struct core *core);
 
 bool job_is_replica(const struct core *core, const struct job *job);
+/* The service with a stored revision that began with this job, or NULL. Later replicas of that
+ * revision need the job's approval and snapshot. */
+const char *service_of_first_replica(const struct core *core, uint64_t job);
+/* The lowest id above `after` among the later replicas of that revision, or 0. */
+uint64_t replica_after(const struct core *core, uint64_t first, uint64_t after);
 /* NULL if the job is not a replica. The caller frees it. */
 Wafer__ReplicaLaunch *replica_launch(const struct core *core, const struct job *job);
 void replica_reported(struct core *core, const struct job *job, const Wafer__ReplicaEndpoint *at);

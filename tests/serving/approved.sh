@@ -1,0 +1,71 @@
+#!/bin/sh
+# Services with a snapshot, whose model is confined and needs an approval.
+# shellcheck disable=SC1091,SC2154,SC2016 # the libraries have the variables
+if [ "${1-}" != inside ]; then
+    if [ "$(id -u)" -eq 0 ] && command -v bwrap >/dev/null && unshare --net ip link set lo up 2>/dev/null; then
+        exec unshare --net "$0" inside
+    fi
+    echo '1..0 # SKIP requires root, bwrap, ip and namespaces' && exit
+fi
+ip link set lo up
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+. "$top_srcdir/tests/serving/lib.sh"
+mkdir "$folder/policies" && chmod 711 "$folder" && install -m 755 "$top_builddir/wafer" "$folder/wafer" || exit 99
+serial=0
+policy() { serial=$((serial + 1)) && echo "{apiVersion: wafer/v1, kind: $2, serial: $serial, $3}" >"$folder/policies/$1.yaml"; }
+decide() { ASAN_OPTIONS=$quick_asan setpriv --reuid=5001 env HOME=/ XDG_CONFIG_HOME= "$folder/wafer" approval "$@" >"$folder/out" 2>&1; }
+approvals() { same "$(wafer -o json approval ls --all | jq -r '.items[].state' | xargs)" "$1"; }
+is_ready() { within 60 has '.state == "READY" and (.replicas | length) == .wanted'; }
+
+sed 's/^bindings:/&\n  - {role: approver, uids: [5001]}/' "$top_srcdir/policies/roles.yaml" >"$folder/policies/roles.yaml"
+policy labels Labels 'confine: [{class: restricted}, {class: restricted, serve: true}]'
+{ site_places && echo "policies_dir: $folder/policies
+$gateway
+pools: [{name: wafer, platform: cs3, classes: [internal, confidential, restricted]}]"; } >"$folder/site.yaml"
+site_begin && site_systems --pool wafer=cs3:4:s --spool "$folder/spool" && within 30 are_up 4 && run 0 data register notes --class restricted &&
+    run 0 run --name model --snapshot --data notes sh -c 'echo weights >$WAFER_CKPT_DIR/model.pt'
+ok 'a confined job stores a model'
+
+(
+    export HF_DATASETS_CACHE=/of/shell
+    set -- sh -c 'echo "[${HF_DATASETS_CACHE#$TMPDIR} $HF_HUB_OFFLINE]"'
+    unset HF_HUB_OFFLINE
+    run 0 run --snapshot --data notes "$@" && out_has '[/HF_DATASETS_CACHE 1]' &&
+        run 0 run --snapshot --data notes --env HF_DATASETS_CACHE --env HF_HUB_OFFLINE=0 "$@" && out_has '[/of/shell 0]' &&
+        run 0 run --set data.class=confidential "$@" && out_has '[/HF_DATASETS_CACHE ]' && run 0 run "$@" && out_has '[/of/shell ]'
+)
+ok "a classified job's private cache overrides that of the shell, and --env overrides both"
+run 0 run --plan --data notes --set program.workdir=/tmp/code true && err_has 'cannot see /tmp/code' &&
+    run 0 run --plan --data notes --set program.workdir=/usr true --output_dir out && err_has 'cannot write to /usr'
+ok 'the plan names the directories that a confined job cannot use'
+
+policy approvals Approvals 'rules: [{class: restricted, approvers: 1, snapshot: true}]' && run 0 policy reload &&
+    run 65 serve up chat --model model -- python3 server.py one && err_has --snapshot &&
+    run 1 serve up chat --model model --snapshot -- python3 server.py one && err_has 'serve: true' &&
+    run 0 -o json approval ls --all && json '.items == []'
+ok 'no approver is asked if the snapshot is missing, or the strictest rule forbids serving'
+
+echo one >word
+program serve <<END
+! curl -s --noproxy '*' $url && [ ! -S /dev/stdin ] && exec python3 server.py "\$(cat word)"
+END
+policy labels Labels 'confine: [{class: restricted, serve: true}]' && run 0 policy reload &&
+    up -d --model model --snapshot --replicas 2 -- ./serve && echo two >word && approvals PENDING && has '.ready == 0' &&
+    decide show 1 && out_has server.py && decide grant 1 && is_ready && new_key && says one
+ok 'one approval starts two replicas, which have the snapshot and no network'
+
+first=$(service '.replicas[0].job') && run 0 cancel "$first" && run 0 cancel $((first + 1)) && up --replicas 1 && is_ready && says one &&
+    approvals APPROVED && run 0 -o json report "$(service '.replicas[0].job')" && json '.items[0].provenance.approvals[0].approval == 1'
+ok 'it also covers replacements and scaling'
+
+run 64 serve up chat --slots 2 && err_has 'has changed' && up -d --snapshot && approvals 'APPROVED PENDING' && says one &&
+    decide grant 2 && is_ready && says two
+ok 'new code needs --snapshot and its own approval'
+run 2 data delete --yes "$first" && err_has 'service chat needs' && kill "$daemon" && wait "$daemon" && site_begin &&
+    run 0 serve rollback chat && is_ready && says one && approvals 'APPROVED APPROVED'
+ok 'the previous revision keeps its snapshot and approval, also across a restart'
+
+up --replicas 2 && decide revoke 1 --reason mistake && within 60 has '[.replicas[].state] == ["HELD", "HELD"]' &&
+    run 0 serve down chat && approvals 'REVOKED USED' && run 0 data delete --yes "$first"
+ok 'a revocation stops every replica, and the approvals end with the service'
+finish
