@@ -68,4 +68,7 @@ ok 'the previous revision keeps its snapshot and approval, also across a restart
 up --replicas 2 && decide revoke 1 --reason mistake && within 60 has '[.replicas[].state] == ["HELD", "HELD"]' &&
     run 0 serve down chat && approvals 'REVOKED USED' && run 0 data delete --yes "$first"
 ok 'a revocation stops every replica, and the approvals end with the service'
+policy labels Labels 'confine: [{class: restricted, allow: [127.0.0.1]}]' && run 0 policy reload &&
+    run 0 run --detach --snapshot --data notes true && err_has network-filter
+ok 'the submission says that no host could run the job after its approval'
 finish

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
 #include "core/job/checkpoints.h"
 #include "core/job/in_place.h"
@@ -119,6 +120,23 @@ static char *refusal(uint32_t missing, const char *host)
 char *capable_refusal(const struct core *core, const struct job *job, const struct system *system)
 {
     return refusal(needed(core, job, system->agent->lacks), system->agent->state.name);
+}
+
+char *capable_warning(const struct core *core, const struct job *job)
+{
+    uint32_t scarce = job_approvers_needed(core, job) ? capable_scarce(core, job) : 0;
+    const struct system *last = NULL;
+
+    for (size_t i = 0; scarce && i < core->host_count; i++)
+        list_foreach (&core->hosts[i]->hosted, link) {
+            const struct system *system = CONTAINER_OF(link, struct system, agent_link);
+            if (system->pool != job_pool(core, job) || system->state.removed)
+                continue;
+            if (!(system->agent->lacks & scarce))
+                return NULL;
+            last = system;
+        }
+    return last ? capable_refusal(core, job, last) : NULL;
 }
 
 char *core_agent_refusal(const struct core *core, uint64_t id, const char *host, uint32_t lacks)

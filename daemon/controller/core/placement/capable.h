@@ -14,6 +14,9 @@ void capable_count(const struct system *system);
 uint32_t capable_scarce(const struct core *core, const struct job *job);
 /* Why the system's agent cannot run the job, or NULL if it can. The caller frees it. */
 char *capable_refusal(const struct core *core, const struct job *job, const struct system *system);
+/* A warning if the job needs an approval that would not let it start, because no agent in its pool
+ * can run it. Otherwise NULL. The caller frees it. */
+char *capable_warning(const struct core *core, const struct job *job);
 /* Whether the host keeps the other processes of a confined job's owner out of its files. False if
  * that is not known, as for a Slurm node. */
 bool capable_excludes_owner(const struct host *host);
