@@ -142,6 +142,7 @@ libcli_a_SOURCES = \
   cli/spec/framework_file.c cli/spec/framework_file.h \
   cli/spec/gpu_request.c cli/spec/gpu_request.h \
   cli/spec/model_files.c cli/spec/model_files.h \
+  cli/spec/image_spec.c cli/spec/image_spec.h \
   cli/spec/launcher.c cli/spec/launcher.h \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \

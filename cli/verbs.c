@@ -96,6 +96,13 @@ const struct flag flags[FLAGS] = {
                       .key = "program.launch" },
     [FLAG_FALLBACK] = { "fallback", 0, "POOL", .summary = "the pool that the job may fall back to",
                         .key = "fallback.pool" },
+    [FLAG_IMAGE] = { "image", 0, "IMAGE", .summary = "run the program in this container image",
+                     .key = "program.image" },
+    [FLAG_MOUNT] = { "mount", 0, "SRC[:DST[:ro]]",
+                     .summary = "mount a path in the image; may be repeated", .repeats = REPEATS },
+    [FLAG_FALLBACK_IMAGE] = { "fallback-image", 0, "IMAGE",
+                              .summary = "another image for the fallback pool, or none",
+                              .key = "fallback.program.image" },
     [FLAG_ENV] = { "env", 0, "NAME[=VALUE]",
                    .summary = "set or pass on a variable; may be repeated", .repeats = REPEATS },
     [FLAG_EXPORT] = { "export", 0, "ALL|NONE|LIST",
@@ -328,10 +335,12 @@ const struct flag flags[FLAGS] = {
 #define DATASET_FLAGS                                                                              \
     FLAG_CLASS, FLAG_CATEGORY, FLAG_DATA_ZONE, FLAG_DATA_PATH, FLAG_DATA_GROUP, FLAG_REASON
 
+#define IMAGE_FLAGS FLAG_IMAGE, FLAG_MOUNT, FLAG_FALLBACK_IMAGE
+
 #define PROGRAM_FLAGS                                                                              \
     FLAG_CHECKPOINT_FORMAT, FLAG_OUTPUT_DIR, FLAG_SAVES, FLAG_RESUME_ARGS, FLAG_RANKS_PER_SYSTEM,  \
         FLAG_GPUS, FLAG_MEM, FLAG_CPUS_PER_TASK, FLAG_FALLBACK, FLAG_ENV, FLAG_SECRET,             \
-        FLAG_SNAPSHOT, FLAG_ON_HOST, FLAG_FRAMEWORK
+        FLAG_SNAPSHOT, FLAG_ON_HOST, FLAG_FRAMEWORK, IMAGE_FLAGS
 
 const struct verb verbs[] = {
     { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,
@@ -580,7 +589,7 @@ const struct verb verbs[] = {
       FLAG_LIST(FLAG_SET, FLAG_QUEUE, FLAG_PRIORITY, FLAG_SYSTEMS, FLAG_EXPORT, FLAG_NO_WAIT,
                 FLAG_MODEL, FLAG_REPLICAS, FLAG_SLOTS, FLAG_STANDBY, FLAG_READY_TIMEOUT,
                 FLAG_STALL_TIMEOUT, FLAG_MAX_BODY, FLAG_SNAPSHOT, FLAG_LINK, FLAG_FALLBACK, FLAG_ENV, FLAG_SECRET, FLAG_MEM,
-                FLAG_CPUS_PER_TASK, FLAG_GPUS, FLAG_IN_PROJECT),
+                FLAG_CPUS_PER_TASK, FLAG_GPUS, FLAG_IN_PROJECT, IMAGE_FLAGS),
       "create or update a service",
       "COMMAND is an OpenAI-compatible server for $WAFER_MODEL_DIR on $WAFER_PORT. Without it,\n"
       "only the given flags change, or --model is simulated. A replica is one server,\n"

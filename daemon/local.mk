@@ -11,6 +11,7 @@ include daemon/agent/exec/files/local.mk
 include daemon/agent/exec/isolation/local.mk
 include daemon/agent/exec/local.mk
 include daemon/agent/host/local.mk
+include daemon/agent/image/local.mk
 include daemon/agent/replica/local.mk
 include daemon/agent/spool/local.mk
 include daemon/agent/step/local.mk

@@ -30,7 +30,7 @@ replay  config core scheduler policy model base
 evaluation model base
 baseline import model base
 archive io model base
-spool   io gpu model base
+spool   io net gpu model base
 exec/files     spool io archive net model base
 exec/isolation spool io net gpu model base
 exec    exec/files exec/isolation spool io archive engine net gpu model base
@@ -43,6 +43,7 @@ ssh     io base
 slurm   ssh async io batch gpu model base
 step    spool remote io net batch gpu model base
 replica model base
+image   spool model base
 load    import io model base
 gateway runtime config async core net io log base
 relay   remote net model base
@@ -70,10 +71,10 @@ cli         cli/slurm cli/cmd cli/client cli/view cli/options cli/text net batch
 # Who may include which library's headers.
 homes='
 sqlite3.h     store
-openssl/      replica vault standby remote
+openssl/      image replica vault standby remote
 sodium.h      step remote base vault notify
 yaml.h        model
-jansson.h     vault load replica standby baseline http mlflow slurm model
+jansson.h     image vault load replica standby baseline http mlflow slurm model
 systemd/      standby http slurm ssh remote net notify log host async runtime services api main
 pthread.h     main io replica vault standby remote store services exec exec/files async
 curl/         io load mlflow async

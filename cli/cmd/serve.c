@@ -135,6 +135,7 @@ static void add_setting(void *userdata, const char *path, const char *text)
         "program.memory",
         "program.cpus_per_task",
         "program.env_file",
+        "program.inherited",
         "program.env",
         "program.secrets",
         "program.launch",

@@ -22,6 +22,7 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/private_mount.h"
+#include "io/process.h"
 #include "io/system.h"
 #include "model/bind/bind.h"
 
@@ -200,6 +201,24 @@ static void check_mount(void)
         report("mount", PROBE_OK, NULL, "drills and pilot runs can make their private mount");
 }
 
+/* A site need not offer images, so a host without Apptainer passes unless it names one. */
+static void check_images(void)
+{
+    owned(free) char *path = installed_path("wafer-image", NULL, HELPERDIR "/wafer-image");
+    owned(buffer_done) struct buffer output = BUFFER_EMPTY;
+    const struct process_options helper = { .arguments =
+                                                (char *[]){ path, (char *)"check", NULL } };
+    int status = process_run(&helper, -1, SAMPLE_BYTES, &output);
+    owned(free) char *text = buffer_text(&output);
+    char *remedy = text;
+
+    text[strcspn(text, "\n")] = '\0';
+    strsep(&remedy, ";");
+    if (*text)
+        report("images", status ? PROBE_WARN : PROBE_OK, remedy ? remedy + 1 : "see wafer-run(8)",
+               "%s", text);
+}
+
 /* ---- GPUs ---- */
 
 /* The codes are those of CUresult in cuda.h. */
@@ -347,6 +366,7 @@ int probe_host(const char *stage)
     check_home();
     check_directory(directory ? directory : "/");
     check_mount();
+    check_images();
     if (gpus)
         check_gpus(gpus);
     return save_sample();

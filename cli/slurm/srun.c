@@ -16,7 +16,7 @@ struct srun {
     struct strings step;                 /* its command line */
     struct strings options;              /* all but --jobid and --pty, each as --NAME[=VALUE] */
     const char *job, *nodes, *immediate; /* --jobid, --nodelist and --immediate */
-    bool has_terminal, lists_mpi;
+    bool has_terminal, lists_mpi, has_container;
 };
 
 static const char *system_of_job(const struct node *node, uint64_t id)
@@ -51,6 +51,8 @@ static int add_exec_line(const struct srun *self, struct selection *job, struct 
         return slurm_fail(job->command, "--jobid %s is not a running job%s%s", self->job,
                           nodes ? " on " : "", nodes ? nodes : "");
     bool is_batch = job->rows[0]->details && job->rows[0]->details->output;
+    if (self->has_container && !is_batch)
+        return slurm_fail(job->command, "a container step needs a batch job; use wafer exec");
     for (size_t i = 0; !self->has_terminal && !is_batch && i < self->options.count; i++)
         if (strcmp(self->options.items[i], "--overlap") != 0)
             return slurm_fail(job->command, "%s is not supported, because job %s is no batch job",
@@ -59,9 +61,9 @@ static int add_exec_line(const struct srun *self, struct selection *job, struct 
     if (nodes && selected_system(job))
         strings_add_all(line, "--system", selected_system(job), NULL);
     strings_add_all(line, self->job, NULL);
-    if (self->has_terminal || !is_batch)
+    if ((self->has_terminal && !self->has_container) || !is_batch)
         return 0;
-    strings_add_all(line, "srun", "--overlap", NULL);
+    strings_add_all(line, "srun", "--overlap", self->has_terminal ? "--pty" : NULL, "-n1", NULL);
     for (size_t i = 0; i < self->options.count; i++)
         strings_add_all(line, self->options.items[i], NULL);
     return 0;
@@ -87,15 +89,19 @@ static int run_in_job(struct command *command, const struct srun *self, char **w
     return exit;
 }
 
-/* With a terminal, the command runs once, and can call srun itself. */
+/* With a terminal, the command runs once. Outside a container, it can call srun itself. */
 static int run_new_job(struct command *command, struct srun *self, char **words,
                        struct import_notes *notes)
 {
+    bool is_step = !self->has_terminal || self->has_container;
+
+    if (self->has_terminal)
+        strings_add_all(&self->step, "--pty", "-N1", "-n1", NULL);
     strings_add_all(&self->step, "--", NULL);
     for (char **word = words; *word; word++)
         strings_add_all(&self->step, *word, NULL);
     const struct allocation job = { .name = basename(words[0]),
-                                    .words = self->has_terminal ? words : self->step.items,
+                                    .words = is_step ? self->step.items : words,
                                     .has_terminal = self->has_terminal,
                                     .immediate = self->immediate };
     return allocation_run(command, &job, notes);
@@ -124,6 +130,7 @@ static int take_option(struct srun *self, struct sbatch_call *call, struct srun_
         self->immediate = value ? value : "";
     char *word = text_format("--%s%s%s", option->name, value ? "=" : "", value ? value : "");
     strings_add(&self->options, word);
+    self->has_container |= option->id == SRUN_CONTAINER_IMAGE || option->id == SRUN_CONTAINER_NAME;
     call->is_verbose |= option->id == SRUN_VERBOSE;
     self->lists_mpi |= option->id == SRUN_MPI && value && strcmp(value, "list") == 0;
     if (option->scope == SRUN_OF_STEP) {
@@ -171,7 +178,7 @@ static int parse_and_run(struct command *command, struct srun *self, char **word
 
 int srun_run(struct command *command, int argc, char **argv)
 {
-    struct srun self = { .job = NULL };
+    struct srun self = { .has_container = *(getenv("PYXIS_CONTAINER_IMAGE") ?: "") };
 
     if (getenv(BATCH_VARIABLE)) { /* the script has put these links before its own in PATH */
         owned(free) char *path = text_format("%s/bin/srun", getenv(BATCH_VARIABLE));

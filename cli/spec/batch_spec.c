@@ -60,20 +60,6 @@ static void describe_array(Wafer__JobSpec *spec)
                  text_format("%lu", colon ? strtoul(colon + 1, NULL, 10) : 1));
 }
 
-/* The job would fail only once it runs. The line may never be reached, so this is no error. */
-static void warn_of_containers(const struct command *command, const char *script)
-{
-    for (const char *found = script; (found = strstr(found, "--container-image")); found++) {
-        const char *line = memrchr(script, '\n', (size_t)(found - script));
-        line = line ? line + 1 : script;
-        if (line[strspn(line, " \t")] == '#')
-            continue;
-        message_note(command, "warning: the script uses --container-image, which srun will refuse "
-                              "because there is no Pyxis; use 'srun apptainer exec IMAGE' instead");
-        return;
-    }
-}
-
 int batch_spec_complete(const struct command *command, Wafer__JobSpec *spec)
 {
     size_t word_count = command_runs_program(command) ? 0 : command->target_count;
@@ -89,8 +75,6 @@ int batch_spec_complete(const struct command *command, Wafer__JobSpec *spec)
     if (!program || !program->batch)
         return 0;
     override_options(command, program);
-    if (program->script)
-        warn_of_containers(command, program->script);
     if (spec->project)
         add_variable(program, "SLURM_JOB_ACCOUNT", text_copy(spec->project));
     if (spec->data && !program->batch->output) /* a copy of the log would escape an erasure */

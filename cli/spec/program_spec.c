@@ -11,14 +11,17 @@
 #include "cli/options/message.h"
 #include "cli/spec/framework_file.h"
 #include "cli/spec/git_state.h"
+#include "cli/spec/image_spec.h"
 #include "cli/spec/launcher.h"
 #include "cli/spec/private_env.h"
 #include "cli/spec/private_env_cleanup.h"
 #include "cli/spec/typed_command.h"
 #include "io/shell_state.h"
+#include "model/image/image.h"
 #include "model/job.h"
 #include "model/job_name.h"
 #include "model/limits.h"
+#include "model/message.h"
 #include "model/program.h"
 #include "model/program_resources.h"
 
@@ -130,6 +133,7 @@ static void set_variable(Wafer__Program *program, const char *assignment, bool r
     } else if (!replace) {
         return;
     }
+    image_forget_inherited(program, program->env[i]->key);
     free(program->env[i]->value);
     program->env[i]->value = text_copy(assignment + length + 1);
 }
@@ -171,6 +175,26 @@ static bool is_inherited(const Wafer__Program *program, const char *assignment)
 
     return private_env_matches(name, inherited, ELEMENTS(inherited)) && strchr(assignment, '=') &&
            !env_name_suggests_secret(name) && !has_secret(program, name);
+}
+
+/* An image overrides the variables that came from the submitter's environment. They are among the
+ * entries of program.env from `first` on. */
+static void mark_inherited(Wafer__JobSpec *spec, size_t first)
+{
+    Wafer__Program *program = spec->program;
+
+    for (size_t i = first; image_is_named(spec) && i < program->n_env; i++)
+        if (private_env_matches(program->env[i]->key, inherited, ELEMENTS(inherited)))
+            MESSAGE_APPEND(program, inherited, text_copy(program->env[i]->key));
+}
+
+/* For an earlier job or service that gets its first image. */
+static void mark_earlier_variables(const struct command *command, Wafer__JobSpec *spec)
+{
+    bool gets_image = command_has(command, FLAG_IMAGE) || command_has(command, FLAG_FALLBACK_IMAGE);
+
+    if (gets_image && !spec->program->n_inherited)
+        mark_inherited(spec, 0);
 }
 
 static void make_absolute(char **path, const char *directory)
@@ -276,12 +300,18 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         return message_fail(command, EXIT_USAGE,
                             "'-' is not a program" HINT "to submit each line of a file, run "
                             "xargs -d '\\n' -n 1 wafer run -d <FILE");
+    if (strcmp(command->verb->name, "rerun") == 0)
+        mark_earlier_variables(command, spec);
     int exit = apply_flags(command, program);
     if (!exit)
         exit = framework_file_apply(command, spec);
+    size_t own_count = program->n_env;
     if (!exit && !command->ssh_host)
         exit = inherit(command, program);
-    if (!exit && !command->ssh_host && command_runs_program(command))
+    mark_inherited(spec, own_count);
+    if (!exit)
+        exit = image_spec_complete(command, spec);
+    if (!exit && !command->ssh_host && command_runs_program(command) && !image_of_job(spec, false))
         exit = typed_command_locate(command, program_variable(program, "PATH"), program->workdir,
                                     &program->command[0]);
     if (!exit && !command->ssh_host && !spec->code)
@@ -308,8 +338,11 @@ int program_spec_change(const struct command *command, Wafer__JobSpec *spec)
 {
     Wafer__Program *program = spec->program;
     const char *list = command->values[FLAG_EXPORT];
-    int exit = apply_flags(command, program);
 
+    mark_earlier_variables(command, spec);
+    int exit = apply_flags(command, program);
+    if (!exit)
+        exit = image_spec_complete(command, spec);
     if (!exit && !command->verb->group)
         launcher_choose_mode(command, spec);
     if (exit || (!command_has(command, FLAG_SECRET) && !list))

@@ -388,6 +388,10 @@ static void print_program(const struct command *command, const Wafer__ShowRespon
         add_word(&words, program->command[i]);
     owned(free) char *line = buffer_text(&words);
     page_field(command, "command", program->script ? "a script; --spec prints it" : line);
+    for (size_t i = 0; i < job->n_images; i++)
+        page_field(command, "image", job->images[i]);
+    for (size_t i = 0; i < program->n_mounts; i++)
+        page_field(command, "mount", program->mounts[i]);
     if (program->workdir)
         page_field(command, "directory", program->workdir);
     if (program_outputs_are_private(spec) && show->export_refusal)

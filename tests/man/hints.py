@@ -59,7 +59,11 @@ FOREIGN = {
     "--num_csx",
     "--src-fmt",
     "--target_device",
-    "--container-image",  # Pyxis
+    "--authfile",  # Apptainer
+    "--library-path",  # ld.so
+    "--container-image",  # Pyxis, as the next two
+    "--container-mounts",
+    "--container-workdir",
     "--embeddings",  # llama.cpp
     "--enable-werror",  # configure
     "--serve-artifacts",  # MLflow

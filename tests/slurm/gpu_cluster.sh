@@ -73,10 +73,10 @@ ok 'srun warns of several tasks that link MPI'
     prints '1 0: none none' --gres=gpu:1 --wrap 'srun true 2>&1 | grep -c "SLURM_MPI_TYPE=pmi2 is ignored.*sbatch"
         srun --mpi=none echo ${SLURM_JWT-none} ${SLURM_NTASKS-none}')
 ok "only the submitter's settings reach the job"
-"$ours/sbatch" -H --gres=gpu:1 --wrap 'srun --container-image=a true' 2>"$folder/err" >/dev/null && err_has 'warning: the script uses --container-image' &&
+"$ours/sbatch" -H --gres=gpu:1 --wrap 'srun --container-image=a true' 2>"$folder/err" >/dev/null && ! grep -q container "$folder/err" &&
     same "$("$ours/squeue" -O 'State:|,ExcNodes:5|,State:' 2>"$folder/err" | xargs)" 'STATE||STATE PENDING||PENDING' && err_has ExcNodes &&
     "$ours/scancel" --me
-ok 'a container image gets a warning, and an unknown field of squeue an empty column'
+ok 'a container image gets no warning, and an unknown field of squeue an empty column'
 
 hold two -w n1 --gres=gpu:1 && prints 8 --exclusive --wrap 'echo $SLURM_GPUS_ON_NODE' && run 0 system drain n2-3 --reason test && touch two &&
     prints '7 7' --exclusive -N 2 --wrap 'srun sh -c "echo \$SLURM_STEP_GPUS | tr , \\\\n | wc -l"'

@@ -10,6 +10,7 @@
 #include "exec/serving.h"
 #include "exec/tasks.h"
 #include "io/system.h"
+#include "model/image/image.h"
 
 static int write_script(const char *path, const char *script, struct diag *diag)
 {
@@ -39,7 +40,8 @@ static int add_wrappers(const struct command_request *request, struct command *c
     const struct attempt *attempt = request->attempt;
     const Wafer__Program *program = attempt->spec->program;
 
-    redirect_add_prefix(attempt, &command->arguments);
+    if (!image_of_job(attempt->spec, false)) /* a container has that mount already */
+        redirect_add_prefix(attempt, &command->arguments);
     if (request->purpose != COMMAND_RANK)
         return 0;
     int r = program->batch
@@ -101,7 +103,10 @@ int command_build(const struct command_request *request, struct command *ret, st
     *ret = (struct command){ .input = -1 };
     switch (request->purpose) {
     case COMMAND_RANK: r = add_program(request, &words, diag); break;
-    case COMMAND_TASK: tasks_add_server(&words); break;
+    case COMMAND_TASK:
+        if (!image_of_job(spec, false))
+            tasks_add_server(&words);
+        break;
     case COMMAND_CONVERTER:
         add_words(&words, spec->fallback->convert, spec->fallback->n_convert);
         role.launch = WAFER__PROGRAM__LAUNCH__per_host;
@@ -111,6 +116,8 @@ int command_build(const struct command_request *request, struct command *ret, st
         r = add_wrappers(request, ret, diag);
     if (r < 0)
         return r;
+    if (image_of_job(spec, false))
+        tasks_wrap_image(&ret->arguments);
     ret->wrapper_count = ret->arguments.count;
     environment_make(request->attempt, request->facts, request->exported, role, &words,
                      &ret->variables);

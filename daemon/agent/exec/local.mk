@@ -6,6 +6,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/framework_watch.c daemon/agent/exec/framework_watch.h \
   daemon/agent/exec/code.c daemon/agent/exec/code.h \
   daemon/agent/exec/command.c daemon/agent/exec/command.h \
+  daemon/agent/exec/containers.c daemon/agent/exec/containers.h \
   daemon/agent/exec/environment.c daemon/agent/exec/environment.h \
   daemon/agent/exec/gpu_variables.c daemon/agent/exec/gpu_variables.h \
   daemon/agent/exec/full_disk.c daemon/agent/exec/full_disk.h \
@@ -13,6 +14,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/latest.c daemon/agent/exec/latest.h \
   daemon/agent/exec/prepare/convert.c \
   daemon/agent/exec/prepare/host.c \
+  daemon/agent/exec/prepare/image.c \
   daemon/agent/exec/prepare/prepare.c daemon/agent/exec/prepare/prepare.h \
   daemon/agent/exec/prepare/restore.c \
   daemon/agent/exec/prepare/steps.h \

@@ -21,6 +21,7 @@
 #include "io/files.h"
 #include "io/shell_state.h"
 #include "io/system.h"
+#include "model/image/image.h"
 #include "model/program_resources.h"
 #include "net/channel.h"
 #include "spool/limits.h"
@@ -198,6 +199,8 @@ static void report_start(const struct attempt *attempt, const struct command *co
     job_log_note(job_log, "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",
                  attempt->launch->start->attempt, count, count == 1 ? "" : "es",
                  attempt->spec->program->batch ? "the batch script" : name, attempt->launch->pool);
+    if (image_of_job(attempt->spec, false)) /* the host's programs do not matter */
+        return;
     warn_of_other_command(attempt, &command->variables, job_log);
     warn_of_mpi(attempt, &command->variables, job_log);
 }
@@ -248,11 +251,15 @@ int ranks_start_converter(struct ranks *ranks, const struct attempt *attempt,
     strays_link(attempt);
     if (r == 0)
         r = command_build(&request, &command, diag);
-    if (r < 0)
-        return r;
+    return r < 0 ? r : ranks_start_one(ranks, attempt, &command, diag);
+}
+
+int ranks_start_one(struct ranks *ranks, const struct attempt *attempt,
+                    const struct command *command, struct diag *diag)
+{
     ranks->items = NEW(struct rank);
     ranks->items->number = attempt->first_rank;
-    return spawn(ranks, attempt, &command, diag);
+    return spawn(ranks, attempt, command, diag);
 }
 
 void ranks_start_task(const struct attempt *attempt, const struct start_facts *facts, int client)

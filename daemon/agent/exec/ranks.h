@@ -28,6 +28,10 @@ int ranks_reserve_port(const Wafer__RunLaunch *launch, unsigned *ret, struct dia
 int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct start_facts *facts,
                 struct job_log *job_log, struct diag *diag);
 
+struct command;
+/* Start the command as the only process of `ranks`. */
+int ranks_start_one(struct ranks *ranks, const struct attempt *attempt,
+                    const struct command *command, struct diag *diag);
 /* Start fallback.convert as the only process of `ranks`. */
 int ranks_start_converter(struct ranks *ranks, const struct attempt *attempt,
                           const struct start_facts *facts, struct diag *diag);

@@ -26,7 +26,7 @@
 #include "model/file_index.h"
 
 #define UNSTORED  "unstored"
-#define TEMPORARY "@(tmp|script|code|init|resume|batch-*)"
+#define TEMPORARY "@(tmp|script|code|init|resume|batch-*|waferd-images)"
 
 static int open_scratch(const struct attempt *attempt)
 {

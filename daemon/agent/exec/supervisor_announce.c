@@ -34,8 +34,19 @@ void announce_on_input(struct supervisor *self)
             announce_answer(self, "only the job's owner may announce a checkpoint");
         return;
     }
+    int fds[CONTAINER_FDS];
     int r = channel_receive(self->announcer, &wafer__announcement__descriptor, &self->announcement,
-                            NULL, 0);
+                            fds, CONTAINER_FDS);
+    bool is_call = r == 0 && self->announcement->call; /* it shares the socket */
+    if (is_call)
+        containers_answer(self, self->announcer, self->announcement->call, fds);
+    for (int i = 0; i < CONTAINER_FDS; i++)
+        fd_closep(&fds[i]);
+    if (is_call) {
+        close(fd_take(&self->announcer));
+        wafer__announcement__free_unpacked(TAKE(self->announcement), NULL);
+        return;
+    }
     if (r < 0 || !self->announcement->path || self->announcement->step > INT64_MAX)
         announce_answer(self, "the request is invalid");
     else if (self->attempt->first_rank > 0)

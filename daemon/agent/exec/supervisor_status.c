@@ -50,6 +50,9 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
     else
         progress_report(&self->progress, progress);
     job_log_report(&self->job_log, progress);
+    progress->images = self->preparation.containers.pins.items;
+    progress->n_images = self->preparation.containers.pins.count;
+    progress->has_pulls_image = progress->pulls_image = self->preparation.puller.alive > 0;
     progress->endpoint = serving_endpoint(self->attempt);
     if (!self->progress.has_step && self->backup.has_saved && self->job_files.latest.header->save)
         progress->step = self->job_files.latest.header->save->step;

@@ -30,6 +30,11 @@ static void add_step_command(struct strings *arguments, const char *mode)
     strings_add(arguments, text_copy(mode));
 }
 
+void tasks_wrap_image(struct strings *arguments)
+{
+    add_step_command(arguments, "enter");
+}
+
 void tasks_add_server(struct strings *arguments)
 {
     add_step_command(arguments, "exec");

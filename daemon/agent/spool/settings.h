@@ -23,6 +23,8 @@ struct host_settings {
     bool shares_cpus, restricts_devices, has_private_shm;
     const char *health, *prolog, *epilog; /* NULL: none */
     const char *gpu_tool;
+    const char *apptainer, *image_dir; /* NULL: the default */
+    struct amount image_space;         /* for each user; 0: the default */
     int64_t health_interval_us, hook_timeout_us;
     int64_t kill_timeout_us; /* the supervisor waits for one half, and the guard for the other */
 };

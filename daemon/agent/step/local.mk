@@ -4,11 +4,13 @@ wafer_step_SOURCES = \
   daemon/agent/step/allocation.c daemon/agent/step/allocation.h \
   daemon/agent/step/batch.c \
   daemon/agent/step/commands.h \
+  daemon/agent/step/enter.c daemon/agent/step/enter.h \
   daemon/agent/step/join.c \
   daemon/agent/step/main.c \
   daemon/agent/step/signals.c daemon/agent/step/signals.h \
   daemon/agent/step/srun.c daemon/agent/step/srun.h \
   daemon/agent/step/srun_options.c daemon/agent/step/srun_placement.c \
+  daemon/agent/step/srun_pyxis.c \
   daemon/agent/step/stop.c daemon/agent/step/stop.h \
   daemon/agent/step/task.c daemon/agent/step/task.h \
   daemon/agent/step/terminal.c daemon/agent/step/terminal.h \

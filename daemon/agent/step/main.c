@@ -2,16 +2,18 @@
  * the job's limits. In a batch job it is also srun. */
 #include <err.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 
 #include "base/keyword.h"
 #include "net/channel.h"
 #include "step/commands.h"
+#include "step/enter.h"
 #include "step/signals.h"
 #include "step/task.h"
 
-enum { ATTACH_S = 60 };
+enum { ATTACH_S = 60, CANNOT_EXECUTE = 127 };
 
 /* NOLINTBEGIN: the name is LeakSanitizer's */
 int __lsan_is_turned_off(void);
@@ -47,6 +49,13 @@ int main(int argc, char **argv)
         return batch_main(argv[2], argv + 3);
     if (argc > 2 && strcmp(argv[1], "attach") == 0)
         return attach(argv + 2);
+    if (argc >= 2 && strcmp(argv[1], "enter") == 0) {
+        enter_job();
+        if (argc == 2)
+            return task_serve(&(struct wire){ .fd = STDIN_FILENO }, NULL, NULL) != 0;
+        execvp(argv[2], argv + 2);
+        err(CANNOT_EXECUTE, "cannot execute %s in the image (PATH is %s)", argv[2], getenv("PATH"));
+    }
     if (argc >= 2 && strcmp(argv[1], "exec") == 0) {
         if (argc > 2)
             batch_enter(argv[2]);

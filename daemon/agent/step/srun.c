@@ -20,6 +20,7 @@
 #include "spool/spool.h"
 #include "step/allocation.h"
 #include "step/commands.h"
+#include "step/enter.h"
 #include "step/signals.h"
 #include "step/terminal.h"
 #include "step/variables.h"
@@ -65,6 +66,8 @@ static void add_environment(const struct srun *self, Wafer__TaskFrame__Start *st
         uint64_t hash = hash64(*each, strlen(*each));
         for (size_t i = 0; i < self->allocation->n_env; i++)
             is_unchanged |= self->allocation->env[i] == hash;
+        if (is_unchanged && start->container && enter_drops(start->container, name))
+            continue;
         if (!self->options.export || is_slurm || strncmp(name, "WAFER_", 6) == 0 ||
             devices_is_variable(name) || is_listed(self->options.export, name))
             MESSAGE_APPEND(start, env, is_unchanged && is_of_node ? TAKE(name) : text_copy(*each));
@@ -214,6 +217,7 @@ static void start_task(struct srun *self, struct remote_task *task)
         MESSAGE_APPEND(start, command, text_copy(options->command[i]));
     start->directory = task_directory(self);
     SET(start, node, node->index);
+    start->container = options->container ? MESSAGE_COPY(options->container) : NULL;
     add_environment(self, start);
     choose_gpus(self, task, start);
     Wafer__TaskFrame size = WAFER__TASK_FRAME__INIT;
@@ -240,6 +244,8 @@ static void start_tasks(struct srun *self)
             self->tasks[rank] = (struct remote_task){ .rank = rank, .node = node, .local = local };
         }
     describe_step(self);
+    if (self->options.container)
+        srun_pyxis_describe(self->options.container, step);
     for (uint32_t node = 0; self->options.is_verbose && node < step->node_count; node++)
         warnx("launching StepId=%s.%u on host %s, %u tasks", variable_text("SLURM_JOB_ID"),
               step->id, step->nodes[node]->name, step->nodes[node]->tasks);
@@ -395,7 +401,9 @@ int srun_main(int argc, char **argv)
 {
     static struct srun self = { .terminate_us = INT64_MAX, .kill_us = INT64_MAX };
 
+    enter_report_refusal(true);
     srun_parse(argc, argv, &self.options);
+    self.options.container = srun_pyxis_complete(self.options.container);
     pass_shell_state();
     if (self.options.has_terminal && !isatty(STDIN_FILENO)) {
         warnx("warning: --pty has no effect, because standard input is not a terminal");
@@ -409,6 +417,7 @@ int srun_main(int argc, char **argv)
     srun_warn_of_mpi(&self.options, self.step.task_count);
     int signals = signals_open();
     start_tasks(&self);
+    enter_report_refusal(false);
     if (self.options.has_terminal)
         terminal_make_raw();
     if (self.options.limit_us)

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "batch/srun_option.h"
 #include "step.pb-c.h"
 #include "task.pb-c.h"
 
@@ -15,6 +16,7 @@ struct srun_options { /* 0 or NULL: not given */
     bool has_relative, labels, is_unbuffered, kills_on_bad_exit, overlaps, appends, is_cyclic,
         shares_gpus, has_terminal, keeps_job_size, is_immediate, is_verbose, declines_mpi;
     uint32_t immediate_s;
+    Wafer__ContainerSpec *container;
     char **command;
     size_t word_count;
 };
@@ -28,6 +30,12 @@ struct step {
 void srun_parse(int argc, char **argv, struct srun_options *ret);
 /* Warn if the step's tasks expect PMI. */
 void srun_warn_of_mpi(const struct srun_options *options, uint32_t task_count);
+
+/* srun_pyxis.c. The first returns false if the value is invalid, and ignores other options. */
+bool srun_pyxis_apply(Wafer__ContainerSpec *spec, enum srun_id id, const char *value);
+/* Apply the variables and pin the image. Returns NULL if the step runs on the host. */
+Wafer__ContainerSpec *srun_pyxis_complete(Wafer__ContainerSpec *spec);
+void srun_pyxis_describe(Wafer__ContainerSpec *spec, const struct step *step);
 
 /* Choose the nodes. As in Slurm, this waits while other steps hold the job's CPUs. */
 void srun_place(const struct srun_options *options, const Wafer__Allocation *allocation,

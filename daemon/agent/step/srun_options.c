@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "batch/batch_script.h"
 #include "batch/srun_option.h"
+#include "model/message.h"
 #include "spool/mpi.h"
 #include "step/srun.h"
 #include "step/variables.h"
@@ -80,7 +81,7 @@ static bool apply(struct srun_options *options, enum srun_id id, const char *val
     case SRUN_IMMEDIATE:
         options->is_immediate = true;
         return !*value || read_number(value, 0, &options->immediate_s);
-    default: break;
+    default: return srun_pyxis_apply(options->container, id, value);
     }
     return true;
 }
@@ -94,6 +95,7 @@ void srun_parse(int argc, char **argv, struct srun_options *ret)
     int r;
 
     *ret = (struct srun_options){
+        .container = message_create(&wafer__container_spec__descriptor),
         .cpus_per_task = variable_number("SRUN_CPUS_PER_TASK"),
         .gpus_per_task = variable_number("SLURM_GPUS_PER_TASK"),
         .shares_gpus = keyword_equal(variable_text("SLURM_GPU_BIND"), "none"),

@@ -17,6 +17,7 @@
 #include "model/limits.h"
 #include "remote/tcp.h"
 #include "spool/spool.h"
+#include "step/enter.h"
 #include "step/signals.h"
 #include "step/variables.h"
 
@@ -64,6 +65,8 @@ __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start 
     shell_state_set_limits(getenv(LIMITS_VARIABLE), false);
     if (start->directory && chdir(start->directory) < 0)
         err(EXIT_FAILURE, "cannot enter %s", start->directory);
+    if (start->container)
+        enter_step(start->container);
     if (!command) {
         command = memory_new((start->n_command + 1) * sizeof(char *));
         memcpy(command, start->command, start->n_command * sizeof(char *));

@@ -87,6 +87,16 @@ static const struct srun_option options[] = {
     { "quit-on-interrupt", 0,   SRUN_FLAG,           SRUN_OF_STEP, SRUN_NO_EFFECT },
     { "slurmd-debug",      0,   SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
     { "threads",           'T', SRUN_VALUE,          SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "container-image",         0, SRUN_VALUE, SRUN_OF_STEP, SRUN_CONTAINER_IMAGE },
+    { "container-mounts",        0, SRUN_VALUE, SRUN_OF_STEP, SRUN_CONTAINER_MOUNTS },
+    { "container-workdir",       0, SRUN_VALUE, SRUN_OF_STEP, SRUN_CONTAINER_WORKDIR },
+    { "container-name",          0, SRUN_VALUE, SRUN_OF_STEP, SRUN_CONTAINER_NAME },
+    { "container-env",           0, SRUN_VALUE, SRUN_OF_STEP, SRUN_CONTAINER_ENV },
+    { "container-mount-home",    0, SRUN_FLAG,  SRUN_OF_STEP, SRUN_CONTAINER_HOME },
+    { "no-container-mount-home", 0, SRUN_FLAG,  SRUN_OF_STEP, SRUN_CONTAINER_NO_HOME },
+    { "container-writable",      0, SRUN_FLAG,  SRUN_OF_STEP, SRUN_CONTAINER_WRITABLE },
+    { "no-container-remap-root", 0, SRUN_FLAG,  SRUN_OF_STEP, SRUN_NO_EFFECT },
+    { "no-container-entrypoint", 0, SRUN_FLAG,  SRUN_OF_STEP, SRUN_NO_EFFECT },
     { .name = NULL },
 };
 /* clang-format on */

@@ -13,6 +13,14 @@
 enum srun_id {
     SRUN_NO_EFFECT, /* on a step's result: it affects only speed, accounting or messages */
     SRUN_CHDIR,
+    SRUN_CONTAINER_ENV,
+    SRUN_CONTAINER_HOME,
+    SRUN_CONTAINER_IMAGE,
+    SRUN_CONTAINER_MOUNTS,
+    SRUN_CONTAINER_NAME,
+    SRUN_CONTAINER_NO_HOME,
+    SRUN_CONTAINER_WORKDIR,
+    SRUN_CONTAINER_WRITABLE,
     SRUN_CPUS_PER_TASK,
     SRUN_DISTRIBUTION,
     SRUN_ERROR,

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "config.h"
 #include "model/confinement.h"
+#include "model/image/image.h"
 #include "model/job.h"
 #include "model/message.h"
 
@@ -181,9 +182,14 @@ static bool serves_without_network(const struct capability_job *job)
     return job->is_replica && confinement_has_own_network(job->confinement, job->may_span_hosts);
 }
 
+/* An older srun refuses --container-image, but would ignore its variable and run on the host. */
 static bool has_image(const struct capability_job *job)
 {
-    return job->spec->program && job->spec->program->image;
+    const Wafer__Program *program = job->spec->program;
+    const char *script = program && program->batch && program->script ? program->script : "";
+
+    return image_is_named(job->spec) || strstr(script, "--container-image") ||
+           strstr(script, "PYXIS_CONTAINER_IMAGE");
 }
 
 static const struct {

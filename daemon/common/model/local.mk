@@ -1,6 +1,8 @@
 # daemon/common/model — the nouns: schema and text; protobuf-c, libyaml, jansson
 noinst_LIBRARIES += libmodel.a
 libmodel_a_SOURCES = \
+  daemon/common/model/image/credentials.c \
+  daemon/common/model/image/image.c daemon/common/model/image/image.h \
   daemon/common/model/trainer/adapt.c daemon/common/model/trainer/adapt.h \
   daemon/common/model/audit.c daemon/common/model/audit.h \
   daemon/common/model/bind/bind.h \

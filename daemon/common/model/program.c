@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "model/bind/bind.h"
 #include "model/code_snapshot.h"
+#include "model/image/image.h"
 #include "model/limits.h"
 #include "model/trainer/framework.h"
 
@@ -196,6 +197,27 @@ static void check_code(const struct bind_report *report, const Wafer__CodeSpec *
     }
 }
 
+static void check_images(const struct bind_report *report, const Wafer__JobSpec *spec)
+{
+    static const char *const keys[] = { "program.image", "fallback.program.image" };
+    const Wafer__Program *program = spec->program;
+    struct image image;
+    struct diag diag;
+
+    for (size_t i = 0; i < ELEMENTS(keys); i++) {
+        const char *text = image_of_job(spec, i);
+        if (text && image_parse(text, &image, &diag) < 0)
+            bind_refuse(report, keys[i], "%s", diag.text);
+        else if (text && program->batch)
+            bind_refuse(report, keys[i],
+                        "a batch script runs on the host; use srun --container-image in it");
+    }
+    if (program->n_mounts && !image_is_named(spec))
+        bind_refuse(report, "program.mounts", "applies only to a job with an image");
+    if (program->n_mounts > IMAGE_MOUNTS_MAX)
+        bind_refuse(report, "program.mounts", "a job may have at most %d mounts", IMAGE_MOUNTS_MAX);
+}
+
 void program_check(const struct bind_report *report, const Wafer__JobSpec *spec)
 {
     const Wafer__Program *program = spec->program;
@@ -230,6 +252,7 @@ void program_check(const struct bind_report *report, const Wafer__JobSpec *spec)
     check_variables(report, program);
     check_limits(report, spec);
     check_code(report, spec->code);
+    check_images(report, spec);
 }
 
 char *program_output_dir(const Wafer__JobSpec *spec)

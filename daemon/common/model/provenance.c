@@ -40,6 +40,12 @@ static void describe_code(const Wafer__Provenance *provenance, struct buffer *te
     }
 }
 
+static void describe_images(const Wafer__Provenance *provenance, struct buffer *text)
+{
+    for (size_t i = 0; i < provenance->n_images; i++)
+        buffer_format(text, "\n%s", provenance->images[i]);
+}
+
 static void describe_datasets(const Wafer__Provenance *provenance, struct buffer *text)
 {
     for (size_t i = 0; i < provenance->n_datasets; i++) {
@@ -113,6 +119,11 @@ void provenance_describe(const Wafer__Provenance *provenance,
         owned(free) char *text = buffer_text(&lines);
         each(userdata, facts[i].name, *text ? text + 1 : NULL);
     }
+    owned(buffer_done) struct buffer images = BUFFER_EMPTY;
+    describe_images(provenance, &images);
+    owned(free) char *list = buffer_text(&images);
+    if (*list)
+        each(userdata, "images", list + 1);
     each(userdata, "spec_digest", provenance->spec_digest);
     each(userdata, "state_digest", provenance->state_digest);
 }

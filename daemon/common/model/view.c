@@ -147,6 +147,8 @@ void view_withhold(Wafer__Job *view, Wafer__Label__Level level)
 {
     while (view->n_command > 0)
         free(view->command[--view->n_command]);
+    while (view->n_images > 0)
+        free(view->images[--view->n_images]);
     if (!results_are_classified(level))
         return;
     while (view->n_metrics > 0)

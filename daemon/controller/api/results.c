@@ -17,7 +17,7 @@ struct search {
 static bool visit_job(struct search *search, Wafer__Job *job)
 {
     core_relabel(search->daemon->core, job);
-    if (!job->n_command && !results_are_classified(job->class_))
+    if (!job->n_command && !job->n_images && !results_are_classified(job->class_))
         return false;
     if (!search->has_rights)
         access_rights(core_access(search->daemon->core), search->reader,

@@ -48,7 +48,7 @@ END
     chmod +x "$stage/bin/$name"
 }
 
-for each in wafersim wafer-run wafer-step wafer-replica wafer-relay wafer; do add_program $each; done
+for each in wafersim wafer-run wafer-step wafer-image wafer-replica wafer-relay wafer; do add_program $each; done
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || ln -s /etc/ssl/certs/ca-certificates.crt "$stage/lib"
 
 if [ "$1" = --pack ]; then

@@ -177,6 +177,8 @@ int store_provenance(struct store *store, const struct core *core, const Wafer__
     provenance->label = data_label_message((struct data_label){
         .level = job->class_, .categories = category_bits(job->categories, job->n_categories) });
     provenance->state_digest = job->result ? text_copy(job->result->state_digest) : NULL;
+    for (size_t i = 0; i < job->n_images; i++)
+        MESSAGE_APPEND(provenance, images, text_copy(job->images[i]));
     provenance->has_resumed_from = job->has_resumed_from;
     provenance->resumed_from = job->resumed_from;
     int r = add_spec(store, job, provenance, &spec, diag);

@@ -2,7 +2,7 @@
 
 #include "exec/prepare/steps.h"
 
-enum { CHECK, SCRATCH, SECRETS, RESTORE, CONVERT, RENDEZVOUS, STEPS };
+enum { CHECK, SCRATCH, SECRETS, RESTORE, IMAGE, CONVERT, IMAGE_AGAIN, RENDEZVOUS, STEPS };
 
 static const struct {
     struct step_result (*run)(struct supervisor *self, struct diag *diag);
@@ -13,9 +13,11 @@ static const struct {
     [SCRATCH] = { .run = prepare_scratch },
     [SECRETS] = { .run = prepare_secrets },
     [RESTORE] = { .run = prepare_restore, .release = prepare_restore_release },
+    [IMAGE] = { .run = prepare_image, .release = prepare_image_release },
     [CONVERT] = { .run = prepare_convert,
                   .after_run = prepare_convert_undo,
                   .release = prepare_convert_release },
+    [IMAGE_AGAIN] = { .run = prepare_image_again },
     [RENDEZVOUS] = { .run = prepare_rendezvous },
 };
 

@@ -6,6 +6,7 @@
 #ifndef WAFERD_EXEC_PREPARE_PREPARE_H
 #define WAFERD_EXEC_PREPARE_PREPARE_H
 
+#include "exec/containers.h"
 #include "exec/files/conversion.h"
 #include "exec/files/worker.h"
 #include "exec/ranks.h"
@@ -36,6 +37,8 @@ struct preparation {
     unsigned step;           /* the current one */
     struct restore_step restore;
     struct convert_step convert;
+    struct ranks puller; /* wafer-image, while it runs */
+    struct containers containers;
 };
 
 /* Run steps until one has to wait. Returns true when all are done. A failure ends the attempt. */

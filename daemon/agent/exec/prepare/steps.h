@@ -23,6 +23,11 @@ struct step_result prepare_rendezvous(struct supervisor *self, struct diag *diag
 struct step_result prepare_restore(struct supervisor *self, struct diag *diag);
 void prepare_restore_release(struct supervisor *self);
 
+/* image.c */
+struct step_result prepare_image(struct supervisor *self, struct diag *diag);
+struct step_result prepare_image_again(struct supervisor *self, struct diag *diag);
+void prepare_image_release(struct supervisor *self);
+
 /* convert.c */
 struct step_result prepare_convert(struct supervisor *self, struct diag *diag);
 void prepare_convert_undo(struct supervisor *self);

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "model/image/image.h"
 #include "model/message.h"
 
 static void move_words(char ***to, size_t *to_count, char ***from, size_t *from_count)
@@ -66,6 +67,12 @@ bool program_adapt(Wafer__JobSpec *spec, const char *pool)
         free(program->workdir);
         program->workdir = TAKE(other->workdir);
     }
+    if (other->image) {
+        free(program->image);
+        program->image = TAKE(other->image);
+    }
+    for (size_t i = 0; i < other->n_env; i++)
+        image_forget_inherited(program, other->env[i]->key);
     program->env =
         memory_resize(program->env, program->n_env + other->n_env + 1, sizeof(Wafer__KeyValue *));
     while (other->n_env > 0)

@@ -336,6 +336,14 @@ static void view_rollbacks(const Wafer__DivergenceState *state, Wafer__Job *view
     }
 }
 
+/* An attempt starts with its supervisor, but a user waits for the program. */
+static Wafer__Job__State shown_state(const struct job *job)
+{
+    bool pulls = job->state.state == WAFER__JOB__STATE__RUNNING && job_progress(job)->pulls_image;
+
+    return pulls ? WAFER__JOB__STATE__STARTING : job->state.state;
+}
+
 /* Most jobs of a long list wait, and have no checkpoint yet. */
 static Wafer__Job *row_new(const struct core *core, const struct job *job, bool brief)
 {
@@ -353,7 +361,7 @@ static Wafer__Job *row_new(const struct core *core, const struct job *job, bool 
     view->output_dir = job_output_dir(job->spec->message, state);
     view->unstored_files = text_copy(job_used(state)->unstored);
     view->queue = text_copy(job_queue(job));
-    SET(view, state, state->state);
+    SET(view, state, shown_state(job));
     if (job_has_systems(job))
         SET(view, phase, job_progress(job)->phase);
     if (state->state == WAFER__JOB__STATE__PENDING || state->state == WAFER__JOB__STATE__HELD)

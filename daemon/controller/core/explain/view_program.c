@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/utf8.h"
 #include "core/state/state.h"
+#include "model/image/image.h"
 #include "model/job_name.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -33,12 +34,26 @@ static char *expand_index(const char *word, const Wafer__JobState *state)
     return buffer_text(&text);
 }
 
+static void add_images(const struct job *job, Wafer__Job *view)
+{
+    const Wafer__UsedState *used = job_used(&job->state);
+
+    for (int of_fallback = 0; of_fallback < 2; of_fallback++) {
+        const char *image = image_of_job(job->spec->message, of_fallback);
+        if (image && !image_find_pin(used->images, used->n_images, image))
+            MESSAGE_APPEND(view, images, text_copy(image));
+    }
+    for (size_t i = 0; i < used->n_images; i++)
+        MESSAGE_APPEND(view, images, text_copy(used->images[i]));
+}
+
 void view_add_command(const struct job *job, Wafer__Job *view)
 {
     const Wafer__Program *program = job->spec->message->program;
     size_t count = !program ? 0 : program->script ? program->n_args : program->n_command;
     size_t left = COMMAND_BYTES;
 
+    add_images(job, view);
     for (size_t i = 0; i < count; i++) {
         owned(free) char *word =
             expand_index(program->script ? program->args[i] : program->command[i], &job->state);

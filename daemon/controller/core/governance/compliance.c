@@ -17,6 +17,7 @@
 #include "core/job/attempts.h"
 #include "core/placement/schedule.h"
 #include "model/confinement.h"
+#include "model/image/image.h"
 #include "model/view.h"
 #include "policy/data_rules.h"
 
@@ -88,6 +89,8 @@ static char *data_refusal(const struct core *core, const struct job *job, const 
     if (job_confinement(core, job) && job->spec->message->checkpoint &&
         job->spec->message->checkpoint->output_dir)
         return text_copy("the job is now confined, and cannot write to its output directory");
+    if (job_confinement(core, job) && image_is_named(job->spec->message))
+        return text_copy("the job is now confined, and cannot run in an image");
     return lineage_zone_refusal(core, job_lineage(job),
                                 zone_of_pool(core->governance.labels, pool->name));
 }

@@ -20,6 +20,7 @@
 #include "core/job/divergence.h"
 #include "core/job/fallback_policy.h"
 #include "core/job/gang.h"
+#include "core/job/images.h"
 #include "core/job/in_place.h"
 #include "core/job/init_from.h"
 #include "core/job/origins.h"
@@ -257,6 +258,10 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     start.previous_code = used->code;
     owned(free) char **groups = job_data_groups(core, job, &start.n_data_groups);
     start.data_groups = groups;
+    owned(free) char **paths = images_data_paths(core, job, &start.n_data_paths);
+    start.data_paths = paths;
+    start.images = used->images;
+    start.n_images = used->n_images;
     Wafer__CadenceTerms cadence = cadence_terms(core, job);
     start.cadence = &cadence;
     owned(free) Wafer__BatchWindow **skip = divergence_windows(&job->state, &start.n_skip);

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/job/deliveries.h"
+#include "core/job/images.h"
 #include "core/job/storing.h"
 #include "core/job/suspects.h"
 
@@ -72,6 +73,7 @@ void program_reported(struct core *core, struct job *job, const Wafer__Progress 
 {
     job_progress_change(job)->room_bytes = report->room_bytes & (INT64_MAX >> 12);
     job_progress_change(job)->room_device = report->room_device;
+    job_progress_change(job)->pulls_image = report->pulls_image;
     if (report->use)
         job_progress_change(job)->use = *report->use;
     if (report->metrics) {
@@ -84,6 +86,7 @@ void program_reported(struct core *core, struct job *job, const Wafer__Progress 
         return;
     suspects_on_progress(core, job);
     record_warnings(core, job, report);
+    images_reported(core, job, report);
 
     Wafer__JobState next = job->state;
     Wafer__UsedState used = *job_used(&next);

@@ -16,6 +16,7 @@
 #include "core/governance/compliance.h"
 #include "core/governance/datasets.h"
 #include "core/job/deliveries.h"
+#include "core/job/images.h"
 #include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
@@ -25,6 +26,7 @@
 #include "core/usage/storage.h"
 #include "model/bind/bind.h"
 #include "model/confinement.h"
+#include "model/image/image.h"
 #include "model/job.h"
 #include "model/program_resources.h"
 #include "plan/advice.h"
@@ -260,6 +262,19 @@ static bool check_output_dir(struct request *request, const struct candidate *jo
                        is_classified ? level_name(job->label.level) : "confined",
                        is_classified ? ", which is not encrypted" : ""));
     return false;
+}
+
+static bool check_images(struct request *request, const struct candidate *job)
+{
+    const struct governance *rules = &request->core->governance;
+
+    if (!image_is_named(job->spec))
+        return true;
+    char *why = images_refusal(job->spec, confinement_of(rules->labels, job->label),
+                               approvers_needed(rules->approval_rules, job->label) > 0);
+    if (why)
+        refuse(request, 0, "E_FIELD", EX_DATAERR, "program.image", why);
+    return !why;
 }
 
 /* A client of the HTTP API may send the name alone. */
@@ -627,6 +642,7 @@ static const struct {
     { check_class, USES_POOL },
     { check_output_dir, USES_FIXED },
     { check_framework, USES_FIXED },
+    { check_images, USES_FIXED },
     { check_zone, USES_POOL | USES_START },
     { check_reservation, USES_PROJECT | USES_POOL | USES_RESERVATION },
     { check_currency, USES_POOL },

@@ -235,6 +235,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     submission.resumes_newest &= spec->checkpoint && spec->checkpoint->output_dir;
     if (spec->program && !submission.weights_only)
         submission.initial = origin_inherited_base(request->core, ended);
+    submission.earlier = ended->used;
     /* The job may be older than require_project. */
     bool lacks_project = !spec->project && rights_submit_level(request->rights, NULL) < 0;
     if (lacks_project)

@@ -147,6 +147,11 @@ void submission_make(struct request *request, const struct submission *submissio
         SET(&used, owner_is_listed, true);
     if (used.snapshot_bytes || used.resumes_newest || used.initial || used.owner_is_listed)
         state.used = &used;
+    if (submission->earlier && submission->earlier->n_images) {
+        used.images = submission->earlier->images;
+        used.n_images = submission->earlier->n_images;
+        state.used = &used;
+    }
     state.spec_digest = (ProtobufCBinaryData){ sizeof(digest), digest };
     record.kind = WAFER__RECORD_KIND__JOB_SUBMITTED;
     record.text = submission->held ? (char *)"held" : NULL;

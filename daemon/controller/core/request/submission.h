@@ -21,6 +21,7 @@ struct submission {
     Wafer__CheckpointState **older_origins; /* to fall back on */
     size_t older_origin_count;
     const Wafer__CheckpointState *initial; /* as in UsedState */
+    const Wafer__UsedState *earlier;       /* of the job that it resumes, for its images */
     bool weights_only, resumes_newest; /* the second as in UsedState */
     uint64_t awaited_job; /* whose final checkpoint will be the origin; 0: none */
     Wafer__JobData *data;

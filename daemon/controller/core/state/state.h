@@ -191,6 +191,7 @@ struct progress {                 /* live */
     uint64_t listed;    /* the last report that listed it, as core->report_count counts them */
     uint32_t slow_left; /* the last system that it left for being slow; 0: none */
     bool save_failed;   /* the newest checkpoint could not be written, and that was told */
+    bool pulls_image;
     int64_t stalled_us; /* no step of the attempt has ended since then; 0: they do */
     Wafer__Job__Phase phase;
     uint64_t step;

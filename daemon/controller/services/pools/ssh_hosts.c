@@ -9,8 +9,10 @@
 #include "base/memory.h"
 #include "gpu/vendor.h"
 #include "io/files.h"
+#include "io/system.h"
 #include "log/log.h"
 #include "model/capability.h"
+#include "model/image/image.h"
 #include "model/message.h"
 #include "model/personal.h"
 #include "model/program.h"
@@ -270,6 +272,32 @@ static void add_owner_files(Wafer__StartJob *start, const Wafer__Program *progra
                    &room_bytes);
 }
 
+static bool uses_registry(const char *registry, const void *userdata)
+{
+    const Wafer__JobSpec *spec = userdata;
+    const char *script = spec->program->batch ? spec->program->script : NULL;
+    struct image image;
+
+    for (int of_fallback = 0; of_fallback < 2; of_fallback++)
+        if (image_parse(image_of_job(spec, of_fallback) ?: "", &image, NULL) == 0 &&
+            strcmp(image.registry, registry) == 0)
+            return true;
+    return script && strstr(script, "--container-image") && strstr(script, registry);
+}
+
+static void add_registry_logins(Wafer__StartJob *start, const Wafer__JobSpec *spec)
+{
+    owned(free) char *config = text_of_file("%s/" IMAGE_CREDENTIALS, getenv("HOME") ?: "");
+    char *logins = image_select_logins(config, uses_registry, spec);
+
+    if (!logins)
+        return;
+    Wafer__OwnerFile *file = message_create(&wafer__owner_file__descriptor);
+    file->path = text_copy(IMAGE_CREDENTIALS);
+    file->content = (ProtobufCBinaryData){ strlen(logins), (uint8_t *)logins };
+    MESSAGE_APPEND(start, owner_files, file);
+}
+
 void ssh_hosts_adapt(const struct ssh_hosts *hosts, const char *name, Wafer__StartJob *start)
 {
     const struct ssh_host *host = find(hosts, name);
@@ -279,8 +307,10 @@ void ssh_hosts_adapt(const struct ssh_hosts *hosts, const char *name, Wafer__Sta
         return;
     start->uid = host->uid;
     Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
-    if (spec && spec->program)
+    if (spec && spec->program) {
         add_owner_files(start, spec->program);
+        add_registry_logins(start, spec);
+    }
     wafer__job_spec__free_unpacked(spec, NULL);
 }
 

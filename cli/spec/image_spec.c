@@ -1,0 +1,65 @@
+#include "cli/spec/image_spec.h"
+
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "cli/client/helper.h"
+#include "cli/options/message.h"
+#include "model/image/image.h"
+#include "model/message.h"
+#include "run.pb-c.h"
+
+static void replace(char **field, char *text)
+{
+    free(*field);
+    *field = text;
+}
+
+/* A file that only the job's hosts have is pinned at its first use. */
+static int pin(const struct command *command, const char *directory, char **text)
+{
+    ProtobufCMessage *resolved = NULL;
+    struct image image;
+
+    if (image_parse(*text, &image, NULL) < 0)
+        return 0; /* job_spec_check() reports it */
+    bool is_remote = image.is_file && (!directory || (**text == '/' && access(*text, F_OK) < 0));
+    bool needs_digest = !image.digest && !is_remote;
+    if (image.is_file && **text != '/' && directory)
+        replace(text, text_format("%s/%s", directory, *text));
+    if (!needs_digest)
+        return 0;
+    int exit = helper_run(command, "wafer-image", (const char *const[]){ "resolve", *text, NULL },
+                          &wafer__resolved_image__descriptor, &resolved);
+    if (exit)
+        return exit;
+    replace(text, text_copy(((Wafer__ResolvedImage *)resolved)->image));
+    protobuf_c_message_free_unpacked(resolved, NULL);
+    return 0;
+}
+
+int image_spec_complete(const struct command *command, Wafer__JobSpec *spec)
+{
+    owned(free) char *directory = command->ssh_host ? NULL : getcwd(NULL, 0);
+    struct flag_values mounts = command_values(command, FLAG_MOUNT);
+    Wafer__Program *program = spec->program;
+    bool drops_image = command_has(command, FLAG_IMAGE) && !image_is_named(spec);
+    struct diag diag;
+
+    while ((mounts.count || drops_image) && program->n_mounts > 0)
+        free(program->mounts[--program->n_mounts]);
+    for (size_t i = 0; i < mounts.count; i++)
+        MESSAGE_APPEND(program, mounts, text_copy(mounts.items[i]));
+    for (size_t i = 0; i < program->n_mounts; i++) {
+        owned(image_mount_done) struct image_mount mount = { .source = NULL };
+        if (image_mount_parse(program->mounts[i], directory, &mount, &diag) < 0)
+            return message_fail(command, EXIT_DATA, "%s", diag.text);
+        replace(&program->mounts[i], image_mount_format(&mount));
+    }
+    if (program->batch) /* job_spec_check() refuses its image */
+        return 0;
+    int exit = image_of_job(spec, false) ? pin(command, directory, &program->image) : 0;
+    if (!exit && image_of_job(spec, true))
+        exit = pin(command, directory, &spec->fallback->program->image);
+    return exit;
+}

@@ -1,0 +1,11 @@
+/* image_spec — completes a job's images and mounts on the submitter's host. */
+#ifndef WAFERD_CLI_IMAGE_SPEC_H
+#define WAFERD_CLI_IMAGE_SPEC_H
+
+#include "cli/options/command.h"
+#include "job.pb-c.h"
+
+/* Apply --mount, make paths absolute, and pin both images. Returns 0 or an exit status. */
+int image_spec_complete(const struct command *command, Wafer__JobSpec *spec);
+
+#endif

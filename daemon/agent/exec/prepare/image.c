@@ -1,0 +1,90 @@
+/* The step that pulls program.image and starts its container. */
+#include <errno.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+
+#include "exec/command.h"
+#include "exec/prepare/steps.h"
+#include "model/image/image.h"
+
+static void list_kept_variables(const struct attempt *attempt, struct strings *names)
+{
+    const Wafer__Program *program = attempt->spec->program;
+
+    for (size_t i = 0; i < program->n_env; i++)
+        if (!image_list_has(program->inherited, program->n_inherited, program->env[i]->key))
+            strings_add_all(names, program->env[i]->key, NULL);
+    for (size_t i = 0; i < program->n_secrets; i++)
+        strings_add_all(names, program->secrets[i], NULL);
+    for (size_t i = 0; attempt->launch->n_systems && i < attempt->launch->systems[0]->n_env; i++)
+        strings_add_all(names, attempt->launch->systems[0]->env[i]->key, NULL);
+}
+
+static int start_helper(struct supervisor *self, struct diag *diag)
+{
+    const struct attempt *attempt = self->attempt;
+    const Wafer__StartJob *start = attempt->launch->start;
+    const Wafer__Program *program = attempt->spec->program;
+    owned(strings_done) struct strings kept = { NULL, 0 }, exported = { NULL, 0 },
+                                       all = { NULL, 0 };
+    Wafer__ContainerSpec spec = WAFER__CONTAINER_SPEC__INIT;
+
+    list_kept_variables(attempt, &kept);
+    spec.name = (char *)CONTAINER_OF_JOB;
+    spec.image =
+        (char *)image_find_pin(start->images, start->n_images, program->image) ?: program->image;
+    spec.mounts = program->mounts;
+    spec.n_mounts = program->n_mounts;
+    spec.kept = kept.items;
+    spec.n_kept = kept.count;
+    owned(fd_close) int input = container_helper_input(&spec);
+    owned(command_done) struct command command = { .path = container_helper_path(),
+                                                   .input = input };
+    strings_add_all(&command.arguments, command.path, "start", NULL);
+    exports_read(attempt, &exported, NULL);
+    environment_make(attempt, &self->facts, &exported, (struct process_role){ program->launch, 0 },
+                     &(struct strings){ NULL, 0 }, &all);
+    container_helper_environment(all.items, &command.variables);
+    return ranks_start_one(&self->preparation.puller, attempt, &command, diag);
+}
+
+struct step_result prepare_image(struct supervisor *self, struct diag *diag)
+{
+    struct ranks *puller = &self->preparation.puller;
+
+    if (!image_of_job(self->attempt->spec, false))
+        return STEP_DONE;
+    if (!puller->count) {
+        int r = start_helper(self, diag);
+        return r < 0 ? STEP_FAILED(ranks_start_cause(r)) : STEP_WAITING;
+    }
+    ranks_read_output(puller, &self->job_log);
+    ranks_reap(puller);
+    if (puller->alive)
+        return STEP_WAITING;
+    int status = puller->items->status;
+    ranks_close_output(puller, &self->job_log);
+    free(puller->items);
+    *puller = (struct ranks){ .items = NULL };
+    if (status == 0)
+        return STEP_DONE;
+    diag_fail(diag, -EIO, "%s",
+              self->preparation.containers.failure ?: "wafer-image failed; see the job's log");
+    self->exit.has_registry_is_down = self->exit.registry_is_down =
+        WEXITSTATUS(status) == EX_TEMPFAIL;
+    bool may_pass = self->exit.registry_is_down || WIFSIGNALED(status);
+    return STEP_FAILED(may_pass ? WAFER__CAUSE__LAUNCH_REFUSED : WAFER__CAUSE__CONFIG);
+}
+
+/* The end of a converter kills all processes. On some file systems, one of them serves the
+ * container's root through FUSE. */
+struct step_result prepare_image_again(struct supervisor *self, struct diag *diag)
+{
+    return self->preparation.convert.converter.count ? prepare_image(self, diag) : STEP_DONE;
+}
+
+void prepare_image_release(struct supervisor *self)
+{
+    ranks_close_output(&self->preparation.puller, &self->job_log);
+    containers_close(&self->preparation.containers);
+}

@@ -1,0 +1,274 @@
+/* Starts a container with Apptainer, and hands its namespaces to the supervisor. */
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <limits.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/digest.h"
+#include "image/helper.h"
+#include "io/files.h"
+#include "io/process.h"
+#include "io/system.h"
+#include "model/file_index.h"
+
+#define READY "waferd-container="
+#define CLIENT_SCRIPT                                                                              \
+    "#!/bin/sh\nunset LD_PRELOAD\nd=" CONTAINER_TOOLS "\n"                                         \
+    "exec $d/ld.so --library-path $d/lib $d/lib/wafer \"$@\"\n"
+/* Apptainer adds these to the image's variables. */
+#define NOT_OF_IMAGE                                                                               \
+    "@(@(APPTAINER|SINGULARITY)_*|@(PS1|PROMPT_COMMAND|SHLVL|TERM|_)=*|LANG=C|LD_LIBRARY_"         \
+    "PATH=" CONTAINER_DRIVERS ")"
+enum { TEXT_BYTES = 1 << 20 };
+
+struct mounts {
+    struct image_mount *items;
+    size_t count;
+};
+
+/* The list is sorted, so that a directory is mounted before those within it. Of two mounts with the
+ * same target, the first stays. */
+static void add_mount(struct mounts *mounts, const char *source, const char *target,
+                      bool is_read_only)
+{
+    size_t at = 0;
+
+    while (at < mounts->count && strcmp(mounts->items[at].target, target) < 0)
+        at++;
+    if (at < mounts->count && strcmp(mounts->items[at].target, target) == 0)
+        return;
+    mounts->items = memory_resize(mounts->items, mounts->count + 1, sizeof(*mounts->items));
+    memmove(mounts->items + at + 1, mounts->items + at,
+            (mounts->count++ - at) * sizeof(*mounts->items));
+    mounts->items[at] = (struct image_mount){ text_copy(source), text_copy(target), is_read_only };
+}
+
+/* The innermost mount that contains `path`, other than one on `path` itself, or NULL. */
+static const struct image_mount *mount_above(const struct mounts *mounts, const char *path)
+{
+    for (size_t i = mounts->count; i-- > 0;)
+        if (strcmp(path, mounts->items[i].target) != 0 &&
+            path_is_within(path, mounts->items[i].target))
+            return &mounts->items[i];
+    return NULL;
+}
+
+/* An approval covers the image's files too. A mount within another could follow a link there. */
+static void check_approved(const struct mounts *mounts, const char *root)
+{
+    for (size_t i = 0; i < mounts->count; i++) {
+        const char *target = mounts->items[i].target;
+        const char *inside = text_format("%s%s", root, target);
+        bool hides_files =
+            lstat(inside, &(struct stat){ 0 }) == 0 && !files_is_empty_directory(AT_FDCWD, inside);
+        if (hides_files || mount_above(mounts, target))
+            fail(EX_NOPERM,
+                 "the mount on %s would cover a part of the approved image or of another "
+                 "mount; mount it elsewhere",
+                 target);
+    }
+}
+
+static void add_requested(struct mounts *mounts, const Wafer__ContainerSpec *spec)
+{
+    struct image_mount mount;
+    struct diag diag;
+
+    for (size_t i = 0; i < spec->n_mounts; i++) {
+        if (image_mount_parse(spec->mounts[i], NULL, &mount, &diag) < 0)
+            fail(EX_DATAERR, "%s", diag.text);
+        if (access(mount.source, F_OK) < 0)
+            fail(EX_NOINPUT, "cannot mount %s: %s; create it on this host", mount.source,
+                 strerror(errno));
+        add_mount(mounts, mount.source, mount.target, mount.is_read_only);
+    }
+}
+
+/* A directory that is visible already gets no mount, because rename(2) cannot cross one. */
+static void add_job_directories(struct mounts *mounts, const Wafer__ImageHost *host,
+                                bool hides_home)
+{
+    const char *home = realpath(host->home, NULL) ?: "";
+    struct mounts own = { NULL, 0 };
+
+    for (size_t i = 0; i + 1 < host->n_mounts; i += 2)
+        if (!hides_home || strcmp(host->mounts[i], home) != 0)
+            add_mount(&own, host->mounts[i], host->mounts[i + 1], false);
+    for (size_t i = 0; i < own.count; i++) {
+        const struct image_mount *each = &own.items[i], *above = mount_above(mounts, each->target);
+        const char *seen =
+            above && !above->is_read_only
+                ? realpath(text_format("%s%s", above->source, each->target + strlen(above->target)),
+                           NULL)
+                : NULL;
+        if (!seen || strcmp(seen, each->source) != 0)
+            add_mount(mounts, each->source, each->target, false);
+    }
+}
+
+/* `wafer ckpt announce` runs with the host's loader and libraries, whatever the image has. */
+static void add_client(struct mounts *mounts, const char *directory)
+{
+    char *own = executable_directory(), *loader = executable_find(own, "ld.so");
+    char *client = installed_path("wafer", NULL, BINDIR "/wafer");
+    char *script = text_format("%s/wafer", directory), name[PATH_MAX], path[PATH_MAX];
+    struct buffer list = BUFFER_EMPTY;
+
+    files_replace(
+        AT_FDCWD, script, CLIENT_SCRIPT, strlen(CLIENT_SCRIPT),
+        &(struct replace_options){ .mode = 0700, .keep_existing = true, .no_sync = true });
+    add_mount(mounts, script, CONTAINER_TOOLS "/bin/wafer", true);
+    if (loader) { /* this is a copied agent */
+        add_mount(mounts, loader, CONTAINER_TOOLS "/ld.so", true);
+        add_mount(mounts, text_format("%s/../lib", own), CONTAINER_TOOLS "/lib", true);
+        return;
+    }
+    const struct process_options process = { .arguments = (char *[]){ client, NULL },
+                                             .environment = (char *[]){
+                                                 (char *)"LD_TRACE_LOADED_OBJECTS=1", NULL } };
+    if (process_run(&process, -1, TEXT_BYTES, &list) == 0)
+        add_mount(mounts, client, CONTAINER_TOOLS "/lib/wafer", true);
+    for (char *rest = buffer_text(&list), *line; (line = strsep(&rest, "\n"));) {
+        int count = sscanf(line, "%4095s => %4095s", name, path);
+        if (count > 0 && *name == '/')
+            add_mount(mounts, name, CONTAINER_TOOLS "/ld.so", true);
+        else if (count == 2 && *path == '/')
+            add_mount(mounts, path, text_format(CONTAINER_TOOLS "/lib/%s", name), true);
+    }
+}
+
+/* Apptainer reads --mount as a line of CSV. */
+static char *quoted(const char *path)
+{
+    struct buffer text = BUFFER_EMPTY;
+
+    for (; *path; path++)
+        buffer_format(&text, *path == '"' ? "%c\"" : "%c", *path);
+    return buffer_text(&text);
+}
+
+static char **command_line(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec,
+                           const char *root)
+{
+    char *overlay =
+        text_format("%s/%" PRIx64, host->attempt_dir, hash64(spec->name, strlen(spec->name)));
+    struct mounts mounts = { NULL, 0 };
+    struct strings words = { NULL, 0 };
+
+    add_requested(&mounts, spec);
+    if (host->is_approved)
+        check_approved(&mounts, root);
+    add_job_directories(&mounts, host, spec->hides_home);
+    add_client(&mounts, host->attempt_dir);
+    strings_add_all(&words, host->apptainer, "exec", "--userns", "--cleanenv", "--no-eval",
+                    "--no-mount", "home,cwd", "--pwd", "/", NULL);
+    /* An AMD processor's own graphics also has /dev/kfd. */
+    bool is_amd = access("/dev/kfd", F_OK) == 0 && access("/dev/nvidiactl", F_OK) < 0;
+    if (host->has_gpus)
+        strings_add_all(&words, is_amd ? "--rocm" : "--nv", NULL);
+    if (spec->is_writable)
+        mkdir(overlay, 0700);
+    if (spec->is_writable || access(overlay, F_OK) == 0)
+        strings_add_all(&words, "--overlay",
+                        text_format("%s%s", overlay, spec->is_writable ? "" : ":ro"), NULL);
+    for (size_t i = 0; i < mounts.count; i++)
+        strings_add_all(&words, "--mount",
+                        text_format("type=bind,\"src=%s\",\"dst=%s\"%s",
+                                    quoted(mounts.items[i].source), quoted(mounts.items[i].target),
+                                    mounts.items[i].is_read_only ? ",ro" : ""),
+                        NULL);
+    strings_add_all(&words, root, "/bin/sh", "-c", "echo " READY "$$; read x", NULL);
+    return words.items;
+}
+
+/* Apptainer loses WORKDIR, expands $ in a registry's variables, and ignores those of Enroot's
+ * files. Later entries of `env` take precedence. */
+static void read_settings(const char *entry, Wafer__Container *container)
+{
+    const json_t *config =
+        json_object_get(json_load_file(text_format("%s/config", entry), 0, NULL), "config");
+    const json_t *variables = json_object_get(config, "Env");
+    const char *cd = strstr(text_of_file("%s/root/etc/rc", entry), "\ncd \"");
+
+    container->workdir = text_copy(json_string_value(json_object_get(config, "WorkingDir")) ?: "");
+    for (size_t i = 0; i < json_array_size(variables); i++)
+        MESSAGE_APPEND(container, env,
+                       text_copy(json_string_value(json_array_get(variables, i)) ?: ""));
+    if (config || !cd)
+        return;
+    cd += strlen("\ncd \"");
+    container->workdir = text_copy_length(cd, strcspn(cd, "\""));
+    for (char *rest = text_of_file("%s/root/etc/environment", entry), *line;
+         (line = strsep(&rest, "\n"));)
+        if (*line != '#')
+            MESSAGE_APPEND(container, env, line);
+}
+
+static void read_process(uint64_t pid, Wafer__Container *container, int fds[static CONTAINER_FDS])
+{
+    static const char *const names[] = {
+        [CONTAINER_USERS] = "ns/user", [CONTAINER_MOUNTS] = "ns/mnt", [CONTAINER_ROOT] = "root"
+    };
+    struct buffer bytes = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < ELEMENTS(names); i++)
+        if ((fds[i] = open(text_format("/proc/%" PRIu64 "/%s", pid, names[i]),
+                           O_RDONLY | O_CLOEXEC)) < 0)
+            fail(EX_OSERR, "cannot open the container's namespaces: %s", strerror(errno));
+    files_read_path(AT_FDCWD, text_format("/proc/%" PRIu64 "/environ", pid), TEXT_BYTES, &bytes);
+    buffer_append(&bytes, "\0", 2);
+    for (char *each = (char *)buffer_data(&bytes); *each; each += strlen(each) + 1)
+        if (fnmatch(NOT_OF_IMAGE, each, FNM_EXTMATCH) != 0)
+            MESSAGE_APPEND(container, env, each);
+}
+
+void start_container(const Wafer__ImageHost *host, Wafer__ContainerSpec *spec)
+{
+    Wafer__Container container = WAFER__CONTAINER__INIT;
+    int fds[CONTAINER_FDS], input[2], output = -1, errors = memfd_create("errors", MFD_CLOEXEC);
+    struct buffer said = BUFFER_EMPTY;
+    struct image image;
+    struct diag diag;
+
+    if (image_parse(spec->image, &image, &diag) < 0)
+        fail(EX_DATAERR, "%s", diag.text);
+    mkdir(host->attempt_dir, 0700);
+    const char *entry = cache_get(host, &image, &fds[CONTAINER_LOCK]);
+    if (pipe2(input, O_CLOEXEC) < 0)
+        fail(EX_OSERR, "cannot create a pipe: %s", strerror(errno));
+    const struct process_options process = {
+        .arguments = command_line(host, spec, text_format("%s/root", entry)),
+        .environment = apptainer_environment(host, host->attempt_dir),
+        .input = input[0],
+        .errors = errors,
+        .group = PROCESS_OWN_SESSION
+    };
+    pid_t apptainer = process_start_piped(&process, &output);
+    if (apptainer < 0)
+        fail(EX_UNAVAILABLE, "cannot execute %s: %s", host->apptainer, strerror(-apptainer));
+    while (!memmem(buffer_data(&said), said.length, READY, strlen(READY)) &&
+           files_read_some(output, -1, &said) > 0)
+        continue;
+    uint64_t shell = number_after(buffer_text(&said), READY);
+    if (!shell) {
+        files_read_all(errors, TEXT_BYTES, &said);
+        const char *error = apptainer_error(buffer_text(&said));
+        fail(EX_UNAVAILABLE, "cannot start the image %s: %.250s%s", image.name, error,
+             strstr(error, "namespace") || strstr(error, "setgroups") ? "; " NAMESPACES_REMEDY
+                                                                      : "");
+    }
+    container.spec = spec;
+    read_process(shell, &container, fds);
+    read_settings(entry, &container);
+    kill(apptainer, SIGKILL); /* at a normal exit, it would undo the mounts */
+    process_wait(apptainer);
+    const char *error = CONTAINER_CALL(fds, .started = &container)->error;
+    if (error)
+        fail(EX_NOPERM, "%s", error);
+}

@@ -1,0 +1,206 @@
+#include "step/enter.h"
+
+#include <err.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <sched.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+
+#include "base/cleanup.h"
+#include "base/digest.h"
+#include "base/minmax.h"
+#include "gpu/devices.h"
+#include "io/process.h"
+#include "model/image/image.h"
+#include "model/message.h"
+#include "step/allocation.h"
+#include "step/variables.h"
+
+#define HOST_SOFTWARE                                                                              \
+    "@(PATH|LD_LIBRARY_PATH|LD_PRELOAD|PYTHONPATH|PYTHONHOME|VIRTUAL_ENV|CONDA_*|CUDA_HOME|BASH_"  \
+    "ENV)"
+#define JOB_VARIABLES                                                                              \
+    "@(WAFER_*|SLURM*|PET_*|MASTER_*|?(LOCAL_|NODE_|GROUP_)RANK|?(LOCAL_)WORLD_SIZE|"              \
+    "CUDA_DEVICE_ORDER|MLFLOW_RUN_ID|MLFLOW_TRACKING_URI|@(LLAMA|VLLM)_API_KEY|HOME|USER|TMPDIR)"
+enum { FIRST_WAIT_S = 10, LONGEST_WAIT_S = 300, PATIENCE_S = 3600 };
+
+static bool reports_refusal;
+
+static void on_process_exit(int status, void *unused)
+{
+    if (status && reports_refusal)
+        CONTAINER_CALL(
+            NULL, .warning = (char *)"srun could not start a step; the job's log has the reason");
+}
+
+void enter_report_refusal(bool reports)
+{
+    reports_refusal = reports;
+    if (reports)
+        on_exit(on_process_exit, NULL);
+}
+
+bool enter_drops(const Wafer__ContainerSpec *spec, const char *name)
+{
+    return fnmatch(HOST_SOFTWARE, name, FNM_EXTMATCH) == 0 &&
+           !image_list_has(spec->kept, spec->n_kept, name);
+}
+
+static void append_directory(const char *name, const char *directory)
+{
+    const char *list = variable_text(name);
+
+    if (!strstr(list, directory))
+        variables_set(name, "%s%s%s", list, *list ? ":" : "", directory);
+}
+
+static void merge_variables(const Wafer__Container *container, const Wafer__ContainerSpec *spec)
+{
+    struct strings merged = { NULL, 0 };
+
+    for (size_t i = 0; i < container->n_env; i++) {
+        char *entry = container->env[i], *name = text_copy_length(entry, strcspn(entry, "="));
+        bool is_kept = image_list_has(spec->kept, spec->n_kept, name) ||
+                       fnmatch(JOB_VARIABLES, name, FNM_EXTMATCH) == 0;
+        if (strchr(entry, '=') && !devices_is_known(name) &&
+            !((is_kept || devices_is_variable(name)) && getenv(name)))
+            strings_add(&merged, entry);
+    }
+    for (size_t i = 0; i < merged.count; i++)
+        putenv(merged.items[i]);
+    append_directory("PATH", CONTAINER_TOOLS "/bin");
+    append_directory("LD_LIBRARY_PATH", CONTAINER_DRIVERS);
+    setenv("PYTHONNOUSERSITE", "1", false); /* ~/.local has packages for the host */
+    if (access(variable_text("SHELL"), X_OK) < 0)
+        setenv("SHELL", "/bin/sh", true);
+}
+
+static void join(const Wafer__Container *container, const Wafer__ContainerSpec *spec,
+                 const int *fds, const char *directory)
+{
+    if (setns(fds[CONTAINER_USERS], CLONE_NEWUSER) < 0 ||
+        setns(fds[CONTAINER_MOUNTS], CLONE_NEWNS) < 0 || fchdir(fds[CONTAINER_ROOT]) < 0 ||
+        chroot(".") < 0)
+        err(EXIT_FAILURE, "cannot join the container");
+    if (chdir(directory) < 0)
+        err(EXIT_FAILURE, "cannot enter %s in the container", directory);
+    merge_variables(container, spec);
+    setenv("PWD", directory, true);
+}
+
+static Wafer__StepReply *checked(Wafer__StepReply *reply)
+{
+    if (reply->error)
+        errx(EXIT_FAILURE, "error: %s", reply->error);
+    return reply;
+}
+
+void enter_job(void)
+{
+    int fds[CONTAINER_FDS];
+    const Wafer__Container *container =
+        checked(CONTAINER_CALL(fds, .find = (char *)CONTAINER_OF_JOB))->container;
+    owned(free) char *directory = getcwd(NULL, 0);
+
+    if (!container || !directory)
+        errx(EXIT_FAILURE, "the job's container or working directory is gone");
+    for (size_t i = 0; environ[i];) {
+        owned(free) char *name = text_copy_length(environ[i], strcspn(environ[i], "="));
+        if (!enter_drops(container->spec, name) || unsetenv(name) < 0)
+            i++;
+    }
+    join(container, container->spec, fds, directory);
+}
+
+/* A step keeps the job's nodes, and waits there for the end of a registry's outage. */
+static void run_helper(const char *verb, char *image, int input)
+{
+    struct strings variables = { NULL, 0 };
+
+    container_helper_environment(environ, &variables);
+    const struct process_options process = { .arguments = (char *[]){ container_helper_path(),
+                                                                      (char *)verb, image, NULL },
+                                             .environment = variables.items,
+                                             .input = input,
+                                             .output = STDERR_FILENO };
+    for (int64_t waited_s = 0, wait_s = FIRST_WAIT_S;;
+         wait_s = min_i64(2 * wait_s, LONGEST_WAIT_S)) {
+        pid_t pid = process_start(&process);
+        int status = pid < 0 ? pid : process_wait(pid);
+        if (status == 0)
+            return;
+        if (status != W_EXITCODE(EX_TEMPFAIL, 0) || waited_s >= PATIENCE_S)
+            errx(EXIT_FAILURE, "error: cannot use the step's image");
+        warnx("trying the registry again in %" PRId64 " s", wait_s);
+        sleep((unsigned)wait_s);
+        waited_s += wait_s;
+    }
+}
+
+static int lock(const char *key)
+{
+    int fd = allocation_open_file(text_format("lock-%" PRIx64, hash64(key, strlen(key))),
+                                  O_RDWR | O_CREAT);
+
+    flock(fd, LOCK_EX);
+    return fd;
+}
+
+char *enter_pin(char *image)
+{
+    owned(fd_close) int held = lock(image);
+
+    if (!checked(CONTAINER_CALL(NULL, .pin = image))->pinned)
+        run_helper("pin", image, PROCESS_DEV_NULL);
+    return checked(CONTAINER_CALL(NULL, .pin = image))->pinned;
+}
+
+/* Enroot has a hook that does this, and scripts for NVIDIA's images rely on it. */
+static void set_pytorch_variables(void)
+{
+    static const char *const sources[][2] = {
+        { "RANK", "SLURM_PROCID" },
+        { "LOCAL_RANK", "SLURM_LOCALID" },
+        { "WORLD_SIZE", "SLURM_STEP_NUM_TASKS" },
+        { "MASTER_ADDR", "WAFER_STEP_ADDR" },
+        { "MASTER_PORT", "WAFER_STEP_PORT" },
+    };
+
+    for (size_t i = 0; getenv("PYTORCH_VERSION") && i < ELEMENTS(sources); i++)
+        setenv(sources[i][0], variable_text(sources[i][1]), false);
+}
+
+/* A named container keeps its image and its changed files. A step that only names it joins it as it
+ * is. A step with other mounts gets new namespaces. */
+void enter_step(Wafer__ContainerSpec *spec)
+{
+    sigset_t none;
+    int fds[CONTAINER_FDS];
+
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL); /* a stop must end the wait for an image */
+    enter_report_refusal(true);
+    owned(fd_close) int held = lock(spec->name);
+    const Wafer__Container *container = checked(CONTAINER_CALL(fds, .find = spec->name))->container;
+    Wafer__ContainerSpec wanted = *spec;
+    wanted.workdir = NULL;
+    wanted.n_kept = 0;
+    wanted.image = container ? container->spec->image : spec->image;
+    if (!wanted.image)
+        errx(EXIT_FAILURE, "error: this host has no container of that name; add --container-image");
+    bool has_settings = spec->n_mounts || spec->has_is_writable || spec->has_hides_home;
+    if (!container || (has_settings && !message_is_equal(&wanted.base, &container->spec->base))) {
+        run_helper("start", NULL, container_helper_input(&wanted));
+        container = checked(CONTAINER_CALL(fds, .find = spec->name))->container;
+    }
+    if (!container)
+        errx(EXIT_FAILURE, "error: the step's container is gone");
+    join(container, spec, fds, spec->workdir ?: (*container->workdir ? container->workdir : "/"));
+    set_pytorch_variables();
+    enter_report_refusal(false);
+}

@@ -1,0 +1,16 @@
+/* images — what the core knows of container images: their digests, and failed pulls. */
+#ifndef WAFERD_CORE_JOB_IMAGES_H
+#define WAFERD_CORE_JOB_IMAGES_H
+
+#include "core/state/state.h"
+
+/* Why a job with these images and mounts cannot be submitted, or NULL. The caller frees it. */
+char *images_refusal(const Wafer__JobSpec *spec, bool is_confined, bool needs_approval);
+/* Record the images that an attempt has pinned, also for the other tasks of its array. */
+void images_reported(struct core *core, struct job *job, const Wafer__Progress *report);
+/* After a registry's outage, make `next` wait without using a retry, or hold it. */
+void images_back_off(Wafer__JobState *next, Wafer__AttemptState *attempt);
+/* The paths of the job's datasets. The caller frees the array only. */
+char **images_data_paths(const struct core *core, const struct job *job, size_t *ret_count);
+
+#endif
