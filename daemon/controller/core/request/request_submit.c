@@ -13,6 +13,7 @@
 #include "core/job/fallback.h"
 #include "core/job/in_place.h"
 #include "core/job/init_from.h"
+#include "core/placement/capable.h"
 #include "core/request/request.h"
 #include "core/request/submission.h"
 #include "core/serving/service.h"
@@ -179,6 +180,7 @@ void submission_make(struct request *request, const struct submission *submissio
     effect_changed(core, job);
     owned(free) char *warning = submission_warning(core, job);
     request_warn(request, fencing_sleep_warning(core, job));
+    request_warn(request, capable_warning(core, job));
     dependencies_pair(request, job, true);
     bool is_over = dependency_unmet(job); /* it does not see the end of this step */
     if (is_over)
