@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "cli/client/list_watch.h"
+#include "cli/options/message.h"
 #include "cli/view/list_order.h"
 #include "cli/view/output.h"
 #include "model/message.h"
@@ -144,6 +145,8 @@ int list_poll(const struct command *command, const struct noun *noun, Wafer__Req
     if (response) {
         arrange(&poller, response);
         show_list(&poller, response);
+        if (response->warning)
+            message_note(command, "warning: %s", response->warning);
     }
     list_order_done(&poller.order);
     return exit;

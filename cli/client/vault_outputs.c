@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "cli/client/job_names.h"
+#include "cli/client/sweep.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
 #include "cli/view/job_text.h"
@@ -93,11 +94,14 @@ void vault_outputs_warn_of_export(const struct command *command, struct connecti
         return;
     const Wafer__Job *job = response->show->job;
     const Wafer__JobSpec *spec = response->show->spec;
-    if (target_is_array(&target, job) && job->array_size > 1)
+    owned(sweep_done) struct sweep sweep = { .tasks = NULL };
+    bool is_sweep = target.name && sweep_read(connection, &target, job, &sweep) == 0 && sweep.tasks;
+    uint32_t size = is_sweep ? (uint32_t)sweep.tasks->n_items : job->array_size;
+    if ((is_sweep || target_is_array(&target, job)) && size > 1)
         message_note(command,
                      "warning: this is only task %" PRIu32 " of an array of %" PRIu32
                      "; 'wafer fetch %s' copies the outputs of all tasks",
-                     job->array_index, job->array_size, name);
+                     job->array_index, size, name);
     if (!program_outputs_are_private(spec) || !job->output_dir)
         return;
     owned(free) char *outputs = realpath(job->output_dir, NULL), *given = realpath(directory, NULL);

@@ -30,11 +30,21 @@ static const char probe[] =
     "mkdir -p ~/.cache/waferd/output && echo && echo \"waferd-home=$HOME\" && "
     "sinfo -h -o 'waferd-nodes=%P|%a|%D|%G'";
 
+/* Names the partitions that the pool's account, or else the user's default account, may not use. */
+static const char account_probe[] =
+    " && : \"${account:=$(sacctmgr -nP show user \"$(id -un)\" format=DefaultAccount "
+    "2>/dev/null)}\""
+    " && scontrol -o show partition | tr ' ' '\\n' | awk -F= -v account=\",$account,\" '"
+    "$1 == \"PartitionName\" { name = $2 } { has = index(\",\" $2 \",\", account) } "
+    "account != \",,\" && ($1 == \"DenyAccounts\" && has || $1 == \"AllowAccounts\" && $2 != "
+    "\"ALL\" && !has) "
+    "{ print \"waferd-closed=\" name }'";
+
 /* The nodes of one partition that have the same GPUs. */
 struct nodes {
     const char *partition, *gres;
     unsigned count, gpus;
-    bool is_default;
+    bool is_default, is_closed;
 };
 
 static int ask_cluster(const struct command *command, const Wafer__SlurmPool *slurm, char **ret)
@@ -46,7 +56,8 @@ static int ask_cluster(const struct command *command, const Wafer__SlurmPool *sl
         shell_quote(&script, "export ", pair);
         buffer_append_text(&script, "\n");
     }
-    buffer_append_text(&script, probe);
+    shell_quote(&script, "account=", slurm->account ? slurm->account : "");
+    buffer_format(&script, "\n%s%s", probe, slurm->partition ? "" : account_probe);
     owned(free) char *text = buffer_text(&script);
     const struct ssh_login login = { slurm->ssh, slurm->ssh_options, slurm->n_ssh_options };
     int status = login_run(&login, text, ret);
@@ -83,11 +94,14 @@ static char *gres_request(const struct nodes *nodes)
     return text_format("gpu:%u", nodes->gpus);
 }
 
-/* Nodes with GPUs come first, then the default partition, then the larger group. */
+/* Nodes with GPUs come first, then those open to the account, then the default partition,
+ * then the larger group. */
 static bool is_better(const struct nodes *a, const struct nodes *b)
 {
     if (!a->gpus != !b->gpus)
         return a->gpus > 0;
+    if (a->is_closed != b->is_closed)
+        return b->is_closed;
     return a->is_default != b->is_default ? a->is_default : a->count > b->count;
 }
 
@@ -101,12 +115,19 @@ static int choose_nodes(const struct command *command, char *text, const char *w
         char *name = strsep(&line, "|"), *state = strsep(&line, "|"), *count = strsep(&line, "|");
         if (!line || strcmp(state, "up") != 0)
             continue;
-        struct nodes nodes = { name, line, (unsigned)strtoul(count, NULL, 10), count_gpus(line),
-                               strchr(name, '*') != NULL };
+        struct nodes nodes = { name,
+                               line,
+                               (unsigned)strtoul(count, NULL, 10),
+                               count_gpus(line),
+                               strchr(name, '*') != NULL,
+                               false };
         name[strcspn(name, "*")] = '\0';
+        owned(free) char *mark = text_format("waferd-closed=%s\n", name);
+        nodes.is_closed = rest && strstr(rest, mark);
         owned(free) char *request = nodes.gpus ? gres_request(&nodes) : text_copy("no GPUs");
-        message_note(command, "partition %s has %u node%s with %s", name, nodes.count,
-                     nodes.count == 1 ? "" : "s", request);
+        message_note(command, "partition %s has %u node%s with %s%s", name, nodes.count,
+                     nodes.count == 1 ? "" : "s", request,
+                     nodes.is_closed ? ", but not for your account" : "");
         if (nodes.count && (!wanted || strcmp(wanted, name) == 0) &&
             (!ret->partition || is_better(&nodes, ret)))
             *ret = nodes;

@@ -34,7 +34,10 @@ struct sinfo {
 
 static const struct node_field *field_of(const struct layout_column *column)
 {
-    return node_field_find(column->letter, column->name);
+    static const struct node_field unknown = { .heading = "", .constant = "" };
+    const struct node_field *field = node_field_find(column->letter, column->name);
+
+    return field ? field : &unknown;
 }
 
 /* Whether the node is a system, such as a simulated one, whose host has the CPUs as another node.
@@ -223,11 +226,16 @@ static int read_format(struct sinfo *self)
         return slurm_fail(self->selection.command, "%s", diag.text);
     self->is_by_partition = self->selection.request->n_queues || self->lists_reasons;
     for (size_t i = 0; i < self->layout.count; i++) {
-        const struct layout_column *column = &self->layout.columns[i];
+        struct layout_column *column = &self->layout.columns[i];
         const struct node_field *field = field_of(column);
-        if (!field)
-            return slurm_fail(self->selection.command, "Invalid node format specification: %s",
-                              column->name ? column->name : (char[]){ '%', column->letter, '\0' });
+        if (!field->letter) { /* as in squeue, an unknown name is an empty column */
+            int exit =
+                slurm_fail(self->selection.command, "Invalid node format specification: %s",
+                           column->name ? column->name : (char[]){ '%', column->letter, '\0' });
+            if (!column->name)
+                return exit;
+            column->width = 0;
+        }
         self->is_by_partition |= field->letter == 'P' || field->letter == 'R';
     }
     return 0;

@@ -67,4 +67,7 @@ ok 'resume changes the arguments of an ended job'
 run 0 run -h && ! grep '.\{81\}' "$folder/out" && out_has --propagate-exit &&
     sed -n '/^common/,/^$/p' "$folder/out" | grep -q -e --gpus && run 64 cp a b && err_has 'wafer fetch'
 ok 'the help of run fits 80 columns, with the common flags first'
+run 1 run --set retry.max=0 --snapshot --name folds --array 1-2 --output-dir "folds" sh -c "echo 1 >folds/model; [ \$WAFER_ARRAY_INDEX = 1 ] || [ -e $folder/fixed ]" &&
+    touch "$folder/fixed" && run 0 rerun --wait folds && run 0 ckpt export folds "$folder/fold" && err_has 'only task 2 of an array of 2'
+ok 'an export says that it has only one task, also after the rerun of that task'
 finish

@@ -60,12 +60,14 @@ slurm_policies=1 slurm_grace=10
 slurm_start "$folder/slurm" 2 8 'SchedulerParameters=batch_sched_delay=0,sched_interval=1
 OverTimeLimit=5
 KillWait=2' && slurm_admin modify qos normal set MaxSubmitJobsPerUser=-1 &&
+    scontrol create PartitionName=grants Nodes=ALL Default=YES AllowAccounts=grant2 &&
     run 0 up --timeout "$patience" --slurm login --set "ssh_options=[-F, $folder/ssh/config]" --set relay_host=127.0.0.1 \
-        --set poll=1s --set nodes=14 --set max_outage=20s && ! grep on_lost_contact "$folder/out" && run 0 down &&
+        --set poll=1s --set nodes=14 --set max_outage=20s && ! grep on_lost_contact "$folder/out" &&
+    err_has 'using partition main' && run 0 down &&
     cp "$site" new.yaml && sed -i /on_lost_contact/d "$site" && run 0 up && out_has "add 'on_lost_contact: continue'" &&
     run 0 down && { sed 's/^\( *\)backend: slurm/&\n\1classes: [internal, confidential]/' new.yaml &&
         printf '%s\n' 'lease: 8s' 'program_lease: 8s'; } >"$site" && come_back
-ok 'a new pool continues without contact, and up names the setting for an older pool'
+ok 'a new pool avoids other accounts and continues without contact, and up names the setting for an older pool'
 
 limited=$(on_slurm --output-dir limited ./saver limited) && within 60 have_run "$limited" &&
     scontrol update JobId="$(slurm_id "$limited")" TimeLimit=1 &&
