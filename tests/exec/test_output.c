@@ -78,6 +78,8 @@ static const struct {
 } reports[] = {
     { "file", "INFO wafer: step=7 total=9 loss=1e-2 eval_loss=2\nstep 8\n", 7, 9, 10000, 2000000,
       false },
+    { "file", "wafer: step=1 train_loss=1 val_loss=2\n", 1, 0, 1000000, 2000000, false },
+    { "file", "wafer: step=1 train_loss=nan eval_loss=2 val/loss=3\n", 1, 0, NONE, 2000000, false },
     { "file", "wafer: step=-1 total=1e99 loss=x\n", 0, 0, NONE, NONE, false },
     { "file", "iter 20: loss 2.5000, time 3ms\n", 20, 0, 2500000, NONE, false },
     { "file", "step 250: train loss 1.5, val loss 2.0\n", 250, 0, 1500000, 2000000, false },

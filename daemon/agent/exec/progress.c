@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <fnmatch.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,15 +102,28 @@ static void read_value(struct reading *reading, unsigned kind, const char *text)
 
 static void read_status(const char *words, struct reading *reading)
 {
-    static const char *const keys[] = { [VALUE(step)] = "step=",
-                                        [VALUE(total)] = "total=",
-                                        [VALUE(loss)] = "loss=",
-                                        [VALUE(eval_loss)] = "eval_loss=" };
+    static const char *const keys[] = {
+        [VALUE(step)] = "step",
+        [VALUE(total)] = "total",
+        [VALUE(loss)] = "?(train?(ing)[_/])loss",
+        [VALUE(eval_loss)] = "@(eval|val|valid|validation)[_/]loss",
+    };
+    bool has_main_name[ELEMENTS(keys)] = { false }; /* loss and eval_loss win over their synonyms */
 
-    for (; *(words += strspn(words, " ,\t")); words += strcspn(words, " ,\t"))
-        for (unsigned kind = VALUE(step); kind < ELEMENTS(keys); kind++)
-            if (strncmp(words, keys[kind], strlen(keys[kind])) == 0)
-                read_value(reading, kind, words + strlen(keys[kind]));
+    for (; *(words += strspn(words, " ,\t")); words += strcspn(words, " ,\t")) {
+        size_t length = strcspn(words, "= ,\t");
+        owned(free) char *name = text_copy_length(words, length);
+        bool is_main = strcmp(name, "loss") == 0 || strcmp(name, "eval_loss") == 0;
+        for (unsigned kind = VALUE(step); words[length] == '=' && kind < ELEMENTS(keys); kind++) {
+            if (fnmatch(keys[kind], name, FNM_EXTMATCH) != 0)
+                continue;
+            /* A NaN stops the job, and many programs print val_loss=nan until they validate. */
+            bool is_usable = !has_main_name[kind] && isfinite(strtod(words + length + 1, NULL));
+            if (is_main || is_usable)
+                read_value(reading, kind, words + length + 1);
+            has_main_name[kind] |= is_main;
+        }
+    }
 }
 
 /* "accuracy=0.9", "accuracy: 0.9" or "'accuracy': '0.9'". */
