@@ -18,7 +18,9 @@ while [ -e $home/slow ]; do sleep 0.05; done
 exec $(command -v scancel) "\$@"
 SCRIPT
 chmod +x "$home/bin/scancel"
-echo "echo Welcome; PATH=$home/bin:\$PATH; export SLURM_CONF=$folder/slurm/slurm.conf; module() { export LOADED=\$2; }" >"$home/.profile"
+echo "echo Welcome; PATH=$home/bin:\$PATH; export SLURM_CONF=$folder/slurm/slurm.conf; " >"$home/.profile"
+# As `pyenv init` does, this runs a script that ends with exec.
+echo "eval \"\$(bash -c 'exec echo \"\$0\"' 'module() { export LOADED=\$2; }')\"" >>"$home/.profile"
 sshd_prepare "$folder/ssh" && echo "SetEnv HOME=$home" >>"$folder/ssh/sshd_config"
 up_slurm() { # STATUS FLAG...
     up_status=$1 && shift

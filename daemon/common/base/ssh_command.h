@@ -9,9 +9,11 @@
 #include "base/strings.h"
 
 /* Starts a login shell of bash that reads scripts. If the profile switched to another shell, as
- * with `exec fish`, that shell would get the scripts, so such an exec is ignored. */
+ * with `exec fish`, that shell would get the scripts, so such an exec is ignored. The scripts
+ * that the profile runs, such as pyenv, inherit the function and need a real exec. */
 #define SSH_LOGIN_SHELL                                                                            \
-    "env 'BASH_FUNC_exec%%=() { case \"$*\" in *bash*) builtin exec \"$@\";; esac; }' bash -l -s"
+    "env 'BASH_FUNC_exec%%=() { case \"$(shopt -q login_shell || echo bash)$*\" in "               \
+    "*bash*) builtin exec \"$@\";; esac; }' bash -l -s"
 /* Each script begins with this, which restores exec. */
 #define SSH_SCRIPT_START "unset -f exec; "
 
