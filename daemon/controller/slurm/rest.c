@@ -165,8 +165,9 @@ static void probe(struct slurm_transport *transport)
     if (rest->is_probing)
         return;
     rest->is_probing = true;
-    send_request(
-        rest, &(struct slurm_request){ "GET", "partitions", .done = on_probe, .userdata = rest });
+    /* From this version on, hidden partitions are listed only on request. */
+    const char *path = rest->version >= 40 ? "partitions?flags=ALL" : "partitions";
+    send_request(rest, &(struct slurm_request){ "GET", path, .done = on_probe, .userdata = rest });
 }
 
 static void on_submitted(void *userdata, struct slurm_reply *reply)
