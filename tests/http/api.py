@@ -162,6 +162,8 @@ def test_the_job_file_has_exact_types_in_the_openapi_document(site):
     keys = site.get("/openapi.json")["components"]["schemas"]["JobSpecInput"]["properties"]
     same((keys["kind"], keys["apiVersion"]), ({"const": "Job"}, {"const": "wafer/v1"}))
     same((keys["name"]["type"], keys["title"]["type"]), ("string", ["string", "null"]))
+    count = site.get("/openapi.json")["components"]["schemas"]["SystemsSpecInput"]["properties"]["count"]
+    same((count["minimum"], count["pattern"]), (0, "^[0-9]+$"))
 
 
 def test_the_cost_of_a_project_is_exported_from_its_first_submission(site):

@@ -40,13 +40,22 @@ static void move_references(json_t *json, enum bind_schema kind)
         move_references(json_array_get(json, i), kind);
 }
 
-/* A YAML file may spell a string as a number or a boolean. Generated clients need not know that. */
+/* A YAML file may spell a string as a number or a boolean, and has several spellings of those.
+ * Generated clients need not know that. */
 static void narrow_strings(json_t *json)
 {
     json_t *types = json_object_get(json, "type");
     const char *first = json_string_value(json_array_get(types, 0));
     size_t count = json_array_size(types);
 
+    const char *second = json_string_value(json_array_get(types, 1));
+    bool may_be_text = second && strcmp(second, "string") == 0;
+    if (may_be_text && strcmp(first, "integer") == 0)
+        json_object_set_new(
+            json, "pattern",
+            json_string(json_object_get(json, "minimum") ? "^[0-9]+$" : "^-?[0-9]+$"));
+    if (may_be_text && strcmp(first, "boolean") == 0)
+        json_object_set_new(json, "pattern", json_string("^(true|false)$"));
     if (count >= 3 && strcmp(first, "string") == 0)
         json_object_set_new(
             json, "type", count == 3 ? json_string("string") : json_pack("[ss]", "string", "null"));
@@ -80,6 +89,11 @@ static json_t *component(json_t *schemas, const ProtobufCMessageDescriptor *type
 static json_t *text_schema(void)
 {
     return json_pack("{s:s}", "type", "string");
+}
+
+static json_t *digits_schema(void)
+{
+    return json_pack("{s:s, s:s}", "type", "string", "pattern", "^[0-9]+$");
 }
 
 static json_t *content(const char *type, json_t *schema)
@@ -138,12 +152,13 @@ static void add_input(json_t *operation, json_t *schemas, const struct route *ro
     json_object_set_new(operation, "parameters", list);
     if (brace) {
         owned(free) char *name = text_copy_length(brace + 1, strcspn(brace + 1, "}"));
-        add_parameter(list, name, "path", text_schema());
+        bool is_number = strcmp(name, "id") == 0 || strcmp(name, "uid") == 0;
+        add_parameter(list, name, "path", is_number ? digits_schema() : text_schema());
     }
     if (route_takes_key(route))
         add_parameter(list, "Idempotency-Key", "header", text_schema());
     if (route->request == WAFER__REQUEST__BODY_EVENTS)
-        add_parameter(list, "Last-Event-ID", "header", text_schema());
+        add_parameter(list, "Last-Event-ID", "header", digits_schema());
     if (route->request == WAFER__REQUEST__BODY_SUBMIT) {
         json_object_set_new(operation, "requestBody", job_file_body(schemas));
     } else if (route_is_write(route) && route->parameters) {

@@ -61,6 +61,12 @@ static json_t *text_message(struct schema *schema, const struct bind_text *type)
     return json;
 }
 
+static json_t *not_negative(json_t *json)
+{
+    json_object_set_new(json, "minimum", json_integer(0));
+    return json;
+}
+
 static json_t *value(struct schema *schema, const ProtobufCFieldDescriptor *field)
 {
     switch (field->type) { /* no default: a new type makes the compiler point here */
@@ -69,11 +75,11 @@ static json_t *value(struct schema *schema, const ProtobufCFieldDescriptor *fiel
     case PROTOBUF_C_TYPE_SFIXED32:
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_SFIXED64:
+    case PROTOBUF_C_TYPE_SFIXED64: return type_or_text(schema, "integer");
     case PROTOBUF_C_TYPE_UINT32:
-    case PROTOBUF_C_TYPE_FIXED32: return type_or_text(schema, "integer");
+    case PROTOBUF_C_TYPE_FIXED32: return not_negative(type_or_text(schema, "integer"));
     case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64: return json_pack("{s:[ss]}", "type", "integer", "string");
+    case PROTOBUF_C_TYPE_FIXED64: return not_negative(json_pack("{s:[ss]}", "type", "integer", "string"));
     case PROTOBUF_C_TYPE_FLOAT:
     case PROTOBUF_C_TYPE_DOUBLE: return type_or_text(schema, "number");
     case PROTOBUF_C_TYPE_BOOL: return type_or_text(schema, "boolean");
