@@ -144,6 +144,7 @@ libcli_a_SOURCES = \
   cli/spec/model_files.c cli/spec/model_files.h \
   cli/spec/image_spec.c cli/spec/image_spec.h \
   cli/spec/launcher.c cli/spec/launcher.h \
+  cli/spec/own_container.c cli/spec/own_container.h \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
   cli/spec/node_choice.c cli/spec/node_choice.h \

@@ -146,8 +146,7 @@ static void warn_of_program(const struct command *command, struct connection *co
         session_warn_of_groups(command, personal.state_dir);
     vault_outputs_warn_of_dependency(command, connection, spec);
     bool shares_hosts = !program_whole_nodes(spec);
-    if (shares_hosts)
-        launcher_warn_of_gpus(command, spec->program);
+    launcher_warn(command, spec);
     if (is_attached(command)) /* it prints the job's own warnings */
         return;
     const char *assigned = NULL;

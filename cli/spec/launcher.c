@@ -8,14 +8,16 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "cli/options/message.h"
+#include "cli/spec/own_container.h"
 #include "model/message.h"
+#include "model/program_resources.h"
 
 #define SHELLS  "@(sh|bash|dash|zsh|ksh)"
 #define PYTHONS "python*([0-9.])"
 /* These run a command that follows their own arguments. */
 #define WRAPPERS                                                                                   \
     "@(env|nice|nohup|time|timeout|stdbuf|numactl|taskset|uv|uvx|pixi|poetry|conda|mamba|"         \
-    "micromamba|apptainer|singularity)"
+    "micromamba|apptainer|singularity|docker|podman)"
 /* The word after one of these is not a program, as in `conda run -n deepspeed`. */
 #define TAKES_NAME       "@(--python|-p|--with|--from|--name|-n|cd|activate)"
 #define SHELL_SEPARATORS " \t\n;&|()\\"
@@ -216,12 +218,22 @@ static bool warn_of_gpu_option(const struct command *command, const struct strin
     return false;
 }
 
-void launcher_warn_of_gpus(const struct command *command, const Wafer__Program *program)
+static bool warn_of_line(const struct command *command, const Wafer__JobSpec *spec,
+                         const struct strings *words)
 {
+    bool shares_hosts = !program_whole_nodes(spec);
+
+    return own_container_warn(command, spec, words) ||
+           (shares_hosts && warn_of_gpu_option(command, words));
+}
+
+void launcher_warn(const struct command *command, const Wafer__JobSpec *spec)
+{
+    const Wafer__Program *program = spec->program;
     owned(strings_done) struct strings words = { NULL, 0 }, lines = { NULL, 0 };
 
     read_words(program, &words);
-    if (warn_of_gpu_option(command, &words) || !program->script)
+    if (warn_of_line(command, spec, &words) || !program->script)
         return;
     owned(free) char *script = text_copy(program->script);
     for (char *joint = script; (joint = strstr(joint, "\\\n"));)
@@ -232,7 +244,7 @@ void launcher_warn_of_gpus(const struct command *command, const Wafer__Program *
         *strchrnul(lines.items[i], '#') = '\0';
         strings_add(&line, text_copy("sh")); /* the launcher may follow other words */
         add_words(&line, lines.items[i], SHELL_SEPARATORS);
-        if (warn_of_gpu_option(command, &line))
+        if (warn_of_line(command, spec, &line))
             return;
     }
 }

@@ -8,7 +8,8 @@
 /* For a program without program.launch: start a known launcher once on each host, and warn if a
  * shell will run several times. */
 void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec);
-/* Warn of a launcher's option that selects GPUs by their index on the host. */
-void launcher_warn_of_gpus(const struct command *command, const Wafer__Program *program);
+/* Warn of a launcher's option that selects GPUs by their index on the host, and of a container
+ * that the job starts itself. */
+void launcher_warn(const struct command *command, const Wafer__JobSpec *spec);
 
 #endif

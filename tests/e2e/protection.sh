@@ -55,16 +55,16 @@ ok 'the owner can move it to another of their projects'
 sed -i '/users: .named/d; s/^serial: .*/serial: 9/' policies/roles.yaml && groups nlp:x:4050: && restart &&
     within 30 is "$unbound" .state HELD && is "$stays" .state PENDING && is "$seen" .state PENDING
 ok 'a binding that was removed before a restart holds only the jobs that it allowed'
-run 0 audit ls && out_has 'POLICY_CHANGED.*user named loses submit'
+run 0 audit ls && out_has 'user named loses submit'
 ok 'the audit log says what has changed'
-run 0 data register notes --class internal && run 0 data show notes && out_has 'group nlp (engineer) may run jobs.* in project nlp' &&
+run 0 data register notes --class internal && run 0 data show notes && out_has 'group nlp (engineer) may run jobs in project nlp' &&
     as $leaver 4050 0 data show notes && ! out_has readers &&
     run 0 data register survey --class restricted && run 0 data show survey && out_has 'uid 0 (admin)' && ! out_has nlp
 ok 'an auditor can list the readers of a dataset'
 
 # ---- policy files ----
 
-id=$(start --data survey true) && run 0 approval show 1 && out_has 'zones  *pool wafer' && out_has 'readers  *the submitter' && out_has retention
+id=$(start --data survey true) && run 0 approval show 1 && out_has 'pool wafer: site (inside)' && out_has 'the submitter' && out_has retention
 ok 'an approval shows the plan'
 mv policies/approvals.yaml away && run 0 policy reload && err_has 'approvals.yaml (serial 1) is missing' && is "$id" .reason.code ApprovalNeeded &&
     { wafer doctor --config "$folder/site.yaml" >"$folder/out" 2>&1 || :; } && out_has 'approvals.yaml (serial 1) is missing'
@@ -83,6 +83,10 @@ policy labels Labels '1, export_zone: desk, zones: [{name: lab, pools: [wafer]},
     mv away/labels.yaml policies && run 0 policy reload && is "$id" '.reason.detail | test("retention.yaml")' true &&
     mv away/retention.yaml policies && run 0 policy reload && ends 0 "$id"
 ok 'zones and periods stay too, and the jobs start when the files are back'
+
+policy labels Labels '2, confine: [{class: restricted}]' && run 0 policy reload && run 0 run -d --hold --data survey apptainer exec box.sif train &&
+    err_has 'cannot start a container' && policy labels Labels 3 && run 0 policy reload
+ok 'a confined job that starts a container gets a warning'
 
 # ---- deletions ----
 

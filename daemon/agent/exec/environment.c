@@ -6,6 +6,7 @@
 #include <ifaddrs.h>
 #include <inttypes.h>
 #include <netdb.h>
+#include <regex.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -14,6 +15,7 @@
 #include "base/memory.h"
 #include "exec/files/workdir.h"
 #include "exec/gpu_variables.h"
+#include "exec/isolation/engines.h"
 #include "exec/supervisor.h"
 #include "gpu/devices.h"
 #include "io/files.h"
@@ -442,28 +444,80 @@ static void set_private_caches(const struct attempt *attempt, struct strings *va
         set(variables, "HF_HUB_OFFLINE=1");
 }
 
+static bool has_text(const char *code, const char *pattern)
+{
+    regex_t compiled;
+
+    if (regcomp(&compiled, pattern, REG_EXTENDED | REG_NOSUB) != 0)
+        return false;
+    bool matches = regexec(&compiled, code, 0, NULL, 0) == 0;
+    regfree(&compiled);
+    return matches;
+}
+
+/* Our entries end in "/.", so that those of a job that submitted this one can be dropped. */
+static void add_users_entries(struct buffer *list, const char *value, const char *separator)
+{
+    owned(free) char *copy = text_copy(value);
+
+    for (char *rest = copy, *entry; (entry = strsep(&rest, separator));)
+        if (*entry && fnmatch("?(type=bind,src=)/*/.", entry, FNM_EXTMATCH) != 0)
+            buffer_format(list, "%s%s", separator, entry);
+}
+
+static void set_list(struct strings *variables, const char *name, struct buffer *list)
+{
+    owned(free) char *text = buffer_text(list);
+
+    if (*text || environment_get(variables, name))
+        set(variables, "%s=%s", name, text + (*text != '\0'));
+}
+
 /* Apptainer binds only the home, the working directory and /tmp, and fails if a path is missing.
- * Our entries end in "/.", so that those of a job that submitted this one can be dropped. */
-static void bind_in_containers(const struct attempt *attempt, struct strings *variables)
+ * A script that sets a bind variable would replace ours, or lose to it, so it gets APPTAINER_MOUNT.
+ * --writable cannot create mount points, and gets neither. */
+static void bind_in_containers(const struct attempt *attempt, const char *code,
+                               struct strings *variables)
 {
     const char *const paths[] = { attempt->scratch_dir, attempt->checkpoint_dir,
                                   attempt->temporary_dir, attempt->output_dir };
+    bool sets_variable = strstr(code, "_BIND") &&
+                         has_text(code, "(APPTAINER|SINGULARITY)_BIND(PATH)?=") &&
+                         !has_text(code, "[$][{]?APPTAINER_BIND");
+    bool names_engine = strstr(code, "apptainer") || strstr(code, "singularity");
+    bool is_writable =
+        names_engine && has_text(code, "--writable([^-]|$)| (exec|run)( +-[^ ]+)* +-w ");
     const char *given = environment_get(variables, "APPTAINER_BIND");
-    owned(free) char *copy =
-        text_copy(given ? given : environment_get(variables, "SINGULARITY_BIND"));
-    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer binds = BUFFER_EMPTY, mounts = BUFFER_EMPTY;
 
-    for (char *rest = copy, *entry; (entry = strsep(&rest, ","));)
-        if (*entry && fnmatch("/*/.", entry, 0) != 0)
-            buffer_format(&list, ",%s", entry);
-    for (size_t i = 0; i < ELEMENTS(paths); i++) {
+    if (!given && !sets_variable)
+        given = environment_get(variables, "SINGULARITY_BIND");
+    add_users_entries(&binds, given, ",");
+    add_users_entries(&mounts, environment_get(variables, "APPTAINER_MOUNT"), "\n");
+    for (size_t i = 0; i < ELEMENTS(paths) && !is_writable; i++) {
         bool is_covered =
             i > 0 && paths[i] && paths[0] && strncmp(paths[i], paths[0], strlen(paths[0])) == 0;
-        if (paths[i] && !is_covered && !strpbrk(paths[i], ",:") && access(paths[i], F_OK) == 0)
-            buffer_format(&list, ",%s/.", paths[i]);
+        if (!paths[i] || is_covered || strpbrk(paths[i], ",:") || access(paths[i], F_OK) < 0)
+            continue;
+        if (sets_variable)
+            buffer_format(&mounts, "\ntype=bind,src=%s,dst=%s/.", paths[i], paths[i]);
+        else
+            buffer_format(&binds, ",%s/.", paths[i]);
     }
-    owned(free) char *text = buffer_text(&list);
-    set(variables, "APPTAINER_BIND=%s", text + (*text == ','));
+    set_list(variables, "APPTAINER_BIND", &binds);
+    set_list(variables, "APPTAINER_MOUNT", &mounts);
+}
+
+static void prepare_own_containers(const struct attempt *attempt, struct strings *words,
+                                   struct strings *variables)
+{
+    owned(free) char *code = engines_read_code(words);
+    const char *path = environment_get(variables, "PATH");
+    owned(free) char *wrappers = engines_intercept(attempt, code, path, words);
+
+    if (wrappers)
+        set(variables, "PATH=%s:%s", wrappers, path);
+    bind_in_containers(attempt, code, variables);
 }
 
 /* `wafer ckpt announce` must work with any PATH, also from a build tree. */
@@ -508,7 +562,7 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
     for (size_t i = 0; i < job_count; i++)
         set(ret_variables, "%s", job.items[i]);
     add_cli_to_path(ret_variables);
-    bind_in_containers(attempt, ret_variables);
+    prepare_own_containers(attempt, words, ret_variables);
 
     for (size_t i = 0; i < words->count; i++) {
         owned(free) char *word = words->items[i];

@@ -24,6 +24,7 @@
 #include "base/diag.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "exec/isolation/engines.h"
 #include "exec/isolation/gpu_tool.h"
 #include "exec/isolation/helpers.h"
 #include "exec/isolation/monitor.h"
@@ -279,6 +280,9 @@ __attribute__((noreturn)) static void guard(struct attempt *attempt, const struc
     if (cause == WAFER__CAUSE__NO_CAUSE || has_recorded_outcome(attempt))
         _exit(EX_OK);
     attempt->is_unstored = owner_become(owner, &diag) == 0;
+    watchdog_relax();
+    if (attempt->is_unstored)
+        engines_stop(attempt);
     end_with(attempt, cause, detail);
 }
 

@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "exec/environment.h"
 #include "exec/files/mark.h"
+#include "exec/isolation/engines.h"
 #include "exec/isolation/redirect.h"
 #include "exec/scratch_reuse.h"
 #include "exec/strays.h"
@@ -111,8 +112,10 @@ int scratch_make(struct attempt *attempt, struct diag *diag)
     }
     attempt->scratch_lock = scratch;
     temporary_remove(attempt);
-    if (!is_new)
+    if (!is_new) {
+        engines_stop(attempt); /* of an attempt whose supervisor and guard were both killed */
         remove_entries(attempt, !is_outdated(attempt, scratch));
+    }
     files_make_parents(scratch, attempt->checkpoint_dir + strlen(attempt->scratch_dir) + 1);
     if ((mkdir(attempt->checkpoint_dir, 0700) < 0 && errno != EEXIST) ||
         (mkdir(attempt->temporary_dir, 0700) < 0 && !(was_spare && errno == EEXIST)))

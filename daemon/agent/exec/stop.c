@@ -39,6 +39,8 @@ static void send_to(struct stop *stop, struct stop_process *process, bool is_ran
     const struct stop_process *parent = process->parent;
     bool may_be_trainer = parent ? parent->is_shell || parent->is_signalled : !is_rank;
 
+    if (!is_rank && process_serves_fuse(process->before.pid))
+        return;
     process->is_signalled = true;
     stop->has_handler |= may_be_trainer && catches(stop, &process->before);
     stop->has_victim |= may_be_trainer && !catches(stop, &process->before);

@@ -21,6 +21,7 @@
 #include "exec/code.h"
 #include "exec/environment.h"
 #include "exec/full_disk.h"
+#include "exec/isolation/engines.h"
 #include "exec/job_log.h"
 #include "exec/scratch.h"
 #include "exec/scratch_reuse.h"
@@ -66,6 +67,9 @@ static void kill_processes(struct supervisor *self, enum writers writers)
     self->drained_us = boottime_us();
     self->is_urgent |= writers != WRITERS_EXITED;
     ranks_kill(&self->ranks, self->attempt);
+    if (has_run && !engines_stop(self->attempt))
+        job_log_warn(&self->job_log, "a container of the job may still be running; find it with "
+                                     "'docker ps -f label=waferd.attempt'");
     self->attempt->shared->has_no_processes = true;
     usage_finish(&self->usage);
     ranks_close_output(&self->ranks, &self->job_log);

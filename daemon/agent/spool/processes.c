@@ -55,6 +55,24 @@ bool process_is_shell(pid_t pid)
            fnmatch("*/@(|a|ba|da|k|z|tc)sh", path, FNM_EXTMATCH) == 0;
 }
 
+/* A trainer that mounts a file system itself must still get its signal. */
+bool process_serves_fuse(pid_t pid)
+{
+    enum { FIRST_DESCRIPTORS = 32 };
+    owned(free) char *program = text_format("/proc/%d/exe", (int)pid);
+    char path[PATH_MAX] = "";
+
+    if (readlink(program, path, sizeof(path) - 1) < 0 || strstr(basename(path), "python"))
+        return false;
+    for (int fd = 3; fd < FIRST_DESCRIPTORS; fd++) {
+        owned(free) char *link = text_format("/proc/%d/fd/%d", (int)pid, fd);
+        char target[16] = "";
+        if (readlink(link, target, sizeof(target) - 1) > 0 && strcmp(target, "/dev/fuse") == 0)
+            return true;
+    }
+    return false;
+}
+
 static size_t list_processes(struct process **ret)
 {
     DIR *list = opendir("/proc");

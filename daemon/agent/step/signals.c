@@ -67,7 +67,7 @@ void delivery_send(struct delivery *delivery, size_t index)
 {
     pid_t pid = delivery->processes[index].pid;
 
-    if (delivery->is_signalled[index])
+    if (delivery->is_signalled[index] || (delivery->signal != SIGKILL && process_serves_fuse(pid)))
         return;
     delivery->is_signalled[index] = true;
     if (!delivery->is_direct || sigqueue(pid, delivery->signal, (union sigval){ 0 }) < 0)

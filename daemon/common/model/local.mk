@@ -2,6 +2,7 @@
 noinst_LIBRARIES += libmodel.a
 libmodel_a_SOURCES = \
   daemon/common/model/image/credentials.c \
+  daemon/common/model/image/engine_command.c daemon/common/model/image/engine_command.h \
   daemon/common/model/image/image.c daemon/common/model/image/image.h \
   daemon/common/model/trainer/adapt.c daemon/common/model/trainer/adapt.h \
   daemon/common/model/audit.c daemon/common/model/audit.h \

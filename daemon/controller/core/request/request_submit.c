@@ -17,7 +17,9 @@
 #include "core/request/request.h"
 #include "core/request/submission.h"
 #include "core/serving/service.h"
+#include "model/confinement.h"
 #include "model/given_up.h"
+#include "model/image/engine_command.h"
 #include "model/priority.h"
 #include "model/program.h"
 #include "model/program_resources.h"
@@ -615,6 +617,18 @@ static void warn_of_slurm_options(struct request *request, const Wafer__JobSpec 
                                           qos));
 }
 
+static char *container_warning(const struct core *core, struct lineage lineage)
+{
+    const Wafer__Program *program = lineage.spec->program;
+    owned(engine_command_done) struct engine_command parsed = { .engine = 0 };
+
+    if (!program || !core->governance.labels ||
+        !confinement_of(core->governance.labels, lineage_label(core, lineage)) ||
+        !engine_command_parse(program->command, program->n_command, &parsed))
+        return NULL;
+    return text_copy("the job is confined, so it cannot start a container on a packaged host");
+}
+
 /* Resolve the checkpoint, label and dependencies of a new job, and admit it. The caller frees
  * submission->data in any case. False: answered. */
 static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
@@ -637,6 +651,7 @@ static bool read_submission(struct request *request, const Wafer__JobSpec *spec,
         warn_of_slurm_options(request, spec);
     if (!submission->origin && !submission->awaited_job)
         submission->data = submission_data(request, spec, NULL);
+    request_warn(request, container_warning(request->core, (struct lineage){ submission->data, spec }));
     const struct admission admission = {
         .spec = spec,
         .known = submission->known,
