@@ -3,7 +3,6 @@
 #include <csv.h>
 #include <ctype.h>
 #include <errno.h>
-#include <iconv.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -35,28 +34,61 @@ bool csv_is_summary(const char *label)
            keyword_in(simple, "total totals grandtotal sum mean average avg median stdev stddev");
 }
 
-/* To UTF-8. NULL if the bytes are not text in that encoding. */
-static char *convert(const char *encoding, const char *bytes, size_t length)
+static void append_point(struct buffer *text, uint32_t point)
 {
-    iconv_t converter = iconv_open("UTF-8", encoding);
-    size_t room = 3 * length;
-    owned(free) char *text = memory_new(room + 1);
-    char *from = (char *)bytes, *to = text;
+    static const uint8_t leads[] = { 0, 0xc0, 0xe0, 0xf0 };
+    int rest = (point > 0x7f) + (point > 0x7ff) + (point > 0xffff);
 
-    if ((intptr_t)converter == -1)
-        return NULL;
-    bool is_valid = iconv(converter, &from, &length, &to, &room) != (size_t)-1;
-    iconv_close(converter);
-    return is_valid && text + strlen(text) == to ? utf8_repair(text, strlen(text)) : NULL;
+    buffer_append(text, &(uint8_t){ leads[rest] | point >> 6 * rest }, 1);
+    while (rest-- > 0)
+        buffer_append(text, &(uint8_t){ 0x80 | (point >> 6 * rest & 0x3f) }, 1);
 }
 
+/* `bytes` begins with a byte order mark. A lone surrogate gives invalid UTF-8. */
+static void append_utf16(struct buffer *text, const uint8_t *bytes, size_t length)
+{
+    size_t high = bytes[0] == 0xff, low = !high;
+
+    for (size_t at = 2; at < length; at += 2) {
+        uint32_t point = bytes[at + high] << 8 | bytes[at + low];
+        uint32_t next = at + 2 < length ? bytes[at + 2 + high] << 8 | bytes[at + 2 + low] : 0;
+        if ((point & 0xfc00) == 0xd800 && (next & 0xfc00) == 0xdc00) {
+            point = 0x10000 + ((point & 0x3ff) << 10 | (next & 0x3ff));
+            at += 2;
+        }
+        append_point(text, point);
+    }
+}
+
+/* An undefined byte gives a NUL. */
+static void append_windows_1252(struct buffer *text, const uint8_t *bytes, size_t length)
+{
+    static const uint16_t from_0x80[] = u"€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ";
+
+    for (size_t at = 0; at < length; at++)
+        append_point(text, (bytes[at] & 0xe0) == 0x80 ? from_0x80[bytes[at] - 0x80] : bytes[at]);
+}
+
+/* To UTF-8. NULL if the bytes are not text. iconv() would need modules from the host's C library,
+ * which a portable build cannot load. */
 static char *decode(const char *bytes, size_t length)
 {
-    if (length >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0))
-        return convert("UTF-16", bytes, length);
+    owned(buffer_done) struct buffer decoded = BUFFER_EMPTY;
     size_t mark = length >= 3 && memcmp(bytes, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    char *text = convert("UTF-8", bytes + mark, length - mark);
-    return text ? text : convert("WINDOWS-1252", bytes + mark, length - mark);
+    bool is_utf16 =
+        length >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0);
+
+    if (is_utf16 && length % 2)
+        return NULL;
+    if (is_utf16)
+        append_utf16(&decoded, (const uint8_t *)bytes, length);
+    else if (utf8_valid_length(bytes, length) == length)
+        buffer_append(&decoded, bytes + mark, length - mark);
+    else
+        append_windows_1252(&decoded, (const uint8_t *)bytes + mark, length - mark);
+    length = decoded.length;
+    owned(free) char *text = buffer_text(&decoded);
+    return utf8_valid_length(text, strlen(text)) == length ? TAKE(text) : NULL;
 }
 
 /* The most frequent one outside quotes in the first line. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "io/system.h"
 
 enum { BULK_BYTES = 512 << 10 };
 
@@ -106,17 +107,37 @@ static void set_connection(CURL *easy, const struct http_request *request)
     curl_easy_setopt(easy, CURLOPT_NOPROXY, "");
 }
 
+/* NULL: libcurl's default. The libcurl of a portable build knows only Debian's path. */
+static char *find_ca_bundle(void)
+{
+    static const char *const trust_stores[] = {
+        "/etc/pki/tls/certs/ca-bundle.crt",                  /* RHEL */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora */
+        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+        "/etc/ssl/cert.pem",
+    };
+    const char *chosen = getenv("WAFER_CA_BUNDLE");
+
+    if (chosen && access(chosen, R_OK) == 0)
+        return text_copy(chosen);
+    if (access("/etc/ssl/certs/ca-certificates.crt", R_OK) == 0)
+        return NULL;
+    for (size_t i = 0; i < ELEMENTS(trust_stores); i++)
+        if (access(trust_stores[i], R_OK) == 0)
+            return text_copy(trust_stores[i]);
+    return installed_path("../lib/ca-certificates.crt", NULL, NULL);
+}
+
 static void set_credentials(CURL *easy, const struct http_request *request)
 {
     struct curl_blob ca = { (void *)request->ca, request->ca_bytes, CURL_BLOB_COPY };
-    /* Set for a copied agent, whose libcurl knows only the paths of another distribution. */
-    const char *bundle = getenv("WAFER_CA_BUNDLE");
+    owned(free) char *bundle = find_ca_bundle();
 
     if (request->ca_bytes)
         curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &ca);
     if (request->ca_file || request->distrusts_system_cas)
         curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file);
-    else if (bundle && access(bundle, R_OK) == 0)
+    else if (bundle)
         curl_easy_setopt(easy, CURLOPT_CAINFO, bundle);
     if (request->distrusts_system_cas)
         curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
