@@ -53,6 +53,7 @@ include examples/local.mk
 include man/local.mk
 include systemd/local.mk
 include debian/local.mk
+include packaging/local.mk
 include tests/local.mk
 
 list-tests:

@@ -7,6 +7,7 @@
 #include "cli/options/command.h"
 #include "cli/options/pager.h"
 #include "cli/options/run.h"
+#include "cli/personal/controller.h"
 #include "cli/slurm/slurm.h"
 #include "cli/view/output.h"
 #include "config.h"
@@ -20,7 +21,7 @@ static void reserve_standard_streams(void)
             open("/dev/null", fd == 0 ? O_WRONLY : O_RDONLY);
 }
 
-static int run(const struct command *command)
+static int run(const struct command *command, char **argv)
 {
     if (command_has(command, FLAG_VERSION)) {
         printf("wafer %s\n", PACKAGE_VERSION);
@@ -28,6 +29,8 @@ static int run(const struct command *command)
     }
     if (!command->verb || command_has(command, FLAG_HELP))
         return help_print(command);
+    if (command->verb->run == run_up || command->verb->run == run_slurm_path)
+        controller_use_private_copy(command, command->verb->run == run_up, argv);
     return command->verb->run(command);
 }
 
@@ -44,7 +47,7 @@ int main(int argc, char *argv[])
     int exit = command_parse(argc, argv, &command);
     if (!exit) {
         pager_begin(&command);
-        exit = run(&command);
+        exit = run(&command, argv);
     }
     int finished = output_finish(&command, exit);
     if (!pager_reads() || finished != EXIT_BROKEN_PIPE) /* who leaves a pager has seen enough */

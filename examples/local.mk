@@ -15,7 +15,7 @@ dist_examples_DATA = \
   examples/morning.swf \
   examples/pilot.yaml \
   examples/pool.yaml \
-  examples/submit.py \
+  examples/sweep.py \
   examples/webhook-receiver.py
 
 monitoringdir = $(examplesdir)/monitoring

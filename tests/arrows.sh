@@ -65,7 +65,7 @@ cli/pilot   evaluation cli/spec cli/client cli/view cli/options cli/text model b
 cli/probe   cli/client cli/options cli/text model base
 cli/cmd     cli/pilot cli/probe cli/personal evaluation import plan policy archive io cli/spec cli/client cli/view cli/options cli/text net gpu model base
 cli/slurm   cli/cmd cli/spec import io cli/client cli/view cli/options cli/text gpu batch model base
-cli         cli/slurm cli/cmd cli/client cli/view cli/options cli/text net batch model base
+cli         cli/slurm cli/cmd cli/personal cli/client cli/view cli/options cli/text net batch model base
 '
 
 # Who may include which library's headers.

@@ -1,4 +1,4 @@
-# Attaches the portable archive and the Debian packages to the release of a tag such as v1.2.3.
+# Attaches the portable archive, the wheel, their libraries' sources and the Debian packages to the release of a tag such as v1.2.3.
 # This workflow passes actionlint, but has not run on GitHub, and nothing has been built for arm64.
 name: Release
 
@@ -18,7 +18,8 @@ jobs:
     timeout-minutes: 60
     container: debian:12
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      # The mirrors have the sources of current versions only.
+      - run: apt-get update && apt-get upgrade -y && apt-get install -y --no-install-recommends ca-certificates git python3-pip
       - uses: actions/checkout@v5
       - run: scripts/install-deps build chart packages
       - run: scripts/release "${GITHUB_REF_NAME#v}" release
@@ -40,10 +41,10 @@ jobs:
       - uses: actions/download-artifact@v5
         with:
           merge-multiple: true
-      - run: sha256sum -- *.tar.gz *.deb >SHA256SUMS
+      - run: sha256sum -- *.tar.gz *.whl *.tar *.deb >SHA256SUMS
       # A new release gets its files before it is published, because an immutable release accepts none later.
       - run: |
-          set -- *.tar.gz *.deb SHA256SUMS
+          set -- *.tar.gz *.whl *.tar *.deb SHA256SUMS
           if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
             gh release upload "$GITHUB_REF_NAME" --clobber -- "$@"
           else

@@ -216,9 +216,9 @@ static bool prefers_unit(void)
 static bool start_unit(char *const *controller, const char *log_path)
 {
     static const char *const passed[] = {
-        "PATH=",       "HOME=",       "XDG_",       "SSH_AUTH_SOCK=",
-        "KRB5CCNAME=", "SLURM_CONF=", "WAFER_RUN_", "LD_LIBRARY_PATH=",
-        "WAFER_UP_"
+        "PATH=",       "HOME=",           "XDG_",       "SSH_AUTH_SOCK=",
+        "KRB5CCNAME=", "SLURM_CONF=",     "WAFER_RUN_", "LD_LIBRARY_PATH=",
+        "WAFER_UP_",   "WAFER_CA_BUNDLE="
     };
     owned(strings_done) struct strings words = { NULL, 0 };
     owned(free) char *client = installed_path("wafer", NULL, BINDIR "/wafer");
@@ -241,6 +241,23 @@ static bool start_unit(char *const *controller, const char *log_path)
 }
 
 /* ---- start and stop ---- */
+
+void controller_use_private_copy(const struct command *command, bool prunes, char **argv)
+{
+    owned(free) char *script = installed_path("waferd-private-copy", NULL, NULL);
+    owned(buffer_done) struct buffer output = BUFFER_EMPTY;
+    char *words[] = { script, prunes ? (char *)"--prune" : NULL, NULL };
+    const struct process_options process = { .arguments = words, .input = PROCESS_DEV_NULL };
+
+    if (!script)
+        return;
+    int status = process_run(&process, PATIENCE_US / 1000, LOG_BYTES, &output);
+    owned(free) char *client = buffer_text(&output);
+    if (status == 0)
+        execv(client, argv);
+    message_note(command, "warning: cannot copy Waferd's programs to your state directory, so "
+                          "replacing or deleting this installation stops the queue");
+}
 
 static int try_socket(const Wafer__Site *site, int64_t timeout_us)
 {

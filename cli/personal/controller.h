@@ -37,4 +37,8 @@ int controller_count_jobs(struct connection *connection, int64_t *ret_unfinished
 /* Stop the open queues with DOWN_REASON, or start those that have it. */
 int controller_set_queues(struct connection *connection, bool stopped);
 
+/* In the portable archive and the wheel: execute this command again from the copy that
+ * packaging/private-copy.sh makes. Returns in that copy, in other builds, and after a warning. */
+void controller_use_private_copy(const struct command *command, bool prunes, char **argv);
+
 #endif

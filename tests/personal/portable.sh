@@ -4,30 +4,9 @@
 # shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; the user's shell expands its own
 unshare -n -m true 2>/dev/null || { echo '1..0 # SKIP namespaces need root' && exit; }
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
-needs Debian dpkg-query -W bash >/dev/null
-if grep -q '__[at]san_init' "$top_builddir/wafer"; then echo '1..0 # SKIP an archive has no sanitizer' && exit; fi
-
-root=$folder/root
-mkdir -p "$root"/usr/bin "$root"/usr/lib "$root"/usr/lib64 "$root"/etc "$root"/proc "$root"/dev "$root"/home/ada
-mkdir -m 1777 "$root/tmp" && for name in bin lib lib64; do ln -s usr/$name "$root/$name"; done
-programs=$(dpkg-query -L bash dash coreutils tar gzip grep | grep -E '^(/usr)?/bin/.')
-# shellcheck disable=SC2046,SC2086 # lists
-tar -chf - --hard-dereference $programs $(ldd $programs 2>/dev/null | grep -o '[[:space:]]/[^ ]*' | sort -u) 2>/dev/null |
-    tar -xf - --keep-directory-symlink -C "$root"
-echo 'ada:x:61235:61235::/home/ada:/bin/bash' >"$root/etc/passwd"
+. "$top_srcdir/tests/personal/bare_root.sh"
 cp "$top_builddir/examples/programs/charlm" "$top_srcdir/LICENSE" "$root/home/ada"
 cp -L "$(ldd "$root/home/ada/charlm" | grep -o '/[^ ]*libm.so[^ ]*')" "$root/usr/lib"
-"$top_srcdir/scripts/portable" "$top_builddir" "$root/home/ada/waferd.tar.gz"
-chown -R 61235:61235 "$root/home/ada"
-
-# login COMMANDS: a session of its own, whose processes get SIGHUP at its end.
-login() {
-    python3 "$top_srcdir/tests/peers/without_syscall.py" rhel8 unshare -n -m sh -ec 'ip link set lo up; mount --rbind /proc "$1/proc"; mount --rbind /dev "$1/dev"
-        exec env -i HOME=/home/ada PATH=/home/ada/waferd/bin:/usr/bin "$(command -v setsid)" -w \
-            "$(command -v chroot)" --userspec 61235:61235 "$1" bash -ec "trap \"trap : HUP; kill -HUP 0\" EXIT; cd; $2"' \
-        - "$root" "$1" >"$folder/out" 2>"$folder/err" </dev/null
-}
-trap 'login "wafer down --yes"; clean' EXIT
 
 login 'tar -xzf waferd.tar.gz; wafer up; wafer run -d --name disturbed --checkpoint-format file ./charlm LICENSE 600 50 20' &&
     out_has '#login='
@@ -39,6 +18,18 @@ has_every_manual() {
 }
 has_every_manual && test -s "$root/home/ada/waferd/share/common-licenses/LGPL-2.1"
 ok "it has every manual page, and the text of its libraries' licence"
+list=$root/home/ada/waferd/share/doc/THIRD-PARTY.tsv
+lists_every_library() {
+    for file in "$root"/home/ada/waferd/*/*.so*; do
+        copyright=$(awk -F '\t' -v name="${file##*/}" '$1 == name { print $5 }' "$list") && [ -f "${list%/*}/$copyright" ] || return
+    done
+}
+lists_every_library && ! grep -w unknown "$list" &&
+    same "$(grep '^libc\.so' "$list" | cut -f 2-4 | xargs)" "glibc $(dpkg-query -W -f '${source:Version}' libc-bin) LGPL-2.1-or-later"
+ok 'it lists each library with its version and licence'
+"$top_srcdir/packaging/list-licences.sh" share/doc "$top_builddir/wafer" &&
+    "$top_srcdir/packaging/fetch-sources.sh" share/doc/THIRD-PARTY.tsv sources.tar 2>&1 | grep -q 'no known origin or licence'
+ok 'a release is refused if a library has no known licence'
 mkdir -p tree/scripts tree/debian && cp "$top_srcdir/scripts/release" tree/scripts &&
     echo 'AC_INIT([waferd],[1.2.3],[],[waferd])' >tree/configure.ac && echo 'waferd (1.2.2) unstable' >tree/debian/changelog &&
     tree/scripts/release 1.2.4 released 2>&1 | grep -q 'configure.ac does not' &&
@@ -64,6 +55,17 @@ ok 'the weights are those of an undisturbed run'
 login 'PATH=$(wafer slurm-path):$PATH; sbatch --wait --output=batch.out --wrap "srun echo from a step"; cat batch.out; sacct -X -n -o state' &&
     out_has 'from a step' && out_has COMPLETED
 ok "the archive has Slurm's commands"
+login "mv waferd old && cp -a old waferd && rm -r old; wafer run --timeout $patience echo started" && out_has started
+ok 'jobs start after the installation is replaced'
+login 'XDG_STATE_HOME=/etc wafer slurm-path' && out_has /home/ada/waferd/bin/slurm-bin && err_has 'warning: cannot copy'
+ok 'without room for a private copy, the installation itself is used'
+reads_column() { # ENCODING NAME: the column of the costs has this name
+    { [ "$1" = WINDOWS-1252 ] || printf '\357\273\277'; sed "1s/,cost/,$2/" "$top_srcdir/examples/baseline.csv"; } |
+        iconv -f UTF-8 -t "$1" >"$root/home/ada/sheet.csv" && login "wafer pilot import sheet sheet.csv --dry-run --arm baseline --map cost=$2" && out_has 90.13
+}
+cp "$top_srcdir/examples/trial.yaml" "$root/home/ada" && login 'wafer pilot new trial.yaml --set name=sheet' &&
+    reads_column WINDOWS-1252 'Gebühr€Ÿ' && reads_column UTF-16LE 'Gebühr€💶' && reads_column UTF-16BE 'Gebühr€💶'
+ok "it reads a spreadsheet's encodings without the host's converters"
 agent=$(agent_pid) && login 'wafer down' && is_gone "$agent"
 ok 'down ends the agent'
 login 'SLURM_CPUS_ON_NODE=1 SLURM_MEM_PER_NODE=500 wafer up; PATH=$(wafer slurm-path):$PATH; sinfo -h -N -o "%c CPUs %m MiB"' &&

@@ -120,9 +120,6 @@ run 0 run ./bytes && wait $! && ./bytes | cmp - "$folder/out" && wafer logs --ra
 ok "redirected output has the program's bytes"
 run 0 run --ranks-per-system 2 sh -c '[ $RANK = 0 ] || seq -s, 20000' && same "$(cat "$folder/out")" "[1] $(seq -s, 20000)"
 ok 'with several ranks, a long line stays one line'
-example() { PATH=$top_builddir:$PATH ASAN_OPTIONS=$quick_asan python3 "$top_srcdir/examples/submit.py" "$@" >"$folder/out" 2>"$folder/err"; }
-example true && out_has "job $(last_job) ended as SUCCEEDED" && ! example sh -c 'exit 3' && out_has 'ended as FAILED'
-ok 'the Python example submits a job and reports its end'
 (export USER=only-in-winbind && run 0 -o name ls --all --user "$USER") && grep -qx "$(last_job)" "$folder/out" &&
     ! wafer ls --user only-in-winbind 2>"$folder/err" && err_has only-in-winbind
 ok '$USER names the caller even if no user database has it'

@@ -5,8 +5,7 @@
 # same architecture. Its directory is named after its contents. RUNNER is `ssh HOST` or `sh -c`.
 # Prints waferd-agent=DIRECTORY.
 #
-# waferd-copy-agent --pack FILE SHARE_DIR: write all programs in that form, with the files of
-# SHARE_DIR, as the relocatable archive FILE.
+# waferd-copy-agent --stage DIR: put all programs in DIR in that form, as links, for the portable archive.
 # shellcheck disable=SC2016 # the cluster's shell expands these
 set -eu
 own=${0%/*}
@@ -42,7 +41,6 @@ add_program() {
 #!/bin/bash -p
 w_file=$0
 [ ! -L "$0" ] || w_file=$(command -p readlink -f "$0")
-[ -e /etc/ssl/certs/ca-certificates.crt ] || export WAFER_CA_BUNDLE=${w_file%/*}/../lib/ca-certificates.crt
 exec "${w_file%/*}/ld.so" --argv0 "$0" --library-path "${w_file%/*}/../lib" "${w_file%/*}/../lib/${w_file##*/}" "$@"
 END
     chmod +x "$stage/bin/$name"
@@ -51,24 +49,12 @@ END
 for each in wafersim wafer-run wafer-step wafer-image wafer-replica wafer-relay wafer; do add_program $each; done
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || ln -s /etc/ssl/certs/ca-certificates.crt "$stage/lib"
 
-if [ "$1" = --pack ]; then
+if [ "$1" = --stage ]; then
     for each in waferd waferd-doctor waferd-policy wafer-key wafer-enroll wafer-load wafer-replay wafer-baseline; do
         add_program $each
     done
     cp "$0" "$stage/bin"
-    cp -RL "$3" "$stage/share"
-    # Debian keeps the licence of each library with its package.
-    for package in $(realpath "$stage"/lib/*.so* | sed 'p;s|^/usr||' | xargs dpkg-query -S 2>/dev/null | cut -d: -f1 | sort -u); do
-        [ ! -e "/usr/share/doc/$package/copyright" ] ||
-            install -D -m 644 "/usr/share/doc/$package/copyright" "$stage/share/doc/$package/copyright"
-    done
-    top=$(basename "$2" .tar.gz)
-    pack() { tar -f "$stage.tar" --owner=0 --group=0 --mode=u+w,go=rX -C "$stage" --transform "s|^\.|$top|S" "$@"; }
-    pack -ch --hard-dereference .
-    # Slurm's commands stay links, by which the client tells them from a real Slurm's.
-    cp -RP "$own/slurm-bin" "$stage/bin"
-    pack -r ./bin/slurm-bin
-    gzip -1 <"$stage.tar" >"$2"
+    cp -RP "$stage/bin" "$stage/lib" "$2"
     exit
 fi
 

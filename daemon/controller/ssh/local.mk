@@ -10,8 +10,3 @@ CLEANFILES += waferd-copy-agent
 waferd-copy-agent: daemon/controller/ssh/copy-agent.sh Makefile
 	$(AM_V_GEN)sed -e 's|@''sbindir@|$(sbindir)|' -e 's|@''bindir@|$(bindir)|' \
 	  $(srcdir)/daemon/controller/ssh/copy-agent.sh >$@ && chmod +x $@
-
-# A relocatable archive with its own libraries: unpack it anywhere, and run bin/wafer up.
-portable: all
-	$(SHELL) $(srcdir)/scripts/portable $(abs_builddir) waferd-$(VERSION)-linux-`uname -m`.tar.gz
-.PHONY: portable

@@ -1,0 +1,76 @@
+#!/bin/sh
+# An ordinary user installs the wheel in a root that has only Python, and uses the module waferd.
+# shellcheck disable=SC1091,SC2154,SC2016 # the libraries have the variables; the user's shell expands its own
+unshare -n -m true 2>/dev/null || { echo '1..0 # SKIP namespaces need root' && exit; }
+: "${top_srcdir:=$(dirname "$0")/../..}"
+python=$("$top_srcdir/scripts/install-deps" --cache)/python
+. "$top_srcdir/tests/programs/lib.sh"
+needs 'uv, Hatchling and Optuna (scripts/install-deps python)' test -x "$python/bin/uv"
+. "$top_srcdir/tests/personal/bare_root.sh"
+ada=$root/home/ada
+libc=$(dirname "$(ldd /bin/sh | grep -o '/[^ ]*libc\.so[^ ]*')")
+for name in libm.so.6 libdl.so.2 libpthread.so.0 librt.so.1 libutil.so.1; do add_programs "$libc/$name"; done
+mkdir "$ada/code" && cp "$top_srcdir/tests/personal/module.py" "$top_srcdir/tests/personal/trust_store.py" "$top_srcdir/examples/sweep.py" "$ada" && chown -R 61235:61235 "$ada"
+trap 'login "for each in .local/state/waferd-programs/*/*; do \$each/bin/wafer down --yes; done"; clean' EXIT
+
+build() { # SOURCE DIRECTORY
+    PYTHONDONTWRITEBYTECODE=1 "$(command -v unshare)" -n env PATH="${build_path-$PATH}" "$python/bin/python" -m pip wheel -q --no-index \
+        --no-cache-dir --no-build-isolation --no-deps -w "$2" "$1" >"$folder/out" 2>"$folder/err"
+}
+copy_count() { find "$ada/.local/state/waferd-programs" -mindepth 2 -maxdepth 2 -type d | wc -l; }
+install='python -m pip install -q --no-index --upgrade'
+
+(export WAFERD_ARCHIVE="$ada/waferd.tar.gz" && build "$top_srcdir" "$ada/first") &&
+    login "/python/bin/python -m venv --without-pip --system-site-packages waferd; $install first/*.whl; wafer up" && out_has '#login='
+ok 'pip installs the wheel, and wafer up starts a controller'
+same "$(find "$ada/waferd/bin" -name 'wafer*' -printf %f -o -name 's*' -printf %f)" wafer && test -s "$ada/waferd/share/man/man1/wafer.1" &&
+    grep -q 'glibc.*LGPL' "$ada"/waferd/lib/python3*/site-packages/waferd-*.dist-info/extra_metadata/THIRD-PARTY.tsv
+ok 'only wafer is on PATH, and the manuals and the list of licences are installed'
+login 'PATH=/usr/bin waferd/bin/python module.py'
+ok 'the module runs a sweep through a crash, and reports errors'
+"$python/bin/openssl" req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 \
+    -keyout "$ada/server.key" -out "$ada/server.pem" 2>"$folder/err" && chmod 644 "$ada/server.key" &&
+    login 'python trust_store.py' && out_has refused && login 'WAFER_CA_BUNDLE=server.pem python trust_store.py' && out_has trusted &&
+    install -D "$ada/server.pem" "$root/etc/pki/tls/certs/ca-bundle.crt" && login 'python trust_store.py' && out_has trusted
+ok "HTTPS uses WAFER_CA_BUNDLE, and the trust store of RHEL"
+
+# The next release: the same files with another version and build ID.
+python3 - "$ada"/first/*.whl "$ada" <<'END'
+import os, sys, zipfile
+name = os.path.basename(sys.argv[1])
+old = name.split("-")[1]
+with zipfile.ZipFile(sys.argv[1]) as first, zipfile.ZipFile(f"{sys.argv[2]}/{name.replace(old, '99')}", "w") as second:
+    for entry in first.infolist():
+        data = b"second\n" if entry.filename.endswith("build-id") else first.read(entry)
+        if entry.filename.endswith(("METADATA", "RECORD")):
+            data = data.replace(old.encode(), b"99")
+        entry.filename = entry.filename.replace(old, "99")
+        second.writestr(entry, data, zipfile.ZIP_STORED)
+END
+login 'PATH=$(wafer slurm-path):$PATH
+    sbatch -J running --wrap "echo started >>starts; until [ -e gate ]; do sleep 0.1; done; srun true"
+    for name in early late; do wafer run -d --hold --name $name squeue; done' && within 30 test -s "$ada/starts" &&
+    login "$install waferd-99-*.whl; wafer release early; wafer wait --timeout $patience early"
+ok 'a waiting job starts after pip has upgraded the wheel'
+login 'wafer up; wafer up' && err_has 'restarting the controller' && same "$(copy_count)" 2 &&
+    login "touch gate; wafer wait --timeout $patience running" && same "$(cat "$ada/starts")" started
+ok 'up switches to the new release, and a running job keeps the old one'
+is_pruned() { login 'wafer -q up' && [ "$(copy_count)" = 1 ]; }
+within 30 is_pruned && login "wafer release late; wafer wait --timeout $patience late"
+ok "the unused copy is removed, and a waiting job still finds Slurm's commands"
+
+add_programs /usr/bin/git &&
+    login 'cd code; python ../sweep.py sh -c "echo \$1 >rate; echo wafer: step=1 val_loss=\$1"' && out_has "is best, with lr $(cat "$ada/code/rate") and"
+ok "the Optuna example fetches the best trial's result"
+login 'wafer run -d --name first sh -c "until [ ! -e waferd ]; do sleep 0.1; done"; wafer run -d --after afterok:first touch alive; rm -r waferd' &&
+    within 60 test -e "$ada/alive"
+ok 'the queue runs after the installation is deleted'
+login "/python/bin/uv tool install -q --offline --python /python/bin/python first/*.whl; .local/bin/wafer up
+    greet() { echo hello; }; export -f greet; .local/bin/wafer run --timeout $patience bash -c greet" && out_has hello
+ok 'uv tool install gives the same command'
+
+mkdir source tools && (cd "$top_srcdir" && cp -R --parents pyproject.toml configure.ac README.md LICENSE packaging scripts/install-deps "$folder/work/source") &&
+    chmod -R u+w source && for name in mktemp rm tr; do ln -s "$(command -v $name)" tools; done && build_path=$PWD/tools &&
+    ! build ./source none && err_has 'Install these Debian packages' && err_has libsodium-dev
+ok 'an install from source names the missing packages'
+finish
