@@ -157,7 +157,7 @@ for change in 's/, zone: saas//' 's/zone: saas/zone: sass/' 's|http://||' 's/zon
     [ $? = 78 ] && err_has mlflow.
     ok "the configuration is rejected after $change"
 done
-stop_all && site_with "mlflow: {url: '$mlflow_url', zone: saas, program_run: false}" &&
+stop_all && sed -i 's/^mlflow: {/&program_run: false, /' "$folder/site.yaml" && site_begin &&
     run 1 run printenv MLFLOW_RUN_ID && run 0 run --set program.mlflow_run=true printenv MLFLOW_RUN_ID
 ok 'a site can give a run only to the programs that ask for one'
 finish

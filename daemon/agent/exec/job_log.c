@@ -319,6 +319,7 @@ void job_log_close(struct job_log *job_log, struct stream *stream)
     *stream = (struct stream){ .fd = -1,
                                .saw_out_of_memory = stream->saw_out_of_memory,
                                .saw_quota_error = stream->saw_quota_error,
+                               .saw_mlflow_run_error = stream->saw_mlflow_run_error,
                                .saw_ranks = stream->saw_ranks };
 }
 
