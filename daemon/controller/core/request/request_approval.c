@@ -122,6 +122,13 @@ void answer_approval(struct request *request, uint64_t id)
         response->approvals->items[0]->spec = MESSAGE_COPY(spec);
         response->approvals->items[0]->plan = pool ? data_plan_new(request->core, job, pool) : NULL;
     }
+    Wafer__DataPlan *plan = response->approvals->items[0]->plan;
+    const char *service = service_of_first_replica(request->core, approval->job);
+    if (plan && service)
+        MESSAGE_APPEND(plan, readers,
+                       text_format("the same users through service %s; the approval covers every "
+                                   "replica of this revision",
+                                   service));
     effect_reply(request->core, request->input, response);
 }
 
