@@ -47,11 +47,11 @@ ok 'no approver is asked if the snapshot is missing, or the strictest rule forbi
 
 echo one >word
 program serve <<END
-! curl -s --noproxy '*' $url && [ ! -S /dev/stdin ] && exec python3 server.py "\$(cat word)"
+[ -s \$WAFER_MODEL_DIR/model.pt ] && ! curl -s --noproxy '*' $url && [ ! -S /dev/stdin ] && exec python3 server.py "\$(cat word)"
 END
 policy labels Labels 'confine: [{class: restricted, serve: true}]' && run 0 policy reload &&
     up -d --model model --snapshot --replicas 2 -- ./serve && echo two >word && approvals PENDING && has '.ready == 0' &&
-    decide show 1 && out_has server.py && decide grant 1 && is_ready && new_key && says one
+    decide show 1 && out_has server.py && out_has 'through service chat' && decide grant 1 && is_ready && new_key && says one
 ok 'one approval starts two replicas, which have the snapshot and no network'
 
 first=$(service '.replicas[0].job') && run 0 cancel "$first" && run 0 cancel $((first + 1)) && up --replicas 1 && is_ready && says one &&

@@ -5,6 +5,7 @@
  *
  * It restarts a server that exits. A server that fails its tests is reported in ENDPOINT_FILE, and
  * the controller decides on the restart. On SIGTERM it finishes the open requests first. */
+#include <dirent.h>
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -22,6 +23,7 @@
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/process.h"
+#include "model/code_snapshot.h"
 #include "model/message.h"
 #include "replica/replica.h"
 
@@ -217,6 +219,24 @@ static void serve(void)
         poll(NULL, 0, POLL_MS);
 }
 
+/* A job with a snapshot saves in a subdirectory. These links give its files the paths that they
+ * have without a snapshot. Their own paths stay valid, because existing services use them. */
+static void link_checkpoints(const char *model)
+{
+    owned(free) char *path = text_format("%s/" WORKDIR_CHECKPOINTS, model);
+    DIR *list = opendir(path);
+
+    if (!list)
+        return;
+    for (const struct dirent *entry; (entry = readdir(list));) {
+        owned(free) char *target = text_format(WORKDIR_CHECKPOINTS "/%s", entry->d_name);
+        owned(free) char *link = text_format("%s/%s", model, entry->d_name);
+        if (entry->d_name[0] != '.' && symlink(target, link) < 0)
+            warnx("warning: the job's %s is only at $WAFER_MODEL_DIR/%s", entry->d_name, target);
+    }
+    closedir(list);
+}
+
 /* The socket is beside the endpoint file, in the job's private directory. */
 static void set_variables(char **arguments)
 {
@@ -243,8 +263,10 @@ static void set_variables(char **arguments)
     setenv("WAFER_SERVE_SOCKET", server.socket_path, true);
     if (model && stat(model, &status) == 0 && S_ISREG(status.st_mode))
         *strrchr(model, '/') = '\0'; /* the path is absolute */
-    if (model)
+    if (model) {
         setenv("WAFER_MODEL_DIR", model, true);
+        link_checkpoints(model);
+    }
 }
 
 int main(int argc, char **argv)
