@@ -67,8 +67,8 @@ static void narrow_strings(json_t *json)
 static json_t *component(json_t *schemas, const ProtobufCMessageDescriptor *type,
                          enum bind_schema kind)
 {
-    json_t *schema = bind_schema(
-        type, kind, type == &wafer__job_spec__descriptor ? job_constants : no_constants);
+    json_t *schema = bind_schema_with(
+        type, kind, type == &wafer__job_spec__descriptor ? job_constants : no_constants, true);
     json_t *parts = json_object_get(schema, "$defs");
     owned(free) char *name = component_name(type->name, kind);
 
@@ -112,7 +112,7 @@ static void add_parameter(json_t *list, const char *name, const char *place, jso
 static json_t *parameter_schemas(const struct route *route)
 {
     const ProtobufCMessageDescriptor *type = route_request_field(route)->descriptor;
-    json_auto_t *whole = bind_schema(type, BIND_SCHEMA_OUTPUT, no_constants);
+    json_auto_t *whole = bind_schema_with(type, BIND_SCHEMA_OUTPUT, no_constants, true);
     json_t *schemas = json_object();
 
     for (unsigned i = 0; i < type->n_fields; i++) {

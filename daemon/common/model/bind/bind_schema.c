@@ -11,6 +11,7 @@
 
 struct schema {
     enum bind_schema kind;
+    bool has_ranges;
     json_t *types; /* $defs */
 };
 
@@ -61,9 +62,10 @@ static json_t *text_message(struct schema *schema, const struct bind_text *type)
     return json;
 }
 
-static json_t *not_negative(json_t *json)
+static json_t *not_negative(const struct schema *schema, json_t *json)
 {
-    json_object_set_new(json, "minimum", json_integer(0));
+    if (schema->has_ranges)
+        json_object_set_new(json, "minimum", json_integer(0));
     return json;
 }
 
@@ -77,9 +79,9 @@ static json_t *value(struct schema *schema, const ProtobufCFieldDescriptor *fiel
     case PROTOBUF_C_TYPE_SINT64:
     case PROTOBUF_C_TYPE_SFIXED64: return type_or_text(schema, "integer");
     case PROTOBUF_C_TYPE_UINT32:
-    case PROTOBUF_C_TYPE_FIXED32: return not_negative(type_or_text(schema, "integer"));
+    case PROTOBUF_C_TYPE_FIXED32: return not_negative(schema, type_or_text(schema, "integer"));
     case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64: return not_negative(json_pack("{s:[ss]}", "type", "integer", "string"));
+    case PROTOBUF_C_TYPE_FIXED64: return not_negative(schema, json_pack("{s:[ss]}", "type", "integer", "string"));
     case PROTOBUF_C_TYPE_FLOAT:
     case PROTOBUF_C_TYPE_DOUBLE: return type_or_text(schema, "number");
     case PROTOBUF_C_TYPE_BOOL: return type_or_text(schema, "boolean");
@@ -168,7 +170,13 @@ static json_t *reference(struct schema *schema, const ProtobufCMessageDescriptor
 json_t *bind_schema(const ProtobufCMessageDescriptor *type, enum bind_schema kind,
                     const char *const *constants)
 {
-    struct schema schema = { .kind = kind, .types = json_object() };
+    return bind_schema_with(type, kind, constants, false);
+}
+
+json_t *bind_schema_with(const ProtobufCMessageDescriptor *type, enum bind_schema kind,
+                         const char *const *constants, bool has_ranges)
+{
+    struct schema schema = { .kind = kind, .has_ranges = has_ranges, .types = json_object() };
     json_t *json = json_pack("{s:s}", "$schema", "https://json-schema.org/draft/2020-12/schema");
     json_t *whole = object(&schema, type);
 
