@@ -92,6 +92,9 @@ static const char *const steps[] = {
     /* No table changes. Release 0.5.0 must refuse this journal: it would ignore the fields for
      * checkpoints in place and for jobs that give up their systems before their last backup. */
     "",
+    /* No table changes. Release 0.6.0 must refuse this journal: it would run a job outside its
+     * image, and forget the rules of a missing policy file. */
+    "",
 };
 
 #define VERSION ((int64_t)ELEMENTS(steps))
