@@ -295,6 +295,8 @@ int private_env_store_exports(const struct command *command, const char *directo
         return 0;
     for (char *rest = words, *value; (value = strsep(&rest, ","));) {
         const char *name = strsep(&value, "=");
+        if (!*name && !value && !rest && name != words) /* Slurm allows a trailing comma */
+            break;
         if (!is_passable(name) || (!value && strcasecmp(name, "NONE") == 0))
             return message_fail(command, EXIT_USAGE,
                                 "--export: use NONE, or a list of ALL, NAME and NAME=VALUE");
