@@ -90,7 +90,8 @@ static void add_requested(struct mounts *mounts, const Wafer__ContainerSpec *spe
     }
 }
 
-/* A directory that is visible already gets no mount, because rename(2) cannot cross one. */
+/* ImageHost.mounts has pairs of a source and a target. A directory that is visible already gets no
+ * mount, because rename(2) cannot cross one. */
 static void add_job_directories(struct mounts *mounts, const Wafer__ImageHost *host,
                                 bool hides_home)
 {
@@ -210,6 +211,7 @@ static void read_settings(const char *entry, Wafer__Container *container)
             MESSAGE_APPEND(container, env, line);
 }
 
+/* A root on FUSE cannot be read from outside its namespace, so it is opened only as a path. */
 static void read_process(uint64_t pid, Wafer__Container *container, int fds[static CONTAINER_FDS])
 {
     static const char *const names[] = {
@@ -219,7 +221,7 @@ static void read_process(uint64_t pid, Wafer__Container *container, int fds[stat
 
     for (size_t i = 0; i < ELEMENTS(names); i++)
         if ((fds[i] = open(text_format("/proc/%" PRIu64 "/%s", pid, names[i]),
-                           O_RDONLY | O_CLOEXEC)) < 0)
+                           (i == CONTAINER_ROOT ? O_PATH : O_RDONLY) | O_CLOEXEC)) < 0)
             fail(EX_OSERR, "cannot open the container's namespaces: %s", strerror(errno));
     files_read_path(AT_FDCWD, text_format("/proc/%" PRIu64 "/environ", pid), TEXT_BYTES, &bytes);
     buffer_append(&bytes, "\0", 2);
