@@ -7,6 +7,7 @@
 #include "exec/alerts.h"
 #include "exec/serving.h"
 #include "exec/supervisor_state.h"
+#include "model/image/image.h"
 #include "model/message.h"
 #include "net/channel.h"
 
@@ -52,7 +53,8 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
     job_log_report(&self->job_log, progress);
     progress->images = self->preparation.containers.pins.items;
     progress->n_images = self->preparation.containers.pins.count;
-    progress->has_pulls_image = progress->pulls_image = self->preparation.puller.alive > 0;
+    progress->has_pulls_image = progress->pulls_image =
+        !self->started_us && !self->result.recalled && image_of_job(self->attempt->spec, false);
     progress->endpoint = serving_endpoint(self->attempt);
     if (!self->progress.has_step && self->backup.has_saved && self->job_files.latest.header->save)
         progress->step = self->job_files.latest.header->save->step;

@@ -24,6 +24,7 @@
 #include "core/state/state.h"
 #include "core/usage/resource_use.h"
 #include "model/given_up.h"
+#include "model/image/image.h"
 #include "model/message.h"
 #include "model/program.h"
 
@@ -339,9 +340,10 @@ static void view_rollbacks(const Wafer__DivergenceState *state, Wafer__Job *view
 /* An attempt starts with its supervisor, but a user waits for the program. */
 static Wafer__Job__State shown_state(const struct job *job)
 {
-    bool pulls = job->state.state == WAFER__JOB__STATE__RUNNING && job_progress(job)->pulls_image;
-
-    return pulls ? WAFER__JOB__STATE__STARTING : job->state.state;
+    if (job->state.state != WAFER__JOB__STATE__RUNNING || !image_is_named(job->spec->message))
+        return job->state.state;
+    bool has_reported = job_progress(job)->phase != WAFER__JOB__PHASE__QUEUE;
+    return job_progress(job)->pulls_image || !has_reported ? WAFER__JOB__STATE__STARTING : job->state.state;
 }
 
 /* Most jobs of a long list wait, and have no checkpoint yet. */
