@@ -6,6 +6,7 @@ if HAVE_CHECK
 include tests/dst/local.mk
 endif
 include tests/combinations/local.mk
+include tests/images/local.mk
 include tests/programs/local.mk
 include tests/checkpoints/local.mk
 include tests/personal/local.mk

@@ -98,6 +98,7 @@ class Job:
         self.repeats = 0  # of the program, after it has finished
         self.earlier = None  # the id of a job that has left a model
         self.wrapper, self.base_word = [], None
+        self.launcher = ""  # precedes the command in a batch script
         self.next = None  # the generator of the next stage
         self.tasks = []  # the event happens to the last one
         self.backup_step = 0

@@ -16,6 +16,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import image
 import pairs
 from row import Row, unsupported_pair
 from table import BYPASSING, DIMENSIONS, EXCLUDED, UNSUPPORTED
@@ -43,7 +44,11 @@ def peer_of(row):
     return DIMENSIONS["where"][row.where].peer
 
 
-def why_skipped(peer, build):
+def needs_of(row):
+    return peer_of(row), row.command == "in-image"
+
+
+def why_skipped(peer, needs_image, build):
     """Returns the reason, and whether it is a missing dependency."""
     if os.getuid() or not shutil.which("ip") or subprocess.run([*NAMESPACES, "true"], capture_output=True).returncode:
         return "requires root, ip and namespaces", False
@@ -54,6 +59,8 @@ def why_skipped(peer, build):
         and subprocess.run(["sh", "-c", f'. "$0"; {peer}_is_installed', SOURCE / f"tests/peers/{peer}.sh"]).returncode
     ):
         return f"missing: {peer} (scripts/install-deps)", True
+    if needs_image and not image.is_installed():
+        return "missing: images (scripts/install-deps)", True
     return None, False
 
 
@@ -70,6 +77,9 @@ def install(build, target):
         shutil.copy(SOURCE / "tests" / name, target / "source")
     for name in "nvidia-smi", "sshd.sh", "slurm.sh":
         shutil.copy(SOURCE / "tests/peers" / name, target / "source")
+    if image.is_installed():
+        image.make_root(target / "root", "bash", "cksum", "find")
+        image.pack(target / "root", target / "image.sqsh")
     subprocess.run(["chmod", "-R", "a+rX", target], check=True)
 
 
@@ -129,7 +139,7 @@ def main():
         return 0
 
     build = Path(os.environ.get("top_builddir", ".")).resolve()
-    skipped = {peer: why_skipped(peer, build) for peer in {peer_of(row) for row in rows}}
+    skipped = {needs: why_skipped(*needs, build) for needs in set(map(needs_of, rows))}
     for reason, is_missing in skipped.values():
         if is_missing and os.environ.get("WAFERD_REQUIRE_PEERS") == "1":
             print(f"Bail out! {reason}")
@@ -144,7 +154,7 @@ def main():
     runner, pool, passed = Rows(top), ThreadPoolExecutor(options.jobs), True
     try:
         install(build, top / "install")
-        results = [skipped[peer_of(row)][0] or pool.submit(runner.run, n, row) for n, row in enumerate(rows, 1)]
+        results = [skipped[needs_of(row)][0] or pool.submit(runner.run, n, row) for n, row in enumerate(rows, 1)]
         print(f"1..{len(rows)}")
         for number, (row, result) in enumerate(zip(rows, results, strict=True), 1):
             if isinstance(result, str):

@@ -17,6 +17,8 @@ import time
 import uuid
 from pathlib import Path
 
+from image import APPTAINER
+
 SLOWNESS = int(os.environ.get("CK_TIMEOUT_MULTIPLIER", 1))
 PATIENCE_S = min(30 * SLOWNESS, 180)
 HOME, PROJECT, BIN, CONTROL = Path("/mnt"), Path("/mnt/project"), Path("/srv/install"), Path("/srv/control")
@@ -79,6 +81,11 @@ def enter_machine(folder, install):
     (folder / "passwd").write_text(users + Path("/etc/passwd").read_text())
     (folder / "hosts").write_text("127.0.0.1 localhost desk\n")
     os.umask(0o022)
+    if APPTAINER.exists():
+        # By default, Apptainer fails for a root that lacks any capability, as on many CI machines.
+        shell(f"""cd '{folder}'; mkdir apptainer; mount --bind '{APPTAINER}' apptainer
+            conf=apptainer/etc/apptainer/apptainer.conf
+            sed '/^root default capabilities/s/full/no/' $conf >apptainer.conf; mount --bind apptainer.conf $conf""")
     shell(f"""cd '{folder}'; mkdir home install; mkdir -m 1777 tmp; mkdir -m 777 control; install -d -o 5002 bob
         hostname desk; ip link set lo up; ip address add 192.0.2.1/32 dev lo
         mount --bind '{install}' install; mount --rbind . /srv; cd /srv
@@ -108,7 +115,7 @@ class Personal:
     def __init__(self):
         # The command line leaks nothing that matters here, and the search for leaks is slow.
         self.environment = {
-            "PATH": f"{BIN}:/srv/driver:/usr/bin:/bin",
+            "PATH": f"{BIN}:/srv/driver:/usr/bin:/bin:/srv/apptainer/bin",
             "ASAN_OPTIONS": "detect_leaks=0:abort_on_error=1",
         }
         self.quota, self.serial = {}, 1
@@ -270,6 +277,7 @@ class AddedHost(Personal):
             chown -R 5001 {HOME} home
             unshare --mount --uts sh -ec 'hostname server; mount --bind home {HOME}; mount --bind tmp /tmp
                 [ ! -e /etc/machine-id ] || mount --bind machine-id /etc/machine-id
+                mkdir proc; mount -t proc none proc  # Apptainer needs one of which no file is covered
                 mount --bind boot_id /proc/sys/kernel/random/boot_id
                 "$(command -v sshd)" -f {server}/ssh/sshd_config -E {server}/ssh/log -o ListenAddress=127.0.0.1'""")
         wait_for("sshd", Path("/run/sshd.pid").exists)

@@ -24,7 +24,7 @@ def job_file(job):
 def batch_script(job):
     """sbatch has no options for Waferd's own features. `wafer submit` takes the same script with them."""
     directive = job.devices.directive
-    (PROJECT / "job.sh").write_text(f"#!/bin/sh\n#SBATCH -J train {directive or ''}\n{job.script_line}\n")
+    (PROJECT / "job.sh").write_text(f"#!/bin/sh\n#SBATCH -J train {directive or ''}\n{job.launcher}{job.script_line}\n")
     flags = job.flags + ([] if directive else job.devices.flags)
     command = ["wafer", "submit", *flags] if flags else [BIN / "slurm-bin/sbatch"]
     return job.site.call(*command, "job.sh", check=False)
@@ -46,6 +46,15 @@ def base_model(job):
 def wrapper(job):
     """The shell does not pass signals on, and `timeout` starts a new process group."""
     job.wrapper = ["sh", "-c", 'timeout 1h "$@"; exit', "-"]
+
+
+def in_image(job):
+    """Only the image has the command `in-image`. A batch script uses the options of Pyxis."""
+    file, job.wrapper = f"{BIN}/image.sqsh", ["in-image"]
+    if job.row.how == "sbatch":
+        job.launcher = f'srun -n1 --container-image={file} --container-mounts={CONTROL} --container-workdir="$PWD" '
+    else:
+        job.add({"program.image": file, "program.mounts": [str(CONTROL)]}, "--image", file, "--mount", CONTROL)
 
 
 # ---- Files ----
@@ -299,6 +308,7 @@ DIMENSIONS = {
     "command": {
         "direct": lambda job: None,
         "wrapper": wrapper,
+        "in-image": in_image,
     },
     "on": {
         "simulated": lambda job: job.request("wafer", 0, ["--queue", "wafer"], directive="--partition=wafer"),

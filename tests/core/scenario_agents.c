@@ -332,6 +332,10 @@ static void on_ended(struct scenario *scenario)
         SET(&exit, out_of_memory, true);
         end.exit = &exit;
     }
+    if (value(scenario, "registry_is_down", 0)) {
+        SET(&exit, registry_is_down, true);
+        end.exit = &exit;
+    }
     if (value(scenario, "gpu_in_use", 0))
         SET(&end, gpu_in_use, true);
     if (value(scenario, "unstored", 0)) {

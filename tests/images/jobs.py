@@ -1,0 +1,282 @@
+"""--image and srun's container options on a workstation, as an ordinary user."""
+
+import os
+import pty
+import subprocess
+from pathlib import Path
+
+import image
+import registry
+from registry import FRONT, Front, push
+from sites import BIN, HOME, PATIENCE_S, PROJECT, Personal, shell, wait_for
+from user import Job, User, files_with, has, same, until
+
+site = type("Site", (User, Personal), {})()
+BASE, CACHE = f"{FRONT}/base:1", Path("/srv/cache")
+
+
+def set_up():
+    shell(f"mkdir -m 1777 {CACHE} /srv/data /srv/out; echo sample >/srv/data/file")
+    registry.start()
+    push("base:1", WHO="image $1", NCCL_DEBUG="image", NCCL_ALGO="image", RANK=9, CUDA_VISIBLE_DEVICES=7)
+    site.environment |= {"WAFER_RUN_IMAGE_DIR": str(CACHE)}
+    site.start(None)
+
+
+def test_concurrent_jobs_pull_once_into_a_cache_outside_the_home_directory():
+    jobs = [site.run(BASE, "in-image true", "--gpus", "1") for _ in range(3)]
+    same(sum(job.ends().count("pulling the image") for job in jobs), 1)
+    same(len(list(CACHE.glob("*/*/root/bin/in-image"))), 1)
+    same([*HOME.rglob("in-image"), *HOME.glob(".apptainer/cache/*")], [])
+
+
+def test_only_the_mounted_directories_are_writable():
+    script = """cat /data/file; touch /x /data/x || echo refused; test ! -e /srv/control
+        touch ~/a "$TMPDIR/a" $WAFER_CKPT_DIR/a /srv/out/model; ln ~/a linked"""
+    log = site.run(BASE, script, "--mount", "../../srv/data:/data:ro", "--output-dir", "/srv/out").ends()
+    has(log, "sample", "touch: /x: Read-only", "/data/x: Read-only")
+    assert Path("/srv/out/model").exists() and (PROJECT / "linked").exists()
+
+
+def test_the_image_overrides_the_submitter_but_not_env_ranks_or_gpus():
+    script = "env | sed s/^/$LOCAL_RANK:/"
+    own = {"WHO": "me", "NCCL_DEBUG": "me", "OTHER": "me", "PYTHONPATH": "/mine", "CONDA_EXE": "/mine"}
+    log = site.run(BASE, script, "--gpus", "4", "--env", "NCCL_ALGO=flag", **own).ends()
+    has(log, "1:WHO=image $1", "1:NCCL_DEBUG=image", "1:OTHER=me", "1:NCCL_ALGO=flag", "1:RANK=1")
+    has(log, "1:CUDA_VISIBLE_DEVICES=0,1,2,3", "1:PYTHONNOUSERSITE=1")
+    assert "/mine" not in log and "/srv/driver:" not in log
+
+
+def test_the_driver_libraries_are_mounted():
+    shell("""mkdir /srv/lib; echo 'int stub;' | cc -shared -Wl,-soname,libcuda.so.1 -o /srv/lib/libcuda.so.1 -x c -
+        /sbin/ldconfig -X -i -C /srv/ld.so.cache /srv/lib; mount --bind /srv/ld.so.cache /etc/ld.so.cache""")
+    site.run(BASE, "test -s $LD_LIBRARY_PATH/libcuda.so.1", "--gpus", "1").ends()
+
+
+def test_ranks_can_read_the_memory_of_each_other():
+    script = f"""echo $$ >pid.$RANK; mv pid.$RANK rank$RANK; {until("rank0")}; {until("rank1")}
+        true </proc/$(cat rank$((1 - RANK)))/mem; touch read$RANK; {until("read0")}; {until("read1")}"""
+    site.run(BASE, script, "--gpus", "2").ends()
+
+
+def test_background_processes_end():
+    site.run(BASE, "setsid sleep 98765 & until ps | grep -q '[0-9a-z}] *sleep 9876[5]$'; do sleep 0.1; done").ends()
+    same(files_with("98765", *Path("/proc").glob("[0-9]*/cmdline")), [])
+
+
+def test_an_interrupt_leaves_a_sif_file_readable_and_exec_and_announce_work():
+    site.call("apptainer", "build", "a.sif", "/srv/root")
+    script = """trap 'sleep 0.3; cat /bin/in-image >$WAFER_CKPT_DIR/saved; echo "has" saved; exit' INT
+        date >$WAFER_CKPT_DIR/first; wafer ckpt announce --step 7 $WAFER_CKPT_DIR/first
+        echo "is" ready; while :; do sleep 0.1 || :; done"""
+    job = site.run("a.sif", script, "--set", "program.stop_signal=SIGINT", "--set", "program.signal_all=true")
+    job.prints("is ready")
+    same(site.wafer("exec", job.id, "in-image", "pwd").stdout, f"{PROJECT}\n")
+    wait_for("the checkpoint", lambda: site.backed_up_step(job.id) == 7)
+    site.wafer("cancel", job.id)
+    has(job.ends("CANCELLED"), "has saved")
+
+
+def test_a_retry_and_a_resume_keep_the_digest_and_need_no_registry():
+    name, pinned = push("moving:1", VERSION="old")
+    script = f'date >$WAFER_CKPT_DIR/step-1.pkl; echo "$VERSION-$WAFER_ATTEMPT"; {until("resumed")}'
+    jobs = [
+        site.run(name, script, "--gpus", "1"),
+        site.sbatch(f"srun --container-image={name} sh -c '{script}'", "-G1"),
+    ]
+    for job in jobs:
+        job.prints("old-1")
+    push("moving:1", VERSION="new")
+    Front.requests.clear()
+    for job in jobs:
+        site.wafer("requeue", job.id)
+        job.prints("old-2")
+        site.wafer("cancel", job.id)
+        job.ends("CANCELLED")
+    (PROJECT / "resumed").touch()
+    for job in jobs:
+        job.id = wait_for("resume", lambda job=job: site.wafer("resume", "-q", job.id, check=False).stdout.strip())
+        has(job.ends(), "old-1")
+        same(job.show()["images"], [pinned])
+        for verb in "show", "report":
+            has(site.wafer(verb, job.id).stdout, pinned)
+    same(Front.requests, [])
+
+
+def test_the_tasks_of_an_array_share_the_digest_of_a_step():
+    name, pinned = push("array:1", VERSION="old")
+    job = site.sbatch(f"srun --container-image={name} env; {until('moved')}", "--array=1-2%1")
+    wait_for("the pin", lambda: job.show()["images"] == [pinned])
+    push("array:1", VERSION="new")
+    (PROJECT / "moved").touch()
+    job.id += "_2"
+    has(job.ends(), "VERSION=old")
+
+
+def test_a_rate_limit_only_delays():
+    name, pinned = push("limited:1")
+    Front.status = 429
+    try:
+        site.refuses(75, "HTTP 429", "--image", name)
+        job = site.run(pinned, "true", "--gpus", "1", "--set", "retry.max=0")
+        step = site.sbatch(f"srun --container-image={name} true", "-G1")
+        job.wait_until(
+            "to back off", lambda: (job.show()["reason"] or {}).get("code") in ("RetryBackoff", "LaunchFailed")
+        )
+        has(site.wafer("explain", job.id).stdout, "HTTP 429")
+        step.prints("trying the registry again")
+        Front.failing_agent = "go-containerregistry"  # only Apptainer's own requests
+        late = site.run(push("limited:2")[1], "true", "--gpus", "1", "--set", "retry.max=0")
+        late.wait_until("to fail its pull", lambda: "cannot unpack" in late.events())
+    finally:
+        Front.status, Front.failing_agent = None, ""
+    for each in job, step, late:
+        each.ends()
+
+
+def test_a_job_is_starting_and_cancellable_during_its_pull():
+    _, pinned = push("slow:1")
+    Front.is_open.clear()
+    try:
+        job = site.run(pinned, "true")
+        job.wait_until("to pull", lambda: "JOB_STARTED" in job.events() and job.show()["state"] == "STARTING")
+        site.wafer("cancel", job.id)
+        job.ends("CANCELLED")
+    finally:
+        Front.is_open.set()
+    site.run(pinned, "true").ends()
+
+
+def test_a_login_reaches_only_its_registry():
+    try:
+        for Front.challenge in "Basic", "Bearer":
+            name, _ = push(f"private:{Front.challenge}")
+            registry.log_in("", credsStore="desktop")
+            site.refuses(77, "credsStore", "--image", name)
+            registry.log_in("d3Jvbmc6d3Jvbmc=")
+            site.refuses(77, "refused your login", "--image", name)
+            registry.log_in()
+            site.run(name, "true").ends()
+    finally:
+        Front.challenge = None
+    same({login for host, _, login in Front.requests if host == registry.STORAGE}, {None})
+    same(files_with(registry.LOGIN, site.state, CACHE), [])
+
+
+def test_each_error_has_its_remedy():
+    site.refuses(65, "check its name", "--image", f"{FRONT}/absent")
+    assert "secret" not in site.refuses(65, "without a login", "--image", f"ada:secret@{FRONT}/a")
+    site.refuses(65, "64 hexadecimal", "--image", f"{BASE}@sha256:12")
+    site.refuses(66, "check its path", "--image", "absent.sif")
+    site.refuses(65, "only to a job with an image", "--mount", "/srv")
+    for mount in "/a:b", "/a:/", "/a:/b:z", ":/b":
+        site.refuses(65, "/SOURCE[:/TARGET[:ro]]", "--image", BASE, "--mount", mount)
+    (PROJECT / "job.sh").write_text("#!/bin/sh\n#SBATCH -N1\ntrue\n")
+    has(site.wafer("submit", "--image", BASE, "job.sh", check=False).stderr, "use srun --container-image")
+    has(site.run(f"{BASE}@sha256:{'0' * 64}", "true").ends("FAILED"), "check its name")
+    has(site.run(push("other:1", "--architecture=mips")[0], "true").ends("FAILED"), "another architecture")
+    has(site.run(BASE, "true", "--mount", "/absent").ends("FAILED"), "cannot mount /absent")
+    has(site.wafer("run", "--image", BASE, "python3", check=False).stderr, "cannot execute python3 in the image")
+    if not any(Path(directory, "apptainer").exists() for directory in ("/usr/bin", "/usr/local/bin")):
+        has(site.run(BASE, "true", PATH=BIN).ends("FAILED"), "set WAFER_RUN_APPTAINER")
+    forbid = "unshare -r sh -c 'echo 0 >/proc/sys/user/max_user_namespaces; wafer-image check'"
+    has(site.sbatch(forbid).ends("FAILED"), "user.max_user_namespaces")
+
+
+def test_a_changed_file_fails_the_job():
+    image.pack("/srv/root", PROJECT / "changed.sqsh")
+    job = site.run("changed.sqsh", "true", "--hold")
+    shell(f"echo >>{PROJECT}/changed.sqsh")
+    site.wafer("release", job.id)
+    has(job.ends("FAILED"), "has changed")
+
+
+def test_a_fallback_pool_has_its_own_image_or_none():
+    other, _ = push("fallback:1", WHO="second")
+    script = (
+        'date >$WAFER_CKPT_DIR/step-1.pkl; echo "$WAFER_POOL:$WHO:$PYTHONPATH."; [ $WAFER_POOL = gpu ] || sleep 999'
+    )
+    for choice, line in (other, "gpu:second:."), ("none", "gpu:me:/mine."):
+        flags = "--queue", "wafer", "--fallback", "gpu", "--fallback-image", choice, "--set", "fallback.convert=[env]"
+        job = site.run(BASE, script, *flags, WHO="me", PYTHONPATH="/mine")
+        job.prints("wafer:image")
+        site.wafer("fallback", job.id)
+        has(job.ends(), line, f"WHO={line.split(':')[1]}")
+
+
+def test_a_drill_stays_out_of_the_output_directory():
+    script = """echo $WAFER_POOL >>drilled/pools; [ -n "$WAFER_RESUME_FROM" ] || date >drilled/step-1.pkl
+        for step in $(seq 2 40); do echo "wafer: step=$step loss=1"; done; sleep 999"""
+    job = site.run(BASE, script, "--queue", "wafer", "--fallback", "gpu", "--output-dir", "drilled")
+    wait_for("the save", lambda: site.backed_up_step(job.id))
+    drill = Job(site, site.wafer("fallback", "-q", "--drill", job.id))
+    drill.prints("step=2")
+    same((PROJECT / "drilled/pools").read_text(), "wafer\n")
+    site.wafer("cancel", job.id, drill.id, check=False)
+
+
+def test_steps_start_in_workdir_and_each_task_keeps_its_gpus():
+    shell("""cp -a /srv/root /srv/enroot; cd /srv/enroot/etc
+        printf 'PATH=/bin\\nWHO=a b\\nKEPT=image\\nPYTORCH_VERSION=2\\nCUDA_VISIBLE_DEVICES=7\\n' >environment
+        printf 'mkdir -p "/etc" 2> /dev/null\\ncd "/etc" && unset OLDPWD || exit 1\\n' >rc""")
+    image.pack("/srv/enroot", PROJECT / "enroot.sqsh")
+    script = f"""export KEPT=script WHO=script PYTHONPATH=/code
+        srun --container-image=./enroot.sqsh --container-env=KEPT sh -c \
+            'echo $RANK/$WORLD_SIZE $CUDA_VISIBLE_DEVICES $(pwd) $WHO $KEPT $PYTHONPATH; readlink /proc/self/ns/user'
+        PYXIS_CONTAINER_IMAGE={FRONT}#base:1 srun -n1 sh -c 'echo in $(pwd)'
+        srun -n1 --container-image=docker://{BASE} --container-mounts=.:/code,/srv/data --container-workdir=/code \
+            --no-container-mount-home --no-container-remap-root \
+            sh -c 'test ! -e ~/.config -a -e job.sh -a -e /srv/data'"""
+    job = site.sbatch(script, "-n4", "-N1", "--gpus-per-task=1", "--export=ALL,")
+    log = job.ends()
+    has(log, "0/4 0 /etc a b script /code", "3/4 3 /etc", "in /work")
+    same(len({word for word in log.split() if word.startswith("user:[")}), 1)
+    assert "could not start" not in job.events()
+
+
+def test_a_named_container_keeps_its_changes():
+    script = f"""set -e; srun --container-image={BASE} --container-name=a --container-writable \
+            sh -c 'head -c 70000000 /dev/zero >/big'
+        srun --container-name=a test -s /big
+        srun --container-name=a --container-mounts=/srv/data:/data test -s /big -a -s /data/file
+        srun --container-image={BASE} test ! -e /big"""
+    site.sbatch(script).ends()
+    same(list(site.state.rglob("big")), [])
+
+
+def test_a_refused_step_is_a_warning_and_never_runs_on_the_host():
+    for step in (
+        f"srun --container-image={BASE} --container-save=a",
+        "SLURM_CONTAINER=/a srun",
+        "srun --container-name=b",
+    ):
+        job = site.sbatch(f"{step} touch ran; true")
+        job.ends()
+        has(job.events(), "srun could not start a step")
+    assert not (PROJECT / "ran").exists()
+
+
+def test_srun_with_a_terminal_uses_the_image():
+    ours, theirs = pty.openpty()
+    command = [BIN / "slurm-bin/srun", "--pty", f"--container-image={BASE}", "in-image", "test", "-t", "0"]
+    streams = {"stdin": theirs, "stdout": theirs, "stderr": theirs, "timeout": PATIENCE_S}
+    done = subprocess.run(
+        command, user=5001, group=5001, cwd=PROJECT, env={"HOME": HOME, **site.environment}, **streams
+    )
+    assert done.returncode == 0, os.read(ours, 4096)
+
+
+def test_the_probe_names_the_runtime_and_the_cache():
+    site.wafer("down", "--yes")
+    site.environment |= {"WAFER_RUN_IMAGE_SPACE": "1M", "WAFER_RUN_APPTAINER": "/srv/apptainer/bin/apptainer"}
+    site.up()
+    has(site.wafer("doctor", "--probe", check=False).stdout, "/srv/apptainer/bin/apptainer", str(CACHE))
+
+
+def test_a_full_cache_keeps_only_the_images_in_use():
+    running = site.run(BASE, f'echo "is" ready; {until("evicted")}; in-image true', "--gpus", "1")
+    running.prints("is ready")
+    site.run(push("last:1")[0], "true", "--gpus", "1").ends()
+    same(len(list(CACHE.glob("*/*/root"))), 2)
+    (PROJECT / "evicted").touch()
+    running.ends()
