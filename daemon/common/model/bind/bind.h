@@ -109,6 +109,9 @@ enum bind_schema {
  * turn; NULL ends them. The caller owns it. */
 json_t *bind_schema(const ProtobufCMessageDescriptor *type, enum bind_schema kind,
                     const char *const *constants);
+/* The same, optionally with the minimum of unsigned numbers, which the released schemas lack. */
+json_t *bind_schema_with(const ProtobufCMessageDescriptor *type, enum bind_schema kind,
+                         const char *const *constants, bool has_ranges);
 
 /* The nearest of `names` (NULL ends them) to what somebody wrote, or NULL when none is near. */
 const char *bind_nearest(const char *written, const char *const *names);

@@ -35,8 +35,4 @@ void *field_slot(ProtobufCMessage *message, const ProtobufCFieldDescriptor *fiel
 
 bool field_is_pairs(const ProtobufCFieldDescriptor *field); /* repeated KeyValue: a mapping */
 
-/* bind_schema(), optionally with the minimum of unsigned numbers, which released schemas lack. */
-json_t *bind_schema_with(const ProtobufCMessageDescriptor *type, enum bind_schema kind,
-                         const char *const *constants, bool has_ranges);
-
 #endif
