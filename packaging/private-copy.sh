@@ -38,6 +38,7 @@ make_copy() {
 }
 
 # Each program's command line has the directory of its loader. Each running job has such a program, its supervisor.
+# shellcheck disable=SC2062 # the pattern is the input, so that grep does not find its own command line
 is_in_use() { grep -qsF -f - /proc/[0-9]*/cmdline <<<"$PWD/$1/bin/"; }
 
 is_copied || make_copy

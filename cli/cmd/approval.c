@@ -135,6 +135,19 @@ static void print_snapshot(const struct command *command, const Wafer__Approval 
     }
 }
 
+static void print_uncovered(const struct command *command, const Wafer__Program *program)
+{
+    const Wafer__CodeSnapshot *snapshot = program->snapshot;
+    const char *root = program->workdir ?: ".";
+
+    for (size_t i = 0; snapshot && i < snapshot->n_links; i++)
+        page_format(command, "not covered", "%s/%s, which is linked into the snapshot", root,
+                    snapshot->links[i]);
+    for (size_t i = 0; snapshot && i < snapshot->n_originals; i++)
+        page_format(command, "not covered", "%s/%s, which Python imports instead of its copy", root,
+                    snapshot->originals[i]->key);
+}
+
 static void print_code(const struct command *command, const Wafer__Approval *approval)
 {
     const Wafer__CodeSpec *code = approval->spec->code;
@@ -146,6 +159,7 @@ static void print_code(const struct command *command, const Wafer__Approval *app
                    code && code->n_files
                        ? "the approval covers these files, and no others"
                        : "no files are recorded: the owner can change any that the job runs");
+    print_uncovered(command, approval->spec->program);
     for (size_t i = 0; code && i < code->n_files; i++) {
         owned(free) char *text = text_copy(code->files[i]->text);
         page_heading(command, STYLE_NONE, "file %s%s", code->files[i]->path,

@@ -629,7 +629,7 @@ static int send_revision(const struct command *command, Wafer__ServiceUpRequest 
     if (exit || !program || !program->snapshot)
         return exit ? exit : send_up(command, body, NULL);
     owned(free) char *before = text_copy(program->snapshot->digest);
-    if ((exit = snapshot_pack(command, program, &code)))
+    if ((exit = snapshot_pack(command, body->spec, &code)))
         return exit;
     bool has_changed = before && strcmp(before, program->snapshot->digest) != 0;
     if (has_changed && !command_has(command, FLAG_SNAPSHOT))

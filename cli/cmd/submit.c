@@ -188,7 +188,7 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     if (!exit)
         exit = program_spec_store_secrets(command, spec);
     if (!exit && has_snapshot)
-        exit = snapshot_pack(command, spec->program, &code);
+        exit = snapshot_pack(command, spec, &code);
     if (!exit)
         exit = connection_open(command, connection);
     if (!exit)

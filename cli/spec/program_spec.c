@@ -150,8 +150,13 @@ static int apply_flags(const struct command *command, Wafer__Program *program)
 {
     struct flag_values secrets = command_values(command, FLAG_SECRET);
     struct flag_values variables = command_values(command, FLAG_ENV);
+    struct flag_values links = command_values(command, FLAG_LINK);
     owned(free) char *words = text_copy(command->values[FLAG_RESUME_ARGS]);
 
+    if (links.count && !program->snapshot)
+        return message_fail(command, EXIT_USAGE, "--link needs --snapshot");
+    for (size_t i = 0; i < links.count; i++)
+        append(&program->snapshot->links, &program->snapshot->n_links, text_copy(links.items[i]));
     for (char *rest = words, *word; (word = strsep(&rest, " \t"));)
         if (*word)
             append(&program->resume_args, &program->n_resume_args, text_copy(word));

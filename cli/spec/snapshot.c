@@ -10,6 +10,7 @@
 #include "base/hint.h"
 #include "cli/client/submission.h"
 #include "cli/options/message.h"
+#include "cli/spec/omitted.h"
 #include "cli/view/job_text.h"
 #include "cli/view/noun.h"
 #include "io/files.h"
@@ -22,6 +23,8 @@ struct packing {
     const char *root;
     int directory;
     struct buffer *archive;
+    const Wafer__CodeSnapshot *snapshot;
+    struct map packed;
     size_t file_count;
     char *largest;
     int64_t largest_bytes;
@@ -61,7 +64,7 @@ static int too_large(const struct packing *self)
     return message_fail(
         self->command, EXIT_DATA,
         "--snapshot: %s exceeds the limit of %d MiB or %d files; the largest file so far is %s" HINT
-        "list data and outputs in .gitignore",
+        "list data and outputs in .gitignore, or name the data with --link",
         self->root, CODE_BYTES_MAX >> 20, CODE_FILES_MAX, self->largest);
 }
 
@@ -78,6 +81,7 @@ static int add_file(struct packing *self, const char *path, const struct stat *s
     if (++self->file_count > CODE_FILES_MAX ||
         self->archive->length + (uint64_t)status->st_size > CODE_BYTES_MAX)
         return too_large(self);
+    omitted_mark_packed(&self->packed, path);
     if (S_ISLNK(status->st_mode)) {
         if (readlinkat(self->directory, path, target, sizeof(target) - 1) < 0)
             return cannot_read(self, path, errno);
@@ -124,6 +128,8 @@ static int add_directory(struct packing *self, const char *prefix)
         struct stat status;
         if (strcmp(name, "./") == 0) /* a submodule that is not checked out */
             continue;
+        if (omitted_is_linked(self->snapshot, path))
+            continue;
         if (fstatat(self->directory, path, &status, AT_SYMLINK_NOFOLLOW) < 0)
             exit = errno == ENOENT || errno == ENOTDIR ? 0 : cannot_read(self, path, errno);
         else if (S_ISDIR(status.st_mode))
@@ -134,8 +140,25 @@ static int add_directory(struct packing *self, const char *prefix)
     return exit;
 }
 
-int snapshot_pack(const struct command *command, Wafer__Program *program, struct buffer *ret)
+/* A job file from `wafer rerun` describes the earlier snapshot. Only its links are the user's. */
+static void reset_description(Wafer__Program *program)
 {
+    Wafer__CodeSnapshot *given = program->snapshot;
+
+    program->snapshot = message_create(&wafer__code_snapshot__descriptor);
+    for (size_t i = 0; i < given->n_links; i++) {
+        bool is_covered = omitted_is_linked(program->snapshot, given->links[i]);
+        for (size_t later = i + 1; later < given->n_links; later++)
+            is_covered |= path_is_within(given->links[i], given->links[later]);
+        if (!is_covered)
+            MESSAGE_APPEND(program->snapshot, links, text_copy(given->links[i]));
+    }
+    wafer__code_snapshot__free_unpacked(given, NULL);
+}
+
+int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct buffer *ret)
+{
+    Wafer__Program *program = spec->program;
     const char *root = program->workdir ? program->workdir : ".";
     owned(fd_close) int directory = open(root, O_DIRECTORY | O_CLOEXEC);
     struct packing self = { command, root, directory, .archive = ret };
@@ -145,19 +168,25 @@ int snapshot_pack(const struct command *command, Wafer__Program *program, struct
     if (directory < 0)
         return message_fail(command, EXIT_NO_INPUT, "--snapshot: cannot open %s: %s", root,
                             strerror(errno));
-    int exit = add_directory(&self, "");
+    int exit = omitted_check_links(command, spec);
+    if (exit)
+        return exit;
+    reset_description(program);
+    self.snapshot = program->snapshot;
+    exit = add_directory(&self, "");
     archive_add_record(ret, 'E', "", 0);
     if (!exit && ret->length > CODE_BYTES_MAX)
         exit = too_large(&self);
+    if (!exit)
+        omitted_report(command, &self.packed, spec);
+    map_done(&self.packed);
     free(self.largest);
     if (exit)
         return exit;
     digest_of(buffer_data(ret), ret->length, &digest);
     digest_hex(&digest, hex);
-    free(program->snapshot->digest);
     program->snapshot->digest = text_copy(hex);
     SET(program->snapshot, bytes, ret->length);
-    UNSET(program->snapshot, job);
     return 0;
 }
 

@@ -8,8 +8,9 @@
 
 /* The names that Git does not ignore, each with a zero byte. False: git failed. */
 bool snapshot_list_files(const char *directory, struct buffer *ret);
-/* Pack program.workdir into `ret`, and describe the result in program.snapshot. */
-int snapshot_pack(const struct command *command, Wafer__Program *program, struct buffer *ret);
+/* Pack program.workdir into `ret`, describe the result in program.snapshot, and tell the user what
+ * is left out. */
+int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct buffer *ret);
 /* Store it for a job that was submitted as held. Then release the job, unless --hold was given, and
  * replace `*response`, which has the job. A failure cancels the job. */
 int snapshot_send(const struct command *command, struct connection **connection,

@@ -47,6 +47,12 @@ def test_the_image_overrides_the_submitter_but_not_env_ranks_or_gpus():
     assert "/mine" not in log and "/srv/driver:" not in log
 
 
+def test_a_snapshot_has_its_links_and_its_import_hook():
+    shell("mkdir -p /srv/project/data; echo rows >/srv/project/data/file; touch /srv/project/train.py")
+    flags = "--snapshot", "--link", "data", "--set", "program.workdir=/srv/project"
+    has(site.run(BASE, "cat data/file; test -s $PYTHONPATH/sitecustomize.py", *flags).ends(), "rows")
+
+
 def test_the_driver_libraries_are_mounted():
     shell("""mkdir /srv/lib; echo 'int stub;' | cc -shared -Wl,-soname,libcuda.so.1 -o /srv/lib/libcuda.so.1 -x c -
         /sbin/ldconfig -X -i -C /srv/ld.so.cache /srv/lib; mount --bind /srv/ld.so.cache /etc/ld.so.cache""")

@@ -177,10 +177,16 @@ piece=$(echo "$folder/vault/ckpt/$id"/pieces/*) && cp -p "$piece" "$folder/piece
     run 74 approval export $approval "$folder/other" && [ ! -e "$folder/other" ] && cp "$folder/piece" "$piece" &&
     run 0 approval grant $approval && ends 0 "$id"
 ok 'a damaged snapshot is not exported'
+mkdir linked fast && touch fast/__init__.py fast/core.so && echo '*.so' >fast/.gitignore && detach --data people --snapshot --link linked true &&
+    run 0 approval show "$(field "$id" '.approvals[0]')" && grep -q 'not covered.*/linked,' "$folder/out" &&
+    grep -q 'not covered.*/fast,' "$folder/out" && run 0 cancel --yes "$id"
+ok 'an approval names the links and the packages that it does not cover'
 policy approvals Approvals 'rules: [{categories: [personal], approvers: 1, snapshot: true}]' && run 0 policy reload &&
     as user1 65 run --detach --data people true && err_has 'with --snapshot' && detach --data people --snapshot true &&
     run 0 cancel --yes "$id"
 ok 'a rule can require a snapshot'
+as user1 65 run --detach --data people --snapshot --link linked true && err_has 'cannot cover a linked path'
+ok 'such a rule refuses a link'
 cd .. || exit 99
 
 policy approvals Approvals 'rules: [{categories: [personal], approvers: 1}]' && run 0 policy reload && export LR=0.3125 &&

@@ -6,7 +6,7 @@ dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/pro
   tests/programs/torch_hosts.sh tests/programs/remote.sh tests/programs/governance.sh tests/programs/cases.sh \
   tests/programs/run.sh tests/programs/moves.sh tests/programs/second_trainer.sh tests/programs/series.sh tests/programs/provenance.sh \
   tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
-  tests/programs/fetch.sh tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
+  tests/programs/fetch.sh tests/programs/python_project.sh tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/reuse.sh tests/programs/host_access.sh tests/programs/outage.sh \
   tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh \

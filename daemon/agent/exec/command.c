@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "exec/files/submitted.h"
 #include "exec/isolation/redirect.h"
 #include "exec/serving.h"
 #include "exec/tasks.h"
@@ -121,6 +122,7 @@ int command_build(const struct command_request *request, struct command *ret, st
     ret->wrapper_count = ret->arguments.count;
     environment_make(request->attempt, request->facts, request->exported, role, &words,
                      &ret->variables);
+    submitted_redirect(request->attempt, &words, &ret->variables);
     add_words(&ret->arguments, words.items, words.count);
     return find_executable(ret, diag);
 }

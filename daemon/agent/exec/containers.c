@@ -52,6 +52,12 @@ static void add_mounts(const struct supervisor *self, Wafer__ImageHost *host)
     add_mount(host, output, attempt->hidden_dir ? attempt->checkpoint_dir : NULL);
     for (size_t i = 0; i < ELEMENTS(paths); i++)
         add_mount(host, paths[i], NULL);
+    const Wafer__Program *program = attempt->spec->program;
+    for (size_t i = 0; program->snapshot && i < program->snapshot->n_links; i++) {
+        owned(free) char *path =
+            text_format("%s/%s", program->workdir ?: "", program->snapshot->links[i]);
+        add_mount(host, path, NULL);
+    }
     for (size_t i = 0; i < start->n_data_paths; i++)
         add_mount(host, start->data_paths[i], NULL);
     for (size_t i = 0; !start->approved && i < ELEMENTS(caches); i++) {

@@ -24,10 +24,11 @@
 #include "exec/strays.h"
 #include "exec/temporary.h"
 #include "io/files.h"
+#include "io/python.h"
 #include "model/file_index.h"
 
 #define UNSTORED  "unstored"
-#define TEMPORARY "@(tmp|script|code|init|resume|batch-*|waferd-images)"
+#define TEMPORARY "@(tmp|script|code|init|resume|batch-*|waferd-images|" IMPORT_HOOK_DIRECTORY ")"
 
 static int open_scratch(const struct attempt *attempt)
 {

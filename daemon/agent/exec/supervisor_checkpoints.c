@@ -198,6 +198,10 @@ static void warn_of_limits(struct supervisor *self)
         job_log_warn(&self->job_log,
                      "the output directory contains that of another job, whose files "
                      "this job does not back up");
+    for (struct tree *tree = &self->job_files.tree; tree->logged_count < tree->skipped.count;)
+        job_log_note(&self->job_log,
+                     "%s is not stored, because it is a Python environment or belongs to one",
+                     tree->skipped.items[tree->logged_count++]);
     if (job_files->tree.has_used_link)
         warn_of_link(self);
     if (job_files->tree.omitted && !self->backup.has_omitted) {

@@ -105,7 +105,7 @@ void enter_job(void)
     int fds[CONTAINER_FDS];
     const Wafer__Container *container =
         checked(CONTAINER_CALL(fds, .find = (char *)CONTAINER_OF_JOB))->container;
-    owned(free) char *directory = getcwd(NULL, 0);
+    owned(free) char *directory = getcwd(NULL, 0), *hook = variables_import_hook();
 
     if (!container || !directory)
         errx(EXIT_FAILURE, "the job's container or working directory is gone");
@@ -115,6 +115,7 @@ void enter_job(void)
             i++;
     }
     join(container, container->spec, fds, directory);
+    variables_add_import_hook(hook);
 }
 
 /* A step keeps the job's nodes, and waits there for the end of a registry's outage. */

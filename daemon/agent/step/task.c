@@ -54,6 +54,8 @@ static void set_step_environment(const Wafer__TaskFrame__Start *start,
 __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start *start,
                                                   char **command, const Wafer__RunLaunch *launch)
 {
+    const char *hook = start->container ? NULL : variables_import_hook();
+
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (launch)
         set_step_environment(start, launch);
@@ -61,6 +63,7 @@ __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start 
     unsetenv(LIMITS_VARIABLE);
     for (size_t i = 0; i < start->n_env; i++)
         putenv(start->env[i]);
+    variables_add_import_hook(hook); /* the script's PYTHONPATH has that of the first node */
     shell_state_set_umask(getenv(UMASK_VARIABLE));
     shell_state_set_limits(getenv(LIMITS_VARIABLE), false);
     if (start->directory && chdir(start->directory) < 0)

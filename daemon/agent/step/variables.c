@@ -9,6 +9,7 @@
 #include "batch/file_pattern.h"
 #include "gpu/devices.h"
 #include "io/files.h"
+#include "io/python.h"
 #include "step/allocation.h"
 
 void variables_set(const char *names, const char *format, ...)
@@ -178,4 +179,20 @@ int pattern_open(const char *pattern, bool appends)
     if (fd < 0)
         warn("cannot write to %s", path);
     return fd;
+}
+
+char *variables_import_hook(void)
+{
+    const char *list = variable_text("PYTHONPATH");
+    owned(free) char *first = text_copy_length(list, strcspn(list, ":"));
+
+    return strcmp(basename(first), IMPORT_HOOK_DIRECTORY) == 0 ? TAKE(first) : NULL;
+}
+
+void variables_add_import_hook(const char *hook)
+{
+    const char *list = variable_text("PYTHONPATH");
+
+    if (hook && !strstr(list, hook))
+        variables_set("PYTHONPATH", "%s%s%s", hook, *list ? ":" : "", list);
 }

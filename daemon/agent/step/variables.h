@@ -31,4 +31,9 @@ int pattern_open(const char *pattern, bool appends);
 /* The same for --input. A file that cannot be read ends the process. */
 int pattern_open_input(const char *pattern);
 
+/* The directory of a snapshot's import hook, which is first on the job's PYTHONPATH; or NULL. */
+char *variables_import_hook(void);
+/* Put it on a PYTHONPATH that lacks it. */
+void variables_add_import_hook(const char *hook);
+
 #endif

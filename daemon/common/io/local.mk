@@ -10,6 +10,7 @@ libio_a_SOURCES = \
   daemon/common/io/http_client.c daemon/common/io/http_client.h \
   daemon/common/io/parallel.c daemon/common/io/parallel.h \
   daemon/common/io/private_mount.c daemon/common/io/private_mount.h \
+  daemon/common/io/python.c daemon/common/io/python.h \
   daemon/common/io/process.c daemon/common/io/process.h \
   daemon/common/io/shell_state.c daemon/common/io/shell_state.h \
   daemon/common/io/system.c daemon/common/io/system.h \

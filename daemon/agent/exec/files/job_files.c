@@ -135,6 +135,9 @@ static void measure_room(struct job_files *job_files)
 
 void job_files_scan_as(struct job_files *job_files, bool is_full, const char *announced)
 {
+    free(job_files->tree.built.announced);
+    job_files->tree.built.announced =
+        announced && *announced ? tree_path(&job_files->tree, announced) : NULL;
     tree_scan(&job_files->tree, is_full);
     format_list(&job_files->saves.format, &job_files->tree, &job_files->tree.files, announced,
                 &job_files->saves.listing);

@@ -2,6 +2,7 @@
 noinst_LIBRARIES += libfiles.a
 libfiles_a_SOURCES = \
   daemon/agent/exec/files/aside.c daemon/agent/exec/files/aside.h \
+  daemon/agent/exec/files/built.c daemon/agent/exec/files/built.h \
   daemon/agent/exec/files/cache.c daemon/agent/exec/files/cache.h \
   daemon/agent/exec/files/checkpoint.c daemon/agent/exec/files/checkpoint.h \
   daemon/agent/exec/files/checkpoint_upload.c \
@@ -22,7 +23,15 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/saves.c daemon/agent/exec/files/saves.h \
   daemon/agent/exec/files/scanner.c daemon/agent/exec/files/scanner.h \
   daemon/agent/exec/files/stored.c daemon/agent/exec/files/stored.h \
+  daemon/agent/exec/files/submitted.c daemon/agent/exec/files/submitted.h \
   daemon/agent/exec/files/transfer.c daemon/agent/exec/files/transfer.h \
   daemon/agent/exec/files/tree.c daemon/agent/exec/files/tree.h \
   daemon/agent/exec/files/workdir.c daemon/agent/exec/files/workdir.h \
   daemon/agent/exec/files/worker.c daemon/agent/exec/files/worker.h
+
+# The import hook as a C string, so that a copied agent has it too.
+EXTRA_DIST += daemon/agent/exec/files/sitecustomize.py
+BUILT_SOURCES += sitecustomize.inc
+CLEANFILES += sitecustomize.inc
+sitecustomize.inc: daemon/agent/exec/files/sitecustomize.py
+	$(AM_V_GEN)sed 's/[\\"]/\\&/g; s/.*/"&\\n"/' $(srcdir)/daemon/agent/exec/files/sitecustomize.py >$@

@@ -308,6 +308,23 @@ static bool is_code(const struct scan *scan, const struct stat *status)
                                    (file->target || file->bytes == (uint64_t)status->st_size));
 }
 
+static bool skips_built(struct scan *scan)
+{
+    struct tree *tree = scan->tree;
+
+    if (scan->is_users || !tree->built.root)
+        return false;
+    owned(free) char *absolute = tree_path(tree, scan->path);
+    if (!built_is_skipped(&tree->built, absolute))
+        return false;
+    const char *path = absolute + strlen(tree->built.root) + 1;
+    for (size_t i = 0; i < tree->skipped.count; i++)
+        if (strcmp(tree->skipped.items[i], path) == 0)
+            return true;
+    strings_add(&tree->skipped, text_copy(path));
+    return true;
+}
+
 static void note_link(struct scan *scan, int directory, const char *name)
 {
     struct tree *tree = scan->tree;
@@ -343,6 +360,8 @@ static void scan_entry(struct scan *scan, int directory, const char *name)
     bool is_jobs = !scan->is_users || before ||
                    (!tree->is_leaders && timespec_ns(status.st_ctim) >= tree->since_ns);
     if (tree->code.count && strcmp(name, "__pycache__") == 0)
+        return;
+    if (S_ISDIR(status.st_mode) && skips_built(scan))
         return;
     if (S_ISLNK(status.st_mode) && scan->is_users)
         note_link(scan, directory, name);

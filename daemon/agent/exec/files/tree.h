@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 #include <sys/stat.h>
 
+#include "exec/files/built.h"
 #include "exec/files/format.h"
 #include "io/clock.h"
 #include "model/file_index.h"
@@ -34,6 +35,9 @@ struct tree {
 
     struct file_index
         code; /* of a snapshot in the private directory; unchanged files are skipped */
+    struct built_rules built;
+    struct strings skipped; /* by those rules, in any scan so far */
+    size_t logged_count;    /* of those */
 
     /* For links.c. */
     bool follows_links; /* when a file is opened */

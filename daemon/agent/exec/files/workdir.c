@@ -7,6 +7,7 @@
 
 #include "archive/archive.h"
 #include "base/memory.h"
+#include "exec/files/submitted.h"
 #include "io/files.h"
 #include "model/code_snapshot.h"
 
@@ -45,6 +46,29 @@ static int unpack(struct transfer *store, const Wafer__CodeSnapshot *snapshot, i
     return r;
 }
 
+/* The link has the same time in every attempt, so a scan never takes it for an output. */
+static int add_link(const struct attempt *attempt, int root, const char *path, struct diag *diag)
+{
+    static const struct timespec times[2] = { { .tv_sec = 1 }, { .tv_sec = 1 } };
+    owned(free) char *target = text_format("%s/%s", attempt->spec->program->workdir ?: "", path);
+    owned(free) char *place = text_format("%s/%s", attempt->checkpoint_dir, path);
+
+    if (!path_is_safe(path) || (attempt->inner_dir && path_is_within(attempt->inner_dir, place)))
+        return diag_fail(diag, -ENOPKG,
+                         "--link %s must be inside the working directory, and must not contain the "
+                         "output directory",
+                         path);
+    if (access(target, F_OK) < 0)
+        return diag_fail(diag, -ENOPKG, "--link: cannot read %s on this host: %s", target,
+                         strerror(errno));
+    owned(fd_close) int parent = files_open_parent(root, path, true);
+    if (parent < 0 || symlinkat(target, parent, basename(path)) < 0 ||
+        utimensat(parent, basename(path), times, AT_SYMLINK_NOFOLLOW) < 0)
+        return diag_fail(diag, -ENOPKG, "--link: cannot create %s: %s", path,
+                         strerror(parent < 0 ? -parent : errno));
+    return 0;
+}
+
 int workdir_fetch(struct job_files *job_files, struct diag *diag)
 {
     const Wafer__CodeSnapshot *snapshot = job_files->attempt->spec->program->snapshot;
@@ -57,9 +81,14 @@ int workdir_fetch(struct job_files *job_files, struct diag *diag)
     if (root < 0 || mkdirat(root, WORKDIR_CHECKPOINTS, 0700) < 0)
         return diag_fail(diag, -errno, "cannot create %s: %s", path, strerror(errno));
     int r = unpack(&job_files->store, snapshot, root, diag);
+    for (size_t i = 0; r == 0 && i < snapshot->n_links; i++)
+        r = add_link(job_files->attempt, root, snapshot->links[i], diag);
     tree_scan(&staged, true);
     job_files->tree.code = staged.files;
-    return r;
+    job_files->tree.built = (struct built_rules){ .root = job_files->attempt->checkpoint_dir,
+                                                  .output_dir = job_files->attempt->inner_dir,
+                                                  .globs = &job_files->saves.format.globs };
+    return r ?: submitted_prepare(job_files->attempt, &staged.files, diag);
 }
 
 int workdir_fill(struct job_files *job_files, struct diag *diag)

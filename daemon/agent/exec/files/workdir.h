@@ -9,7 +9,8 @@
 #include "exec/files/job_files.h"
 #include "model/code_snapshot.h"
 
-/* Before the outputs are restored: unpack the snapshot aside, and list it in the tree. -ENOPKG */
+/* Before the outputs are restored: unpack the snapshot aside, add its links, and list it in the
+ * tree. -ENOPKG */
 int workdir_fetch(struct job_files *job_files, struct diag *diag);
 /* Afterwards: move its files in, except where the job has written its own. */
 int workdir_fill(struct job_files *job_files, struct diag *diag);

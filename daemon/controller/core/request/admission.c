@@ -218,6 +218,13 @@ static bool check_approval(struct request *request, const struct candidate *job)
         return allow_unless(request, job, "program.snapshot",
                             text_copy("this job needs an approval, and approvals.yaml requires a "
                                       "snapshot of its code" HINT "submit it with --snapshot"));
+    if (job->spec->program && job->spec->program->snapshot &&
+        job->spec->program->snapshot->n_links &&
+        approval_needs_snapshot(request->core->governance.approval_rules, job->label))
+        return allow_unless(
+            request, job, "program.snapshot.links",
+            text_copy("approvals.yaml requires a snapshot of this job's code, which "
+                      "cannot cover a linked path" HINT "omit --link"));
     if (previous && job_has_systems(previous))
         return allow_unless(
             request, job, NULL,

@@ -10,6 +10,8 @@
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
+#include "model/code_snapshot.h"
+#include "model/program_resources.h"
 
 typedef Wafer__Explanation__Advice Advice;
 typedef Wafer__Explanation__SystemUse SystemUse;
@@ -408,6 +410,32 @@ static void advise_waiting(struct advising *advising)
     }
 }
 
+/* The program may have failed for want of a file that its snapshot leaves out. */
+static void advise_omitted(struct advising *advising)
+{
+    const Wafer__Job *view = advising->ret->job;
+    const struct facts *facts = advising->facts;
+    bool has_failed = view->state == WAFER__JOB__STATE__FAILED ||
+                      (view->reason && view->reason->code == WAFER__JOB__REASON__RetryLimit);
+
+    if (!has_failed || !can(advising, WAFER__ROLE__ACTION__resume))
+        return;
+    Wafer__JobSpec *stored =
+        advising->job ? NULL : wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
+    const Wafer__JobSpec *spec = advising->job ? advising->job->spec->message : stored;
+    const char *omitted = spec && spec->program && spec->program->snapshot
+                              ? program_variable(spec->program, OMITTED_VARIABLE)
+                              : NULL;
+
+    if (omitted)
+        add(advising,
+            text_format("check for a missing file: the snapshot left out %s; add --link PATH for "
+                        "data, and name an environment by its absolute path",
+                        omitted),
+            NULL);
+    wafer__job_spec__free_unpacked(stored, NULL);
+}
+
 /* Of a job that has ended: how to go on from where it was. */
 static void advise_ended(struct advising *advising)
 {
@@ -449,6 +477,7 @@ void advise(const struct request *request, const struct job *job, const struct f
         .request = request, .core = request->core, .job = job, .facts = facts, .ret = ret
     };
 
+    advise_omitted(&advising);
     if (job_state_is_terminal(ret->job->state))
         advise_ended(&advising);
     else if (ret->job->reason) /* or it runs */

@@ -1,0 +1,306 @@
+#include "cli/spec/omitted.h"
+
+#include <dirent.h>
+#include <fnmatch.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/digest.h"
+#include "base/hint.h"
+#include "base/ssh_command.h"
+#include "base/strings.h"
+#include "base/utf8.h"
+#include "cli/options/message.h"
+#include "cli/spec/editable.h"
+#include "io/python.h"
+#include "model/code_snapshot.h"
+#include "model/program.h"
+#include "model/program_resources.h"
+
+/* No program misses these. */
+#define LITTER                                                                                     \
+    "@(.|..|.git|.gitignore|.waferd*|__pycache__|*.py[co]|*.egg-info|.*_cache|.ipynb_checkpoints|" \
+    ".idea|.vscode|.DS_Store|.coverage|.*.sw?|*~|*.orig|*.bak|*.log|slurm-*.out)"
+/* A build writes these into a package. */
+#define GENERATED "@(*.so|*.so.[0-9]*|?(_)version.py|*_pb2.py)"
+enum { NAMES_MAX = 12, FILES_OF_DIRECTORY_MAX = 3 };
+
+struct survey {
+    const struct command *command;
+    const char *root;
+    const struct map *packed;
+    Wafer__Program *program;
+    const char *output_dir;                          /* relative, or "" */
+    struct strings directories, files, environments; /* relative */
+};
+
+/* "./data/" and "$PWD/data" become "data". */
+static char *plain_path(const char *root, const char *path)
+{
+    if (root && path_is_within(path, root) && path[strlen(root)])
+        path += strlen(root) + 1;
+    while (strncmp(path, "./", 2) == 0)
+        path += 2;
+    size_t length = strlen(path);
+    while (length > 1 && path[length - 1] == '/')
+        length--;
+    return text_copy_length(path, length);
+}
+
+static char *output_dir_of(const Wafer__JobSpec *spec)
+{
+    const char *path = spec->checkpoint ? spec->checkpoint->output_dir : NULL;
+
+    return plain_path(spec->program->workdir, path ?: "");
+}
+
+int omitted_check_links(const struct command *command, Wafer__JobSpec *spec)
+{
+    Wafer__CodeSnapshot *snapshot = spec->program->snapshot;
+    const char *root = spec->program->workdir;
+    owned(free) char *output_dir = output_dir_of(spec);
+
+    for (size_t i = 0; i < snapshot->n_links; i++) {
+        owned(free) char *given = snapshot->links[i];
+        const char *link = snapshot->links[i] = plain_path(root, given);
+        owned(free) char *path = text_format("%s/%s", root ?: ".", link);
+        const char *fault = NULL;
+        if (!root || *root != '/')
+            fault =
+                "the job has no original directory" HINT "set program.workdir to its absolute path";
+        else if (!path_is_safe(link))
+            fault = "the path must be inside the working directory";
+        else if (is_in_python_environment(root, path))
+            fault = "an environment cannot be linked, because uv would rewrite it" HINT
+                    "activate it, or run its programs by their absolute paths";
+        else if (path_is_within(output_dir, link) || path_is_within(link, WORKDIR_CHECKPOINTS))
+            fault = "it has the job's outputs, but a linked path is never stored" HINT
+                    "choose another --output-dir";
+        if (fault)
+            return message_fail(command, EXIT_USAGE, "--link %s: %s", given, fault);
+        if (access(path, F_OK) < 0)
+            message_note(
+                command,
+                "warning: --link: %s does not exist here; the job fails unless its host has it",
+                path);
+    }
+    return 0;
+}
+
+bool omitted_is_linked(const Wafer__CodeSnapshot *snapshot, const char *path)
+{
+    for (size_t i = 0; i < snapshot->n_links; i++)
+        if (path_is_within(path, snapshot->links[i]))
+            return true;
+    return false;
+}
+
+static uint64_t key_of(const char *path, size_t length)
+{
+    return hash64(path, length) & INT64_MAX;
+}
+
+void omitted_mark_packed(struct map *packed, const char *path)
+{
+    for (const char *end = strchr(path, '\0'); end; end = memrchr(path, '/', (size_t)(end - path)))
+        map_put(packed, key_of(path, (size_t)(end - path)), packed);
+}
+
+static int is_no_litter(const struct dirent *entry)
+{
+    return fnmatch(LITTER, entry->d_name, FNM_EXTMATCH) != 0;
+}
+
+/* False for the directory that a deleted subpackage leaves, with only its __pycache__. */
+static bool has_contents(const char *path)
+{
+    DIR *list = opendir(path);
+    bool is_found = !list;
+
+    for (struct dirent *entry; !is_found && (entry = readdir(list));) {
+        owned(free) char *inside = text_format("%s/%s", path, entry->d_name);
+        is_found = is_no_litter(entry) && (entry->d_type == DT_LNK || has_contents(inside));
+    }
+    if (list)
+        closedir(list);
+    return is_found;
+}
+
+/* The package that needs an omitted path, or NULL. An editable package may need any of its files.
+ * Any other package may be installed in an environment that a script activates, but it may also be
+ * a plain folder with logs, so only generated code counts there. */
+static char *package_of(const struct survey *self, const char *path)
+{
+    const Wafer__CodeSnapshot *snapshot = self->program->snapshot;
+
+    for (size_t i = 0; i < snapshot->n_modules; i++)
+        if (path_is_within(path, snapshot->modules[i]->value))
+            return text_copy(snapshot->modules[i]->value);
+    if (fnmatch(GENERATED, basename(path), FNM_EXTMATCH) != 0)
+        return NULL;
+    for (const char *slash = path; (slash = strchr(slash + 1, '/'));) {
+        owned(free) char *init =
+            text_format("%s/%.*s/__init__.py", self->root, (int)(slash - path), path);
+        if (access(init, F_OK) == 0)
+            return text_copy_length(path, (size_t)(slash - path));
+    }
+    return NULL;
+}
+
+static void keep_package(const struct survey *self, const char *path, const char *absolute)
+{
+    Wafer__CodeSnapshot *snapshot = self->program->snapshot;
+    owned(free) char *package = self->program->workdir ? package_of(self, path) : NULL;
+
+    if (package && has_contents(absolute) &&
+        editable_add_pair(&snapshot->originals, &snapshot->n_originals, package, path))
+        message_note(self->command,
+                     "warning: %s needs the ignored %s, so Python imports it from %s, and later "
+                     "edits reach the job; "
+                     "to run the submitted copy, add --link %s",
+                     package, path, self->root, path);
+}
+
+/* Only the beginning of a word changes. Later in a script, the job may have built its own. */
+static void keep_environment(const struct survey *self, const char *path)
+{
+    Wafer__Program *program = self->program;
+    owned(free) char *bin = text_format("%s/bin/", path);
+    owned(free) char *mention = text_format("*[!/._[:alnum:]]?(./)%s*", bin);
+    bool is_mentioned = program->script && fnmatch(mention, program->script, FNM_EXTMATCH) == 0;
+
+    for (size_t i = 0; i < program->n_command; i++) {
+        const char *word =
+            program->command[i] + (strncmp(program->command[i], "./", 2) == 0 ? 2 : 0);
+        owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+        is_mentioned |= fnmatch(mention, word, FNM_EXTMATCH) == 0;
+        if (strncmp(word, bin, strlen(bin)) != 0)
+            continue;
+        if (i > 0 && fnmatch("-*([a-z])c", program->command[i - 1], FNM_EXTMATCH) == 0)
+            shell_quote(&text, "", self->root);
+        else
+            buffer_append_text(&text, self->root);
+        buffer_format(&text, "/%s", word);
+        free(program->command[i]);
+        program->command[i] = buffer_text(&text);
+    }
+    if (is_mentioned)
+        message_note(self->command,
+                     "warning: the snapshot leaves out the environment %s; unless the job builds "
+                     "its own, write %s/%s for %s",
+                     path, self->root, bin, bin);
+}
+
+/* A link such as data -> ../data is packed, but leads nowhere in the snapshot. */
+static bool leads_outside(const struct survey *self, const char *absolute)
+{
+    char first = '/';
+
+    if (readlink(absolute, &first, 1) < 0 || first == '/')
+        return false;
+    owned(free) char *target = realpath(absolute, NULL);
+    return target && !path_is_within(target, self->root);
+}
+
+/* `prefix` is empty or ends with a slash. */
+static void visit(struct survey *self, const char *prefix)
+{
+    owned(free) char *directory = text_format("%s/%s", self->root, prefix);
+    owned(free) struct dirent **entries = NULL;
+    int count = scandir(directory, &entries, is_no_litter, alphasort), omitted_count = 0;
+
+    for (int i = 0; i < count; i++) {
+        owned(free) struct dirent *entry = entries[i];
+        owned(free) char *path = text_format("%s%s", prefix, entry->d_name);
+        owned(free) char *absolute = text_format("%s/%s", self->root, path),
+                         *inside = text_format("%s/", path);
+        bool is_packed = map_get(self->packed, key_of(path, strlen(path)));
+        struct stat status = { .st_mode = DTTOIF(entry->d_type) };
+        if (omitted_is_linked(self->program->snapshot, path) || strcmp(path, self->output_dir) == 0)
+            continue;
+        if (entry->d_type == DT_UNKNOWN)
+            lstat(absolute, &status);
+        if (!S_ISREG(status.st_mode) && is_python_environment(absolute)) {
+            if (!is_packed)
+                strings_add(&self->environments, TAKE(path));
+        } else if (is_packed && S_ISDIR(status.st_mode)) {
+            visit(self, inside);
+        } else if (!is_packed || (S_ISLNK(status.st_mode) && leads_outside(self, absolute))) {
+            keep_package(self, path, absolute);
+            if (!*prefix || ++omitted_count <= FILES_OF_DIRECTORY_MAX)
+                strings_add(S_ISREG(status.st_mode) ? &self->files : &self->directories,
+                            S_ISDIR(status.st_mode) ? TAKE(inside) : TAKE(path));
+        }
+    }
+    if (omitted_count > FILES_OF_DIRECTORY_MAX)
+        strings_add(&self->directories, text_format("%d entries of %s", omitted_count, prefix));
+}
+
+/* Directories come first. NULL: there is nothing. */
+static char *list_names(const struct survey *self)
+{
+    size_t first_count = self->directories.count, count = first_count + self->files.count;
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < count && i < NAMES_MAX; i++)
+        buffer_format(&text, "%s%.200s", i ? ", " : "",
+                      i < first_count ? self->directories.items[i]
+                                      : self->files.items[i - first_count]);
+    if (count > NAMES_MAX)
+        buffer_format(&text, " and %zu more", count - NAMES_MAX);
+    return count ? utf8_escape((const char *)buffer_data(&text), text.length) : NULL;
+}
+
+/* The job's import hook is on PYTHONPATH. */
+static bool drops_import_hook(const Wafer__Program *program)
+{
+    const char *script = program->script;
+
+    for (size_t i = 1; i < program->n_command; i++) {
+        const char *before = basename(program->command[i - 1]), *word = program->command[i];
+        if (fnmatch("python*", before, 0) == 0 &&
+            fnmatch("-*([BOsu])[IE]*", word, FNM_EXTMATCH) == 0)
+            return true;
+        if (fnmatch("-*([a-z])c", before, FNM_EXTMATCH) == 0)
+            script = word;
+    }
+    return script && strstr(script, "PYTHONPATH=") && !strstr(script, "$PYTHONPATH") &&
+           !strstr(script, "${PYTHONPATH");
+}
+
+void omitted_report(const struct command *command, const struct map *packed, Wafer__JobSpec *spec)
+{
+    Wafer__Program *program = spec->program;
+    owned(free) char *root = realpath(program->workdir ?: ".", NULL),
+                     *output_dir = output_dir_of(spec);
+    struct survey self = { command, root, packed, program, .output_dir = output_dir };
+
+    if (!root)
+        return;
+    editable_find(root, program);
+    visit(&self, "");
+    owned(free) char *names = list_names(&self);
+    if (names)
+        message_note(command,
+                     "the snapshot leaves out %s; if the job reads such a path, add --link PATH",
+                     names);
+    if (program->snapshot->n_modules && drops_import_hook(program))
+        message_note(command,
+                     "warning: the command replaces or ignores PYTHONPATH, so Python may import "
+                     "from %s instead of the snapshot; keep $PYTHONPATH in it, and omit -I and -E",
+                     root);
+    for (size_t i = 0; i < self.environments.count; i++) {
+        keep_environment(&self, self.environments.items[i]);
+        strings_add(&self.directories,
+                    text_format("the environment %s", self.environments.items[i]));
+    }
+    /* With --key, and for a service, a repeated command must give the same job file. */
+    if (!command_has(command, FLAG_KEY) && !command->verb->group)
+        program_set_variable(program, OMITTED_VARIABLE, list_names(&self));
+    strings_done(&self.directories);
+    strings_done(&self.files);
+    strings_done(&self.environments);
+}

@@ -1,0 +1,19 @@
+/* omitted — what a snapshot leaves out, and how the job still reaches it: through --link, or by the
+ * original path of an environment or of a package that needs ignored files. */
+#ifndef WAFERD_CLI_OMITTED_H
+#define WAFERD_CLI_OMITTED_H
+
+#include "base/map.h"
+#include "cli/options/command.h"
+#include "job.pb-c.h"
+
+/* Normalise and check program.snapshot.links. Returns 0, or an exit status after a message. */
+int omitted_check_links(const struct command *command, Wafer__JobSpec *spec);
+bool omitted_is_linked(const Wafer__CodeSnapshot *snapshot, const char *path);
+
+/* Add a relative path and its parents to the set `packed`. */
+void omitted_mark_packed(struct map *packed, const char *path);
+/* Tell the user what is not in that set, and record the consequences in `spec`. */
+void omitted_report(const struct command *command, const struct map *packed, Wafer__JobSpec *spec);
+
+#endif

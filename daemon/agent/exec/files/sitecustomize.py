@@ -1,0 +1,113 @@
+"""Makes Python import a job's code from its snapshot, and not from the directory that was submitted.
+
+wafer-run puts this file on PYTHONPATH, beside the file `paths` (see submitted.c). It must work with Python 3.6.
+Adding the source directories to PYTHONPATH would not do: they would hide installed modules of the same name,
+and a script may activate an environment that the client never saw.
+"""
+
+import os
+import sys
+from importlib.machinery import ModuleSpec, PathFinder
+from importlib.util import module_from_spec, spec_from_file_location
+
+HERE = os.path.dirname(__file__)
+
+
+def is_within(path: str, directory: str) -> bool:
+    return bool(directory) and (path + "/").startswith(directory + "/")
+
+
+def is_installed(path: str) -> bool:
+    return "/site-packages/" in path + "/" or "/dist-packages/" in path + "/"
+
+
+class SnapshotFinder:
+    def __init__(self, rows: "list[tuple[str, str, str]]") -> None:
+        _, original, copy = rows[0]
+        self.original, self.copy = original and os.path.realpath(original), os.path.realpath(copy)
+        self.directories = [path for kind, path, _ in rows if kind == "path"]
+        self.modules = {name: path for kind, name, path in rows if kind == "module"}
+        self.needs = {package: needed for kind, package, needed in rows if kind == "original"}
+        self.nested = {os.path.basename(package) for package in self.needs}
+
+    def relative(self, path: str) -> str:
+        """The path within the project, or "" if it is no source of the project."""
+        path = os.path.realpath(path)
+        for root in self.copy, self.original:
+            if is_within(path, root) and not is_installed(path[len(root) :]):
+                return os.path.relpath(path, root)
+        return ""
+
+    def root_of(self, relative: str) -> str:
+        """A package keeps its original path while the snapshot lacks a file that it needs."""
+        for package, needed in self.needs.items():
+            if is_within(relative, package) and not os.path.exists(os.path.join(self.copy, needed)):
+                return self.original
+        return self.copy
+
+    def extend_path(self) -> None:
+        """Put the copy of each directory before the original, which still supplies ignored modules."""
+        entries = []
+        for entry in sys.path:
+            relative = self.relative(entry)
+            copy = os.path.normpath(os.path.join(self.copy, relative))
+            entries += [copy, entry] if relative and os.path.exists(copy) else [entry]
+        entries += [os.path.normpath(os.path.join(self.copy, path)) for path in self.directories]
+        sys.path[:] = dict.fromkeys(entries)
+
+    def submitted_file(self, name: str) -> str:
+        """The file of a module that was installed as editable, although this host may have another version."""
+        first_installed = next((i for i, entry in enumerate(sys.path) if is_installed(entry)), len(sys.path))
+        earlier = None if "." in name else PathFinder.find_spec(name, sys.path[:first_installed])
+        if earlier and earlier.has_location:  # the standard library and the script's directory come first
+            return ""
+        path = self.modules[name]
+        return path if path.endswith((".py", ".so")) else path + "/__init__.py"
+
+    def find_spec(self, name: str, path: "list[str] | None" = None, target: None = None) -> "ModuleSpec | None":
+        if path is not None and name not in self.modules and name.rpartition(".")[2] not in self.nested:
+            return None  # a submodule follows its package
+        spec = None
+        for finder in sys.meta_path[sys.meta_path.index(self) + 1 :]:  # type: ignore[arg-type]
+            if spec is None and hasattr(finder, "find_spec"):
+                spec = finder.find_spec(name, path, target)
+        found = spec.origin if spec and spec.has_location and spec.origin else ""
+        relative = found and self.relative(found)
+        if not relative and name in self.modules and not is_within(found, self.copy):
+            relative = self.submitted_file(name)
+        wanted = os.path.join(self.root_of(relative), relative)
+        if not relative or wanted == found or (is_within(found, self.copy) and is_within(wanted, self.copy)):
+            return spec
+        if os.path.isfile(wanted):
+            return spec_from_file_location(name, wanted)
+        if not found and os.path.isdir(os.path.dirname(wanted)):  # a namespace package
+            others = (spec.submodule_search_locations if spec else None) or []
+            spec = ModuleSpec(name, None, is_package=True)
+            spec.submodule_search_locations = list(dict.fromkeys([os.path.dirname(wanted), *others]))
+        return spec
+
+
+def install() -> None:
+    with open(os.path.join(HERE, "paths"), "rb") as file:
+        words = os.fsdecode(file.read()).split("\0")
+    rows = [(words[i], words[i + 1], words[i + 2]) for i in range(0, len(words) - 2, 3)]
+    job = rows[0][0]
+    if os.environ.get("WAFER_JOB_ID", job) != job:  # a job that this one submitted has inherited PYTHONPATH
+        return
+    finder = SnapshotFinder(rows)
+    finder.extend_path()
+    place = sys.meta_path.index(PathFinder) if PathFinder in sys.meta_path else 0
+    sys.meta_path.insert(place, finder)  # type: ignore[arg-type]
+
+
+def run_hidden_module() -> None:
+    """Run the sitecustomize that Python would have found without this one."""
+    spec = PathFinder.find_spec("sitecustomize")
+    if spec and spec.loader:
+        module = sys.modules["sitecustomize"] = module_from_spec(spec)
+        spec.loader.exec_module(module)
+
+
+sys.path[:] = [entry for entry in sys.path if entry != HERE]
+install()
+run_hidden_module()

@@ -1,0 +1,147 @@
+#include "exec/files/submitted.h"
+
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "io/files.h"
+#include "io/python.h"
+
+static const char import_hook[] =
+#include <sitecustomize.inc> /* generated in the build directory */
+    ;
+
+static void add_row(struct buffer *rows, const char *kind, const char *first, const char *second)
+{
+    buffer_append(rows, kind, strlen(kind) + 1);
+    buffer_append(rows, first, strlen(first) + 1);
+    buffer_append(rows, second, strlen(second) + 1);
+}
+
+static int write_file(const struct attempt *attempt, const char *name, const void *bytes,
+                      size_t length, struct diag *diag)
+{
+    owned(free) char *path =
+        text_format("%s/" IMPORT_HOOK_DIRECTORY "/%s", attempt->scratch_dir, name);
+
+    files_make_parents(AT_FDCWD, path);
+    int r =
+        files_replace(AT_FDCWD, path, bytes, length, &(struct replace_options){ .no_sync = true });
+    return r < 0 ? diag_fail(diag, r, "cannot write %s: %s", path, strerror(-r)) : 0;
+}
+
+int submitted_prepare(const struct attempt *attempt, const struct file_index *files,
+                      struct diag *diag)
+{
+    const Wafer__Program *program = attempt->spec->program;
+    const Wafer__CodeSnapshot *snapshot = program->snapshot;
+    owned(free) char *job = text_format("%" PRIu64, attempt->launch->start->job);
+    owned(buffer_done) struct buffer rows = BUFFER_EMPTY;
+    bool has_python = false;
+
+    index_foreach (files, file)
+        has_python = has_python || fnmatch("*.py", file->path, 0) == 0;
+    if (!has_python)
+        return 0;
+    add_row(&rows, job, program->workdir ?: "", attempt->checkpoint_dir);
+    for (size_t i = 0; i < snapshot->n_python_path; i++)
+        add_row(&rows, "path", snapshot->python_path[i], "");
+    /* An image's packages do not give way to those of the submitter's environment. */
+    for (size_t i = 0; !program->image && i < snapshot->n_modules; i++)
+        add_row(&rows, "module", snapshot->modules[i]->key, snapshot->modules[i]->value);
+    for (size_t i = 0; i < snapshot->n_originals; i++)
+        add_row(&rows, "original", snapshot->originals[i]->key, snapshot->originals[i]->value);
+    int r = write_file(attempt, "paths", buffer_data(&rows), rows.length, diag);
+    return r ?: write_file(attempt, "sitecustomize.py", import_hook, strlen(import_hook), diag);
+}
+
+/* The snapshot's copy of an absolute path, or NULL. An environment keeps its original path. */
+static char *copy_of(const struct attempt *attempt, const char *given)
+{
+    const char *original = attempt->spec->program->workdir;
+
+    if (!original || *given != '/')
+        return NULL;
+    /* A shell's $PWD may lead through a link. */
+    owned(free) char *path =
+        path_is_within(given, original) ? text_copy(given) : realpath(given, NULL);
+    if (!path || !path_is_within(path, original) || strstr(path, "/.."))
+        return NULL;
+    owned(free) char *copy = text_format("%s%s", attempt->checkpoint_dir, path + strlen(original));
+    bool is_code =
+        access(copy, F_OK) == 0 && !is_in_python_environment(attempt->checkpoint_dir, copy);
+    return is_code ? TAKE(copy) : NULL;
+}
+
+/* Each original directory stays in PATH after its copy, because it may have ignored programs. */
+static char *search_path(const struct attempt *attempt, const char *given)
+{
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    owned(free) char *entries = text_copy(given);
+
+    for (char *rest = entries, *entry; (entry = strsep(&rest, ":"));) {
+        owned(free) char *copy = copy_of(attempt, entry);
+        buffer_format(&text, "%s%s%s%s", text.length ? ":" : "PATH=", copy ?: "", copy ? ":" : "",
+                      entry);
+    }
+    return buffer_text(&text);
+}
+
+static const char *value_of(const char *assignment, const char *prefix)
+{
+    return strncmp(assignment, prefix, strlen(prefix)) == 0 ? assignment + strlen(prefix) : NULL;
+}
+
+static void replace(char **slot, char *text)
+{
+    if (text) {
+        free(*slot);
+        *slot = text;
+    }
+}
+
+/* Returns whether it assigns PYTHONPATH. */
+static bool redirect_assignment(const struct attempt *attempt, const char *hook, char **slot)
+{
+    const char *path = value_of(*slot, "PATH="), *python = value_of(*slot, "PYTHONPATH=");
+    bool is_python = python;
+
+    if (path)
+        replace(slot, search_path(attempt, path));
+    else if (python && hook)
+        replace(slot, text_format("PYTHONPATH=%s%s%s", hook, *python ? ":" : "", python));
+    return is_python;
+}
+
+void submitted_redirect(const struct attempt *attempt, struct strings *words,
+                        struct strings *variables)
+{
+    if (!attempt->spec->program->snapshot)
+        return;
+    owned(free) char *directory = text_format("%s/" IMPORT_HOOK_DIRECTORY, attempt->scratch_dir);
+    const char *hook = access(directory, F_OK) == 0 ? directory : NULL;
+    bool has_python_path = false, shares_environment = false, chooses_sync = false;
+
+    for (size_t i = 0; i < variables->count; i++) {
+        const char *environment = value_of(variables->items[i], "UV_PROJECT_ENVIRONMENT=");
+        shares_environment |=
+            environment && *environment == '/' && is_python_environment(environment);
+        chooses_sync |= value_of(variables->items[i], "UV_NO_SYNC=") != NULL;
+        has_python_path |= redirect_assignment(attempt, hook, &variables->items[i]);
+    }
+    if (hook && !has_python_path)
+        strings_add(variables, text_format("PYTHONPATH=%s", hook));
+    /* `uv run` would point the user's own environment at this snapshot. */
+    if (shares_environment && !chooses_sync)
+        strings_add_all(variables, "UV_NO_SYNC=1", NULL);
+    /* Other absolute paths may be outputs, which the user expects in the original directory. */
+    for (size_t i = 0; i < words->count; i++)
+        if (i == 0 || fnmatch("/*.@(py|sh)", words->items[i], FNM_EXTMATCH) == 0)
+            replace(&words->items[i], copy_of(attempt, words->items[i]));
+        else if (strcmp(basename(words->items[0]), "env") == 0)
+            redirect_assignment(attempt, hook, &words->items[i]);
+}

@@ -1,0 +1,18 @@
+/* submitted — makes the paths that lead to code in the submitted directory lead into the job's
+ * snapshot. sitecustomize.py does that for Python's imports. */
+#ifndef WAFERD_EXEC_FILES_SUBMITTED_H
+#define WAFERD_EXEC_FILES_SUBMITTED_H
+
+#include "base/diag.h"
+#include "base/strings.h"
+#include "model/file_index.h"
+#include "spool/attempt.h"
+
+/* Write sitecustomize.py to the scratch directory, if the snapshot's `files` have Python source. */
+int submitted_prepare(const struct attempt *attempt, const struct file_index *files,
+                      struct diag *diag);
+/* Adapt a command and its environment. Does nothing for a job without a snapshot. */
+void submitted_redirect(const struct attempt *attempt, struct strings *words,
+                        struct strings *variables);
+
+#endif

@@ -1,0 +1,15 @@
+/* python — Python environments on disk. */
+#ifndef WAFERD_IO_PYTHON_H
+#define WAFERD_IO_PYTHON_H
+
+#include <stdbool.h>
+
+/* In the scratch directory of a job with a snapshot, and first on its PYTHONPATH. */
+#define IMPORT_HOOK_DIRECTORY "waferd-python"
+
+/* A virtual environment or a conda environment. */
+bool is_python_environment(const char *directory);
+/* Whether `path`, or a directory between it and `root`, is one. `path` begins with `root`. */
+bool is_in_python_environment(const char *root, const char *path);
+
+#endif
