@@ -59,7 +59,9 @@ FOREIGN = {
     "--num_csx",
     "--src-fmt",
     "--target_device",
-    "--authfile",  # Apptainer
+    "--authfile",  # Apptainer, as the next
+    "--cleanenv",
+    "--rm",  # Docker
     "--library-path",  # ld.so
     "--container-image",  # Pyxis, as the next two
     "--container-mounts",
@@ -69,7 +71,7 @@ FOREIGN = {
     "--serve-artifacts",  # MLflow
     "--uds",  # vLLM
 }
-SCRIPTS = {"cli/cmd/completion.c"}  # its strings are code for several shells
+SCRIPTS = {"cli/cmd/completion.c", "daemon/agent/exec/isolation/engines.c"}  # their strings are shell code
 
 FLAG = re.compile(r"(?<![\w-])--[a-z][a-z0-9_-]*(?![\w%-])")
 PROGRAM = "(?:" + "|".join(["wafer", *SERVERS, *SLURM]) + ")"
