@@ -22,7 +22,7 @@ private_apt() {
 private_apt update
 # shellcheck disable=SC2086 # one word per package
 (cd "$work/library-sources" && private_apt source --download-only --only-source $wanted) || {
-    echo 'fetch-sources: the mirrors keep only current versions; run apt-get upgrade, and build again' >&2
+    echo 'fetch-sources: a download failed. The mirrors keep only current versions: if one is not found, run apt-get upgrade and build again' >&2
     exit 69
 }
 tar -cf "$2" --owner=0 --group=0 -C "$work" library-sources

@@ -88,6 +88,7 @@ class Module(unittest.TestCase):
         for function in waferd.get, wait, waferd.logs, waferd.metrics, waferd.fetch, waferd.cancel:
             self.assertRaisesRegex(waferd.Error, "9999 does not exist", function, 9999)
             self.assertRaisesRegex(waferd.Error, "nameless", function, "nameless")
+        self.assertRaisesRegex(waferd.Error, "does not take plan", waferd.submit, ["true"], plan=True)
         self.assertRaisesRegex(waferd.Error, "nowhere", waferd.submit, ["true"], cwd="nowhere")
 
 

@@ -178,6 +178,8 @@ def submit(command: str | Sequence[Word], *, cwd: Word | None = None, **flags: F
 
     A string is a shell command. With `array`, the result's ID stands for the whole array.
     """
+    if refused := flags.keys() & {"plan", "wait", "follow", "stdin", "pty"}:
+        raise Error(f"submit() only submits the job, so it does not take {min(refused)}", code="E_USAGE")
     words = [command] if isinstance(command, str) else [_word(word) for word in command]
     reply = json.loads(_run("run", "--detach", *_flags(flags), "--", *words, cwd=cwd))
     return _job(reply["item"], is_whole_array=True)
