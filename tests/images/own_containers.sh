@@ -60,7 +60,7 @@ export SINGULARITY_BIND=$PWD/data:/data
 unshare -r apptainer exec --contain root sh -c 'cat /data/file && mktemp && touch "$WAFER_CKPT_DIR/model"'
 END
 run 0 run --timeout "$patience" ./bind.sh && exported "$(last_job)" copy && test -e copy/model &&
-    run 0 run --timeout "$patience" unshare -r apptainer exec --writable --contain root touch /written && test -e root/written
+    run 0 run --timeout "$patience" unshare -r apptainer exec --writable --contain root sh -c '[ -z "$APPTAINER_BIND" ] && touch /written' && test -e root/written
 ok "Apptainer's bind variables and --writable work as outside a job"
 
 cat >saver <<'END'
