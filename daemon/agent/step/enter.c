@@ -154,10 +154,11 @@ static int lock(const char *key)
 
 char *enter_pin(char *image)
 {
-    owned(fd_close) int held = lock(image);
+    int held = lock(image);
 
     if (!checked(CONTAINER_CALL(NULL, .pin = image))->pinned)
         run_helper("pin", image, PROCESS_DEV_NULL);
+    close(held);
     return checked(CONTAINER_CALL(NULL, .pin = image))->pinned;
 }
 
@@ -186,7 +187,7 @@ void enter_step(Wafer__ContainerSpec *spec)
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL); /* a stop must end the wait for an image */
     enter_report_refusal(true);
-    owned(fd_close) int held = lock(spec->name);
+    int held = lock(spec->name);
     const Wafer__Container *container = checked(CONTAINER_CALL(fds, .find = spec->name))->container;
     Wafer__ContainerSpec wanted = *spec;
     wanted.workdir = NULL;
@@ -199,6 +200,7 @@ void enter_step(Wafer__ContainerSpec *spec)
         run_helper("start", NULL, container_helper_input(&wanted));
         container = checked(CONTAINER_CALL(fds, .find = spec->name))->container;
     }
+    close(held);
     if (!container)
         errx(EXIT_FAILURE, "error: the step's container is gone");
     join(container, spec, fds, spec->workdir ?: (*container->workdir ? container->workdir : "/"));
