@@ -81,7 +81,7 @@ box_boot() {
     # shellcheck disable=SC2016 # for the inner shell
     SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 setsid sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$cgroup" \
         systemd-nspawn --quiet --register=no --keep-unit --machine="wafer-box-$$" --directory="$root" \
-        --console=pipe --boot -- systemd.unit=box.target </dev/null >"$folder/console" 2>&1 &
+        ${box_has_own_network:+--private-network} --console=pipe --boot -- systemd.unit=box.target </dev/null >"$folder/console" 2>&1 &
     nspawn=$!
     within 60 box_is_up || {
         sed 's/^/# /' "$folder/console"

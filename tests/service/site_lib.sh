@@ -46,7 +46,7 @@ start_gateway() {
 docs=$top_srcdir/docs site=/etc/waferd examples=/usr/share/doc/wafer/examples
 path=$(configured sbindir):$(configured bindir):/usr/sbin:/usr/bin:/sbin:/bin
 box_make
-ip link set lo up
+box_has_own_network=1 # a confined job cannot set up its loopback otherwise
 blocks "$docs/first-site.md" >"$root/guide.sh"
 if [ -n "${WAFERD_PACKAGES_DIR-}" ]; then
     mkdir "$root/packages" && cp "$WAFERD_PACKAGES_DIR"/waferd_*.deb "$WAFERD_PACKAGES_DIR"/wafer_*.deb "$root/packages" || exit 99
