@@ -373,10 +373,9 @@ const struct verb verbs[] = {
     { NULL, "plan", "FILE|-", 1, 1,
       FLAG_LIST(FLAG_SET, FLAG_NAME, FLAG_QUEUE, FLAG_PRIORITY, FLAG_SYSTEMS, FLAG_LIMIT,
                 FLAG_ARRAY, FLAG_BEGIN, FLAG_DEADLINE, FLAG_AFTER, FLAG_RESERVATION, FLAG_DATA,
-                FLAG_IN_PROJECT,
-                FLAG_PLATFORM, FLAG_COMPARE_PLATFORMS, FLAG_SWEEP, FLAG_PLOT, FLAG_PRICE,
-                FLAG_MEASURED, FLAG_SERVE, FLAG_TRACE, FLAG_CLIENTS, FLAG_TOKENS, FLAG_SLO,
-                FLAG_DEVICES, FLAG_FP8),
+                FLAG_IN_PROJECT, FLAG_PLATFORM, FLAG_COMPARE_PLATFORMS, FLAG_SWEEP, FLAG_PLOT,
+                FLAG_PRICE, FLAG_MEASURED, FLAG_SERVE, FLAG_TRACE, FLAG_CLIENTS, FLAG_TOKENS,
+                FLAG_SLO, FLAG_DEVICES, FLAG_FP8),
       "estimate a job's memory, run time, cost and start",
       "FILE is a job file, a Hugging Face config.json or a ModelZoo file. Nothing is submitted.\n"
       "--platform, --compare and --sweep need no controller. Exits with 0 if the job would start\n"
@@ -406,8 +405,8 @@ const struct verb verbs[] = {
       "is printed once.\n",
       run_top },
     { NULL, "logs", "[ID]", 0, 1,
-      FLAG_LIST(FLAG_FOLLOW, FLAG_TAIL, FLAG_ATTEMPT, FLAG_BARE, FLAG_RAW, FLAG_SINCE, FLAG_STREAM, FLAG_RANK,
-                FLAG_TIMESTAMPS),
+      FLAG_LIST(FLAG_FOLLOW, FLAG_TAIL, FLAG_ATTEMPT, FLAG_BARE, FLAG_RAW, FLAG_SINCE, FLAG_STREAM,
+                FLAG_RANK, FLAG_TIMESTAMPS),
       "print a job's output",
       "With -f, the command runs until the job ends and exits with its outcome.\n", run_logs },
     { NULL, "events", "[ID]", 0, 1,
@@ -448,7 +447,8 @@ const struct verb verbs[] = {
       "You can change limit, priority, labels, title and deadline. For a pending job, you can "
       "also\n"
       "change systems, begin, project and reservation, and its dependencies; --after none removes\n"
-      "them. With --if-version, the command exits with 75 if the job has changed since that version.\n",
+      "them. With --if-version, the command exits with 75 if the job has changed since that "
+      "version.\n",
       run_update },
     { NULL, "resume", "ID [-- ARG...]", 1, ANY_NUMBER,
       FLAG_LIST(FLAG_FROM, FLAG_RESUME_SYSTEMS, FLAG_POOL, FLAG_PLAN, FLAG_KEY),
@@ -502,7 +502,8 @@ const struct verb verbs[] = {
       NULL, run_system_ls },
     { "system", "show", "SYSTEM", 1, 1, NULL, "show system details", NULL, run_system_show },
     { "system", "drain", "SYSTEM...", 1, ANY_NUMBER, FLAG_LIST(FLAG_REASON),
-      "stop scheduling jobs on systems", "A host's name means all of its systems. Running jobs continue until they end.\n",
+      "stop scheduling jobs on systems",
+      "A host's name means all of its systems. Running jobs continue until they end.\n",
       run_system_drain },
     { "system", "undrain", "SYSTEM...", 1, ANY_NUMBER, NULL, "return systems to service", NULL,
       run_system_undrain },
@@ -567,7 +568,8 @@ const struct verb verbs[] = {
       run_data_erase },
     { "data", "certificate", "DATASET", 1, 1, NULL, "show the certificate of an erasure",
       "Save it with -o json, and check it with 'wafer audit verify'.\n", run_data_erase },
-    { "data", "delete", "[ID...]", 0, ANY_NUMBER, FLAG_LIST(FILTER_FLAGS, FLAG_NAMED, FLAG_OLDER_THAN, FLAG_REASON),
+    { "data", "delete", "[ID...]", 0, ANY_NUMBER,
+      FLAG_LIST(FILTER_FLAGS, FLAG_NAMED, FLAG_OLDER_THAN, FLAG_REASON),
       "delete the checkpoints and logs of ended jobs", NULL, run_data_delete },
     { "data", "hold", "DATASET|ID", 1, 1, FLAG_LIST(FLAG_REASON),
       "prevent deletion with a legal hold", NULL, run_data_hold },
@@ -590,8 +592,9 @@ const struct verb verbs[] = {
     { "serve", "up", "NAME [-- COMMAND...]", 1, ANY_NUMBER,
       FLAG_LIST(FLAG_SET, FLAG_QUEUE, FLAG_PRIORITY, FLAG_SYSTEMS, FLAG_EXPORT, FLAG_NO_WAIT,
                 FLAG_MODEL, FLAG_REPLICAS, FLAG_SLOTS, FLAG_STANDBY, FLAG_READY_TIMEOUT,
-                FLAG_STALL_TIMEOUT, FLAG_MAX_BODY, FLAG_SNAPSHOT, FLAG_LINK, FLAG_FALLBACK, FLAG_ENV, FLAG_SECRET, FLAG_MEM,
-                FLAG_CPUS_PER_TASK, FLAG_GPUS, FLAG_IN_PROJECT, IMAGE_FLAGS),
+                FLAG_STALL_TIMEOUT, FLAG_MAX_BODY, FLAG_SNAPSHOT, FLAG_LINK, FLAG_FALLBACK,
+                FLAG_ENV, FLAG_SECRET, FLAG_MEM, FLAG_CPUS_PER_TASK, FLAG_GPUS, FLAG_IN_PROJECT,
+                IMAGE_FLAGS),
       "create or update a service",
       "COMMAND is an OpenAI-compatible server for $WAFER_MODEL_DIR on $WAFER_PORT. Without it,\n"
       "only the given flags change, or --model is simulated. A replica is one server,\n"

@@ -395,7 +395,8 @@ static void print_program(const struct command *command, const Wafer__ShowRespon
     if (program->workdir)
         page_field(command, "directory", program->workdir);
     if (program_outputs_are_private(spec) && show->export_refusal)
-        page_format(command, "outputs", "in the vault; they cannot be exported: %s", show->export_refusal);
+        page_format(command, "outputs", "in the vault; they cannot be exported: %s",
+                    show->export_refusal);
     else if (program_outputs_are_private(spec))
         page_format(command, "outputs", "in the vault; to copy them here, run: wafer fetch %s",
                     job_id_text(job).text);

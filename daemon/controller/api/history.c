@@ -463,7 +463,8 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
     if (sight_rights(daemon, effect->client, &rights) &&
         sight_job(&rights, WAFER__ROLE__ACTION__read, job.view))
         show.spec = wafer__job_spec__unpack(NULL, job.spec.len, job.spec.data);
-    owned(free) char *refusal = show.spec ? core_export_refusal(daemon->core, job.state, show.spec) : NULL;
+    owned(free) char *refusal =
+        show.spec ? core_export_refusal(daemon->core, job.state, show.spec) : NULL;
     show.export_refusal = refusal;
     show.n_events = events.count;
     show.events = events.items;
@@ -527,7 +528,8 @@ static void add_provenance(struct daemon *daemon, uint64_t client, Wafer__JobRep
     struct diag diag;
 
     core_relabel(daemon->core, report->job);
-    if (store_provenance(daemon->store, daemon->core, report->job, &report->provenance, NULL, &diag) < 0)
+    if (store_provenance(daemon->store, daemon->core, report->job, &report->provenance, NULL,
+                         &diag) < 0)
         log_error("history: %s", diag.text);
     else if (report->provenance->code &&
              !(sight_rights(daemon, client, &rights) &&

@@ -607,7 +607,8 @@ void core_relabel(const struct core *core, Wafer__Job *view);
 bool core_may_use_store(const struct core *core, uint64_t id);
 
 /* Why the job's checkpoints cannot be exported, or NULL. The caller frees it. */
-char *core_export_refusal(const struct core *core, const Wafer__JobState *job, const Wafer__JobSpec *spec);
+char *core_export_refusal(const struct core *core, const Wafer__JobState *job,
+                          const Wafer__JobSpec *spec);
 /* UsedState.first_replica of a job in memory, or 0. */
 uint64_t core_first_replica(const struct core *core, uint64_t id);
 

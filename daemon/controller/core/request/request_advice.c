@@ -451,7 +451,8 @@ static void advise_ended(struct advising *advising)
     if (view->detail && strstr(view->detail, "MLFLOW_RUN_ID"))
         add(advising, text_copy("let the program choose its own MLflow server, experiment and run"),
             text_format("wafer rerun %s --set program.mlflow_run=false", label_of(advising).text));
-    else if (view->cause == WAFER__CAUSE__CONFIG && view->detail && strstr(view->detail, "cannot execute"))
+    else if (view->cause == WAFER__CAUSE__CONFIG && view->detail &&
+             strstr(view->detail, "cannot execute"))
         add(advising,
             text_copy("if the command is right, install it at that path on the host and run the "
                       "job again"),
