@@ -118,19 +118,20 @@ static void judge(struct supervisor *self, double after)
 {
     double before = self->move.loss_before;
     double tolerance = (double)self->attempt->launch->start->loss_tolerance_micro / 1e6;
-    /* The recorded loss is that of an older save if the resume point has no checkpoint. */
-    bool may_have_fallen = self->resumption.unstored_ns && !self->resumption.in_place;
-    bool continues =
-        fabs(after - before) <= tolerance * fabs(before) || (may_have_fallen && after < before);
+    bool is_close = fabs(after - before) <= tolerance * fabs(before);
+    /* Training lowers the loss, and lost weights raise it. Exactly 0 means that no label counts. */
+    bool continues = is_close || (after < before && after != 0);
     const char *verdict = continues ? "drill passed: " : "drill failed: ";
     owned(free) char *text = text_format(
         "%sthe loss was %.4g in pool %s and is %.4g in pool %s, %s the tolerance of %g%%",
         is_drill(self) ? verdict : "", before, self->facts.restored_pool, after,
-        self->attempt->launch->pool, continues ? "within" : "outside", tolerance * 100);
+        self->attempt->launch->pool, is_close ? "within" : continues ? "lower by more than" : "outside", tolerance * 100);
 
     self->move.must_compare = false;
     if (continues && !is_drill(self)) {
-        job_log_note(&self->job_log, "%s", text);
+        /* The recorded loss is that of an older save if the resume point has no checkpoint. */
+        bool is_outdated = self->resumption.unstored_ns && !self->resumption.in_place;
+        (is_close || is_outdated ? job_log_note : job_log_warn)(&self->job_log, "%s", text);
         return;
     }
     SET(&self->exit, loss_jumped, !continues);
