@@ -7,6 +7,8 @@ output_options: [--model_dir, -o]
 format: modelzoo
 # Many fine-tuning configurations load only the weights, which would repeat the whole schedule.
 resume_args: [--checkpoint_path, '${WAFER_RESUME_FROM}', --load_checkpoint_states, all]
+# With a list of trainers, every phase would load that save instead of the previous phase's.
+resumes_itself: '^trainer:([[:space:]]|#.*$)*- '
 launch: plain                   # one client drives all systems
 progress:
   - pattern: '\| Train Device=.*, Rate=([^ ,]+) samples/sec'

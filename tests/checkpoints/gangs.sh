@@ -13,6 +13,13 @@ run 1 run --timeout "$patience" --systems 2 sh -c '. ./helpers; echo $RANK | tee
     exported "$(last_job)" copy && same "$(cat copy/train.log copy/.waferd/host-1/train.log | xargs)" '0 1'
 ok 'a failure on one host keeps the outputs of all, also under equal names'
 
+program client <<'END'
+echo started >>clients && sleep 1 && echo weights >"$2/checkpoint_10.mdl" && await finish
+END
+id=$(start --systems 2 --framework modelzoo ./client --model_dir zoo) && within 30 has_verified "$id" 10 && touch finish && ends 0 "$id" &&
+    same "$(cat clients)" started
+ok 'a client that drives all systems starts only on the first host'
+
 program partial <<'END'
 cd "$WAFER_OUTPUT_DIR"
 [ "$WAFER_ATTEMPT" = 1 ] || exec echo "resumed ${WAFER_RESUME_FROM##*/} with" */*

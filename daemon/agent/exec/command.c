@@ -66,12 +66,29 @@ static void add_words(struct strings *list, char *const *words, size_t count)
         strings_add(list, text_copy(words[i]));
 }
 
+/* A framework's plain launch is one client that drives all systems, such as cszoo. */
+static bool is_left_to_first_host(const struct attempt *attempt)
+{
+    const Wafer__Program *program = attempt->spec->program;
+    const Wafer__Framework *framework = program->framework_rules;
+
+    if (attempt->first_rank == 0 || program->batch || !framework)
+        return false;
+    return framework->launch == WAFER__PROGRAM__LAUNCH__plain &&
+           program->launch == framework->launch;
+}
+
 static int add_program(const struct command_request *request, struct strings *words,
                        struct diag *diag)
 {
     const Wafer__Program *program = request->attempt->spec->program;
     int r = 0;
 
+    if (is_left_to_first_host(request->attempt)) {
+        strings_add_all(words, "/bin/sh", "-c", "echo 'the client runs only on the first host'",
+                        NULL);
+        return 0;
+    }
     if (program->script) {
         char *script = text_format("%s/script", request->attempt->scratch_dir);
         r = request->rank == 0 ? write_script(script, program->script, diag) : 0;
