@@ -58,4 +58,9 @@ run 0 run -q --queue wafer sh -c 'cp weights $WAFER_CKPT_DIR' && vault_limit 1M 
 ok 'a base model in place reaches a moved job and a resumed one'
 echo other >base/model.pt && run 0 requeue "$id" && gets 2 'missing missing none' && logged "$id" 'model.pt has changed' && ended
 ok 'a job with a save does not get a base model that has changed'
+
+mkdir "$folder/project" && cd "$folder/project" && touch code &&
+    run 0 run --snapshot --name packed sh -c 'echo base >$WAFER_CKPT_DIR/model.pt' &&
+    run 0 run --init-from packed sh -c 'cmp $WAFER_BASE_MODEL/model.pt $WAFER_BASE_MODEL/wafer-ckpt/model.pt'
+ok 'the model of a snapshot job has the same path as that of another job'
 finish

@@ -10,12 +10,30 @@
 #include "exec/files/resume_in_place.h"
 #include "exec/files/stored.h"
 #include "io/files.h"
+#include "model/code_snapshot.h"
 
 enum { CONFIG_BYTES_MAX = 1 << 20 };
 
 static char *directory_of(const struct job_files *job_files)
 {
     return text_format("%s/init", job_files->tree.scratch);
+}
+
+/* A snapshot job's WAFER_CKPT_DIR is a subdirectory of its result. Links give those files the paths
+ * that they would have without a snapshot. Scripts for release 0.6.0 use the longer paths. */
+static void link_checkpoint_dir(const struct file_index *index, const char *directory)
+{
+    static const char prefix[] = WORKDIR_CHECKPOINTS "/";
+    owned(fd_close) int root = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+    index_foreach (index, file) {
+        if (!(file->flags & IN_TREE) || strncmp(file->path, prefix, strlen(prefix)) != 0)
+            continue;
+        size_t length = strlen(prefix) + strcspn(file->path + strlen(prefix), "/");
+        owned(free) char *target = text_copy_length(file->path, length);
+        if (symlinkat(target, root, target + strlen(prefix)) < 0 && errno != EEXIST)
+            return;
+    }
 }
 
 static int restore_stored(struct resumption *self, const Wafer__CheckpointState *from,
@@ -40,6 +58,9 @@ static int restore_stored(struct resumption *self, const Wafer__CheckpointState 
                                        : index.header->result ? index.header->result
                                                               : "");
     r = restore_files(&restore, &index, diag);
+    bool is_whole_tree = !save && !(index.header->result && *index.header->result);
+    if (r == 0 && is_whole_tree)
+        link_checkpoint_dir(&index, directory);
     index_donep(&tree.files);
     return r;
 }
