@@ -67,8 +67,9 @@ ok 'an auditor can list the readers of a dataset'
 id=$(start --data survey true) && run 0 approval show 1 && out_has 'pool wafer: site (inside)' && out_has 'the submitter' && out_has retention
 ok 'an approval shows the plan'
 mv policies/approvals.yaml away && run 0 policy reload && err_has 'approvals.yaml (serial 1) is missing' && is "$id" .reason.code ApprovalNeeded &&
-    { wafer doctor --config "$folder/site.yaml" >"$folder/out" 2>&1 || :; } && out_has 'approvals.yaml (serial 1) is missing'
-ok 'the rules of a missing file stay, and the reload and doctor name it'
+    { wafer doctor --config "$folder/site.yaml" >"$folder/out" 2>&1 || :; } && out_has 'approvals.yaml (serial 1) is missing' &&
+    run 0 audit ls && out_has 'approvals.yaml (serial 1) is missing'
+ok 'the rules of a missing file stay, and the reload, doctor and audit log name it'
 restart && restart && run 0 run --timeout "$patience" --set data.class=confidential true &&
     is "$id" '.reason.detail | test("approvals.yaml")' true
 ok 'after a restart the jobs that it protected wait, and others run'

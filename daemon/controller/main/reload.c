@@ -325,6 +325,9 @@ char *settings_text(const struct settings *settings)
         if (part)
             buffer_append_text(&text, part);
     }
+    owned(free) char *missing = missing_policies_text(settings);
+    if (missing)
+        buffer_format(&text, "; %s", missing);
     return buffer_text(&text);
 }
 
@@ -508,8 +511,9 @@ static void apply(struct reading *reading)
     }
     daemon->counters.reload_failed = false;
     daemon->counters.loaded_real_us = daemon_real_us();
-    if (running->missing_policies & ~fresh->missing_policies) {
-        buffer_append_text(&report.applied, "a missing policy file is back\n");
+    if (running->missing_policies != fresh->missing_policies) {
+        owned(free) char *missing = missing_policies_text(fresh);
+        buffer_format(&report.applied, "%s\n", missing ? missing : "no policy file is missing any more");
         report.applied_count++;
     }
     settings_apply(running, fresh, &report);

@@ -159,7 +159,7 @@ static int64_t period_end_us(const struct core *core, const struct facts *facts,
 
 char *core_overdue_pin(const struct core *core, const struct facts *facts, int64_t now_us)
 {
-    const Wafer__CheckpointState *pin = NULL;
+    const Wafer__CheckpointState *pin = deletion_obstacle(core, facts);
 
     for (size_t i = 0; i < facts->checkpoint_count; i++)
         if (facts->checkpoints[i]->pinned)
@@ -170,8 +170,9 @@ char *core_overdue_pin(const struct core *core, const struct facts *facts, int64
     if (period_end_us(core, facts, spec, DATA_CHECKPOINTS) > now_us)
         return NULL;
     return text_format("the checkpoints of job %" PRIu64 " are overdue for deletion, but %" PRIu64
-                       "@%" PRIu64 " is pinned",
-                       pin->job, pin->job, pin->step);
+                       "@%" PRIu64 " is %s",
+                       pin->job, pin->job, pin->step,
+                       pin->pinned ? "pinned" : "in use by a job or service");
 }
 
 unsigned core_deletion_due(const struct core *core, const struct facts *facts, int64_t now_us,

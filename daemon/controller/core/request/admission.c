@@ -215,9 +215,14 @@ static bool check_approval(struct request *request, const struct candidate *job)
             text_copy("this job needs an approval, which cannot cover interactive input"));
     if (job->spec->program && !job->spec->program->snapshot &&
         approval_needs_snapshot(request->core->governance.approval_rules, job->label))
-        return allow_unless(request, job, "program.snapshot",
-                            text_copy("this job needs an approval, and approvals.yaml requires a "
-                                      "snapshot of its code" HINT "submit it with --snapshot"));
+        return allow_unless(
+            request, job, "program.snapshot",
+            text_format("this job needs an approval, and approvals.yaml requires a "
+                        "snapshot of its code" HINT "%s",
+                        request->message->body_case == WAFER__REQUEST__BODY_PILOT_NEW
+                            ? "a pilot takes none; use other data, or import the runs with 'wafer "
+                              "pilot import'"
+                            : "submit it with --snapshot"));
     if (job->spec->program && job->spec->program->snapshot &&
         job->spec->program->snapshot->n_links &&
         approval_needs_snapshot(request->core->governance.approval_rules, job->label))
