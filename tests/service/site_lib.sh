@@ -51,7 +51,7 @@ blocks "$docs/first-site.md" >"$root/guide.sh"
 if [ -n "${WAFERD_PACKAGES_DIR-}" ]; then
     mkdir "$root/packages" && cp "$WAFERD_PACKAGES_DIR"/waferd_*.deb "$WAFERD_PACKAGES_DIR"/wafer_*.deb "$root/packages" || exit 99
     rm -f "$root/usr/sbin/policy-rc.d" # in a container image, it keeps packages from starting services
-    install='DEBIAN_FRONTEND=noninteractive dpkg -i /packages/*.deb'
+    install='DEBIAN_FRONTEND=noninteractive dpkg --path-include=/usr/share/doc/wafer\* -i /packages/*.deb' # with the examples
 else
     box_install
     site=$(configured sysconfdir)/waferd examples=$(configured docdir)/examples

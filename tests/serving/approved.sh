@@ -41,7 +41,7 @@ ok 'the plan names the directories that a confined job cannot use'
 
 policy approvals Approvals 'rules: [{class: restricted, approvers: 1, snapshot: true}]' && run 0 policy reload &&
     run 65 serve up chat --model model -- python3 server.py one && err_has --snapshot &&
-    run 1 serve up chat --model model --snapshot -- python3 server.py one && err_has 'serve: true' &&
+    run 1 serve up chat -d --model model --snapshot -- python3 server.py one && err_has 'serve: true' &&
     run 0 -o json approval ls --all && json '.items == []'
 ok 'no approver is asked if the snapshot is missing, or the strictest rule forbids serving'
 
@@ -53,16 +53,20 @@ policy labels Labels 'confine: [{class: restricted, serve: true}]' && run 0 poli
     up -d --model model --snapshot --replicas 2 -- ./serve && echo two >word && approvals PENDING && has '.ready == 0' &&
     decide show 1 && out_has server.py && out_has 'through service chat' && decide grant 1 && is_ready && new_key && says one
 ok 'one approval starts two replicas, which have the snapshot and no network'
+same "$(wafer events | grep -oE 'JOB_(SUBMITTED|RELEASED)' | tail -n 2 | xargs)" 'JOB_RELEASED JOB_SUBMITTED'
+ok 'the second replica is submitted only when the snapshot is stored'
 
 first=$(service '.replicas[0].job') && run 0 cancel "$first" && run 0 cancel $((first + 1)) && up --replicas 1 && is_ready && says one &&
     approvals APPROVED && run 0 -o json report "$(service '.replicas[0].job')" && json '.items[0].provenance.approvals[0].approval == 1'
 ok 'it also covers replacements and scaling'
+id=$(service '.replicas[0].job') && run 0 requeue "$id" && within 60 runs_attempt "$id" 2 && is_ready && says one
+ok 'a restarted replica has its code and its model'
 
-run 64 serve up chat --slots 2 && err_has 'has changed' && up -d --snapshot && approvals 'APPROVED PENDING' && says one &&
+run 64 serve up chat -d --slots 2 && err_has 'has changed' && up -d --snapshot && approvals 'APPROVED PENDING' && says one &&
     decide grant 2 && is_ready && says two
 ok 'new code needs --snapshot and its own approval'
 run 2 data delete --yes "$first" && err_has 'service chat needs' && kill "$daemon" && wait "$daemon" && site_begin &&
-    run 0 serve rollback chat && is_ready && says one && approvals 'APPROVED APPROVED'
+    run 0 serve rollback chat -d && is_ready && says one && approvals 'APPROVED APPROVED'
 ok 'the previous revision keeps its snapshot and approval, also across a restart'
 
 up --replicas 2 && decide revoke 1 --reason mistake && within 60 has '[.replicas[].state] == ["HELD", "HELD"]' &&
