@@ -51,7 +51,7 @@ function actions(approval, user) {
       !hasDecided && button('Grant', 'The request takes effect once it has all the grants that it needs.', 'primary')]);
 }
 
-/** What `wafer plan` says about the job's data. @param {Item} plan */
+/** @param {Item} plan */
 function planFacts(plan) {
   const kept = (/** @type {number | null} */ seconds) => (seconds === null ? 'no limit' : `${duration(seconds)} after the job ends`);
   const rule = plan.confinement;

@@ -125,7 +125,11 @@ static void judge(struct supervisor *self, double after)
     owned(free) char *text = text_format(
         "%sthe loss was %.4g in pool %s and is %.4g in pool %s, %s the tolerance of %g%%",
         is_drill(self) ? verdict : "", before, self->facts.restored_pool, after,
-        self->attempt->launch->pool, is_close ? "within" : continues ? "lower by more than" : "outside", tolerance * 100);
+        self->attempt->launch->pool,
+        is_close    ? "within"
+        : continues ? "lower by more than"
+                    : "outside",
+        tolerance * 100);
 
     self->move.must_compare = false;
     if (continues && !is_drill(self)) {
