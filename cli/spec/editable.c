@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "io/git.h"
 #include "io/python.h"
 #include "io/system.h"
 #include "model/file_index.h"
@@ -24,6 +25,7 @@ struct search {
     const char *root;
     Wafer__CodeSnapshot *snapshot;
     const char *site_packages; /* that is being read, or NULL */
+    char **outside;
 };
 
 bool editable_add_pair(Wafer__KeyValue ***pairs, size_t *count, const char *key, const char *value)
@@ -50,7 +52,12 @@ static bool exists(const char *directory, const char *name, const char *suffix)
 static char *relative_path(const struct search *self, const char *path)
 {
     owned(free) char *real = *path == '/' ? realpath(path, NULL) : NULL;
+    /* A cluster's modules also use PYTHONPATH, so an entry counts only in a repository. */
+    bool is_source =
+        real && !strstr(real, "-packages") && (self->site_packages || git_may_track(real));
 
+    if (is_source && !path_is_within(real, self->root) && !*self->outside)
+        *self->outside = text_copy(real);
     if (!real || !path_is_within(real, self->root) || is_in_python_environment(self->root, real))
         return NULL;
     return text_copy(real[strlen(self->root)] ? real + strlen(self->root) + 1 : ".");
@@ -138,9 +145,10 @@ static void read_environment_of(struct search self, const char *search_path, con
     read_environment(self, file, "/..");
 }
 
-void editable_find(const char *root, Wafer__Program *program)
+char *editable_find(const char *root, Wafer__Program *program)
 {
-    const struct search self = { root, program->snapshot, NULL };
+    char *outside = NULL;
+    const struct search self = { root, program->snapshot, NULL, &outside };
     const char *search_path = program_variable(program, "PATH") ?: getenv("PATH") ?: "";
     owned(free) char *python_path = text_copy(program_variable(program, "PYTHONPATH"));
 
@@ -151,4 +159,5 @@ void editable_find(const char *root, Wafer__Program *program)
     read_environment_of(self, search_path, "python3");
     read_environment(self, root, "/{.venv,venv}");
     read_environment(self, getenv("HOME"), "/.local");
+    return outside;
 }

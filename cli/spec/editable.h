@@ -7,8 +7,10 @@
 
 #include "job.pb-c.h"
 
-/* Fill in python_path and modules of program.snapshot. `root` is the directory's real path. */
-void editable_find(const char *root, Wafer__Program *program);
+/* Fill in python_path and modules of program.snapshot. `root` is the directory's real path.
+ * Returns the first source directory that is imported from outside it, or NULL. The caller frees
+ * it. */
+char *editable_find(const char *root, Wafer__Program *program);
 /* Append copies of `key` and `value`, unless the list has that key. Returns whether it did. */
 bool editable_add_pair(Wafer__KeyValue ***pairs, size_t *count, const char *key, const char *value);
 

@@ -271,6 +271,35 @@ static bool drops_import_hook(const Wafer__Program *program)
            !strstr(script, "${PYTHONPATH");
 }
 
+static bool is_redirected(const struct survey *self, const char *word)
+{
+    const char *path = strstr(word, self->root);
+
+    return fnmatch("?(PYTHON)PATH=*", word, FNM_EXTMATCH) == 0 ||
+           (path && access(path, F_OK) == 0 &&
+            fnmatch(REDIRECTED_ARGUMENT, word, FNM_EXTMATCH) == 0);
+}
+
+/* Warn if the text has the absolute path of something that the snapshot has too. */
+static bool warn_of_original(const struct survey *self, const char *text)
+{
+    while ((text = strstr(text, self->root))) {
+        text += strlen(self->root);
+        size_t length = strcspn(text, " \t\n'\";&|):");
+        bool is_list = text[length] == ':'; /* a mount or a search path, which is redirected */
+        length -= length > 0 && text[length - 1] == '/';
+        if (is_list ||
+            (length > 0 && (*text != '/' || !map_get(self->packed, key_of(text + 1, length - 1)))))
+            continue;
+        message_note(self->command,
+                     "warning: the job uses the original %s%.*s, so later edits reach it; for the "
+                     "snapshot's copy, write a relative path",
+                     self->root, (int)length, text);
+        return true;
+    }
+    return false;
+}
+
 void omitted_report(const struct command *command, const struct map *packed, Wafer__JobSpec *spec)
 {
     Wafer__Program *program = spec->program;
@@ -280,7 +309,17 @@ void omitted_report(const struct command *command, const struct map *packed, Waf
 
     if (!root)
         return;
-    editable_find(root, program);
+    owned(free) char *outside = editable_find(root, program);
+    if (outside)
+        message_note(
+            command,
+            "warning: Python also imports from %s, which is outside the snapshot, so later edits "
+            "there reach the job; to include it, submit from a directory that contains it",
+            outside);
+    bool has_warned = program->script && warn_of_original(&self, program->script);
+    for (size_t i = 1; !has_warned && i < program->n_command; i++)
+        has_warned = !is_redirected(&self, program->command[i]) &&
+                     warn_of_original(&self, program->command[i]);
     visit(&self, "");
     owned(free) char *names = list_names(&self);
     if (names)

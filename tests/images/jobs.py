@@ -53,6 +53,26 @@ def test_a_snapshot_has_its_links_and_its_import_hook():
     has(site.run(BASE, "cat data/file; test -s $PYTHONPATH/sitecustomize.py", *flags).ends(), "rows")
 
 
+def test_a_mount_of_the_project_leads_into_its_snapshot():
+    top = Path("/srv/mounted")
+    shell(f"mkdir -m 777 {top} {top}/data {top}/out; cd {top}; echo data >.gitignore; echo rows >data/file")
+    (top / "code").write_text("submitted")
+    flags = "--hold", "--snapshot", "--set", f"program.workdir={top}"
+    mounts = (f"--mount={top}{each}" for each in (":/code", "/data:/data", "/out/a:/out"))
+    job = site.run(BASE, "cat /code/code /data/file >/out/result", *flags, "--output-dir", "out", *mounts)
+    (PROJECT / "step.sh").write_text(
+        f"#!/bin/sh\nsrun --container-image={BASE} --container-mounts={top}:/code grep submitted /code/code\n"
+    )
+    step = Job(site, site.wafer("submit", "-q", *flags, "step.sh"))
+    (top / "code").write_text("edited")
+    for each in job, step:
+        site.wafer("release", each.id)
+        each.ends()
+    site.wafer("ckpt", "export", job.id, "mounted")
+    same((PROJECT / "mounted/out/a/result").read_text(), "submittedrows\n")
+    same(list(top.glob("out/*")), [])
+
+
 def test_the_driver_libraries_are_mounted():
     shell("""mkdir /srv/lib; echo 'int stub;' | cc -shared -Wl,-soname,libcuda.so.1 -o /srv/lib/libcuda.so.1 -x c -
         /sbin/ldconfig -X -i -C /srv/ld.so.cache /srv/lib; mount --bind /srv/ld.so.cache /etc/ld.so.cache""")

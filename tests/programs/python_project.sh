@@ -60,6 +60,15 @@ write_tool() { printf '#!/bin/sh\necho value %s\n' "$1" >bin/tool.sh && chmod +x
 write_tool submitted && hold sh "$PWD/bin/tool.sh" && write_tool edited && prints submitted &&
     write_tool submitted && hold --env "PATH=$PWD/bin:$PATH" tool.sh && write_tool edited && prints submitted
 ok 'an absolute path and PATH lead to the submitted script'
+echo 'value submitted' | tee c.yaml >results.csv && hold sh -c 'cat "${0#*=}"' "--config=$PWD/c.yaml" && ! grep warning "$folder/notes" &&
+    echo 'value edited' >c.yaml && prints submitted && hold cat "$PWD/results.csv" && noted "uses the original $PWD/results.csv" &&
+    hold sh -c "cd $PWD; true" && noted "uses the original $PWD,"
+ok 'so does the absolute path of a settings file, and any other gets a warning'
+(cd bin && run 0 run -d --hold --snapshot "${PWD%/*}/.venv/bin/python" train.py) && err_has "$PWD/src, which is outside the snapshot"
+ok 'a submission from a subdirectory names the source that its snapshot lacks'
+points_here() { same "$(cat .venv/lib/*/site-packages/*"$1"*.pth)" "$PWD/src" && grep -qF "$PWD\"" .venv/lib/*/site-packages/*/direct_url.json; }
+run 0 run --snapshot .venv/bin/python -m pip install -q --no-index --no-build-isolation -e . && points_here mylib
+ok "pip install -e in a job leaves the user's environment as a plain run does"
 
 mkdir -p src/mylib/deleted/__pycache__ && touch src/mylib/.model.py.swp && survives_edit .venv/bin/python bin/train.py &&
     echo 'int answer(void) { return 42; }' | cc -shared -fPIC -x c -o src/mylib/fast.so - &&
@@ -97,6 +106,10 @@ cd .. && uv_project "$PWD/made" && cd made && cat .venv/bin/activate .venv/lib/*
 ok "the environment of uv run is not stored or fetched, and the job resumes"
 run 0 run --snapshot --env "UV_PROJECT_ENVIRONMENT=$PWD/.venv" uv run made && cat .venv/bin/activate .venv/lib/*/site-packages/*.pth | cmp - ../before
 ok "uv leaves the user's own environment as it is"
+run 0 run --snapshot --env "VIRTUAL_ENV=$PWD/.venv" env -u UV_PYTHON uv pip install -e . && points_here made &&
+    id=$(start --snapshot --env "VIRTUAL_ENV=$PWD/.venv" --env STOPS=1 uv run --active made) && within 60 has_verified "$id" 1 &&
+    points_here made && run 0 cancel "$id"
+ok 'after uv installs into the active environment, that points at the original, even while the job runs'
 run 0 run --snapshot --output-dir out --saves 'kept-*' sh -ec '
     for each in . out kept-1/env checkpoint-2 run told wafer-ckpt/env tool; do mkdir -p $each/bin; echo home >$each/pyvenv.cfg; done
     mkdir -p run/best conda/bin conda/conda-meta notes; echo 1 >run/best/model.pt; touch notes/pyvenv.cfg; wafer ckpt announce told --step 1' &&

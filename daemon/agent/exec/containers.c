@@ -106,6 +106,11 @@ static Wafer__ImageHost *describe_host(const struct supervisor *self)
         if (strcmp(file->path, IMAGE_CREDENTIALS) == 0)
             host->credentials = text_copy_length((char *)file->content.data, file->content.len);
     }
+    if (attempt->spec->program->snapshot) {
+        host->original_dir = text_copy(attempt->spec->program->workdir);
+        host->snapshot_dir = text_copy(attempt->checkpoint_dir);
+        host->output_dir = text_copy(attempt->inner_dir ?: attempt->output_dir);
+    }
     add_mounts(self, host);
     return host;
 }

@@ -8,6 +8,7 @@
 #include "exec/advance.h"
 #include "exec/files/links.h"
 #include "exec/files/rollback.h"
+#include "exec/files/submitted.h"
 #include "exec/strays.h"
 #include "exec/supervisor_state.h"
 #include "model/message.h"
@@ -271,8 +272,10 @@ void checkpoints_scan(struct supervisor *self, bool is_full)
         job_log_warn(&self->job_log,
                      "the program wrote files beside its private directory; they are "
                      "kept with its outputs, below " OWN_DIRECTORY "/");
-    if (self->stage == STAGE_DRAIN)
+    if (self->stage == STAGE_DRAIN) {
         job_files->tree.superseded_ns = 0;
+        submitted_repoint_installs(self->attempt);
+    }
     job_files_scan(job_files, is_full);
     if (self->stage == STAGE_DRAIN && supervisor_rejects_saves(self) && rollback_request(job_files))
         job_files_scan(job_files, is_full);

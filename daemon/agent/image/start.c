@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/digest.h"
 #include "image/helper.h"
 #include "io/files.h"
@@ -75,7 +76,29 @@ static void check_approved(const struct mounts *mounts, const char *root)
     }
 }
 
-static void add_requested(struct mounts *mounts, const Wafer__ContainerSpec *spec)
+/* The snapshot's copy of a mount's source, or NULL. Ignored data has no copy. A mount at its own
+ * path stays the original, as an absolute path does without a container. */
+static char *snapshot_source(const Wafer__ImageHost *host, const struct image_mount *mount)
+{
+    const char *original = host->original_dir, *output = host->output_dir;
+
+    if (!original || strcmp(mount->source, mount->target) == 0)
+        return NULL;
+    bool is_plain = path_is_within(mount->source, original) && !strstr(mount->source, "/..");
+    owned(free) char *source = is_plain ? text_copy(mount->source) : realpath(mount->source, NULL);
+    if (!source || !path_is_within(source, original) || path_is_within(source, host->job_dir) ||
+        (output && path_is_within(source, output)))
+        return NULL;
+    owned(free) char *copy = text_format("%s%s", host->snapshot_dir, source + strlen(original));
+    owned(free) char *inside = text_format("%s/.", copy);
+    /* With --output-dir . a missing directory may be ignored data. */
+    if (output && path_is_within(copy, output) && strcmp(output, host->snapshot_dir) != 0)
+        files_make_parents(AT_FDCWD, inside);
+    return realpath(copy, NULL);
+}
+
+static void add_requested(struct mounts *mounts, const Wafer__ImageHost *host,
+                          const Wafer__ContainerSpec *spec)
 {
     struct image_mount mount;
     struct diag diag;
@@ -83,6 +106,7 @@ static void add_requested(struct mounts *mounts, const Wafer__ContainerSpec *spe
     for (size_t i = 0; i < spec->n_mounts; i++) {
         if (image_mount_parse(spec->mounts[i], NULL, &mount, &diag) < 0)
             fail(EX_DATAERR, "%s", diag.text);
+        mount.source = snapshot_source(host, &mount) ?: mount.source;
         if (access(mount.source, F_OK) < 0)
             fail(EX_NOINPUT, "cannot mount %s: %s; create it on this host", mount.source,
                  strerror(errno));
@@ -162,7 +186,7 @@ static char **command_line(const Wafer__ImageHost *host, const Wafer__ContainerS
     struct mounts mounts = { NULL, 0 };
     struct strings words = { NULL, 0 };
 
-    add_requested(&mounts, spec);
+    add_requested(&mounts, host, spec);
     if (host->is_approved)
         check_approved(&mounts, root);
     add_job_directories(&mounts, host, spec->hides_home);

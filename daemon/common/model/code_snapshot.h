@@ -15,6 +15,11 @@
  * It is no field, so that an older controller accepts the job. */
 #define OMITTED_VARIABLE "WAFER_SNAPSHOT_OMITS"
 
+/* An argument that is the absolute path of such a file leads into the snapshot, also after "=".
+ * Any other file may be an output that jobs share, such as results.csv. For FNM_EXTMATCH. */
+#define REDIRECTED_ARGUMENT                                                                        \
+    "?(+([-+._[:alnum:]])=)/*@(.@(py|sh|bash|R|jl|yaml|yml|toml|ini|cfg|gin)|conf*([!/]).json)"
+
 enum { CODE_PIECE_BYTES = 1 << 20, CODE_BYTES_MAX = 256 << 20, CODE_FILES_MAX = 100000 };
 
 /* The size of the snapshot that this record charges to a user, or 0. */

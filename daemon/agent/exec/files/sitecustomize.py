@@ -5,6 +5,7 @@ Adding the source directories to PYTHONPATH would not do: they would hide instal
 and a script may activate an environment that the client never saw.
 """
 
+import atexit
 import os
 import sys
 from importlib.machinery import ModuleSpec, PathFinder
@@ -87,6 +88,35 @@ class SnapshotFinder:
         return spec
 
 
+def repoint_file(path: str, copy: str, original: str) -> bool:
+    try:
+        with open(path, "rb") as file:
+            parts = os.fsdecode(file.read()).split(copy)
+        targets = [original + part.replace('"', "'").replace("\n", "'").partition("'")[0] for part in parts[1:]]
+        if not targets or not all(os.path.exists(each) or os.path.exists(each + ".py") for each in targets):
+            return False  # the job still needs a path that only its snapshot has
+        temporary = f"{path}.{os.urandom(8).hex()}"
+        with open(temporary, "wb") as new:
+            new.write(os.fsencode(original.join(parts)))
+        os.chmod(temporary, os.stat(path).st_mode)
+        os.replace(temporary, path)
+    except OSError:
+        return False
+    return True
+
+
+def repoint_installs(directory: str, copy: str, original: str) -> None:
+    """After `pip install -e .` in the job, point the user's environment at the original, as a plain run would."""
+    try:
+        names = os.listdir(directory)
+    except OSError:
+        return
+    installs = [name for name in names if name.endswith(".pth") or ("editable_" in name and name.endswith(".py"))]
+    if sum(repoint_file(os.path.join(directory, name), copy, original) for name in installs):
+        for name in names:
+            repoint_file(os.path.join(directory, name, "direct_url.json"), copy, original)
+
+
 def install() -> None:
     with open(os.path.join(HERE, "paths"), "rb") as file:
         words = os.fsdecode(file.read()).split("\0")
@@ -95,6 +125,10 @@ def install() -> None:
     if os.environ.get("WAFER_JOB_ID", job) != job:  # a job that this one submitted has inherited PYTHONPATH
         return
     finder = SnapshotFinder(rows)
+    for entry in filter(is_installed, sys.path if finder.original else []):
+        if not is_within(os.path.realpath(entry), finder.copy):
+            repoint_installs(entry, finder.copy, finder.original)
+            atexit.register(repoint_installs, entry, finder.copy, finder.original)  # this process may be pip
     finder.extend_path()
     place = sys.meta_path.index(PathFinder) if PathFinder in sys.meta_path else 0
     sys.meta_path.insert(place, finder)  # type: ignore[arg-type]

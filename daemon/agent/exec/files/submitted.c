@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,6 +11,9 @@
 #include "base/memory.h"
 #include "io/files.h"
 #include "io/python.h"
+#include "io/system.h"
+#include "model/code_snapshot.h"
+#include "model/program_resources.h"
 
 static const char import_hook[] =
 #include <sitecustomize.inc> /* generated in the build directory */
@@ -138,10 +142,60 @@ void submitted_redirect(const struct attempt *attempt, struct strings *words,
     /* `uv run` would point the user's own environment at this snapshot. */
     if (shares_environment && !chooses_sync)
         strings_add_all(variables, "UV_NO_SYNC=1", NULL);
-    /* Other absolute paths may be outputs, which the user expects in the original directory. */
-    for (size_t i = 0; i < words->count; i++)
-        if (i == 0 || fnmatch("/*.@(py|sh)", words->items[i], FNM_EXTMATCH) == 0)
-            replace(&words->items[i], copy_of(attempt, words->items[i]));
+    for (size_t i = 0; i < words->count; i++) {
+        const char *word = words->items[i], *path = i == 0 ? word : strchr(word, '/');
+        bool is_code = i == 0 || fnmatch(REDIRECTED_ARGUMENT, word, FNM_EXTMATCH) == 0;
+        owned(free) char *copy = is_code ? copy_of(attempt, path) : NULL;
+        if (copy)
+            replace(&words->items[i], text_format("%.*s%s", (int)(path - word), word, copy));
         else if (strcmp(basename(words->items[0]), "env") == 0)
             redirect_assignment(attempt, hook, &words->items[i]);
+    }
+}
+
+/* A path that only the snapshot has stays, because the job's next attempt may need it. */
+static bool repoint_file(const struct attempt *attempt, const char *path)
+{
+    owned(free) char *text = text_of_file("%s", path);
+    owned(buffer_done) struct buffer result = BUFFER_EMPTY;
+    const char *rest = text, *root = attempt->spec->program->workdir;
+    struct stat status;
+
+    for (const char *found; (found = strstr(rest, attempt->checkpoint_dir));) {
+        buffer_format(&result, "%.*s%s", (int)(found - rest), rest, root);
+        rest = found + strlen(attempt->checkpoint_dir);
+        owned(free) char *original = text_format("%s%.*s", root, (int)strcspn(rest, "'\"\n"), rest);
+        owned(free) char *module = text_format("%s.py", original);
+        if (access(original, F_OK) < 0 && access(module, F_OK) < 0)
+            return false;
+    }
+    buffer_append_text(&result, rest);
+    return rest != text && stat(path, &status) == 0 &&
+           files_replace(AT_FDCWD, path, buffer_data(&result), result.length,
+                         &(struct replace_options){ .mode = status.st_mode & 0777 }) == 0;
+}
+
+static bool repoint_files(const struct attempt *attempt, const char *prefix, const char *names)
+{
+    owned(free) char *pattern = text_format("%s/lib/python3*/site-packages/%s", prefix, names);
+    bool has_changed = false;
+    glob_t found;
+
+    if (glob(pattern, GLOB_BRACE, NULL, &found) != 0)
+        return false;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        has_changed |= repoint_file(attempt, found.gl_pathv[i]);
+    globfree(&found);
+    return has_changed;
+}
+
+void submitted_repoint_installs(const struct attempt *attempt)
+{
+    const Wafer__Program *program = attempt->spec->program;
+    const char *prefix =
+        program_variable(program, "VIRTUAL_ENV") ?: program_variable(program, "CONDA_PREFIX");
+
+    if (program->snapshot && program->workdir && prefix && *prefix == '/' &&
+        repoint_files(attempt, prefix, "{*.pth,_*editable_*.py}"))
+        repoint_files(attempt, prefix, "*.dist-info/direct_url.json");
 }

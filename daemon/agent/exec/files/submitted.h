@@ -14,5 +14,9 @@ int submitted_prepare(const struct attempt *attempt, const struct file_index *fi
 /* Adapt a command and its environment. Does nothing for a job without a snapshot. */
 void submitted_redirect(const struct attempt *attempt, struct strings *words,
                         struct strings *variables);
+/* After `uv pip install -e .` in the job, the user's active environment points at the snapshot.
+ * Point it at the original directory, as a plain run would leave it. The import hook does the same
+ * for any environment, but only if its Python runs. */
+void submitted_repoint_installs(const struct attempt *attempt);
 
 #endif
