@@ -83,7 +83,7 @@ for fault in busy late lost flip hang; do
     ok "a job survives this fault of S3: $fault"
 done
 if [ -n "$minio_pid" ]; then
-    minio_stop && id=$(start ./train) && within 30 is "$id" .state SUSPENDED && logged "$id" 'S3 server' &&
+    minio_stop && id=$(start ./train) && within 30 is "$id" .state SUSPENDED && within 30 logged "$id" 'S3 server' &&
         reader=$(start --set "resume.from=$first@5" ./train) && within 30 logged "$reader" 'restore is waiting.*S3 server' &&
         ! wafer ckpt verify "$first@5" >/dev/null 2>&1 && kill -9 "$(cat "$folder/a.pid")" "$(cat "$folder/b.pid")" && kill_daemon &&
         minio_start "$folder/minio" "$port" && site_begin && agent a && agent b && ends 0 "$id" && is "$id" .attempt 1 &&

@@ -53,7 +53,7 @@ echo early && await raised && exec ./train
 END
 run 0 data register notes --class internal && id=$(start --data notes ./later) && within 20 logged "$id" early &&
     run 0 data classify notes --class confidential --reason test && touch raised && ends 0 "$id" &&
-    within 20 has_verified "$id" 0 && logged "$id" early && is_readable "$id" && within 20 is_hidden "$dir"
+    within 20 has_verified "$id" 0 && within 30 logged "$id" early && is_readable "$id" && within 20 is_hidden "$dir"
 ok 'raising the class of a running job encrypts what it writes from then on'
 program writes <<'END'
 touch "$1.$WAFER_ATTEMPT" && echo wrote && [ "$WAFER_ATTEMPT" = 2 ] || await never

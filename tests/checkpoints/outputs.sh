@@ -26,7 +26,7 @@ cp "$OLDPWD/weights" best.pt && cp best.pt step-10.pt && echo code >train.py && 
 await "$OLDPWD/tear" && exec 3>step-20.pt && echo torn >&3 && seen_open . && echo tearing && sleep 999
 END
 resumed="resumed step-10.pt $(cksum <weights) with best.pt step-10.pt train.py"
-id=$(start --output-dir one ./trains) && within 20 has_verified "$id" 10 && logged "$id" 'first save.*are backed up' &&
+id=$(start --output-dir one ./trains) && within 20 has_verified "$id" 10 && within 30 logged "$id" 'first save.*are backed up' &&
     [ "$(pieces_bytes "$id")" -lt 3000100 ]
 ok 'the first save says what is protected, and equal files are stored once'
 touch tear && within 20 logged "$id" tearing && held "$id" && is "$id" .checkpoint.last_good_step 10 &&

@@ -25,8 +25,8 @@ each_system() { for system in s1 s2 s3 s4; do run 0 system "$1" $system ${2:+"$2
 training 'program: {command: [./train, --gpu]}, convert: [./convert], loss_tolerance: 0.1' && drill 0 && out_has 'drill passed' &&
     out_has 's after the request' && runs_attempt "$id" 1
 ok 'a drill records its time and its losses'
-run 0 fallback "$id" && within 30 has_verified "$id" 12 && logged "$id" "restored converted from wafer in gpu with '--gpu'" &&
-    run 0 requeue "$id" && within 30 has_verified "$id" 18 && logged "$id" 'restored weights in gpu' &&
+run 0 fallback "$id" && within 30 has_verified "$id" 12 && within 30 logged "$id" "restored converted from wafer in gpu with '--gpu'" &&
+    run 0 requeue "$id" && within 30 has_verified "$id" 18 && within 30 logged "$id" 'restored weights in gpu' &&
     run 0 return "$id" && within 30 logged "$id" "restored converted from gpu in wafer with ''"
 ok 'each pool has its command, and only a checkpoint of the other pool is converted'
 training 'convert: ["false"]' && drill 1 && out_has 'fallback.convert failed'

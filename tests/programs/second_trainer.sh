@@ -39,10 +39,10 @@ each_system() { for system in s1 s2 s3 s4; do run 0 system "$1" $system ${2:+"$2
 conversions() { wafer logs "$id" | grep -c ' converts '; }
 
 training 'framework: transformers' 'carries: weights, convert: [./convert], loss_tolerance: 0.25' && drill 0 && run 0 fallback "$id" &&
-    within 30 has_verified "$id" 14 && logged "$id" 'rank 0 has .* --resume_from_checkpoint [^ ]*checkpoint_10.mdl$' &&
+    within 30 has_verified "$id" 14 && within 30 logged "$id" 'rank 0 has .* --resume_from_checkpoint [^ ]*checkpoint_10.mdl$' &&
     is "$id" '.progress | "\(.step) \(.max_steps)"' '14 40' && ! wafer events "$id" | grep WARNING
 ok 'the second trainer has its own framework, and its steps are added to those of the first'
-run 0 requeue "$id" && within 30 has_verified "$id" 18 && logged "$id" 'checkpoint-4$' && is "$id" .progress.step 18 && [ "$(conversions)" = 1 ]
+run 0 requeue "$id" && within 30 has_verified "$id" 18 && within 30 logged "$id" 'checkpoint-4$' && is "$id" .progress.step 18 && [ "$(conversions)" = 1 ]
 ok 'it resumes from its own save'
 run 64 return "$id" && err_has 'only its weights' && is_in "$id" 'RUNNING gpu' && run 0 return --yes "$id" && within 30 logged "$id" 'converts checkpoint-8 of gpu'
 ok 'a return with only the weights needs a confirmation'
