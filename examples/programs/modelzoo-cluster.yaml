@@ -11,9 +11,18 @@ program:
   args: [params.yaml, --model_dir, out]
   script: |
     #!/bin/sh
+    # cszoo has no flag for the time limit, so it gets a copy of the configuration.
+    python3 - "$1" >"$TMPDIR/params.yaml" <<'END' || exit
+    import os, sys, yaml
+    params = yaml.safe_load(open(sys.argv[1]))
+    cluster = params["trainer"]["init"].setdefault("backend", {}).setdefault("cluster_config", {})
+    cluster["job_time_sec"] = int(os.environ["WAFER_LIMIT_SECONDS"])
+    yaml.safe_dump(params, sys.stdout, sort_keys=False)
+    END
+    shift
     label=waferd=$(id -u)x$WAFER_JOB_ID
     cancel() { csctl get jobs | grep -w -e "$label" | awk '{ print $1 }' | xargs -r -n 1 csctl cancel job; }
     cancel                      # an attempt that was killed may have left its job running
     trap 'kill $! 2>/dev/null; cancel; exit 143' TERM
-    cszoo fit "$@" --num_csx "$WAFER_WORLD_SIZE" --job_time_sec "$WAFER_LIMIT_SECONDS" --job_labels "$label" &
+    cszoo fit "$TMPDIR/params.yaml" "$@" --num_csx "$WAFER_WORLD_SIZE" --job_labels "$label" &
     wait $! || { status=$?; cancel; exit $status; }

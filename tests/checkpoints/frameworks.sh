@@ -114,13 +114,13 @@ fit "$(pause_at 17)" --checkpoint-format modelzoo --output-dir "out$((count + 1)
 ok 'without --framework the job runs on with a warning, and its lost steps are counted'
 
 mkdir bin && program bin/cszoo <<'END' && program bin/csctl <<'END'
-echo "$*" >arguments && for label; do :; done
+echo "$*" | cat - "$2" >arguments && for label; do :; done
 printf 'wsjob-own RUNNING %s,user=me\nwsjob-other RUNNING %s0\n' "$label" "$label" >queue && await never
 END
 case $1 in get) cat queue ;; cancel) echo "$3" >>cancelled ;; esac
 END
-: >queue && id=$(submit --queue wafer --env "PATH=$PWD/bin:$PATH" "$top_srcdir/examples/programs/modelzoo-cluster.yaml") && within 30 test -s queue &&
-    grep -q -e '--model_dir out --num_csx 2 --job_time_sec 86400 --job_labels waferd=' arguments && run 0 cancel "$id" &&
+echo 'trainer: {init: {}}' >params.yaml && : >queue && id=$(submit --queue wafer --env "PATH=$PWD/bin:$PATH" "$top_srcdir/examples/programs/modelzoo-cluster.yaml") && within 30 test -s queue &&
+    grep -q -e '--model_dir out --num_csx 2 --job_labels waferd=' arguments && grep -q 'job_time_sec: 86400' arguments && run 0 cancel "$id" &&
     within 30 is "$id" .state CANCELLED && [ "$(sort -u cancelled)" = wsjob-own ]
 ok "the job file for a real cluster passes on the job's size and limit, and cancels by its label"
 finish

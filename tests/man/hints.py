@@ -52,9 +52,8 @@ READERS = {
 }
 # Flags of other programs that our texts mention on their own.
 FOREIGN = {
-    "--checkpoint_path",  # ModelZoo, as the next six
+    "--checkpoint_path",  # ModelZoo, as the next five
     "--job_labels",
-    "--job_time_sec",
     "--load_checkpoint_states",
     "--num_csx",
     "--src-fmt",
