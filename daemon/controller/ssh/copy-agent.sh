@@ -5,7 +5,9 @@
 # same architecture. Its directory is named after its contents. RUNNER is `ssh HOST` or `sh -c`.
 # Prints waferd-agent=DIRECTORY.
 #
-# waferd-copy-agent --stage DIR: put all programs in DIR in that form, as links, for the portable archive.
+# waferd-copy-agent --stage DIR: put all programs in DIR in that form, as links.
+# waferd-copy-agent --pack FILE SHARE_DIR [SCRIPT]: write them, the files of SHARE_DIR and SCRIPT as the
+# relocatable archive FILE.
 # shellcheck disable=SC2016 # the cluster's shell expands these
 set -eu
 own=${0%/*}
@@ -49,12 +51,24 @@ END
 for each in wafersim wafer-run wafer-step wafer-image wafer-replica wafer-relay wafer; do add_program $each; done
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || ln -s /etc/ssl/certs/ca-certificates.crt "$stage/lib"
 
-if [ "$1" = --stage ]; then
+if [ "$1" = --stage ] || [ "$1" = --pack ]; then
     for each in waferd waferd-doctor waferd-policy wafer-key wafer-enroll wafer-load wafer-replay wafer-baseline; do
         add_program $each
     done
     cp "$0" "$stage/bin"
-    cp -RP "$stage/bin" "$stage/lib" "$2"
+    if [ "$1" = --stage ]; then
+        cp -RP "$stage/bin" "$stage/lib" "$2"
+        exit
+    fi
+    cp -RL "$3" "$stage/share"
+    [ $# -lt 4 ] || cp "$4" "$stage/bin"
+    top=$(basename "$2" .tar.gz)
+    pack() { tar -f "$stage.tar" --owner=0 --group=0 --mode=u+w,go=rX -C "$stage" --transform "s|^\.|$top|S" "$@"; }
+    pack -ch --hard-dereference .
+    # Slurm's commands stay links, by which the client tells them from a real Slurm's.
+    cp -RP "$own/slurm-bin" "$stage/bin"
+    pack -r ./bin/slurm-bin
+    gzip -1 <"$stage.tar" >"$2"
     exit
 fi
 
