@@ -11,10 +11,21 @@
     (&(type){ PROTOBUF_C_MESSAGE_INIT(&wafer__##name##__descriptor), .apiversion = (char *)"",     \
               .kind = (char *)"" })
 
-static bool labels_protect(const Wafer__Labels *file)
+static bool has_one_open_zone(const Wafer__Labels *file)
 {
-    return file && (!file->serial || file->n_zones || file->n_confine || file->require_datasets ||
-                    file->has_stop_on_lost_contact);
+    const Wafer__Zone *zone = file->n_zones == 1 ? file->zones[0] : NULL;
+
+    return zone && !zone->outside && !zone->has_max_class && !zone->n_categories;
+}
+
+/* One zone that accepts all data only keeps out new pools, which a personal site adds itself. */
+static bool labels_protect(const Wafer__Labels *file, bool is_personal)
+{
+    if (!file)
+        return false;
+    bool has_zones = file->n_zones && !(is_personal && has_one_open_zone(file));
+    bool has_others = file->n_confine || file->require_datasets || file->has_stop_on_lost_contact;
+    return !file->serial || has_zones || has_others;
 }
 
 static bool approvals_protect(const Wafer__Approvals *file)
@@ -42,7 +53,7 @@ void missing_policies_restore(struct settings *settings, const struct core *core
             strstr(names, "retention.yaml") ? UNKNOWN_RULES(Wafer__Retention, retention) : NULL,
     };
     const Wafer__PolicySet *set = stored->policies ? stored->policies : &unknown;
-    if (!settings->labels && labels_protect(set->labels)) {
+    if (!settings->labels && labels_protect(set->labels, settings->single_user)) {
         settings->labels = MESSAGE_COPY(set->labels);
         settings->missing_policies |= POLICY_LABELS;
     }
