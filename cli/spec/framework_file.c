@@ -196,9 +196,14 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
     Wafer__CheckpointSpec *checkpoint = spec->checkpoint;
     const Wafer__Framework *rules = program->framework_rules;
     bool has_saves = checkpoint->n_saves > 0;
-    bool has_resume_args =
-        program->n_resume_args || command_has(command, FLAG_RESUME_ARGS) || resumes_itself(program);
+    bool has_resume_args = program->n_resume_args || command_has(command, FLAG_RESUME_ARGS);
 
+    if (!has_resume_args && resumes_itself(program)) {
+        has_resume_args = true;
+        message_note(command,
+                     "warning: resume arguments would change this configuration's training, so a "
+                     "restart continues only if repeating the same command does");
+    }
     if (rules->has_format && !checkpoint->has_format) {
         SET(checkpoint, format, rules->format);
         buffer_format(filled, " --checkpoint-format %s",
