@@ -56,7 +56,7 @@ class Module(unittest.TestCase):
         until(lambda: [(point.step, point.loss) for point in waferd.metrics(sweep[0])][-1:] == [(2, 0.25)])
 
     def test_a_failure_has_the_job_and_its_output(self):
-        job = waferd.submit("echo out; echo err >&2; exit 3")
+        job = waferd.submit("echo out; echo err >&2; exit 3", after=waferd.submit("true"))
         with self.assertRaisesRegex(waferd.JobFailed, "FAILED.*code 3") as caught:
             wait(job)
         self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).job.exit_code, 3)

@@ -27,7 +27,7 @@ __all__ = [
     "cancel", "fetch", "get", "jobs", "logs", "metrics", "submit", "tasks", "wait",
 ]  # fmt: skip
 
-Word = Union[str, int, float, "os.PathLike[str]"]
+Word = Union[str, int, float, "os.PathLike[str]", "Job"]
 # True gives a flag without a value, and False or None omits it. A sequence or a mapping repeats the flag.
 Flag = Union[None, bool, Word, Sequence[Word], Mapping[str, Word]]
 
@@ -107,6 +107,8 @@ def _client() -> str:
 
 
 def _word(value: Word) -> str:
+    if isinstance(value, Job):
+        return value.id
     return os.fspath(value) if isinstance(value, os.PathLike) else str(value)
 
 
@@ -116,6 +118,8 @@ def _flags(flags: Mapping[str, Flag]) -> list[str]:
         flag = "--" + name.replace("_", "-")
         if value is None or isinstance(value, bool):
             words += [flag] if value else []
+        elif name == "after" and isinstance(value, Job):
+            words.append(f"{flag}=afterok:{value.id}")
         elif isinstance(value, Mapping):
             words += [f"{flag}={key}={_word(each)}" for key, each in value.items()]
         elif isinstance(value, Sequence) and not isinstance(value, str):
