@@ -1,5 +1,6 @@
 #include "cli/spec/image_spec.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -38,6 +39,18 @@ static int pin(const struct command *command, const char *directory, char **text
     return 0;
 }
 
+static void warn_of_apptainer_variables(const struct command *command)
+{
+    for (char **each = environ; *each; each++) {
+        bool sets = fnmatch("@(APPTAINER|SINGULARITY)ENV_*", *each, FNM_EXTMATCH) == 0;
+        bool mounts =
+            fnmatch("@(APPTAINER|SINGULARITY)_@(BIND?(PATH)|MOUNT)=?*", *each, FNM_EXTMATCH) == 0;
+        if (sets || mounts)
+            message_note(command, "warning: %.*s has no effect with --image; use %s",
+                         (int)strcspn(*each, "="), *each, sets ? "--env" : "--mount");
+    }
+}
+
 int image_spec_complete(const struct command *command, Wafer__JobSpec *spec)
 {
     owned(free) char *directory = command->ssh_host ? NULL : getcwd(NULL, 0);
@@ -58,6 +71,8 @@ int image_spec_complete(const struct command *command, Wafer__JobSpec *spec)
     }
     if (program->batch) /* job_spec_check() refuses its image */
         return 0;
+    if (image_is_named(spec))
+        warn_of_apptainer_variables(command);
     int exit = image_of_job(spec, false) ? pin(command, directory, &program->image) : 0;
     if (!exit && image_of_job(spec, true))
         exit = pin(command, directory, &spec->fallback->program->image);

@@ -171,7 +171,7 @@ static const char *unpack(const Wafer__ImageHost *host, const struct image *imag
     } else if (strcmp(cache_file_digest(source, host->cache_dir), image->digest) != 0) {
         fail(EX_DATAERR,
              "the image file %s has changed since the job first used it; restore it, "
-             "or submit a new job",
+             "or run 'wafer rerun --image FILE'",
              source);
     }
     fprintf(stderr, "%s the image %s@%s\n", image->is_file ? "unpacking" : "pulling", image->name,
