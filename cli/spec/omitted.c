@@ -1,6 +1,7 @@
 #include "cli/spec/omitted.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <limits.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "base/utf8.h"
 #include "cli/options/message.h"
 #include "cli/spec/editable.h"
+#include "io/files.h"
 #include "io/python.h"
 #include "model/code_snapshot.h"
 #include "model/program.h"
@@ -219,7 +221,13 @@ static void visit(struct survey *self, const char *prefix)
                          *inside = text_format("%s/", path);
         bool is_packed = map_get(self->packed, key_of(path, strlen(path)));
         struct stat status = { .st_mode = DTTOIF(entry->d_type) };
-        if (omitted_is_linked(self->program->snapshot, path) || strcmp(path, self->output_dir) == 0)
+        bool is_output = strcmp(path, self->output_dir) == 0;
+        if (is_output && !is_packed && !files_is_empty_directory(AT_FDCWD, absolute))
+            message_note(self->command,
+                         "warning: the snapshot leaves out the files in %s, so the job cannot "
+                         "continue from a save there",
+                         path);
+        if (is_output || omitted_is_linked(self->program->snapshot, path))
             continue;
         if (entry->d_type == DT_UNKNOWN)
             lstat(absolute, &status);

@@ -56,4 +56,12 @@ mkdir ../bin && printf '#!/bin/sh\ncd / && exec %s proxy --socket %s\n' "$top_bu
     id=$(PATH=$folder/bin:$PATH submit --server ssh://head --snapshot job.sh) && ends 0 "$id" && logged "$id" inner &&
     same "$(files_of "$id")" "./slurm-$id.out"
 ok 'an sbatch script and its code travel through ssh'
+
+mkdir -p "$folder/queue/todo" && cd "$folder/queue" && touch todo/a todo/b todo/c &&
+    run 0 run --snapshot --set retry.backoff.first=1ms sh -c 'for f in todo/*; do echo $f >>result; rm $f; [ $WAFER_ATTEMPT = 3 ] || kill -9 $$; done' &&
+    exported "$(last_job)" ../got && same "$(xargs <../got/result)" 'todo/a todo/b todo/c'
+ok 'a restart does not bring back the files that the job has deleted'
+git init -q && echo out >.gitignore && mkdir out && run 0 run --snapshot --output-dir out true && ! err_has 'files in out' &&
+    touch out/step-3.pt && run 0 run --snapshot --output-dir out true && err_has 'leaves out the files in out'
+ok 'saves that the snapshot leaves out cause a warning'
 finish

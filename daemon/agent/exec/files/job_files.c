@@ -386,6 +386,10 @@ struct checkpoint *job_files_checkpoint(struct job_files *job_files, const struc
     free(header->directory);
     header->directory = text_copy(job_files->tree.root);
     free(TAKE(header->result));
+    while (job_files->tree.code_root && header->n_deleted)
+        free(header->deleted[--header->n_deleted]);
+    for (size_t i = 0; i < job_files->tree.deleted.count; i++)
+        MESSAGE_APPEND(header, deleted, text_copy(job_files->tree.deleted.items[i]));
     UNSET(header, succeeded);
     SET(header, since_ns, job_files->tree.since_ns);
     SET(header, shared, job_files->is_shared);

@@ -383,11 +383,26 @@ static void scan_entry(struct scan *scan, int directory, const char *name)
     }
 }
 
+/* This precedes the scan, so that a backup never lacks both an input and what was made of it. */
+static void find_deleted_code(struct tree *tree)
+{
+    owned(fd_close) int root = open(tree->code_root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    struct stat status;
+
+    strings_done(&tree->deleted);
+    tree->deleted = (struct strings){ .count = 0 };
+    index_foreach (&tree->code, file)
+        if (fstatat(root, file->path, &status, AT_SYMLINK_NOFOLLOW) < 0 && errno == ENOENT)
+            strings_add(&tree->deleted, text_copy(file->path));
+}
+
 void tree_scan(struct tree *tree, bool is_full)
 {
     struct file_index found = { .header = NULL };
     struct scan scan = { tree, &found, is_full, tree->is_users, "", 0, 0, 0 };
 
+    if (tree->code_root)
+        find_deleted_code(tree);
     free(TAKE(tree->omitted));
     strings_done(&tree->links);
     strings_done(&tree->file_links);

@@ -34,7 +34,9 @@ struct tree {
     _Atomic int64_t superseded_ns;
 
     struct file_index
-        code; /* of a snapshot in the private directory; unchanged files are skipped */
+        code;              /* of a snapshot in the private directory; unchanged files are skipped */
+    const char *code_root; /* NULL until the snapshot is in place */
+    struct strings deleted; /* the paths of `code` that the last scan did not find there */
     struct built_rules built;
     struct strings skipped; /* by those rules, in any scan so far */
     size_t logged_count;    /* of those */

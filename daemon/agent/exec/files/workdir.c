@@ -7,6 +7,7 @@
 
 #include "archive/archive.h"
 #include "base/memory.h"
+#include "exec/files/restore.h"
 #include "exec/files/submitted.h"
 #include "io/files.h"
 #include "model/code_snapshot.h"
@@ -97,7 +98,18 @@ int workdir_fill(struct job_files *job_files, struct diag *diag)
     const struct tree staged = { .root = path },
                       own = { .root = job_files->attempt->checkpoint_dir };
 
+    const Wafer__IndexHeader *header = job_files->latest.header;
+    index_foreach (&job_files->tree.code, file)
+        file->flags |= FILE_WANTED;
+    /* A restart must not bring back an input that the job has consumed. */
+    for (size_t i = 0; header && i < header->n_deleted; i++) {
+        struct indexed_file *file = index_find(&job_files->tree.code, header->deleted[i], IN_TREE);
+        if (file && strcmp(file->path, WORKDIR_CHECKPOINTS) != 0)
+            file->flags &= ~FILE_WANTED;
+    }
     index_foreach (&job_files->tree.code, file) {
+        if (!(file->flags & FILE_WANTED))
+            continue;
         owned(fd_close) int from = tree_open_parent(&staged, file->path, false);
         owned(fd_close) int to = tree_open_parent(&own, file->path, true);
         const char *name = basename(file->path);
@@ -108,7 +120,10 @@ int workdir_fill(struct job_files *job_files, struct diag *diag)
         if (r < 0 && r != -EEXIST && r != -ENOTDIR)
             return diag_fail(diag, r, "cannot write %s: %s", file->path, strerror(-r));
     }
-    if (job_files->tree.code.count > 0)
-        files_remove_tree(AT_FDCWD, path);
+    if (job_files->tree.code.count == 0)
+        return 0;
+    files_remove_tree(AT_FDCWD, path);
+    if (!job_files->attempt->launch->start->gang) /* its hosts share one list, but not one copy */
+        job_files->tree.code_root = own.root;
     return 0;
 }
