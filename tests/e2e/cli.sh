@@ -5,14 +5,14 @@
 
 begin cli
 job "$folder/short.yaml" 3000
-id=$(submit "$folder/short.yaml")
+id=$(submit --hold "$folder/short.yaml")
 
 WAFER_SOCKET=$dir/agent.sock run 78 ls && err_has "this socket is for agents"
 ok "a client at the socket of the hosts is told which one is its own"
 
 wafer events -f "$id" >"$folder/followed" &
 follower=$!
-run 0 wait "$id"
+within 20 test -s "$folder/followed" && run 0 release "$id" && run 0 wait "$id"
 wait "$follower" && tail -n 1 "$folder/followed" | grep -q JOB_ENDED
 ok "events -f of a job ends with it, and as it did"
 
