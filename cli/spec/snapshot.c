@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <string.h>
@@ -24,6 +25,7 @@ struct packing {
     int directory;
     struct buffer *archive;
     const Wafer__CodeSnapshot *snapshot;
+    struct buffer listed; /* by Git in `root`, each name ending in a NUL */
     struct map packed;
     size_t file_count;
     char *largest;
@@ -68,6 +70,27 @@ static int too_large(const struct packing *self)
         self->root, CODE_BYTES_MAX >> 20, CODE_FILES_MAX, self->largest);
 }
 
+/* An absolute link to code or settings of the snapshot must lead to their copy. */
+static char *link_target(const struct packing *self, const char *path, const char *target)
+{
+    owned(buffer_done) struct buffer relative = BUFFER_EMPTY;
+
+    if (fnmatch(REDIRECTED_ARGUMENT, target, FNM_EXTMATCH) != 0 ||
+        !path_is_within(target, self->root))
+        return text_copy(target);
+    const char *inside = target + strlen(self->root),
+               *name = (const char *)buffer_data(&self->listed);
+    inside += strspn(inside, "/");
+    while (*name && strcmp(name, inside) != 0)
+        name += strlen(name) + 1;
+    if (!*name)
+        return text_copy(target);
+    for (const char *slash = path; (slash = strchr(slash, '/')); slash++)
+        buffer_append_text(&relative, "../");
+    buffer_append_text(&relative, inside);
+    return buffer_text(&relative);
+}
+
 static int add_file(struct packing *self, const char *path, const struct stat *status)
 {
     owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
@@ -85,7 +108,8 @@ static int add_file(struct packing *self, const char *path, const struct stat *s
     if (S_ISLNK(status->st_mode)) {
         if (readlinkat(self->directory, path, target, sizeof(target) - 1) < 0)
             return cannot_read(self, path, errno);
-        archive_add_record(self->archive, 'S', target, 0);
+        owned(free) char *stored = link_target(self, path, target);
+        archive_add_record(self->archive, 'S', stored, 0);
         archive_add_record(self->archive, 'L', path, 0);
     } else {
         int r = files_read_path(self->directory, path, CODE_BYTES_MAX, &bytes);
@@ -120,6 +144,8 @@ static int add_directory(struct packing *self, const char *prefix)
                             "list data and outputs in .gitignore",
                             directory);
     buffer_append(&list, "\0", 2);
+    if (!*prefix)
+        buffer_append(&self->listed, buffer_data(&list), list.length);
     for (const char *name = (const char *)buffer_data(&list); !exit && *name;
          name += strlen(name) + 1) {
         owned(free) char *path = text_format("%s%s", prefix, name);
@@ -180,6 +206,7 @@ int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct bu
     if (!exit)
         omitted_report(command, &self.packed, spec);
     map_done(&self.packed);
+    buffer_done(&self.listed);
     free(self.largest);
     if (exit)
         return exit;

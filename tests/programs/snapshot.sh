@@ -64,4 +64,8 @@ ok 'a restart does not bring back the files that the job has deleted'
 git init -q && echo out >.gitignore && mkdir out && run 0 run --snapshot --output-dir out true && ! err_has 'files in out' &&
     touch out/step-3.pt && run 0 run --snapshot --output-dir out true && err_has 'leaves out the files in out'
 ok 'saves that the snapshot leaves out cause a warning'
+echo old >a.yaml && echo ignored >out/b.yaml && ln -s "$PWD/a.yaml" "$PWD/out/b.yaml" todo &&
+    id=$(start --hold --snapshot --env "SETTINGS=$PWD/a.yaml" sh -c 'cat todo/a.yaml $SETTINGS todo/b.yaml | xargs') &&
+    echo edited >a.yaml && run 0 release "$id" && ends 0 "$id" && logged "$id" 'old old ignored'
+ok 'an absolute link or a variable leads to the submitted settings'
 finish

@@ -118,6 +118,12 @@ static bool redirect_assignment(const struct attempt *attempt, const char *hook,
         replace(slot, search_path(attempt, path));
     else if (python && hook)
         replace(slot, text_format("PYTHONPATH=%s%s%s", hook, *python ? ":" : "", python));
+    else if (fnmatch(REDIRECTED_ARGUMENT, *slot, FNM_EXTMATCH) == 0) {
+        const char *value = strchr(*slot, '/');
+        owned(free) char *copy = copy_of(attempt, value);
+        if (copy)
+            replace(slot, text_format("%.*s%s", (int)(value - *slot), *slot, copy));
+    }
     return is_python;
 }
 
