@@ -72,8 +72,8 @@ ok 'and deletes after a yes'
 
 # The controller need not read the file: doctor does.
 certificate() { # NAME DAYS
-    openssl req -new -newkey ed25519 -nodes -subj /CN=test -keyout "$folder/key" 2>/dev/null |
-        openssl x509 -req -key "$folder/key" -days "$2" -out "$folder/$1.pem" 2>/dev/null &&
+    openssl req -new -newkey ed25519 -nodes -subj /CN=test -keyout "$folder/key" -out "$folder/request" 2>/dev/null &&
+        openssl x509 -req -in "$folder/request" -key "$folder/key" -days "$2" -out "$folder/$1.pem" 2>/dev/null &&
         { cat "$folder/site.yaml" && echo "http: {listen: '127.0.0.1:9470', tls_cert: $folder/$1.pem, tls_key: $folder/key}"; } >"$folder/$1.yaml"
 }
 if command -v openssl >/dev/null; then
