@@ -176,7 +176,10 @@ static bool repoint_file(const struct attempt *attempt, const char *path)
             return false;
     }
     buffer_append_text(&result, rest);
-    return rest != text && stat(path, &status) == 0 &&
+    if (rest == text || stat(path, &status) < 0)
+        return false;
+    bool is_read_whole = (size_t)status.st_size == strlen(text);
+    return is_read_whole &&
            files_replace(AT_FDCWD, path, buffer_data(&result), result.length,
                          &(struct replace_options){ .mode = status.st_mode & 0777 }) == 0;
 }
