@@ -3,9 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <regex.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/hint.h"
@@ -163,32 +161,6 @@ static const char *enum_name(const ProtobufCEnumDescriptor *type, unsigned value
     return protobuf_c_enum_descriptor_get_value(type, (int)value)->name;
 }
 
-/* Whether the command names a configuration that the resume arguments would harm. */
-static bool resumes_itself(const Wafer__Program *program)
-{
-    enum { CONFIGURATION_BYTES = 1 << 20 };
-    const char *pattern = program->framework_rules->resumes_itself;
-    owned(fd_close) int directory = open(program->workdir ?: ".", O_PATH | O_CLOEXEC);
-    bool matches = false;
-    struct stat status;
-    regex_t regex;
-
-    if (!pattern || regcomp(&regex, pattern, REG_EXTENDED | REG_NEWLINE | REG_NOSUB) != 0)
-        return false;
-    for (size_t i = 1; !matches && i < program->n_command; i++) {
-        const char *equals = strchr(program->command[i], '=');
-        const char *path = equals ? equals + 1 : program->command[i];
-        owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
-        if (fstatat(directory, path, &status, 0) < 0 || !S_ISREG(status.st_mode))
-            continue;
-        files_read_path(directory, path, CONFIGURATION_BYTES, &bytes);
-        owned(free) char *text = buffer_text(&bytes);
-        matches = regexec(&regex, text, 0, NULL, 0) == 0;
-    }
-    regfree(&regex);
-    return matches;
-}
-
 /* `filled` gets the flags that would have the same effect. */
 static void fill(const struct command *command, Wafer__JobSpec *spec, struct buffer *filled)
 {
@@ -198,12 +170,6 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
     bool has_saves = checkpoint->n_saves > 0;
     bool has_resume_args = program->n_resume_args || command_has(command, FLAG_RESUME_ARGS);
 
-    if (!has_resume_args && resumes_itself(program)) {
-        has_resume_args = true;
-        message_note(command,
-                     "warning: resume arguments would change this configuration's training, so a "
-                     "restart continues only if repeating the same command does");
-    }
     if (rules->has_format && !checkpoint->has_format) {
         SET(checkpoint, format, rules->format);
         buffer_format(filled, " --checkpoint-format %s",

@@ -7,16 +7,16 @@ output_options: [--model_dir, -o]
 format: modelzoo
 # Many fine-tuning configurations load only the weights, which would repeat the whole schedule.
 resume_args: [--checkpoint_path, '${WAFER_RESUME_FROM}', --load_checkpoint_states, all]
-# With a list of trainers, every phase would load that save instead of the previous phase's.
-resumes_itself: '^trainer:([[:space:]]|#.*$)*- '
 launch: plain                   # one client drives all systems
 progress:
   - pattern: '\| Train Device=.*, Rate=([^ ,]+) samples/sec'
     groups: [samples_per_s]
   - pattern: 'for a total of ([0-9]+) train steps?'
     groups: [steps_left]
+  - pattern: 'Waferd: phase [0-9]+ is at step [0-9]+, after ([0-9]+) earlier steps'
+    groups: [earlier_steps]
 loaded: 'Loading weights from checkpoint (.+)$'
-optimizer_step: '(Starting train loop .* from global step |\| Train Device=[^,]*, Step=)([0-9]+)'
+optimizer_step: '(Waferd: phase [0-9]+ is at step |Starting train loop .* from global step |\| Train Device=[^,]*, Step=)([0-9]+)'
 errors:
   - pattern: 'ApplianceNanError(:|$)'
     cause: NAN_LOSS

@@ -33,11 +33,6 @@ ok 'without the flag, a known command gets only a suggestion'
 run 0 run --framework modelzoo --output-dir fourth -- sh -c './cszoo fit plain --model_dir fourth' && err_has 'passes them on'
 ok 'a shell that drops the resume arguments gets a warning'
 
-printf 'trainer:\n  # first\n  - trainer: {}\n' >phases && printf 'trainer: # one - phase\n  init:\n    loggers:\n    - a\n' >single &&
-    run 0 run -d --hold --framework modelzoo -- ./cszoo fit phases -o fifth && ! grep -q resume-args "$folder/err" &&
-    run 0 run -d --hold --framework modelzoo -- ./cszoo fit single -o sixth && err_has --resume-args
-ok 'a configuration with several phases gets no resume arguments'
-
 own() { echo "{apiVersion: wafer/v1, kind: Framework, name: own, output_options: [--to], $1}" >own.yaml; }
 run 64 run --framework keras true && err_has 'lightning, modelzoo, transformers' && run 65 run --framework ./none.yaml true &&
     own 'loaded: "("' && run 65 run --framework own.yaml true --to o && err_has 'not an extended regular' &&

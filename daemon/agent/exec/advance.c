@@ -84,6 +84,8 @@ bool advance_is_progress(const struct advance *advance)
     /* Without any step, nothing shows that a restarted program has got further. */
     bool has_own_step = save->number != UNNUMBERED || save->certainty == SAVE_ANNOUNCED;
     uint64_t step = has_own_step || !progress->has_step ? save->step : progress->own_step;
+    if (has_own_step)
+        step += advance->step_offset;
     if (continues_in_other_series(advance))
         UNSET(header, highest_step);
     return raise_highest(header, step);

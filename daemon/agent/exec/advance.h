@@ -13,7 +13,8 @@ struct advance {
     Wafer__IndexHeader *header; /* of the checkpoint that has the new save */
     const struct listing *listing;
     const struct progress *progress;
-    int64_t began_ns; /* when the program started, by the clock of its files */
+    int64_t began_ns;     /* when the program started, by the clock of its files */
+    uint64_t step_offset; /* the earlier steps that the name of the save does not count */
 };
 
 /* Also raises the header's highest step. */

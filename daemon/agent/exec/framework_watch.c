@@ -96,6 +96,19 @@ static void check_start(struct framework_watch *watch, const struct progress *pr
         judge_step(watch, strtoull(step, NULL, 10));
 }
 
+/* Without modelzoo_phases.py, every phase would train from the resume point. */
+static void check_later_phase(struct framework_watch *watch, const char *line)
+{
+    if (!watch->rules->loaded || !watch->rules->optimizer_step || watch->wrong_start)
+        return;
+    owned(free) char *path = last_group(&watch->loaded, line);
+    if (path)
+        watch->has_reloaded = !is_other_save(&watch->expected, path);
+    else if (watch->has_reloaded && regexec(&watch->optimizer_step, line, 0, NULL, 0) == 0)
+        watch->wrong_start = text_copy(
+            "a later phase or command loaded it again (see MODELZOO PHASES in wafer-framework(5))");
+}
+
 void framework_watch_line(struct framework_watch *watch, const struct progress *progress,
                           const char *printed)
 {
@@ -115,6 +128,8 @@ void framework_watch_line(struct framework_watch *watch, const struct progress *
     }
     if (is_checking(watch) && strlen(start) < MATCHED_BYTES)
         check_start(watch, progress, line);
+    else if (watch->has_stepped && !progress->phase_began_us && framework_is_modelzoo(watch->rules))
+        check_later_phase(watch, line);
 }
 
 /* A program may add a file, such as an evaluation's result, to an old save. */

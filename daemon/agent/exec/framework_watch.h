@@ -22,7 +22,7 @@ struct framework_watch { /* zeroed: the job has no framework */
     const Wafer__Framework *rules;
     regex_t loaded, optimizer_step, *errors;
     struct resume_point expected; /* the caller sets it */
-    bool has_loaded, has_stepped;
+    bool has_loaded, has_stepped, has_reloaded;
 
     const Wafer__Framework__Error *error; /* the last one printed, unless training went on */
     uint64_t error_step;

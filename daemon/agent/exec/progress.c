@@ -12,7 +12,7 @@
 #include "base/memory.h"
 
 #define VALUE(name)    WAFER__PROGRESS_PATTERN__VALUE__##name
-#define VALUES         (VALUE(steps_per_s) + 1)
+#define VALUES         (VALUE(earlier_steps) + 1)
 #define NUMBER_MAX     1e12 /* of a step or an epoch */
 #define STATUS_PREFIX  "wafer: "
 #define DEFAULT_FORMAT "file"
@@ -294,6 +294,22 @@ static void forget_steps(struct progress *progress)
     progress->first_us = progress->advanced_us = progress->longest_gap_us = 0;
 }
 
+/* A phase may count from zero again, and has its own plan. */
+static void take_phase(struct progress *progress, uint64_t earlier_steps, int64_t now_us)
+{
+    bool is_first = !progress->phase_began_us;
+
+    /* The offset came from the last backup, which may be of an earlier phase than the save. */
+    if (is_first && progress->is_resume_step_exact && !progress->has_step) {
+        progress->resume_step += earlier_steps - progress->step_offset;
+        progress->step = progress->finite_step = progress->resume_step;
+    }
+    progress->previous_offset = is_first ? earlier_steps : progress->step_offset;
+    progress->step_offset = earlier_steps;
+    progress->phase_began_us = now_us;
+    progress->earlier_plan = 0;
+}
+
 static void take_step(struct progress *progress, uint64_t step, int64_t now_us)
 {
     if (!progress->has_step && progress->may_count_again)
@@ -302,6 +318,7 @@ static void take_step(struct progress *progress, uint64_t step, int64_t now_us)
     if (!progress->has_step) {
         progress->has_step = true;
         progress->first_step = progress->own_step = step;
+        progress->first_offset = progress->step_offset;
         progress->first_us = progress->advanced_us = now_us;
     }
     if (step > progress->step)
@@ -428,6 +445,8 @@ bool progress_read(struct progress *progress, uint32_t rank, const char *printed
     }
     progress->rank = rank;
     progress->reported_us = now_us;
+    if (reading.has[VALUE(earlier_steps)])
+        take_phase(progress, (uint64_t)reading.values[VALUE(earlier_steps)], now_us);
     if (reading.has[VALUE(step)])
         take_step(progress, (uint64_t)reading.values[VALUE(step)], now_us);
     uint64_t total = (uint64_t)reading.values[VALUE(total)];
@@ -466,7 +485,7 @@ bool progress_has_restarted(const struct progress *progress)
     if (!progress->has_status_lines && progress->steps.first_epoch > 1)
         return false;
     if (progress->resume_step)
-        return progress->first_step * 2 < progress->resume_step + progress->step_offset;
+        return progress->first_step * 2 < progress->resume_step + progress->first_offset;
     return estimate_start(progress, &start) && start * 10 < progress->previous_step &&
            progress->first_step < progress->previous_step;
 }

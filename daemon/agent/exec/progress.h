@@ -50,11 +50,14 @@ struct progress {
     uint64_t step, total;      /* own_step, but at least resume_step; total 0: unknown */
     bool is_resume_step_exact; /* the name of the save has it; the caller may set this */
     uint64_t planned_steps,
-        earlier_plan;     /* the last step, as this and an earlier attempt announced */
-    double samples_per_s; /* 0: unknown */
-    uint64_t loss_name;   /* a hash of the first name that a guessed loss had; 0: none yet */
-    bool may_count_again; /* the program starts from weights alone; the caller may set this */
-    uint64_t step_offset; /* added to the steps of a program that counts from zero again */
+        earlier_plan;         /* the last step, as this and an earlier attempt announced */
+    double samples_per_s;     /* 0: unknown */
+    uint64_t loss_name;       /* a hash of the first name that a guessed loss had; 0: none yet */
+    bool may_count_again;     /* the program starts from weights alone; the caller may set this */
+    uint64_t step_offset;     /* added to the steps of a program that counts from zero again */
+    uint64_t first_offset;    /* step_offset at first_step */
+    int64_t phase_began_us;   /* 0: the program has announced no phase */
+    uint64_t previous_offset; /* step_offset before that */
     struct metrics metrics;
     struct latest latest;
     struct sample reported; /* the step and losses of the last line that matched */

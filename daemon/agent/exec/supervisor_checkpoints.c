@@ -33,14 +33,33 @@ static struct moment moment_of(const struct supervisor *self)
 
 /* ---- describing a checkpoint ---- */
 
+static int64_t written_us(const struct supervisor *self, const Wafer__IndexedSave *save)
+{
+    int64_t age_ns = realtime_ns() + self->job_files.tree.clock_offset_ns - save->modified_ns;
+
+    return boottime_us() - age_ns / 1000;
+}
+
+/* The last save of a phase may settle only during the next phase. `save` may be NULL. */
+static uint64_t step_offset_at(const struct supervisor *self, const Wafer__IndexedSave *save)
+{
+    const struct progress *progress = &self->progress;
+
+    if (!save || !progress->phase_began_us)
+        return progress->step_offset;
+    /* The time alone is no proof, because the line that begins a phase may be read late. */
+    bool is_earlier = written_us(self, save) < progress->phase_began_us &&
+                      save->step + progress->previous_offset >= progress->step_offset;
+    return is_earlier ? progress->previous_offset : progress->step_offset;
+}
+
 /* `save` is the new resume point, or NULL. */
 static bool loss_at(const struct supervisor *self, const Wafer__IndexedSave *save, double *ret)
 {
     if (!save)
         return progress_loss_before(&self->progress, UINT64_MAX, INT64_MAX, ret);
-    int64_t age_ns = realtime_ns() + self->job_files.tree.clock_offset_ns - save->modified_ns;
-    return progress_loss_before(&self->progress, save->step + self->progress.step_offset,
-                                boottime_us() - age_ns / 1000, ret);
+    return progress_loss_before(&self->progress, save->step + step_offset_at(self, save),
+                                written_us(self, save), ret);
 }
 
 static Wafer__ResumeState *state_now(const struct supervisor *self, const Wafer__IndexedSave *save)
@@ -52,8 +71,8 @@ static Wafer__ResumeState *state_now(const struct supervisor *self, const Wafer_
     state->has_recent_loss_micro = loss_at(self, save, &loss);
     state->recent_loss_micro = (int64_t)(loss * 1e6);
     state->pool = text_copy(self->attempt->launch->pool);
-    if (self->progress.step_offset)
-        SET(state, step_offset, self->progress.step_offset);
+    state->step_offset = step_offset_at(self, save);
+    state->has_step_offset = state->step_offset > 0;
     if (self->progress.planned_steps)
         SET(state, planned_steps, self->progress.planned_steps);
     return state;
@@ -74,7 +93,7 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     Wafer__Progress progress = WAFER__PROGRESS__INIT;
 
     if (is_new && header->save->number != UNNUMBERED)
-        step += self->progress.step_offset;
+        step += step_offset_at(self, header->save);
     if (header->succeeded && self->progress.step > step)
         step = self->progress.step;
     report->job = self->attempt->launch->start->job;
@@ -90,7 +109,7 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     UNSET(state, archive);
     SET(state, pieces, true);
     const struct advance advance = { header, &self->job_files.saves.listing, &self->progress,
-                                     backup->began_ns };
+                                     backup->began_ns, state->step_offset };
     SET(state, repeats, !((is_new && advance_is_progress(&advance)) || backup->has_progressed));
     if (is_new)
         state->has_unfit_for_drill = state->unfit_for_drill = !advance_suits_drill(&advance);

@@ -8,7 +8,8 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 
-#define DIGITS "0123456789"
+#define DIGITS      "0123456789"
+#define PHASES_FILE "waferd-phases.json" /* see modelzoo_phases.py */
 enum { GROUPS_MAX = 12, STEP_DIGITS = 12 };
 
 struct name_pattern {
@@ -387,7 +388,7 @@ int save_compare(const struct save *a, const struct save *b)
 {
     int by_all = paths_compare_numbers(a->path, b->path), by_step = order(a->number, b->number);
 
-    if (by_all && by_step && by_all != by_step)
+    if (by_all && by_step && (by_all != by_step || a->has_phases || b->has_phases))
         return order(a->modified_ns, b->modified_ns) ?: by_step;
     return by_step ?: by_all;
 }
@@ -584,6 +585,13 @@ static void check_once(const struct format *format, const void *tree, const stru
     save->is_zip = save->is_whole && format_is_zip(format, tree, save);
 }
 
+static bool has_phases(const struct file_index *files, const char *save)
+{
+    owned(free) char *path = text_format("%.*s" PHASES_FILE, (int)(basename(save) - save), save);
+
+    return index_find(files, path, IN_TREE);
+}
+
 void format_list(struct format *format, const void *tree, const struct file_index *files,
                  const char *announced, struct listing *listing)
 {
@@ -593,6 +601,7 @@ void format_list(struct format *format, const void *tree, const struct file_inde
     for (size_t i = 0; i < found.count; i++) {
         if (i == 0 || found.items[i].group != found.items[i - 1].group) {
             ARRAY_RESERVE(next.items, next.count, next.capacity);
+            found.items[i].save.has_phases = has_phases(files, found.items[i].save.path);
             next.items[next.count++] = found.items[i].save;
         }
         struct save *save = &next.items[next.count - 1];

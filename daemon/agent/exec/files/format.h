@@ -52,8 +52,9 @@ struct save {         /* borrows from an index */
     int64_t number; /* the step, as far as its name tells; save_compare() orders saves */
     uint64_t series;
     bool is_directory;
-    bool is_whole; /* it has passed format_check() */
-    bool is_zip;   /* ... and the file that was written last is a ZIP file, so that has its end */
+    bool has_phases; /* a later save beside it may have a lower number */
+    bool is_whole;   /* it has passed format_check() */
+    bool is_zip;     /* ... and the file that was written last is a ZIP file, so that has its end */
     struct indexed_file **files;
     size_t count, capacity;
     uint64_t bytes;                  /* of all its files */
@@ -80,7 +81,8 @@ const struct save *listing_predecessor(const struct listing *listing, const stru
 void save_add(struct save *save, const struct file_index *files, struct indexed_file *entry);
 void save_donep(struct save *save);
 /* The order of two saves of one series: -1, 0 or 1. Their numbers decide, from left to right. If
- * the step disagrees with that, as in `loss=0.3-step=20`, the newer save is the later one. */
+ * the step disagrees with that, as in `loss=0.3-step=20`, or if the training has phases, the newer
+ * save is the later one. */
 int save_compare(const struct save *a, const struct save *b);
 /* A checkpoint's resume point, without its files. */
 struct save save_of_point(const Wafer__IndexedSave *point);

@@ -29,9 +29,9 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/workdir.c daemon/agent/exec/files/workdir.h \
   daemon/agent/exec/files/worker.c daemon/agent/exec/files/worker.h
 
-# The import hook as a C string, so that a copied agent has it too.
-EXTRA_DIST += daemon/agent/exec/files/sitecustomize.py
-BUILT_SOURCES += sitecustomize.inc
-CLEANFILES += sitecustomize.inc
-sitecustomize.inc: daemon/agent/exec/files/sitecustomize.py
-	$(AM_V_GEN)sed 's/[\\"]/\\&/g; s/.*/"&\\n"/' $(srcdir)/daemon/agent/exec/files/sitecustomize.py >$@
+# The import hooks as C strings, so that a copied agent has them too.
+EXTRA_DIST += daemon/agent/exec/files/sitecustomize.py daemon/agent/exec/files/modelzoo_phases.py
+BUILT_SOURCES += sitecustomize.inc modelzoo_phases.inc
+CLEANFILES += sitecustomize.inc modelzoo_phases.inc
+sitecustomize.inc modelzoo_phases.inc: daemon/agent/exec/files/sitecustomize.py daemon/agent/exec/files/modelzoo_phases.py
+	$(AM_V_GEN)sed 's/[\\"]/\\&/g; s/.*/"&\\n"/' $(srcdir)/daemon/agent/exec/files/$(@:.inc=.py) >$@

@@ -1,6 +1,7 @@
 """Makes Python import a job's code from its snapshot, and not from the directory that was submitted.
 
 wafer-run puts this file on PYTHONPATH, beside the file `paths` (see submitted.c). It must work with Python 3.6.
+It also runs a framework's hook, for which the job needs no snapshot.
 Adding the source directories to PYTHONPATH would not do: they would hide installed modules of the same name,
 and a script may activate an environment that the client never saw.
 """
@@ -123,6 +124,12 @@ def install() -> None:
     rows = [(words[i], words[i + 1], words[i + 2]) for i in range(0, len(words) - 2, 3)]
     job = rows[0][0]
     if os.environ.get("WAFER_JOB_ID", job) != job:  # a job that this one submitted has inherited PYTHONPATH
+        return
+    spec = PathFinder.find_spec("waferd_framework", [HERE])
+    if spec and spec.loader:
+        module = sys.modules[spec.name] = module_from_spec(spec)
+        spec.loader.exec_module(module)
+    if not rows[0][2]:  # the job has no snapshot
         return
     finder = SnapshotFinder(rows)
     for entry in filter(is_installed, sys.path if finder.original else []):

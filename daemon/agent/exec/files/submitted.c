@@ -14,9 +14,13 @@
 #include "io/system.h"
 #include "model/code_snapshot.h"
 #include "model/program_resources.h"
+#include "model/trainer/framework.h"
 
 static const char import_hook[] =
 #include <sitecustomize.inc> /* generated in the build directory */
+    ;
+static const char modelzoo_hook[] =
+#include <modelzoo_phases.inc>
     ;
 
 static void add_row(struct buffer *rows, const char *kind, const char *first, const char *second)
@@ -38,28 +42,37 @@ static int write_file(const struct attempt *attempt, const char *name, const voi
     return r < 0 ? diag_fail(diag, r, "cannot write %s: %s", path, strerror(-r)) : 0;
 }
 
+static void describe_snapshot(const Wafer__Program *program, struct buffer *rows)
+{
+    const Wafer__CodeSnapshot *snapshot = program->snapshot;
+
+    for (size_t i = 0; i < snapshot->n_python_path; i++)
+        add_row(rows, "path", snapshot->python_path[i], "");
+    /* An image's packages do not give way to those of the submitter's environment. */
+    for (size_t i = 0; !program->image && i < snapshot->n_modules; i++)
+        add_row(rows, "module", snapshot->modules[i]->key, snapshot->modules[i]->value);
+    for (size_t i = 0; i < snapshot->n_originals; i++)
+        add_row(rows, "original", snapshot->originals[i]->key, snapshot->originals[i]->value);
+}
+
 int submitted_prepare(const struct attempt *attempt, const struct file_index *files,
                       struct diag *diag)
 {
     const Wafer__Program *program = attempt->spec->program;
-    const Wafer__CodeSnapshot *snapshot = program->snapshot;
     owned(free) char *job = text_format("%" PRIu64, attempt->launch->start->job);
     owned(buffer_done) struct buffer rows = BUFFER_EMPTY;
-    bool has_python = false;
+    bool has_python = false, is_modelzoo = framework_is_modelzoo(program->framework_rules);
 
     index_foreach (files, file)
         has_python = has_python || fnmatch("*.py", file->path, 0) == 0;
-    if (!has_python)
+    if (!has_python && !is_modelzoo)
         return 0;
-    add_row(&rows, job, program->workdir ?: "", attempt->checkpoint_dir);
-    for (size_t i = 0; i < snapshot->n_python_path; i++)
-        add_row(&rows, "path", snapshot->python_path[i], "");
-    /* An image's packages do not give way to those of the submitter's environment. */
-    for (size_t i = 0; !program->image && i < snapshot->n_modules; i++)
-        add_row(&rows, "module", snapshot->modules[i]->key, snapshot->modules[i]->value);
-    for (size_t i = 0; i < snapshot->n_originals; i++)
-        add_row(&rows, "original", snapshot->originals[i]->key, snapshot->originals[i]->value);
+    add_row(&rows, job, program->workdir ?: "", has_python ? attempt->checkpoint_dir : "");
+    if (has_python)
+        describe_snapshot(program, &rows);
     int r = write_file(attempt, "paths", buffer_data(&rows), rows.length, diag);
+    if (r == 0 && is_modelzoo)
+        r = write_file(attempt, "waferd_framework.py", modelzoo_hook, strlen(modelzoo_hook), diag);
     return r ?: write_file(attempt, "sitecustomize.py", import_hook, strlen(import_hook), diag);
 }
 
@@ -68,7 +81,7 @@ static char *copy_of(const struct attempt *attempt, const char *given)
 {
     const char *original = attempt->spec->program->workdir;
 
-    if (!original || *given != '/')
+    if (!attempt->spec->program->snapshot || !original || *given != '/')
         return NULL;
     /* A shell's $PWD may lead through a link. */
     owned(free) char *path =
@@ -130,7 +143,9 @@ static bool redirect_assignment(const struct attempt *attempt, const char *hook,
 void submitted_redirect(const struct attempt *attempt, struct strings *words,
                         struct strings *variables)
 {
-    if (!attempt->spec->program->snapshot)
+    const Wafer__Program *program = attempt->spec->program;
+
+    if (!program->snapshot && !framework_is_modelzoo(program->framework_rules))
         return;
     owned(free) char *directory = text_format("%s/" IMPORT_HOOK_DIRECTORY, attempt->scratch_dir);
     const char *hook = access(directory, F_OK) == 0 ? directory : NULL;
@@ -146,7 +161,7 @@ void submitted_redirect(const struct attempt *attempt, struct strings *words,
     if (hook && !has_python_path)
         strings_add(variables, text_format("PYTHONPATH=%s", hook));
     /* `uv run` would point the user's own environment at this snapshot. */
-    if (shares_environment && !chooses_sync)
+    if (program->snapshot && shares_environment && !chooses_sync)
         strings_add_all(variables, "UV_NO_SYNC=1", NULL);
     for (size_t i = 0; i < words->count; i++) {
         const char *word = words->items[i], *path = i == 0 ? word : strchr(word, '/');

@@ -8,10 +8,11 @@
 #include "model/file_index.h"
 #include "spool/attempt.h"
 
-/* Write sitecustomize.py to the scratch directory, if the snapshot's `files` have Python source. */
+/* Write sitecustomize.py to the scratch directory, if the snapshot's `files` have Python source
+ * or the framework has a hook. Without a snapshot, `files` is empty. */
 int submitted_prepare(const struct attempt *attempt, const struct file_index *files,
                       struct diag *diag);
-/* Adapt a command and its environment. Does nothing for a job without a snapshot. */
+/* Adapt a command and its environment. A job without a snapshot gets at most the hook. */
 void submitted_redirect(const struct attempt *attempt, struct strings *words,
                         struct strings *variables);
 /* After `uv pip install -e .` in the job, the user's active environment points at the snapshot.

@@ -77,7 +77,7 @@ int workdir_fetch(struct job_files *job_files, struct diag *diag)
     struct tree staged = { .root = path };
 
     if (!snapshot)
-        return 0;
+        return submitted_prepare(job_files->attempt, &staged.files, diag);
     owned(fd_close) int root = mkdir(path, 0700) < 0 ? -1 : open(path, O_DIRECTORY | O_CLOEXEC);
     if (root < 0 || mkdirat(root, WORKDIR_CHECKPOINTS, 0700) < 0)
         return diag_fail(diag, -errno, "cannot create %s: %s", path, strerror(errno));

@@ -10,7 +10,7 @@
 #include "model/code_snapshot.h"
 
 /* Before the outputs are restored: unpack the snapshot aside, add its links, and list it in the
- * tree. -ENOPKG */
+ * tree. Also write the import hooks. -ENOPKG */
 int workdir_fetch(struct job_files *job_files, struct diag *diag);
 /* Afterwards: move its files in, except where the job has written its own. */
 int workdir_fill(struct job_files *job_files, struct diag *diag);

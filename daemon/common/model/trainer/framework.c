@@ -51,14 +51,17 @@ int framework_check(const Wafer__Framework *rules, struct diag *diag)
     int r = check_pattern("loaded", rules->loaded, 1, diag);
     if (r == 0)
         r = check_pattern("optimizer_step", rules->optimizer_step, 1, diag);
-    if (r == 0)
-        r = check_pattern("resumes_itself", rules->resumes_itself, 0, diag);
     for (size_t i = 0; r == 0 && i < rules->n_progress; i++)
         r = check_pattern("progress", rules->progress[i]->pattern, rules->progress[i]->n_groups,
                           diag);
     for (size_t i = 0; r == 0 && i < rules->n_errors; i++)
         r = check_error(rules->errors[i], diag);
     return r;
+}
+
+bool framework_is_modelzoo(const Wafer__Framework *rules)
+{
+    return rules && rules->format == WAFER__CHECKPOINT_SPEC__FORMAT__modelzoo;
 }
 
 const char *framework_output_dir(const Wafer__Program *program)

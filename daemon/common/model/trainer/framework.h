@@ -2,6 +2,8 @@
 #ifndef WAFERD_MODEL_FRAMEWORK_H
 #define WAFERD_MODEL_FRAMEWORK_H
 
+#include <stdbool.h>
+
 #include "base/diag.h"
 #include "job.pb-c.h"
 
@@ -14,5 +16,8 @@ int framework_check(const Wafer__Framework *rules, struct diag *diag);
 /* The value of the last output option of the program's framework, in the form `--name VALUE` or
  * `--name=VALUE`. NULL if there is none. The result is borrowed. */
 const char *framework_output_dir(const Wafer__Program *program);
+
+/* Such a job gets the hook modelzoo_phases.py. `rules` may be NULL. */
+bool framework_is_modelzoo(const Wafer__Framework *rules);
 
 #endif
