@@ -271,6 +271,8 @@ int index_parse(struct file_index *index, uint32_t member, const struct buffer *
 
     if (!index->header)
         index->header = TAKE(header);
+    while (header && header->n_deleted)
+        MESSAGE_APPEND(index->header, deleted, header->deleted[--header->n_deleted]);
     wafer__index_header__free_unpacked(header, NULL);
     if (format != 1)
         return diag_fail(diag, -EPROTO,

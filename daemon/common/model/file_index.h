@@ -109,7 +109,8 @@ struct indexed_file *index_find(const struct file_index *index, const char *path
 const struct extent **index_extents(const struct file_index *index, size_t *ret_count);
 
 void index_pack(const struct file_index *index, struct buffer *ret);
-/* Add the files of one host's index, unsorted. The first header is kept. -EBADMSG */
+/* Add the files of one host's index, unsorted. The first header is kept, and gets the deleted
+ * paths of the others. -EBADMSG */
 int index_parse(struct file_index *index, uint32_t member, const struct buffer *packed,
                 struct diag *diag);
 

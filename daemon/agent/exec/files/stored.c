@@ -17,15 +17,21 @@ int stored_load_index(struct job_files *job_files, const Wafer__CheckpointState 
     bool is_base_model = from != start->resume || start->weights_only;
     bool asks_for_own = spec && spec->restore == WAFER__CHECKPOINT_SPEC__RESTORE__own;
     bool only_own = asks_for_own && !is_base_model && !job_files->attempt->output_dir;
+    uint32_t member_count = start->gang ? start->gang->member_count : 1;
 
     for (uint32_t member = 0; member < from->n_shards; member++) {
+        size_t deleted_count = index.header ? index.header->n_deleted : 0;
         int r = transfer_get_shard(&job_files->store, member, &packed, diag);
         if (r == 0)
             r = index_parse(&index, member, &packed, diag);
         if (r < 0)
             return r;
+        /* Each host has its own copy of a snapshot, and so its own deletions. */
+        bool is_others = member % member_count != job_files->tree.member;
+        while (is_others && index.header && index.header->n_deleted > deleted_count)
+            free(index.header->deleted[--index.header->n_deleted]);
     }
-    index_merge(&index, job_files->tree.member, start->gang ? start->gang->member_count : 1);
+    index_merge(&index, job_files->tree.member, member_count);
     index_foreach (&index, file)
         if (only_own && file->flags & FILE_BORROWED && file->bytes >= SMALL_FILE_BYTES)
             file->flags = 0;

@@ -123,7 +123,6 @@ int workdir_fill(struct job_files *job_files, struct diag *diag)
     if (job_files->tree.code.count == 0)
         return 0;
     files_remove_tree(AT_FDCWD, path);
-    if (!job_files->attempt->launch->start->gang) /* its hosts share one list, but not one copy */
-        job_files->tree.code_root = own.root;
+    job_files->tree.code_root = own.root;
     return 0;
 }
