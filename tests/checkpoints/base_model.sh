@@ -59,6 +59,10 @@ ok 'a base model in place reaches a moved job and a resumed one'
 echo other >base/model.pt && run 0 requeue "$id" && gets 2 'missing missing none' && logged "$id" 'model.pt has changed' && ended
 ok 'a job with a save does not get a base model that has changed'
 
+run 0 run --name shards --output-dir shards sh -c 'mkdir shards/net; for i in 1 2; do echo $i >shards/net/model-0000$i-of-00002.bin; done' &&
+    run 0 run --init-from shards sh -c 'cat $WAFER_BASE_MODEL/* | xargs' && out_has '1 2'
+ok 'a model in several shards is their directory'
+
 mkdir "$folder/project" && cd "$folder/project" && touch code &&
     run 0 run --snapshot --name packed sh -c 'echo base >$WAFER_CKPT_DIR/model.pt' &&
     run 0 run --init-from packed sh -c 'cmp $WAFER_BASE_MODEL/model.pt $WAFER_BASE_MODEL/wafer-ckpt/model.pt'

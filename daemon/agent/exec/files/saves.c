@@ -1,6 +1,7 @@
 #include "exec/files/saves.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -13,6 +14,7 @@
 #define OUTPUT_DELAY_US    SECOND_US        /* through a batch script's relay, srun or tee */
 #define DYING_US           200000
 #define LAST_SAVE_US       MINUTE_US
+#define SHARD_NAME         "*-0+([0-9])-of-+(0)@([2-9]|[1-9]+([0-9])).*"
 
 static const Wafer__IndexedSave *resume_point_of(const struct saves *saves)
 {
@@ -257,12 +259,15 @@ static bool is_in_save(const struct saves *saves, const struct indexed_file *fil
     return false;
 }
 
-/* from_pretrained() takes the directory that has the weights and their configuration. */
+/* from_pretrained() takes the directory that has the weights and their configuration. One shard
+ * is no model either. */
 static char *model_directory(const struct saves *saves, const char *path)
 {
     static const char *const configurations[] = { "config.json", "adapter_config.json" };
     int length = (int)(basename(path) - path);
 
+    if (fnmatch(SHARD_NAME, basename(path), FNM_EXTMATCH) == 0)
+        return text_copy_length(path, length ? (size_t)length - 1 : 0);
     if (!strstr(path, ".safetensors") && !strstr(path, "_model"))
         return NULL;
     for (size_t i = 0; i < ELEMENTS(configurations); i++) {
