@@ -19,6 +19,8 @@
 #include "io/files.h"
 #include "io/python.h"
 #include "model/code_snapshot.h"
+#include "model/image/image.h"
+#include "model/message.h"
 #include "model/program.h"
 #include "model/program_resources.h"
 
@@ -131,6 +133,87 @@ static bool has_contents(const char *path)
     return is_found;
 }
 
+/* The first omitted path that has contents, from `path` down, or NULL. */
+static char *find_omitted(const struct survey *self, const char *path)
+{
+    owned(free) char *absolute = text_format("%s/%s", self->root, path);
+    owned(free) struct dirent **entries = NULL;
+    struct stat status;
+    char *found = NULL;
+
+    if (omitted_is_linked(self->program->snapshot, path) || lstat(absolute, &status) < 0 ||
+        is_python_environment(absolute))
+        return NULL;
+    if (!map_get(self->packed, key_of(path, strlen(path))))
+        return has_contents(absolute) ? text_copy(path) : NULL;
+    int count = S_ISDIR(status.st_mode) ? scandir(absolute, &entries, is_no_litter, alphasort) : 0;
+    for (int i = 0; i < count; i++) {
+        owned(free) char *inside = text_format("%s/%s", path, entries[i]->d_name);
+        if (!found)
+            found = find_omitted(self, inside);
+        free(entries[i]);
+    }
+    return found;
+}
+
+static void warn_of_omitted_outputs(const struct survey *self)
+{
+    owned(free) char *omitted =
+        path_is_safe(self->output_dir) ? find_omitted(self, self->output_dir) : NULL;
+
+    if (omitted)
+        message_note(
+            self->command,
+            "warning: the snapshot leaves out the files in %s, so the job cannot "
+            "continue from a save there; to use that directory itself, give its absolute path",
+            self->output_dir);
+}
+
+/* The whole directory is linked, because links to single files would lead out of a read-only mount.
+ */
+static void link_mounted(const struct survey *self, const char *path)
+{
+    bool has_outputs = path_is_within(self->output_dir, path) ||
+                       (*self->output_dir && path_is_within(path, self->output_dir));
+    owned(free) char *omitted = has_outputs ? NULL : find_omitted(self, path);
+
+    if (!omitted)
+        return;
+    MESSAGE_APPEND(self->program->snapshot, links, text_copy(path));
+    message_note(self->command,
+                 "warning: the snapshot would lack %s, so the job mounts the original %s, and "
+                 "later edits there reach it",
+                 omitted, path);
+}
+
+bool omitted_link_mounts(const struct command *command, const struct map *packed,
+                         Wafer__JobSpec *spec)
+{
+    Wafer__Program *program = spec->program;
+    owned(free) char *root = realpath(program->workdir ?: "", NULL),
+                     *output_dir = output_dir_of(spec);
+    const struct survey self = { command, root, packed, program, .output_dir = output_dir };
+    size_t link_count = program->snapshot->n_links;
+
+    for (size_t i = 0; root && i < program->n_mounts; i++) {
+        owned(image_mount_done) struct image_mount mount = { .source = NULL };
+        if (image_mount_parse(program->mounts[i], NULL, &mount, NULL) < 0 ||
+            strcmp(mount.source, mount.target) == 0)
+            continue;
+        owned(free) char *source = realpath(mount.source, NULL);
+        owned(free) char *path = plain_path(root, source ?: "/");
+        if (map_get(packed, key_of(path, strlen(path))))
+            link_mounted(&self, path);
+        else if (source && strcmp(source, root) != 0 && path_is_within(root, source))
+            message_note(command,
+                         "warning: %s%s is the original directory, so later edits there reach the "
+                         "job; for the snapshot's copy, add --mount %s:%s%s",
+                         mount.target, root + strlen(source), root, mount.target,
+                         root + strlen(source));
+    }
+    return program->snapshot->n_links > link_count;
+}
+
 /* The package that needs an omitted path, or NULL. An editable package may need any of its files.
  * Any other package may be installed in an environment that a script activates, but it may also be
  * a plain folder with logs, so only generated code counts there. */
@@ -222,11 +305,6 @@ static void visit(struct survey *self, const char *prefix)
         bool is_packed = map_get(self->packed, key_of(path, strlen(path)));
         struct stat status = { .st_mode = DTTOIF(entry->d_type) };
         bool is_output = strcmp(path, self->output_dir) == 0;
-        if (is_output && !is_packed && !files_is_empty_directory(AT_FDCWD, absolute))
-            message_note(self->command,
-                         "warning: the snapshot leaves out the files in %s, so the job cannot "
-                         "continue from a save there",
-                         path);
         if (is_output || omitted_is_linked(self->program->snapshot, path))
             continue;
         if (entry->d_type == DT_UNKNOWN)
@@ -328,6 +406,7 @@ void omitted_report(const struct command *command, const struct map *packed, Waf
     for (size_t i = 1; !has_warned && i < program->n_command; i++)
         has_warned = !is_redirected(&self, program->command[i]) &&
                      warn_of_original(&self, program->command[i]);
+    warn_of_omitted_outputs(&self);
     visit(&self, "");
     owned(free) char *names = list_names(&self);
     if (names)

@@ -13,6 +13,10 @@ bool omitted_is_linked(const Wafer__CodeSnapshot *snapshot, const char *path);
 
 /* Add a relative path and its parents to the set `packed`. */
 void omitted_mark_packed(struct map *packed, const char *path);
+/* A mounted subdirectory leads into the snapshot. Link one that has files outside that set, so that
+ * the container sees all of it. Returns whether there are new links. */
+bool omitted_link_mounts(const struct command *command, const struct map *packed,
+                         Wafer__JobSpec *spec);
 /* Tell the user what is not in that set, and record the consequences in `spec`. */
 void omitted_report(const struct command *command, const struct map *packed, Wafer__JobSpec *spec);
 

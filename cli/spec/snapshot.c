@@ -182,6 +182,17 @@ static void reset_description(Wafer__Program *program)
     wafer__code_snapshot__free_unpacked(given, NULL);
 }
 
+/* Replaces what was packed before. */
+static int pack_files(struct packing *self, Wafer__Program *program)
+{
+    reset_description(program);
+    self->snapshot = program->snapshot;
+    self->file_count = 0;
+    buffer_clear(self->archive);
+    buffer_clear(&self->listed);
+    return add_directory(self, "");
+}
+
 int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct buffer *ret)
 {
     Wafer__Program *program = spec->program;
@@ -197,9 +208,9 @@ int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct bu
     int exit = omitted_check_links(command, spec);
     if (exit)
         return exit;
-    reset_description(program);
-    self.snapshot = program->snapshot;
-    exit = add_directory(&self, "");
+    exit = pack_files(&self, program);
+    if (!exit && omitted_link_mounts(command, &self.packed, spec))
+        exit = pack_files(&self, program);
     archive_add_record(ret, 'E', "", 0);
     if (!exit && ret->length > CODE_BYTES_MAX)
         exit = too_large(&self);

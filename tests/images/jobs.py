@@ -73,6 +73,20 @@ def test_a_mount_of_the_project_leads_into_its_snapshot():
     same(list(top.glob("out/*")), [])
 
 
+def test_a_mounted_subdirectory_keeps_its_ignored_files():
+    top = Path("/srv/partly")
+    shell(f"""mkdir -m 777 {top} {top}/src {top}/data; cd {top}; echo '*.bin' >.gitignore
+        echo submitted >src/code; touch data/README data/a.bin; chmod 666 data/*""")
+    flags = "--hold", "--snapshot", "--set", f"program.workdir={top}"
+    mounts = f"--mount={top}/src:/src", f"--mount={top}/data:/data:ro"
+    job = site.run(BASE, "echo $(cat /src/code) /data/* $(touch /data/a.bin || echo refused)", *flags, *mounts)
+    (top / "src/code").write_text("edited")
+    site.wafer("release", job.id)
+    has(job.ends(), "submitted /data/README /data/a.bin refused")
+    above = site.wafer("run", "-d", "--image", BASE, "--mount=/srv:/all", *flags, "true")
+    has(above.stderr, f"add --mount {top}:/all/partly")
+
+
 def test_the_driver_libraries_are_mounted():
     shell("""mkdir /srv/lib; echo 'int stub;' | cc -shared -Wl,-soname,libcuda.so.1 -o /srv/lib/libcuda.so.1 -x c -
         /sbin/ldconfig -X -i -C /srv/ld.so.cache /srv/lib; mount --bind /srv/ld.so.cache /etc/ld.so.cache""")

@@ -62,7 +62,9 @@ mkdir -p "$folder/queue/todo" && cd "$folder/queue" && touch todo/a todo/b todo/
     exported "$(last_job)" ../got && same "$(xargs <../got/result)" 'todo/a todo/b todo/c'
 ok 'a restart does not bring back the files that the job has deleted'
 git init -q && echo out >.gitignore && mkdir out && run 0 run --snapshot --output-dir out true && ! err_has 'files in out' &&
-    touch out/step-3.pt && run 0 run --snapshot --output-dir out true && err_has 'leaves out the files in out'
+    touch out/step-3.pt && run 0 run --snapshot --output-dir out true && err_has 'leaves out the files in out' &&
+    mkdir out/a && touch out/a/notes && git add -f out/a && run 0 run --snapshot --output-dir out/a true && ! err_has 'files in out' &&
+    touch out/a/step-3.pt && run 0 run --snapshot --output-dir out/a true && err_has 'leaves out the files in out/a'
 ok 'saves that the snapshot leaves out cause a warning'
 echo old >a.yaml && echo ignored >out/b.yaml && ln -s "$PWD/a.yaml" "$PWD/out/b.yaml" todo &&
     id=$(start --hold --snapshot --env "SETTINGS=$PWD/a.yaml" sh -c 'cat todo/a.yaml $SETTINGS todo/b.yaml | xargs') &&
