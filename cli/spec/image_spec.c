@@ -42,16 +42,27 @@ static int pin(const struct command *command, const char *directory, char **text
 static void warn_of_apptainer_variables(const struct command *command)
 {
     for (char **each = environ; *each; each++) {
-        bool sets = fnmatch("@(APPTAINER|SINGULARITY)ENV_*", *each, FNM_EXTMATCH) == 0;
-        bool mounts =
-            fnmatch("@(APPTAINER|SINGULARITY)_@(BIND?(PATH)|MOUNT)=?*", *each, FNM_EXTMATCH) == 0;
+        bool sets =
+            fnmatch("@(APPTAINER|SINGULARITY)ENV_@(PRE|AP)PEND_PATH=*", *each, FNM_EXTMATCH) == 0;
+        bool mounts = fnmatch("@(APPTAINER|SINGULARITY)_MOUNT=?*", *each, FNM_EXTMATCH) == 0;
         if (sets || mounts)
             message_note(command, "warning: %.*s has no effect with --image; use %s",
                          (int)strcspn(*each, "="), *each, sets ? "--env" : "--mount");
     }
 }
 
-int image_spec_complete(const struct command *command, Wafer__JobSpec *spec)
+/* An entry that ends with "/." is a directory of the job from which this one is submitted. */
+static void add_apptainer_binds(Wafer__Program *program)
+{
+    owned(free) char *list = text_format("%s,%s", getenv("APPTAINER_BIND") ?: getenv("SINGULARITY_BIND") ?: "",
+        getenv("APPTAINER_BINDPATH") ?: getenv("SINGULARITY_BINDPATH") ?: "");
+
+    for (char *rest = list, *entry; (entry = strsep(&rest, ","));)
+        if (*entry && fnmatch("*/.", entry, 0) != 0)
+            MESSAGE_APPEND(program, mounts, text_copy(entry + strspn(entry, " ")));
+}
+
+int image_spec_complete(const struct command *command, Wafer__JobSpec *spec, bool is_new)
 {
     owned(free) char *directory = command->ssh_host ? NULL : getcwd(NULL, 0);
     struct flag_values mounts = command_values(command, FLAG_MOUNT);
@@ -63,6 +74,8 @@ int image_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         free(program->mounts[--program->n_mounts]);
     for (size_t i = 0; i < mounts.count; i++)
         MESSAGE_APPEND(program, mounts, text_copy(mounts.items[i]));
+    if (is_new && directory && image_is_named(spec))
+        add_apptainer_binds(program);
     for (size_t i = 0; i < program->n_mounts; i++) {
         owned(image_mount_done) struct image_mount mount = { .source = NULL };
         if (image_mount_parse(program->mounts[i], directory, &mount, &diag) < 0)

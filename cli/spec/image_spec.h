@@ -5,7 +5,8 @@
 #include "cli/options/command.h"
 #include "job.pb-c.h"
 
-/* Apply --mount, make paths absolute, and pin both images. Returns 0 or an exit status. */
-int image_spec_complete(const struct command *command, Wafer__JobSpec *spec);
+/* Apply --mount, make paths absolute, and pin both images. A job that is no copy of an earlier one
+ * also mounts what APPTAINER_BIND lists. Returns 0 or an exit status. */
+int image_spec_complete(const struct command *command, Wafer__JobSpec *spec, bool is_new);
 
 #endif

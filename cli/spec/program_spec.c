@@ -305,7 +305,8 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         return message_fail(command, EXIT_USAGE,
                             "'-' is not a program" HINT "to submit each line of a file, run "
                             "xargs -d '\\n' -n 1 wafer run -d <FILE");
-    if (strcmp(command->verb->name, "rerun") == 0)
+    bool is_rerun = strcmp(command->verb->name, "rerun") == 0;
+    if (is_rerun)
         mark_earlier_variables(command, spec);
     int exit = apply_flags(command, program);
     if (!exit)
@@ -315,7 +316,7 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         exit = inherit(command, program);
     mark_inherited(spec, own_count);
     if (!exit)
-        exit = image_spec_complete(command, spec);
+        exit = image_spec_complete(command, spec, !is_rerun);
     if (!exit && !command->ssh_host && command_runs_program(command) && !image_of_job(spec, false))
         exit = typed_command_locate(command, program_variable(program, "PATH"), program->workdir,
                                     &program->command[0]);
@@ -347,7 +348,7 @@ int program_spec_change(const struct command *command, Wafer__JobSpec *spec)
     mark_earlier_variables(command, spec);
     int exit = apply_flags(command, program);
     if (!exit)
-        exit = image_spec_complete(command, spec);
+        exit = image_spec_complete(command, spec, false);
     if (!exit && !command->verb->group)
         launcher_choose_mode(command, spec);
     if (exit || (!command_has(command, FLAG_SECRET) && !list))

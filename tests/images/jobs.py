@@ -47,6 +47,13 @@ def test_the_image_overrides_the_submitter_but_not_env_ranks_or_gpus():
     assert "/mine" not in log and "/srv/driver:" not in log
 
 
+def test_the_variables_of_apptainer_apply():
+    own = {f"APPTAINERENV_{name}": "mine" for name in ("WHO", "SEED", "NCCL_ALGO", "NCCL_DEBUG", "RANK")}
+    own |= {"SINGULARITYENV_WHO": "old", "NCCL_DEBUG": "host", "APPTAINER_BIND": "/srv/data:/data:ro,/gone/."}
+    script = "echo $WHO $SEED $NCCL_DEBUG $NCCL_ALGO ${RANK-} $(cat /data/file)"
+    has(site.run(BASE, script, "--gpus", "2", "--env", "NCCL_ALGO=flag", **own).ends(), "mine mine mine flag 1 sample")
+
+
 def test_a_snapshot_has_its_links_and_its_import_hook():
     shell("mkdir -p /srv/project/data; echo rows >/srv/project/data/file; touch /srv/project/train.py")
     flags = "--snapshot", "--link", "data", "--set", "program.workdir=/srv/project"

@@ -52,6 +52,16 @@ def test_a_step_runs_on_two_hosts():
     has(site.sbatch(script, "-N2", "--gres=gpu:2").ends(), "node-0", "node-1")
 
 
+def test_a_variable_of_apptainer_does_not_move_a_private_cache():
+    own = {"APPTAINERENV_HF_DATASETS_CACHE": "/srv/other", "APPTAINERENV_SEED": "7"}
+    set_policy("Approvals", rules=[])
+    try:
+        script = 'echo "$SEED ${HF_DATASETS_CACHE#$TMPDIR}"'
+        has(site.run(images[0], script, "--data", "people", **own).ends(), "7 /HF_DATASETS_CACHE")
+    finally:
+        set_policy("Approvals", rules=[{"class": "confidential", "approvers": 1}])
+
+
 def test_an_approved_job_does_not_use_the_cache():
     copies = list(site.state.rglob("root/bin/in-image"))
     same(len(copies), 2)

@@ -21,6 +21,7 @@
 #include "io/files.h"
 #include "io/system.h"
 #include "model/confinement.h"
+#include "model/image/image.h"
 #include "model/limits.h"
 #include "model/pilot.h"
 #include "model/program.h"
@@ -533,6 +534,28 @@ static void add_cli_to_path(struct strings *variables)
     set(variables, "PATH=%s:%s", path, found ? own : BINDIR);
 }
 
+static bool moves_private_cache(const Wafer__StartJob *start, const char *assignment)
+{
+    for (const char *const *name = private_caches(start->confinement, start->classified); *name;
+         name++)
+        if (strncmp(assignment, *name, strlen(*name)) == 0 && assignment[strlen(*name)] == '=')
+            return true;
+    return false;
+}
+
+static void set_image_variables(const struct attempt *attempt, const struct strings *exported,
+                                struct strings *variables)
+{
+    owned(strings_done) struct strings given = { NULL, 0 };
+
+    if (image_of_job(attempt->spec, false))
+        image_list_variables(attempt->spec->program, exported, &given);
+    for (size_t i = 0; i < given.count; i++)
+        if (!gpu_variables_drop(attempt->launch, given.items[i]) &&
+            !moves_private_cache(attempt->launch->start, given.items[i]))
+            set(variables, "%s", given.items[i]);
+}
+
 void environment_make(const struct attempt *attempt, const struct start_facts *facts,
                       const struct strings *exported, struct process_role role,
                       struct strings *words, struct strings *ret_variables)
@@ -556,6 +579,7 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
         if (!gpu_variables_ignore(attempt->launch, program->env[i]->key))
             set(ret_variables, "%s=%s", program->env[i]->key, value);
     }
+    set_image_variables(attempt, exported, ret_variables);
     for (size_t i = 0; i < program->n_secrets; i++)
         set(ret_variables, "%s=%s", program->secrets[i], facts->secrets.items[i]);
     set_systems(attempt, role.rank, ret_variables);

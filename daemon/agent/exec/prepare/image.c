@@ -1,5 +1,6 @@
 /* The step that pulls program.image and starts its container. */
 #include <errno.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 
@@ -7,10 +8,14 @@
 #include "exec/prepare/steps.h"
 #include "model/image/image.h"
 
-static void list_kept_variables(const struct attempt *attempt, struct strings *names)
+static void list_kept_variables(const struct attempt *attempt, const struct strings *exported,
+                                struct strings *names)
 {
     const Wafer__Program *program = attempt->spec->program;
 
+    image_list_variables(program, exported, names);
+    for (size_t i = 0; i < names->count; i++)
+        *strchr(names->items[i], '=') = '\0';
     for (size_t i = 0; i < program->n_env; i++)
         if (!image_list_has(program->inherited, program->n_inherited, program->env[i]->key))
             strings_add_all(names, program->env[i]->key, NULL);
@@ -29,7 +34,8 @@ static int start_helper(struct supervisor *self, struct diag *diag)
                                        all = { NULL, 0 };
     Wafer__ContainerSpec spec = WAFER__CONTAINER_SPEC__INIT;
 
-    list_kept_variables(attempt, &kept);
+    exports_read(attempt, &exported, NULL);
+    list_kept_variables(attempt, &exported, &kept);
     spec.name = (char *)CONTAINER_OF_JOB;
     spec.image =
         (char *)image_find_pin(start->images, start->n_images, program->image) ?: program->image;
@@ -41,7 +47,6 @@ static int start_helper(struct supervisor *self, struct diag *diag)
     owned(command_done) struct command command = { .path = container_helper_path(),
                                                    .input = input };
     strings_add_all(&command.arguments, command.path, "start", NULL);
-    exports_read(attempt, &exported, NULL);
     environment_make(attempt, &self->facts, &exported, (struct process_role){ program->launch, 0 },
                      &(struct strings){ NULL, 0 }, &all);
     container_helper_environment(all.items, &command.variables);

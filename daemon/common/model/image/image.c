@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "model/file_index.h"
+#include "model/program_resources.h"
 
 #define LOWER_CASE "abcdefghijklmnopqrstuvwxyz0123456789._-"
 #define ANY_CASE   LOWER_CASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -103,6 +104,23 @@ void image_forget_inherited(Wafer__Program *program, const char *name)
         if (strcmp(program->inherited[i], name) == 0) {
             free(program->inherited[i]);
             program->inherited[i] = program->inherited[--program->n_inherited];
+        }
+}
+
+void image_list_variables(const Wafer__Program *program, const struct strings *exported,
+                          struct strings *ret)
+{
+    static const char *const patterns[] = { "SINGULARITYENV_[!=]*=*", "APPTAINERENV_[!=]*=*" };
+
+    for (size_t kind = 0; kind < ELEMENTS(patterns); kind++)
+        for (size_t i = 0; i < exported->count; i++) {
+            if (fnmatch(patterns[kind], exported->items[i], 0) != 0)
+                continue;
+            const char *assignment = strchr(exported->items[i], '_') + 1;
+            owned(free) char *name = text_copy_length(assignment, strcspn(assignment, "="));
+            if (!program_variable(program, name) ||
+                image_list_has(program->inherited, program->n_inherited, name))
+                strings_add(ret, text_copy(assignment));
         }
 }
 

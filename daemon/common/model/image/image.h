@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "base/diag.h"
+#include "base/strings.h"
 #include "job.pb-c.h"
 
 #define IMAGE_NONE        "none" /* the program runs on the host */
@@ -37,6 +38,10 @@ const char *image_of_job(const Wafer__JobSpec *spec, bool of_fallback);
 bool image_is_named(const Wafer__JobSpec *spec); /* for either pool */
 /* Make a variable of program.env take precedence over the image's. */
 void image_forget_inherited(Wafer__Program *program, const char *name);
+/* NAME=VALUE for each APPTAINERENV_NAME of the submitter, unless the job sets NAME itself. Later
+ * entries take precedence. */
+void image_list_variables(const Wafer__Program *program, const struct strings *exported,
+                          struct strings *ret);
 
 /* Parse SRC[:DST[:ro]]. A relative source needs `directory`. */
 int image_mount_parse(const char *text, const char *directory, struct image_mount *ret,
