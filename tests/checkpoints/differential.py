@@ -295,15 +295,32 @@ class Trial:
         elif edit == "delete_log":
             generated.remove(out / self.habits.log)
 
-    def is_seen_writing(self):
-        """Whether the last scan found the newest save open, as the directory's mark says."""
+    def read_mark(self):
+        """When the directory's mark was written, and whether it says that the newest save is open."""
         directory = self.job.out.parent if self.mode == "private" else self.job.out
         try:
             mark = os.getxattr(directory, "user.waferd.job")
         except OSError:
             files = [directory / ".waferd-job", directory.parent / f".waferd-job-{directory.name}"]
             mark = next(file for file in files if file.exists()).read_bytes()
-        return mark.split()[7] != b"0"
+        return int(mark.split()[3]), mark.split()[7] != b"0"
+
+    def is_seen_writing(self):
+        return self.read_mark()[1]
+
+    def await_closed_save(self):
+        """The mark is one scan behind, so only a new one proves this. That is slow, and only smaller saves need it."""
+        saves = Saves(self.habits, self.job.out)
+        step = saves.newest_step()
+        is_smaller = any(len(saves.contents(file, step)) < len(saves.contents(file, earlier))
+                         for file in self.habits.files for earlier in range(1, step))
+        earliest_ns = time.time_ns() if is_smaller and not self.habits.renames else 0
+
+        def is_seen_closed():
+            written_ns, is_open = self.read_mark()
+            return written_ns > earliest_ns and not is_open
+
+        until("the next scan", is_seen_closed)
 
     def stop_job(self, fault):
         wafer("requeue", *(["--hold"] if fault["kind"] != "stop" else []), self.id)
@@ -317,7 +334,7 @@ class Trial:
         is_named = self.has_pattern or self.habits.names[0] not in GUESSED
         is_known = is_named and Saves(self.habits, self.job.out).numbers()
         if self.habits.varies and is_known and fault["where"] != "within":
-            until("the next scan", lambda: not self.is_seen_writing())
+            self.await_closed_save()
         # A wrapper outlives the program, so a scan may find the file closed before the attempt ends.
         fault["was_seen"] = self.is_seen_writing() and not self.has_wrapper
         system = self.show()["systems"]["allocated"][0] if kind == "crash" else None
