@@ -62,6 +62,9 @@ ok 'a job with a save does not get a base model that has changed'
 run 0 run --name shards --output-dir shards sh -c 'mkdir shards/net; for i in 1 2; do echo $i >shards/net/model-0000$i-of-00002.bin; done' &&
     run 0 run --init-from shards sh -c 'cat $WAFER_BASE_MODEL/* | xargs' && out_has '1 2'
 ok 'a model in several shards is their directory'
+run 0 run --name two --output-dir two sh -c 'cd two; mkdir best final; for d in *; do echo $d | tee $d/consolidated.00.pth >$d/consolidated.01.pth; done; touch -r final/*1.pth */*' &&
+    run 0 run --init-from two sh -c 'cat $WAFER_BASE_MODEL/* | xargs' && out_has 'final final'
+ok 'the final model comes before the best one'
 
 mkdir "$folder/project" && cd "$folder/project" && touch code &&
     run 0 run --snapshot --name packed sh -c 'echo base >$WAFER_CKPT_DIR/model.pt' &&

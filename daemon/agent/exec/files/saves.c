@@ -14,7 +14,7 @@
 #define OUTPUT_DELAY_US    SECOND_US        /* through a batch script's relay, srun or tee */
 #define DYING_US           200000
 #define LAST_SAVE_US       MINUTE_US
-#define SHARD_NAME         "*-0+([0-9])-of-+(0)@([2-9]|[1-9]+([0-9])).*"
+#define SHARD_NAME         "@(*-0+([0-9])-of-+(0)@([2-9]|[1-9]+([0-9]))|consolidated.01).*"
 
 static const Wafer__IndexedSave *resume_point_of(const struct saves *saves)
 {
@@ -281,6 +281,7 @@ static char *model_directory(const struct saves *saves, const char *path)
 char *saves_result(struct saves *saves, const Wafer__IndexedSave *resume_point)
 {
     const struct indexed_file *newest = NULL;
+    owned(free) char *model = NULL;
 
     index_foreach (saves->files, file) {
         const char *name = basename(file->path);
@@ -289,13 +290,17 @@ char *saves_result(struct saves *saves, const Wafer__IndexedSave *resume_point)
         bool is_later = !resume_point || file->modified_ns >= resume_point->modified_ns;
         if (!is_model || !is_later || is_in_save(saves, file) || strstr(name, ".aside"))
             continue;
-        char *directory = model_directory(saves, file->path);
-        if (directory)
-            return directory;
+        owned(free) char *directory = model_directory(saves, file->path);
+        if (model && strstr(model, "best") && directory && strstr(directory, "final"))
+            return TAKE(directory);
+        if (!model)
+            model = TAKE(directory);
         bool is_named = strstr(name, "model") || strstr(name, "final") || strstr(name, "weights");
         if ((is_named || !resume_point) && (!newest || file->modified_ns > newest->modified_ns))
             newest = file;
     }
+    if (model)
+        return TAKE(model);
     if (newest && !(resume_point && path_is_within(newest->path, resume_point->path)))
         return text_copy(newest->path);
     return text_copy(resume_point ? resume_point->path : "");
