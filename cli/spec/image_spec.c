@@ -39,16 +39,20 @@ static int pin(const struct command *command, const char *directory, char **text
     return 0;
 }
 
+/* These would change what the program sees. */
 static void warn_of_apptainer_variables(const struct command *command)
 {
-    for (char **each = environ; *each; each++) {
-        bool sets =
-            fnmatch("@(APPTAINER|SINGULARITY)ENV_@(PRE|AP)PEND_PATH=*", *each, FNM_EXTMATCH) == 0;
-        bool mounts = fnmatch("@(APPTAINER|SINGULARITY)_MOUNT=?*", *each, FNM_EXTMATCH) == 0;
-        if (sets || mounts)
-            message_note(command, "warning: %.*s has no effect with --image; use %s",
-                         (int)strcspn(*each, "="), *each, sets ? "--env" : "--mount");
-    }
+    static const char unread[] =
+        "@(APPTAINER|SINGULARITY)@(ENV_@(PRE|AP)PEND_PATH|_@(MOUNT|ENV?(_FILE)|"
+        "CLEANENV|COMPAT|CONTAIN?(ALL|LIBS)|[CP]WD|?(NO_)HOME|NO_MOUNT|"
+        "OVERLAY?(IMAGE)|WRITABLE?(_TMPFS)|SCRATCH?(DIR)|FAKEROOT))=?*";
+
+    for (char **each = environ; *each; each++)
+        if (fnmatch(unread, *each, FNM_EXTMATCH) == 0)
+            message_note(
+                command,
+                "warning: %.*s has no effect with --image; see --env, --export and --mount",
+                (int)strcspn(*each, "="), *each);
 }
 
 /* An entry that ends with "/." is a directory of the job from which this one is submitted. */

@@ -54,7 +54,8 @@ ok 'the submission says what would not reach a container, and gives the command 
 held --systems 2 apptainer exec --nv box.sif python train.py -e 3 && ! err_has container &&
     held --systems 2 podman run localhost/box torchrun train.py && err_has 'runs once' && ! err_has container
 ok 'a container that gets all it needs has no warning, and a launcher in it starts once'
-(export APPTAINERENV_APPEND_PATH=/opt && held --image /none/box.sif true) && err_has 'APPTAINERENV_APPEND_PATH has no effect'
+(export APPTAINERENV_APPEND_PATH=/opt APPTAINER_ENV_FILE=f && held --image /none/box.sif true) && err_has 'APPTAINERENV_APPEND_PATH has no effect' &&
+    err_has 'APPTAINER_ENV_FILE has no effect'
 ok "a variable of Apptainer that --image does not read causes a warning"
 
 program bind.sh <<'END'
