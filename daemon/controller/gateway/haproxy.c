@@ -204,16 +204,19 @@ static int start(struct haproxy *self, struct diag *diag)
     return -EAGAIN;
 }
 
+/* The master socket is gone for a moment in each reload, so only a lasting absence is an error. */
 static int load_config(struct haproxy *self, struct diag *diag)
 {
     free(TAKE(self->loaded_map));
-    if (signal_master(self, self->reload_waits++ % RELOAD_WAITS ? 0 : SIGUSR2))
+    bool is_running = signal_master(self, self->reload_waits++ % RELOAD_WAITS ? 0 : SIGUSR2);
+    self->absent_waits = is_running ? 0 : self->absent_waits + 1;
+    if (is_running)
         return self->reload_waits <= 2 * RELOAD_WAITS
                    ? -EAGAIN
                    : diag_fail(diag, -EIO, "HAProxy does not load %s/haproxy.cfg", self->dir);
     if (self->starts)
         return start(self, diag);
-    return self->reload_waits <= RELOAD_WAITS
+    return self->absent_waits <= RELOAD_WAITS
                ? -EAGAIN
                : diag_fail(diag, -EIO, "HAProxy is not running; start waferd-gateway.service");
 }
@@ -326,7 +329,7 @@ int haproxy_sync(struct haproxy *self, struct gateway_routes *routes, struct dia
     owned(free) char *info = ask(self, "show info\n");
     if (!strstr(info, version))
         return *info || routes->count ? load_config(self, diag) : 0;
-    self->reload_waits = 0;
+    self->reload_waits = self->absent_waits = 0;
     /* Tokens come first: a new replica may have a stricter label. */
     int r = load_map(self, routes->map, diag);
     if (r < 0)

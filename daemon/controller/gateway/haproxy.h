@@ -17,7 +17,8 @@ struct haproxy {
     bool starts;         /* this process starts HAProxy */
     pid_t child;
     char *loaded_map;
-    unsigned reload_waits;
+    unsigned reload_waits,
+        absent_waits; /* successive tries with an old configuration, or no master */
 };
 
 /* Set `dir`, which is taken over, and `own_dir`. `starts` must be set first. */
