@@ -62,7 +62,13 @@ ok 'a job with a save does not get a base model that has changed'
 run 0 run --name shards --output-dir shards sh -c 'mkdir shards/net; for i in 1 2; do echo $i >shards/net/model-0000$i-of-00002.bin; done' &&
     run 0 run --init-from shards sh -c 'cat $WAFER_BASE_MODEL/* | xargs' && out_has '1 2'
 ok 'a model in several shards is their directory'
-run 0 run --name two --output-dir two sh -c 'cd two; mkdir best final; for d in *; do echo $d | tee $d/consolidated.00.pth >$d/consolidated.01.pth; done; touch -r final/*1.pth */*' &&
+run 0 run --name llama --output-dir llama sh -c 'for i in 0 1; do echo $i >llama/consolidated.0$i.pth; done' &&
+    run 0 run --init-from llama sh -c 'cat $WAFER_BASE_MODEL/*.pth | xargs' && out_has '0 1'
+ok "so is one with Llama's names"
+run 0 run --name beside --output-dir beside sh -c 'cd beside; echo weights >model.pt; echo rows >rows-00001-of-00002.npz; touch -r model.pt *' &&
+    run 0 run --init-from beside sh -c 'grep -x weights $WAFER_BASE_MODEL'
+ok 'shards of other data do not replace the model'
+run 0 run --name two --output-dir two sh -c 'cd two; mkdir best final; for d in *; do echo $d | tee $d/config.json >$d/model.safetensors; done; touch -r final/model.* */*' &&
     run 0 run --init-from two sh -c 'cat $WAFER_BASE_MODEL/* | xargs' && out_has 'final final'
 ok 'the final model comes before the best one'
 

@@ -14,7 +14,7 @@
 #define OUTPUT_DELAY_US    SECOND_US        /* through a batch script's relay, srun or tee */
 #define DYING_US           200000
 #define LAST_SAVE_US       MINUTE_US
-#define SHARD_NAME         "@(*-0+([0-9])-of-+(0)@([2-9]|[1-9]+([0-9]))|consolidated.01).*"
+#define SHARD_NAME         "*-0+([0-9])-of-+(0)@([2-9]|[1-9]+([0-9])).*"
 
 static const Wafer__IndexedSave *resume_point_of(const struct saves *saves)
 {
@@ -259,15 +259,12 @@ static bool is_in_save(const struct saves *saves, const struct indexed_file *fil
     return false;
 }
 
-/* from_pretrained() takes the directory that has the weights and their configuration. One shard
- * is no model either. */
+/* from_pretrained() takes the directory that has the weights and their configuration. */
 static char *model_directory(const struct saves *saves, const char *path)
 {
     static const char *const configurations[] = { "config.json", "adapter_config.json" };
     int length = (int)(basename(path) - path);
 
-    if (fnmatch(SHARD_NAME, basename(path), FNM_EXTMATCH) == 0)
-        return text_copy_length(path, length ? (size_t)length - 1 : 0);
     if (!strstr(path, ".safetensors") && !strstr(path, "_model"))
         return NULL;
     for (size_t i = 0; i < ELEMENTS(configurations); i++) {
@@ -276,6 +273,19 @@ static char *model_directory(const struct saves *saves, const char *path)
             return text_copy_length(path, length ? (size_t)length - 1 : 0);
     }
     return NULL;
+}
+
+/* The directory of a file that is one of several shards, or else the file itself. */
+static char *whole_model(const struct saves *saves, const char *path)
+{
+    const char *name = basename(path);
+    size_t length = (size_t)(name - path);
+    owned(free) char *second = text_format("%.*sconsolidated.01.pth", (int)length, path);
+    bool is_llama =
+        fnmatch("consolidated.*.pth", name, 0) == 0 && index_find(saves->files, second, IN_TREE);
+    bool is_shard = is_llama || fnmatch(SHARD_NAME, name, FNM_EXTMATCH) == 0;
+
+    return is_shard ? text_copy_length(path, length ? length - 1 : 0) : text_copy(path);
 }
 
 char *saves_result(struct saves *saves, const Wafer__IndexedSave *resume_point)
@@ -302,6 +312,8 @@ char *saves_result(struct saves *saves, const Wafer__IndexedSave *resume_point)
     if (model)
         return TAKE(model);
     if (newest && !(resume_point && path_is_within(newest->path, resume_point->path)))
-        return text_copy(newest->path);
+        return whole_model(saves, newest->path);
+    if (resume_point && resume_point->certainty < SAVE_NAMED)
+        return whole_model(saves, resume_point->path);
     return text_copy(resume_point ? resume_point->path : "");
 }
