@@ -45,6 +45,18 @@ static void add_groups(struct gids *to, const gid_t *groups, size_t count)
     }
 }
 
+static int by_gid(const void *a, const void *b)
+{
+    return (*(const gid_t *)a > *(const gid_t *)b) - (*(const gid_t *)a < *(const gid_t *)b);
+}
+
+static bool is_unknown(const struct core *core, gid_t gid)
+{
+    const struct gids *unknown = &core->governance.unknown_gids;
+
+    return unknown->count && bsearch(&gid, unknown->items, unknown->count, sizeof(gid), by_gid);
+}
+
 static void gids_donep(struct gids *gids)
 {
     free(gids->items);
@@ -121,16 +133,14 @@ static bool membership_applies(const struct core *core, const struct job *job)
 static void add_possible_groups(const struct core *core, const struct job_owner *owner,
                                 struct gids *groups)
 {
-    const struct gids *unknown = &core->governance.unknown_gids;
-
     add_groups(groups, owner->groups.items, owner->groups.count);
     add_groups(groups, owner->doubted.items, owner->doubted.count);
     for (size_t i = 0; i < owner->of_logins.count; i++)
         if (!has_group(&owner->listed, owner->of_logins.items[i]))
             add_groups(groups, &owner->of_logins.items[i], 1);
-    for (size_t i = 0; i < unknown->count; i++)
-        if (has_group(&owner->listed, unknown->items[i]))
-            add_groups(groups, &unknown->items[i], 1);
+    for (size_t i = 0; i < owner->listed.count; i++)
+        if (is_unknown(core, owner->listed.items[i]))
+            add_groups(groups, &owner->listed.items[i], 1);
 }
 
 bool membership_is_lost(const struct core *core, struct job *job)
@@ -153,8 +163,8 @@ bool membership_is_lost(const struct core *core, struct job *job)
         return true;
     /* The right ended before start-up, or the controller has started during an outage. */
     add_groups(&groups, unknown->items, unknown->count);
-    return job_used(&job->state)->owner_is_listed && owner->had_account &&
-           !may_submit(core, job->state.uid, &groups, project);
+    bool was_listed = job->state.owner_is_listed || job_used(&job->state)->owner_is_listed;
+    return was_listed && owner->had_account && !may_submit(core, job->state.uid, &groups, project);
 }
 
 bool clearance_update_groups(const struct core *core, struct subject *subject)
@@ -223,9 +233,15 @@ static bool are_equal(const struct gids *known, const gid_t *groups, size_t coun
 
 void core_set_unknown_gids(struct core *core, const gid_t *groups, size_t count)
 {
-    core->governance.review_members |= !are_equal(&core->governance.unknown_gids, groups, count);
-    core->governance.unknown_gids.count = 0;
-    add_groups(&core->governance.unknown_gids, groups, count);
+    struct gids *unknown = &core->governance.unknown_gids;
+
+    if (are_equal(unknown, groups, count))
+        return;
+    core->governance.review_members = true;
+    unknown->count = 0;
+    add_groups(unknown, groups, count);
+    if (count)
+        qsort(unknown->items, unknown->count, sizeof(gid_t), by_gid);
 }
 
 void core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count)

@@ -58,7 +58,8 @@ struct governance {
     bool review_all, review_owners, review_members;
 
     struct map owners; /* live, by id: clearance.h */
-    struct gids missing_groups, unknown_gids;
+    struct gids missing_groups;
+    struct gids unknown_gids; /* sorted */
 };
 
 #endif

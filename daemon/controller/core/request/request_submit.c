@@ -150,15 +150,14 @@ void submission_make(struct request *request, const struct submission *submissio
         SET(&used, resumes_newest, true);
     used.initial = (Wafer__CheckpointState *)submission->initial;
     if (membership_is_listed(core, request->uid, project))
-        SET(&used, owner_is_listed, true);
+        SET(&state, owner_is_listed, true);
     used.has_is_replica = used.is_replica = request_makes_replica(request);
     used.paths = submission->paths;
     if (submission->fallback_systems)
         SET(&used, fallback_systems, submission->fallback_systems);
     if (submission->changes_schedule)
         SET(&used, accepted_epoch, 0);
-    if (used.snapshot_bytes || used.resumes_newest || used.initial || used.owner_is_listed ||
-        used.paths || used.fallback_systems || used.has_accepted_epoch || used.is_replica)
+    if (used.snapshot_bytes || used.resumes_newest || used.initial || used.paths || used.fallback_systems || used.has_accepted_epoch || used.is_replica)
         state.used = &used;
     const Wafer__Pilot *pilot = submission->pilot;
     owned(approved_as_free) Wafer__ApprovedAs *approved_as = NULL;
