@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/hint.h"
@@ -15,10 +16,12 @@
 #include "io/files.h"
 #include "io/system.h"
 #include "model/message.h"
+#include "model/program_resources.h"
 #include "model/trainer/command_line.h"
 #include "model/trainer/framework.h"
 
 enum { FILE_BYTES_MAX = 16 << 10 }; /* every job carries a copy */
+enum { SCRIPT_BYTES_MAX = 256 << 10 };
 
 /* ---- reading ---- */
 
@@ -293,6 +296,53 @@ int framework_file_apply(const struct command *command, Wafer__JobSpec *spec)
     if (!exit)
         warn_of_shell(command, spec->program);
     return exit ? exit : apply_to_fallback(command, spec);
+}
+
+/* Whether shell text has ${PYTHONPATH:-VALUE} or ${PYTHONPATH:=VALUE}, with or without the colon.
+ */
+static bool has_python_path_default(const char *text)
+{
+    for (; text && (text = strstr(text, "${PYTHONPATH")); text++)
+        if (fnmatch("${PYTHONPATH?(:)[-=]*([\"'])[!}\"']*", text, FNM_EXTMATCH) == 0)
+            return true;
+    return false;
+}
+
+/* The text of the command's own script: `FILE` or `sh FILE`. NULL if it is unreadable or large. */
+static char *read_script(const Wafer__Program *program, const struct statement *command)
+{
+    const char *word = command->words.items[command->script];
+    owned(free) char *path = *word == '/' || !program->workdir
+                                 ? text_copy(word)
+                                 : text_format("%s/%s", program->workdir, word);
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    struct stat status;
+
+    if (stat(path, &status) < 0 || !S_ISREG(status.st_mode) ||
+        files_read_path(AT_FDCWD, path, SCRIPT_BYTES_MAX, &text) < 0)
+        return NULL;
+    return buffer_text(&text);
+}
+
+void framework_file_keep_python_path(const struct command *command, Wafer__Program *program)
+{
+    const char *python_path = program_variable(program, "PYTHONPATH");
+    owned(command_line_done) struct command_line line = { .count = 0 };
+
+    if (!framework_adapter(program) || framework_is_modelzoo(program->framework_rules) ||
+        program->has_adapter || program->snapshot || (python_path && *python_path))
+        return;
+    command_line_parse(program, &line);
+    owned(free) char *script = line.count && !line.shell_text && !command->ssh_host
+                                   ? read_script(program, line.statements)
+                                   : NULL;
+    if (!has_python_path_default(line.shell_text ?: script))
+        return;
+    SET(program, adapter, false);
+    message_note(
+        command,
+        "warning: the job runs without the adapter of its framework, which would replace "
+        "the script's default for PYTHONPATH; to get it, write PYTHONPATH=DIR:$PYTHONPATH");
 }
 
 /* ---- suggesting ---- */

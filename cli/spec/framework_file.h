@@ -9,6 +9,11 @@
  * that is submitted again keeps its rules, unless --framework is given. Returns an exit status. */
 int framework_file_apply(const struct command *command, Wafer__JobSpec *spec);
 
+/* Turn the adapter off for a script with ${PYTHONPATH:-src}, because the adapter sets that
+ * variable. Snapshots and ModelZoo have always set it. Call this once the job has its environment.
+ */
+void framework_file_keep_python_path(const struct command *command, Wafer__Program *program);
+
 /* Suggest --framework if the command looks like that of an installed framework. */
 void framework_file_suggest(const struct command *command, const Wafer__JobSpec *spec);
 

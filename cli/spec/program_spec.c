@@ -317,6 +317,8 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         exit = inherit(command, program);
     mark_inherited(spec, own_count);
     if (!exit)
+        framework_file_keep_python_path(command, program);
+    if (!exit)
         exit = image_spec_complete(command, spec, !is_rerun);
     if (!exit && !has_output_dir)
         image_spec_translate_output(command, spec);

@@ -31,6 +31,17 @@ run 1 run --framework transformers --output-dir early sh -c '. ./helpers; begin;
 ok 'without a save such a job fails, and wafer run does not exit with 0'
 trains --set program.adapter=false sh -c '[ -z "$PYTHONPATH" ]' && ends 0 "$id"
 ok 'program.adapter turns the adapter off'
+program defaults <<'END'
+[ "${PYTHONPATH:-src}" = src ]
+END
+for command in ./defaults 'sh defaults'; do
+    # shellcheck disable=SC2086 # the words of the command
+    run 0 run --framework transformers --output-dir defaults.d $command && err_has 'without the adapter'
+    ok "'$command' keeps its default for PYTHONPATH"
+done
+run 0 run --framework transformers --output-dir defaults.d sh -c 'PYTHONPATH=src:${PYTHONPATH:-}; [ "$PYTHONPATH" != src: ]' &&
+    run 1 run --framework transformers --output-dir defaults.d --env PYTHONPATH=lib ./defaults && ! err_has 'without the adapter'
+ok 'an empty default, or one that a plain run would not use, leaves the adapter on'
 id=$(start --framework modelzoo --output-dir zoo sh -c 'echo ApplianceCompilationError: x') && ends 0 "$id" &&
     has_event "$id" 'no step followed an error'
 ok 'without facts, an error line before exit 0 gives a warning'
@@ -158,11 +169,31 @@ def interrupt():  # SIGALRM makes timeout act at once
     signal.pause()
 toy.train(sys.argv[1], stop=15 if os.environ["WAFER_ATTEMPT"] == "1" else None, action=interrupt)
 END
-clears sh -c 'timeout 1h python3 boxed.py $WAFER_OUTPUT_DIR ALRM; true' && ends 0 "$id" && is "$id" .attempt 1 && has_event "$id" 'timeout ended'
+clears sh -c 'timeout 1h python3 boxed.py $WAFER_OUTPUT_DIR ALRM; true' && ends 0 "$id" && is "$id" .attempt 1 && has_event "$id" 'SIGTERM ended'
 ok "a training that the script's own timeout ends is not retried"
+clears sh -c 'python3 boxed.py $WAFER_OUTPUT_DIR TERM & wait' && ends 0 "$id" && is "$id" .attempt 1 && has_event "$id" 'SIGTERM ended'
+ok 'nor is one in the background, which the script may end with kill'
 clears sh -c 'timeout 1h python3 boxed.py $WAFER_OUTPUT_DIR KILL; true' && ends 0 "$id" && is "$id" .attempt 2 &&
     clears sh -c 'python3 boxed.py $WAFER_OUTPUT_DIR TERM; true' && ends 0 "$id" && is "$id" .attempt 2
 ok 'one that is killed in another way is retried'
+
+# The trainer rejects any argument. $1 says whether the script skips it once it has finished.
+program evaluates <<'END'
+skips=$1 && shift
+{ $skips && [ -e "$out/step-30" ]; } ||
+    python3 -c 'import random, sys, toy; sys.argv[2:] and sys.exit(2); toy.train(sys.argv[1])' "$out" "$@" | cat
+[ "$WAFER_ATTEMPT" != 1 ] || { echo evaluating && await never; }
+echo "$WAFER_ATTEMPT" >>"$out/scores"
+END
+{ cat toy.yaml && echo 'resume_args: [--resume, "${WAFER_RESUME_FROM}"]'; } >resumes.yaml
+evaluates() {
+    id=$(start --framework ./resumes.yaml --output-dir 'out-${WAFER_JOB_ID}' --saves 'step-*' --set "$quick" ./evaluates "$1") &&
+        within 30 logged "$id" evaluating && run 0 requeue "$id" && ends 0 "$id"
+}
+evaluates true && same "$(xargs <"out-$id/scores")" 2
+ok 'a restart that skips its finished training runs the rest of the script once'
+evaluates false && is "$id" .attempt 3
+ok 'one whose trainer rejects the resume arguments starts again'
 
 program outage <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] || exec grep excused "$home/record"

@@ -198,6 +198,11 @@ def add_hooks(framework: str) -> None:
     sys.meta_path.insert(0, Finder(actions))
     for name in imported:
         run_guarded(actions[name], sys.modules[name])
+    given = os.environ.get("WAFER_RESUME_FROM")
+    if given and any(given in word for word in process.words):
+        from . import facts
+
+        facts.report("given")
 
 
 process = None  # type: Any

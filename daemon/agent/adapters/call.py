@@ -110,8 +110,10 @@ def is_in_search() -> bool:
     return frame is not None
 
 
-def runs_under_timeout() -> bool:
-    """Whether the job has started this process through timeout(1)."""
+def may_be_ended_by_script() -> bool:
+    """Whether the job's script runs this process in the background or under timeout(1), and so can signal it."""
+    if signal.getsignal(signal.SIGQUIT) == signal.SIG_IGN:  # POSIX shells do that for `COMMAND &`
+        return True
     pid = os.getppid()
     while f"WAFER_JOB_ID={facts.JOB}" in read_words(f"/proc/{pid}/environ"):
         with open(f"/proc/{pid}/stat", "rb") as file:
@@ -141,7 +143,7 @@ class Reporter:
     @guarded
     def record_termination(self) -> None:
         """Tells `timeout 1h python train.py` from a crash. Unlike a Python handler, this does not delay the signal."""
-        if signal.getsignal(signal.SIGTERM) != signal.SIG_DFL or not runs_under_timeout():
+        if signal.getsignal(signal.SIGTERM) != signal.SIG_DFL or not may_be_ended_by_script():
             return
 
         def leave_child() -> None:

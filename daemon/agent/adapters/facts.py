@@ -10,11 +10,13 @@ save    The supervisor creates it to ask for a save before a planned stop, and s
         After `settled`, the Trainer waits up to two seconds.
 restore-*  A request to restore the files that the script has deleted since the attempt began. It contains an absolute
         directory, or nothing for all. The adapter reports `deleted`, and waits until the request is gone.
-terminated-*  One for each process that has begun a call under timeout(1). It is empty until that process gets SIGTERM.
+terminated-*  One for each process that has begun a call in the background or under timeout(1).
+        It is empty until that process gets SIGTERM.
 seed-*  The adapter's own files.
 
 The supervisor reads these kinds, and ignores other kinds and keys. Every number is finite.
 
+given     {}            A process has started with WAFER_RESUME_FROM in its arguments.
 begun     {pid, id, saves_on_request}
                         A process entered a call. Every rank reports it. `id` is unique to the process.
 returned  {id}          That call returned.
@@ -50,7 +52,7 @@ WAFER_ADAPTER_KEEP_SCHEDULE=1  The job has just moved, so another global batch o
 WAFER_ADAPTER_GPUS=1      The job has fallen back from a pool without GPUs to one with GPUs.
 
 Only rank 0 writes kept facts and chooses a save. It tells the other ranks through torch's store.
-History describes the kept facts, which the supervisor need not understand.
+History describes the kept facts. The supervisor understands only `ended`.
 """
 
 from __future__ import annotations

@@ -52,6 +52,17 @@ static void save_record(const struct adapter *adapter)
                   adapter->record.length, &(struct replace_options){ .no_sync = true });
 }
 
+static enum fact_kind last_fact(const struct buffer *record)
+{
+    const char *text = (const char *)buffer_data(record);
+    const char *previous_end = memrchr(text, '\n', record->length - 1);
+    size_t start = previous_end ? (size_t)(previous_end + 1 - text) : 0;
+    owned(fact_done) struct fact fact = { .text = NULL };
+
+    fact_parse(text + start, record->length - start, &fact);
+    return fact.kind;
+}
+
 /* This host's copy may be newer than the last backup. A power failure may have emptied it. */
 static void load_record(struct adapter *adapter, const struct job_files *job_files)
 {
@@ -65,6 +76,7 @@ static void load_record(struct adapter *adapter, const struct job_files *job_fil
         buffer_append(record, stored->data, stored->len);
     }
     adapter->has_history = record->length > 0;
+    adapter->had_ended = adapter->has_history && last_fact(record) == FACT_ENDED;
 }
 
 void adapter_store_record(const struct adapter *adapter, Wafer__IndexHeader *header)

@@ -17,6 +17,7 @@ struct adapter {     /* zeroed: the job has none */
     struct buffer unread; /* an incomplete line */
     struct buffer record;
     bool has_history; /* an adapter has run in an earlier attempt */
+    bool had_ended;   /* and its last trainer has exited after a training */
 };
 
 struct adapter_options {
@@ -35,7 +36,7 @@ bool adapter_read(struct adapter *adapter, void (*on_fact)(void *userdata, const
 void adapter_store_record(const struct adapter *adapter, Wafer__IndexHeader *header);
 /* Note in the record that the save is not at fault for the failure of this attempt. */
 void adapter_excuse_save(struct adapter *adapter);
-/* How many of this host's trainer processes have got SIGTERM under timeout(1). */
+/* How many of this host's trainer processes have got a SIGTERM that their script may have sent. */
 unsigned adapter_terminated_count(const struct adapter *adapter);
 /* Ask the trainer for a save. Returns 0 or a negative errno. */
 int adapter_request_save(const struct adapter *adapter);

@@ -17,6 +17,7 @@ static const char *const names[] = {
     [FACT_SAVED] = "saved",       [FACT_WEIGHTS] = "weights",   [FACT_SETTLED] = "settled",
     [FACT_DIVERGED] = "diverged", [FACT_WARNING] = "warning",   [FACT_DECLINED] = "declined",
     [FACT_HOLD] = "hold",         [FACT_SAVING] = "saving",     [FACT_DELETED] = "deleted",
+    [FACT_GIVEN] = "given",       [FACT_ENDED] = "ended",
 };
 
 static char *text_of(const json_t *object, const char *key)
@@ -104,6 +105,7 @@ void training_note(struct training *training, const struct fact *fact)
     case FACT_SAVED: training->good_step = fact->step; break;
     case FACT_SAVING: training->is_saving = true; break;
     case FACT_SETTLED: training->settled_count++; break;
+    case FACT_GIVEN: training->got_resume_args = true; break;
     case FACT_DECLINED: training->has_declined = true; break;
     default: break;
     }

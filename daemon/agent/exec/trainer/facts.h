@@ -26,6 +26,8 @@ enum fact_kind {
     FACT_DECLINED,
     FACT_HOLD,
     FACT_DELETED,
+    FACT_GIVEN,
+    FACT_ENDED,
 };
 
 struct fact {
@@ -55,6 +57,7 @@ struct training { /* zeroed: no process has begun a call. It covers the ranks of
     unsigned settled_count;       /* ranks that have completed the requested save */
     char error[ERROR_NAME_BYTES]; /* the name of the last exception */
     bool has_loaded, has_declined;
+    bool got_resume_args; /* some Python process, which need not train */
     bool saves_on_request, is_saving;
     uint64_t good_step; /* of the current call's last resume point */
 };

@@ -261,8 +261,9 @@ void trainer_describe_exit(struct supervisor *self, struct program_exit *exit)
     const struct training *training = &self->trainer.training;
     const struct attempt *attempt = self->attempt;
     bool has_worked = self->progress.has_step || self->backup.has_saved || training->has_declined;
-    /* Another host's program may have nothing to do. */
-    bool is_suspect = exit->failure || attempt->first_rank == 0;
+    /* A script may skip a finished training, and another host's program may have nothing to do. */
+    bool has_skipped = self->trainer.adapter.had_ended && !training->got_resume_args;
+    bool is_suspect = exit->failure || (attempt->first_rank == 0 && !has_skipped);
 
     bool has_other_cause = exit->shortage || exit->error.cause == WAFER__CAUSE__NO_HEALTHY_SYSTEM;
     if (has_other_cause && training->state != TRAINING_NOT_BEGUN)
@@ -274,7 +275,8 @@ void trainer_describe_exit(struct supervisor *self, struct program_exit *exit)
         adapter_terminated_count(&self->trainer.adapter) >= training->open_count) {
         exit->was_in_call = false;
         job_log_warn(&self->job_log,
-                     "the script's timeout ended the training before its last step");
+                     "SIGTERM ended the training before its last step, and the script exited "
+                     "with code 0");
     }
     exit->is_before_training = training->state == TRAINING_NOT_BEGUN && !has_worked && is_suspect &&
                                self->trainer.adapter.has_history && self->facts.restored &&
