@@ -7,11 +7,12 @@ cp "$top_srcdir/tests/checkpoints/cszoo" .
 is_in() { is "$id" ' | "\(.state) \(.pool)"' "$1"; }
 warnings() { wafer events "$id" | grep WARNING; }
 
-# The stand-in for ModelZoo has no handler for SIGTERM, and saves every ten steps.
+# The stand-in for ModelZoo has no handler for SIGTERM, and saves every five steps.
 cat >params <<'END'
 max_steps=30
 at_step() {
     if [ -e down ] && [ "$WAFER_POOL" = wafer ] && [ "$1" = 13 ]; then
+        [ "$WAFER_ATTEMPT" = 1 ] || { touch fails-again && await stopped; }
         echo 'cerebras.appliance.errors.ClusterJobInitError: the job failed to start' >&2 && exit 1
     fi
     [ "$WAFER_POOL-$1" != gpu-14 ] || { touch at-14 && await go-on; }
@@ -20,7 +21,10 @@ at_step() {
 END
 zoo() { start --framework modelzoo --set retry.max=0 "$@" -- ./cszoo fit params --model_dir "out$((count += 1))"; }
 count=0 outage='fallback={pool: gpu, when: [NO_HEALTHY_SYSTEM], after: 1s, return_after: 1s}'
-touch down && id=$(zoo --set "$outage") && within 60 test -e at-14 && is_in 'RUNNING gpu' && is "$id" .attempt 3 && are_up 6 &&
+# The stopped queue delays the return until the controller has heard of the unsaved steps.
+touch down && id=$(zoo --set "$outage") && within 60 test -e fails-again && run 0 queue stop wafer && touch stopped &&
+    within 60 test -e at-14 && within 30 is "$id" .progress.step 14 && run 0 queue start wafer &&
+    is_in 'RUNNING gpu' && is "$id" .attempt 3 && are_up 6 &&
     ! wafer system ls | grep -qi drain && run 0 -o json show --attempts "$id" && out_has 'counts as an outage'
 ok "the client's error uses no retry, drains nothing, and moves the job after fallback.after"
 # A job that can save returns meanwhile, although it has moved later.
