@@ -341,8 +341,8 @@ void framework_file_keep_python_path(const struct command *command, Wafer__Progr
     SET(program, adapter, false);
     message_note(
         command,
-        "warning: the job runs without the adapter of its framework, which would replace "
-        "the script's default for PYTHONPATH; to get it, write PYTHONPATH=DIR:$PYTHONPATH");
+        "warning: the script has a default for PYTHONPATH, so the job runs without the adapter "
+        "of its framework; to use the adapter, write PYTHONPATH=DIR:$PYTHONPATH");
 }
 
 /* ---- suggesting ---- */
