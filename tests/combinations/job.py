@@ -137,6 +137,15 @@ class Job:
             place[last] = value
         (PROJECT / "job.yaml").write_text(json.dumps(document))
 
+    def has_backed_up(self, step):
+        """Whether the save of step 2 or 4 is in the vault."""
+        backups = self.site.backups(self.task.id)
+        if "rewrite" not in self.styles:
+            return any(item["step"] >= step for item in backups)
+        # A save without a number in its name is stored under the last step that the supervisor has read, which may be
+        # the step before or after it. This style tears its second save, so each attempt completes one of the two.
+        return any(item["attempt"] >= step // 2 for item in backups)
+
     def stored_model(self, task):
         """Returns the path of the model in a checkpoint."""
         return f"out{task.index}/{MODEL}" if self.has_snapshot else MODEL

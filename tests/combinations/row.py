@@ -107,8 +107,7 @@ class Run:
         job.task.reaches(3)
 
         def has_dealt_with_save():
-            # A save without a number in its name is stored under the step that was reported last.
-            job.backup_step = 2 if site.backed_up_step(job.task.id) >= 2 else 0
+            job.backup_step = 2 if job.has_backed_up(2) else 0
             return job.backup_step or site.has_skipped_backup(job.task.id)
 
         job.task.wait_until("to back up its save, or to skip that", has_dealt_with_save)

@@ -113,7 +113,7 @@ def slow_backup(job, reboots=False):
 
     def end_slowly():
         site, task, item = job.site, job.task, job.task.show()
-        wait_for("the backup of step 4", lambda: site.backed_up_step(task.id) >= 4)
+        wait_for("the backup of step 4", lambda: job.has_backed_up(4))
         gate = Gate(site.state / f"vault/ckpt/{item['id']}/pieces")
         try:
             task.order(5, "linger")
