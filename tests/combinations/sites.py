@@ -196,10 +196,13 @@ class Personal:
         """A backup is freed if the controller can see the originals. That may take the vault several passes."""
         self.fill_vault()
         if job.has_output_dir and self.home_of(job.task.show()["queue"]) == HOME:
-            wait_for("the vault to free the job's backup", lambda: not self.backups(job.task.id))
+            wait_for("the vault to free the job's backup", lambda: not self.backed_up_step(job.task.id))
 
     def backups(self, job):
         return [item for item in self.query("ckpt", "ls", job)["items"] if item["state"] == "VERIFIED"]
+
+    def backed_up_step(self, job):
+        return max((item["step"] for item in self.backups(job)), default=0)
 
     def controller_process(self):
         with socket.socket(socket.AF_UNIX) as client:
