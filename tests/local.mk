@@ -8,6 +8,7 @@ include tests/dst/local.mk
 endif
 include tests/combinations/local.mk
 include tests/images/local.mk
+include tests/trainers/local.mk
 include tests/programs/local.mk
 include tests/checkpoints/local.mk
 include tests/adapters/local.mk

@@ -1,17 +1,14 @@
 # tests/programs — real programs, from the command line. The longest come first.
-dist_check_SCRIPTS += tests/programs/trl.sh tests/programs/unmodified.sh tests/programs/cerebras.sh tests/programs/wrappers.sh \
-  tests/programs/launchers.sh tests/programs/command_lines.sh
-EXTRA_DIST += tests/programs/trainers_lib.sh tests/programs/interrupted.py tests/programs/zoo_cluster.py
-dist_check_SCRIPTS += tests/programs/torch.sh tests/programs/faults.sh tests/programs/kills.sh \
-  tests/programs/torch_hosts.sh tests/programs/remote.sh tests/programs/governance.sh tests/programs/cases.sh \
-  tests/programs/run.sh tests/programs/modelzoo.sh tests/programs/moves.sh tests/programs/real_outage.sh tests/programs/second_trainer.sh tests/programs/series.sh tests/programs/provenance.sh \
+dist_check_SCRIPTS += tests/programs/faults.sh tests/programs/kills.sh \
+  tests/programs/remote.sh tests/programs/governance.sh tests/programs/cases.sh \
+  tests/programs/run.sh tests/programs/moves.sh tests/programs/series.sh tests/programs/provenance.sh \
   tests/programs/stops.sh tests/programs/names.sh tests/programs/progress.sh tests/programs/late.sh \
   tests/programs/fetch.sh tests/programs/python_project.sh tests/programs/no_mounts.sh tests/programs/crowd.sh tests/programs/environment.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/reuse.sh tests/programs/host_access.sh tests/programs/outage.sh \
   tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh \
   tests/programs/stale.sh tests/programs/user_drill.sh tests/programs/warnings.sh
-EXTRA_DIST += tests/programs/lib.sh tests/programs/killed_while_saving.py tests/peers/nvidia-smi \
+EXTRA_DIST += tests/programs/lib.sh tests/peers/nvidia-smi \
   tests/peers/broken_host.c tests/peers/machine.sh tests/peers/without_syscall.py tests/programs/crowd.py \
   tests/peers/p384.cnf tests/peers/minio.sh tests/service/isolation.sh
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Scripts without code for resuming end with a plain run's weights. They use the real Transformers Trainer.
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
-. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/trainers_lib.sh"
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/trainers/lib.sh"
 
 python=${WAFERD_TORCH_PYTHON-}
 needs 'PyTorch; set WAFERD_TORCH_PYTHON' test -x "$python"

@@ -2,7 +2,7 @@
 # The Cerebras example under the real cerebras-pytorch. WAFERD_CEREBRAS_PYTHON names a Python that has it.
 # shellcheck disable=SC1091,SC2154,SC2034 # lib.sh has the variables
 [ "$(uname -m)" = x86_64 ] || { echo '1..0 # SKIP cerebras-pytorch exists only for x86-64' && exit; }
-. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/trainers_lib.sh"
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/trainers/lib.sh"
 
 needs 'cerebras-pytorch (WAFERD_CEREBRAS_PYTHON)' test -n "${WAFERD_CEREBRAS_PYTHON-}"
 cp "$top_srcdir/examples/programs/train_cerebras.py" .

@@ -6,7 +6,7 @@
 needs 'PyTorch (WAFERD_TORCH_PYTHON)' test -n "${WAFERD_TORCH_PYTHON-}"
 system_path=$PATH PATH=$(dirname "$WAFERD_TORCH_PYTHON"):$PATH patience=$((300 * slowness))s
 export HF_HUB_OFFLINE=1 ACCELERATE_TORCH_DEVICE=cpu
-cp "$top_srcdir"/examples/programs/*.py "$top_srcdir"/examples/programs/*.yaml "$top_srcdir"/tests/programs/*.py .
+cp "$top_srcdir"/examples/programs/*.py "$top_srcdir"/examples/programs/*.yaml "$top_srcdir"/tests/trainers/killed_while_saving.py .
 site_with ''
 
 succeeds() { ends 0 "$1" || { wafer logs -n 40 "$1" | sed 's/^/# /' && false; }; }

@@ -1,11 +1,11 @@
-# trainers_lib.sh - sourced by the tests that take a real trainer through a crash and a move.
+# lib.sh - sourced by the tests that take a real trainer through a crash and a move.
 # shellcheck shell=sh disable=SC1091,SC2154,SC2034
 
 # These trainers may contact their makers, so they get a network with only loopback.
 if [ "${1-}" != inside ] && unshare --net ip link set lo up 2>/dev/null; then exec unshare --net "$0" inside; fi
 . "$top_srcdir/tests/programs/lib.sh"
 needs 'root, for a network namespace' test "${1-}" = inside
-ip link set lo up && mkdir hooks && cp "$top_srcdir/tests/programs/interrupted.py" hooks/sitecustomize.py || exit 99
+ip link set lo up && mkdir hooks && cp "$top_srcdir/tests/trainers/interrupted.py" hooks/sitecustomize.py || exit 99
 patience=$((300 * slowness))s
 export OMP_NUM_THREADS=1
 

@@ -4,11 +4,11 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 # No package registry has ModelZoo, so WAFERD_REQUIRE_PEERS does not require it.
 [ -n "${WAFERD_MODELZOO_PYTHON-}" ] || { echo '1..0 # SKIP missing: ModelZoo (WAFERD_MODELZOO_PYTHON)' && exit 0; }
-. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/trainers_lib.sh"
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/trainers/lib.sh"
 
 python=$WAFERD_MODELZOO_PYTHON
 site_with ''
-mkdir bin data && { echo "#!$python" && cat "$top_srcdir/tests/programs/zoo_cluster.py"; } >bin/cszoo && chmod +x bin/cszoo
+mkdir bin data && { echo "#!$python" && cat "$top_srcdir/tests/trainers/zoo_cluster.py"; } >bin/cszoo && chmod +x bin/cszoo
 PATH=$PWD/bin:$PATH
 "$python" - <<'END'
 import h5py, numpy

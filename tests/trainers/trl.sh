@@ -1,7 +1,7 @@
 #!/bin/sh
 # A LoRA fine-tune of a hub model with the real TRL. WAFERD_TRL_DIR has bin/trl, and the model in model/.
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
-. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/trainers_lib.sh"
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/trainers/lib.sh"
 
 needs 'TRL (WAFERD_TRL_DIR)' test -n "${WAFERD_TRL_DIR-}"
 export HF_HUB_OFFLINE=1 HF_HOME="$folder/hf"

@@ -1,0 +1,5 @@
+# tests/trainers — real trainers, and the launchers and wrappers that start them. The longest come first.
+dist_check_SCRIPTS += tests/trainers/trl.sh tests/trainers/unmodified.sh tests/trainers/cerebras.sh tests/trainers/wrappers.sh \
+  tests/trainers/launchers.sh tests/trainers/command_lines.sh tests/trainers/torch.sh tests/trainers/torch_hosts.sh \
+  tests/trainers/modelzoo.sh tests/trainers/real_outage.sh tests/trainers/second_trainer.sh
+EXTRA_DIST += tests/trainers/lib.sh tests/trainers/interrupted.py tests/trainers/killed_while_saving.py tests/trainers/zoo_cluster.py
