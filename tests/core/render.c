@@ -298,6 +298,10 @@ static void render_agent(struct buffer *text, const Wafer__ToAgent *message)
             number(text, "gib", message->start->memory_bytes >> 30);
         if (message->start->weights_only)
             buffer_append_text(text, " weights_only");
+        if (message->start->omits_resume_args)
+            buffer_append_text(text, " omits_resume_args");
+        for (size_t i = 0; i < message->start->n_accepted_directories; i++)
+            number(text, "accepts_directory_of", message->start->accepted_directories[i]);
         for (size_t i = 0; i < message->start->n_skip; i++)
             buffer_format(text, " skip=%llu+%llu",
                           (unsigned long long)message->start->skip[i]->first,

@@ -381,8 +381,15 @@ static void on_ended(struct scenario *scenario)
         SET(&end, gpu_in_use, true);
     exit.outage = value(scenario, "outage", 0);
     exit.not_started = value(scenario, "not_started", 0);
-    if (exit.outage || exit.not_started)
+    exit.has_login_refused = exit.login_refused = value(scenario, "login_refused", 0);
+    exit.has_filled_run_dir = exit.filled_run_dir = value(scenario, "filled_run_dir", 0);
+    exit.has_before_training = exit.before_training = value(scenario, "before_training", 0);
+    exit.doubts_directory_of = value(scenario, "doubts_directory_of", 0);
+    exit.has_doubts_directory_of = exit.doubts_directory_of != 0;
+    if (exit.outage || exit.not_started || exit.login_refused || exit.filled_run_dir ||
+        exit.before_training || exit.doubts_directory_of)
         end.exit = &exit;
+    end.spool_error = (char *)word(scenario, "spool_error", NULL);
     exit.has_outage = exit.has_not_started = true;
     describe_files(scenario, &end, &exit);
     message.ended = &end;
