@@ -60,6 +60,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/job/projection.c daemon/controller/core/job/projection.h \
   daemon/controller/core/job/redate.c daemon/controller/core/job/redate.h \
   daemon/controller/core/job/retention.c daemon/controller/core/job/retention.h \
+  daemon/controller/core/job/setbacks.c daemon/controller/core/job/setbacks.h \
   daemon/controller/core/job/start_failures.c daemon/controller/core/job/start_failures.h \
   daemon/controller/core/job/stragglers.c \
   daemon/controller/core/job/suspects.c daemon/controller/core/job/suspects.h \

@@ -17,7 +17,7 @@
 #include "core/job/moves.h"
 #include "core/job/projection.h"
 #include "core/job/redate.h"
-#include "core/job/start_failures.h"
+#include "core/job/setbacks.h"
 #include "core/job/storing.h"
 #include "core/job/suspects.h"
 #include "core/state/state.h"
@@ -63,8 +63,7 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
         SET(used, estimated, true);
     UNSET(used, price_micro);
     used->progress = NULL;
-    if (!start_failure_may_pass(core, job, ending->exit))
-        UNSET(used, outage_us);
+    setback_close_attempt(core, job, ending, used);
     if (ending->exit ? ending->exit->stepped : known > job->state.resume_step)
         UNSET(used, accepts_start);
     move_close_attempt(job, ending, used);
@@ -74,8 +73,6 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     bool renews_limit = job_stop(job)->renews_limit || (ending->exit && ending->exit->requeued_itself);
     if (renews_limit && attempt_final_state(core, job, ending->cause) < 0)
         SET(used, renewed_run_us, next->run_us);
-    if (ending->exit && ending->exit->filled_run_dir)
-        SET(used, runs_on_node, true);
     if (over->has_started_us && may_have_unstored_save(core, job, ending))
         SET(used, unstored_epoch, job->state.epoch);
     SET(next, cause, ending->cause);
@@ -264,10 +261,9 @@ int64_t job_not_before_us(const struct core *core, const struct job *job)
     return proven_us > state->not_before_us ? proven_us : state->not_before_us;
 }
 
-/* The attempt was the last there. */
-static void fall_back(struct core *core, struct job *job, Wafer__JobState *next,
-                      const struct pool *pool, enum leaving why, const char *text,
-                      Wafer__AttemptState *attempt)
+void attempt_fall_back(struct core *core, struct job *job, Wafer__JobState *next,
+                       const struct pool *pool, enum leaving why, const char *text,
+                       Wafer__AttemptState *attempt)
 {
     next->state = WAFER__JOB__STATE__PENDING;
     owned(free) char *moved = fallback_take(job, pool, why, next, next->used);
@@ -341,15 +337,19 @@ static bool failed_at_start_up(const struct core *core, const struct job *job,
            !checkpoint_advances(job, 0);
 }
 
+static bool may_have_trained(const struct job *job, const Wafer__ProgramExit *exit)
+{
+    return (exit && exit->stepped) || exit_has_progress(exit) ||
+           checkpoint_advances(job, job->state.resume_step) || checkpoint_may_advance(job);
+}
+
 /* Count a restart that failed before its first step. Once these exceed the retries, the
  * supervisor tries older saves. Returns true if this attempt was one. */
 static bool count_load_failure(const struct job *job, Wafer__JobState *next, Wafer__Cause cause)
 {
     const Wafer__ProgramExit *exit = next->outcome->exit;
 
-    if ((exit && exit->stepped) || exit_has_progress(exit) ||
-        checkpoint_advances(job, job->state.resume_step) ||
-        checkpoint_may_advance(job)) {
+    if (may_have_trained(job, exit)) {
         UNSET(next->used, load_failures);
         return false;
     }
@@ -380,6 +380,17 @@ static void fail(struct core *core, const struct job *job, Wafer__JobState *next
         end_with(core, next, WAFER__JOB__STATE__FAILED, text, NULL, attempt);
 }
 
+void attempt_requeue(struct core *core, const struct job *job, Wafer__JobState *next,
+                     const char *text, Wafer__AttemptState *attempt)
+{
+    next->state = WAFER__JOB__STATE__PENDING;
+    if (may_have_trained(job, next->outcome->exit))
+        UNSET(next->used, load_failures);
+    if (next->has_not_before_us)
+        SET(attempt, not_before_us, next->not_before_us);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
 /* Retry the job, move it to its fallback pool, or hold it. A program that has used up its retries
  * fails instead of being held, so that its submitter and its dependants get an outcome. */
 static void wait_again(struct core *core, struct job *job, Wafer__JobState *next,
@@ -395,10 +406,7 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     bool is_held = rule->action == RECOVERY_HOLD;
 
     next->state = WAFER__JOB__STATE__PENDING;
-    if (cause == WAFER__CAUSE__PREEMPTED || cause == WAFER__CAUSE__BUDGET ||
-        cause == WAFER__CAUSE__SYSTEM_SLOW) {
-        tries = 0; /* what it failed at before still counts */
-    } else if (cause == WAFER__CAUSE__REQUEUED) {
+    if (cause == WAFER__CAUSE__REQUEUED) {
         UNSET(next, failures);
     } else if (!started) {
         /* A refused launch is no attempt: it has a count and a wait of its own. */
@@ -423,7 +431,7 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     const struct pool *other =
         is_over && !is_held ? fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT) : NULL;
     if (other) {
-        fall_back(core, job, next, other, LEAVES_FOR_FAILURE, text, attempt);
+        attempt_fall_back(core, job, next, other, LEAVES_FOR_FAILURE, text, attempt);
         return;
     }
     if (is_over && program_failed && !is_held) {
@@ -449,29 +457,6 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
 }
 
-/* Whether a job that ran out of memory on a shared GPU gets one more attempt. A batch script is not
- * retried for its own failure, but this one may be another job's. */
-static bool may_run_alone(const struct core *core, const struct job *job)
-{
-    const struct job_terms *terms = &job->spec->terms;
-
-    return !sharing_runs_alone(job) && terms->retry_max > 0 &&
-           recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM)->action != RECOVERY_FAIL &&
-           (job->spec->message->program->batch ||
-            !(terms->retry_never >> WAFER__CAUSE__PROGRAM & 1));
-}
-
-static void requeue_alone(struct core *core, struct job *job, Wafer__JobState *next,
-                          const char *text, Wafer__AttemptState *attempt)
-{
-    owned(free) char *both =
-        text_format("%s%sthe GPU was shared, so the job is requeued to run on one of its own",
-                    text ? text : "", text ? "; " : "");
-
-    SET(next->used, runs_alone, true);
-    wait_again(core, job, next, WAFER__CAUSE__PREEMPTED, true, both, attempt);
-}
-
 /* The training went wrong: it goes on from before that, if it may. */
 static void go_back(struct core *core, struct job *job, Wafer__JobState *next,
                     const struct ending *ending, const char *text, Wafer__AttemptState *attempt)
@@ -492,7 +477,7 @@ static void go_back(struct core *core, struct job *job, Wafer__JobState *next,
     next->state = verdict.state;
     if (other) {
         UNSET(verdict.divergence, spent);
-        fall_back(core, job, next, other, LEAVES_FOR_FAILURE, both, attempt);
+        attempt_fall_back(core, job, next, other, LEAVES_FOR_FAILURE, both, attempt);
     } else if (verdict.state == WAFER__JOB__STATE__FAILED) {
         end_with(core, next, WAFER__JOB__STATE__FAILED, both, NULL, attempt);
     } else {
@@ -529,47 +514,6 @@ static void hold_for_start(struct core *core, Wafer__JobState *next, const char 
     SET(next->used, accepted_epoch, next->epoch);
     SET(attempt, held, true);
     attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
-}
-
-/* The program was not started, because an output directory is in doubt. Releasing the job accepts
- * that directory. */
-static void hold_for_directory(struct core *core, Wafer__JobState *next, const char *text,
-                               Wafer__AttemptState *attempt)
-{
-    Wafer__UsedState *used = next->used;
-    size_t count = used->n_accepted_directories++;
-    owned(free) uint64_t *accepted = memory_resize(NULL, count + 1, sizeof(*accepted));
-
-    for (size_t i = 0; i < count; i++)
-        accepted[i] = used->accepted_directories[i];
-    accepted[count] = next->outcome->exit->doubts_directory_of;
-    used->accepted_directories = accepted;
-    SET(used, failed_starts, used->failed_starts + 1);
-    next->state = WAFER__JOB__STATE__HELD;
-    SET(next, hold, WAFER__HOLD__FOR_DECISION);
-    SET(attempt, held, true);
-    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
-}
-
-static void wait_to_start(struct core *core, const struct job *job, Wafer__JobState *next,
-                          const char *text, Wafer__AttemptState *attempt)
-{
-    start_failures_wait(core, job, next, attempt);
-    if (next->state != WAFER__JOB__STATE__HELD || !move_undo(core, job, next, text, attempt))
-        attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
-}
-
-static void outlast_outage(struct core *core, struct job *job, Wafer__JobState *next,
-                           const struct pool *pool, const char *text, Wafer__AttemptState *attempt)
-{
-    owned(free) char *both = text_format("%s%sthis counts as an outage of pool %s, and uses no retry",
-                                         text ?: "", text ? "; " : "", job_queue(job));
-
-    next->detail = attempt->detail = both;
-    if (outage_wait(core, job, next, attempt))
-        attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, both, NULL, attempt);
-    else
-        fall_back(core, job, next, pool, LEAVES_FOR_OUTAGE, both, attempt);
 }
 
 /* The system on which the attempt failed; NULL: it was none, or not what decided. */
@@ -754,11 +698,9 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         SET(&over.state, known_us, core->now_us);
     bool was_crowded = sharing_on_end(core, job, ending->is_gpu_in_use, ending->exit) &&
                        cause == WAFER__CAUSE__PROGRAM;
-    bool is_before_training = cause == WAFER__CAUSE__PROGRAM && ending->exit && ending->exit->before_training;
-    bool drops_resume_args = is_before_training && !job_used(&job->state)->omits_resume_args;
-    const struct pool *refuge =
-        cause == WAFER__CAUSE__PROGRAM ? outage_destination(core, job, ending->exit) : NULL;
-    if (job->spec->message->program && !was_crowded && !drops_resume_args)
+    enum setback setback = setback_of(core, job, ending, cause, was_crowded);
+    bool excuses_systems = was_crowded || setback_excuses_systems(setback);
+    if (job->spec->message->program && !excuses_systems)
         suspects_on_end(core, job, &over.state, ending->exit);
     next = job->state;
     close_attempt(core, job, &decided, &over.state, &next, &outcome, &used);
@@ -770,10 +712,7 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
                                                                      : &job_progress(job)->use);
     if (use.peak_memory_bytes)
         used.use = &use;
-    /* A script may reject the arguments or need them, so failed starts alternate. */
-    if (is_before_training)
-        SET(&used, omits_resume_args, drops_resume_args);
-    if (!was_crowded && !drops_resume_args && !(ending->is_gpu_in_use && !ending->system))
+    if (!excuses_systems && !(ending->is_gpu_in_use && !ending->system))
         avoid(core, job, failed, &over.state, &next, &avoided);
     SET(&over.state, last_step, outcome.step);
     if (cause == WAFER__CAUSE__DIVERGED)
@@ -789,23 +728,15 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     const struct pool *other = lacks_operator ? fallback_pool(core, job, cause) : NULL;
     if (cause == WAFER__CAUSE__REQUEUED && final < 0)
         other = projection_destination(core, job);
-    /* Such a job waits as a preempted one does. */
-    bool is_blameless = (ending->is_gpu_in_use || ending->is_excused) && cause == ending->cause;
+    bool is_blameless = cause == WAFER__CAUSE__PREEMPTED || cause == WAFER__CAUSE__BUDGET ||
+                        cause == WAFER__CAUSE__SYSTEM_SLOW ||
+                        ((ending->is_gpu_in_use || ending->is_excused) && cause == ending->cause);
     if (other)
-        fall_back(core, job, &next, other,
-                  lacks_operator ? LEAVES_FOR_FAILURE : LEAVES_FOR_PROJECTION, text, &over.state);
-    else if (refuge)
-        outlast_outage(core, job, &next, refuge, text, &over.state);
-    else if (ending->exit && ending->exit->doubts_directory_of && cause == ending->cause)
-        hold_for_directory(core, &next, text, &over.state);
-    else if (ending->exit && ending->exit->filled_run_dir && cause == ending->cause && cause_is_failure(cause))
-        wait_again(core, job, &next, WAFER__CAUSE__PREEMPTED, started, text, &over.state);
-    else if (start_failure_may_pass(core, job, ending->exit) && cause == ending->cause)
-        wait_to_start(core, job, &next, text, &over.state);
-    else if (was_crowded && may_run_alone(core, job))
-        requeue_alone(core, job, &next, text, &over.state);
-    else if (drops_resume_args) /* this uses no retry */
-        wait_again(core, job, &next, WAFER__CAUSE__PREEMPTED, started, text, &over.state);
+        attempt_fall_back(core, job, &next, other,
+                          lacks_operator ? LEAVES_FOR_FAILURE : LEAVES_FOR_PROJECTION, text,
+                          &over.state);
+    else if (setback_has_own_sequel(setback))
+        setback_apply(core, job, setback, &next, text, &over.state);
     else if (final == WAFER__JOB__STATE__FAILED)
         fail(core, job, &next, text, &over.state);
     else if (final >= 0)
@@ -816,8 +747,9 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
         hold_for_start(core, &next, ending->detail, &over.state);
     else if (ending->trouble && cause == ending->cause)
         go_back(core, job, &next, ending, text, &over.state);
+    else if (is_blameless)
+        attempt_requeue(core, job, &next, text, &over.state);
     else
-        wait_again(core, job, &next, is_blameless ? WAFER__CAUSE__PREEMPTED : cause, started, text,
-                   &over.state);
+        wait_again(core, job, &next, cause, started, text, &over.state);
     checkpoint_hold_if_lost(core, id);
 }

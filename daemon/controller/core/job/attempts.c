@@ -26,7 +26,7 @@
 #include "core/job/moves.h"
 #include "core/job/origins.h"
 #include "core/job/program_reports.h"
-#include "core/job/start_failures.h"
+#include "core/job/setbacks.h"
 #include "core/job/storing.h"
 #include "core/placement/capable.h"
 #include "core/state/state.h"
@@ -275,7 +275,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     Wafer__NeededPaths needed = used->paths ? *used->paths : (Wafer__NeededPaths){ .n_items = 0 };
     if (job_pool(core, job) && job_pool(core, job)->is_slurm)
         needed.n_items = 0;
-    needed.has_is_last_try = needed.is_last_try = start_failures_is_last_try(core, job);
+    needed.has_is_last_try = needed.is_last_try = setback_is_last_try(core, job);
     start.paths = needed.n_items || needed.code_fingerprint ? &needed : NULL;
     start.after = job->state.after;
     start.n_after = job->spec->message->program ? job->state.n_after : 0;

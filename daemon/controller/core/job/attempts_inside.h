@@ -1,8 +1,9 @@
-/* What attempts.c, attempt_end.c, checkpoints.c and job_limits.c share. */
+/* What the files that begin and end attempts share. */
 #ifndef WAFERD_CORE_ATTEMPTS_INSIDE_H
 #define WAFERD_CORE_ATTEMPTS_INSIDE_H
 
 #include "core/job/attempts.h"
+#include "core/job/fallback.h"
 
 void attempt_record_end(struct core *core, Wafer__RecordKind kind, const Wafer__JobState *next,
                         const char *text, const uid_t *uid, Wafer__AttemptState *attempt);
@@ -16,7 +17,13 @@ void attempt_power_off(struct core *core, struct job *job);
 /* It was over before the time came for which we stopped it: nobody had told us yet. */
 bool attempt_was_over(const struct core *core, const struct job *job, int64_t ended_us);
 
-#endif
-
 /* The attempts with older saves that a program gets once load failures have used up `retries`. */
 uint32_t attempt_extra_tries(const struct job *job, uint32_t retries);
+/* These record the end of an attempt. The first uses no retry, but earlier failures still count. */
+void attempt_requeue(struct core *core, const struct job *job, Wafer__JobState *next,
+                     const char *text, Wafer__AttemptState *attempt);
+void attempt_fall_back(struct core *core, struct job *job, Wafer__JobState *next,
+                       const struct pool *pool, enum leaving why, const char *text,
+                       Wafer__AttemptState *attempt);
+
+#endif

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "core/governance/compliance.h"
 #include "core/job/attempts_inside.h"
 #include "core/job/checkpoints.h"
@@ -12,9 +11,6 @@
 #include "model/files/attempt_files.h"
 #include "model/program_resources.h"
 #include "model/trainer/fallback_size.h"
-
-#define FIRST_WAIT_US   (10 * SECOND_US)
-#define LONGEST_WAIT_US (5 * MINUTE_US)
 
 /* ---- unproven moves ---- */
 
@@ -91,34 +87,12 @@ bool move_undo(struct core *core, const struct job *job, Wafer__JobState *next, 
 /* ---- outages ---- */
 
 /* A job that a failed system would end, as under sbatch --no-requeue, ends now too. */
-const struct pool *outage_destination(const struct core *core, const struct job *job,
-                                      const Wafer__ProgramExit *exit)
+const struct pool *outage_destination(const struct core *core, const struct job *job)
 {
-    if (!exit || !exit->outage || attempt_final_state(core, job, WAFER__CAUSE__SYSTEM_FAILED) >= 0)
+    if (attempt_final_state(core, job, WAFER__CAUSE__SYSTEM_FAILED) >= 0)
         return NULL;
     const struct pool *pool = fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
     return pool && fallback_has_place(core, pool, job) ? pool : NULL;
-}
-
-/* Each wait is as long as the outage so far, and the last try is at fallback.after. */
-bool outage_wait(const struct core *core, const struct job *job, Wafer__JobState *next,
-                 Wafer__AttemptState *attempt)
-{
-    if (!next->used->has_failing_us)
-        SET(next->used, failing_us, attempt->ended_us);
-    int64_t lasted_us = attempt->ended_us - next->used->failing_us;
-    int64_t left_us = fallback_after_us(core, job) - lasted_us;
-
-    if (left_us <= 0) {
-        UNSET(next->used, failing_us);
-        return false;
-    }
-    next->state = WAFER__JOB__STATE__PENDING;
-    SET(next, launch_refusals, 1); /* marks a back-off; the next start clears it */
-    SET(next, not_before_us,
-        attempt->ended_us + min_i64(left_us, min_i64(FIRST_WAIT_US + lasted_us, LONGEST_WAIT_US)));
-    SET(attempt, not_before_us, next->not_before_us);
-    return true;
 }
 
 /* ---- ranks and schedule ---- */

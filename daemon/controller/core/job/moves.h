@@ -22,12 +22,8 @@ void move_close_attempt(const struct job *job, const struct ending *ending, Wafe
 bool move_undo(struct core *core, const struct job *job, Wafer__JobState *next, const char *text,
                Wafer__AttemptState *attempt);
 
-/* The pool that the job would move to, if its attempt has ended with an outage; or NULL. */
-const struct pool *outage_destination(const struct core *core, const struct job *job,
-                                      const Wafer__ProgramExit *exit);
-/* After such an attempt, make `next` wait for another try. False: it is time to move. */
-bool outage_wait(const struct core *core, const struct job *job, Wafer__JobState *next,
-                 Wafer__AttemptState *attempt);
+/* The pool that the job would move to after an outage, or NULL. */
+const struct pool *outage_destination(const struct core *core, const struct job *job);
 
 /* The program has started: warn if it has another number of ranks than in its last attempt. */
 void move_compare_ranks(struct core *core, struct job *job, uint32_t earlier_ranks);

@@ -1,19 +1,12 @@
 #include "core/job/start_failures.h"
 
 #include "base/memory.h"
-#include "base/minmax.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/job/gang.h"
-#include "core/job/in_place.h"
 #include "core/placement/named.h"
 
 enum { HOSTS_TRIED_MAX = 16 }; /* a misspelt command does not tour a large cluster */
-
-#define FIRST_WAIT_US      (10 * SECOND_US)
-#define LONGEST_WAIT_US    (5 * MINUTE_US)
-#define PATH_OUTAGE_US     (2 * MINUTE_US)
-#define REGISTRY_OUTAGE_US HOUR_US
 
 struct start_failure {
     const struct host *host;
@@ -79,7 +72,7 @@ static void forget(struct core *core, const struct job *failed)
 }
 
 /* A person waits at an interactive job, and Slurm chooses its own nodes. */
-static bool may_start_again(const struct core *core, const struct job *job)
+bool start_failures_may_retry(const struct core *core, const struct job *job)
 {
     const Wafer__Program *program = job->spec->message->program;
     const struct pool *pool = job_pool(core, job);
@@ -93,7 +86,7 @@ static bool no_process_started(const struct core *core, const struct job *job, W
 {
     if (exit && (exit->has_rank || exit->stepped || exit->has_loss_jumped || exit->wrong_start))
         return false;
-    return cause == WAFER__CAUSE__CONFIG && may_start_again(core, job) &&
+    return cause == WAFER__CAUSE__CONFIG && start_failures_may_retry(core, job) &&
            !gang_has_several(core, job);
 }
 
@@ -122,59 +115,6 @@ bool start_failures_retry(struct core *core, const struct job *job, Wafer__Cause
 static const char *path_of(const Wafer__ProgramExit *exit)
 {
     return !exit ? NULL : exit->missing_path ? exit->missing_path->path : exit->changed_image;
-}
-
-/* A drill is meant to find such faults, so it fails. */
-static bool may_wait(const struct core *core, const struct job *job)
-{
-    const Wafer__FallbackSpec *fallback = job->spec->message->fallback;
-
-    return may_start_again(core, job) && !(fallback && fallback->drill);
-}
-
-bool start_failure_may_pass(const struct core *core, const struct job *job,
-                            const Wafer__ProgramExit *exit)
-{
-    return (exit && exit->registry_is_down) ||
-           ((path_of(exit) || (exit && exit->login_refused)) && may_wait(core, job));
-}
-
-bool start_failures_is_last_try(const struct core *core, const struct job *job)
-{
-    return !may_wait(core, job) || job_used(&job->state)->outage_us >= PATH_OUTAGE_US;
-}
-
-/* Each wait is as long as the outage so far, so the waits double. */
-static void back_off(Wafer__JobState *next, Wafer__AttemptState *attempt, int64_t limit_us)
-{
-    int64_t outage_us = next->used->outage_us + attempt->ended_us - attempt->granted_us;
-    int64_t wait_us = min_i64(FIRST_WAIT_US + next->used->outage_us, LONGEST_WAIT_US);
-
-    SET(next->used, failed_starts, next->used->failed_starts + 1);
-    if (outage_us >= limit_us) {
-        next->state = WAFER__JOB__STATE__HELD;
-        UNSET(next->used, outage_us);
-        SET(attempt, held, true);
-        return;
-    }
-    next->state = WAFER__JOB__STATE__PENDING;
-    SET(next->used, outage_us, outage_us + wait_us);
-    SET(next, launch_refusals, 1); /* marks a back-off; the next start clears it */
-    SET(next, not_before_us, attempt->ended_us + wait_us);
-    SET(attempt, not_before_us, next->not_before_us);
-}
-
-/* A job whose newest save has no backup stays, because another host would lose that save. */
-void start_failures_wait(struct core *core, const struct job *job, Wafer__JobState *next,
-                         Wafer__AttemptState *attempt)
-{
-    const Wafer__ProgramExit *exit = next->outcome->exit;
-    bool waits = exit->missing_path && !start_failures_is_last_try(core, job);
-
-    if (exit->registry_is_down)
-        back_off(next, attempt, REGISTRY_OUTAGE_US);
-    else if (in_place_host(job) || !start_failures_retry(core, job, attempt->cause, next))
-        back_off(next, attempt, waits ? INT64_MAX : 0);
 }
 
 /* A release, or a person's hold, removes the cause. */

@@ -5,11 +5,7 @@
  * its failures no longer count against any host. They are kept in memory only, so after a restart a
  * host may be tried again.
  *
- * The job then fails, unless the cause may pass. In that case it tries again, and is finally held:
- *
- *   a path that existed at submission is missing    after two minutes
- *   its image file has changed                      at once
- *   the registry of its image is down               after an hour, without trying other hosts */
+ * The job then fails, unless the fault may pass; see setbacks.h. */
 #ifndef WAFERD_JOB_START_FAILURES_H
 #define WAFERD_JOB_START_FAILURES_H
 
@@ -19,14 +15,8 @@
  * True: `next` now waits for another host. */
 bool start_failures_retry(struct core *core, const struct job *job, Wafer__Cause cause,
                           Wafer__JobState *next);
-/* Whether an attempt that ended with `exit`, which may be NULL, had a cause that may pass. */
-bool start_failure_may_pass(const struct core *core, const struct job *job,
-                            const Wafer__ProgramExit *exit);
-/* Whether a missing path would hold or fail the job, instead of making it wait again. */
-bool start_failures_is_last_try(const struct core *core, const struct job *job);
-/* After such an attempt, make `next` wait, or hold it. */
-void start_failures_wait(struct core *core, const struct job *job, Wafer__JobState *next,
-                         Wafer__AttemptState *attempt);
+/* Whether the job is of a kind that starts again after such an attempt. */
+bool start_failures_may_retry(const struct core *core, const struct job *job);
 /* The missing path or the changed image file for which a job now waits or is held, or NULL. */
 const char *start_failure_path(const struct job *job);
 /* Whether the job or its array has such a failure. */

@@ -1,0 +1,280 @@
+#include "core/job/setbacks.h"
+
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "core/job/attempts_inside.h"
+#include "core/job/fallback.h"
+#include "core/job/in_place.h"
+#include "core/job/moves.h"
+#include "core/job/start_failures.h"
+#include "core/placement/sharing.h"
+#include "model/message.h"
+
+#define FIRST_WAIT_US      (10 * SECOND_US)
+#define LONGEST_WAIT_US    (5 * MINUTE_US)
+#define PATH_OUTAGE_US     (2 * MINUTE_US)
+#define REGISTRY_OUTAGE_US HOUR_US
+
+enum patience {
+    WAIT_NOT,
+    WAIT_FOR_PATH,     /* until an attempt that began after PATH_OUTAGE_US has failed too */
+    WAIT_FOR_REGISTRY, /* for REGISTRY_OUTAGE_US */
+    WAIT_FOR_POOL,     /* for fallback.after since the last new save */
+};
+
+enum sequel {
+    THEN_USE_RETRY, /* as after any failure; no other sequel uses a retry */
+    THEN_REQUEUE,
+    THEN_FALL_BACK,
+    THEN_HOLD_FOR_REPAIR, /* unless the job goes back to the pool that it has just left */
+    THEN_HOLD_FOR_DECISION,
+};
+
+/* A job first tries other hosts, then waits and tries again, and then meets the sequel. */
+static const struct rule {
+    bool is_failed_start; /* no process has started */
+    bool excuses_systems;
+    bool tries_other_hosts;
+    enum patience wait;
+    enum sequel sequel;
+    const char *note; /* for the job's event */
+} rules[SETBACKS] = {
+    [SETBACK_NONE] = { .sequel = THEN_USE_RETRY },
+    [SETBACK_OUTAGE] = { .wait = WAIT_FOR_POOL, .sequel = THEN_FALL_BACK },
+    [SETBACK_DOUBTED_DIRECTORY] = { .is_failed_start = true, .sequel = THEN_HOLD_FOR_DECISION },
+    [SETBACK_FULL_RUN_DIR] = { .sequel = THEN_REQUEUE },
+    [SETBACK_REGISTRY_OUTAGE] = { .is_failed_start = true,
+                                  .wait = WAIT_FOR_REGISTRY,
+                                  .sequel = THEN_HOLD_FOR_REPAIR },
+    [SETBACK_MISSING_PATH] = { .is_failed_start = true,
+                               .tries_other_hosts = true,
+                               .wait = WAIT_FOR_PATH,
+                               .sequel = THEN_HOLD_FOR_REPAIR },
+    [SETBACK_CHANGED_IMAGE] = { .is_failed_start = true,
+                                .tries_other_hosts = true,
+                                .sequel = THEN_HOLD_FOR_REPAIR },
+    [SETBACK_REFUSED_LOGIN] = { .is_failed_start = true,
+                                .tries_other_hosts = true,
+                                .sequel = THEN_HOLD_FOR_REPAIR },
+    [SETBACK_SHARED_GPU] = { .excuses_systems = true,
+                             .sequel = THEN_REQUEUE,
+                             .note = "the GPU was shared, so the job is requeued to run on one of "
+                                     "its own" },
+    [SETBACK_BEFORE_TRAINING] = { .excuses_systems = true, .sequel = THEN_REQUEUE },
+};
+
+/* ---- which setback it was ---- */
+
+/* A drill is meant to find such faults, so it fails. */
+static bool may_wait(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec *fallback = job->spec->message->fallback;
+
+    return start_failures_may_retry(core, job) && !(fallback && fallback->drill);
+}
+
+/* The fault that kept the program from starting, if it may pass. */
+static enum setback setback_at_start(const struct core *core, const struct job *job,
+                                     const Wafer__ProgramExit *exit)
+{
+    if (exit->registry_is_down)
+        return SETBACK_REGISTRY_OUTAGE;
+    if (!may_wait(core, job))
+        return SETBACK_NONE;
+    if (exit->missing_path)
+        return SETBACK_MISSING_PATH;
+    if (exit->changed_image)
+        return SETBACK_CHANGED_IMAGE;
+    return exit->login_refused ? SETBACK_REFUSED_LOGIN : SETBACK_NONE;
+}
+
+/* Whether a job that ran out of memory on a shared GPU gets one more attempt. A batch script is not
+ * retried for its own failure, but this one may be another job's. */
+static bool may_run_alone(const struct core *core, const struct job *job)
+{
+    const struct job_terms *terms = &job->spec->terms;
+
+    return !sharing_runs_alone(job) && terms->retry_max > 0 &&
+           recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM)->action != RECOVERY_FAIL &&
+           (job->spec->message->program->batch ||
+            !(terms->retry_never >> WAFER__CAUSE__PROGRAM & 1));
+}
+
+enum setback setback_of(const struct core *core, const struct job *job, const struct ending *ending,
+                        Wafer__Cause cause, bool was_crowded)
+{
+    const Wafer__ProgramExit *exit = ending->exit;
+    bool was_stopped = cause != ending->cause;
+
+    if (!exit)
+        return SETBACK_NONE;
+    if (cause == WAFER__CAUSE__PROGRAM && exit->outage && outage_destination(core, job))
+        return SETBACK_OUTAGE;
+    if (!was_stopped && exit->doubts_directory_of)
+        return SETBACK_DOUBTED_DIRECTORY;
+    if (!was_stopped && exit->filled_run_dir && cause_is_failure(cause))
+        return SETBACK_FULL_RUN_DIR;
+    if (!was_stopped && setback_at_start(core, job, exit) != SETBACK_NONE)
+        return setback_at_start(core, job, exit);
+    if (cause != WAFER__CAUSE__PROGRAM)
+        return SETBACK_NONE;
+    if (was_crowded && may_run_alone(core, job))
+        return SETBACK_SHARED_GPU;
+    if (exit->before_training && !job_used(&job->state)->omits_resume_args)
+        return SETBACK_BEFORE_TRAINING;
+    return SETBACK_NONE;
+}
+
+bool setback_excuses_systems(enum setback setback)
+{
+    return rules[setback].excuses_systems;
+}
+
+bool setback_has_own_sequel(enum setback setback)
+{
+    return rules[setback].sequel != THEN_USE_RETRY;
+}
+
+/* ---- what later attempts need ---- */
+
+void setback_close_attempt(const struct core *core, const struct job *job,
+                           const struct ending *ending, Wafer__UsedState *used)
+{
+    const Wafer__ProgramExit *exit = ending->exit;
+
+    if (!exit || setback_at_start(core, job, exit) == SETBACK_NONE)
+        UNSET(used, outage_us);
+    if (exit && exit->filled_run_dir)
+        SET(used, runs_on_node, true);
+    /* A script may reject the arguments or need them, so failed starts alternate. */
+    if (exit && exit->before_training && ending->cause == WAFER__CAUSE__PROGRAM)
+        SET(used, omits_resume_args, !job_used(&job->state)->omits_resume_args);
+}
+
+/* Releasing the job accepts the directory. `used` borrows the result, which the caller frees. */
+static uint64_t *accept_directory(Wafer__UsedState *used, uint64_t owner)
+{
+    size_t count = used->n_accepted_directories++;
+    uint64_t *accepted = memory_resize(NULL, count + 1, sizeof(*accepted));
+
+    for (size_t i = 0; i < count; i++)
+        accepted[i] = used->accepted_directories[i];
+    accepted[count] = owner;
+    return used->accepted_directories = accepted;
+}
+
+/* ---- waiting ---- */
+
+bool setback_is_last_try(const struct core *core, const struct job *job)
+{
+    return !may_wait(core, job) || job_used(&job->state)->outage_us >= PATH_OUTAGE_US;
+}
+
+/* Each wait is as long as the fault has lasted, so the waits double. Returns this one. */
+static int64_t back_off(Wafer__JobState *next, Wafer__AttemptState *attempt, int64_t lasted_us,
+                        int64_t most_us)
+{
+    int64_t wait_us = min_i64(most_us, min_i64(FIRST_WAIT_US + lasted_us, LONGEST_WAIT_US));
+
+    next->state = WAFER__JOB__STATE__PENDING;
+    SET(next, launch_refusals, 1); /* gives the released pending reason; a start clears it */
+    SET(next, not_before_us, attempt->ended_us + wait_us);
+    SET(attempt, not_before_us, next->not_before_us);
+    return wait_us;
+}
+
+/* The last try is at fallback.after. */
+static bool wait_for_pool(const struct core *core, const struct job *job, Wafer__JobState *next,
+                          Wafer__AttemptState *attempt)
+{
+    if (!next->used->has_failing_us)
+        SET(next->used, failing_us, attempt->ended_us);
+    int64_t lasted_us = attempt->ended_us - next->used->failing_us;
+    int64_t left_us = fallback_after_us(core, job) - lasted_us;
+
+    if (left_us <= 0)
+        UNSET(next->used, failing_us);
+    else
+        back_off(next, attempt, lasted_us, left_us);
+    return left_us > 0;
+}
+
+/* Make `next` wait for another try. False: the job has waited long enough. */
+static bool keep_waiting(const struct core *core, const struct job *job, enum patience wait,
+                         Wafer__JobState *next, Wafer__AttemptState *attempt)
+{
+    Wafer__UsedState *used = next->used;
+    int64_t outage_us = used->outage_us + attempt->ended_us - attempt->granted_us;
+    bool waits = (wait == WAIT_FOR_REGISTRY && outage_us < REGISTRY_OUTAGE_US) ||
+                 (wait == WAIT_FOR_PATH && !setback_is_last_try(core, job));
+
+    if (wait == WAIT_FOR_POOL)
+        return wait_for_pool(core, job, next, attempt);
+    if (waits)
+        SET(used, outage_us, outage_us + back_off(next, attempt, used->outage_us, INT64_MAX));
+    else
+        UNSET(used, outage_us);
+    return waits;
+}
+
+/* ---- applying a row ---- */
+
+static void hold(struct core *core, Wafer__JobState *next, Wafer__Hold kind, const char *text,
+                 Wafer__AttemptState *attempt)
+{
+    next->state = WAFER__JOB__STATE__HELD;
+    SET(next, hold, kind);
+    SET(attempt, held, true);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* A job whose newest save has no backup stays, because another host would lose that save. */
+static bool try_again(struct core *core, const struct job *job, const struct rule *rule,
+                      Wafer__JobState *next, Wafer__AttemptState *attempt)
+{
+    if (rule->tries_other_hosts && !in_place_host(job) &&
+        start_failures_retry(core, job, attempt->cause, next))
+        return true;
+    if (rule->is_failed_start)
+        SET(next->used, failed_starts, next->used->failed_starts + 1);
+    return keep_waiting(core, job, rule->wait, next, attempt);
+}
+
+/* The text of the job's event, or NULL. The caller frees it. */
+static char *describe(const struct job *job, const struct rule *rule, const char *text)
+{
+    owned(free) char *note =
+        rule->wait == WAIT_FOR_POOL
+            ? text_format("this counts as an outage of pool %s, and uses no retry", job_queue(job))
+            : text_copy(rule->note);
+
+    return text && note ? text_format("%s; %s", text, note) : text_copy(text ?: note);
+}
+
+void setback_apply(struct core *core, struct job *job, enum setback setback, Wafer__JobState *next,
+                   const char *text, Wafer__AttemptState *attempt)
+{
+    const struct rule *rule = &rules[setback];
+    owned(free) char *event = describe(job, rule, text);
+    owned(free) __attribute__((unused)) uint64_t *accepted =
+        setback == SETBACK_DOUBTED_DIRECTORY
+            ? accept_directory(next->used, next->outcome->exit->doubts_directory_of)
+            : NULL;
+
+    if (setback == SETBACK_SHARED_GPU)
+        SET(next->used, runs_alone, true);
+    if (setback == SETBACK_OUTAGE)
+        next->detail = attempt->detail = event;
+
+    if (try_again(core, job, rule, next, attempt))
+        attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, event, NULL, attempt);
+    else if (rule->sequel == THEN_REQUEUE)
+        attempt_requeue(core, job, next, event, attempt);
+    else if (rule->sequel == THEN_FALL_BACK)
+        attempt_fall_back(core, job, next, outage_destination(core, job), LEAVES_FOR_OUTAGE, event,
+                          attempt);
+    else if (rule->sequel == THEN_HOLD_FOR_DECISION)
+        hold(core, next, WAFER__HOLD__FOR_DECISION, event, attempt);
+    else if (!move_undo(core, job, next, event, attempt))
+        hold(core, next, WAFER__HOLD__FOR_REPAIR, event, attempt);
+}

@@ -1,0 +1,45 @@
+/* setbacks — failures of an attempt that have a rule of their own.
+ *
+ * The cause of a failure usually decides what follows, through the site's recovery policy and the
+ * job's `retry`. A setback is a failure of which more is known, such as a path that is missing on
+ * one host. The table in setbacks.c has one row for each. */
+#ifndef WAFERD_CORE_JOB_SETBACKS_H
+#define WAFERD_CORE_JOB_SETBACKS_H
+
+#include "core/job/attempts.h"
+#include "core/state/state.h"
+
+enum setback {
+    SETBACK_NONE,
+    SETBACK_OUTAGE,            /* the framework's error may mean that the systems failed */
+    SETBACK_DOUBTED_DIRECTORY, /* an output directory is outdated, or has another run's save */
+    SETBACK_FULL_RUN_DIR,
+    SETBACK_REGISTRY_OUTAGE,
+    SETBACK_MISSING_PATH, /* it existed at submission */
+    SETBACK_CHANGED_IMAGE,
+    SETBACK_REFUSED_LOGIN,   /* to the registry of its image */
+    SETBACK_SHARED_GPU,      /* it ran out of memory there */
+    SETBACK_BEFORE_TRAINING, /* a restart may have rejected its resume arguments */
+    SETBACKS,
+};
+
+/* `cause` is the one that decides, which differs from that of `ending` if the controller had
+ * stopped the job. `was_crowded`: the attempt ran out of memory on a shared GPU. */
+enum setback setback_of(const struct core *core, const struct job *job, const struct ending *ending,
+                        Wafer__Cause cause, bool was_crowded);
+/* Whether the attempt's systems are neither suspected nor avoided. */
+bool setback_excuses_systems(enum setback setback);
+/* Note in `used` what later attempts need to know, whatever follows this one. `ending` has the
+ * cause that decides. */
+void setback_close_attempt(const struct core *core, const struct job *job,
+                           const struct ending *ending, Wafer__UsedState *used);
+/* False: the failure uses a retry, by the ordinary rules. */
+bool setback_has_own_sequel(enum setback setback);
+/* Otherwise, record the end of the attempt and what follows. `next` is the job's state after it. */
+void setback_apply(struct core *core, struct job *job, enum setback setback, Wafer__JobState *next,
+                   const char *text, Wafer__AttemptState *attempt);
+
+/* Whether a missing path would hold or fail the job, instead of making it wait again. */
+bool setback_is_last_try(const struct core *core, const struct job *job);
+
+#endif
