@@ -1,5 +1,6 @@
 /* The resume rules, on the scenarios in scenarios/. A blank line ends a scenario.
  *
+ *     format NAME                      checkpoint.format
  *     saves GLOB...                    checkpoint.saves
  *     file PATH SIZE TIME [WORD...]    on the disk; PATH/ is a directory
  *     stored PATH SIZE TIME [part]     in the checkpoint; the first part is its resume point
@@ -161,6 +162,11 @@ START_TEST(a_restart_does_what_its_scenario_says)
         if (strcmp(verb, "saves") == 0) {
             while (line)
                 format_add_glob(&format.globs, strsep(&line, " "), "out");
+        } else if (strcmp(verb, "format") == 0) {
+            for (size_t i = 0; i < format_count; i++)
+                if (strcmp(formats[i]->name, line) == 0)
+                    format.chosen = formats[i];
+            ck_assert_ptr_nonnull(format.chosen);
         } else if (strcmp(verb, "file") == 0) {
             add_file(&files, line, false);
         } else if (strcmp(verb, "stored") == 0) {

@@ -103,7 +103,8 @@ int format_check(const struct format *format, const void *tree, const struct sav
                  struct diag *diag);
 /* Whether the file that was written last begins as a ZIP file does. */
 bool format_is_zip(const struct format *format, const void *tree, const struct save *save);
-/* Whether passing format_check() is enough, because the framework writes a marker last. */
+/* Whether passing format_check() is enough, because the framework writes a marker last or renames
+ * a finished file into place. */
 bool format_proves(const struct format *format, const struct save *save);
 
 /* A path that programs use before a rename, and one with an extension such as .pt. */

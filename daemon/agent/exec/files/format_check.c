@@ -157,7 +157,9 @@ int format_check(const struct format *format, const void *tree, const struct sav
     return bytes ? 0 : diag_fail(diag, -EAGAIN, "%s is empty", save->path);
 }
 
-/* A directory without a number is rewritten in place, so its marker may be the old one. */
+/* A directory without a number is rewritten in place, so its marker may be the old one. A format
+ * without a marker relies on the rename of a single file. Lightning's sharded save is a directory,
+ * and has no such step. */
 bool format_proves(const struct format *format, const struct save *save)
 {
     const Wafer__CheckpointFormat *rules = save->rules;
@@ -167,7 +169,7 @@ bool format_proves(const struct format *format, const struct save *save)
         return false;
     if (save->certainty == SAVE_MARKED)
         return save->number != UNNUMBERED;
-    return rules && rules == format->chosen && !rules->needs_progress;
+    return rules && rules == format->chosen && !rules->needs_progress && !save->is_directory;
 }
 
 static bool is_clearly_less(uint64_t bytes, uint64_t before_bytes)
