@@ -9,7 +9,8 @@ releases='0.1.0 46680f0
 0.4.0 520b168e
 0.5.0 e46ed638
 0.6.0 54579207
-0.7.0 ca6ce3b8'
+0.7.0 ca6ce3b8
+0.8.0 5509a715'
 
 commit_of() { echo "$releases" | sed -n "s/^$1 //p" | tail -n 1 | grep . || { echo "unknown release '$1'" >&2 && exit 64; }; }
 

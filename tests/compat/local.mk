@@ -24,3 +24,7 @@ dist_check_SCRIPTS += tests/compat/upgrade_0.7.0.sh tests/compat/programs_0.7.0.
   tests/compat/releases_0.7.0.sh
 EXTRA_DIST += tests/compat/0.7.0.tar.gz tests/compat/0.7.0-programs.tar.gz tests/compat/0.7.0-frameworks.tar.gz \
   tests/compat/record_frameworks.sh
+dist_check_SCRIPTS += tests/compat/upgrade_0.8.0.sh tests/compat/programs_0.8.0.sh tests/compat/adapters.sh \
+  tests/compat/releases_0.8.0.sh
+EXTRA_DIST += tests/compat/0.8.0.tar.gz tests/compat/0.8.0-programs.tar.gz tests/compat/0.8.0-adapters.tar.gz \
+  tests/compat/record_adapters.sh
