@@ -73,6 +73,7 @@ class Lightning(Case):
     def test_a_script_without_options_resumes_and_reports_its_loss(self):
         first = self.job.crash(fit, {15: crash})
         self.assertEqual(first.field("saved", "path"), [save_of(0, 0), save_of(0, 1)])
+        self.assertEqual(first.field("start", "call"), ["lightning 1874383c79110dd8 0ed4e242"])  # a stored format
         self.assertEqual([first.field("loaded", key) for key in ("total", "saves_on_request")], [[24], [False]])
         self.assertGreater(first.field("step", "loss")[0], 0)
         second = self.job.run(fit, given=save_of(0, 1))

@@ -81,6 +81,7 @@ class Transformers(Case):
     def test_a_script_without_options_resumes_exactly(self):
         first = self.job.crash(train, {25: crash}, logging_steps=5)
         self.assertEqual(first.field("saved", "path"), ["checkpoint-10", "checkpoint-20"])
+        self.assertEqual(first.field("start", "call"), ["transformers 48baa9407bd106b2 0ed4e242"])  # a stored format
         self.assertEqual([first.field("loaded", key) for key in ("total", "saves_on_request")], [[30], [True]])
         self.assertLessEqual({5, 10, 15, 20}, {fact["step"] for fact in first.facts("step") if fact.get("loss")})
         self.assertEqual((len(first.facts("begun")), first.facts("returned")), (1, []))
