@@ -33,7 +33,7 @@ def request_save():
 
 def stop_once_settled():
     """The supervisor's signal arrives while the Trainer waits for it."""
-    sys.modules["waferd_adapters.transformers_trainer"].await_stop = crash
+    sys.modules["waferd_adapters.call"].await_stop = crash
 
 
 def option():

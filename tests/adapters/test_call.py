@@ -1,7 +1,9 @@
 """What the adapters share, without PyTorch: the choice of a save, the record, the seeds and the end of a process."""
 
+import ast
 import importlib
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -317,7 +319,7 @@ class Processes(Case):
         def script():
             import signal
 
-            from waferd_adapters.call import guarded
+            from waferd_adapters.guards import guarded
 
             def on_alarm(*_):
                 raise TimeoutError
@@ -381,9 +383,29 @@ class Processes(Case):
         attempt = self.job.shell(f'$PYTHON -c "{listing}"')
         self.assertEqual((attempt.output, attempt.hosts), (plain, [[]]))
 
-    def test_the_package_parses_with_old_releases_of_python(self):
-        import ast
+    def test_frameworks_use_only_the_listed_members_of_a_call(self):
+        header = ast.get_docstring(ast.parse((PACKAGE / "call.py").read_text()))
+        listed = set(re.findall(r"(?:^    |, )(\w+)", header, re.MULTILINE))
+        for path in PACKAGE.glob("*_trainer.py"):
+            members = [node for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, ast.Attribute)]
+            used = [node for node in members if re.fullmatch(r"(\w+\.)?call", ast.unparse(node.value))]
+            self.assertIn("choose", {node.attr for node in used})
+            self.assertEqual([node.attr for node in used if node.attr not in listed], [], path.name)
+            self.assertEqual([node.attr for node in used if isinstance(node.ctx, ast.Store)], [], path.name)
 
+    def test_a_process_parses_each_fact_once(self):
+        def script(count):
+            history = importlib.import_module("waferd_adapters.history").History
+            lines, apply_line = [], history.apply_line
+            history.apply_line = lambda self, line: (lines.append(line), apply_line(self, line))
+            for number in range(count):
+                train(directory=f"out/{number}")
+            return len(lines)
+
+        few, many = self.job.run(script, 10).value, self.new_job().run(script, 100).value
+        self.assertLess(many, 11 * few)
+
+    def test_the_package_parses_with_old_releases_of_python(self):
         for path in PACKAGE.glob("*.py"):
             tree = ast.parse(path.read_text(), feature_version=(3, 6 if path.name == "__init__.py" else 8))
             futures = [node for node in tree.body if getattr(node, "module", "") == "__future__"]

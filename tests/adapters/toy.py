@@ -7,14 +7,16 @@ from pathlib import Path
 
 def train(directory="out", steps=30, every=10, stop=None, settings=1, resume=None, seconds=0, action=None):
     """Returns the step from which it trained. After the step `stop`, it runs `action`."""
-    from waferd_adapters.call import Call, Ranks, Situation
+    from waferd_adapters.call import Call
+    from waferd_adapters.choose import Situation
+    from waferd_adapters.ranks import Ranks
 
     resume = resume() if callable(resume) else resume
     with Call() as call:
         path = call.choose(Ranks(), resume, lambda: Situation(settings, directory, resume))
         first = int(Path(path).read_text()) if path else 0
         call.loaded(None, first, steps, 4, [directory])
-        call.started_at -= seconds
+        call.started_at -= seconds  # only a test may do that
         for step in range(first + 1, steps + 1):
             call.stepped(step)
             if step % every == 0:
@@ -24,7 +26,7 @@ def train(directory="out", steps=30, every=10, stop=None, settings=1, resume=Non
                 call.saved(str(save), step, None, True)
             if step == stop:
                 (action or sys.exit)()
-        call.result = {}
+        call.finished(None, {})
     return first
 
 

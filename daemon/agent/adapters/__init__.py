@@ -2,7 +2,7 @@
 
 sitecustomize.py calls install() in every Python process of a job, so this file imports almost nothing. It must
 parse with Python 3.6. The other files need 3.8, and load only when the program imports its framework.
-facts.py describes the protocol, call.py has what the frameworks share, and each framework has one more file.
+facts.py describes the protocol. call.py is the interface for the frameworks, each of which has one more file.
 """
 
 import os
@@ -82,10 +82,9 @@ class Process:
         import atexit
 
         from . import facts
+        from .record import Record
 
-        rows = [
-            row for row in facts.History.read(self.framework, ["record"]).seeds.values() if row["script"] == self.script
-        ]
+        rows = [row for row in Record(self.framework).history.seeds.values() if row["script"] == self.script]
         command = self.command() if rows else ""
         same = [row for row in rows if row["command"] == command]
         interrupted = [row for row in rows if not row.get("has_ended") or row["job"] != facts.JOB]
@@ -104,8 +103,8 @@ class Process:
         return ""
 
     def is_before_training(self) -> bool:
-        call = sys.modules.get(__name__ + ".call")
-        return os.getpid() == self.pid and not (call and call.Reporter.current)
+        reporter = sys.modules.get(__name__ + ".reporter")
+        return os.getpid() == self.pid and not (reporter and reporter.Reporter.current)
 
     def note_clash(self, seed: str) -> None:
         """A script may create a directory with a random name, which a repeated seed makes again.

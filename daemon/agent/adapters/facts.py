@@ -52,7 +52,7 @@ WAFER_ADAPTER_KEEP_SCHEDULE=1  The job has just moved, so another global batch o
 WAFER_ADAPTER_GPUS=1      The job has fallen back from a pool without GPUs to one with GPUs.
 
 Only rank 0 writes kept facts and chooses a save. It tells the other ranks through torch's store.
-History describes the kept facts. The supervisor understands only `ended`.
+history.py describes the kept facts. The supervisor understands only `ended`.
 """
 
 from __future__ import annotations
@@ -80,11 +80,6 @@ KEEPS_SCHEDULE = os.environ.get("WAFER_ADAPTER_KEEP_SCHEDULE") == "1"
 IS_ON_GPUS = os.environ.get("WAFER_ADAPTER_GPUS") == "1"
 IS_FROM_OTHER_POOL = os.environ.get("WAFER_RESUME_POOL", "") not in ("", os.environ.get("WAFER_POOL"))
 
-# A summary of at most SUMMARY_BYTES follows every SUMMARY_INTERVAL_BYTES, so that 256 KiB always contain one.
-SUMMARY_BYTES = 96 * 1024
-SUMMARY_INTERVAL_BYTES = 48 * 1024
-SUMMARIZED_SAVES = 4
-
 warned: set[str] = set()
 
 
@@ -98,15 +93,21 @@ def digest(text: str) -> str:
 RUN = digest(os.environ.get("WAFER_ADAPTER_RUN", "") + " " + os.environ.get("TORCHELASTIC_RESTART_COUNT", "0"))[:8]
 
 
-def report(fact: str, **fields: Any) -> int:
-    """Append a fact, and return its size. A full disk must not stop the training."""
-    line = json.dumps({"fact": fact, **fields}, allow_nan=False).encode() + b"\n"
+def encode(fact: Fact) -> bytes:
+    return json.dumps(fact, allow_nan=False).encode() + b"\n"
+
+
+def append(lines: bytes) -> None:
+    """A full disk must not stop the training."""
     try:
         with open(os.path.join(HOME, "facts"), "ab", buffering=0) as file:
-            file.write(line)
+            file.write(lines)
     except OSError:
         pass
-    return len(line)
+
+
+def report(fact: str, **fields: Any) -> None:
+    append(encode({"fact": fact, **fields}))
 
 
 def warn(text: str, detail: str = "") -> None:
@@ -166,162 +167,3 @@ def path_of(name: str) -> str:
 
 def directory_of(name: str) -> str:
     return os.path.dirname(name) or "."
-
-
-class Past:
-    """What the record says about one call."""
-
-    def __init__(self, directory: str) -> None:
-        self.directory = directory  # that of its first start
-        self.start: Fact = {}  # the latest
-        self.argument: str | bool | None = None  # what the script itself passed to the library
-        self.places: list[str] = []  # the directories of its saves in the latest run
-        self.saves: dict[str, Fact] = {}  # by name, oldest first; "dropped" marks those of an abandoned course
-        self.refusals: list[str] = []  # the saves that it failed to load, since it last trained
-        self.result: Fact | None = None  # set once it has finished
-        self.has_raised = False
-        self.is_ambiguous = False  # one attempt had several calls with this key
-        self.is_overwritten = False  # another call has since saved into the same directory
-
-    def current_saves(self) -> list[Fact]:
-        return [save for save in self.saves.values() if save["fact"] == "saved" and not save.get("dropped")]
-
-    def drop(self, names: list[str]) -> None:
-        for name in self.saves.keys() & set(names):
-            self.saves[name]["dropped"] = True
-
-
-def save_name(save: Fact) -> str:
-    return save.get("name") or save["path"]
-
-
-class History:
-    """The kept facts of one framework. Those before `seeds`, and `summary`, have "call", the call's key.
-
-    start    {directory, run, id, command, argument, source, after, is_ambiguous, abandons}
-             The call chose the save `source`. That drops its saves after the step `after`, and all saves of the
-             calls in `abandons`.
-    places   {places}   It saves into these directories.
-    trained  {}         It made a step after a refusal or a result.
-    saved, weights      These also have "name" if it differs from the path, and what a resume needs.
-    left     {refused?, result?}  It raised, or has finished.
-    seeds    {seed, script, command, job, seeds}  The seeds of a process and its fellow ranks.
-    ended    {seed}     That process exited after its training.
-    clash    {seed, run}  In that attempt, its successor died of FileExistsError before its training.
-    excused  {}         From the supervisor: an outage or a shortage has ended the attempt, so its save is not at fault.
-    summary  {past}     A copy of the call's Past, for when the record has lost its older lines.
-    """
-
-    def __init__(self, framework: str) -> None:
-        self.framework = framework
-        self.calls: dict[str, Past] = {}
-        self.seeds: dict[str, Fact] = {}
-        self.owners: dict[str, str] = {}  # for each save, the call that wrote it last
-        self.unsummarized_bytes = 0
-
-    @classmethod
-    def read(cls, framework: str, files: list[str] | None = None) -> History:
-        history = cls(framework)
-        for name in files or ["record", "facts"]:
-            if os.path.exists(os.path.join(HOME, name)):
-                with open(os.path.join(HOME, name), "rb") as file:
-                    for line in file:
-                        if b'"keep"' in line:
-                            history.apply_line(line)
-        return history
-
-    def has_begun(self) -> bool:
-        """Whether this attempt has started a call."""
-        return any(past.start.get("run") == RUN for past in self.calls.values())
-
-    def apply_line(self, line: bytes) -> None:
-        self.unsummarized_bytes += len(line)
-        try:
-            self.apply(json.loads(line))
-        except (ValueError, LookupError, TypeError, AttributeError):
-            pass  # a torn line, or one from another release
-
-    def keep(self, fact: str, **fields: Any) -> None:
-        self.unsummarized_bytes += report(fact, keep=True, **fields)
-        self.apply({"fact": fact, **fields})
-        if self.unsummarized_bytes > SUMMARY_INTERVAL_BYTES:
-            History.read(self.framework).summarize()  # other processes may have added facts
-            self.unsummarized_bytes = 0
-
-    def apply(self, fact: Fact) -> None:
-        kind = fact["fact"]
-        if kind == "summarized":
-            self.unsummarized_bytes = 0
-        elif kind == "seeds":
-            self.seeds[fact["seed"]] = {key: value for key, value in fact.items() if key not in ("fact", "keep")}
-        elif kind == "ended":
-            self.seeds.get(fact["seed"], {})["has_ended"] = True
-        elif kind == "excused":
-            for past in self.calls.values():
-                if past.has_raised and past.start.get("source") in past.refusals[-1:]:
-                    past.refusals, past.has_raised = past.refusals[:-1], False
-        elif kind == "clash":
-            row = self.seeds.get(fact["seed"], {})
-            row["clashes"] = sorted({*row.get("clashes", []), fact["run"]})
-        elif fact["call"].startswith(self.framework + " "):
-            self.apply_to_call(fact["call"], fact)
-
-    def apply_to_call(self, key: str, fact: Fact) -> None:
-        kind = fact["fact"]
-        if kind == "summary":
-            past = self.calls.setdefault(key, Past(""))
-            vars(past).update(fact["past"], saves={**past.saves, **fact["past"]["saves"]})
-            self.owners.update(dict.fromkeys(fact["past"]["saves"], key))
-        elif kind == "start":
-            self.apply_start(self.calls.setdefault(key, Past(fact["directory"])), fact)
-        elif key not in self.calls:
-            return  # a summary follows
-        elif kind in ("saved", "weights"):
-            self.apply_save(key, fact)
-        elif kind == "places":
-            self.calls[key].places = fact["places"]
-        elif kind == "trained":
-            self.calls[key].refusals, self.calls[key].result = [], None
-        elif kind == "left":
-            past = self.calls[key]
-            past.has_raised, past.result = "result" not in fact, fact.get("result", past.result)
-            past.refusals = (past.refusals + fact.get("refused", [])) if past.has_raised else []
-
-    def apply_start(self, past: Past, fact: Fact) -> None:
-        past.start = {key: fact[key] for key in ("run", "id", "command", "source")}
-        past.argument, past.is_ambiguous, past.has_raised = fact["argument"], fact["is_ambiguous"], False
-        past.drop(
-            [name for name, save in past.saves.items() if save["step"] > fact["after"] and name != fact["source"]]
-        )
-        past.saves.get(fact["source"], {}).pop("dropped", None)
-        if not fact["source"]:
-            past.refusals, past.result = [], None
-        for other in map(self.calls.get, fact["abandons"]):
-            if other:
-                other.drop(list(other.saves))
-
-    def apply_save(self, key: str, save: Fact) -> None:
-        name, past = save_name(save), self.calls[key]
-        if name in self.owners:
-            self.calls[self.owners[name]].saves.pop(name, None)
-        self.owners[name], past.saves[name], past.is_overwritten = key, save, False
-        for other in self.calls.values():
-            if other is not past and directory_of(name) in other.places:
-                other.is_overwritten = True
-
-    def summarize(self) -> None:
-        """Repeat what matters about the newest calls and processes."""
-        lines: list[tuple[str, Fact]] = []
-        for key, past in self.calls.items():
-            wanted = list(past.saves.values())[-SUMMARIZED_SAVES:] + past.current_saves()[-SUMMARIZED_SAVES:]
-            saves = {name: save for name, save in past.saves.items() if any(save is each for each in wanted)}
-            lines.append(("summary", {"call": key, "past": {**vars(past), "saves": saves}}))
-        seeds = [("seeds", row) for row in self.seeds.values()]
-        for rows, room in (lines, SUMMARY_BYTES * 3 // 4), (seeds, SUMMARY_BYTES // 4):
-            sizes = [len(json.dumps(fields)) + 40 for _, fields in rows]
-            excess = sum(sizes) - room
-            for (kind, fields), size in zip(rows, sizes):  # noqa: B905 (Python 3.8)
-                if excess <= 0:
-                    report(kind, keep=True, **fields)
-                excess -= size
-        report("summarized", keep=True)

@@ -17,7 +17,11 @@ import sys
 from typing import Any
 
 from . import facts
-from .call import Call, Ranks, Situation, describe_data, describe_model, guarded, require_release
+from .call import Call
+from .choose import Situation
+from .guards import guarded, require_release
+from .ranks import Ranks
+from .tensors import describe_data, describe_model
 
 OLDEST_RELEASES = {2: 2}
 KEPT_METRICS = 50
@@ -94,7 +98,6 @@ class Fit:
             directory = next(iter(self.own_directories.values()), trainer.default_root_dir)
             return Situation(settings, directory, argument, is_shared=True)
 
-        self.call.warns_of_weights &= all(each.save_weights_only for each in self.savers())
         ranks = Ranks(trainer.global_rank, trainer.world_size)
         bound.arguments["checkpoint_path"] = self.call.choose(ranks, argument, describe)
         self.own_argument = None if self.call.is_appended(argument) else argument
@@ -109,10 +112,10 @@ class Fit:
             if self.call.save and states.get(saver.state_key):
                 state = rebase(states[saver.state_key], self.call.save["root"], facts.ROOT)
                 if id(saver) not in self.own_directories:
-                    if self.call.ranks.rank == 0 and saver.dirpath:
+                    if self.call.rank == 0 and saver.dirpath:
                         link_directory(str(saver.dirpath), str(state["dirpath"]))
                     saver.dirpath = state["dirpath"]
-                elif self.call.ranks.rank == 0:
+                elif self.call.rank == 0:
                     copy_kept_saves(state, str(saver.dirpath))
                 states[saver.state_key] = rebase(state, str(state["dirpath"]), str(saver.dirpath))
                 states[saver.state_key]["dirpath"] = saver.dirpath  # the script may have assigned a Path
@@ -139,11 +142,9 @@ class Fit:
         if call.step is None and call.save:
             # ModelCheckpoint never deletes the save that this names, so each restart would leave one more behind.
             self.trainer._checkpoint_connector._ckpt_path = self.own_argument
-            if call.ranks.rank == 0 and call.save.get("is_within_epoch"):
+            if call.rank == 0 and call.save.get("is_within_epoch"):
                 facts.warn("Lightning resumes within an epoch, but does not restore its position in the data")
-        loss = call.stepped(step, lambda: self.read_loss(outputs))
-        if loss is not None and not math.isfinite(loss):
-            call.check_weights(self.trainer.lightning_module)
+        call.stepped(step, lambda: self.read_loss(outputs), self.trainer.lightning_module)
 
     @guarded
     def before_hook(self, name: str, arguments: tuple[Any, ...]) -> None:
@@ -161,8 +162,7 @@ class Fit:
 
     @guarded
     def after_hook(self) -> None:
-        if self.call.has_saved:  # one hook may write both the best save and the last
-            self.call.settle()
+        self.call.settle()  # only now, because one hook may write both the best save and the last
 
     @guarded
     def on_saved(self, path: Any, is_full: bool) -> None:
@@ -170,14 +170,14 @@ class Fit:
         progress = trainer.fit_loop.epoch_loop.batch_progress
         is_within_epoch = 0 < progress.current.ready < trainer.num_training_batches and not progress.is_last_batch
         fields = {"root": facts.ROOT, **({"is_within_epoch": True} if is_within_epoch else {})}
-        self.call.saved(os.fspath(path), trainer.global_step, trainer.lightning_module, is_full, **fields)
-        self.call.has_saved &= is_full
+        has_full = not all(each.save_weights_only for each in self.savers())
+        self.call.saved(os.fspath(path), trainer.global_step, trainer.lightning_module, is_full, has_full, **fields)
 
     @guarded
     def finish(self) -> None:
-        self.call.check_weights(self.trainer.lightning_module)
         scalars = [(key, float(each)) for key, each in self.trainer.callback_metrics.items() if each.numel() == 1]
-        self.call.result = {"metrics": {key: each for key, each in scalars[:KEPT_METRICS] if math.isfinite(each)}}
+        metrics = {key: each for key, each in scalars[:KEPT_METRICS] if math.isfinite(each)}
+        self.call.finished(self.trainer.lightning_module, {"metrics": metrics})
 
 
 @guarded

@@ -17,7 +17,7 @@ import weakref
 from typing import Any, Callable
 
 from . import facts, process
-from .call import guarded
+from .guards import guarded
 
 SHARES = "WAFER_ADAPTER_SHARES"  # set in the ranks that spread() has started
 

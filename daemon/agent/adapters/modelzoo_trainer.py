@@ -15,8 +15,13 @@ import os
 import sys
 from typing import Any, Callable, NamedTuple
 
-from . import facts, modelzoo_gpus, process
-from .call import Call, Ranks, Situation, describe_model, find_given, guarded, require_release
+from . import disk, facts, modelzoo_gpus, process
+from .call import Call
+from .choose import UNKNOWN_STEP, Situation, find_given
+from .guards import guarded, require_release
+from .ranks import Ranks
+from .record import Record
+from .tensors import describe_model
 
 OLDEST_RELEASES = {2: 5}
 LOSS_MODULE = "cerebras.modelzoo.trainer.callbacks.loss"  # its check of the loss already fetches that value
@@ -138,7 +143,6 @@ class Fit:
     def __init__(self, trainer: Any) -> None:
         self.trainer, self.call = trainer, Call()
         self.first_step = 0  # at which the training began in its first attempt
-        # Rank 0 writes the whole save, so the other ranks need not confirm it.
         distributed = sys.modules["torch"].distributed
         is_distributed = distributed.is_available() and distributed.is_initialized()
         self.ranks = Ranks(distributed.get_rank(), distributed.get_world_size()) if is_distributed else Ranks()
@@ -158,11 +162,11 @@ class Fit:
         trainer, call, given = self.trainer, self.call, bound.arguments.get("ckpt_path", ...)
         argument = None if given is ... else given  # with `...`, ModelZoo looks for the newest save itself
         if Phases.current:
-            call.ranks = Ranks(self.ranks.rank)
+            call.write_alone(self.ranks.rank)
             return False
         situation = Situation(describe_model(trainer.model), str(trainer.checkpoint.checkpoint_root), argument)
         chosen = call.choose(self.ranks, argument, lambda: situation)
-        call.ranks = Ranks(self.ranks.rank)
+        call.write_alone(self.ranks.rank)
         if call.save:
             self.first_step = call.save.get("first_step", 0)
             loaders = bound.arguments["train_dataloader"], bound.arguments.get("val_dataloader")
@@ -194,15 +198,13 @@ class Fit:
 
     @guarded
     def finish(self) -> None:
-        self.call.check_weights(self.model)
-        self.call.result = {}
+        self.call.finished(self.model, {})
 
 
 def saved_step(save: dict[str, Any], path: str) -> int:
     """The step of a save that the record lacks is only in its file."""
-    return (
-        save["step"] if save["step"] < sys.maxsize else int(sys.modules["cerebras.pytorch"].load(path)["global_step"])
-    )
+    step = save["step"]
+    return step if step < UNKNOWN_STEP else int(sys.modules["cerebras.pytorch"].load(path)["global_step"])
 
 
 @guarded
@@ -272,16 +274,18 @@ def drop_resume_args() -> None:
 @guarded
 def restore_given() -> None:
     """The phase of a save is needed before the first call."""
-    if facts.GIVEN and not os.path.exists(facts.GIVEN) and not facts.History.read(process.framework).has_begun():
+    is_gone = facts.GIVEN and not os.path.exists(facts.GIVEN)
+    if is_gone and not Record.get(process.framework).history.has_begun(facts.RUN):
         facts.restore_deleted("/")
 
 
 @guarded
 def is_given_recorded() -> bool:
     """Whether the adapter can do without resume_args."""
-    history = facts.History.read(process.framework)
+    history = Record.get(process.framework).history
     is_gone = bool(history.calls) and not os.path.exists(facts.GIVEN)
-    return Fit.is_adapted and bool(facts.GIVEN) and (is_gone or find_given(history) in history.owners)
+    is_recorded = find_given(history, disk, facts.ROOT, facts.GIVEN) in history.owners
+    return Fit.is_adapted and bool(facts.GIVEN) and (is_gone or is_recorded)
 
 
 def adapt_phases(utils: Any) -> None:

@@ -18,7 +18,12 @@ from typing import Any, Callable
 from transformers.trainer_callback import EarlyStoppingCallback, TrainerCallback
 
 from . import facts
-from .call import Call, Ranks, Situation, await_stop, describe_data, describe_model, guarded, require_release
+from .call import Call
+from .choose import Situation
+from .guards import guarded, require_release
+from .history import save_name
+from .ranks import Ranks
+from .tensors import describe_data, describe_model
 
 OLDEST_RELEASES = {4: 47, 5: 0}  # 4.46 cannot load its own saves under PyTorch 2.6 and later
 ARGUMENT = "resume_from_checkpoint"
@@ -76,16 +81,14 @@ def write_supplement(trainer: Any, directory: str) -> None:
 class WaferdCallback(TrainerCallback):
     """Watches one call of Trainer.train."""
 
-    def __init__(self, trainer: Any, call: Call) -> None:
-        self.trainer, self.call = trainer, call
+    def __init__(self, trainer: Any, is_trial: bool) -> None:
+        can_save = not (trainer.args.ignore_data_skip or "://" in str(trainer.args.output_dir))
+        self.trainer, self.call = trainer, Call(is_trial, saves_on_request=can_save)
         self.overridden: dict[str, Any] = {}  # the trainer's own attributes that we have replaced
         self.source: Any = None
         self.extras: list[str] = []
         self.unlogged_loss: Any = 0.0  # the Trainer's sum since its last log entry
-        self.is_due = self.is_extra = self.is_skipping = False
-        call.saves_on_request = not (
-            trainer.args.ignore_data_skip or call.is_trial or "://" in str(trainer.args.output_dir)
-        )
+        self.is_due = self.is_extra = self.is_skipping = self.is_resumable = False
 
     def attach(self, argument: Any) -> Any:
         trainer, args = self.trainer, self.trainer.args
@@ -118,8 +121,7 @@ class WaferdCallback(TrainerCallback):
             vars(self.trainer).update({name: original} if original else {})
         if self in self.trainer.callback_handler.callbacks:
             self.trainer.remove_callback(self)
-            if has_returned and self.call.check_weights(self.trainer.model) and self.has_finished():
-                self.call.result = {}
+            if has_returned and self.call.finished(self.trainer.model, {} if self.has_finished() else None):
                 self.remove_extras()
 
     def stoppers(self) -> list[Any]:
@@ -146,8 +148,7 @@ class WaferdCallback(TrainerCallback):
         call.loaded(self.trainer.model, step, total, batch, [str(args.output_dir)])
         if not call.save:
             return
-        saves = [*call.past.saves.values(), call.save]  # only rank 0 knows the past
-        names = {facts.save_name(save) for save in saves if save.get("is_extra")}
+        names = {save_name(save) for save in [*call.own_saves, call.save] if save.get("is_extra")}
         self.extras = [name for name in names if os.path.exists(facts.path_of(name))]
         self.restore_best(call.save.get("best"))
         self.trainer._total_loss_scalar = call.save.get("loss_sum", 0.0)  # train_loss divides it by all steps
@@ -187,7 +188,7 @@ class WaferdCallback(TrainerCallback):
     @guarded
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         self.call.stepped(state.global_step)
-        self.is_due = self.call.saves_on_request and self.call.is_save_due(state.global_step)
+        self.is_due = self.call.is_save_due(state.global_step)
         # A resume from an epoch's last step would skip that epoch's evaluation, and could change the best model.
         is_busy = control.should_save or control.should_evaluate or control.should_training_stop
         if self.is_due and state.epoch % 1 and not (is_busy or control.should_epoch_stop):
@@ -233,9 +234,9 @@ class WaferdCallback(TrainerCallback):
     def on_written(self, is_extra: bool) -> None:
         call, args, state = self.call, self.trainer.args, self.trainer.state
         path = os.path.join(args.output_dir, f"checkpoint-{state.global_step}")
-        if call.is_trial or (call.ranks.rank == 0 and not os.path.isdir(path)):
+        if call.is_trial or (call.rank == 0 and not os.path.isdir(path)):
             return
-        name, is_first = facts.name_of(path), call.ranks.rank == 0
+        name, is_first = facts.name_of(path), call.rank == 0
         fields: dict[str, Any] = {"is_extra": True} if is_extra else {}
         if state.best_model_checkpoint:
             fields["best"] = facts.name_of(state.best_model_checkpoint)
@@ -243,34 +244,23 @@ class WaferdCallback(TrainerCallback):
         if math.isfinite(loss_sum):
             fields["loss_sum"] = loss_sum
         has_optimizer = is_full(path) if is_first else is_extra or not args.save_only_model
-        is_resumable = call.saved(path, state.global_step, self.trainer.model, has_optimizer, **fields)
-        call.has_saved &= has_optimizer
+        self.is_resumable = call.saved(path, state.global_step, self.trainer.model, has_optimizer, **fields)
         self.extras = [each for each in self.extras if each != name] + [name] * is_extra
         # Rotation would remove an old extra save in place of one of the script's.
-        if is_resumable or (not has_optimizer and args.save_total_limit) or not is_first:
+        if self.is_resumable or (not has_optimizer and args.save_total_limit) or not is_first:
             self.remove_extras(kept=name)
 
     @guarded
     def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         """The script's callbacks precede this one, so they have added their files."""
-        call, is_due, self.is_due = self.call, self.is_due, False
-        if not self.call.saves_on_request:
-            call.settle()
-        elif call.ranks.count == 1:  # the request may have arrived during this save
-            if not call.is_answered and call.settle():
-                await_stop()
-        elif is_due and (call.has_saved or not args.save_only_model) and call.settle(is_agreed=True):
-            await_stop()
+        is_due, self.is_due = self.is_due, False
+        self.call.settle_request(is_due and (self.is_resumable or not args.save_only_model))
 
     @guarded
     def on_log(self, args: Any, state: Any, control: Any, logs: Any = None, **_: Any) -> None:
         loss, norm = (logs or {}).get("loss"), (logs or {}).get("grad_norm")
-        if not isinstance(loss, (int, float)):
-            return
-        # The Trainer logs a NaN loss as 0. One NaN norm is no evidence, because it is normal with fp16.
-        if not loss or not math.isfinite(loss) or (isinstance(norm, float) and not math.isfinite(norm)):
-            self.call.check_weights(self.trainer.model)
-        self.call.report_step(state.global_step, loss)
+        if isinstance(loss, (int, float)):
+            self.call.logged(state.global_step, loss, norm, self.trainer.model)
 
 
 def with_epoch(skip_first_batches: Callable[..., Any]) -> Callable[..., Any]:
@@ -302,7 +292,7 @@ def adapt(module: Any) -> None:
 
     @guarded
     def prepare(bound: inspect.BoundArguments) -> WaferdCallback:
-        return WaferdCallback(bound.args[0], Call(is_trial=bound.arguments.get("trial") is not None))
+        return WaferdCallback(bound.args[0], is_trial=bound.arguments.get("trial") is not None)
 
     @guarded
     def attach(callback: WaferdCallback, bound: inspect.BoundArguments) -> None:

@@ -1,0 +1,353 @@
+"""Chooses the save of one call. Only rank 0 does that.
+
+Pure: choose() reads the disk through a Disk, and returns a Choice, which Call carries out.
+The *given* save is the supervisor's own choice, WAFER_RESUME_FROM. A save's *name* is its path in the record.
+tests/adapters/test_choose.py has an example of each rule.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from typing import TYPE_CHECKING, Any, Callable, NamedTuple, Protocol
+
+from .facts import digest, directory_of, is_within
+from .history import History, Past, save_name
+
+if TYPE_CHECKING:
+    from .facts import Fact
+
+HOLD_SECONDS = 3600  # a choice may discard this much saved training
+UNKNOWN_STEP = sys.maxsize  # of a save that the record lacks
+
+
+class Disk(Protocol):
+    def exists(self, path: str) -> bool: ...
+    def lexists(self, path: str) -> bool: ...
+    def name_of(self, path: str) -> str: ...
+
+
+class Situation(NamedTuple):
+    """What an adapter knows about a call before the library loads a save."""
+
+    settings: Any  # with the directory, these identify the call; its number cannot, because scripts skip folds
+    directory: str
+    argument: Any  # the save that the script passes to the library
+    is_full: Callable[[str], bool] | None = None  # whether a path looks like a resume point; by default, any does
+    is_shared: bool = False  # other experiments save below the same directory
+
+
+class Attempt(NamedTuple):
+    """What the supervisor and the process contribute. facts.py describes the supervisor's variables."""
+
+    root: str  # the output directory
+    run: str
+    process: str  # the id of the process that makes the call ...
+    command: str  # ... and the digest of its command
+    given: str = ""
+    is_appended: bool = False  # the script's argument comes from resume_args
+    is_pinned: bool = False
+    is_accepted: bool = False
+    is_from_other_pool: bool = False
+
+
+class Source(NamedTuple):
+    """What the library gets."""
+
+    name: str | bool | None  # True: a save without a name, such as a URL; None: it starts from zero
+    is_replaced: bool = False  # `path` takes the place of the script's argument
+    path: str | None = None
+    save: Fact | None = None  # the fact of the call's own save, if it is one
+
+
+class Choice(NamedTuple):
+    key: str  # of the call
+    source: Source
+    result: Fact | None  # what the adapter noted when the call finished in an earlier attempt
+    hold: str = ""  # why the call must not train; the other fields then do not apply
+    start: Fact = {}  # the fields of the fact `start`
+    aside: list[str] = []  # the names of the saves that the library would overwrite or rotate
+    warning: str = ""
+    detail: str = ""  # of the warning
+
+
+def call_key(framework: str, settings: Any, directory: str) -> str:
+    """This formula is a stored format. If it changes, a training that an upgrade interrupts starts from zero."""
+    return f"{framework} {digest(repr(settings))} {digest(directory)[:8]}"
+
+
+def aside_directory(run: str) -> str:
+    return f".waferd/run-{run}"
+
+
+def find_given(history: History, disk: Disk, root: str, given: str) -> str:
+    """The name of the given save, which may be a copy outside the output directory."""
+    name = disk.name_of(given) if given else ""
+    if name in history.owners or is_within(os.path.normpath(os.path.join(root, name)), root):
+        return name
+    return max((each for each in history.owners if given.endswith("/" + each)), key=len, default=name)
+
+
+class Case:
+    """The inputs of one choice, and the facts that several rules derive from them."""
+
+    def __init__(self, history: History, situation: Situation, disk: Disk, attempt: Attempt) -> None:
+        self.history, self.situation, self.disk, self.attempt = history, situation, disk, attempt
+        self.directory = disk.name_of(situation.directory)
+        self.sole = self.sole_earlier_call()
+        self.key = self.find_key()
+        self.is_known = self.key in history.calls
+        self.past = history.calls.get(self.key) or Past(self.directory)
+        self.given = find_given(history, disk, attempt.root, attempt.given)
+        self.argument = self.script_argument()
+        self.unrecorded = self.unrecorded_save()
+        self.is_bound = self.is_given_binding() or self.is_argument_new()
+
+    def path_of(self, name: str) -> str:
+        return os.path.normpath(os.path.join(self.attempt.root, name))
+
+    def location(self, save: Fact) -> str:
+        return self.attempt.given if save_name(save) == self.given else self.path_of(save_name(save))
+
+    def is_present(self, save: Fact) -> bool:
+        return self.disk.exists(self.location(save))
+
+    def sole_earlier_call(self) -> str:
+        calls = self.history.calls
+        key = next(iter(calls)) if len(calls) == 1 else ""
+        return key if key and calls[key].start["run"] != self.attempt.run else ""
+
+    def find_key(self) -> str:
+        """The job's only unfinished call may change its directory, whose name may have a time stamp."""
+        key = call_key(self.history.framework, self.situation.settings, self.directory)
+        has_same_settings = self.sole.rpartition(" ")[0] == key.rpartition(" ")[0]
+        return self.sole if has_same_settings and self.history.calls[self.sole].result is None else key
+
+    def is_repeated(self) -> bool:
+        """Whether this attempt has had a call with this key."""
+        return self.past.start.get("run") == self.attempt.run
+
+    def is_ambiguous(self) -> bool:
+        """Whether one attempt has two calls with this key. A command that is repeated after an error is one call."""
+        start, attempt = self.past.start, self.attempt
+        is_retry = self.past.has_raised and start["id"] != attempt.process and start["command"] == attempt.command
+        return self.past.is_ambiguous or (self.is_repeated() and not is_retry)
+
+    def script_argument(self) -> str | bool | None:
+        """The script's own argument, in a form for the record. A URL could contain a secret."""
+        argument = self.situation.argument
+        if self.attempt.is_appended:
+            return self.past.argument
+        if not isinstance(argument, (str, os.PathLike)):
+            return True if argument else None
+        return self.disk.name_of(os.fspath(argument)) if self.disk.exists(os.fspath(argument)) else None
+
+    def unrecorded_save(self) -> list[Fact]:
+        """The given save, if it is this call's although the record ends before it."""
+        if not self.given or self.given in self.history.owners or self.attempt.is_from_other_pool:
+            return []
+        latest: Fact = next(reversed(self.past.saves.values()), {})
+        is_own = self.given == self.past.start.get("source") or directory_of(self.given) in self.past.places
+        # Without any backup, another host has no record. The call's directory then identifies its saves.
+        is_own |= not (self.history.calls or self.situation.is_shared) and directory_of(self.given) == self.directory
+        is_full = self.situation.is_full or self.disk.exists
+        if not is_own or latest.get("fact") == "weights" or not is_full(self.attempt.given):
+            return []
+        known = {key: latest[key] for key in ("seconds", "first_step") if key in latest}
+        return [{"fact": "saved", "path": self.given, "step": UNKNOWN_STEP, "root": self.attempt.root, **known}]
+
+    def is_given_binding(self) -> bool:
+        """A save that a person chose or a converter wrote takes the place of the call's own saves."""
+        if not self.given or self.given in self.history.owners or self.unrecorded:
+            return False
+        is_for_other_call = self.history.is_place(directory_of(self.given))
+        return self.attempt.is_from_other_pool or (self.attempt.is_pinned and not is_for_other_call)
+
+    def is_argument_new(self) -> bool:
+        """Whether the script now names another save than before, and not one that it found among its own."""
+        argument, past = self.argument, self.past
+        if not self.is_known or not isinstance(argument, str):
+            return False
+        is_own = argument in past.saves or directory_of(argument) in past.places
+        return not is_own and os.path.basename(argument) != os.path.basename(str(past.argument))
+
+
+# ---- what the library gets ----
+
+
+def own_saves(case: Case) -> list[Fact]:
+    """The call's resume points, the best last. A pinned save excludes the newer ones."""
+    past, is_pinned = case.past, case.attempt.is_pinned
+    is_older = case.given == past.start.get("source") and not is_pinned  # than all that it saved since
+    saves = case.unrecorded + past.current_saves() if is_older else past.current_saves() + case.unrecorded
+    pinned = past.saves.get(case.given) if is_pinned else None
+    if not pinned:
+        return saves
+    older = [save for save in saves if save["step"] <= pinned["step"] and save is not pinned]
+    return older + [pinned] if pinned["fact"] == "saved" else older
+
+
+def take_own_save(case: Case) -> Source | None:
+    """A save gets two tries, and all saves together get three. Trying every save would use up the retries."""
+    past = case.past
+    if case.is_bound or case.is_ambiguous() or past.is_overwritten or len(past.refusals) >= 3:
+        return None
+    usable = (save for save in reversed(own_saves(case)) if past.refusals.count(save_name(save)) < 2)
+    save = next(filter(case.is_present, usable), None)
+    return Source(save_name(save), True, case.location(save), save) if save else None
+
+
+def earlier_argument(case: Case) -> Source:
+    """What the script passed before the call had saves, such as a base model."""
+    name = case.past.argument if case.past.argument not in (True, *case.past.refusals) else None
+    return Source(name, True, case.path_of(str(name)) if name else None)
+
+
+def drop_refused_argument(case: Case) -> Source | None:
+    """The script would load a damaged save again. True asks the library for the newest save in the directory."""
+    refusals = case.past.refusals
+    return earlier_argument(case) if case.argument in refusals or (case.argument is True and refusals) else None
+
+
+def is_given_foreign(case: Case) -> bool:
+    history, given = case.history, case.given
+    if not case.disk.exists(case.attempt.given) or given in case.past.refusals:
+        return case.is_known or given in history.owners
+    owner = history.owners.get(given)
+    if owner is None:
+        is_beside = case.situation.is_shared and is_within(case.path_of(given), case.path_of(case.directory))
+        is_of_other_experiment = is_beside and bool(case.past.places) and not case.attempt.is_pinned
+        return history.is_place(directory_of(given)) or is_of_other_experiment
+    other = history.calls[owner]
+    # The user may have changed a setting of the job's only call, and resumed it.
+    is_edited = owner == case.sole != case.key and (other.result is None or other.directory == case.directory)
+    return not is_edited or other.saves[given]["fact"] != "saved"
+
+
+def drop_foreign_save(case: Case) -> Source | None:
+    """resume_args bring the given save to every call, although it belongs to one at most."""
+    return earlier_argument(case) if case.attempt.is_appended and not case.is_bound and is_given_foreign(case) else None
+
+
+def keep_argument(case: Case) -> Source:
+    name = case.disk.name_of(case.attempt.given) if case.attempt.is_appended else case.argument
+    return Source(name or (True if case.situation.argument else None))  # a URL, or a path that is missing
+
+
+RULES = take_own_save, drop_refused_argument, drop_foreign_save, keep_argument  # the first with a result decides
+
+
+# ---- what becomes of the other saves ----
+
+
+def abandoned_calls(case: Case) -> list[str]:
+    """The other unfinished calls of earlier attempts whose place this call takes when it starts from zero."""
+    calls = case.history.calls
+    keys = case.history.savers_in(case.directory)
+    if case.sole and case.sole not in keys and calls[case.sole].directory == case.directory:
+        keys.append(case.sole)
+    return [
+        key
+        for key in keys
+        if key != case.key and calls[key].start["run"] != case.attempt.run and calls[key].result is None
+    ]
+
+
+def lost_saves(case: Case, unwanted: list[Fact]) -> list[Fact]:
+    """A script may delete the saves of a finished call, and the Transformers adapter deletes its extra saves."""
+    points = [save for save in unwanted if save["fact"] == "saved" and not save.get("dropped")]
+    is_finished = case.past.result is not None
+    return [save for save in points if case.is_present(save) or not (is_finished or "is_extra" in save)]
+
+
+def reason_for_zero(case: Case, abandoned: list[str]) -> str:
+    if case.past.refusals:
+        return "it could not load any save that it tried"
+    if case.is_ambiguous():
+        return "the job has several trainings with the same settings and directory"
+    if case.past.is_overwritten:
+        return "several trainings save into one directory"
+    if abandoned:
+        return "its model, settings or split of the data differ from those of the saves"
+    if case.past.current_saves():
+        return "its saves have been deleted, and have no backup"
+    return "it has no usable save with an optimizer"
+
+
+def start_from_zero(case: Case, choice: Choice, lost: list[Fact], where: str) -> Choice:
+    reason = reason_for_zero(case, choice.start["abandons"])
+    seconds = max((save["seconds"] for save in lost), default=0)
+    if seconds > HOLD_SECONDS and not case.attempt.is_accepted:
+        return choice._replace(
+            hold=f"the training would start from zero and discard {seconds / 3600:.1f} hours of saved training, "
+            f"because {reason}; release the job to accept that"
+        )
+    return choice._replace(warning=f"the training starts from zero, because {reason}{where}" if lost or where else "")
+
+
+def step_back(case: Case, choice: Choice, where: str) -> Choice:
+    return choice._replace(
+        warning=f"the training failed twice to load its newest save, and uses an older one{where}",
+        detail=f"{choice.source.name} takes the place of {case.past.refusals[-1]}",
+    )
+
+
+def make_room(case: Case, choice: Choice) -> Choice:
+    """Set aside the saves after the chosen one. A call that starts from zero has chosen none."""
+    save, past = choice.source.save, case.past
+    pasts = [past, *(case.history.calls[key] for key in choice.start["abandons"])]
+    unwanted = [each for past in pasts for each in past.saves.values() if not save or each["step"] > save["step"]]
+    names = ({save_name(each) for each in unwanted} | set(past.refusals)) - {save and save_name(save)}
+    choice = choice._replace(aside=[name for name in sorted(names) if case.disk.lexists(case.path_of(name))])
+    where = f"; the unused saves are now in {aside_directory(case.attempt.run)}" if choice.aside else ""
+    if not save:
+        return start_from_zero(case, choice, lost_saves(case, unwanted), where)
+    if past.refusals and save_name(save) not in past.refusals:
+        return step_back(case, choice, where)
+    return choice
+
+
+def step_of(case: Case, source: Source) -> int:
+    """The record drops the call's saves after this step."""
+    if source.name is True:
+        return UNKNOWN_STEP
+    step = (source.save or case.past.saves.get(str(source.name), {})).get("step", -1)
+    return -1 if case.attempt.is_pinned and step == UNKNOWN_STEP else step  # the other saves may be newer
+
+
+def describe_start(case: Case, source: Source) -> Fact:
+    past, argument = case.past, case.argument
+    is_found = isinstance(argument, str) and (argument in past.saves or argument in past.refusals)
+    return {
+        "directory": case.directory,
+        "run": case.attempt.run,
+        "id": case.attempt.process,
+        "command": case.attempt.command,
+        "argument": past.argument if is_found or (source.save and argument is not True) else argument,
+        "source": source.name,
+        "after": step_of(case, source),
+        "is_ambiguous": case.is_ambiguous(),
+        "abandons": [] if source.name or case.is_bound else abandoned_calls(case),
+    }
+
+
+def choose(history: History, situation: Situation, disk: Disk, attempt: Attempt) -> Choice:
+    case = Case(history, situation, disk, attempt)
+    source = next(filter(None, (rule(case) for rule in RULES)))
+    choice = Choice(case.key, source, case.past.result, start=describe_start(case, source))
+    is_scripts_choice = case.is_bound or (source.name and not source.is_replaced)
+    is_as_plain_run = case.is_repeated() and case.is_ambiguous()  # the saves in its way belong to this attempt
+    return choice if is_scripts_choice or is_as_plain_run else make_room(case, choice)
+
+
+def cleared_directory(history: History, situation: Situation, disk: Disk, attempt: Attempt) -> str:
+    """Where to restore files before the choice, because the call's newest save is missing, or "".
+
+    An earlier call of this attempt may have deleted its own saves, so a later call asks only for its directory.
+    """
+    case = Case(history, situation, disk, attempt)
+    saves = case.past.current_saves()
+    is_gone = saves and not case.is_ambiguous() and not case.is_present(saves[-1])
+    if not history.has_begun(attempt.run):
+        return "/" if is_gone or (attempt.given and not disk.exists(attempt.given)) else ""
+    return os.path.dirname(case.path_of(save_name(saves[-1]))) if is_gone else ""

@@ -1,0 +1,50 @@
+"""Keeps a fault of the adapter, or a release that it does not know, from harming the program."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import re
+import signal
+import sys
+from typing import Any, Callable, TypeVar
+
+from . import facts
+
+Result = TypeVar("Result")
+
+
+def guarded(function: Callable[..., Result]) -> Callable[..., Result | None]:
+    """A fault of the adapter gives one warning, and never reaches the program."""
+
+    @functools.wraps(function)
+    def wrapper(*args: Any, **options: Any) -> Result | None:
+        try:
+            return function(*args, **options)
+        except Exception as error:
+            if is_from_program(error):
+                raise
+            if type(error).__name__ != "DistNetworkError":  # rank 0 has ended, as the library will soon notice
+                facts.report_fault(error)
+            return None
+
+    return wrapper
+
+
+def is_from_program(error: Exception) -> bool:
+    """Whether a signal handler raised it. Python runs the program's handlers wherever it is, also in the adapter."""
+    import traceback
+
+    handlers = {getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()}
+    return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
+def require_release(name: str, version: str, oldest: dict[int, int], functions: dict[Any, list[str]]) -> None:
+    """`oldest` has the oldest tested minor release of each major one. `functions` has the parameters that we use."""
+    major, minor = map(int, [*re.findall(r"\d+", version), "0", "0"][:2])
+    has_signatures = all(
+        callable(function) and set(parameters) <= set(inspect.signature(function).parameters)
+        for function, parameters in functions.items()
+    )
+    if not has_signatures or (oldest and minor < oldest.get(major, sys.maxsize)):
+        raise facts.UnknownRelease(f"does not know {name} {version}")

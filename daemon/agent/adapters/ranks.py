@@ -1,0 +1,77 @@
+"""The agreement of a call's ranks."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import time
+from typing import Any, Callable
+
+from . import facts
+from .guards import guarded
+from .reporter import Reporter
+
+
+class Ranks:
+    """The ranks of one call. They agree through torch's store, which ordinary steps do not use."""
+
+    def __init__(self, rank: int = 0, count: int = 1) -> None:
+        self.rank, self.count = rank, count
+        self.store: Any = None
+        if count > 1:
+            distributed = sys.modules["torch"].distributed
+            if not (distributed.is_available() and distributed.is_initialized()):
+                raise facts.UnknownRelease("needs torch.distributed for a training with several ranks")
+            reporter = Reporter.get()
+            reporter.shared_calls += 1
+            prefix = f"waferd/{os.environ.get('TORCHELASTIC_RESTART_COUNT', 0)}/{reporter.shared_calls}"
+            self.store = distributed.PrefixStore(prefix, distributed.distributed_c10d._get_default_store())
+
+    def broadcast(self, topic: str, compute: Callable[[], Any]) -> Any:
+        """Rank 0 computes a value, which is None if that fails."""
+        if self.rank:
+            return json.loads(self.store.get(topic))
+        value = guarded(compute)()
+        if self.store:
+            self.store.set(topic, json.dumps(value))
+        return value
+
+    def vote(self, topic: str, value: str = "") -> None:
+        if self.store:
+            self.store.set(f"{topic}/{self.rank}", value or "-")
+
+    def have_voted(self, topic: str, seconds: float = 0) -> bool:
+        keys, deadline = [f"{topic}/{rank}" for rank in range(self.count)], time.monotonic() + seconds
+        while self.store and not self.store.check(keys):
+            if time.monotonic() >= deadline:
+                return False
+            time.sleep(0.01)
+        return True
+
+    def votes(self, topic: str, limit: int = sys.maxsize) -> list[str]:
+        ranks = range(min(self.count, limit) if self.store else 0)
+        return [self.store.get(f"{topic}/{rank}").decode() for rank in ranks]
+
+
+class Request:
+    """One request for a save. Once all ranks have seen it, rank 0 names the next step.
+
+    No rank can finish that step without rank 0, so all of them learn it in time.
+    """
+
+    def __init__(self, ranks: Ranks, number: int) -> None:
+        self.ranks, self.topic = ranks, f"request/{number}"
+        self.step: int | None = None if ranks.store else 0
+        ranks.vote(self.topic)
+
+    def is_due(self, step: int) -> bool:
+        if self.step is None:
+            cuda, store = sys.modules["torch"].cuda, self.ranks.store
+            if cuda.is_initialized():
+                cuda.synchronize()  # this process may be ahead of its GPU, and so of rank 0
+            if self.ranks.rank == 0 and self.ranks.have_voted(self.topic):
+                store.set(self.topic, str(step + 1))
+            if store.check([self.topic]):
+                self.step = int(store.get(self.topic))
+        return self.step is not None and step >= self.step
