@@ -329,8 +329,8 @@ void framework_file_keep_python_path(const struct command *command, Wafer__Progr
     const char *python_path = program_variable(program, "PYTHONPATH");
     owned(command_line_done) struct command_line line = { .count = 0 };
 
-    if (!framework_adapter(program) || framework_is_modelzoo(program->framework_rules) ||
-        program->has_adapter || program->snapshot || (python_path && *python_path))
+    if (!framework_may_omit_adapter(program) || program->has_adapter ||
+        (python_path && *python_path))
         return;
     command_line_parse(program, &line);
     owned(free) char *script = line.count && !line.shell_text && !command->ssh_host

@@ -34,7 +34,7 @@ struct job {
 struct agent {
     char *host, *boot_id;
     char *hostname;
-    uint32_t unsupported; /* capabilities */
+    uint64_t unsupported; /* capabilities */
     Wafer__HostCapacity capacity;
     struct run_config run_config;
     struct compile_cache cache;

@@ -136,7 +136,7 @@ void framework_watch_line(struct framework_watch *watch, const struct progress *
     }
     if (is_checking(watch) && strlen(start) < MATCHED_BYTES)
         check_start(watch, progress, line);
-    else if (watch->has_stepped && !progress->phase_began_us && framework_is_modelzoo(watch->rules))
+    else if (watch->has_stepped && !progress->phase_began_us && framework_has_phases(watch->rules))
         check_later_phase(watch, line);
 }
 

@@ -171,7 +171,7 @@ static int examine_host(struct options *options, struct agent_pool *pools)
 }
 
 /* An agent without a spool refuses every program, and says why. */
-static uint32_t unsupported(const struct programs_config *config)
+static uint64_t unsupported(const struct programs_config *config)
 {
     if (!config->spool)
         return 0;

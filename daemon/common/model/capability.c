@@ -242,9 +242,9 @@ const char *capability_name(enum capability capability)
     return capabilities[capability].name;
 }
 
-uint32_t capabilities_needed(const struct capability_job *job, uint32_t among)
+uint64_t capabilities_needed(const struct capability_job *job, uint64_t among)
 {
-    uint32_t needed = 0;
+    uint64_t needed = 0;
 
     for (int i = 0; i < CAPABILITY_COUNT; i++)
         if (among & CAPABILITY_BIT(i) && capabilities[i].is_needed(job))
@@ -252,7 +252,7 @@ uint32_t capabilities_needed(const struct capability_job *job, uint32_t among)
     return needed;
 }
 
-char *capabilities_text(uint32_t set)
+char *capabilities_text(uint64_t set)
 {
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
@@ -262,7 +262,7 @@ char *capabilities_text(uint32_t set)
     return buffer_text(&text);
 }
 
-static Wafer__Capabilities *announcement(uint32_t set, const char *version)
+static Wafer__Capabilities *announcement(uint64_t set, const char *version)
 {
     Wafer__Capabilities *announced = NEW(Wafer__Capabilities);
 
@@ -274,7 +274,7 @@ static Wafer__Capabilities *announcement(uint32_t set, const char *version)
     return announced;
 }
 
-Wafer__Capabilities *capabilities_announce(uint32_t unsupported)
+Wafer__Capabilities *capabilities_announce(uint64_t unsupported)
 {
     return announcement(~unsupported, PACKAGE_VERSION);
 }
@@ -284,9 +284,9 @@ Wafer__Capabilities *capabilities_of_protocol(uint32_t minor)
     return minor >= 2 ? announcement(CAPABILITIES_0_2_0, "0.2.0") : announcement(0, "0.1.0");
 }
 
-uint32_t capabilities_missing(const Wafer__Capabilities *announced)
+uint64_t capabilities_missing(const Wafer__Capabilities *announced)
 {
-    uint32_t missing = announced ? CAPABILITIES_ALL & ~CAPABILITY_BIT(CAPABILITY_SAME_PATHS) : 0;
+    uint64_t missing = announced ? CAPABILITIES_ALL & ~CAPABILITY_BIT(CAPABILITY_SAME_PATHS) : 0;
 
     for (size_t at = 0; announced && at < announced->n_names; at++)
         for (int i = 0; i < CAPABILITY_COUNT; i++)

@@ -42,8 +42,9 @@ enum capability {
     CAPABILITY_ADAPTERS, /* and the other keys of older_spec.h */
     CAPABILITY_COUNT,
 };
+_Static_assert(CAPABILITY_COUNT < 64, "a set of capabilities has 64 bits");
 
-#define CAPABILITY_BIT(capability) (UINT32_C(1) << (capability))
+#define CAPABILITY_BIT(capability) (UINT64_C(1) << (capability))
 #define CAPABILITIES_ALL           (CAPABILITY_BIT(CAPABILITY_COUNT) - 1)
 
 /* Every agent has CAPABILITY_SAME_PATHS, unless the controller adds this name to its list. */
@@ -68,15 +69,15 @@ struct capability_job {
 
 const char *capability_name(enum capability capability);
 /* The capabilities in `among` that the job needs. */
-uint32_t capabilities_needed(const struct capability_job *job, uint32_t among);
+uint64_t capabilities_needed(const struct capability_job *job, uint64_t among);
 /* "programs, encryption". The caller frees it. */
-char *capabilities_text(uint32_t set);
+char *capabilities_text(uint64_t set);
 
 /* What an agent of this release announces. The caller frees it. */
-Wafer__Capabilities *capabilities_announce(uint32_t unsupported);
+Wafer__Capabilities *capabilities_announce(uint64_t unsupported);
 /* The same for an older agent, which announces nothing, from its minor protocol version. */
 Wafer__Capabilities *capabilities_of_protocol(uint32_t minor);
 /* The capabilities that are not announced. NULL lacks none. */
-uint32_t capabilities_missing(const Wafer__Capabilities *announced);
+uint64_t capabilities_missing(const Wafer__Capabilities *announced);
 
 #endif

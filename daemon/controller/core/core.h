@@ -538,7 +538,7 @@ struct hosted_attempt {
 /* The attempt on the system `name`, if there is one. */
 bool core_attempt_on(const struct core *core, const char *name, struct hosted_attempt *ret);
 /* Why an agent that lacks these capabilities cannot run the job, or NULL. The caller frees it. */
-char *core_agent_refusal(const struct core *core, uint64_t id, const char *host, uint32_t lacks);
+char *core_agent_refusal(const struct core *core, uint64_t id, const char *host, uint64_t lacks);
 /* Why this agent may not register now, or NULL. The caller frees it. */
 char *core_registration_refusal(const struct core *core, const Wafer__Report *report);
 /* The output directory of a job with this spec and state, or NULL. The caller frees it. */

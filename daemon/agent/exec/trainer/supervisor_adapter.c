@@ -47,11 +47,10 @@ static const char *journal_text(struct supervisor *self, const struct fact *fact
     return "the trainer adapter has reported a problem; see the job's log";
 }
 
-/* ModelZoo's own lines are exact, and its Python code runs ahead of the wafer. */
 static bool gives_progress(const struct supervisor *self)
 {
     return self->attempt->first_rank == 0 && !self->attempt->launch->start->replica &&
-           !framework_is_modelzoo(self->attempt->spec->program->framework_rules);
+           !framework_has_exact_lines(self->attempt->spec->program->framework_rules);
 }
 
 static void on_diverged(struct supervisor *self)

@@ -4,6 +4,7 @@
 #include <regex.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "model/job_name.h"
 
 static int check_pattern(const char *key, const char *pattern, size_t least_groups,
@@ -62,12 +63,34 @@ int framework_check(const Wafer__Framework *rules, struct diag *diag)
     return r;
 }
 
-bool framework_is_modelzoo(const Wafer__Framework *rules)
+/* A new adapter needs a new capability, because an older agent ignores its name. */
+static const struct adapter_row {
+    const char *name;
+    enum capability capability;
+    bool is_optional; /* a job without it resumes through the framework's resume arguments */
+} adapters[] = {
+    [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", CAPABILITY_ADAPTERS, true },
+    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", CAPABILITY_ADAPTERS, true },
+    [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", CAPABILITY_ADAPTERS, false },
+};
+
+static bool is_modelzoo(const Wafer__Framework *rules)
 {
     return rules && rules->format == WAFER__CHECKPOINT_SPEC__FORMAT__modelzoo;
 }
 
-const char *framework_adapter(const Wafer__Program *program)
+bool framework_has_phases(const Wafer__Framework *rules)
+{
+    return is_modelzoo(rules);
+}
+
+/* ModelZoo's Python code runs ahead of the wafer. */
+bool framework_has_exact_lines(const Wafer__Framework *rules)
+{
+    return is_modelzoo(rules);
+}
+
+static const struct adapter_row *find_adapter(const Wafer__Program *program)
 {
     const Wafer__Framework *rules = program->framework_rules;
 
@@ -75,10 +98,32 @@ const char *framework_adapter(const Wafer__Program *program)
         return NULL;
     /* Release 0.7.0 gave every file with this format the hook for phases. */
     if (!rules->has_adapter)
-        return framework_is_modelzoo(rules) ? "modelzoo" : NULL;
-    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(
-        &wafer__framework__adapter__descriptor, (int)rules->adapter);
-    return value ? value->name : NULL;
+        return is_modelzoo(rules) ? &adapters[WAFER__FRAMEWORK__ADAPTER__modelzoo] : NULL;
+    size_t row = (size_t)rules->adapter;
+    return row < ELEMENTS(adapters) && adapters[row].name ? &adapters[row] : NULL;
+}
+
+const char *framework_adapter(const Wafer__Program *program)
+{
+    const struct adapter_row *adapter = find_adapter(program);
+
+    return adapter ? adapter->name : NULL;
+}
+
+uint64_t framework_adapter_capability(const Wafer__Program *program)
+{
+    const struct adapter_row *adapter = find_adapter(program);
+
+    return adapter ? CAPABILITY_BIT(adapter->capability) : 0;
+}
+
+/* A snapshot sets PYTHONPATH too. */
+bool framework_may_omit_adapter(const Wafer__Program *program)
+{
+    const struct adapter_row *adapter = find_adapter(program);
+
+    return adapter && adapter->is_optional && !framework_has_phases(program->framework_rules) &&
+           !program->snapshot;
 }
 
 bool framework_gave_resume_args(const Wafer__Program *program)

@@ -6,6 +6,7 @@
 
 #include "base/diag.h"
 #include "job.pb-c.h"
+#include "model/capability.h"
 
 enum { PATTERN_GROUPS_MAX = 9 };
 
@@ -17,10 +18,18 @@ int framework_check(const Wafer__Framework *rules, struct diag *diag);
  * `--name=VALUE`. NULL if there is none. The result is borrowed. */
 const char *framework_output_dir(const Wafer__Program *program);
 
-/* `rules` may be NULL. */
-bool framework_is_modelzoo(const Wafer__Framework *rules);
+/* Whether one command may train in several phases, each of which loads a save. `rules` may be NULL.
+ */
+bool framework_has_phases(const Wafer__Framework *rules);
+/* Whether its log lines give the steps, and not its adapter. `rules` may be NULL. */
+bool framework_has_exact_lines(const Wafer__Framework *rules);
+
 /* The name of the adapter that runs inside the program's trainer, or NULL. */
 const char *framework_adapter(const Wafer__Program *program);
+/* The capability of the agents that have this adapter, as a set. It is empty without an adapter. */
+uint64_t framework_adapter_capability(const Wafer__Program *program);
+/* Whether the program has an adapter that Waferd may omit, so that PYTHONPATH stays unset. */
+bool framework_may_omit_adapter(const Wafer__Program *program);
 /* Whether the program has resume arguments, and they are its framework's and not the user's. */
 bool framework_gave_resume_args(const Wafer__Program *program);
 

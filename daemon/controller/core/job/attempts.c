@@ -317,7 +317,7 @@ static void warn_of_old_agent(struct core *core, struct job *job)
     const Wafer__Program *program = job->spec->message->program;
     const struct host *host = program && job->state.n_systems ? gang_leader(core, job) : NULL;
 
-    if (!host || !(host->lacks & CAPABILITY_BIT(CAPABILITY_ADAPTERS)) || !framework_adapter(program))
+    if (!host || !(host->lacks & framework_adapter_capability(program)))
         return;
     owned(free) char *text =
         text_format("the agent on %s is version %s and runs no trainer adapter, so a restart there "

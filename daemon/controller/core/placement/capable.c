@@ -37,7 +37,7 @@ void capable_register(struct core *core, struct host *host, const Wafer__Capabil
 {
     const char *version = announced && announced->version ? announced->version : "";
     size_t length = strspn(version, "0123456789.");
-    uint32_t lacks = capabilities_missing(announced);
+    uint64_t lacks = capabilities_missing(announced);
 
     memset(host->version, 0, sizeof(host->version));
     if (length < sizeof(host->version))
@@ -55,8 +55,8 @@ void capable_register(struct core *core, struct host *host, const Wafer__Capabil
             capable_count(CONTAINER_OF(link, struct system, agent_link));
 }
 
-static uint32_t needed_from(struct capability_job facts, const Wafer__CheckpointState *checkpoint,
-                            uint32_t among)
+static uint64_t needed_from(struct capability_job facts, const Wafer__CheckpointState *checkpoint,
+                            uint64_t among)
 {
     Wafer__ResumeState *resume =
         checkpoint && facts.spec->program
@@ -64,13 +64,13 @@ static uint32_t needed_from(struct capability_job facts, const Wafer__Checkpoint
             : NULL;
 
     facts.resume = resume;
-    uint32_t needed = capabilities_needed(&facts, among);
+    uint64_t needed = capabilities_needed(&facts, among);
     wafer__resume_state__free_unpacked(resume, NULL);
     return needed;
 }
 
 /* All origins count, because the job falls back on an older one without being queued again. */
-static uint32_t needed(const struct core *core, const struct job *job, uint32_t among)
+static uint64_t needed(const struct core *core, const struct job *job, uint64_t among)
 {
     const Wafer__Confinement *confinement = job_confinement(core, job);
 
@@ -90,21 +90,21 @@ static uint32_t needed(const struct core *core, const struct job *job, uint32_t 
         .may_span_hosts = confinement && job_may_span_hosts(core, job)
     };
     const Wafer__CheckpointState *own = checkpoint_to_resume(job);
-    uint32_t set = needed_from(facts, own ? own : job->state.origin, among);
+    uint64_t set = needed_from(facts, own ? own : job->state.origin, among);
 
     for (size_t i = 0; !own && i < job->state.n_older_origins; i++)
         set |= needed_from(facts, job->state.older_origins[i], among);
     return set;
 }
 
-uint32_t capable_scarce(const struct core *core, const struct job *job)
+uint64_t capable_scarce(const struct core *core, const struct job *job)
 {
     const struct pool *pool = job_pool(core, job);
 
     return pool ? needed(core, job, pool->lacks) : 0;
 }
 
-static char *refusal(uint32_t missing, const char *host)
+static char *refusal(uint64_t missing, const char *host)
 {
     if (!missing)
         return NULL;
@@ -124,7 +124,7 @@ char *capable_refusal(const struct core *core, const struct job *job, const stru
 
 char *capable_warning(const struct core *core, const struct job *job)
 {
-    uint32_t scarce = job_approvers_needed(core, job) ? capable_scarce(core, job) : 0;
+    uint64_t scarce = job_approvers_needed(core, job) ? capable_scarce(core, job) : 0;
     const struct system *last = NULL;
 
     for (size_t i = 0; scarce && i < core->host_count; i++)
@@ -139,7 +139,7 @@ char *capable_warning(const struct core *core, const struct job *job)
     return last ? capable_refusal(core, job, last) : NULL;
 }
 
-char *core_agent_refusal(const struct core *core, uint64_t id, const char *host, uint32_t lacks)
+char *core_agent_refusal(const struct core *core, uint64_t id, const char *host, uint64_t lacks)
 {
     const struct job *job = core_job(core, id);
 

@@ -11,7 +11,7 @@ void capable_register(struct core *core, struct host *host, const Wafer__Capabil
 /* Add what the system's agent lacks to what its pool lacks. */
 void capable_count(const struct system *system);
 /* The capabilities that the job needs and that some agent in its pool lacks. Usually 0. */
-uint32_t capable_scarce(const struct core *core, const struct job *job);
+uint64_t capable_scarce(const struct core *core, const struct job *job);
 /* Why the system's agent cannot run the job, or NULL if it can. The caller frees it. */
 char *capable_refusal(const struct core *core, const struct job *job, const struct system *system);
 /* A warning if the job needs an approval that would not let it start, because no agent in its pool

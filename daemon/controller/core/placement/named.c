@@ -151,7 +151,7 @@ struct candidates {
     const struct system *const *named; /* NULL: all systems */
     size_t count;
     const struct pool *pool;
-    uint32_t needs;          /* capabilities */
+    uint64_t needs;          /* capabilities */
     const struct host *home; /* or NULL */
 };
 

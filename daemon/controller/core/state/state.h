@@ -335,7 +335,7 @@ struct host {
     bool is_denied; /* it has systems that are another host's */
     bool unheard;   /* since this start: nobody knows how long it lived */
     double speed;
-    uint32_t lacks;                       /* capabilities that its agent did not announce */
+    uint64_t lacks;                       /* capabilities that its agent did not announce */
     char version[16];                     /* of its agent; empty if unknown */
     char hostname[65];                    /* of its machine, as jobs see it; likewise */
     char *backend_status, *backend_error; /* as last reported */
@@ -390,7 +390,7 @@ struct pool {
     bool reviewed_stopped;   /* ... and `stopped` */
     bool review_wanted;
     int64_t unpark_us;                 /* no obstacle of a parked job ends before then */
-    uint32_t lacks;                    /* live: capabilities that some agent here lacks */
+    uint64_t lacks;                    /* live: capabilities that some agent here lacks */
     size_t named;                      /* jobs that wait and name systems, or avoid some */
     bool is_reserved;                  /* some reservation is of it */
     int64_t turn_us;                   /* then windows may bar others than now */

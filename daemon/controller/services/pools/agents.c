@@ -38,7 +38,7 @@ struct agent_link {
     uint64_t number;
     uid_t uid;
     uint32_t minor; /* of its protocol */
-    uint32_t lacks; /* capabilities */
+    uint64_t lacks; /* capabilities */
     bool is_local;
     struct remote_host *remote; /* NULL: local, or being refused */
     char *host;                 /* once it has registered */
