@@ -141,6 +141,33 @@ START_TEST(the_agents_review_gives_the_same_cause_as_one_decision)
 }
 END_TEST
 
+static const struct {
+    const char *facts;
+    bool is_disturbed;
+} disturbances[] = {
+    { "exit", false },
+    { "stop PREEMPTED\nexit", false }, /* every host gets the order */
+    { "stop STOP_COST\nexit", false },
+    { "exit\ndisturbed", true },
+    { "exit exception=ValueError", true },
+    { "exit unfinished=step-3-of-9", true },
+    { "stop NAN_LOSS step-3", true },
+    { "stop FINISHED max-steps", true },
+    { "stop STOP_METRIC\nexit", true },
+    { "stop STOP_STALLED\nexit", true },
+    { "stop SYSTEM_LOST", true },
+};
+
+START_TEST(other_hosts_end_after_a_decision_of_this_one)
+{
+    owned(free) char *copy = text_format("%s\n ", disturbances[_i].facts);
+    char *rest = copy;
+    struct ending ending = read_facts(&rest);
+
+    ck_assert_int_eq(verdict_decide(&ending).is_disturbed, disturbances[_i].is_disturbed);
+}
+END_TEST
+
 static void read_scenarios(void)
 {
     owned(free) char *path =
@@ -167,6 +194,8 @@ int main(void)
     tcase_add_loop_test(tcase, an_attempt_ends_as_its_scenario_says, 0, (int)scenarios.count);
     tcase_add_loop_test(tcase, the_agents_review_gives_the_same_cause_as_one_decision, 0,
                         (int)scenarios.count);
+    tcase_add_loop_test(tcase, other_hosts_end_after_a_decision_of_this_one, 0,
+                        ELEMENTS(disturbances));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -85,6 +85,14 @@ static bool is_stop_condition(Wafer__Cause cause)
     return cause == CAUSE(STOP_METRIC) || cause == CAUSE(STOP_STALLED) || cause == CAUSE(STOP_COST);
 }
 
+/* The other hosts know nothing of an end that this one has decided on. An order of the controller
+ * reaches them all, and has no detail. */
+static bool is_own_decision(const struct verdict *verdict)
+{
+    return verdict->detail || verdict->cause == CAUSE(SYSTEM_LOST) ||
+           verdict->cause == CAUSE(STOP_METRIC) || verdict->cause == CAUSE(STOP_STALLED);
+}
+
 struct verdict verdict_decide(const struct ending *ending)
 {
     struct verdict verdict = judge_program(ending);
@@ -106,6 +114,7 @@ struct verdict verdict_decide(const struct ending *ending)
     verdict.has_succeeded =
         is_stop_condition(verdict.cause) ||
         (verdict.cause == CAUSE(FINISHED) && (verdict.detail || !ending->is_disturbed));
+    verdict.is_disturbed = ending->is_disturbed || is_own_decision(&verdict);
     return verdict;
 }
 

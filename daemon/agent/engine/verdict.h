@@ -44,7 +44,8 @@ struct ending {
     const char *loss_jump;   /* the loss did not continue after a move, or NULL */
     const char *drill_pass;  /* the loss continued in a drill, or NULL */
 
-    /* The ranks of some host have ended early, or the supervisor has met a fault. */
+    /* The ranks of some host have ended early, or the supervisor has met a fault. The verdict's
+     * own `is_disturbed` also covers the stops. */
     bool is_disturbed;
     /* Why the last backup was given up, although it had the only copy of some files. */
     struct reason lost_result;
@@ -62,6 +63,7 @@ struct verdict {
     bool has_succeeded;      /* so its last backup is the job's result */
     bool is_before_training; /* the next start changes whether it has the resume arguments */
     bool is_outage;          /* the failure may be that of the systems; the controller decides */
+    bool is_disturbed;       /* once this host's ranks have ended, those of other hosts must end */
 };
 
 /* The attempt is being stopped: by an order, by a stop condition, or because Waferd cannot go on

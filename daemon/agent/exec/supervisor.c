@@ -102,6 +102,12 @@ bool supervisor_has_succeeded(const struct supervisor *self)
     return verdict_decide(&self->ending).has_succeeded;
 }
 
+bool supervisor_is_disturbed(const struct supervisor *self)
+{
+    return self->stage < STAGE_DRAIN ? self->ending.is_disturbed
+                                     : verdict_decide(&self->ending).is_disturbed;
+}
+
 bool supervisor_rejects_saves(const struct supervisor *self)
 {
     return self->ending.loss_jump || self->framework.wrong_start || self->trainer.hold;
@@ -306,14 +312,6 @@ static void watch_ranks(struct supervisor *self)
     else if (ranks->alive == 0 && !is_saving &&
              (!self->kill_us || self->kill_us > now_us + LEFTOVER_US))
         self->kill_us = now_us + LEFTOVER_US;
-    if (self->stage < STAGE_DRAIN)
-        return;
-    /* The other hosts know nothing of a stop that this one has decided on. */
-    struct verdict verdict = verdict_decide(&self->ending);
-    self->ending.is_disturbed |= verdict.detail && verdict.cause != WAFER__CAUSE__SYSTEM_LOST;
-    self->ending.is_disturbed |=
-        self->is_signalled &&
-        (verdict.cause == WAFER__CAUSE__STOP_METRIC || verdict.cause == WAFER__CAUSE__STOP_STALLED);
 }
 
 static void watch_usage(struct supervisor *self)
@@ -368,8 +366,6 @@ static void watch_lease(struct supervisor *self)
         supervisor_kill(self, WAFER__CAUSE__SYSTEM_LOST, LEASE_EXPIRED);
     else if (left_us < lease_notice_us(self))
         interrupt_within(self, left_us, WAFER__CAUSE__SYSTEM_LOST, LEASE_EXPIRED);
-    if (self->stage == STAGE_DRAIN && supervisor_cause(self) == WAFER__CAUSE__SYSTEM_LOST)
-        self->ending.is_disturbed = true;
 }
 
 /* The host is shutting down, Slurm is ending the job, or the guard has died. */

@@ -236,7 +236,7 @@ void gang_on_note(struct supervisor *self, const Wafer__GangNote *note)
     const Wafer__GangNote__Wanted *wanted = note->wanted, *before = self->gang.wanted;
 
     self->gang.is_broken |= note->broken;
-    if (note->failed && !self->ending.is_disturbed) {
+    if (note->failed && !supervisor_is_disturbed(self)) {
         self->ending.is_disturbed = self->is_urgent = true;
         supervisor_kill(self, WAFER__CAUSE__PROGRAM, NULL);
     }
@@ -305,7 +305,7 @@ Wafer__GangNote *gang_describe(const struct supervisor *self)
 
     note->job = self->attempt->launch->start->job;
     note->fence = MESSAGE_COPY(self->attempt->launch->start->fence);
-    SET(note, failed, self->ending.is_disturbed);
+    SET(note, failed, supervisor_is_disturbed(self));
     if (self->attempt->first_rank > 0) {
         note->part = describe_part(self, checkpoint);
         note->disk = message_create(&wafer__gang_note__disk__descriptor);

@@ -64,7 +64,7 @@ static bool agree_on_end(struct supervisor *self)
     bool has_failed = false;
 
     if (attempt_follows_leader(attempt)) {
-        owned(free) char *path = end_note(attempt, gang->member, self->ending.is_disturbed);
+        owned(free) char *path = end_note(attempt, gang->member, supervisor_is_disturbed(self));
         mknod(path, S_IFREG | 0600, 0);
         return true;
     }

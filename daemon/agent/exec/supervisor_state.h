@@ -181,6 +181,8 @@ void supervisor_requeue(struct supervisor *self);
 void supervisor_finish(struct supervisor *self);
 Wafer__Cause supervisor_cause(const struct supervisor *self);
 bool supervisor_has_succeeded(const struct supervisor *self);
+/* Whether the other hosts must end their ranks. In a grace period they may still save. */
+bool supervisor_is_disturbed(const struct supervisor *self);
 /* Whether the program did not continue from its resume point. Its saves must not replace that. */
 bool supervisor_rejects_saves(const struct supervisor *self);
 bool supervisor_ignores_nan(const struct supervisor *self);
