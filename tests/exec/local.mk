@@ -14,3 +14,7 @@ check_PROGRAMS += tests/exec/test_resume
 TESTS += tests/exec/test_resume
 tests_exec_test_resume_LDADD = libfiles.a $(MODEL_LIBS) $(CHECK_LIBS)
 EXTRA_DIST += tests/exec/scenarios
+
+check_PROGRAMS += tests/exec/test_training
+TESTS += tests/exec/test_training
+tests_exec_test_training_LDADD = libexec.a $(SIM_LIBS) $(CHECK_LIBS)

@@ -795,5 +795,6 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     release_files(&self, attempt);
     await_epilog(&self);
     status_record_end(&self);
+    save_reports_done(&self.trainer.saves);
     return EX_OK;
 }

@@ -92,8 +92,7 @@ struct supervisor {
         bool has_diverged;
         bool cannot_save, has_checked_stop; /* at a stop; see trainer_check_stop() */
         const char *hold;                   /* why the program must not train, or NULL */
-        int64_t saved_ns;                   /* when it last reported a save */
-        uint64_t saved_step;                /* of that save; 0: unknown */
+        struct save_reports saves;
         int64_t save_end_us;  /* of the wait for a requested save; 0: there was no request */
         Wafer__StopJob *stop; /* that waits for this save, or NULL */
         struct deleted deleted;

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
+#include "model/file_index.h"
 
 #define STEP_MAX        1e12
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_."
@@ -48,6 +50,7 @@ bool fact_parse(const char *line, size_t length, struct fact *ret)
         .text = text_of(object, "text"),
         .detail = text_of(object, "detail"),
         .error = text_of(object, "error"),
+        .path = text_of(object, "path"),
     };
     for (unsigned kind = FACT_BEGUN; name && kind < ELEMENTS(names); kind++)
         if (strcmp(name, names[kind]) == 0)
@@ -61,6 +64,7 @@ void fact_donep(struct fact *fact)
     free(fact->text);
     free(fact->detail);
     free(fact->error);
+    free(fact->path);
 }
 
 /* The name enters the journal, which must not have an exception's message. */
@@ -115,4 +119,47 @@ bool training_is_adapted(const struct training *training)
 {
     return training->state != TRAINING_NOT_BEGUN &&
            (training->has_loaded || !training->has_declined);
+}
+
+/* ---- saves ---- */
+
+/* "/a/b/" for "../a/b", and "/" for the output directory. */
+static char *components_of(const char *path)
+{
+    if (path_is_within(path, PRIVATE_PREFIX))
+        path += strlen(PRIVATE_PREFIX);
+    while (strncmp(path, "../", 3) == 0)
+        path += 3;
+    path += strspn(path, "/");
+    return *path && strcmp(path, ".") != 0 ? text_format("/%s/", path) : text_copy("/");
+}
+
+void save_reports_add(struct save_reports *reports, const char *path, uint64_t step,
+                      int64_t read_ns)
+{
+    struct save_report *report = &reports->items[reports->count++ % SAVE_REPORTS];
+
+    free(report->path);
+    *report = (struct save_report){ components_of(path ?: "."), step, read_ns };
+}
+
+/* Either path may be part of the other: a job's private directory has another root than its output
+ * directory, and --saves may name a file in the trainer's save. */
+const struct save_report *save_reports_find(const struct save_reports *reports, const char *path,
+                                            int64_t modified_ns)
+{
+    owned(free) char *wanted = components_of(path);
+
+    for (size_t age = 1; age <= SAVE_REPORTS && age <= reports->count; age++) {
+        const struct save_report *report = &reports->items[(reports->count - age) % SAVE_REPORTS];
+        if (strstr(wanted, report->path) || strstr(report->path, wanted))
+            return report->read_ns >= modified_ns ? report : NULL;
+    }
+    return NULL;
+}
+
+void save_reports_done(struct save_reports *reports)
+{
+    for (size_t i = 0; i < SAVE_REPORTS; i++)
+        free(reports->items[i].path);
 }

@@ -36,7 +36,7 @@ struct fact {
     uint64_t step, total;
     double loss; /* NaN: none */
     bool saves_on_request;
-    char *text, *detail, *error; /* each may be NULL */
+    char *text, *detail, *error, *path; /* each may be NULL */
 };
 
 /* Returns false if the line is no fact. The caller frees `ret` in both cases. */
@@ -65,5 +65,25 @@ struct training { /* zeroed: no process has begun a call. It covers the ranks of
 void training_note(struct training *training, const struct fact *fact);
 /* Whether the adapter, and not the framework file, says where the training continues. */
 bool training_is_adapted(const struct training *training);
+
+enum { SAVE_REPORTS = 8 }; /* Lightning may write several files at one step */
+
+struct save_reports { /* the newest `saved` and `weights` facts; zeroed: there are none */
+    struct save_report {
+        char *path;
+        uint64_t step;   /* 0: unknown */
+        int64_t read_ns; /* when the supervisor read the fact */
+    } items[SAVE_REPORTS];
+    size_t count; /* including those that newer ones have replaced */
+};
+
+/* `path` is that of the fact. NULL stands for the whole output directory. */
+void save_reports_add(struct save_reports *reports, const char *path, uint64_t step,
+                      int64_t read_ns);
+/* The report of the save at `path` in the job's tree, or NULL. A report that is older than
+ * `modified_ns` describes an earlier save with that name, as with last.ckpt. */
+const struct save_report *save_reports_find(const struct save_reports *reports, const char *path,
+                                            int64_t modified_ns);
+void save_reports_done(struct save_reports *reports);
 
 #endif

@@ -69,13 +69,14 @@ static void on_diverged(struct supervisor *self)
 
 /* Steps are reported only once a second, and a save such as best.ckpt or epoch_3.ckpt has no step
  * in its name. */
-static void on_saved(struct supervisor *self, uint64_t step)
+static void on_saved(struct supervisor *self, const struct fact *fact)
 {
-    self->trainer.saved_ns = realtime_ns();
-    if (!gives_progress(self) || !progress_take_fact(&self->progress, step, NAN, boottime_us()))
-        return;
-    self->trainer.saved_step = step;
-    supervisor_on_progress(self, false);
+    bool has_step =
+        gives_progress(self) && progress_take_fact(&self->progress, fact->step, NAN, boottime_us());
+
+    save_reports_add(&self->trainer.saves, fact->path, has_step ? fact->step : 0, realtime_ns());
+    if (has_step)
+        supervisor_on_progress(self, false);
 }
 
 static void on_fact(void *userdata, const struct fact *fact)
@@ -101,7 +102,7 @@ static void on_fact(void *userdata, const struct fact *fact)
             supervisor_on_progress(self, true);
         break;
     case FACT_SAVED:
-    case FACT_WEIGHTS: on_saved(self, fact->step); break;
+    case FACT_WEIGHTS: on_saved(self, fact); break;
     case FACT_DELETED: self->trainer.wants_restore = true; break;
     case FACT_DIVERGED: on_diverged(self); break;
     case FACT_WARNING: job_log_warn(&self->job_log, "%s", journal_text(self, fact)); break;
@@ -124,15 +125,16 @@ void trainer_read(struct supervisor *self)
         self->framework.expected.path = NULL;
 }
 
-static bool has_reported(const struct supervisor *self, const struct save *save)
+static const struct save_report *report_of(const struct supervisor *self, const struct save *save)
 {
-    return self->trainer.saved_ns + self->job_files.tree.clock_offset_ns >= save->modified_ns;
+    return save_reports_find(&self->trainer.saves, save->path,
+                             save->modified_ns - self->job_files.tree.clock_offset_ns);
 }
 
 uint64_t trainer_step_of(const struct supervisor *self, const struct save *save)
 {
-    uint64_t step =
-        has_reported(self, save) && save->certainty < SAVE_MARKED ? self->trainer.saved_step : 0;
+    const struct save_report *report = report_of(self, save);
+    uint64_t step = report && save->certainty < SAVE_MARKED ? report->step : 0;
 
     /* The supervisor adds the steps of earlier calls to those of a numbered save. */
     return step && save->number == UNNUMBERED ? step + self->progress.step_offset : step;
@@ -140,7 +142,7 @@ uint64_t trainer_step_of(const struct supervisor *self, const struct save *save)
 
 bool trainer_knows_save(const struct supervisor *self, const struct save *save)
 {
-    return self->trainer.training.state != TRAINING_IN_CALL || has_reported(self, save) ||
+    return self->trainer.training.state != TRAINING_IN_CALL || report_of(self, save) ||
            boottime_us() - self->job_files.saves.watched.since_us > SAVE_FACT_US;
 }
 
