@@ -3,7 +3,8 @@
 A row's history is a list of attempts of one call, whose output directory is /out. Each attempt is some words:
 
     10 20       it saves step-10 and step-20; "20/4000" has 4000 seconds of training behind it
-    refused     it fails to load the save that it got
+    released    the user has released the job before it
+    refused     a rank fails to load the save that it got
     raised      it ends with another exception
     finished    it finishes
 """
@@ -19,6 +20,7 @@ from adapters.choose import Attempt, Situation, call_key, choose  # noqa: E402
 from adapters.history import History  # noqa: E402
 
 PINNED, ACCEPTED, APPENDED = {"is_pinned": True}, {"is_accepted": True}, {"is_appended": True}
+DAMAGED = ["10/4000 20/11200", "refused", "refused"]
 
 # The history, what differs in the next attempt, and its choice.
 ROWS = {
@@ -46,6 +48,15 @@ ROWS = {
     "other errors leave the saves": (["10 20", "raised", "raised", "raised"], {}, "step-20"),
     "a save gets a second try": (["10 20", "refused"], {}, "step-20"),
     "and then gives way": (["10 20", "refused", "refused"], {}, "step-10; moves step-20; warns .*failed twice.*"),
+    "the ranks of one attempt count once": (["10 20", "refused refused raised"], {}, "step-20"),
+    "the refusals of an earlier release count": (["10 20", "refused-0.8.0", "refused"], {}, "step-10; moves .*"),
+    "a step back of over an hour holds": (DAMAGED, {}, "holds .*before it would discard 2.0 hours"),
+    "a release accepts the step back": (DAMAGED, ACCEPTED, "step-10; moves step-20; warns .*"),
+    "it holds only once": ([*DAMAGED, "released raised"], {}, "step-10; warns .*"),
+    "that release accepts no start from zero": ([*DAMAGED, "released refused"], ACCEPTED, "holds .*from zero"),
+    "a second release does": ([*DAMAGED, "released refused", "released"], ACCEPTED, "zero; moves step-10; .*"),
+    "only the step back itself counts": (["10/9000 20/12600", "refused", "refused"], {}, "step-10; moves .*"),
+    "a step back from a chosen save does not hold": (DAMAGED, {"given": "step-20", **PINNED}, "step-10; moves .*"),
     "a third refusal leads to zero": (
         ["10 20 30", "refused", "refused", "refused"],
         {},
@@ -85,11 +96,13 @@ class Job:
         return choose(self.history, situation, self.disk, attempt)
 
     def run(self, words):
-        choice = self.choose()
+        choice = self.choose(is_accepted="released" in words)
 
         def keep(fact, **fields):
             self.history.apply({"fact": fact, "call": choice.key, **fields})
 
+        if choice.hold:
+            return keep("held")
         keep("start", **choice.start)
         self.disk.paths -= {"/out/" + name for name in choice.aside}
         for word in words.split():
@@ -100,8 +113,10 @@ class Job:
                 self.disk.paths.add(f"/out/step-{step}")
             elif word == "finished":
                 keep("left", result={})
-            else:
-                keep("left", refused=[choice.source.name] * (word == "refused"))
+            elif word == "refused":
+                keep("refused", path=choice.source.name)
+            elif word != "released":
+                keep("left", **({"refused": [choice.source.name]} if word == "refused-0.8.0" else {}))
 
 
 def describe(choice):

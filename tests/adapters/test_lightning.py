@@ -99,6 +99,16 @@ class Lightning(Case):
             self.assert_same(job.run(fit, callbacks=best), self.plain(fit, callbacks=best), 12)
             self.assertEqual(len(job.names("**/epoch*.ckpt")), 1)
 
+    def test_only_an_error_of_the_load_counts_against_a_save(self):
+        class Unconnected(lightning.Callback):
+            def on_fit_start(self, *_):
+                raise RuntimeError("NCCL error")
+
+        self.job.crash(fit, {15: crash})
+        self.assertEqual(self.job.run(fit, callbacks=lambda: [Unconnected()], status=1).facts("refused"), [])
+        (self.job.out / save_of(0, 1)).write_text("damaged")
+        self.assertEqual(self.job.run(fit, status=1).field("refused", "path"), [save_of(0, 1)])
+
     def test_the_newest_version_has_the_saves_too(self):
         self.job.crash(fit, {15: crash})
         self.job.run(fit)

@@ -185,6 +185,40 @@ class Transformers(Case):
         self.job.run(train, status=1), self.job.run(train, status=1)
         self.assert_same(self.job.run(train), self.plain(train), 20)
 
+    def test_other_errors_of_a_start_leave_the_saves(self):
+        class Unconnected(Trainer):
+            def create_optimizer(self, *_):
+                raise RuntimeError("NCCL error")
+
+        class Waiting(Trainer):
+            def _load_optimizer_and_scheduler(self, checkpoint):
+                torch.distributed.barrier()  # there is no process group
+
+        self.job.crash(train, {15: crash})
+        for kind in Unconnected, Waiting:
+            for _ in range(2):
+                self.assertEqual(self.job.run(train, kind=kind, status=1).facts("refused"), [])
+        attempt = self.job.run(train)
+        self.assert_same(attempt, self.plain(train), 20)
+        self.assertEqual(attempt.warnings, "")
+
+    def test_a_save_for_other_ranks_stays_and_names_their_number(self):
+        self.job.crash(train, {15: crash}, ranks=2, ddp_backend="gloo")
+        (self.job.out / "checkpoint-10/optimizer.pt").write_text("as if it had two shards")
+        for _ in range(3):
+            self.assertIn("with 1 rank; that save needs 2 ranks", self.job.run(train, status=1).warnings)
+        self.assertEqual(self.job.names(), ["checkpoint-10"])
+
+    def test_a_shard_that_another_host_cannot_load_counts(self):
+        class Sharded(Trainer):
+            def _load_optimizer_and_scheduler(self, checkpoint):
+                assert self.args.process_index == 0
+                torch.distributed.barrier()
+
+        self.job.crash(train, {15: crash}, ranks=2, ddp_backend="gloo")
+        attempt = self.job.run(train, kind=Sharded, ranks=2, ddp_backend="gloo", status=1)
+        self.assertEqual(attempt.field("refused", "path"), ["checkpoint-10"])
+
     def test_a_script_that_asks_for_the_newest_save_gives_up_a_damaged_one(self):
         def has_saves():
             return any(Path("out").glob("checkpoint-*"))

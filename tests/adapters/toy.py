@@ -5,6 +5,10 @@ import sys
 from pathlib import Path
 
 
+def load(path):
+    return int(Path(path).read_text())
+
+
 def train(directory="out", steps=30, every=10, stop=None, settings=1, resume=None, seconds=0, action=None):
     """Returns the step from which it trained. After the step `stop`, it runs `action`."""
     from waferd_adapters.call import Call
@@ -12,9 +16,9 @@ def train(directory="out", steps=30, every=10, stop=None, settings=1, resume=Non
     from waferd_adapters.ranks import Ranks
 
     resume = resume() if callable(resume) else resume
-    with Call() as call:
+    with Call([load]) as call:
         path = call.choose(Ranks(), resume, lambda: Situation(settings, directory, resume))
-        first = int(Path(path).read_text()) if path else 0
+        first = load(path) if path else 0
         call.loaded(None, first, steps, 4, [directory])
         call.started_at -= seconds  # only a test may do that
         for step in range(first + 1, steps + 1):

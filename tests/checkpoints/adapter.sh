@@ -162,6 +162,17 @@ clears ./clears 2 && within 30 logged "$id" cleared && held "$id" && rm "out-$id
     logged "$id" 'trained from 0'
 ok 'a save that the user has deleted between two attempts stays deleted'
 
+cat >unconnected.py <<'END'
+import os, sys, toy
+from waferd_adapters.call import Call
+if os.environ["WAFER_ATTEMPT"] != "1":
+    Call.loaded = lambda *_: 1 / 0  # after the load, as when the ranks cannot reach each other
+toy.train(sys.argv[1], stop=25, action=lambda: os.kill(os.getpid(), 9))
+END
+clears sh -c 'python3 unconnected.py $WAFER_OUTPUT_DIR' && ends 1 "$id" && same "$(cat "out-$id"/step-*)" 1020 &&
+    ! wafer events "$id" | grep 'older save'
+ok 'a job whose restarts fail outside the load fails, and keeps its saves'
+
 cat >boxed.py <<'END'
 import os, signal, sys, toy
 def interrupt():  # SIGALRM makes timeout act at once

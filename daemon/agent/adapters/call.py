@@ -26,13 +26,14 @@ import math
 import os
 import sys
 import time
-from typing import TYPE_CHECKING, Any, Callable, NoReturn
+from typing import TYPE_CHECKING, Any, Callable, Iterable, NoReturn
 
 from . import disk, facts, process
 from .choose import Attempt, Situation, choose, cleared_directory
 from .facts import name_of, path_of
 from .guards import guarded
 from .history import Past, save_name
+from .loads import is_load_error
 from .ranks import Ranks, Request
 from .record import Record
 from .reporter import Reporter
@@ -58,6 +59,10 @@ def await_stop() -> None:
         time.sleep(0.02)
 
 
+def describe_ranks(count: int) -> str:
+    return "1 rank" if count == 1 else f"{count} ranks"
+
+
 def is_in_search() -> bool:
     """Whether Optuna runs this call as a trial. A restarted study tries other settings."""
     frame: Any = sys._getframe()
@@ -69,14 +74,16 @@ def is_in_search() -> bool:
 class Call:
     """One call of train() or fit() in one rank."""
 
-    def __init__(self, is_trial: bool = False, saves_on_request: bool = False) -> None:
-        self.reporter, self.ranks = Reporter.get(), Ranks()
+    def __init__(self, loaders: Iterable[Any] = (), is_trial: bool = False, saves_on_request: bool = False) -> None:
+        """Only an error within `loaders`, the library's functions that read a save, counts against that save."""
+        self.reporter, self.ranks, self.loaders = Reporter.get(), Ranks(), loaders
         self.is_trial = is_trial or is_in_search()  # trials always start again, and may diverge
         self.saves_on_request = saves_on_request and not self.is_trial
         self.record: Record | None = None  # only in rank 0, and not for a trial
         self.key = ""
         self.save: Fact | None = None  # its own save, from which it resumes
         self.source = ""  # the name of the save that the adapter or resume_args gave to the library
+        self.source_fact: Fact = {}  # what the record says about that save
         self.result: Fact | None = None  # once the training has finished
         self.earlier_result: Fact | None = None  # if it has finished in an earlier attempt
         self.first_step: int | None = None
@@ -137,14 +144,17 @@ class Call:
     def carry_out_choice(self, record: Record, situation: Situation, attempt: Attempt) -> Fact:
         """In rank 0. Returns what all ranks need to know."""
         choice = choose(record.history, situation, disk, attempt)
-        if not choice.hold:
+        if choice.hold:
+            record.keep("held", call=choice.key)
+        else:
             for name in choice.aside:
                 disk.set_aside(name)
             if choice.warning:
                 facts.warn(choice.warning, choice.detail)
             record.keep("start", call=choice.key, **choice.start)
             self.record = record
-        return {"key": choice.key, "hold": choice.hold, "result": choice.result, **choice.source._asdict()}
+        fact = choice.source.save or record.history.find_save(str(choice.source.name))
+        return dict(choice.source._asdict(), key=choice.key, hold=choice.hold, result=choice.result, fact=fact)
 
     def choose(self, ranks: Ranks, argument: Any, describe: Callable[[], Situation]) -> Any:
         """The save to give to the library in place of `argument`. All ranks must call this."""
@@ -171,7 +181,7 @@ class Call:
             stop_for_hold(choice["hold"])
         self.key, self.save, self.earlier_result = choice["key"], choice["save"], choice["result"]
         if self.save or (is_appended and not choice["is_replaced"]):
-            self.source = choice["name"]
+            self.source, self.source_fact = choice["name"], choice["fact"]
         if not choice["is_replaced"]:
             return argument
         # Another rank may have its own directory, or find this one under another path.
@@ -186,6 +196,7 @@ class Call:
         """`model` is None if its weights cannot be read. `places` are the directories of the coming saves."""
         self.first_step, self.started_at = step, time.monotonic()
         self.shape = {"total": int(total) if 0 < total < sys.maxsize else 0, "batch": batch and int(batch)}
+        self.shape["ranks"] = self.ranks.count
         if model is not None and not facts.IGNORES_NAN:
             # A parameter that the model never uses may be uninitialized memory.
             nans = set(nan_parameters(model))
@@ -200,7 +211,7 @@ class Call:
 
     def compare_schedule(self) -> None:
         """Another global batch or total than that of the call's save ends the process after a move, and else warns."""
-        save = self.save or (self.record.history.find_save(self.source) if self.record else {})
+        save = self.source_fact
         changes = [
             f"the {name} is {self.shape[key]}, but was {save[key]} at the save"
             for key, name in (("batch", "global batch"), ("total", "total number of steps"))
@@ -371,6 +382,19 @@ class Call:
             if self.result is not None:
                 self.keep("left", result=self.result)
         else:
-            # An error after the load, such as a lack of GPU memory, says nothing about the save.
-            is_refused = self.source and self.first_step is None and isinstance(error, Exception)
-            self.keep("left", refused=[self.source] if is_refused and not facts.is_save_requested() else [])
+            self.keep("left")
+            if self.source and self.step is None and not facts.is_save_requested():
+                self.judge_start(error)
+
+    def judge_start(self, error: BaseException) -> None:
+        """Any rank may have the damaged shard. Only the facts of rank 0's host are kept, so rank 0 also asks."""
+        is_own = self.first_step is None and is_load_error(error, self.loaders)
+        count, needed = self.ranks.count, self.source_fact.get("ranks", self.ranks.count)
+        if is_own and count != needed:
+            facts.warn(
+                f"the training could not load its save with {describe_ranks(count)}; that save needs "
+                f"{describe_ranks(needed)}, so resume the job with that number"
+            )
+        elif is_own or (self.rank == 0 and self.ranks.has_flag("refused")):
+            facts.report("refused", keep=True, call=self.key, path=self.source)
+            self.ranks.set_flag("refused")

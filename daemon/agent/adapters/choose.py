@@ -153,7 +153,7 @@ class Case:
         is_full = self.situation.is_full or self.disk.exists
         if not is_own or latest.get("fact") == "weights" or not is_full(self.attempt.given):
             return []
-        known = {key: latest[key] for key in ("seconds", "first_step") if key in latest}
+        known = {key: latest[key] for key in ("seconds", "first_step", "ranks") if key in latest}
         return [{"fact": "saved", "path": self.given, "step": UNKNOWN_STEP, "root": self.attempt.root, **known}]
 
     def is_given_binding(self) -> bool:
@@ -274,10 +274,15 @@ def reason_for_zero(case: Case, abandoned: list[str]) -> str:
     return "it has no usable save with an optimizer"
 
 
+def is_loss_accepted(case: Case) -> bool:
+    """A release that has accepted a step back does not also accept the start from zero that may follow."""
+    return case.attempt.is_accepted and not case.past.start.get("uses_release")
+
+
 def start_from_zero(case: Case, choice: Choice, lost: list[Fact], where: str) -> Choice:
     reason = reason_for_zero(case, choice.start["abandons"])
     seconds = max((save["seconds"] for save in lost), default=0)
-    if seconds > HOLD_SECONDS and not case.attempt.is_accepted:
+    if seconds > HOLD_SECONDS and not is_loss_accepted(case):
         return choice._replace(
             hold=f"the training would start from zero and discard {seconds / 3600:.1f} hours of saved training, "
             f"because {reason}; release the job to accept that"
@@ -285,8 +290,17 @@ def start_from_zero(case: Case, choice: Choice, lost: list[Fact], where: str) ->
     return choice._replace(warning=f"the training starts from zero, because {reason}{where}" if lost or where else "")
 
 
-def step_back(case: Case, choice: Choice, where: str) -> Choice:
+def step_back(case: Case, choice: Choice, lost: list[Fact], where: str) -> Choice:
+    """Only the training between the two saves counts. A pinned save was chosen with its loss in mind."""
+    seconds = max((save["seconds"] for save in lost), default=0) - (choice.source.save or {}).get("seconds", 0)
+    needs_release = seconds > HOLD_SECONDS and not case.attempt.is_pinned
+    if needs_release and not is_loss_accepted(case):
+        return choice._replace(
+            hold="the training failed twice to load its newest save, and the save before it would discard "
+            f"{seconds / 3600:.1f} hours of saved training; release the job to accept that"
+        )
     return choice._replace(
+        start={**choice.start, "uses_release": True} if needs_release else choice.start,
         warning=f"the training failed twice to load its newest save, and uses an older one{where}",
         detail=f"{choice.source.name} takes the place of {case.past.refusals[-1]}",
     )
@@ -303,7 +317,7 @@ def make_room(case: Case, choice: Choice) -> Choice:
     if not save:
         return start_from_zero(case, choice, lost_saves(case, unwanted), where)
     if past.refusals and save_name(save) not in past.refusals:
-        return step_back(case, choice, where)
+        return step_back(case, choice, lost_saves(case, unwanted), where)
     return choice
 
 

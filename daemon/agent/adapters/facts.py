@@ -51,8 +51,8 @@ WAFER_ADAPTER_IGNORE_NAN=1  The adapter does not check the weights.
 WAFER_ADAPTER_KEEP_SCHEDULE=1  The job has just moved, so another global batch or total than the save's is a `hold`.
 WAFER_ADAPTER_GPUS=1      The job has fallen back from a pool without GPUs to one with GPUs.
 
-Only rank 0 writes kept facts and chooses a save. It tells the other ranks through torch's store.
-history.py describes the kept facts. The supervisor understands only `ended`.
+Only rank 0 chooses a save and keeps the facts of a call, except `refused`. It tells the other ranks through
+torch's store. history.py describes the kept facts. The supervisor understands only `ended`.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ def guarded(function: Callable[..., Result]) -> Callable[..., Result | None]:
     return wrapper
 
 
-def is_from_program(error: Exception) -> bool:
+def is_from_program(error: BaseException) -> bool:
     """Whether a signal handler raised it. Python runs the program's handlers wherever it is, also in the adapter."""
     import traceback
 

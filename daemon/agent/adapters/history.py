@@ -38,6 +38,11 @@ class Past:
         for name in self.saves.keys() & set(names):
             self.saves[name]["dropped"] = True
 
+    def refuse(self, name: str) -> None:
+        if not self.start.get("is_refused"):
+            self.refusals.append(name)
+        self.start["is_refused"] = self.has_raised = True
+
     def summarize(self) -> Fact:
         wanted = list(self.saves.values())[-SUMMARIZED_SAVES:] + self.current_saves()[-SUMMARIZED_SAVES:]
         saves = {name: save for name, save in self.saves.items() if any(save is each for each in wanted)}
@@ -51,13 +56,15 @@ def save_name(save: Fact) -> str:
 class History:
     """The kept facts of one framework. Those before `seeds`, and `summary`, have "call", the call's key.
 
-    start    {directory, run, id, command, argument, source, after, is_ambiguous, abandons}
+    start    {directory, run, id, command, argument, source, after, is_ambiguous, abandons, uses_release?}
              The call chose the save `source`. That drops its saves after the step `after`, and all saves of the
-             calls in `abandons`.
+             calls in `abandons`. With `uses_release`, the user's release has accepted a step back.
+    held     {}         It did not start, so the next release is for a new loss.
     places   {places}   It saves into these directories.
     trained  {}         It made a step after a refusal or a result.
     saved, weights      These also have "name" if it differs from the path, and what a resume needs.
-    left     {refused?, result?}  It raised, or has finished.
+    refused  {path}     From any rank: the library could not load that save. Each start counts once.
+    left     {result?}  It raised, or has finished. Release 0.8.0 also has a list `refused` here.
     seeds    {seed, script, command, job, seeds}  The seeds of a process and its fellow ranks.
     ended    {seed}     That process exited after its training.
     clash    {seed, run}  In that attempt, its successor died of FileExistsError before its training.
@@ -123,6 +130,10 @@ class History:
             self.apply_save(key, fact)
         elif kind == "places":
             self.apply_places(key, fact["places"])
+        elif kind == "held":
+            self.calls[key].start.pop("uses_release", None)
+        elif kind == "refused":
+            self.calls[key].refuse(fact["path"])
         elif kind == "trained":
             self.calls[key].refusals, self.calls[key].result = [], None
         elif kind == "left":
@@ -137,6 +148,8 @@ class History:
 
     def apply_start(self, past: Past, fact: Fact) -> None:
         past.start = {key: fact[key] for key in ("run", "id", "command", "source")}
+        if fact.get("uses_release"):
+            past.start["uses_release"] = True
         past.argument, past.is_ambiguous, past.has_raised = fact["argument"], fact["is_ambiguous"], False
         past.drop(
             [name for name, save in past.saves.items() if save["step"] > fact["after"] and name != fact["source"]]

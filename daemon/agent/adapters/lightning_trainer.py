@@ -78,7 +78,9 @@ class Fit:
     """Watches one call of Trainer.fit."""
 
     def __init__(self, trainer: Any) -> None:
-        self.trainer, self.call = trainer, Call()
+        connector = trainer._checkpoint_connector
+        self.trainer = trainer
+        self.call = Call([connector._restore_modules_and_callbacks, connector.restore_training_state])
         # Lightning fills in the others later, with a directory that is new in each run.
         named = [each for each in self.savers() if not vars(each).pop(DEFAULT_MARK, False) and each.dirpath]
         self.own_directories = {id(each): str(each.dirpath) for each in named}

@@ -141,7 +141,7 @@ class Fit:
     is_adapted = False
 
     def __init__(self, trainer: Any) -> None:
-        self.trainer, self.call = trainer, Call()
+        self.trainer, self.call = trainer, Call([trainer.load_checkpoint])
         self.first_step = 0  # at which the training began in its first attempt
         distributed = sys.modules["torch"].distributed
         is_distributed = distributed.is_available() and distributed.is_initialized()

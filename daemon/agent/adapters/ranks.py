@@ -41,6 +41,14 @@ class Ranks:
         if self.store:
             self.store.set(f"{topic}/{self.rank}", value or "-")
 
+    def set_flag(self, topic: str) -> None:
+        if self.store:
+            self.store.set(topic, "-")
+
+    def has_flag(self, topic: str) -> bool:
+        """Whether any rank has set it."""
+        return bool(self.store and self.store.check([topic]))
+
     def have_voted(self, topic: str, seconds: float = 0) -> bool:
         keys, deadline = [f"{topic}/{rank}" for rank in range(self.count)], time.monotonic() + seconds
         while self.store and not self.store.check(keys):

@@ -37,6 +37,15 @@ def is_full(path: str) -> bool:
     return "trainer_state.json" in names and any("optimizer" in name or "global_step" in name for name in names)
 
 
+def loaders(trainer: Any) -> list[Any]:
+    """Not every release has all of them."""
+    module = sys.modules["transformers.trainer"]
+    names = "_load_from_checkpoint", "_load_optimizer_and_scheduler", "_load_scaler", "_load_callback_state"
+    read_state = getattr(getattr(module, "TrainerState", None), "load_from_json", None)
+    read_shards = getattr(module, "deepspeed_load_checkpoint", None)
+    return [read_state, read_shards, *(getattr(trainer, name, None) for name in names)]
+
+
 def saved_names(directory: str) -> set[str] | None:
     """The names in a save's files of weights. A save of PEFT adapters has no such file."""
     import safetensors
@@ -83,7 +92,7 @@ class WaferdCallback(TrainerCallback):
 
     def __init__(self, trainer: Any, is_trial: bool) -> None:
         can_save = not (trainer.args.ignore_data_skip or "://" in str(trainer.args.output_dir))
-        self.trainer, self.call = trainer, Call(is_trial, saves_on_request=can_save)
+        self.trainer, self.call = trainer, Call(loaders(trainer), is_trial, saves_on_request=can_save)
         self.overridden: dict[str, Any] = {}  # the trainer's own attributes that we have replaced
         self.source: Any = None
         self.extras: list[str] = []

@@ -19,9 +19,11 @@
 #include "exec/files/rollback.h"
 #include "exec/files/stored.h"
 #include "exec/files/workdir.h"
+#include "exec/scratch.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/message.h"
+#include "model/trainer/framework.h"
 
 enum { REWRITTEN_BYTES_MAX = 64 << 20, CLOCK_TICK_US = 11000, SEARCHED_ENTRIES_MAX = 20000 };
 
@@ -121,6 +123,17 @@ static uint64_t free_bytes_of(const struct tree *tree)
                                                                 : UINT64_MAX;
 }
 
+/* Whether an adapter has chosen the saves of an earlier attempt. Only it can tell an error of a
+ * load from the other errors of a start. */
+static bool has_adapter_record(const struct job_files *job_files)
+{
+    const struct attempt *attempt = job_files->attempt;
+    owned(free) char *path = text_format("%s/" SCRATCH_RECORD, attempt->scratch_dir);
+
+    return framework_adapter(attempt->spec->program) &&
+           (job_files->settled.header->adapter_record.len || access(path, F_OK) == 0);
+}
+
 static struct restart describe_restart(const struct job_files *job_files)
 {
     const Wafer__StartJob *start = job_files->attempt->launch->start;
@@ -147,7 +160,7 @@ static struct restart describe_restart(const struct job_files *job_files)
         .is_shared = job_files->is_shared,
         .takes_resume_point = job_files->attempt->spec->program->n_resume_args > 0,
         .no_guess = start->no_guess,
-        .steps_back = start->steps_back
+        .steps_back = start->steps_back && !has_adapter_record(job_files) ? start->steps_back : 0
     };
 }
 

@@ -1,0 +1,29 @@
+"""Tells an error of a library's load from the other errors of a training's start."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from typing import Any, Iterable
+
+from .guards import is_from_program
+
+COLLECTIVES = "torch.distributed.distributed_c10d"
+
+
+def is_load_error(error: BaseException, loaders: Iterable[Any]) -> bool:
+    """Whether one of `loaders`, the library's functions that read a save, has raised it. Some may be None.
+
+    A load may also wait for the other ranks, or run out of memory. Those errors say nothing about the save.
+    PyTorch reports a damaged distributed checkpoint with a BaseException.
+    """
+    import traceback
+
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    codes = {getattr(inspect.unwrap(loader), "__code__", None) for loader in loaders}
+    network_error = getattr(sys.modules.get("torch.distributed"), "DistError", ())
+    is_of_network = isinstance(error, network_error) or any(
+        frame.f_globals is getattr(sys.modules.get(COLLECTIVES), "__dict__", None) for frame in frames
+    )
+    is_interrupt = isinstance(error, (KeyboardInterrupt, SystemExit, MemoryError)) or is_from_program(error)
+    return any(frame.f_code in codes for frame in frames) and not (is_of_network or is_interrupt)
