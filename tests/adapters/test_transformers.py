@@ -165,6 +165,40 @@ class Transformers(Case):
         ignored = self.new_job().run(train, {13: "nan"}, variables={"WAFER_ADAPTER_IGNORE_NAN": "1"})
         self.assertEqual(ignored.facts("diverged"), [])
 
+    def test_a_rank_checks_its_own_shard(self):
+        def script():
+            from waferd_adapters.tensors import nan_parameters
+
+            model, nan = Model(), torch.tensor([float("nan")])
+            model.layers[0].bias.data, model.layers[0].bias.ds_tensor = torch.empty(0), nan  # as under ZeRO-3
+            model.small = torch.nn.Parameter(nan.to(torch.float8_e4m3fn))
+            return list(nan_parameters(model))
+
+        self.assertEqual(self.job.run(script).value, ["small", "layers.0.bias"])
+
+    def test_nan_in_the_shard_of_another_host_is_a_divergence(self):
+        def script():
+            if os.environ["RANK"] == "1":
+                scans = iter([[]])  # only the scan at the start finds none
+                sys.modules["waferd_adapters.call"].nan_parameters = lambda _: next(scans, ["weight"])
+            train(ddp_backend="gloo", max_steps=10)
+
+        self.assertEqual(self.job.run(script, ranks=2).field("diverged", "step"), [10])
+
+    def test_a_norm_that_is_not_finite_at_a_save_only_warns(self):
+        def script(*steps):
+            class Skipping(Trainer):
+                def log(self, logs, *words):
+                    logs.update({"grad_norm": float("inf")} if self.state.global_step in steps else {})
+                    super().log(logs, *words)
+
+            train(kind=Skipping, logging_steps=2)
+
+        self.assertEqual(self.job.run(script, 2, 4, 14).warnings, "")
+        attempt = self.new_job().run(script, *range(14, 31))
+        self.assertEqual((attempt.warnings.count("norm is not finite"), attempt.facts("diverged")), (1, []))
+        self.assertEqual(attempt.field("saved", "step"), [10, 20, 30])
+
     def test_an_unseeded_split_is_repeated(self):
         self.job.crash(train, {15: crash}, is_split=True)
         self.assertEqual(self.job.run(train, is_split=True).loaded, [10])

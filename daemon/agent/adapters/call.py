@@ -93,6 +93,7 @@ class Call:
         self.shape: Fact = {}
         self.initial_nans: set[str] = set()
         self.has_diverged = self.has_saved = self.is_answered = False
+        self.overflow_step: int | None = None  # the last logged step, if its gradient norm was not finite
         self.pending: list[tuple[str, Fact]] = []  # saves that other ranks are still writing
         self.request: Request | None = None
         self.request_count = 0
@@ -255,7 +256,8 @@ class Call:
 
     def logged(self, step: int, loss: float, norm: Any, model: Any) -> None:
         """The Trainer logs a NaN loss as 0. One NaN norm is no evidence, because it is normal with fp16."""
-        if not loss or not math.isfinite(loss) or (isinstance(norm, float) and not math.isfinite(norm)):
+        self.overflow_step = step if isinstance(norm, float) and not math.isfinite(norm) else None
+        if not loss or not math.isfinite(loss) or self.overflow_step is not None:
             self.check_weights(model)
         self.report_step(step, loss)
 
@@ -269,10 +271,23 @@ class Call:
         """Report a divergence, and return whether this rank's weights are free of NaN."""
         if model is None or facts.IGNORES_NAN or all(name in self.initial_nans for name in nan_parameters(model)):
             return True
+        self.report_divergence()
+        return False
+
+    def report_divergence(self) -> None:
         if not self.has_diverged and not self.is_trial:
             facts.report("diverged", step=self.step or self.first_step or 0)
         self.has_diverged = True
-        return False
+
+    def warn_of_overflow(self) -> None:
+        """At a save and at the end. DeepSpeed and fp16 skip such an update, so the weights stay finite."""
+        is_needless = self.rank or self.has_diverged or self.is_trial or facts.IGNORES_NAN
+        if self.overflow_step is not None and not is_needless:
+            facts.warn(
+                "the last logged gradient norm is not finite, so the update was probably skipped; "
+                "if that persists, the model no longer learns",
+                f"that norm is of step {self.overflow_step}",
+            )
 
     # ---- saves ----
 
@@ -301,6 +316,7 @@ class Call:
         self.pending = [*self.pending[-3:], (topic, save)]
         self.keep_seeds()
         self.confirm_saves(patience)
+        self.warn_of_overflow()
         self.has_saved = not any(each is save for _, each in self.pending) and save["fact"] == "saved"
         return self.has_saved
 
@@ -311,8 +327,9 @@ class Call:
             is_newest = entry is self.pending[-1]
             if self.ranks.have_voted(topic, seconds * is_newest) and os.path.exists(path_of(save_name(save))):
                 self.pending.remove(entry)
-                if "nan" in self.ranks.votes(topic):
+                if "nan" in self.ranks.votes(topic):  # the supervisor ignores a divergence on other hosts
                     save["fact"] = "weights"
+                    self.report_divergence()
                 if self.record:
                     self.keep(**save)
                 else:
@@ -361,6 +378,7 @@ class Call:
     def finished(self, model: Any, result: Fact | None) -> bool:
         """Returns whether the call is done. It is not if `result` is None, or if its weights contain NaN."""
         self.result = result if self.check_weights(model) else None
+        self.warn_of_overflow()
         return self.result is not None
 
     def __exit__(self, kind: Any, error: BaseException | None, trace: Any) -> None:

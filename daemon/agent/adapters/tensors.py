@@ -24,12 +24,23 @@ def describe_model(model: Any) -> Any:
     return type(model).__name__, len(list(model.parameters()))
 
 
+def own_shard(parameter: Any) -> Any:
+    """This rank's part of a parameter. The whole of a sharded one would need all ranks."""
+    if getattr(parameter, "ds_tensor", None) is not None:  # ZeRO-3 leaves the parameter itself empty
+        return parameter.ds_tensor.detach()
+    shard = parameter.detach()
+    return shard.to_local() if hasattr(shard, "to_local") else shard  # a DTensor, as in FSDP2
+
+
+def has_nan(tensor: Any) -> bool:
+    has_maximum = tensor.dtype.is_floating_point and tensor.element_size() > 1  # float8 has none on CPUs
+    return bool(tensor.numel() and (tensor.max() if has_maximum else tensor).isnan().any())
+
+
 def nan_parameters(model: Any) -> Iterator[str]:
     """Infinite weights do not count, because some models use them as masks. A divergence soon makes them NaN."""
     is_lazy = sys.modules["torch"].nn.parameter.is_lazy
     for name, parameter in model.named_parameters():
-        if parameter.requires_grad and not is_lazy(parameter) and not parameter.is_meta:
-            shard = parameter.detach()
-            shard = shard.to_local() if hasattr(shard, "to_local") else shard  # a DTensor would need all ranks
-            if shard.numel() and (shard.max() if shard.dtype.is_floating_point else shard).isnan().any():
-                yield name
+        is_trained = parameter.requires_grad and not is_lazy(parameter) and not parameter.is_meta
+        if is_trained and has_nan(own_shard(parameter)):
+            yield name
