@@ -27,7 +27,7 @@ use_s3() { use "s3: '$proxy/${1:-wafer/site}', credentials: $PWD/credentials, ur
 trains() { id=$(start "$@") && ends 0 "$id"; }
 is_usable() { # JOB [FLAG...]
     from=$1 && shift && exported "$from" copy && cmp weights copy/step-5/0.pt && run 0 ckpt verify "$from@5" &&
-        run 0 run --timeout "$patience" --set "resume.from=$from@5" "$@" ./train && err_has 'resuming from'
+        run 0 run --timeout "$patience" --set "resume.from=$from@5" "$@" ./train && err_has 'WAFER_RESUME_FROM is /'
 }
 is_in_vault() { [ "$(du -sk "$folder/vault/ckpt/$1" | cut -f1)" -gt 1000 ]; }
 objects() { s3 ls --show-fullpath "s3://wafer/site/$1-*" 2>/dev/null | grep -v /meta; }

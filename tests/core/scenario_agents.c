@@ -212,6 +212,11 @@ static void on_progress(struct scenario *scenario)
     progress.step = value(scenario, "step", 0);
     progress.has_finished = progress.finished = value(scenario, "finished", 0) != 0;
     progress.has_cannot_save = progress.cannot_save = value(scenario, "cannot_save", 0) != 0;
+    static const char *const restarts[] = { "continued", "from_beginning", "unproven" };
+    progress.restart = (Wafer__Progress__Restart)choice(scenario, "restart", restarts, ELEMENTS(restarts), 0);
+    progress.has_restart = progress.restart != 0;
+    progress.restarted_step = value(scenario, "restarted_step", 0);
+    progress.has_restarted_step = progress.restarted_step != 0;
     progress.has_last_backup = progress.finished;
     progress.last_backup = value(scenario, "stalled", 0) ? WAFER__JOB__LAST_BACKUP__STALLED
                                                          : WAFER__JOB__LAST_BACKUP__IN_PROGRESS;
@@ -266,6 +271,8 @@ static void on_checkpoint(struct scenario *scenario, const char *verb)
         report.n_shards = 1;
         report.resume = &resume;
         resume.has_repeats = resume.repeats = value(scenario, "repeats", 0) != 0;
+        resume.save_step = value(scenario, "save_step", 0);
+        resume.has_save_step = resume.save_step != 0;
         resume.has_pieces = resume.pieces = value(scenario, "pieces", 0) != 0;
     } else if (strcmp(verb, "failed") == 0) {
         report.kind = WAFER__CHECKPOINT_REPORT__KIND__FAILED;
@@ -389,6 +396,12 @@ static void on_ended(struct scenario *scenario)
     if (exit.outage || exit.not_started || exit.login_refused || exit.filled_run_dir ||
         exit.before_training || exit.doubts_directory_of)
         end.exit = &exit;
+    if (word(scenario, "code", NULL))
+        SET(&exit, code, (int32_t)value(scenario, "code", 0));
+    if (word(scenario, "own_step", NULL))
+        SET(&exit, own_step, value(scenario, "own_step", 0));
+    if (value(scenario, "counted_again", 0))
+        SET(&exit, setback, WAFER__PROGRAM_EXIT__SETBACK__COUNTED_AGAIN);
     end.spool_error = (char *)word(scenario, "spool_error", NULL);
     exit.has_outage = exit.has_not_started = true;
     describe_files(scenario, &end, &exit);

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "core/governance/disposal.h"
 #include "core/governance/reclaim.h"
+#include "core/job/restarts.h"
 #include "model/bind/bind.h"
 #include "policy/data_rules.h"
 #include "scenario_inside.h"
@@ -358,6 +359,24 @@ START_TEST(a_running_job_loses_only_checkpoints_that_are_kept_by_default)
 }
 END_TEST
 
+/* Each attempt stores one checkpoint, and the next one ignores it. */
+START_TEST(the_first_kept_starts_are_not_freed_for_space)
+{
+    start(OUTPUTS);
+    for (unsigned i = 1; i <= KEPT_STARTS_MAX + 2; i++) {
+        owned(free) char *line = text_format("0s written epoch=now pieces=1 step=%u may_skip=1", i);
+        run(line);
+        run("0s manifest checkpoint=now");
+        run("0s verified checkpoint=now");
+        run("0s ended epoch=now cause=PROGRAM stepped=1");
+        run("0s progress epoch=now restart=from_beginning");
+        if (i <= KEPT_STARTS_MAX)
+            ck_assert_uint_eq(number_of(core_largest_backup(core, 0, &none)), 0);
+    }
+    ck_assert_uint_eq(number_of(core_older_checkpoint(core, &none)), KEPT_STARTS_MAX + 1);
+}
+END_TEST
+
 START_TEST(a_modelled_job_keeps_its_checkpoints)
 {
     start("0s submit");
@@ -493,6 +512,7 @@ int main(void)
                         ELEMENTS(directories));
     tcase_add_loop_test(tcase, a_running_job_loses_only_checkpoints_that_are_kept_by_default, 0,
                         ELEMENTS(running_jobs));
+    tcase_add_test(tcase, the_first_kept_starts_are_not_freed_for_space);
     tcase_add_test(tcase, a_modelled_job_keeps_its_checkpoints);
     tcase_add_loop_test(tcase, the_newest_checkpoint_goes_last_and_only_if_nothing_needs_it, 0,
                         ELEMENTS(reasons_to_keep_the_newest));

@@ -171,6 +171,7 @@ static const struct {
     { { "step 1", "step 2" }, 0, false, "may be hung" },
     { { "step 1 loss nan" }, 0, false, "not finite" },
     { { "step 10", "step 20", "step 30" }, 250, false, "--output-dir" },
+    { { "step 10", "step 20", "step 30" }, 250, false, "add --framework transformers" },
     { { "step 110", "step 120", "step 130" }, 250, false, NULL },
 };
 
@@ -204,6 +205,48 @@ START_TEST(only_certain_readings_stop_a_job)
     for (size_t i = 0; i < launch.n_formats; i++)
         wafer__checkpoint_format__free_unpacked(launch.formats[i], NULL);
     free(launch.formats);
+}
+END_TEST
+
+/* A restart from step 20 prints these lines. */
+static const struct {
+    const char *lines[2];
+    enum first_result first_result;
+    bool has_adapter;
+    Wafer__Progress__Restart restart; /* 0: none is reported */
+    uint64_t own_step;
+} restarts[] = {
+    { { "wafer: step=1", "wafer: step=2" },
+      RESULT_AWAITED,
+      false,
+      WAFER__PROGRESS__RESTART__FROM_BEGINNING,
+      2 },
+    { { "wafer: step=21", "wafer: step=22" }, RESULT_PROVES_NOTHING, false, 0, 22 },
+    { { NULL }, RESULT_AWAITED, false, 0, 0 },
+    { { NULL }, RESULT_CONTINUES, false, 0, 0 },
+    { { NULL }, RESULT_PROVES_NOTHING, false, WAFER__PROGRESS__RESTART__UNPROVEN, 0 },
+    { { NULL }, RESULT_PROVES_NOTHING, true, 0, 0 },
+};
+
+START_TEST(a_restart_is_reported_unless_it_has_continued)
+{
+    Wafer__ResumeState state = WAFER__RESUME_STATE__INIT;
+    Wafer__Progress report = WAFER__PROGRESS__INIT;
+    Wafer__ProgramExit exit = WAFER__PROGRAM_EXIT__INIT;
+
+    progress_init(&progress, NULL);
+    progress_resume(&progress, 20, &state);
+    for (size_t i = 0; i < ELEMENTS(restarts[_i].lines) && restarts[_i].lines[i]; i++)
+        progress_read(&progress, 0, restarts[_i].lines[i], 1);
+    progress.first_result = restarts[_i].first_result;
+    progress.has_adapter = restarts[_i].has_adapter;
+    progress_report(&progress, &report);
+    progress_report_exit(&progress, &exit);
+    ck_assert_int_eq(report.has_restart ? report.restart : 0, restarts[_i].restart);
+    ck_assert_int_eq(exit.has_setback,
+                     restarts[_i].restart == WAFER__PROGRESS__RESTART__FROM_BEGINNING);
+    ck_assert_uint_eq(exit.own_step, restarts[_i].own_step);
+    progress_done(&progress);
 }
 END_TEST
 
@@ -337,6 +380,10 @@ int main(void)
     tcase_add_loop_test(tcase, the_log_does_not_depend_on_how_output_is_split, 0, ELEMENTS(lines));
     tcase_add_loop_test(tcase, shipped_formats_read_step_and_loss, 0, ELEMENTS(reports));
     tcase_add_loop_test(tcase, only_certain_readings_stop_a_job, 0, ELEMENTS(stories));
+    tcase_add_loop_test(tcase, a_restart_is_reported_unless_it_has_continued, 0,
+                        ELEMENTS(restarts));
+    tcase_add_loop_test(tcase, a_restart_is_reported_unless_it_has_continued, 0,
+                        ELEMENTS(restarts));
     tcase_add_test(tcase, silence_is_a_hang_only_within_a_training_call);
     tcase_add_test(tcase, an_error_is_read_after_the_output_that_preceded_it);
     tcase_add_test(tcase, an_edited_format_applies_to_the_next_job);

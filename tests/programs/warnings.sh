@@ -44,4 +44,20 @@ other env PATH="$top_builddir:$PATH" PYTHONPATH="$top_srcdir/packaging/python" p
     once "$early" && once "$late"
 ok 'waferd.wait() prints them'
 
+# The script cannot resume. Its first attempt fails after its last epoch, and so does the second unless it is quiet.
+program retrains <<'END'
+for epoch in 1 2 3 4 5; do
+    [ -n "$1" ] || echo "Epoch $epoch/5 loss: 0.5"
+    echo "attempt $WAFER_ATTEMPT" >"$D/last.pt"
+done
+[ "$1$WAFER_ATTEMPT" = quiet2 ]
+END
+run 1 run ./retrains && id=$(last_job) && is "$id" .attempt 2 && has_event "$id" 'failed at the same step' &&
+    logged "$id" 'running the same command again' && ! logged "$id" resuming &&
+    has_event "$id" "add --framework .* checkpoint $id@5.* is kept"
+ok 'a restart from the beginning keeps its checkpoint, and a repeated error ends the retries'
+
+run 0 run ./retrains quiet && once 'no step shows that the restarted program continued'
+ok 'a restart without steps gets a warning'
+
 finish

@@ -99,7 +99,7 @@ esac
 echo "attempt $WAFER_ATTEMPT is ready" && await never
 END
 id=$(start --output-dir r3 --fallback gpu --set fallback.carries=weights ./recount) && within 30 has_verified "$id" 20 && run 0 fallback "$id" &&
-    within 30 logged "$id" '2 is ready' && run 0 requeue "$id" && within 30 logged "$id" '3 is ready' && logged "$id" 'resuming from.*ckpt-21' &&
+    within 30 logged "$id" '2 is ready' && run 0 requeue "$id" && within 30 logged "$id" '3 is ready' && logged "$id" 'WAFER_RESUME_FROM is /.*ckpt-21' &&
     run 0 cancel --now "$id"
 ok 'saves of two trainers with the same number are not one save'
 

@@ -4,6 +4,7 @@
 
 #include "base/duration.h"
 #include "base/minmax.h"
+#include "model/trainer/resuming.h"
 
 #define HANG_LEAST_US (10 * MINUTE_US)
 #define HANG_GAPS     10
@@ -22,7 +23,7 @@ static const char *restart_advice(const struct progress *progress, const Wafer__
     if (progress->has_adapter) /* it needs no option to find a save */
         return "its first training had no usable save";
     if (!spec->checkpoint || !(spec->checkpoint->output_dir || spec->checkpoint->dir))
-        return "to resume, name the directory of its saves with --output-dir and its resume "
+        return "name the directory of its saves with --output-dir and its resume "
                "option with --resume-args";
     return spec->program->n_resume_args
                ? "it had no complete save; if it wrote one, name it with --saves"
@@ -57,15 +58,18 @@ void alerts_on_progress(const struct progress *progress, struct job_log *job_log
                      progress->step);
     if (!progress_has_restarted(progress) || !is_first(job_log, ALERT_RESTART))
         return;
+    const Wafer__JobSpec *spec = job_log->attempt->spec;
     if (progress->resume_step) /* the controller raises this one from Progress.restarted_step */
-        job_log_note(job_log, "warning: the program counts from the beginning; if it did not load "
-                              "its checkpoint, pass "
-                              "${WAFER_RESUME_FROM} to it with --resume-args");
+        job_log_note(job_log,
+                     "warning: the program counts from the beginning, so it may not have loaded "
+                     "its checkpoint; %spass ${WAFER_RESUME_FROM} to it with --resume-args",
+                     resuming_framework_advice(spec->program));
     else
         job_log_warn(job_log,
                      "the program started again from the beginning after reaching step %" PRIu64
-                     "; %s",
-                     progress->previous_step, restart_advice(progress, job_log->attempt->spec));
+                     "; %s%s",
+                     progress->previous_step, resuming_framework_advice(spec->program),
+                     restart_advice(progress, spec));
 }
 
 /* The default is cautious, because an evaluation or the final save may take many steps' time: it

@@ -569,6 +569,22 @@ void progress_report_exit(const struct progress *progress, Wafer__ProgramExit *r
     ret->has_stepped = true;
     ret->stepped =
         progress->second_step || progress->loss_count || progress->own_step > progress->resume_step;
+    ret->has_own_step = progress->has_step;
+    ret->own_step = progress->own_step;
+    if (progress_has_restarted(progress) && !ret->has_setback) {
+        ret->has_setback = true;
+        ret->setback = WAFER__PROGRAM_EXIT__SETBACK__COUNTED_AGAIN;
+    }
+}
+
+static void report_restart(const struct progress *progress, Wafer__Progress *ret)
+{
+    bool is_unproven = progress->first_result == RESULT_PROVES_NOTHING && !progress->has_step &&
+                       !progress->has_adapter;
+
+    ret->has_restart = is_unproven || progress_has_restarted(progress);
+    ret->restart =
+        is_unproven ? WAFER__PROGRESS__RESTART__UNPROVEN : WAFER__PROGRESS__RESTART__FROM_BEGINNING;
 }
 
 void progress_report(const struct progress *progress, Wafer__Progress *ret)
@@ -597,6 +613,7 @@ void progress_report(const struct progress *progress, Wafer__Progress *ret)
     ret->has_restarted_step =
         progress->resume_step && (progress_has_restarted(progress) || is_behind(progress));
     ret->restarted_step = progress->first_step;
+    report_restart(progress, ret);
     if (progress->advanced_us == progress->first_us || progress->total < progress->step)
         return;
     double eta_us = (double)(progress->advanced_us - progress->first_us) /

@@ -28,6 +28,12 @@ enum {
     MATCHED_BYTES = 1024, /* of a line; matching takes quadratic time at worst */
 };
 
+enum first_result { /* of a restart: its first save, or else its end */
+                    RESULT_AWAITED,
+                    RESULT_CONTINUES, /* the save's name is later than that of the resume point */
+                    RESULT_PROVES_NOTHING,
+};
+
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */
 struct progress {
     const Wafer__CheckpointFormat *format; /* NULL: status lines only */
@@ -63,6 +69,7 @@ struct progress {
     uint64_t first_offset;    /* step_offset at first_step */
     int64_t phase_began_us;   /* 0: the program has announced no phase */
     uint64_t previous_offset; /* step_offset before that */
+    enum first_result first_result; /* the caller sets this */
     struct metrics metrics;
     struct latest latest;
     struct sample reported; /* the step and losses of the last line that matched */

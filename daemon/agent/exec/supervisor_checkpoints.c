@@ -145,6 +145,8 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
     }
     if (checkpoint->has_new_save)
         trainer_warn_if_absent(self);
+    if (checkpoint->has_new_save)
+        resumption_note_result(self, checkpoint->index.header->save);
     if (self->job_files.has_dropped)
         job_log_warn(&self->job_log, "checkpoint.keep drops older saves from the vault");
     SET(checkpoint->index.header, open_save, self->job_files.mark.open_save);

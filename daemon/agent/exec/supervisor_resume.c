@@ -4,6 +4,7 @@
 
 #include "exec/supervisor_state.h"
 #include "model/message.h"
+#include "model/trainer/resuming.h"
 
 /* For ckpt_path="last". The second name goes when training begins, or Lightning would write its
  * own file as last-v1.ckpt. */
@@ -84,8 +85,25 @@ void resumption_use(void *supervisor)
         job_log_note(&self->job_log,
                      "running the same command again; WAFER_RESUME_FROM is only a guess: %s",
                      resumption->path);
+    else if (resumption->path && !resuming_gives_save(self->attempt->spec->program))
+        job_log_note(&self->job_log, "running the same command again; WAFER_RESUME_FROM is %s",
+                     resumption->path);
     else if (resumption->path || resumption->init_path)
         job_log_note(&self->job_log, "%s from %s", resumption->path ? "resuming" : "starting",
                      resumption->path ? resumption->path : resumption->init_path);
     report_base_model(self);
+}
+
+void resumption_note_result(struct supervisor *self, const Wafer__IndexedSave *save)
+{
+    const char *from = self->resumption.path;
+    bool is_restart = from || self->attempt->launch->start->attempt > 1;
+
+    if (!is_restart || self->progress.first_result != RESULT_AWAITED ||
+        (save && save->modified_ns < self->backup.began_ns))
+        return;
+    bool is_later = save && from && !name_has_time(basename(save->path)) &&
+                    paths_compare_numbers(basename(save->path), basename(from)) > 0;
+    self->progress.first_result = is_later ? RESULT_CONTINUES : RESULT_PROVES_NOTHING;
+    self->has_news = true;
 }

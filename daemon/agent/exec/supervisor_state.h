@@ -201,6 +201,8 @@ void exit_on_all_ended(struct supervisor *self);
 /* supervisor_resume.c */
 void resumption_use(void *supervisor); /* once the files are restored */
 void resumption_remove_alias(struct supervisor *self);
+/* The program has completed a save or, if that is NULL, has succeeded. */
+void resumption_note_result(struct supervisor *self, const Wafer__IndexedSave *save);
 
 /* supervisor_checkpoints.c */
 void checkpoints_tick(struct supervisor *self);

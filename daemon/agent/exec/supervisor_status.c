@@ -197,6 +197,8 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
     *end = launch_end(attempt->launch, verdict.cause, supervisor_keep(detail));
     if (!end->detail && !in_gang) /* there, a detail says that this host has stopped the others */
         end->detail = self->result.state.doubt;
+    if (verdict.has_succeeded)
+        resumption_note_result(self, NULL);
     describe(self, &ret->progress, &ret->times);
     end->step = ret->progress.step;
     end->times = &ret->times;

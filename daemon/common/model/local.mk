@@ -34,6 +34,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/curve.c daemon/common/model/curve.h \
   daemon/common/model/data_label.c daemon/common/model/data_label.h \
   daemon/common/model/fault.c daemon/common/model/fault.h \
+  daemon/common/model/trainer/resuming.c daemon/common/model/trainer/resuming.h \
   daemon/common/model/trainer/older_spec.c daemon/common/model/trainer/older_spec.h \
   daemon/common/model/trainer/framework.c daemon/common/model/trainer/framework.h \
   daemon/common/model/file_index.c daemon/common/model/file_index.h \

@@ -59,6 +59,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/job/program_reports.c daemon/controller/core/job/program_reports.h \
   daemon/controller/core/job/projection.c daemon/controller/core/job/projection.h \
   daemon/controller/core/job/redate.c daemon/controller/core/job/redate.h \
+  daemon/controller/core/job/restarts.c daemon/controller/core/job/restarts.h \
   daemon/controller/core/job/retention.c daemon/controller/core/job/retention.h \
   daemon/controller/core/job/setbacks.c daemon/controller/core/job/setbacks.h \
   daemon/controller/core/job/start_failures.c daemon/controller/core/job/start_failures.h \

@@ -17,6 +17,7 @@
 #include "core/job/moves.h"
 #include "core/job/projection.h"
 #include "core/job/redate.h"
+#include "core/job/retention.h"
 #include "core/job/setbacks.h"
 #include "core/job/storing.h"
 #include "core/job/suspects.h"
@@ -188,6 +189,8 @@ static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State
     }
     /* Half written checkpoints go with the job; they must be marked before it can leave memory. */
     checkpoint_drop_incomplete(core, job);
+    if (succeeds && !result.doubt)
+        retention_drop_starts(core, job, next);
     core_record(core, &record);
     wafer__job__free_unpacked(record.view, NULL);
     next->used = given;
@@ -394,7 +397,7 @@ void attempt_requeue(struct core *core, const struct job *job, Wafer__JobState *
 /* Retry the job, move it to its fallback pool, or hold it. A program that has used up its retries
  * fails instead of being held, so that its submitter and its dependants get an outcome. */
 static void wait_again(struct core *core, struct job *job, Wafer__JobState *next,
-                       Wafer__Cause cause, bool started, const char *text,
+                       Wafer__Cause cause, enum setback setback, bool started, const char *text,
                        Wafer__AttemptState *attempt)
 {
     const struct job_terms *terms = &job->spec->terms;
@@ -422,8 +425,9 @@ static void wait_again(struct core *core, struct job *job, Wafer__JobState *next
     bool is_open = started && !terms->retry_counts_all && checkpoint_may_advance(job);
     bool program_failed = cause == WAFER__CAUSE__PROGRAM && job->spec->message->program;
     bool is_over =
-        (tries > max || (program_failed && failed_at_start_up(core, job, next->outcome))) &&
-        !is_open;
+        setback_ends_retries(setback) ||
+        ((tries > max || (program_failed && failed_at_start_up(core, job, next->outcome))) &&
+         !is_open);
     bool retries_at_once = program_failed && tries == 1 && !rule->backoff_first_us &&
                            next->outcome->step > job->state.resume_step;
     if ((is_over || is_held) && move_undo(core, job, next, text, attempt))
@@ -700,6 +704,11 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
                        cause == WAFER__CAUSE__PROGRAM;
     enum setback setback = setback_of(core, job, ending, cause, was_crowded);
     bool excuses_systems = was_crowded || setback_excuses_systems(setback);
+    if (setback_ends_retries(setback)) {
+        char *noted = setback_describe(job, setback, text);
+        free(text);
+        decided.detail = over.state.detail = text = noted;
+    }
     if (job->spec->message->program && !excuses_systems)
         suspects_on_end(core, job, &over.state, ending->exit);
     next = job->state;
@@ -750,6 +759,6 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     else if (is_blameless)
         attempt_requeue(core, job, &next, text, &over.state);
     else
-        wait_again(core, job, &next, cause, started, text, &over.state);
+        wait_again(core, job, &next, cause, setback, started, text, &over.state);
     checkpoint_hold_if_lost(core, id);
 }

@@ -274,6 +274,11 @@ static Wafer__AttemptEnd *conclude(struct core *core, const struct job *job)
         result->exit->guessed = leader->exit && leader->exit->guessed;
         if (leader->exit)
             exit_note_saved(result->exit, leader->exit->saved);
+        if (leader->exit && leader->exit->has_own_step)
+            SET(result->exit, own_step, leader->exit->own_step);
+        if (leader->exit && leader->exit->has_setback && !result->exit->has_setback &&
+            leader->exit->setback == WAFER__PROGRAM_EXIT__SETBACK__COUNTED_AGAIN)
+            SET(result->exit, setback, leader->exit->setback);
         attempt_end_flag_saves(result);
         merge_results(core, job, result->exit);
     }

@@ -1,12 +1,12 @@
 #include "core/job/program_reports.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/job/deliveries.h"
 #include "core/job/images.h"
+#include "core/job/restarts.h"
 #include "core/job/storing.h"
 #include "core/job/suspects.h"
 
@@ -51,14 +51,22 @@ static void record_warnings(struct core *core, struct job *job, const Wafer__Pro
         next.used = &used;
         record(core, job, &next, text);
     }
-    if (!report->has_restarted_step || job_progress(job)->restart_warned)
+}
+
+static void record_restart(struct core *core, struct job *job, const Wafer__Progress *report)
+{
+    Wafer__JobState next = job->state;
+    Wafer__UsedState used = *job_used(&next);
+    uint64_t kept[KEPT_STARTS_MAX];
+
+    if (job_progress(job)->restart_warned)
         return;
-    owned(free) char *text = text_format(
-        "the program resumed from step %" PRIu64 " but reports step %" PRIu64
-        "; if it did not load its checkpoint, pass ${WAFER_RESUME_FROM} to it with --resume-args",
-        job->state.resume_step, report->restarted_step);
+    owned(free) char *warning = restart_review(core, job, report, &used, kept);
+    if (!warning)
+        return;
     job_progress_change(job)->restart_warned = true;
-    program_warn(core, job, text);
+    next.used = &used;
+    record(core, job, &next, warning);
 }
 
 static bool is_new_code(const Wafer__AttemptCode *code, const Wafer__AttemptCode *known)
@@ -97,6 +105,7 @@ void program_reported(struct core *core, struct job *job, const Wafer__Progress 
         return;
     suspects_on_progress(core, job);
     record_warnings(core, job, report);
+    record_restart(core, job, report);
     images_reported(core, job, report);
 
     Wafer__JobState next = job->state;

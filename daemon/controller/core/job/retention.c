@@ -9,6 +9,7 @@
 #include "core/job/divergence.h"
 #include "core/job/in_place.h"
 #include "core/job/origins.h"
+#include "core/job/restarts.h"
 #include "core/state/state.h"
 #include "model/given_up.h"
 
@@ -89,24 +90,41 @@ static void keep_from_before(const Wafer__JobState *job, State *const *states, s
 }
 
 /* A program that starts from the beginning again may delete its earlier saves. Its checkpoints are
- * still numbered upwards, so rotation would drop the save that got furthest. */
+ * still numbered upwards, so rotation would drop the save that got furthest. A repeated save
+ * without a number has the step of the one that it has replaced. */
 static void keep_highest_save(const Wafer__JobState *job, State *const *states, size_t count,
                               enum retention *ret)
 {
     size_t newest = count, highest = count;
+    bool has_later_save = false;
 
     for (size_t i = count; i-- > 0;) {
         if (!checkpoint_is_usable(states[i]) || given_up(job, states[i]))
             continue;
         if (newest == count)
             newest = highest = i;
-        if (checkpoint_resume_step(states[i]) > checkpoint_resume_step(states[highest]))
+        uint64_t step = checkpoint_resume_step(states[i]);
+        uint64_t most = checkpoint_resume_step(states[highest]);
+        bool repeats = checkpoint_repeats(states[i]);
+        if (step > most || (step == most && has_later_save && !repeats))
             highest = i;
-        if (!checkpoint_repeats(states[i])) /* it has overtaken all earlier ones */
+        if (!repeats) /* it has overtaken all earlier ones */
             break;
+        has_later_save |= !states[i]->outputs_only;
     }
     if (highest != newest && ret[highest] == RETAINED_NOT)
         ret[highest] = RETAINED_HIGHEST;
+}
+
+/* This takes the place of the reasons that give way when a personal vault needs space. */
+static void keep_starts(const Wafer__JobState *job, State *const *states, size_t count,
+                        enum retention *ret)
+{
+    for (size_t i = 0; i < count && job->state != WAFER__JOB__STATE__SUCCEEDED; i++) {
+        bool may_go = ret[i] == RETAINED_NOT || ret[i] == RETAINED_BEFORE || ret[i] == RETAINED_NEWEST;
+        if (may_go && is_verified(states[i]) && restart_is_kept_start(job, states[i]->number))
+            ret[i] = RETAINED_START;
+    }
 }
 
 void retention_decide(const struct core *core, const Wafer__JobState *job,
@@ -148,6 +166,7 @@ void retention_decide(const struct core *core, const Wafer__JobState *job,
     }
     keep_highest_save(job, states, count, ret);
     keep_from_before(job, states, count, ret);
+    keep_starts(job, states, count, ret);
 }
 
 enum retention retention_needed(const struct core *core, const State *state)
@@ -168,6 +187,7 @@ char *retention_text(enum retention why, const struct job_terms *terms)
     case RETAINED_ORIGIN: return text_copy("kept: another job may start from it");
     case RETAINED_BEFORE: return text_copy("kept: for a rollback if training diverges");
     case RETAINED_HIGHEST: return text_copy("kept: no later save has reached its step");
+    case RETAINED_START: return text_copy("kept: a restart may not have continued from it");
     case RETAINED_LAST: return text_format("kept: one of the last %u", terms->keep_last);
     case RETAINED_EVERY:
         return text_format("kept: at a step divisible by %llu",
@@ -195,4 +215,19 @@ State **retention_drops(const struct core *core, struct checkpoint *good, size_t
             ret[dropped++] = checkpoint_state_new(states[i]);
     *ret_count = dropped;
     return ret;
+}
+
+void retention_drop_starts(struct core *core, struct job *job, const Wafer__JobState *next)
+{
+    size_t count;
+
+    if (!job_used(next)->n_kept_starts)
+        return;
+    owned(free) State **states = checkpoint_states(job, &count);
+    owned(free) enum retention *decided = memory_new((count + 1) * sizeof(*decided));
+    retention_decide(core, next, &job->spec->terms, states, count, decided);
+    for (size_t i = 0; i < count; i++)
+        if (decided[i] == RETAINED_NOT && is_verified(states[i]) &&
+            restart_is_kept_start(next, states[i]->number))
+            checkpoint_delete_unheld(core, states[i], "no longer retained", NULL);
 }

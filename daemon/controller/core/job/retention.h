@@ -16,6 +16,7 @@ enum retention {
     RETAINED_ORIGIN,
     RETAINED_BEFORE,
     RETAINED_HIGHEST,
+    RETAINED_START, /* see restarts.h */
     RETAINED_LAST, /* from here on the rules of the job: checkpoint.keep */
     RETAINED_EVERY,
     RETAINED_BEST,
@@ -36,5 +37,8 @@ char *retention_text(enum retention why, const struct job_terms *terms);
 /* Copies of the verified ones that go when `good` is verified too. Free each, and the array. */
 Wafer__CheckpointState **retention_drops(const struct core *core, struct checkpoint *good,
                                          size_t *ret_count);
+/* The job is about to succeed, with `next` as its state: delete the kept starts that no other rule
+ * retains. */
+void retention_drop_starts(struct core *core, struct job *job, const Wafer__JobState *next);
 
 #endif

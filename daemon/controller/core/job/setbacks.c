@@ -15,6 +15,8 @@
 #define PATH_OUTAGE_US     (2 * MINUTE_US)
 #define REGISTRY_OUTAGE_US HOUR_US
 
+enum { SIGNAL_CODES = 128 }; /* a shell adds this to the signal that has ended its command */
+
 enum patience {
     WAIT_NOT,
     WAIT_FOR_PATH,     /* until an attempt that began after PATH_OUTAGE_US has failed too */
@@ -23,7 +25,8 @@ enum patience {
 };
 
 enum sequel {
-    THEN_USE_RETRY, /* as after any failure; no other sequel uses a retry */
+    THEN_USE_RETRY,   /* as after any failure */
+    THEN_END_RETRIES, /* as at the retry limit; the sequels below use no retry */
     THEN_REQUEUE,
     THEN_FALL_BACK,
     THEN_HOLD_FOR_REPAIR, /* unless the job goes back to the pool that it has just left */
@@ -61,6 +64,9 @@ static const struct rule {
                              .note = "the GPU was shared, so the job is requeued to run on one of "
                                      "its own" },
     [SETBACK_BEFORE_TRAINING] = { .excuses_systems = true, .sequel = THEN_REQUEUE },
+    [SETBACK_REPEATED_ERROR] = { .sequel = THEN_END_RETRIES,
+                                 .note = "the program trained from the beginning again and failed "
+                                         "at the same step, so its retries are used up" },
 };
 
 /* ---- which setback it was ---- */
@@ -100,6 +106,22 @@ static bool may_run_alone(const struct core *core, const struct job *job)
             !(terms->retry_never >> WAFER__CAUSE__PROGRAM & 1));
 }
 
+/* A full vault may free space for a retry. */
+static bool is_error_after_step(const Wafer__ProgramExit *exit)
+{
+    return exit && exit->has_code && exit->code > 0 && exit->code <= SIGNAL_CODES &&
+           exit->own_step > 0 && !exit->filled_vault_disk;
+}
+
+static bool repeats_error(const struct job *job, const Wafer__ProgramExit *exit)
+{
+    const Wafer__UsedState *used = job_used(&job->state);
+
+    return exit->has_setback && exit->setback == WAFER__PROGRAM_EXIT__SETBACK__COUNTED_AGAIN &&
+           is_error_after_step(exit) && exit->code == used->error_code &&
+           exit->own_step == used->error_step && !job->spec->message->retry;
+}
+
 enum setback setback_of(const struct core *core, const struct job *job, const struct ending *ending,
                         Wafer__Cause cause, bool was_crowded)
 {
@@ -122,7 +144,7 @@ enum setback setback_of(const struct core *core, const struct job *job, const st
         return SETBACK_SHARED_GPU;
     if (exit->before_training && !job_used(&job->state)->omits_resume_args)
         return SETBACK_BEFORE_TRAINING;
-    return SETBACK_NONE;
+    return repeats_error(job, exit) ? SETBACK_REPEATED_ERROR : SETBACK_NONE;
 }
 
 bool setback_excuses_systems(enum setback setback)
@@ -132,7 +154,12 @@ bool setback_excuses_systems(enum setback setback)
 
 bool setback_has_own_sequel(enum setback setback)
 {
-    return rules[setback].sequel != THEN_USE_RETRY;
+    return rules[setback].sequel > THEN_END_RETRIES;
+}
+
+bool setback_ends_retries(enum setback setback)
+{
+    return rules[setback].sequel == THEN_END_RETRIES;
 }
 
 /* ---- what later attempts need ---- */
@@ -149,6 +176,14 @@ void setback_close_attempt(const struct core *core, const struct job *job,
     /* A script may reject the arguments or need them, so failed starts alternate. */
     if (exit && exit->before_training && ending->cause == WAFER__CAUSE__PROGRAM)
         SET(used, omits_resume_args, !job_used(&job->state)->omits_resume_args);
+    if (!job->state.has_started_us)
+        return;
+    UNSET(used, error_code);
+    UNSET(used, error_step);
+    if (ending->cause == WAFER__CAUSE__PROGRAM && is_error_after_step(exit)) {
+        SET(used, error_code, exit->code);
+        SET(used, error_step, exit->own_step);
+    }
 }
 
 /* Releasing the job accepts the directory. `used` borrows the result, which the caller frees. */
@@ -240,9 +275,9 @@ static bool try_again(struct core *core, const struct job *job, const struct rul
     return keep_waiting(core, job, rule->wait, next, attempt);
 }
 
-/* The text of the job's event, or NULL. The caller frees it. */
-static char *describe(const struct job *job, const struct rule *rule, const char *text)
+char *setback_describe(const struct job *job, enum setback setback, const char *text)
 {
+    const struct rule *rule = &rules[setback];
     owned(free) char *note =
         rule->wait == WAIT_FOR_POOL
             ? text_format("this counts as an outage of pool %s, and uses no retry", job_queue(job))
@@ -255,7 +290,7 @@ void setback_apply(struct core *core, struct job *job, enum setback setback, Waf
                    const char *text, Wafer__AttemptState *attempt)
 {
     const struct rule *rule = &rules[setback];
-    owned(free) char *event = describe(job, rule, text);
+    owned(free) char *event = setback_describe(job, setback, text);
     owned(free) __attribute__((unused)) uint64_t *accepted =
         setback == SETBACK_DOUBTED_DIRECTORY
             ? accept_directory(next->used, next->outcome->exit->doubts_directory_of)

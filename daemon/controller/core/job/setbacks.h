@@ -20,6 +20,7 @@ enum setback {
     SETBACK_REFUSED_LOGIN,   /* to the registry of its image */
     SETBACK_SHARED_GPU,      /* it ran out of memory there */
     SETBACK_BEFORE_TRAINING, /* a restart may have rejected its resume arguments */
+    SETBACK_REPEATED_ERROR,  /* a restart trained from the beginning, and failed as before */
     SETBACKS,
 };
 
@@ -33,7 +34,11 @@ bool setback_excuses_systems(enum setback setback);
  * cause that decides. */
 void setback_close_attempt(const struct core *core, const struct job *job,
                            const struct ending *ending, Wafer__UsedState *used);
-/* False: the failure uses a retry, by the ordinary rules. */
+/* `text`, which may be NULL, and the row's note. The caller frees it. */
+char *setback_describe(const struct job *job, enum setback setback, const char *text);
+/* Whether the job has reached its retry limit, whatever its count. */
+bool setback_ends_retries(enum setback setback);
+/* False: the ordinary rules for retries apply. */
 bool setback_has_own_sequel(enum setback setback);
 /* Otherwise, record the end of the attempt and what follows. `next` is the job's state after it. */
 void setback_apply(struct core *core, struct job *job, enum setback setback, Wafer__JobState *next,

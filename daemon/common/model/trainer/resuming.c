@@ -1,0 +1,29 @@
+#include "model/trainer/resuming.h"
+
+#include <string.h>
+
+#include "model/trainer/framework.h"
+
+static bool names_resume_point(char *const *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strstr(words[i], "WAFER_RESUME_FROM"))
+            return true;
+    return false;
+}
+
+bool resuming_gives_save(const Wafer__Program *program)
+{
+    return framework_adapter(program) || program->n_resume_args > 0 ||
+           names_resume_point(program->command, program->n_command) ||
+           names_resume_point(program->args, program->n_args) ||
+           (program->script && names_resume_point(&program->script, 1));
+}
+
+const char *resuming_framework_advice(const Wafer__Program *program)
+{
+    return program->framework_rules
+               ? ""
+               : "for a script that uses the Transformers Trainer or Lightning, add --framework "
+                 "transformers or --framework lightning; otherwise, ";
+}
