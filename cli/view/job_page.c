@@ -170,7 +170,7 @@ static void print_progress(const struct command *command, const Wafer__Job *job)
     if (!progress || !progress->has_step)
         return;
     add_part(&value, "step %s", units_grouped(progress->step).text);
-    if (progress->has_max_steps)
+    if (job_shows_total(job))
         buffer_format(&value, " of %s (%u%%)", units_grouped(progress->max_steps).text,
                       job_percent(job));
     if (progress->has_eta_s)

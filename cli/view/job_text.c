@@ -26,6 +26,16 @@ struct unit_text job_id_text(const Wafer__Job *job)
     return ret;
 }
 
+bool job_shows_total(const Wafer__Job *job)
+{
+    const Wafer__Job__Progress *progress = job->progress;
+    bool has_finished =
+        job->state == WAFER__JOB__STATE__SUCCEEDED && job->cause == WAFER__CAUSE__FINISHED;
+
+    return progress && progress->has_max_steps &&
+           !(has_finished && progress->step < progress->max_steps);
+}
+
 unsigned job_percent(const Wafer__Job *job)
 {
     const Wafer__Job__Progress *progress = job->progress;
@@ -55,7 +65,7 @@ struct unit_text job_step_text(const Wafer__Job *job)
         snprintf(ret.text, sizeof(ret.text), "-");
         return ret;
     }
-    if (!progress->has_max_steps)
+    if (!job_shows_total(job))
         return units_count(progress->step);
     char *end = stpcpy(ret.text, units_count(progress->step).text);
     end = stpcpy(stpcpy(end, "/"), units_count(progress->max_steps).text);

@@ -13,6 +13,9 @@ struct unit_text job_id_text(const Wafer__Job *job); /* 7, or 7_3 in an array */
 /* "job 7 gpt", or "array 7 gpt (3 jobs)" where all of it is meant; the caller frees. */
 char *job_subject_text(const Wafer__Job *job, bool of_array);
 struct unit_text job_step_text(const Wafer__Job *job); /* 41k/100k  41%, or '-' */
+/* False if the total of steps is unknown, or if the job has finished below it, as after early
+ * stopping. */
+bool job_shows_total(const Wafer__Job *job);
 unsigned job_percent(const Wafer__Job *job);           /* of its steps; 0 when they are unknown */
 enum style job_style(const Wafer__Job *job);           /* of its state */
 /* It has ended, and no good checkpoint has the step that it came to. */

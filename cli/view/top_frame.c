@@ -366,7 +366,7 @@ static void add_progress(struct table *table, const struct screen *screen, const
 
     bool has_begun = job_state_has_systems(job->state) || (job->progress && job->progress->step);
 
-    if (!has_begun || !job->progress || !job->progress->has_step || !job->progress->has_max_steps) {
+    if (!has_begun || !job_shows_total(job) || !job->progress->has_step) {
         table_cell(table, STYLE_NONE, NULL);
         return;
     }

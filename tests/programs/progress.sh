@@ -29,4 +29,8 @@ mv train train.sh && git init -q && git add train.sh && git -c user.name=t -c us
     within 20 has_event "$id" 'changed since the job was submitted' && echo '# 2' >>train.sh && crash "$id" &&
     has_event "$id" 'changed since the previous attempt' && run 0 report "$id" && out_has 'from attempt 1' && out_has 'from attempt 2'
 ok 'changed code is recorded and warned about'
+run 0 run echo 'wafer: step=40 total=5000' && id=$(last_job) && is "$id" .progress.max_steps 5000 &&
+    run 0 show "$id" && out_has 'step 40' && ! out_has 'of 5,000' && run 0 ls --all && ! out_has '40/5'
+ok 'a job that has finished early shows no percentage'
+
 finish
