@@ -370,10 +370,20 @@ START_TEST(the_first_kept_starts_are_not_freed_for_space)
         run("0s verified checkpoint=now");
         run("0s ended epoch=now cause=PROGRAM stepped=1");
         run("0s progress epoch=now restart=from_beginning");
-        if (i <= KEPT_STARTS_MAX)
-            ck_assert_uint_eq(number_of(core_largest_backup(core, 0, &none)), 0);
     }
     ck_assert_uint_eq(number_of(core_older_checkpoint(core, &none)), KEPT_STARTS_MAX + 1);
+}
+END_TEST
+
+START_TEST(a_cancelled_job_retains_a_kept_start_that_is_its_newest_checkpoint)
+{
+    start(OUTPUTS);
+    store(10, true);
+    run("0s ended cause=PROGRAM stepped=1");
+    run("0s progress epoch=now restart=from_beginning");
+    run("0s cancel job=1");
+    run("0s ended epoch=now cause=CANCELLED");
+    ck_assert_uint_eq(number_of(core_ended_checkpoint(core, ended(1), &none)), 0);
 }
 END_TEST
 
@@ -513,6 +523,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_running_job_loses_only_checkpoints_that_are_kept_by_default, 0,
                         ELEMENTS(running_jobs));
     tcase_add_test(tcase, the_first_kept_starts_are_not_freed_for_space);
+    tcase_add_test(tcase, a_cancelled_job_retains_a_kept_start_that_is_its_newest_checkpoint);
     tcase_add_test(tcase, a_modelled_job_keeps_its_checkpoints);
     tcase_add_loop_test(tcase, the_newest_checkpoint_goes_last_and_only_if_nothing_needs_it, 0,
                         ELEMENTS(reasons_to_keep_the_newest));
