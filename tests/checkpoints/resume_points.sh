@@ -94,6 +94,21 @@ ok 'init_from gives a final model that lies beside the resume point'
 run 0 run --output-dir runs/exp sh -c 'mkdir runs/exp2 && echo a >runs/exp2/last.pt' && has_event "$(last_job)" 'WARNING.*wrote nothing'
 ok 'a job that writes nothing to its output directory gets a warning'
 
+program renames <<'END'
+echo wafer: step=1 && echo early >"$out/step-1.pt" && await "renames-$1"
+echo final >"$out/model.pt" && mv "$out" "final-$1"
+[ "$1" = last ] || await renamed
+END
+renames() { id=$(start --env out="$1" --output-dir "$1" ./renames "$1") && within 20 has_verified "$id" 1; }
+renames last && waiting=$(start --init-from "$id" true) && touch renames-last && ends 0 "$id" &&
+    is "$id" .result_state.lacks DIRECTORY && has_event "$id" 'may be incomplete' && ! wafer events "$id" | grep 'wrote nothing' &&
+    run 2 ckpt export "$id" none && err_has 'directory was gone' && run 65 run --init-from "$id" true &&
+    within 20 has_event "$waiting" 'directory was gone' && is "$waiting" .attempt 0 && run 0 ckpt export "$id@1" early && [ -s early/step-1.pt ]
+ok 'after its directory has vanished, an early save does not pass for the final model'
+renames midway && touch renames-midway && within 20 has_event "$id" 'no further backups' && mv final-midway midway && touch renamed &&
+    ends 0 "$id" && is "$id" .result_state null && exported "$id" copy && same "$(cat copy/model.pt)" final
+ok 'a directory that vanishes during the run gives a warning, and may come back'
+
 program mixes <<'END'
 cd mixed || exit
 [ "$WAFER_ATTEMPT" = 1 ] || { echo "resumed ${WAFER_RESUME_FROM##*/}" && exec cp last.pth.tar recovery-3-1.pth.tar; }

@@ -330,6 +330,7 @@ static void describe_files(struct scenario *scenario, Wafer__AttemptEnd *end,
         end->detail = (char *)"the job's files may be incomplete, because the disk is full";
     static Wafer__ResultState current = WAFER__RESULT_STATE__INIT;
     current.doubt = (char *)word(scenario, "doubt_field", NULL); /* as later agents say it */
+    current.has_lacks = value(scenario, "lacks_directory", 0) != 0;
     exit->result = current.doubt ? &current : NULL;
     if (place || saved || is_in_doubt || exit->result)
         end->exit = exit;

@@ -465,6 +465,31 @@ START_TEST(an_older_checkpoint_does_not_pass_for_the_result)
 }
 END_TEST
 
+static const struct {
+    const char *end;
+    bool has_result;
+} doubts[] = {
+    { "0s ended step=10 doubt_field=gone lacks_directory=1", false },
+    { "0s ended step=10 doubt_field=full", true },
+};
+
+START_TEST(only_a_missing_directory_keeps_a_doubted_result_from_use)
+{
+    core->config.mlflow_zone = zone_at(NULL, 0)->name;
+    start(OUTPUTS);
+    store(10, true);
+    run(doubts[_i].end);
+    run(PROGRAM " resume.init_from=1@10 facts=1");
+    if (doubts[_i].has_result) {
+        run(REGISTER);
+        run(PROGRAM " resume.init_from=1 facts=1");
+    } else {
+        refused(REGISTER, "output directory was gone");
+        refused(PROGRAM " resume.init_from=1 facts=1", "output directory was gone");
+    }
+}
+END_TEST
+
 START_TEST(a_job_without_a_stored_checkpoint_is_not_registered)
 {
     core->config.mlflow_zone = zone_at(NULL, 0)->name;
@@ -509,6 +534,8 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_job_is_trimmed_only_after_its_period_on_a_trusted_clock);
     tcase_add_loop_test(tcase, a_job_with_results_is_not_trimmed, 0, 2);
+    tcase_add_loop_test(tcase, only_a_missing_directory_keeps_a_doubted_result_from_use, 0,
+                        ELEMENTS(doubts));
     tcase_add_test(tcase, a_legal_hold_stops_trimming_and_its_owner_cannot_release_it);
     tcase_add_test(tcase, a_job_is_not_trimmed_before_the_erasure_of_its_dataset_is_certified);
     tcase_add_test(tcase, the_origin_of_a_job_is_needed_and_is_its_ancestor);

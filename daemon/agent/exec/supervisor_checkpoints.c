@@ -337,6 +337,7 @@ static void on_scanned(struct supervisor *self)
     warn_of_limits(self);
     code_report_reads(self->attempt, &self->job_log);
     warn_of_lost_environment(self);
+    result_check_directory(self);
     if (self->stage == STAGE_RUN && self->attempt->first_rank == 0)
         framework_watch_saves(&self->framework, listing, self->backup.began_ns);
     if (self->stage != STAGE_RUN)
@@ -533,8 +534,8 @@ static void judge_outputs(struct supervisor *self)
     if (supervisor_has_succeeded(self) && self->job_files.saves.format.globs.count &&
         tree->files.count && !self->job_files.saves.listing.count && !is_announcing(self))
         job_log_warn(&self->job_log, "no file of the job matches --saves (checkpoint.saves)");
-    if (has_exited && tree->is_users && !tree->files.count && !self->attempt->launch->start->gang &&
-        !self->facts.restored)
+    if (has_exited && tree->is_users && !tree->files.count && !tree->is_missing &&
+        !self->attempt->launch->start->gang && !self->facts.restored)
         job_log_warn(&self->job_log,
                      "the program wrote nothing to its output directory, so nothing was backed up; "
                      "if it must create that directory itself, give the parent to --output-dir");

@@ -17,7 +17,30 @@
 
 enum { RECORD_BYTES_MAX = 48 << 20 }; /* spool_read() has a limit */
 
-/* ---- room ---- */
+/* ---- doubts ---- */
+
+/* A script may delete its directory before it trains, and then create it again. At the end, the
+ * last checkpoint repeats the files of the one before, which are not the final ones. */
+void result_check_directory(struct supervisor *self)
+{
+    const struct job_files *job_files = &self->job_files;
+    Wafer__ResultState *state = &self->result.state;
+    bool has_had_files = job_files->tree.is_users || job_files->latest.count;
+
+    if (!job_files->tree.is_missing || self->attempt->first_rank > 0 || state->has_lacks)
+        return;
+    if (self->stage == STAGE_RUN && self->backup.has_saved)
+        job_log_warn(&self->job_log, "the output directory has been moved or deleted, so the job "
+                                     "has no further backups until it is there again");
+    if (self->stage == STAGE_RUN || !supervisor_has_succeeded(self) || !has_had_files ||
+        self->backup.is_complete)
+        return;
+    SET(state, lacks, WAFER__RESULT_STATE__LACK__DIRECTORY);
+    free(state->doubt);
+    state->doubt = text_copy(RESULT_IN_DOUBT ", because its output directory was moved, deleted or "
+                                             "unreadable when the program ended");
+    job_log_warn(&self->job_log, "%s", state->doubt);
+}
 
 /* A script without `set -e` exits with 0 although a write has failed. */
 static void warn_of_full_disk(struct supervisor *self)
@@ -33,11 +56,13 @@ static void warn_of_full_disk(struct supervisor *self)
     job_log_warn(&self->job_log, "%s", self->result.state.doubt);
 }
 
+/* ---- room ---- */
+
 void result_measure(struct supervisor *self)
 {
     const struct job_files *job_files = &self->job_files;
 
-    if (supervisor_has_succeeded(self))
+    if (supervisor_has_succeeded(self) && !self->result.state.has_lacks)
         warn_of_full_disk(self);
     self->result.may_skip = job_files_may_skip(job_files, &job_files->tree.files);
     index_foreach (&job_files->tree.files, file)
@@ -266,6 +291,8 @@ static void continue_attempt(struct supervisor *self, const Wafer__RunStatus *re
     self->exit = *attempt_end_translate(end, &translated)->exit;
     self->exit.result = NULL;
     self->result.state.doubt = text_copy(translated.result.doubt);
+    if (translated.result.has_lacks)
+        SET(&self->result.state, lacks, translated.result.lacks);
     self->writers = WRITERS_EXITED;
     self->signal = end->signal;
     self->started_us = launch->boottime_us + end->times->load_us;

@@ -68,7 +68,7 @@ struct result {                       /* see supervisor_result.c */
     bool is_provisional;              /* the agent has a ProvisionalEnd */
     bool may_skip;                    /* its backup, which needs at most `unstored_bytes` */
     uint64_t unstored_bytes;
-    Wafer__ResultState state; /* without its header and has_ flags; it owns its strings */
+    Wafer__ResultState state; /* without its header; it owns its strings */
     int64_t advanced_us;      /* when its backup last made progress */
     struct worker sync;
     atomic_bool needs_no_sync;
@@ -271,6 +271,7 @@ bool handover_is_stalled(const struct supervisor *self);
 void provisional_tick(struct supervisor *self); /* in STAGE_DRAIN */
 
 /* supervisor_result.c */
+void result_check_directory(struct supervisor *self); /* after each scan */
 void result_measure(struct supervisor *self); /* once, after the first scan of STAGE_DRAIN */
 /* Whether the job is about to succeed with files that only the user's directory has. */
 bool result_needs_sync(const struct supervisor *self);

@@ -169,6 +169,8 @@ static void describe_result(struct supervisor *self, Wafer__ResultState *ret)
     SET(ret, behind_link, state->behind_link);
     ret->scratch = state->scratch;
     ret->doubt = state->doubt;
+    if (state->has_lacks)
+        SET(ret, lacks, state->lacks);
     self->exit.result = ret;
     self->exit.unstored = result_unstored_text(ret);
 }

@@ -62,6 +62,8 @@ void result_merge(Wafer__ResultState *result, const Wafer__ResultState *other)
     SET(result, behind_link, result->behind_link || other->behind_link);
     result->scratch = other->scratch ? other->scratch : result->scratch;
     result->doubt = other->doubt ? other->doubt : result->doubt;
+    if (other->has_lacks)
+        SET(result, lacks, other->lacks);
 }
 
 bool result_is_in_place(const Wafer__JobState *job, const Wafer__CheckpointState *newest)
@@ -69,6 +71,8 @@ bool result_is_in_place(const Wafer__JobState *job, const Wafer__CheckpointState
     const Wafer__ProgramExit *exit = job->outcome ? job->outcome->exit : NULL;
     bool was_skipped = exit && result_read(exit->result, exit->unstored, NULL).only_in_place;
 
+    if (result_of_job(job).has_lacks)
+        return false;
     return newest && newest->in_place && (newest->originals->is_result || !was_skipped);
 }
 

@@ -129,8 +129,10 @@ static Wafer__ResultState result_after(const struct job *job, const Wafer__JobSt
 
     result_merge(&result, reported);
     SET(&result, only_in_place, succeeds && (was_skipped || was_freed || is_in_place));
-    if (!succeeds)
+    if (!succeeds) {
         result.doubt = NULL;
+        UNSET(&result, lacks);
+    }
     return result;
 }
 

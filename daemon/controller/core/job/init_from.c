@@ -29,7 +29,9 @@ const Wafer__CheckpointState *init_from_final(const Wafer__JobState *job,
 
 bool init_from_lacks_result(const Wafer__JobState *job, const Wafer__CheckpointState *final)
 {
-    return result_of_job(job).only_in_place && !result_is_in_place(job, final);
+    Wafer__ResultState result = result_of_job(job);
+
+    return (result.only_in_place || result.has_lacks) && !result_is_in_place(job, final);
 }
 
 char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *job)
@@ -37,6 +39,10 @@ char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *j
     const Wafer__ProgramExit *exit = job->outcome ? job->outcome->exit : NULL;
     owned(free) char *directory = job_output_dir(spec, job);
 
+    if (result_of_job(job).has_lacks)
+        return text_format("job %" PRIu64 " " LACKS_DIRECTORY_TEXT
+                           "; name an earlier checkpoint as JOB@STEP",
+                           job->id);
     return text_format("job %" PRIu64 " has its final files only in its output directory; read "
                        "them in %s on %s",
                        job->id, directory ? directory : "that directory",

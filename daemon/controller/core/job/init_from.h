@@ -13,7 +13,7 @@ const Wafer__CheckpointState *init_from_final(const Wafer__JobState *job,
                                               size_t count);
 /* Whether the job's result is later than `final`, which may be NULL, and has no record. */
 bool init_from_lacks_result(const Wafer__JobState *job, const Wafer__CheckpointState *final);
-/* Says where such a result is. The caller frees it. */
+/* Says where such a result is, or why it is missing. The caller frees it. */
 char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *job);
 
 /* The job is about to succeed with the state `next`, and may leave memory with that record. */

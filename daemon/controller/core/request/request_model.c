@@ -155,6 +155,11 @@ void on_model_register(struct request *request)
         checkpoint = final;
     if (!is_allowed(request, view, facts, checkpoint) || !checkpoint)
         return;
+    if (result_of_view(view).has_lacks) {
+        refuse(request, view->id, "E_CHECKPOINT", EX_DATAERR, NULL,
+               text_format("job %llu " LACKS_DIRECTORY_TEXT, (unsigned long long)view->id));
+        return;
+    }
     if (checkpoint->in_place) {
         refuse(request, view->id, "E_CHECKPOINT", EX_DATAERR, NULL, in_place_refusal(checkpoint));
         return;
