@@ -145,9 +145,10 @@ class Choice(Case):
 
     def test_saves_outside_the_output_directory_resume_on_the_same_disk(self):
         elsewhere = str(self.directory / "elsewhere")
-        self.assertEqual(
-            self.job.crash(train, 15, directory=elsewhere).field("saved", "path"), ["../../elsewhere/step-10"]
-        )
+        first = self.job.crash(train, 15, directory=elsewhere)
+        self.assertEqual(first.field("saved", "path"), ["../../elsewhere/step-10"])
+        self.assertIn("saves outside the output directory", first.warnings)
+        self.assertIn(f"saves in {elsewhere},", first.field("warning", "detail")[0])
         deeper = {"WAFER_OUTPUT_DIR": str(self.job.out / "deeper")}
         self.assertEqual(self.job.run(train, directory=elsewhere, variables=deeper).value, 10)
 

@@ -162,6 +162,12 @@ clears ./clears 2 && within 30 logged "$id" cleared && held "$id" && rm "out-$id
     logged "$id" 'trained from 0'
 ok 'a save that the user has deleted between two attempts stays deleted'
 
+clears python3 -c 'import toy; toy.train("elsewhere")' && ends 0 "$id" && has_event "$id" 'saves outside the output directory' &&
+    logged "$id" 'saves in /.*/elsewhere, but' && ! wafer events "$id" | grep 'elsewhere,\|wrote nothing'
+ok 'a save outside the output directory gives a warning, and only the log names its directory'
+clears python3 -c 'import toy; toy.train("unused", stop=5, action=lambda: 1 / 0)' && ends 1 "$id" && ! wafer events "$id" | grep 'wrote nothing'
+ok 'an error before the first save gives no advice about the output directory'
+
 cat >unconnected.py <<'END'
 import os, sys, toy
 from waferd_adapters.call import Call

@@ -306,6 +306,12 @@ class Call:
         if not (is_full or has_full or self.is_trial):
             facts.warn("the script saves only weights, without the optimizer, so a restart cannot use its saves")
         name = name_of(path)
+        if os.path.isabs(name) and not self.is_trial:
+            facts.warn(
+                "the training saves outside the output directory, so its saves have no backup and cannot move "
+                "with the job; give their directory, which the job's log names, to --output-dir",
+                f"the training saves in {os.path.dirname(name)}, but the output directory is {facts.ROOT}",
+            )
         seconds = (self.save or {}).get("seconds", 0) + round(time.monotonic() - self.started_at)
         save = {"path": os.path.relpath(path_of(name), facts.ROOT), "step": step, "seconds": seconds, **self.shape}
         save.update(fields, fact="saved" if is_full and is_finite and not self.is_trial else "weights")

@@ -524,7 +524,11 @@ static void judge_outputs(struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
     Wafer__Cause cause = supervisor_cause(self);
-    bool has_exited = cause == WAFER__CAUSE__FINISHED || cause == WAFER__CAUSE__PROGRAM;
+    bool has_trained = self->progress.has_step || self->trainer.training.has_loaded;
+    /* An existing directory makes some scripts fail at once. An adapter knows where saves went. */
+    bool may_have_other_directory =
+        (cause == WAFER__CAUSE__FINISHED || (cause == WAFER__CAUSE__PROGRAM && !has_trained)) &&
+        !self->trainer.saves.count;
 
     result_measure(self);
     bool has_linked_files = judge_links(self);
@@ -534,7 +538,7 @@ static void judge_outputs(struct supervisor *self)
     if (supervisor_has_succeeded(self) && self->job_files.saves.format.globs.count &&
         tree->files.count && !self->job_files.saves.listing.count && !is_announcing(self))
         job_log_warn(&self->job_log, "no file of the job matches --saves (checkpoint.saves)");
-    if (has_exited && tree->is_users && !tree->files.count && !tree->is_missing &&
+    if (may_have_other_directory && tree->is_users && !tree->files.count && !tree->is_missing &&
         !self->attempt->launch->start->gang && !self->facts.restored)
         job_log_warn(&self->job_log,
                      "the program wrote nothing to its output directory, so nothing was backed up; "
