@@ -54,8 +54,16 @@ def fit(trainer, at=None):
 class ModelZoo(Case):
     framework = "modelzoo"
 
+    def test_a_damaged_save_gives_way_to_an_older_one(self):
+        self.job.crash(fit, phase(), {25: crash})
+        (self.job.out / "checkpoint_20.mdl").write_text("damaged")
+        for _ in range(2):
+            self.assertEqual(self.job.run(fit, phase(), status=1).field("refused", "path"), ["checkpoint_20.mdl"])
+        self.assertEqual(self.job.run(fit, phase()).loaded, [10])
+
     def test_a_script_without_options_resumes_exactly(self):
         first = self.job.crash(fit, phase(), {12: request_save, 25: crash})
+        self.assertEqual(first.field("start", "call"), ["modelzoo 3e43e25d2c58049c 0ed4e242"])  # a stored format
         self.assertEqual(first.field("saved", "path"), ["checkpoint_10.mdl", "checkpoint_20.mdl"])
         self.assertEqual((first.field("loaded", "total"), len(first.facts("settled"))), ([30], 1))
         self.assertGreater(first.field("step", "loss")[0], 0)
