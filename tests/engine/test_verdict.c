@@ -2,7 +2,8 @@
  *
  * The facts are at the margin, in order, and are named as in struct ending. A text is one word. The
  * last line is the expected verdict: its cause, the words `succeeded`, `before_training` and
- * `outage` if they apply, and its text. */
+ * `outage` if they apply, its setback, and its text. A warning follows on its own line, after
+ * "warning:" or, if the result is in doubt, after "doubt:". */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,15 @@ static Wafer__Cause cause_of(const char *name)
 
     ck_assert_msg(value, "unknown cause %s", name);
     return (Wafer__Cause)value->value;
+}
+
+static uint32_t setback_bit(const char *name)
+{
+    const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value_by_name(
+        &wafer__program_exit__setback__descriptor, name);
+
+    ck_assert_msg(value, "unknown setback %s", name);
+    return 1U << value->value;
 }
 
 static struct reason reason_of(char *words)
@@ -58,6 +68,14 @@ static struct program_exit exit_of(char *words)
             exit.is_before_training = true;
         else if (strcmp(key, "resume_args") == 0)
             exit.had_resume_args = true;
+        else if (strcmp(key, "failed") == 0)
+            exit.failed_training = value;
+        else if (strcmp(key, "finished") == 0)
+            exit.finished_count = 1;
+        else if (strcmp(key, "past") == 0)
+            exit.past_setbacks |= setback_bit(value);
+        else if (strcmp(key, "retried") == 0)
+            exit.retried_setbacks |= setback_bit(value);
         else
             ck_abort_msg("unknown word %s", key);
     }
@@ -111,12 +129,18 @@ START_TEST(an_attempt_ends_as_its_scenario_says)
     struct ending ending = read_facts(&rest);
     struct verdict verdict = verdict_decide(&ending);
     owned(free) char *text = verdict_text(&verdict);
+    owned(free) char *warning = verdict_warning(&ending);
+    owned(free) char *second_line =
+        warning ? text_format("    %s: %s\n", verdict.doubt ? "doubt" : "warning", warning) : NULL;
+    const ProtobufCEnumValue *setback = protobuf_c_enum_descriptor_get_value(
+        &wafer__program_exit__setback__descriptor, (int)verdict.setback);
     owned(free) char *found = text_format(
-        "    %s%s%s%s%s%s\n",
+        "    %s%s%s%s%s%s%s%s\n%s",
         protobuf_c_enum_descriptor_get_value(&wafer__cause__descriptor, (int)verdict.cause)->name,
         verdict.has_succeeded ? " succeeded" : "",
         verdict.is_before_training ? " before_training" : "", verdict.is_outage ? " outage" : "",
-        text ? " " : "", text ?: "");
+        setback ? " " : "", setback ? setback->name : "", text ? " " : "", text ?: "",
+        second_line ?: "");
 
     ck_assert_msg(strcmp(found, rest) == 0, "%s gave\n%s", scenarios.items[_i], found);
 }

@@ -9,6 +9,54 @@
 #include "model/trainer/framework.h"
 #include "tap.h"
 
+/* Each word is a fact: its first letter or `!` for `raised`, the process, and perhaps the error. */
+static const struct {
+    const char *facts;
+    unsigned finished_count;
+    const char *failure;
+} histories[] = {
+    { "b1 r1", 1, NULL },
+    { "b1 !1KeyError u1KeyError", 0, "KeyError" },
+    { "b1 r1 u1OSError", 0, "OSError" },                       /* after its training */
+    { "b1 r1 b1 !1KeyError u1KeyError", 0, "KeyError" },       /* two folds in one process */
+    { "b1 r1 b2 !2KeyError u2KeyError", 1, "KeyError" },       /* a sweep */
+    { "b1 !1KeyError u1KeyError b2 r2", 1, "KeyError" },       /* in the other order */
+    { "b1 b2 r1 !2KeyError u2KeyError", 1, "KeyError" },       /* in the background */
+    { "b1 b2 r2", 1, "a signal" },                             /* its first trial was killed */
+    { "b1", 0, NULL },                                         /* see was_in_call */
+    { "b1 b2 r1 r2 u1OSError", 0, "OSError" },                 /* rank 0 cannot save the model */
+    { "b1 b2 r1 r2 b1 !1KeyError u1KeyError", 0, "KeyError" }, /* rank 0 is one fold ahead */
+    { "b1 b2 r1 r2 b3 b4 r3 r4 u3OSError", 2, "OSError" },     /* a sweep with two ranks */
+    { "b1 !1KeyError b1 r1", 1, "KeyError" },                  /* the script has caught it */
+    { "b1 !1TrialPruned b1 !1SystemExit", 0, NULL },
+};
+
+static void note_word(struct training *training, const char *word)
+{
+    const char *name = *word == 'b'   ? "begun"
+                       : *word == 'r' ? "returned"
+                       : *word == 'u' ? "uncaught"
+                                      : "raised";
+    owned(free) char *line = text_format("{\"fact\": \"%s\", \"id\": \"a%c\", \"error\": \"%s\"}",
+                                         name, word[1], word + 2);
+    owned(fact_done) struct fact fact = { .text = NULL };
+
+    ck_assert(fact_parse(line, strlen(line), &fact));
+    training_note(training, &fact);
+}
+
+START_TEST(finished_and_failed_trainings_are_told_apart)
+{
+    owned(free) char *words = text_copy(histories[_i].facts);
+    struct training training = { .state = TRAINING_NOT_BEGUN };
+
+    for (char *rest = words, *word; (word = strsep(&rest, " "));)
+        note_word(&training, word);
+    ck_assert_uint_eq(training_finished_count(&training), histories[_i].finished_count);
+    ck_assert_pstr_eq(training_failure(&training), histories[_i].failure);
+}
+END_TEST
+
 /* The adapter has reported these paths, at the times and steps 10, 20, 30 and so on. */
 static const char *const reported[] = { "last.ckpt", "best.ckpt", "last.ckpt", "fold/checkpoint-4",
                                         "../../ckpt/own/net.pt" };
@@ -59,6 +107,8 @@ int main(void)
     Suite *suite = suite_create("training");
     TCase *tcase = tcase_create("training");
 
+    tcase_add_loop_test(tcase, finished_and_failed_trainings_are_told_apart, 0,
+                        ELEMENTS(histories));
     tcase_add_loop_test(tcase, a_save_has_the_step_of_its_own_report, 0, ELEMENTS(saves));
     tcase_add_loop_test(tcase, each_adapter_of_a_framework_file_has_a_capability, 0,
                         (int)wafer__framework__adapter__descriptor.n_values);

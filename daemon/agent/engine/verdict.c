@@ -1,8 +1,10 @@
 #include "engine/verdict.h"
 
 #include "base/memory.h"
+#include "model/files/attempt_files.h"
 
-#define CAUSE(name) WAFER__CAUSE__##name
+#define CAUSE(name)   WAFER__CAUSE__##name
+#define SETBACK(name) WAFER__PROGRAM_EXIT__SETBACK__##name
 
 void ending_note_stop(struct ending *ending, struct reason stop)
 {
@@ -40,13 +42,35 @@ static struct verdict judge_failure(const struct program_exit *exit, const char 
     return because(CAUSE(PROGRAM), failure, exit->hint ?: exit->failure ? NULL : exit->exception);
 }
 
+static bool is_among(Wafer__ProgramExit__Setback setback, uint32_t set)
+{
+    return set >> setback & 1;
+}
+
+/* Whether only the last of several trainings may have failed, as in
+ * `for size in 8 32; do python train.py $size || echo too large; done`. The retry of such a script
+ * may skip its finished trainings. An outage and a NaN loss have better remedies than one retry. */
+static bool is_failed_trial(const struct program_exit *exit)
+{
+    bool has_result =
+        exit->finished_count > 0 || is_among(SETBACK(TRAINING_RAISED), exit->past_setbacks);
+
+    return !exit->failure && exit->exception && has_result &&
+           exit->error.cause != CAUSE(NO_HEALTHY_SYSTEM) && exit->error.cause != CAUSE(NAN_LOSS);
+}
+
+bool verdict_overrides_status(const struct program_exit *exit)
+{
+    return is_failed_trial(exit) ? is_among(SETBACK(TRAINING_RAISED), exit->retried_setbacks)
+                                 : exit->exception || exit->was_in_call;
+}
+
 /* A wrapper such as `train.py | tee log` exits with 0 whatever its trainer does. */
 static const char *hidden_failure(const struct program_exit *exit)
 {
-    if (exit->exception)
-        return "the trainer failed, although the program exited with code 0";
-    if (exit->was_in_call)
-        return "the trainer was killed, although the program exited with code 0";
+    if (verdict_overrides_status(exit))
+        return exit->exception ? "the trainer failed, although the program exited with code 0"
+                               : "the trainer was killed, although the program exited with code 0";
     if (exit->is_before_training && exit->had_resume_args)
         return "the program exited with code 0 before its training began";
     return NULL;
@@ -57,8 +81,13 @@ static struct verdict judge_exit(const struct program_exit *exit)
     const char *failure = exit->failure ?: hidden_failure(exit);
     bool was_killed = exit->failure ? exit->was_killed : exit->was_in_call;
 
+    if (!failure && exit->unfinished)
+        return because(CAUSE(PROGRAM), exit->unfinished, NULL);
     if (!failure)
-        return because(exit->unfinished ? CAUSE(PROGRAM) : CAUSE(FINISHED), exit->unfinished, NULL);
+        return (struct verdict){ CAUSE(FINISHED), .doubt = exit->exception };
+    if (is_failed_trial(exit))
+        return (struct verdict){ CAUSE(PROGRAM), failure, exit->shortage ?: exit->exception,
+                                 .setback = SETBACK(TRAINING_RAISED) };
     struct verdict verdict = judge_failure(exit, failure, was_killed);
     verdict.is_before_training =
         exit->is_before_training && !was_killed && !exit->shortage && !verdict.is_outage;
@@ -122,6 +151,22 @@ char *verdict_text(const struct verdict *verdict)
 {
     return verdict->explanation ? text_format("%s: %s", verdict->detail, verdict->explanation)
                                 : text_copy(verdict->detail);
+}
+
+char *verdict_warning(const struct ending *ending)
+{
+    struct verdict verdict = judge_program(ending);
+    const struct program_exit *exit = &ending->exit;
+
+    if (!ending->has_exited_first)
+        return NULL;
+    if (verdict.doubt)
+        return text_format(RESULT_IN_DOUBT ", because its last training failed with %s",
+                           verdict.doubt);
+    if (verdict.cause == CAUSE(FINISHED) && exit->failed_training)
+        return text_format("a training ended with %s, but the program exited with code 0",
+                           exit->failed_training);
+    return NULL;
 }
 
 void verdict_review(Wafer__AttemptEnd *end, struct ending known)

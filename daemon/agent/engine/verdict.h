@@ -30,6 +30,10 @@ struct program_exit {
     bool was_in_call;        /* that process never left its training call */
     bool is_before_training; /* a restart that could omit its resume arguments began no call */
     bool had_resume_args;
+    const char *failed_training; /* what ended some training: an exception or "a signal"; or NULL */
+    unsigned finished_count;     /* the job's processes that have finished their trainings */
+
+    uint32_t past_setbacks, retried_setbacks; /* as in StartJob */
 };
 
 struct ending {
@@ -64,6 +68,9 @@ struct verdict {
     bool is_before_training; /* the next start changes whether it has the resume arguments */
     bool is_outage;          /* the failure may be that of the systems; the controller decides */
     bool is_disturbed;       /* once this host's ranks have ended, those of other hosts must end */
+    Wafer__ProgramExit__Setback setback; /* 0: none */
+    const char
+        *doubt; /* the exception that ended the last training of a program that has finished */
 };
 
 /* The attempt is being stopped: by an order, by a stop condition, or because Waferd cannot go on
@@ -72,9 +79,14 @@ void ending_note_stop(struct ending *ending, struct reason stop);
 /* The ranks have exited, or one of them has failed. */
 void ending_note_exit(struct ending *ending, struct program_exit exit);
 
+/* Whether the last trainer's exception or death counts instead of an exit with 0. */
+bool verdict_overrides_status(const struct program_exit *exit);
 struct verdict verdict_decide(const struct ending *ending);
 /* The detail with its explanation, or NULL. The caller frees it. */
 char *verdict_text(const struct verdict *verdict);
+/* What the user should know about a program's exit, or NULL. If the verdict has a doubt, this
+ * describes it. The caller frees it. */
+char *verdict_warning(const struct ending *ending);
 
 /* Decide again on an end that a supervisor has reported, with the agent's facts in `known`. Only
  * `loses_node` replaces the detail, with a constant. */

@@ -71,6 +71,18 @@ static const char *find_shortage(struct supervisor *self, const struct rank *ran
     return supervisor_keep(full);
 }
 
+static void note_exit(struct supervisor *self, struct program_exit exit)
+{
+    ending_note_exit(&self->ending, exit);
+    owned(free) char *warning = verdict_warning(&self->ending);
+    if (warning)
+        job_log_warn(&self->job_log, "%s", warning);
+    if (verdict_decide(&self->ending).doubt) { /* its files count as after any exit with 0 */
+        self->result.state.doubt = TAKE(warning);
+        self->writers = WRITERS_EXITED;
+    }
+}
+
 void exit_on_failure(struct supervisor *self)
 {
     const struct rank *rank = self->ranks.first_failure;
@@ -92,7 +104,7 @@ void exit_on_failure(struct supervisor *self)
     if (rank->streams[1].saw_mlflow_run_error && self->attempt->launch->start->mlflow_run)
         exit.hint = "MLflow rejected a run, possibly the one that Waferd passed in MLFLOW_RUN_ID";
     trainer_describe_exit(self, &exit);
-    ending_note_exit(&self->ending, exit);
+    note_exit(self, exit);
     if (!verdict_decide(&self->ending).explanation && rank->streams[1].saw_ranks &&
         may_need_plain_launch(self))
         job_log_note(&self->job_log, "if this command works in your shell, try --launch plain, "
@@ -126,14 +138,14 @@ static void note_zero_exit(struct supervisor *self)
     bool was_stopped = supervisor_cause(self) != WAFER__CAUSE__NO_CAUSE;
 
     trainer_describe_exit(self, &exit);
-    if (!was_stopped && (exit.exception || exit.was_in_call)) {
+    if (!was_stopped && verdict_overrides_status(&exit)) {
         self->exit.has_code = !exit.was_in_call;
         self->exit.code = EXIT_FAILURE;
         exit.shortage = find_shortage(self, self->ranks.items, exit.was_in_call);
     } else {
         exit.unfinished = find_unfinished(self);
     }
-    ending_note_exit(&self->ending, exit);
+    note_exit(self, exit);
     if (exit.error.cause != WAFER__CAUSE__NO_CAUSE && supervisor_has_succeeded(self) &&
         self->trainer.training.state != TRAINING_RETURNED)
         job_log_warn(&self->job_log,

@@ -222,6 +222,8 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
     end->signal = self->signal;
     if (verdict.is_before_training)
         SET(&self->exit, before_training, true);
+    if (verdict.setback)
+        SET(&self->exit, setback, verdict.setback);
     if (verdict.is_outage)
         SET(&self->exit, outage, true);
     if (!self->has_ranks && !self->result.recalled)

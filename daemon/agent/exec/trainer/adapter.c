@@ -52,15 +52,24 @@ static void save_record(const struct adapter *adapter)
                   adapter->record.length, &(struct replace_options){ .no_sync = true });
 }
 
-static enum fact_kind last_fact(const struct buffer *record)
+/* The record of a resumed job begins with the facts of its predecessor. */
+static void read_history(struct adapter *adapter, uint64_t own_job)
 {
-    const char *text = (const char *)buffer_data(record);
-    const char *previous_end = memrchr(text, '\n', record->length - 1);
-    size_t start = previous_end ? (size_t)(previous_end + 1 - text) : 0;
-    owned(fact_done) struct fact fact = { .text = NULL };
+    const char *line = (const char *)buffer_data(&adapter->record);
+    uint64_t job = 0;
 
-    fact_parse(text + start, record->length - start, &fact);
-    return fact.kind;
+    for (size_t left = adapter->record.length; left;) {
+        const char *end = memchr(line, '\n', left);
+        size_t length = end ? (size_t)(end + 1 - line) : left;
+        owned(fact_done) struct fact fact = { .text = NULL };
+        fact_parse(line, length, &fact);
+        if (fact.kind == FACT_SEEDS)
+            job = fact.job;
+        adapter->had_ended = fact.kind == FACT_ENDED;
+        adapter->ended_count += adapter->had_ended && job == own_job;
+        line += length;
+        left -= length;
+    }
 }
 
 /* This host's copy may be newer than the last backup. A power failure may have emptied it. */
@@ -76,7 +85,7 @@ static void load_record(struct adapter *adapter, const struct job_files *job_fil
         buffer_append(record, stored->data, stored->len);
     }
     adapter->has_history = record->length > 0;
-    adapter->had_ended = adapter->has_history && last_fact(record) == FACT_ENDED;
+    read_history(adapter, job_files->attempt->launch->start->job);
 }
 
 void adapter_store_record(const struct adapter *adapter, Wafer__IndexHeader *header)

@@ -16,8 +16,9 @@ struct adapter {     /* zeroed: the job has none */
     int facts;
     struct buffer unread; /* an incomplete line */
     struct buffer record;
-    bool has_history; /* an adapter has run in an earlier attempt */
-    bool had_ended;   /* and its last trainer has exited after a training */
+    bool has_history;     /* an adapter has run in an earlier attempt */
+    bool had_ended;       /* and its last trainer has exited after a training */
+    unsigned ended_count; /* the trainers that did so in earlier attempts of this job */
 };
 
 struct adapter_options {

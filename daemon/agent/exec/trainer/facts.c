@@ -19,7 +19,7 @@ static const char *const names[] = {
     [FACT_SAVED] = "saved",       [FACT_WEIGHTS] = "weights",   [FACT_SETTLED] = "settled",
     [FACT_DIVERGED] = "diverged", [FACT_WARNING] = "warning",   [FACT_DECLINED] = "declined",
     [FACT_HOLD] = "hold",         [FACT_SAVING] = "saving",     [FACT_DELETED] = "deleted",
-    [FACT_GIVEN] = "given",       [FACT_ENDED] = "ended",
+    [FACT_GIVEN] = "given",       [FACT_ENDED] = "ended",       [FACT_SEEDS] = "seeds",
 };
 
 static char *text_of(const json_t *object, const char *key)
@@ -34,6 +34,11 @@ static uint64_t count_of(const json_t *object, const char *key)
     return value >= 0 && value < STEP_MAX ? (uint64_t)value : 0;
 }
 
+static uint64_t number_in_text(const json_t *object, const char *key, int base)
+{
+    return strtoull(json_string_value(json_object_get(object, key)) ?: "", NULL, base);
+}
+
 bool fact_parse(const char *line, size_t length, struct fact *ret)
 {
     json_t *object = json_loadb(line, length, JSON_DECODE_INT_AS_REAL, NULL);
@@ -45,6 +50,8 @@ bool fact_parse(const char *line, size_t length, struct fact *ret)
         .is_kept = json_is_true(json_object_get(object, "keep")),
         .step = count_of(object, "step"),
         .total = count_of(object, "total"),
+        .process = number_in_text(object, "id", 16),
+        .job = number_in_text(object, "job", 10),
         .loss = json_is_number(loss) ? json_number_value(loss) : NAN,
         .saves_on_request = json_is_true(json_object_get(object, "saves_on_request")),
         .text = text_of(object, "text"),
@@ -68,13 +75,44 @@ void fact_donep(struct fact *fact)
 }
 
 /* The name enters the journal, which must not have an exception's message. */
-static void set_error(struct training *training, const char *error)
+static void set_error(char name[static ERROR_NAME_BYTES], const char *error)
 {
     size_t length = error ? strspn(error, NAME_CHARACTERS) : 0;
 
     if (length == 0 || length >= ERROR_NAME_BYTES)
         length = strlen(error = "an exception");
-    snprintf(training->error, sizeof(training->error), "%.*s", (int)length, error);
+    snprintf(name, ERROR_NAME_BYTES, "%.*s", (int)length, error);
+}
+
+static size_t known_count(const struct training *training)
+{
+    return training->process_count < TRAINER_PROCESSES ? training->process_count
+                                                       : TRAINER_PROCESSES;
+}
+
+static struct trainer_process *process_of(struct training *training, uint64_t id)
+{
+    for (size_t i = 0; i < known_count(training); i++)
+        if (training->processes[i].id == id)
+            return &training->processes[i];
+    struct trainer_process *process =
+        &training->processes[training->process_count++ % TRAINER_PROCESSES];
+    *process = (struct trainer_process){ .id = id, .first_call = training->call_count };
+    return process;
+}
+
+/* A script ends a training on purpose with sys.exit(), and Optuna with TrialPruned. */
+static void note_process(struct training *training, const struct fact *fact,
+                         enum training_state state)
+{
+    struct trainer_process *process = process_of(training, fact->process);
+    const char *error = fact->error ?: "";
+    bool is_intended = strcmp(error, "SystemExit") == 0 || strcmp(error, "TrialPruned") == 0;
+
+    process->state = state;
+    process->return_count += state == TRAINING_RETURNED;
+    if (state >= TRAINING_RAISED && !is_intended && !*training->first_error)
+        set_error(training->first_error, error);
 }
 
 /* The ranks of a call wait for each other, so the return of one stands for all. The exception of
@@ -83,22 +121,30 @@ void training_note(struct training *training, const struct fact *fact)
 {
     switch (fact->kind) {
     case FACT_BEGUN:
-        if (training->state != TRAINING_IN_CALL)
+        if (training->state != TRAINING_IN_CALL) {
             training->open_count = training->settled_count = 0;
+            training->call_count++;
+        }
+        note_process(training, fact, TRAINING_IN_CALL);
         training->state = TRAINING_IN_CALL;
         training->open_count++;
         training->saves_on_request |= fact->saves_on_request;
         break;
-    case FACT_RETURNED: training->state = TRAINING_RETURNED; break;
+    case FACT_RETURNED:
+        note_process(training, fact, TRAINING_RETURNED);
+        training->state = TRAINING_RETURNED;
+        break;
     case FACT_RAISED:
+        note_process(training, fact, TRAINING_RAISED);
         if (training->state != TRAINING_IN_CALL)
             break;
         training->state = TRAINING_RAISED;
-        set_error(training, fact->error);
+        set_error(training->error, fact->error);
         break;
     case FACT_UNCAUGHT:
+        note_process(training, fact, TRAINING_DIED);
         if (training->state != TRAINING_DIED)
-            set_error(training, fact->error);
+            set_error(training->error, fact->error);
         training->state = TRAINING_DIED;
         break;
     case FACT_LOADED:
@@ -119,6 +165,37 @@ bool training_is_adapted(const struct training *training)
 {
     return training->state != TRAINING_NOT_BEGUN &&
            (training->has_loaded || !training->has_declined);
+}
+
+static bool has_lost_rank(const struct training *training, unsigned first_call)
+{
+    for (size_t i = 0; i < known_count(training); i++) {
+        const struct trainer_process *rank = &training->processes[i];
+        if (rank->first_call == first_call && rank->return_count && rank->state == TRAINING_DIED)
+            return true;
+    }
+    return false;
+}
+
+unsigned training_finished_count(const struct training *training)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < known_count(training); i++)
+        count += training->processes[i].state == TRAINING_RETURNED &&
+                 !has_lost_rank(training, training->processes[i].first_call);
+    return count;
+}
+
+const char *training_failure(const struct training *training)
+{
+    if (*training->first_error)
+        return training->first_error;
+    /* The end of the last training has rules of its own. */
+    for (size_t i = 0; training->state != TRAINING_IN_CALL && i < known_count(training); i++)
+        if (training->processes[i].state == TRAINING_IN_CALL)
+            return "a signal";
+    return NULL;
 }
 
 /* ---- saves ---- */

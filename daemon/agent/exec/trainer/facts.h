@@ -28,13 +28,15 @@ enum fact_kind {
     FACT_DELETED,
     FACT_GIVEN,
     FACT_ENDED,
+    FACT_SEEDS,
 };
 
 struct fact {
     enum fact_kind kind;
     bool is_kept; /* later attempts need the line */
     uint64_t step, total;
-    double loss; /* NaN: none */
+    uint64_t process, job; /* 0: none */
+    double loss;           /* NaN: none */
     bool saves_on_request;
     char *text, *detail, *error, *path; /* each may be NULL */
 };
@@ -43,16 +45,25 @@ struct fact {
 bool fact_parse(const char *line, size_t length, struct fact *ret);
 void fact_donep(struct fact *fact);
 
-enum { ERROR_NAME_BYTES = 80 };
+enum { ERROR_NAME_BYTES = 80, TRAINER_PROCESSES = 256 };
+
+enum training_state {
+    TRAINING_NOT_BEGUN,
+    TRAINING_IN_CALL, /* after the program's end: a signal has ended that process */
+    TRAINING_RETURNED,
+    TRAINING_RAISED, /* the script may have handled the exception */
+    TRAINING_DIED,   /* of an exception, in the call or after it */
+};
+
+struct trainer_process {
+    uint64_t id;
+    unsigned first_call; /* the ranks of one training share this number */
+    unsigned return_count;
+    enum training_state state;
+};
 
 struct training { /* zeroed: no process has begun a call. It covers the ranks of one host */
-    enum {
-        TRAINING_NOT_BEGUN,
-        TRAINING_IN_CALL, /* after the program's end: a signal has ended that process */
-        TRAINING_RETURNED,
-        TRAINING_RAISED, /* the script may have handled the exception */
-        TRAINING_DIED,   /* of an exception, in the call or after it */
-    } state;
+    enum training_state state;
     unsigned open_count;          /* ranks that have begun the current call */
     unsigned settled_count;       /* ranks that have completed the requested save */
     char error[ERROR_NAME_BYTES]; /* the name of the last exception */
@@ -60,11 +71,21 @@ struct training { /* zeroed: no process has begun a call. It covers the ranks of
     bool got_resume_args; /* some Python process, which need not train */
     bool saves_on_request, is_saving;
     uint64_t good_step; /* of the current call's last resume point */
+
+    unsigned call_count;
+    struct trainer_process processes[TRAINER_PROCESSES]; /* the newest, as a ring */
+    size_t process_count;
+    char first_error[ERROR_NAME_BYTES]; /* of a training that has failed; empty: none has */
 };
 
 void training_note(struct training *training, const struct fact *fact);
 /* Whether the adapter, and not the framework file, says where the training continues. */
 bool training_is_adapted(const struct training *training);
+/* How many processes have finished their last call. A rank does not count if another rank of its
+ * training has died afterwards, as in `trainer.train(); trainer.save_model()`. */
+unsigned training_finished_count(const struct training *training);
+/* After the program's end: the exception that has ended some training, or "a signal", or NULL. */
+const char *training_failure(const struct training *training);
 
 enum { SAVE_REPORTS = 8 }; /* Lightning may write several files at one step */
 

@@ -284,10 +284,8 @@ void trainer_describe_exit(struct supervisor *self, struct program_exit *exit)
                                attempt->launch->start->has_omits_resume_args &&
                                framework_gave_resume_args(attempt->spec->program);
     exit->had_resume_args = !attempt->launch->start->omits_resume_args;
-    if (!exit->failure && training->state == TRAINING_RAISED &&
-        strcmp(training->error, "SystemExit") != 0 &&
-        supervisor_cause(self) == WAFER__CAUSE__NO_CAUSE)
-        job_log_warn(&self->job_log,
-                     "the last training ended with %s, but the program exited with code 0",
-                     training->error);
+    exit->failed_training = training_failure(training);
+    exit->finished_count = training_finished_count(training) + self->trainer.adapter.ended_count;
+    exit->past_setbacks = attempt->launch->start->past_setbacks;
+    exit->retried_setbacks = attempt->launch->start->retried_setbacks;
 }
