@@ -72,7 +72,10 @@ static struct program_exit exit_of(char *words)
             exit.failed_training = value;
         else if (strcmp(key, "finished") == 0)
             exit.finished_count = 1;
-        else if (strcmp(key, "past") == 0)
+        else if (strcmp(key, "unimported") == 0) {
+            exit.failed_imports++;
+            exit.inline_imports += value != NULL; /* unimported=inline */
+        } else if (strcmp(key, "past") == 0)
             exit.past_setbacks |= setback_bit(value);
         else if (strcmp(key, "retried") == 0)
             exit.retried_setbacks |= setback_bit(value);

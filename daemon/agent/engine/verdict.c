@@ -5,6 +5,7 @@
 
 #define CAUSE(name)   WAFER__CAUSE__##name
 #define SETBACK(name) WAFER__PROGRAM_EXIT__SETBACK__##name
+#define NO_TRAINING   "the program exited with code 0 before its training began"
 
 void ending_note_stop(struct ending *ending, struct reason stop)
 {
@@ -65,6 +66,14 @@ bool verdict_overrides_status(const struct program_exit *exit)
                                  : exit->exception || exit->was_in_call;
 }
 
+/* Whether the program may have failed because a default such as `PYTHONPATH ?= src` did not apply.
+ * A script that exits with 0 may have tested for a module with `python -c 'import apex'`. */
+static bool has_failed_import(const struct program_exit *exit)
+{
+    return exit->failed_imports > (exit->failure ? 0 : exit->inline_imports) && !exit->was_killed &&
+           !exit->shortage;
+}
+
 /* A wrapper such as `train.py | tee log` exits with 0 whatever its trainer does. */
 static const char *hidden_failure(const struct program_exit *exit)
 {
@@ -72,7 +81,7 @@ static const char *hidden_failure(const struct program_exit *exit)
         return exit->exception ? "the trainer failed, although the program exited with code 0"
                                : "the trainer was killed, although the program exited with code 0";
     if (exit->is_before_training && exit->had_resume_args)
-        return "the program exited with code 0 before its training began";
+        return NO_TRAINING;
     return NULL;
 }
 
@@ -81,6 +90,10 @@ static struct verdict judge_exit(const struct program_exit *exit)
     const char *failure = exit->failure ?: hidden_failure(exit);
     bool was_killed = exit->failure ? exit->was_killed : exit->was_in_call;
 
+    if (has_failed_import(exit) && is_among(SETBACK(IMPORT_FAILED), exit->retried_setbacks))
+        return (struct verdict){ CAUSE(PROGRAM), failure ?: NO_TRAINING,
+                                 "Python could not import a module",
+                                 .setback = SETBACK(IMPORT_FAILED) };
     if (!failure && exit->unfinished)
         return because(CAUSE(PROGRAM), exit->unfinished, NULL);
     if (!failure)
@@ -160,6 +173,11 @@ char *verdict_warning(const struct ending *ending)
 
     if (!ending->has_exited_first)
         return NULL;
+    if (has_failed_import(exit))
+        return text_format("Python could not import a module%s; a default for PYTHONPATH does not "
+                           "apply under --framework, so write PYTHONPATH=DIR:$PYTHONPATH",
+                           verdict.setback ? ", so the job starts again without its trainer adapter"
+                                           : "");
     if (verdict.doubt)
         return text_format(RESULT_IN_DOUBT ", because its last training failed with %s",
                            verdict.doubt);

@@ -32,6 +32,9 @@ struct program_exit {
     bool had_resume_args;
     const char *failed_training; /* what ended some training: an exception or "a signal"; or NULL */
     unsigned finished_count;     /* the job's processes that have finished their trainings */
+    /* The processes that could not import a module while only Waferd had set PYTHONPATH, and those
+     * of them that were `python -c`. Both are 0 if the job has ever trained. */
+    unsigned failed_imports, inline_imports;
 
     uint32_t past_setbacks, retried_setbacks; /* as in StartJob */
 };

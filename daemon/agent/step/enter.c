@@ -217,6 +217,8 @@ static void join(const Wafer__Container *container, const Wafer__ContainerSpec *
     if (chdir(directory) < 0)
         err(EXIT_FAILURE, "cannot enter %s in the container", directory);
     merge_variables(container, spec);
+    if (*variable_text("PYTHONPATH") && strcmp(variable_text("PYTHONPATH"), own) != 0)
+        unsetenv(OWNS_PYTHON_PATH); /* the image has set it too */
     if (strcmp(variable_text("PYTHONPATH"), own) != 0)
         source = without_unbuilt(host, source);
     set_python_variables(host, source, own);

@@ -8,6 +8,9 @@
 #define IMPORT_HOOK_DIRECTORY "waferd-python"
 #define ADAPTER_DIRECTORY     "adapter" /* within that; see exec/trainer/adapter.h */
 
+/* This variable is set if a plain run would have no PYTHONPATH. sitecustomize.py reads it. */
+#define OWNS_PYTHON_PATH "WAFER_OWNS_PYTHONPATH"
+
 /* A virtual environment or a conda environment. */
 bool is_python_environment(const char *directory);
 /* Whether `path`, or a directory between it and `root`, is one. `path` begins with `root`. */

@@ -134,6 +134,57 @@ def load_adapter() -> None:
         module.install(settings["WAFER_ADAPTER"])
 
 
+def report(fact: str) -> None:
+    """Append a fact, if the job has an adapter. adapters/facts.py describes them."""
+    try:
+        file = os.open(os.path.join(HERE, "adapter", "facts"), os.O_WRONLY | os.O_APPEND)
+        os.write(file, fact.encode() + b"\n")
+        os.close(file)
+    except OSError:
+        pass
+
+
+def report_failed_import() -> None:
+    """At exit. A library may wrap the ImportError, and `python -m` keeps "-m" in argv until it finds the module."""
+    error, program = getattr(sys, "last_value", None), "".join(getattr(sys, "argv", [])[:1])
+    chain = []  # type: list[BaseException]
+    while error is not None and len(chain) < 10:
+        chain.append(error)
+        error = error.__cause__ or error.__context__
+    if any(isinstance(each, ImportError) for each in chain) or (program == "-m" and not chain):
+        report('{"fact": "unimported", "is_inline": %s}' % ("true" if program in ("-c", "-", "") else "false"))
+
+
+def report_hidden_module(directory: str) -> None:
+    """At exit. A plain run may have preferred a module in `directory` to an installed one."""
+    for name in [name for name in list(sys.modules) if "." not in name]:
+        own = os.path.join(directory, name)
+        if os.path.exists(own + ".py") or os.path.exists(own + "/__init__.py"):
+            file = getattr(sys.modules.get(name), "__file__", None) or ""
+            if is_installed(file):
+                text = "an installed module hid one in the current directory; to prefer that, add . to PYTHONPATH"
+                report('{"fact": "warning", "text": "%s"}' % text)
+                return
+
+
+def keep_current_directory() -> None:
+    """In a plain run, PYTHONPATH=src:$PYTHONPATH has an empty entry, which means the current directory.
+
+    `module load` gives the same value here, but adds no such entry in a plain run. The directory therefore comes
+    last, where it hides no module.
+    """
+    entries = os.environ.get("PYTHONPATH", "").split(os.pathsep)
+    if all(os.path.basename(entry) == os.path.basename(HERE) for entry in entries):
+        return
+    try:
+        directory = os.getcwd()
+    except OSError:
+        return
+    if directory not in sys.path:
+        sys.path.append(directory)
+        atexit.register(report_hidden_module, directory)
+
+
 def load_watch(original: str, copy: str) -> None:
     spec = PathFinder.find_spec("waferd_watch", [HERE])
     if original and spec and spec.loader and hasattr(sys, "addaudithook"):
@@ -149,6 +200,9 @@ def install() -> None:
     job = rows[0][0]
     if os.environ.get("WAFER_JOB_ID", job) != job:  # a job that this one submitted has inherited PYTHONPATH
         return
+    if os.environ.get("WAFER_OWNS_PYTHONPATH"):  # a plain run would begin without PYTHONPATH
+        keep_current_directory()
+        atexit.register(report_failed_import)
     load_adapter()
     if not rows[0][2]:  # the job has no snapshot
         return

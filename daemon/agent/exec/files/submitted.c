@@ -154,12 +154,14 @@ void submitted_redirect(const struct attempt *attempt, struct strings *words,
     owned(free) char *directory = text_format("%s/" IMPORT_HOOK_DIRECTORY, attempt->scratch_dir);
     const char *hook = access(directory, F_OK) == 0 ? directory : NULL;
     bool has_python_path = false, shares_environment = false, chooses_sync = false;
+    bool is_own = hook; /* a plain run would have no PYTHONPATH */
 
     for (size_t i = 0; i < variables->count; i++) {
         const char *environment = value_of(variables->items[i], "UV_PROJECT_ENVIRONMENT=");
         shares_environment |=
             environment && *environment == '/' && is_python_environment(environment);
         chooses_sync |= value_of(variables->items[i], "UV_NO_SYNC=") != NULL;
+        is_own &= !*(value_of(variables->items[i], "PYTHONPATH=") ?: "");
         has_python_path |= redirect_assignment(attempt, hook, &variables->items[i]);
     }
     if (hook && !has_python_path)
@@ -174,8 +176,10 @@ void submitted_redirect(const struct attempt *attempt, struct strings *words,
         if (copy)
             replace(&words->items[i], text_format("%.*s%s", (int)(path - word), word, copy));
         else if (strcmp(basename(words->items[0]), "env") == 0)
-            redirect_assignment(attempt, hook, &words->items[i]);
+            is_own &= !redirect_assignment(attempt, hook, &words->items[i]);
     }
+    if (is_own)
+        strings_add_all(variables, OWNS_PYTHON_PATH "=1", NULL);
 }
 
 /* A path that only the snapshot has stays, because the job's next attempt may need it. */

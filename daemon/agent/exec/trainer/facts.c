@@ -14,12 +14,25 @@
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_."
 
 static const char *const names[] = {
-    [FACT_BEGUN] = "begun",       [FACT_RETURNED] = "returned", [FACT_RAISED] = "raised",
-    [FACT_UNCAUGHT] = "uncaught", [FACT_LOADED] = "loaded",     [FACT_STEP] = "step",
-    [FACT_SAVED] = "saved",       [FACT_WEIGHTS] = "weights",   [FACT_SETTLED] = "settled",
-    [FACT_DIVERGED] = "diverged", [FACT_WARNING] = "warning",   [FACT_DECLINED] = "declined",
-    [FACT_HOLD] = "hold",         [FACT_SAVING] = "saving",     [FACT_DELETED] = "deleted",
-    [FACT_GIVEN] = "given",       [FACT_ENDED] = "ended",       [FACT_SEEDS] = "seeds",
+    [FACT_BEGUN] = "begun",
+    [FACT_RETURNED] = "returned",
+    [FACT_RAISED] = "raised",
+    [FACT_UNCAUGHT] = "uncaught",
+    [FACT_LOADED] = "loaded",
+    [FACT_STEP] = "step",
+    [FACT_SAVED] = "saved",
+    [FACT_WEIGHTS] = "weights",
+    [FACT_SETTLED] = "settled",
+    [FACT_DIVERGED] = "diverged",
+    [FACT_WARNING] = "warning",
+    [FACT_DECLINED] = "declined",
+    [FACT_HOLD] = "hold",
+    [FACT_SAVING] = "saving",
+    [FACT_DELETED] = "deleted",
+    [FACT_GIVEN] = "given",
+    [FACT_ENDED] = "ended",
+    [FACT_SEEDS] = "seeds",
+    [FACT_UNIMPORTED] = "unimported",
 };
 
 static char *text_of(const json_t *object, const char *key)
@@ -54,6 +67,7 @@ bool fact_parse(const char *line, size_t length, struct fact *ret)
         .job = number_in_text(object, "job", 10),
         .loss = json_is_number(loss) ? json_number_value(loss) : NAN,
         .saves_on_request = json_is_true(json_object_get(object, "saves_on_request")),
+        .is_inline = json_is_true(json_object_get(object, "is_inline")),
         .text = text_of(object, "text"),
         .detail = text_of(object, "detail"),
         .error = text_of(object, "error"),
@@ -156,6 +170,10 @@ void training_note(struct training *training, const struct fact *fact)
     case FACT_SAVING: training->is_saving = true; break;
     case FACT_SETTLED: training->settled_count++; break;
     case FACT_GIVEN: training->got_resume_args = true; break;
+    case FACT_UNIMPORTED:
+        training->failed_imports++;
+        training->inline_imports += fact->is_inline;
+        break;
     case FACT_DECLINED: training->has_declined = true; break;
     default: break;
     }

@@ -29,6 +29,7 @@ enum fact_kind {
     FACT_GIVEN,
     FACT_ENDED,
     FACT_SEEDS,
+    FACT_UNIMPORTED,
 };
 
 struct fact {
@@ -37,7 +38,7 @@ struct fact {
     uint64_t step, total;
     uint64_t process, job; /* 0: none */
     double loss;           /* NaN: none */
-    bool saves_on_request;
+    bool saves_on_request, is_inline;
     char *text, *detail, *error, *path; /* each may be NULL */
 };
 
@@ -76,6 +77,8 @@ struct training { /* zeroed: no process has begun a call. It covers the ranks of
     struct trainer_process processes[TRAINER_PROCESSES]; /* the newest, as a ring */
     size_t process_count;
     char first_error[ERROR_NAME_BYTES]; /* of a training that has failed; empty: none has */
+
+    unsigned failed_imports, inline_imports; /* as in struct program_exit */
 };
 
 void training_note(struct training *training, const struct fact *fact);
