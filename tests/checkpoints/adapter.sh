@@ -194,6 +194,49 @@ clears sh -c 'timeout 1h python3 boxed.py $WAFER_OUTPUT_DIR KILL; true' && ends 
     clears sh -c 'python3 boxed.py $WAFER_OUTPUT_DIR TERM; true' && ends 0 "$id" && is "$id" .attempt 2
 ok 'one that is killed in another way is retried'
 
+# Each argument is a trial: "ok", "bad", or "flaky", which fails only in the first attempt.
+cat >trial.py <<'END'
+import os, random, sys, toy
+fails = sys.argv[1] == "bad" or (sys.argv[1], os.environ["WAFER_ATTEMPT"]) == ("flaky", "1")
+toy.train(os.environ["WAFER_OUTPUT_DIR"] + "/" + sys.argv[1], stop=5 if fails else None, action={}.popitem)
+END
+program sweep <<'END'
+for trial; do python3 trial.py "$trial" || echo "$trial has failed"; done
+END
+ends_in() { ends 0 "$id" && is "$id" ' | "\(.attempt) \(.result_state.doubt != null)"' "$1 $2"; } # ATTEMPTS HAS_DOUBT
+clears ./sweep ok bad && ends_in 2 true && has_event "$id" 'last training failed with KeyError' && run 0 ckpt export "$id" swept &&
+    same "$(cat swept/ok/step-30)" 30 && clears ./sweep ok flaky && ends_in 2 false
+ok 'a sweep whose last trial fails is retried once, and has a doubt if the trial fails again'
+run 0 run --framework ./toy.yaml --output-dir once --set retry.max=0 ./sweep ok bad && id=$(last_job) && ends_in 1 true
+ok 'without a retry its status 0 stands at once'
+clears ./sweep bad ok && ends_in 1 false && has_event "$id" 'a training ended with KeyError'
+ok 'a failed trial before the last gives a warning'
+clears sh -c '[ $WAFER_ATTEMPT != 1 ] || { ./sweep ok && echo swept && sleep 999; }; ./sweep bad' &&
+    within 30 logged "$id" swept && run 0 requeue "$id" && ends_in 3 true
+ok 'a trial that has finished in an earlier attempt counts too'
+
+mkdir -p tools src/proj && touch top.py src/proj/__init__.py src/proj/main.py &&
+    echo 'import os, sys; [__import__(name) for name in sys.argv[1:]]; print("adapter:", os.getenv("WAFER_ADAPTER"))' >tools/imports.py
+clears sh -c 'PYTHONPATH=src:$PYTHONPATH python3 tools/imports.py top proj && ! python3 tools/imports.py top && python3 trial.py ok' &&
+    ends_in 1 false && logged "$id" 'adapter: transformers' && has_no_warning
+ok 'PYTHONPATH=src:$PYTHONPATH keeps the current directory, and a failed import before a training has no effect'
+mkdir site-packages && touch site-packages/top.py && clears sh -c 'PYTHONPATH=$PYTHONPATH:site-packages python3 tools/imports.py top' &&
+    ends_in 1 false && has_event "$id" 'an installed module hid one in the current directory'
+ok 'that directory comes last, and the job is told if this matters'
+program default <<'END'
+[ -n "$PYTHONPATH" ] || export PYTHONPATH=src
+python3 "$@"
+END
+for command in './default tools/imports.py proj' './default -m proj.main | cat'; do
+    clears --set retry.max=1 sh -c "$command" && ends_in 2 false && has_event "$id" 'starts again without its trainer adapter' &&
+        same "$(wafer logs "$id" | grep -c 'wrote nothing')" 1 # of the second attempt
+    ok "'$command' starts again without the adapter, which has hidden its default for PYTHONPATH"
+done
+clears --set retry.max=0 ./default tools/imports.py proj && ends 1 "$id" && has_event "$id" 'could not import a module; a default' &&
+    run 1 run --framework ./toy.yaml --output-dir own --env PYTHONPATH=lib ./default tools/imports.py proj && is "$(last_job)" .attempt 1 &&
+    ! err_has 'could not import'
+ok "a job that forbids retries gets only the warning, and one with its own PYTHONPATH gets none"
+
 # The trainer rejects any argument. $1 says whether the script skips it once it has finished.
 program evaluates <<'END'
 skips=$1 && shift

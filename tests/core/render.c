@@ -277,6 +277,22 @@ static void render_cadence(struct buffer *text, const Wafer__CadenceTerms *terms
                       (long long)(terms->between_failures_us / 1000000));
 }
 
+static void render_setbacks(struct buffer *text, const Wafer__StartJob *start)
+{
+    const ProtobufCEnumDescriptor *type = &wafer__program_exit__setback__descriptor;
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
+
+    for (unsigned i = 0; i < type->n_values; i++) {
+        if (start->past_setbacks >> type->values[i].value & 1)
+            buffer_format(text, " past=%s", type->values[i].name);
+        if (start->retried_setbacks >> type->values[i].value & 1)
+            buffer_format(text, " retried=%s", type->values[i].name);
+    }
+    if (spec && spec->program && spec->program->has_adapter && !spec->program->adapter)
+        buffer_append_text(text, " no_adapter");
+    wafer__job_spec__free_unpacked(spec, NULL);
+}
+
 static void render_agent(struct buffer *text, const Wafer__ToAgent *message)
 {
     if (message->welcome)
@@ -296,6 +312,7 @@ static void render_agent(struct buffer *text, const Wafer__ToAgent *message)
             number(text, "cpus", message->start->cpus);
         if (message->start->has_memory_bytes)
             number(text, "gib", message->start->memory_bytes >> 30);
+        render_setbacks(text, message->start);
         if (message->start->weights_only)
             buffer_append_text(text, " weights_only");
         if (message->start->omits_resume_args)

@@ -387,6 +387,10 @@ static void on_ended(struct scenario *scenario)
     }
     if (value(scenario, "gpu_in_use", 0))
         SET(&end, gpu_in_use, true);
+    if (value(scenario, "import_failed", 0))
+        SET(&exit, setback, WAFER__PROGRAM_EXIT__SETBACK__IMPORT_FAILED);
+    if (value(scenario, "training_raised", 0))
+        SET(&exit, setback, WAFER__PROGRAM_EXIT__SETBACK__TRAINING_RAISED);
     exit.outage = value(scenario, "outage", 0);
     exit.not_started = value(scenario, "not_started", 0);
     exit.has_login_refused = exit.login_refused = value(scenario, "login_refused", 0);

@@ -181,7 +181,8 @@ char *verdict_warning(const struct ending *ending)
     if (verdict.doubt)
         return text_format(RESULT_IN_DOUBT ", because its last training failed with %s",
                            verdict.doubt);
-    if (verdict.cause == CAUSE(FINISHED) && exit->failed_training)
+    /* The retry of a sweep may skip the trial that has failed. */
+    if ((verdict.cause == CAUSE(FINISHED) || verdict.setback) && exit->failed_training)
         return text_format("a training ended with %s, but the program exited with code 0",
                            exit->failed_training);
     return NULL;

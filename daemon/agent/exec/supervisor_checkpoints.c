@@ -528,7 +528,7 @@ static void judge_outputs(struct supervisor *self)
     /* An existing directory makes some scripts fail at once. An adapter knows where saves went. */
     bool may_have_other_directory =
         (cause == WAFER__CAUSE__FINISHED || (cause == WAFER__CAUSE__PROGRAM && !has_trained)) &&
-        !self->trainer.saves.count;
+        !self->trainer.saves.count && !verdict_decide(&self->ending).setback;
 
     result_measure(self);
     bool has_linked_files = judge_links(self);

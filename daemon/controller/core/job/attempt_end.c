@@ -327,12 +327,15 @@ static bool failed_at_start_up(const struct core *core, const struct job *job,
 
     if (!exit || job->spec->message->retry || exit_has_progress(exit))
         return false;
+    if (exit->setback == WAFER__PROGRAM_EXIT__SETBACK__TRAINING_RAISED) /* another has finished */
+        return false;
     if (exit->filled_vault_disk) /* the vault may free space for the retry */
         return false;
     if (exit->over_limit) /* it would only reach the limit again */
         return !checkpoint_advances(job, job->state.resume_step);
     if (!exit->has_code || job->state.attempt != 1U + (suspect != NULL) + sharing_runs_alone(job) +
-                                                     job_used(&job->state)->failed_starts)
+                                                     job_used(&job->state)->failed_starts +
+                                                     setbacks_have_failed_import(job_used(&job->state)->past_setbacks))
         return false;
     if (exit->saved > WAFER__PROGRAM_EXIT__SAVED__NOTHING) /* a retry may resume from it */
         return false;

@@ -256,6 +256,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         SET(&start, omits_resume_args, used->omits_resume_args);
     start.has_accepts_start = start.accepts_start = used->accepts_start;
     move_describe_start(core, job, &start);
+    setback_describe_start(core, job, &start);
     if (used->continues || fencing_is_independent(core, job)) {
         int64_t left_us = job_limit_left_us(job);
         int64_t until_deadline_us =

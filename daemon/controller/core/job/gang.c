@@ -15,6 +15,7 @@
 #include "core/job/init_from.h"
 #include "core/job/late.h"
 #include "core/job/origins.h"
+#include "core/job/setbacks.h"
 #include "core/job/storing.h"
 #include "core/usage/resource_use.h"
 #include "model/capability.h"
@@ -126,15 +127,20 @@ static uint8_t *resize_nodes(const struct core *core, const struct job *job, Waf
     return replace_spec(start, spec);
 }
 
-/* An agent of 0.7.0 refuses a job with a key that it does not know. */
+/* An agent of 0.7.0 refuses a job with a key that it does not know. One of 0.8.0 ignores
+ * past_setbacks, so the spec itself turns the adapter off. */
 static void send_start(struct core *core, struct host *host, Wafer__StartJob start)
 {
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
-    Wafer__JobSpec *spec = host->lacks & CAPABILITY_BIT(CAPABILITY_ADAPTERS)
+    bool is_older = host->lacks & CAPABILITY_BIT(CAPABILITY_ADAPTERS);
+    bool omits_adapter = setbacks_have_failed_import(start.past_setbacks);
+    Wafer__JobSpec *spec = is_older || omits_adapter
                                ? wafer__job_spec__unpack(NULL, start.spec.len, start.spec.data)
                                : NULL;
 
-    if (spec)
+    if (spec && omits_adapter)
+        SET(spec->program, adapter, false);
+    if (spec && is_older)
         spec_fit_older_agent(spec);
     __attribute__((unused)) owned(free) uint8_t *packed = spec ? replace_spec(&start, spec) : NULL;
     message.start = &start;

@@ -9,11 +9,14 @@
 #include "core/job/start_failures.h"
 #include "core/placement/sharing.h"
 #include "model/message.h"
+#include "model/trainer/framework.h"
 
 #define FIRST_WAIT_US      (10 * SECOND_US)
 #define LONGEST_WAIT_US    (5 * MINUTE_US)
 #define PATH_OUTAGE_US     (2 * MINUTE_US)
 #define REGISTRY_OUTAGE_US HOUR_US
+
+#define REPORTED(name) (1U << WAFER__PROGRAM_EXIT__SETBACK__##name)
 
 enum { SIGNAL_CODES = 128 }; /* a shell adds this to the signal that has ended its command */
 
@@ -56,6 +59,8 @@ static const struct rule {
     [SETBACK_CHANGED_IMAGE] = { .is_failed_start = true,
                                 .tries_other_hosts = true,
                                 .sequel = THEN_HOLD_FOR_REPAIR },
+    [SETBACK_FAILED_IMPORT] = { .excuses_systems = true, .sequel = THEN_REQUEUE },
+    [SETBACK_FAILED_TRIAL] = { .excuses_systems = true, .sequel = THEN_USE_RETRY },
     [SETBACK_REFUSED_LOGIN] = { .is_failed_start = true,
                                 .tries_other_hosts = true,
                                 .sequel = THEN_HOLD_FOR_REPAIR },
@@ -70,6 +75,12 @@ static const struct rule {
 };
 
 /* ---- which setback it was ---- */
+
+/* ProgramExit.setback as a set. */
+static uint32_t reported_by(const Wafer__ProgramExit *exit)
+{
+    return exit && exit->has_setback && (unsigned)exit->setback < 32 ? 1U << exit->setback : 0;
+}
 
 /* A drill is meant to find such faults, so it fails. */
 static bool may_wait(const struct core *core, const struct job *job)
@@ -94,13 +105,13 @@ static enum setback setback_at_start(const struct core *core, const struct job *
     return exit->login_refused ? SETBACK_REFUSED_LOGIN : SETBACK_NONE;
 }
 
-/* Whether a job that ran out of memory on a shared GPU gets one more attempt. A batch script is not
- * retried for its own failure, but this one may be another job's. */
-static bool may_run_alone(const struct core *core, const struct job *job)
+/* Whether a program gets one more attempt after a failure that another job or Waferd may have
+ * caused. A batch script does, although it is not retried for a failure of its own. */
+static bool may_start_again(const struct core *core, const struct job *job)
 {
     const struct job_terms *terms = &job->spec->terms;
 
-    return !sharing_runs_alone(job) && terms->retry_max > 0 &&
+    return terms->retry_max > 0 &&
            recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM)->action != RECOVERY_FAIL &&
            (job->spec->message->program->batch ||
             !(terms->retry_never >> WAFER__CAUSE__PROGRAM & 1));
@@ -140,8 +151,12 @@ enum setback setback_of(const struct core *core, const struct job *job, const st
         return setback_at_start(core, job, exit);
     if (cause != WAFER__CAUSE__PROGRAM)
         return SETBACK_NONE;
-    if (was_crowded && may_run_alone(core, job))
+    if (was_crowded && !sharing_runs_alone(job) && may_start_again(core, job))
         return SETBACK_SHARED_GPU;
+    if (reported_by(exit) == REPORTED(IMPORT_FAILED))
+        return SETBACK_FAILED_IMPORT;
+    if (reported_by(exit) == REPORTED(TRAINING_RAISED))
+        return SETBACK_FAILED_TRIAL;
     if (exit->before_training && !job_used(&job->state)->omits_resume_args)
         return SETBACK_BEFORE_TRAINING;
     return repeats_error(job, exit) ? SETBACK_REPEATED_ERROR : SETBACK_NONE;
@@ -171,6 +186,8 @@ void setback_close_attempt(const struct core *core, const struct job *job,
 
     if (!exit || setback_at_start(core, job, exit) == SETBACK_NONE)
         UNSET(used, outage_us);
+    if (reported_by(exit))
+        SET(used, past_setbacks, used->past_setbacks | reported_by(exit));
     if (exit && exit->filled_run_dir)
         SET(used, runs_on_node, true);
     /* A script may reject the arguments or need them, so failed starts alternate. */
@@ -184,6 +201,54 @@ void setback_close_attempt(const struct core *core, const struct job *job,
         SET(used, error_code, exit->code);
         SET(used, error_step, exit->own_step);
     }
+}
+
+bool setbacks_have_failed_import(uint32_t set)
+{
+    return set & REPORTED(IMPORT_FAILED);
+}
+
+/* The program as far as its adapter depends on it. A fallback may have another framework. */
+static Wafer__Program program_in_pool(const struct job *job)
+{
+    const Wafer__JobSpec *spec = job->spec->message;
+    const Wafer__FallbackProgram *other = job_is_in_fallback(job) ? spec->fallback->program : NULL;
+    Wafer__Program program = *spec->program;
+
+    if (other && other->framework_rules)
+        program.framework_rules = other->framework_rules;
+    return program;
+}
+
+/* Whether a failure of the program would lead to a retry, and not to a hold or a move. */
+static bool has_retry_left(const struct core *core, const struct job *job)
+{
+    const struct recovery_rule *rule = recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM);
+
+    return attempt_final_state(core, job, WAFER__CAUSE__PROGRAM) < 0 &&
+           rule->action != RECOVERY_HOLD &&
+           job->state.failures < recovery_max(rule, &job->spec->terms);
+}
+
+/* The supervisor fails an attempt that exits with 0 only if another one will follow. Each of these
+ * setbacks gives a job one more attempt in its life. */
+void setback_describe_start(const struct core *core, const struct job *job, Wafer__StartJob *start)
+{
+    if (!job->spec->message->program || job_is_replica(core, job))
+        return;
+    Wafer__Program program = program_in_pool(job);
+    uint32_t past = job_used(&job->state)->past_setbacks, retried = 0;
+
+    if (!framework_adapter(&program))
+        return;
+    if (has_retry_left(core, job))
+        retried |= REPORTED(TRAINING_RAISED);
+    if (!framework_may_omit_adapter(&program))
+        past &= ~REPORTED(IMPORT_FAILED);
+    else if (!job->state.failures && !program.interactive && may_start_again(core, job))
+        retried |= REPORTED(IMPORT_FAILED);
+    SET(start, past_setbacks, past);
+    SET(start, retried_setbacks, retried & ~past);
 }
 
 /* Releasing the job accepts the directory. `used` borrows the result, which the caller frees. */

@@ -17,6 +17,8 @@ enum setback {
     SETBACK_REGISTRY_OUTAGE,
     SETBACK_MISSING_PATH, /* it existed at submission */
     SETBACK_CHANGED_IMAGE,
+    SETBACK_FAILED_IMPORT,   /* the adapter's PYTHONPATH may have hidden a default of the script */
+    SETBACK_FAILED_TRIAL,    /* a script exited with 0, and only its last training has failed */
     SETBACK_REFUSED_LOGIN,   /* to the registry of its image */
     SETBACK_SHARED_GPU,      /* it ran out of memory there */
     SETBACK_BEFORE_TRAINING, /* a restart may have rejected its resume arguments */
@@ -43,6 +45,11 @@ bool setback_has_own_sequel(enum setback setback);
 /* Otherwise, record the end of the attempt and what follows. `next` is the job's state after it. */
 void setback_apply(struct core *core, struct job *job, enum setback setback, Wafer__JobState *next,
                    const char *text, Wafer__AttemptState *attempt);
+
+/* Tell the supervisor which setbacks the job has had, and after which it would start again. */
+void setback_describe_start(const struct core *core, const struct job *job, Wafer__StartJob *start);
+/* Whether a set of ProgramExit.Setback has IMPORT_FAILED. The job then runs without its adapter. */
+bool setbacks_have_failed_import(uint32_t set);
 
 /* Whether a missing path would hold or fail the job, instead of making it wait again. */
 bool setback_is_last_try(const struct core *core, const struct job *job);
