@@ -32,7 +32,7 @@ TESTS = $(dist_check_SCRIPTS)
 
 # What the pure folders link, and what their tests link beside Check.
 BASE_LIBS = libbase.a $(SODIUM_LIBS)
-MODEL_LIBS = libgpu.a libbatch.a libmodel.a libproto.a $(BASE_LIBS) $(PROTOBUF_C_LIBS) $(YAML_LIBS) $(JANSSON_LIBS) -lm
+MODEL_LIBS = libbatch.a libgpu.a libmodel.a libproto.a $(BASE_LIBS) $(PROTOBUF_C_LIBS) $(YAML_LIBS) $(JANSSON_LIBS) -lm
 
 # Unit tests: Check emits TAP, automake's tap-driver counts each one.
 TEST_EXTENSIONS = .sh

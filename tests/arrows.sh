@@ -12,7 +12,7 @@ top=${top_srcdir:-$(cd "$(dirname "$0")/.." && pwd)}
 arrows='
 base
 model   base
-batch   model base
+batch   gpu model base
 gpu     model base
 plan    model base
 import  batch model base

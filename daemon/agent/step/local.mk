@@ -16,5 +16,5 @@ wafer_step_SOURCES = \
   daemon/agent/step/terminal.c daemon/agent/step/terminal.h \
   daemon/agent/step/variables.c daemon/agent/step/variables.h \
   daemon/agent/step/wire.c daemon/agent/step/wire.h
-wafer_step_LDADD = libremote.a libspool.a libgpu.a libnet.a libio.a libbatch.a libmodel.a libproto.a libbase.a \
+wafer_step_LDADD = libremote.a libspool.a libnet.a libio.a libbatch.a libgpu.a libmodel.a libproto.a libbase.a \
   $(PROTOBUF_C_LIBS) $(SODIUM_LIBS)

@@ -1,4 +1,4 @@
-# daemon/common/batch — Slurm's conventions that several programs share; pure: links model and base
+# daemon/common/batch — Slurm's conventions that several programs share; pure: links gpu, model and base
 noinst_LIBRARIES += libbatch.a
 libbatch_a_SOURCES = \
   daemon/common/batch/batch_script.c daemon/common/batch/batch_script.h \

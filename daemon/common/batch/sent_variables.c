@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "gpu/devices.h"
 
 /* MAX_TOKENS and PIN_MEMORY are settings, unlike HF_TOKEN_2 and CARD_PIN. */
 #define SECRET_NAME                                                                                \
@@ -16,11 +17,9 @@
     "PS[0-4]|PROMPT*|HIST@(SIZE|FILE*|CONTROL)|BASH*|ZSH*|TERM?(_*|INAL*|INFO*)|COLORTERM|"        \
     "*_COLOR?(S)|COLUMNS|LINES|EDITOR|VISUAL|?(MAN|GIT_)PAGER|BROWSER|LESS?(OPEN|CLOSE)|"          \
     "LANG?(UAGE)|*DISPLAY|*DESKTOP*|*SESSION*|XAUTHORITY|XMODIFIERS|WINDOW*(ID|PATH)|STY|TMUX*|"   \
-    "HOST?(NAME|TYPE)|*_PID|*_PROXY|*VISIBLE_DEVICES|*_IFNAME|LOADEDMODULES|MODULE?(S)@(HOME|"     \
-    "PATH)*|"                                                                                      \
-    "VIRTUAL_ENV*|?(X)CONDA*|@(LC|XDG|SSH|DBUS|GNOME|GTK|GDK|GIO|KDE|QT|VTE|GPG|SUDO|MOTD|WSL?(2)" \
-    "|"                                                                                            \
-    "VSCODE|ITERM|KITTY|SYSTEMD|MAMBA|PYENV|NVM|LMOD|NVIDIA|WAFER|SLURM|SBATCH|SALLOC|SRUN)_*)"
+    "HOST?(NAME|TYPE)|*_PID|*_PROXY|*_IFNAME|LOADEDMODULES|MODULE?(S)@(HOME|PATH)*|VIRTUAL_ENV*|"  \
+    "?(X)CONDA*|@(LC|XDG|SSH|DBUS|GNOME|GTK|GDK|GIO|KDE|QT|VTE|GPG|SUDO|MOTD|WSL?(2)|VSCODE|"      \
+    "ITERM|KITTY|SYSTEMD|MAMBA|PYENV|NVM|LMOD|WAFER|SLURM|SBATCH|SALLOC|SRUN)_*)"
 
 enum { WORD_BYTES_MAX = 16, NUMBER_BYTES_MAX = 24, WHOLE_DIGITS_MAX = 10 };
 
@@ -46,7 +45,7 @@ static bool is_short_word(const char *value)
 
 enum variable_fate variable_fate(const char *name, const char *value)
 {
-    if (matches(name, LOCAL_NAME))
+    if (matches(name, LOCAL_NAME) || devices_describe_host(name))
         return VARIABLE_LOCAL;
     return (is_number(value) || is_short_word(value)) && !matches(name, SECRET_NAME)
                ? VARIABLE_SENT

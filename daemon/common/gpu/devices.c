@@ -1,11 +1,13 @@
 #include "gpu/devices.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "gpu/vendor.h"
 
 const char *const device_variables[] = { "CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES",
                                          "ZE_AFFINITY_MASK", NULL };
@@ -28,6 +30,13 @@ bool devices_is_variable(const char *name)
 
     return devices_is_known(name) ||
            (length >= strlen(suffix) && strcmp(name + length - strlen(suffix), suffix) == 0);
+}
+
+bool devices_describe_host(const char *name)
+{
+    owned(free) char *pattern = text_format("@(*VISIBLE_DEVICES|%s_*)", gpu_vendor.name);
+
+    return devices_is_known(name) || fnmatch(pattern, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
 bool devices_are_valid(const char *list)

@@ -13,6 +13,9 @@ extern const char *const device_selectors[];
 bool devices_is_known(const char *name); /* it is in the first list */
 /* Whether `name` is known, or ends in _VISIBLE_DEVICES as most other vendors' do. */
 bool devices_is_variable(const char *name);
+/* Whether the variable is about the GPUs of the host where it is set, and so is wrong on another.
+ * That includes the vendor's own variables, such as NVIDIA_DRIVER_CAPABILITIES. */
+bool devices_describe_host(const char *name);
 
 /* Whether `list` has only indices and UUIDs of whole GPUs, and at least one. */
 bool devices_are_valid(const char *list);
