@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "base/variable_use.h"
 #include "io/code_file.h"
 #include "io/files.h"
 #include "io/mounts.h"
@@ -156,11 +157,10 @@ static char *expand_start(const Wafer__Program *program, const char *text)
         return text_format("%s%s", getenv("HOME") ?: "", text + 1);
     if (*text != '$')
         return text_copy(text);
-    size_t braces = text[1] == '{', length = strcspn(text + 1 + braces, braces ? "}" : "/");
-    owned(free) char *name = text_copy_length(text + 1 + braces, length);
+    struct variable_use use = variable_use_at(text);
+    owned(free) char *name = text_copy_length(use.name, use.name_length);
     const char *value = program_variable(program, name) ?: getenv(name);
-    const char *rest = text + 1 + braces + length;
-    return value ? text_format("%s%s", value, rest + (*rest == '}')) : NULL;
+    return value && use.length ? text_format("%s%s", value, text + use.length) : NULL;
 }
 
 /* The job creates what is missing of an output's path, so it needs only the part that exists. */

@@ -13,6 +13,7 @@ tests_base_tests = \
   tests/base/test_timers \
   tests/base/test_timestamp \
   tests/base/test_utf8 \
+  tests/base/test_variable_use \
   tests/base/test_zone
 check_PROGRAMS += $(tests_base_tests)
 TESTS += $(tests_base_tests)
@@ -42,6 +43,8 @@ tests_base_test_timers_LDADD = $(BASE_LIBS) $(CHECK_LIBS)
 tests_base_test_timestamp_LDADD = $(BASE_LIBS) $(CHECK_LIBS)
 
 tests_base_test_utf8_LDADD = $(BASE_LIBS) $(CHECK_LIBS)
+
+tests_base_test_variable_use_LDADD = $(BASE_LIBS) $(CHECK_LIBS)
 
 EXTRA_DIST += tests/zone_file.h
 tests_base_test_zone_LDADD = $(BASE_LIBS) $(CHECK_LIBS)

@@ -25,10 +25,12 @@ begin_training out && fetching=$(after sh -c 'cp out/model.bin got; echo "${SLUR
     is "$late" .reason.needs DECISION && run 0 explain "$late" && out_has "wafer fetch --overwrite $id" && test ! -e got
 ok 'a dependent job is held where its parent has left an outdated directory'
 printf '# reads out/model.bin\nout = 1\nprint(out)\n' >report.py && echo 'open("out/model.bin")' >score.py && echo 'cat "$PWD"/x ${MODEL}/model.bin' >score.sh &&
-    unrelated=$(after python3 report.py outline) && ends 0 "$unrelated" && has_event "$unrelated" 'WARNING.*is outdated'
+    unrelated=$(after python3 report.py outline) && ends 0 "$unrelated" && has_event "$unrelated" 'WARNING.*is outdated' &&
+    ends 0 "$(after sh -c 'true # ls out')"
 ok 'a job that does not name the directory only has a warning'
 holds() { is_held "$1" && run 0 cancel "$1"; }
 holds "$(after python3 score.py)" && holds "$(MODEL=$PWD/out after sh score.sh)" && holds "$(after true --model=./out)" &&
+    holds "$(after sh -c 'true && ls out')" && holds "$(MODEL=out after sh -c 'ls ${MODEL:-x}')" &&
     holds "$(after --env MODEL=out true)" && holds "$(after --output-dir out/scores true)" && holds "$(cd out && after true)"
 ok 'a script, an argument, a variable, an output directory or a working directory can name it'
 ends 0 "$own" && has_event "$own" 'WARNING.*is outdated' && ends 0 "$based" && has_event "$based" 'WARNING.*is outdated'

@@ -13,6 +13,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/variable_use.h"
 #include "exec/files/workdir.h"
 #include "exec/gpu_variables.h"
 #include "exec/isolation/engines.h"
@@ -28,8 +29,7 @@
 #include "model/program_resources.h"
 #include "spool/processes.h"
 
-#define NO_BASE_MODEL   "/nonexistent/base-model-is-unavailable"
-#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_0123456789"
+#define NO_BASE_MODEL "/nonexistent/base-model-is-unavailable"
 enum { MASKED_LEAST_BYTES = 8 }; /* a shorter exported value would mask ordinary output */
 
 static char **slot_of(const struct strings *variables, const char *name, size_t length)
@@ -363,16 +363,13 @@ static char *expand(const struct strings *job, const char *text)
     owned(buffer_done) struct buffer result = BUFFER_EMPTY;
 
     while (*text) {
-        size_t braces = text[0] == '$' && text[1] == '{';
-        const char *name = text + 1 + braces;
-        size_t length = text[0] == '$' ? strspn(name, NAME_CHARACTERS) : 0;
-        bool is_variable = length > 0 && (!braces || name[length] == '}');
-        char **slot = is_variable ? slot_of(job, name, length) : NULL;
+        struct variable_use use = variable_use_at(text);
+        char **slot = use.length ? slot_of(job, use.name, use.name_length) : NULL;
 
         if (slot)
-            buffer_append_text(&result, *slot + length + 1);
-        if (slot || (is_variable && strncmp(name, "WAFER_RESUME_", 13) == 0))
-            text = name + length + braces;
+            buffer_append_text(&result, *slot + use.name_length + 1);
+        if (slot || (use.length && strncmp(use.name, "WAFER_RESUME_", 13) == 0))
+            text += use.length;
         else
             buffer_append(&result, text++, 1);
     }

@@ -31,4 +31,5 @@ libbase_a_SOURCES = \
   daemon/common/base/timers.c daemon/common/base/timers.h \
   daemon/common/base/timestamp.c daemon/common/base/timestamp.h \
   daemon/common/base/utf8.c daemon/common/base/utf8.h \
+  daemon/common/base/variable_use.c daemon/common/base/variable_use.h \
   daemon/common/base/zone.c daemon/common/base/zone.h

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/variable_use.h"
 #include "exec/environment.h"
 #include "exec/files/mark.h"
 #include "exec/isolation/engines.h"
@@ -17,9 +18,10 @@
 #include "io/mounts.h"
 #include "model/file_index.h"
 #include "model/program_resources.h"
+#include "model/trainer/command_line.h"
 
-#define SEPARATORS      " \t\r\n\"'`=:,;|&<>()[]"
-#define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+/* Between the paths of one word, as in --data=a,b, and between the words of source code. */
+#define SEPARATORS " \t\r\n\"'`=:,;|&<>()[]"
 
 /* The command and the text of its scripts. The caller frees it. */
 static char *read_code(const Wafer__Program *program)
@@ -53,15 +55,16 @@ static char *expand_word(const struct search *search, const char *word)
 {
     if (*word != '$')
         return scratch_expand_path(search->attempt, word);
-    bool has_braces = word[1] == '{';
-    const char *start = word + 1 + has_braces, *rest = start + strspn(start, NAME_CHARACTERS);
-    owned(free) char *name = text_copy_length(start, (size_t)(rest - start));
+    struct variable_use use = variable_use_at(word);
+    owned(free) char *name = text_copy_length(use.name, use.name_length);
     const char *value = fnmatch("@(PWD|SLURM_SUBMIT_DIR)", name, FNM_EXTMATCH) == 0 ? "."
                         : strcmp(name, "HOME") == 0 ? search->attempt->home
                         : program_variable(search->attempt->spec->program, name)
                             ?: environment_get(&search->exported, name);
 
-    return value ? text_format("%s%s", value, rest + (has_braces && *rest)) : text_copy(word);
+    /* A modifier is ignored, so ${OUT:-a} counts as $OUT. */
+    return value ? text_format("%s%s", value, use.length ? word + use.length : "")
+                 : text_copy(word);
 }
 
 static bool lies_within(const struct search *search, const char *word)
@@ -89,6 +92,23 @@ static bool names_directory(const struct search *search, const char *text, bool 
     return false;
 }
 
+/* The command, its shell text and the batch script. */
+static bool command_names_directory(const struct search *search)
+{
+    owned(command_line_done) struct command_line line;
+
+    command_line_parse(search->attempt->spec->program, &line);
+    for (size_t i = 0; i < line.count; i++) {
+        const struct statement *statement = &line.statements[i];
+        for (size_t j = 0; j < statement->words.count; j++) {
+            bool has_own_statements = j > 0 && j == statement->text;
+            if (!has_own_statements && names_directory(search, statement->words.items[j], false))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Whether the job states that it uses the directory: its command, scripts, variables, mounts,
  * output directory or working directory name it or a path within it. */
 static bool uses_directory(const struct attempt *attempt, const char *path)
@@ -102,10 +122,7 @@ static bool uses_directory(const struct attempt *attempt, const char *path)
         return false;
     exports_read(attempt, &search.exported, NULL);
     bool found = lies_within(&search, attempt->output_dir ?: ".") || lies_within(&search, ".") ||
-                 names_directory(&search, program->script, false) ||
-                 names_directory(&search, code, true);
-    for (size_t i = 0; i < program->n_command; i++)
-        found = found || names_directory(&search, program->command[i], false);
+                 command_names_directory(&search) || names_directory(&search, code, true);
     for (size_t i = 0; i < program->n_args; i++)
         found = found || names_directory(&search, program->args[i], false);
     for (size_t i = 0; i < program->n_env; i++)

@@ -1,11 +1,11 @@
 #include "model/trainer/command_line.h"
 
-#include <ctype.h>
 #include <fnmatch.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/variable_use.h"
 
 #define SHELLS  "@(sh|bash|dash|ash|zsh|ksh)"
 #define PYTHONS "python*([0-9.])?([dmt])"
@@ -329,14 +329,9 @@ bool command_line_counts_ranks(const struct command_line *line)
 /* Whether the word has $NAME, or ${NAME} with any modifier. */
 static bool expands(const char *word, const char *name)
 {
-    size_t length = strlen(name);
-
-    while ((word = strchr(word, '$'))) {
-        word += word[1] == '{' ? 2 : 1;
-        if (strncmp(word, name, length) == 0 && word[length] != '_' &&
-            !isalnum((unsigned char)word[length]))
+    for (; (word = strchr(word, '$')); word++)
+        if (variable_use_is(variable_use_at(word), name))
             return true;
-    }
     return false;
 }
 

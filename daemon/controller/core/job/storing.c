@@ -1,9 +1,9 @@
 #include "core/job/storing.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/variable_use.h"
 #include "core/cluster/hosts.h"
 #include "core/job/attempts_inside.h"
 #include "core/job/dependencies.h"
@@ -107,31 +107,21 @@ static uint64_t mix(uint64_t key, uint64_t value)
     return hash64(words, sizeof(words));
 }
 
-/* The length of $NAME or ${NAME} if the text begins with that, and otherwise 0. */
-static size_t variable_length(const char *text, const char *name)
-{
-    size_t braces = text[0] == '$' && text[1] == '{', length = strlen(name);
-
-    if (text[0] != '$' || strncmp(text + 1 + braces, name, length) != 0)
-        return 0;
-    char next = text[1 + braces + length];
-    bool has_ended = braces ? next == '}' : !isalnum((unsigned char)next) && next != '_';
-    return has_ended ? 1 + length + 2 * braces : 0;
-}
-
 char *job_output_dir(const Wafer__JobSpec *spec, const Wafer__JobState *job)
 {
     owned(free) char *path = program_output_dir(spec);
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
     for (const char *at = path; at && *at;) {
-        size_t id = variable_length(at, "WAFER_JOB_ID");
-        size_t index = job->has_array_index ? variable_length(at, "WAFER_ARRAY_INDEX") : 0;
-        if (id || index)
-            buffer_format(&text, "%llu", (unsigned long long)(id ? job->id : job->array_index));
+        struct variable_use use = variable_use_at(at);
+        bool is_id = use.length && variable_use_is(use, "WAFER_JOB_ID");
+        bool is_index =
+            use.length && job->has_array_index && variable_use_is(use, "WAFER_ARRAY_INDEX");
+        if (is_id || is_index)
+            buffer_format(&text, "%llu", (unsigned long long)(is_id ? job->id : job->array_index));
         else
             buffer_append(&text, at, 1);
-        at += id || index ? id + index : 1;
+        at += is_id || is_index ? use.length : 1;
     }
     return path ? buffer_text(&text) : NULL;
 }
