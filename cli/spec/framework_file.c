@@ -280,10 +280,14 @@ static int apply_to_fallback(const struct command *command, Wafer__JobSpec *spec
         .n_command = other->n_command ?: spec->program->n_command,
         .ranks_per_system = other->ranks_per_system ?: spec->program->ranks_per_system,
         .framework_rules = other->framework_rules,
+        .env = spec->program->env,
+        .n_env = spec->program->n_env,
     };
     if (!other->has_launch)
         launcher_choose_mode(command,
                              &(Wafer__JobSpec){ .program = &second, .systems = spec->systems });
+    spec->program->env = second.env; /* with the variables of its launcher */
+    spec->program->n_env = second.n_env;
     if (second.has_launch)
         SET(other, launch, second.launch);
     return check_same_directory(command, spec, &second);

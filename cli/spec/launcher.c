@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
@@ -35,6 +36,18 @@ static bool fallback_has_ranks(const Wafer__JobSpec *spec)
                         (fallback->program && fallback->program->ranks_per_system > 1));
 }
 
+/* The user's own values stay. */
+static void set_variables(Wafer__Program *program, const struct launcher *launcher)
+{
+    owned(free) char *words = text_copy(launcher->variables);
+
+    for (char *rest = words, *value; (value = strsep(&rest, " "));) {
+        const char *name = strsep(&value, "=");
+        if (!program_variable(program, name) && !getenv(name))
+            program_set_variable(program, name, text_copy(value));
+    }
+}
+
 void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec)
 {
     Wafer__Program *program = spec->program;
@@ -56,6 +69,8 @@ void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec)
     if (starts_once)
         SET(program, launch,
             is_plain ? WAFER__PROGRAM__LAUNCH__plain : WAFER__PROGRAM__LAUNCH__per_host);
+    if (starts_once && launcher)
+        set_variables(program, launcher);
     if (!has_ranks || command_has(command, FLAG_QUIET))
         return;
     if (starts_once && !launcher)
@@ -68,6 +83,11 @@ void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec)
         message_note(command,
                      "the shell runs %" PRIu64 " times, once for each rank; if it starts the ranks "
                      "itself or should run only once, add --launch plain",
+                     ranks);
+    else if (ranks > 1 && !line.main) /* a Python script or module usually expects its rank */
+        message_note(command,
+                     "the command runs %" PRIu64 " times, once for each rank; if it starts the "
+                     "ranks itself, add --launch per_host",
                      ranks);
 }
 

@@ -5,8 +5,9 @@
 #include "cli/options/command.h"
 #include "job.pb-c.h"
 
-/* For a program without program.launch: start a known launcher once on each host, and warn if a
- * shell will run several times. */
+/* For a program without program.launch: start a known launcher once on each host, and add the
+ * variables that it needs to program.env. Say so if another command than Python will run several
+ * times. */
 void launcher_choose_mode(const struct command *command, Wafer__JobSpec *spec);
 /* Warn of a launcher's option that selects GPUs by their index on the host, and of a container
  * that the job starts itself. */

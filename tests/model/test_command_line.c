@@ -76,6 +76,29 @@ static const struct {
     { "srun sh -c 'echo $OUT; train out'", false },
 };
 
+/* A job of two hosts. */
+static const struct {
+    const char *text;
+    uint32_t host_ranks;
+    bool warns;
+} on_hosts[] = {
+    { "torchrun train.py", 1, false },
+    { "deepspeed train.py", 8, true },
+    { "python prepare.py && uv run deepspeed train.py", 8, true },
+    { "deepspeed --hostfile=hosts train.py", 8, false },
+    { "deepspeed --no_ssh train.py", 8, false },
+    { "python train.py --strategy deepspeed", 8, false },
+    { "accelerate launch train.py", 8, false },
+    { "accelerate launch train.py", 1, true },
+    { "accelerate launch --num_machines 2 train.py", 1, false },
+    { "trl sft", 1, true },
+    { "axolotl train a.yaml", 1, true },
+    { "axolotl train a.yaml --launcher torchrun", 1, false },
+    { "llamafactory-cli train a.yaml", 1, false },
+    { "tune run --nproc_per_node 8 recipe", 8, true },
+    { "tune run --rdzv_endpoint a:1 recipe", 8, false },
+};
+
 static void assert_statements(const Wafer__Program *program, const char *expected)
 {
     owned(command_line_done) struct command_line line;
@@ -148,6 +171,18 @@ START_TEST(the_file_of_an_interpreter_is_found_after_its_options)
 }
 END_TEST
 
+START_TEST(a_launcher_that_does_not_learn_the_hosts_gets_a_warning)
+{
+    char *words[] = { (char *)"sh", (char *)"-c", (char *)on_hosts[_i].text };
+    const Wafer__Program program = { .command = words,
+                                     .n_command = ELEMENTS(words),
+                                     .launch = WAFER__PROGRAM__LAUNCH__per_host };
+    owned(free) char *warning = command_line_hosts_warning(&program, on_hosts[_i].host_ranks);
+
+    ck_assert_msg((warning != NULL) == on_hosts[_i].warns, "%s", words[2]);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("command_line");
@@ -160,6 +195,8 @@ int main(void)
                         ELEMENTS(uses));
     tcase_add_test(tcase, a_variable_is_also_passed_in_the_value_of_another);
     tcase_add_test(tcase, the_file_of_an_interpreter_is_found_after_its_options);
+    tcase_add_loop_test(tcase, a_launcher_that_does_not_learn_the_hosts_gets_a_warning, 0,
+                        ELEMENTS(on_hosts));
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

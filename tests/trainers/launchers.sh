@@ -5,7 +5,7 @@
 
 site_with ''
 mkdir bin && PATH=$PWD/bin:$PATH
-for name in accelerate conda cszoo deepspeed python3.0 torchrun trainer trl tune uv; do
+for name in accelerate axolotl conda cszoo deepspeed llamafactory-cli python3.0 swift torchrun trainer trl tune uv; do
     echo 'mode=${RANK+per_rank}${PET_NNODES+per_host}; echo "mode=${mode:-plain}"' | program "bin/$name"
 done
 
@@ -19,6 +19,12 @@ done <<'END'
 2 per_host trl grpo --output_dir out
 1 per_host tune run recipe
 2 per_host tune run --nproc_per_node 2 recipe
+2 per_host llamafactory-cli train a.yaml
+1 per_rank llamafactory-cli train a.yaml
+2 per_host axolotl train a.yaml
+2 per_rank,per_rank axolotl train a.yaml --launcher python
+2 per_host swift sft
+2 per_rank,per_rank swift build
 2 per_host uv run --python /venv/bin/python python -m torch.distributed.run train.py
 2 per_host uv run --python=/venv/bin/python torchrun train.py
 2 per_host uv run time -p torchrun train.py
@@ -34,6 +40,23 @@ done <<'END'
 1 per_rank trainer --num_processes 1
 1 per_rank tune ls
 END
+
+echo 'echo "nodes=${NNODES-},${NPROC_PER_NODE-},${FORCE_TORCHRUN-}."' | program bin/swift && cp bin/swift bin/lmf
+run 0 run --systems 2 lmf train && out_has nodes=1,2,1. && run 0 run --systems 2 swift sft && out_has nodes=1,2,. &&
+    run 0 run --systems 2 --launch per_host swift sft && out_has nodes=,,.
+ok 'LLaMA-Factory and ms-swift get the size of the job, unless the user chooses the launch'
+run 0 run --systems 2 --env NNODES=5 swift sft && out_has nodes=5,2,. &&
+    (export NPROC_PER_NODE=3 && run 0 run --systems 2 swift sft) && out_has nodes=1,3,.
+ok "the user's own values stay"
+
+run 0 run --systems 2 trainer && err_has 'runs 2 times, once for each rank; if it starts the ranks itself, add --launch per_host' &&
+    run 0 run --systems 2 python3.0 train.py && ! err_has 'runs 2 times' && run 0 run trainer && ! err_has 'add --launch'
+ok 'several copies of another command than Python are announced'
+
+mkdir failing && echo 'exit 3' | program failing/torchrun
+run 1 run --systems 2 --set retry.max=0 failing/torchrun && has_event "$(last_job)" ' torchrun exited with code 3' &&
+    run 1 run --systems 2 --set retry.max=0 sh -c 'torchrun a.py; exit 3' && has_event "$(last_job)" 'the command exited with code 3'
+ok "a launcher's failure names no rank"
 
 warnings() { grep -c 'warning: .* of another job' "$folder/err"; }
 while read -r expected words; do

@@ -23,6 +23,7 @@
 #include "io/system.h"
 #include "model/image/image.h"
 #include "model/program_resources.h"
+#include "model/trainer/command_line.h"
 #include "net/channel.h"
 #include "spool/limits.h"
 #include "spool/mpi.h"
@@ -190,6 +191,23 @@ static void warn_of_mpi(const struct attempt *attempt, const struct strings *var
         job_log_warn(job_log, "%s", warning);
 }
 
+static bool has_several_hosts(const struct attempt *attempt)
+{
+    const Wafer__Gang *gang = attempt->launch->start->gang;
+
+    return gang && gang->member_count > 1;
+}
+
+static void warn_of_separate_hosts(const struct attempt *attempt, struct job_log *job_log)
+{
+    if (attempt->first_rank || !has_several_hosts(attempt))
+        return;
+    owned(free) char *warning =
+        command_line_hosts_warning(attempt->spec->program, attempt->local_ranks);
+    if (warning)
+        job_log_warn(job_log, "%s", warning);
+}
+
 static void report_start(const struct attempt *attempt, const struct command *command,
                          uint32_t count, struct job_log *job_log)
 {
@@ -199,6 +217,7 @@ static void report_start(const struct attempt *attempt, const struct command *co
     job_log_note(job_log, "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",
                  attempt->launch->start->attempt, count, count == 1 ? "" : "es",
                  attempt->spec->program->batch ? "the batch script" : name, attempt->launch->pool);
+    warn_of_separate_hosts(attempt, job_log);
     if (image_of_job(attempt->spec, false)) /* the host's programs do not matter */
         return;
     warn_of_other_command(attempt, &command->variables, job_log);
@@ -347,12 +366,28 @@ void ranks_signal(const struct ranks *ranks, int signal)
             kill(ranks->items[i].pid, signal);
 }
 
-char *ranks_describe_failure(const struct ranks *ranks)
+/* A launcher's status does not tell which of its ranks has failed. */
+static char *name_process(const struct attempt *attempt, const struct rank *rank)
 {
-    int rank = (int)ranks->first_failure->number, status = ranks->first_failure->status;
+    owned(command_line_done) struct command_line line = { .count = 0 };
+
+    if (attempt->spec->program->launch != WAFER__PROGRAM__LAUNCH__per_host)
+        return text_format("rank %" PRIu32, rank->number);
+    command_line_parse(attempt->spec->program, &line);
+    const struct statement *first = line.statements;
+    const char *name = line.count && first->launcher ? basename(first->words.items[first->program])
+                                                     : "the command";
+    return has_several_hosts(attempt) ? text_format("%s on %s", name, attempt->host)
+                                      : text_copy(name);
+}
+
+char *ranks_describe_failure(const struct ranks *ranks, const struct attempt *attempt)
+{
+    owned(free) char *name = name_process(attempt, ranks->first_failure);
+    int status = ranks->first_failure->status;
 
     if (WIFEXITED(status))
-        return text_format("rank %d exited with code %d", rank, WEXITSTATUS(status));
-    return text_format("rank %d was ended by signal %d (%s)", rank, WTERMSIG(status),
+        return text_format("%s exited with code %d", name, WEXITSTATUS(status));
+    return text_format("%s was ended by signal %d (%s)", name, WTERMSIG(status),
                        strsignal(WTERMSIG(status)));
 }

@@ -51,7 +51,7 @@ void ranks_kill(const struct ranks *ranks, const struct attempt *attempt);
 void ranks_reap(struct ranks *ranks);
 void ranks_signal(const struct ranks *ranks, int signal);
 
-/* "rank 1 exited with code 2". The caller frees it. */
-char *ranks_describe_failure(const struct ranks *ranks);
+/* "rank 1 exited with code 2", or "torchrun exited with code 1". The caller frees it. */
+char *ranks_describe_failure(const struct ranks *ranks, const struct attempt *attempt);
 
 #endif

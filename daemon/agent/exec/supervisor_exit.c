@@ -86,7 +86,7 @@ static void note_exit(struct supervisor *self, struct program_exit exit)
 void exit_on_failure(struct supervisor *self)
 {
     const struct rank *rank = self->ranks.first_failure;
-    owned(free) char *failure = ranks_describe_failure(&self->ranks);
+    owned(free) char *failure = ranks_describe_failure(&self->ranks, self->attempt);
 
     self->ending.is_disturbed = true;
     supervisor_end_processes(self,

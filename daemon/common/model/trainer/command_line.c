@@ -19,17 +19,45 @@
 #define PRINTERS "@(echo|printf)"
 enum { DEPTH_MAX = 4 }; /* of shell text within shell text */
 
+#define ACCELERATE_HOSTS "--@(num[-_]machines|multi[-_]gpu|config[-_]file|accelerate_config)"
+#define NODE_VARIABLES   "NNODES=${WAFER_HOSTS} NPROC_PER_NODE=${WAFER_LOCAL_RANKS}"
+
 static const struct launcher launchers[] = {
-    { .name = "@(torchrun|torch.distributed.@(run|launch)|horovodrun|mpirun|mpiexec)" },
+    { .name = "@(torchrun|torch.distributed.@(run|launch))" },
+    { .name = "@(horovodrun|mpirun|mpiexec)" }, /* spool/mpi.c warns of these on several hosts */
     { .name = "deepspeed?(.launcher.runner)",
-      .gpu_options = "@(--num_gpus|--num_accelerators|--include|--exclude|-i|-e)" },
-    { .name = "accelerate", .subcommand = "launch", .gpu_options = "--gpu[-_]ids" },
-    { .name = "accelerate@(-|.commands.)launch", .gpu_options = "--gpu[-_]ids" },
+      .gpu_options = "@(--num_gpus|--num_accelerators|--include|--exclude|-i|-e)",
+      .host_options = "@(--hostfile|-H|--no_ssh|--num_nodes)",
+      .learns_hosts = LEARNS_HOSTS_NEVER },
+    { .name = "accelerate",
+      .subcommand = "launch",
+      .gpu_options = "--gpu[-_]ids",
+      .host_options = ACCELERATE_HOSTS,
+      .learns_hosts = LEARNS_HOSTS_WITH_SEVERAL_RANKS },
+    { .name = "accelerate@(-|.commands.)launch",
+      .gpu_options = "--gpu[-_]ids",
+      .host_options = ACCELERATE_HOSTS,
+      .learns_hosts = LEARNS_HOSTS_WITH_SEVERAL_RANKS },
     { .name = "trl",
       .subcommand = "@(sft|*po|kto|rloo|reward|distillation|vllm-serve)",
       .gpu_options = "--gpu[-_]ids",
+      .host_options = ACCELERATE_HOSTS,
+      .learns_hosts = LEARNS_HOSTS_WITH_SEVERAL_RANKS,
       .is_front_end = true },
-    { .name = "tune", .subcommand = "run", .is_front_end = true },
+    { .name = "axolotl",
+      .subcommand = "@(train|evaluate)",
+      .unless = "?(--launcher=)python",
+      .host_options = "@(--launcher|" ACCELERATE_HOSTS ")",
+      .learns_hosts = LEARNS_HOSTS_WITH_SEVERAL_RANKS },
+    { .name = "@(llamafactory-cli|lmf)",
+      .subcommand = "train",
+      .variables = NODE_VARIABLES " FORCE_TORCHRUN=1" },
+    { .name = "swift", .subcommand = "@(pt|sft|rlhf|infer)", .variables = NODE_VARIABLES },
+    { .name = "tune",
+      .subcommand = "run",
+      .host_options = "--rdzv[-_]endpoint",
+      .learns_hosts = LEARNS_HOSTS_NEVER,
+      .is_front_end = true },
     { .name = "cszoo",
       .subcommand = "@(fit|validate?(_all)|*_eval|bigcode|checkpoint|data_preprocess)",
       .is_front_end = true,
@@ -101,11 +129,22 @@ static size_t find_text(const struct strings *words)
     return 0;
 }
 
+/* Whether a word after the one at `program` matches `pattern`, which may be NULL. */
+static bool has_argument(const struct strings *words, size_t program, const char *pattern,
+                         bool (*matches)(const char *word, const char *pattern))
+{
+    for (size_t i = program + 1; pattern && i < words->count; i++)
+        if (matches(words->items[i], pattern))
+            return true;
+    return false;
+}
+
 static const struct launcher *launcher_at(const struct strings *words, size_t i)
 {
     for (const struct launcher *each = launchers; each < launchers + ELEMENTS(launchers); each++)
         if (has_word(words, i, each->name) &&
-            (!each->subcommand || has_word(words, i + 1, each->subcommand)))
+            (!each->subcommand || has_word(words, i + 1, each->subcommand)) &&
+            !has_argument(words, i, each->unless, command_word_is))
             return each;
     return NULL;
 }
@@ -324,6 +363,35 @@ bool command_line_counts_ranks(const struct command_line *line)
         if (counts_ranks(&line->statements[i].words))
             return true;
     return false;
+}
+
+static bool learns_hosts(const struct statement *statement, uint32_t host_ranks)
+{
+    const struct launcher *launcher = statement->launcher;
+
+    return launcher->learns_hosts == LEARNS_HOSTS_ALWAYS ||
+           (launcher->learns_hosts == LEARNS_HOSTS_WITH_SEVERAL_RANKS && host_ranks > 1) ||
+           has_argument(&statement->words, statement->program, launcher->host_options,
+                        command_word_is_option);
+}
+
+char *command_line_hosts_warning(const Wafer__Program *program, uint32_t host_ranks)
+{
+    owned(command_line_done) struct command_line line = { .count = 0 };
+
+    /* A batch script runs on the first host only. */
+    if (program->launch == WAFER__PROGRAM__LAUNCH__per_rank || program->batch)
+        return NULL;
+    command_line_parse(program, &line);
+    for (size_t i = 0; i < line.count; i++) {
+        const struct statement *each = &line.statements[i];
+        if (each->launcher && !learns_hosts(each, host_ranks))
+            return text_format("%s does not learn the job's hosts, so each host runs a separate "
+                               "training; run the script or module with python instead, and Waferd "
+                               "starts its ranks on all hosts",
+                               basename(each->words.items[each->program]));
+    }
+    return NULL;
 }
 
 /* Whether the word has $NAME, or ${NAME} with any modifier. */

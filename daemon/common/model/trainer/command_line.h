@@ -15,13 +15,26 @@
 #include "base/strings.h"
 #include "job.pb-c.h"
 
-/* A program that starts its own ranks. All strings are patterns. */
+/* When a launcher learns the job's hosts from Waferd's variables. If it does not, each host runs a
+ * separate training. */
+enum learns_hosts {
+    LEARNS_HOSTS_ALWAYS,
+    LEARNS_HOSTS_WITH_SEVERAL_RANKS, /* Accelerate skips torchrun on a host with one GPU */
+    LEARNS_HOSTS_NEVER,
+};
+
+/* A program that starts its own ranks. All strings but `variables` are patterns, and only `name` is
+ * required. */
 struct launcher {
-    const char *name;        /* of the executable, or of the module after `python -m` */
-    const char *subcommand;  /* tells `trl sft` from `pip install trl`; may be NULL */
-    const char *gpu_options; /* with one of these, it replaces CUDA_VISIBLE_DEVICES */
-    bool is_front_end;       /* it must not get RANK, even in a job of one rank */
-    bool has_no_ranks;       /* one process drives all systems */
+    const char *name;         /* of the executable, or of the module after `python -m` */
+    const char *subcommand;   /* tells `trl sft` from `pip install trl` */
+    const char *unless;       /* with this argument, it starts no ranks */
+    const char *gpu_options;  /* with one of these, it replaces CUDA_VISIBLE_DEVICES */
+    const char *host_options; /* with one of these, the user has told it the hosts */
+    const char *variables;    /* NAME=VALUE words that it needs in place of torchrun's PET_* */
+    enum learns_hosts learns_hosts;
+    bool is_front_end; /* it must not get RANK, even in a job of one rank */
+    bool has_no_ranks; /* one process drives all systems */
 };
 
 struct statement {
@@ -60,6 +73,9 @@ bool command_word_is_option(const char *word, const char *pattern);
 
 /* Whether a command takes a launcher's option for the number of ranks. */
 bool command_line_counts_ranks(const struct command_line *line);
+/* For a job on several hosts, each with `host_ranks` ranks: a warning if its launcher does not
+ * learn those hosts, or NULL. The caller frees it. */
+char *command_line_hosts_warning(const Wafer__Program *program, uint32_t host_ranks);
 /* Whether the program gets the value of a variable in an argument, a redirection or another
  * variable. `train --out $NAME` counts, but `echo $NAME` and `printenv NAME` do not. */
 bool command_line_passes(const Wafer__Program *program, const char *name);

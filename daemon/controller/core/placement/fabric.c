@@ -75,6 +75,22 @@ bool fabric_matters(const struct pool *pool)
     return pool->widest.members && pool->widest.members < pool->systems;
 }
 
+uint32_t fabric_most_on_one_host(const struct pool *pool)
+{
+    const struct core *core = pool->core;
+    uint32_t most = 0;
+
+    if (pool->is_slurm)
+        return 1;
+    for (size_t i = 0; i < core->host_count; i++) {
+        uint32_t count = 0;
+        list_foreach (&core->hosts[i]->hosted, link)
+            count += CONTAINER_OF(link, struct system, agent_link)->pool == pool;
+        most = count > most ? count : most;
+    }
+    return most;
+}
+
 uint32_t fabric_node_systems(const Wafer__JobSpec *spec, uint32_t systems)
 {
     const Wafer__Program *program = spec->program;

@@ -28,6 +28,8 @@ bool fabric_is_serving(const struct system *system);
 
 /* Whether it matters on which hosts a job's systems are. It does not if each host has one. */
 bool fabric_matters(const struct pool *pool);
+/* The most systems of the pool that one host has, in any state. A Slurm node is one system. */
+uint32_t fabric_most_on_one_host(const struct pool *pool);
 /* The systems of each node of a batch script that has `systems`. 0 for any other job. */
 uint32_t fabric_node_systems(const Wafer__JobSpec *spec, uint32_t systems);
 /* How many systems a script with program_whole_nodes() gets, also outside a fabric: the largest

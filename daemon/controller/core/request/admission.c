@@ -17,6 +17,7 @@
 #include "core/governance/datasets.h"
 #include "core/job/deliveries.h"
 #include "core/job/images.h"
+#include "core/placement/fabric.h"
 #include "core/placement/promises.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"
@@ -32,6 +33,7 @@
 #include "model/job.h"
 #include "model/program.h"
 #include "model/program_resources.h"
+#include "model/trainer/command_line.h"
 #include "model/trainer/fallback_size.h"
 #include "plan/advice.h"
 #include "policy/data_rules.h"
@@ -494,6 +496,21 @@ static bool check_capacity(struct request *request, const struct candidate *job)
     return true;
 }
 
+/* Only warns, because the launcher is a guess from the command's words. */
+static bool check_launcher(struct request *request, const struct candidate *job)
+{
+    const Wafer__Program *program = job->spec->program;
+
+    if (!program || program->launch == WAFER__PROGRAM__LAUNCH__per_rank || program->batch ||
+        !job->party.pool || job->systems < 2 || (job->id && request->warning))
+        return true;
+    uint32_t most = fabric_most_on_one_host(job->party.pool);
+    if (most && most < job->systems)
+        request_warn(request,
+                     command_line_hosts_warning(program, most * (program->ranks_per_system ?: 1)));
+    return true;
+}
+
 /* The part of the job's size that `changed` covers. No maximum time limit applies to a replica. */
 static struct quota_demand demand_of(const struct candidate *job, unsigned changed)
 {
@@ -741,6 +758,7 @@ static const struct {
     { check_deadline, USES_TIMES | USES_LIMIT },
     { check_extension, USES_TIMES | USES_LIMIT },
     { check_capacity, USES_POOL | USES_SYSTEMS },
+    { check_launcher, USES_POOL | USES_SYSTEMS },
     { check_budget, USES_PROJECT },
     { check_project, USES_PROJECT },
     { check_fit_cached, USES_POOL | USES_SYSTEMS },
