@@ -20,8 +20,6 @@
 /* The file `unstored` has this name when it does not apply, which saves creating it again. */
 #define SCRATCH_STORED ".waferd-stored"
 
-#define SCRATCH_RECORD "waferd-record"
-
 /* Follows the error for a working directory that the host lacks. */
 #define SEND_WORKDIR                                                                               \
     "; to send the directory to this host, submit with --snapshot (sbatch lacks that option: "     \

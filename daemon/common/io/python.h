@@ -7,6 +7,8 @@
 /* In the scratch directory of a job with a snapshot, and first on its PYTHONPATH. */
 #define IMPORT_HOOK_DIRECTORY "waferd-python"
 #define ADAPTER_DIRECTORY     "adapter" /* within that; see exec/trainer/adapter.h */
+/* The adapters' record, in the scratch directory. */
+#define SCRATCH_RECORD "waferd-record"
 
 /* This variable is set if a plain run would have no PYTHONPATH. sitecustomize.py reads it. */
 #define OWNS_PYTHON_PATH "WAFER_OWNS_PYTHONPATH"

@@ -11,7 +11,6 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "exec/scratch.h"
 #include "io/files.h"
 #include "io/python.h"
 #include "model/message.h"
