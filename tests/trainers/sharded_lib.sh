@@ -17,11 +17,11 @@ runs_plainly() {
 }
 has_plain_weights() { same "$(cat weights-0 weights-1)" "$(cat plain-weights)"; }
 
-# sharded FAULTS FRAMEWORK SCRIPT...: submit a job, and set $id.
+# sharded FAULTS FRAMEWORK SCRIPT...: submit a job, and set $id. $setting, if set, is passed to --set.
 sharded() {
     rm -rf out steps paused go-on weights-? ./*.done
     id=$(export FAULTS="$1" && framework=$2 && shift 2 &&
-        start --priority p3 --systems 2 --framework "$framework" --output-dir out -- "$python" "$@")
+        start --priority p3 --systems 2 --framework "$framework" --output-dir out ${setting:+--set "$setting"} -- "$python" "$@")
 }
 # has_trained FIRST LAST...: the job began the steps of these ranges, in this order.
 has_trained() { same "$(xargs <steps)" "$(echo "$@" | xargs -n 2 seq | xargs)"; }
