@@ -21,7 +21,6 @@ done <<'END'
 2 per_host tune run --nproc_per_node 2 recipe
 2 per_host llamafactory-cli train a.yaml
 1 per_rank llamafactory-cli train a.yaml
-2 per_host axolotl train a.yaml
 2 per_rank,per_rank axolotl train a.yaml --launcher python
 2 per_host swift sft
 2 per_rank,per_rank swift build
@@ -45,6 +44,9 @@ echo 'echo "nodes=${NNODES-},${NPROC_PER_NODE-},${FORCE_TORCHRUN-}."' | program 
 run 0 run --systems 2 lmf train && out_has nodes=1,2,1. && run 0 run --systems 2 swift sft && out_has nodes=1,2,. &&
     run 0 run --systems 2 --launch per_host swift sft && out_has nodes=,,.
 ok 'LLaMA-Factory and ms-swift get the size of the job, unless the user chooses the launch'
+echo 'echo "world=$RANK,$WORLD_SIZE,$LOCAL_RANK,$PET_NPROC_PER_NODE."' | program bin/axolotl
+run 0 run --systems 2 axolotl train a.yaml && same "$(grep -o 'world=.*' "$folder/out")" world=0,1,0,2.
+ok "Axolotl starts once on each host, and gets that host's rank for the case of one GPU"
 run 0 run --systems 2 --env NNODES=5 swift sft && out_has nodes=5,2,. &&
     (export NPROC_PER_NODE=3 && run 0 run --systems 2 swift sft) && out_has nodes=1,3,.
 ok "the user's own values stay"

@@ -47,8 +47,8 @@ static const struct launcher launchers[] = {
     { .name = "axolotl",
       .subcommand = "@(train|evaluate)",
       .unless = "?(--launcher=)python",
-      .host_options = "@(--launcher|" ACCELERATE_HOSTS ")",
-      .learns_hosts = LEARNS_HOSTS_WITH_SEVERAL_RANKS },
+      /* With one GPU, Accelerate passes these on. With several, torchrun replaces them. */
+      .variables = "RANK=${WAFER_HOST_RANK} WORLD_SIZE=${WAFER_HOSTS} LOCAL_RANK=0" },
     { .name = "@(llamafactory-cli|lmf)",
       .subcommand = "train",
       .variables = NODE_VARIABLES " FORCE_TORCHRUN=1" },
