@@ -8,18 +8,19 @@ dist_check_SCRIPTS += tests/slurm/cerebras.sh tests/slurm/slurm_torch.sh tests/s
 dist_check_SCRIPTS += tests/slurm/shared_host.sh tests/slurm/gpu_cluster.sh tests/slurm/slurm_policies.sh
 dist_check_SCRIPTS += tests/slurm/foreign.sh tests/slurm/foreign_away.sh tests/slurm/foreign_move.sh
 dist_check_SCRIPTS += tests/slurm/foreign_scripts.sh
-EXTRA_DIST += tests/slurm/foreign_lib.sh tests/peers/cluster.sh
+EXTRA_DIST += tests/slurm/endings.txt tests/slurm/foreign_lib.sh tests/peers/cluster.sh
 EXTRA_DIST += tests/slurm/gpu_cluster_lib.sh tests/bench/gpu_cluster.sh
 EXTRA_DIST += tests/slurm/slurm_lib.sh tests/slurm/batch_lib.sh tests/slurm/clients.py \
   tests/slurm/commands.txt tests/peers/sshd.sh tests/bench/steps.sh tests/bench/slurm_commands.sh
 
 if HAVE_CHECK
 check_PROGRAMS += tests/slurm/test_api tests/slurm/test_commands tests/slurm/test_fit
-check_PROGRAMS += tests/slurm/test_sent_variables
-TESTS += tests/slurm/test_sent_variables
+check_PROGRAMS += tests/slurm/test_ending tests/slurm/test_sent_variables
+TESTS += tests/slurm/test_ending tests/slurm/test_sent_variables
 TESTS += tests/slurm/test_api tests/slurm/test_commands tests/slurm/test_fit
 endif
 tests_slurm_test_api_LDADD = libslurm.a $(MODEL_LIBS) $(CHECK_LIBS)
+tests_slurm_test_ending_LDADD = libslurm.a $(MODEL_LIBS) $(CHECK_LIBS)
 tests_slurm_test_fit_LDADD = libslurm.a $(MODEL_LIBS) $(CHECK_LIBS)
 tests_slurm_test_commands_LDADD = $(CLI_LIBS) $(CHECK_LIBS)
 tests_slurm_test_sent_variables_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)

@@ -44,6 +44,7 @@ struct slurm_batch {
     int64_t status_us;  /* when the request for that status was sent */
     struct diag fault;  /* of the last request; empty: none */
     struct diag output; /* the last lines of a job whose agents never connected; empty: unknown */
+    bool has_given_up;  /* an agent has exited because it could not reach the controller */
     bool is_cut_short;  /* by a maintenance, to less time than sbatch would get */
 
     bool is_fitted; /* the submission has its time and gres */

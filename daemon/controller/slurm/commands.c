@@ -375,6 +375,7 @@ static void on_listed(void *userdata, int status, char *output)
         owned(free) char *lines = ssh_value(output, label);
         if (lines && *lines)
             batch->output = login_fault("its output ends with", lines);
+        batch->has_given_up = strstr(batch->output.text, "the controller has been unreachable");
         slurm_batch_on_status(batch, is_known ? &found : NULL, &fault);
     }
     free(TAKE(self->polled.items));

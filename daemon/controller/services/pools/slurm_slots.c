@@ -2,7 +2,6 @@
 #include "services/pools/slurm_slots.h"
 
 #include <arpa/inet.h>
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/duration.h"
@@ -12,11 +11,11 @@
 #include "model/message.h"
 #include "services/pools/agents.h"
 #include "services/pools/owner_files.h"
+#include "slurm/ending.h"
 #include "slurm/outbox.h"
 #include "ssh/login.h"
 
 #define EXIT_US    (5 * SECOND_US)  /* for dismissed agents to exit before their job is cancelled */
-#define CAUSE_US   (60 * SECOND_US) /* for Slurm to say whether it caused a failure */
 #define COURIER_US (40 * SECOND_US) /* for a courier to connect, before another is started */
 
 static struct daemon *daemon_of(const struct slot *slot)
@@ -188,115 +187,42 @@ static void report(struct slot *slot, const Wafer__Report *agent)
     tell_core(slot, &message);
 }
 
-static Wafer__Cause cause_in_slurm(enum slurm_state state, bool has_started)
+static struct slurm_ending ending_of(const struct slot_use *use,
+                                     const struct hosted_attempt *attempt)
 {
-    switch (state) {
-    case SLURM_CANCELLED: return WAFER__CAUSE__CANCELLED;
-    case SLURM_PREEMPTED: return WAFER__CAUSE__PREEMPTED;
-    case SLURM_TIMEOUT:
-        return has_started ? WAFER__CAUSE__TIME_LIMIT : WAFER__CAUSE__LAUNCH_REFUSED;
-    case SLURM_OUT_OF_MEMORY: return WAFER__CAUSE__PROGRAM;
-    default: return has_started ? WAFER__CAUSE__SYSTEM_LOST : WAFER__CAUSE__LAUNCH_REFUSED;
-    }
+    return (struct slurm_ending){
+        .batch = &use->allocation->batch,
+        .end = use->end,
+        .stop = use->stop,
+        .may_run = use->may_run,
+        .has_started = attempt->has_started,
+        .has_agent = use->agent != 0,
+        .awaits_outbox = awaits_outbox(use),
+        .continues = attempt->continues,
+        .is_expiring = use->allocation->is_expiring,
+        .has_saved = use->allocation->has_saved,
+        .now_us = daemon_mono_us(),
+        .end_us = use->end_us,
+        .silent_us = max_i64(use->cut_off_us, use->contact_us),
+        .lease_us = attempt->lease_us,
+    };
 }
 
-/* A job continues after Slurm's time limit, unless it would only repeat the same work. After a
- * maintenance it gets more time. */
-static void judge_time_limit(const struct allocation *allocation, Wafer__AttemptEnd *end)
-{
-    bool continues = allocation->has_saved || allocation->batch.is_cut_short;
-
-    end->cause = continues ? WAFER__CAUSE__PREEMPTED : WAFER__CAUSE__TIME_LIMIT;
-    end->detail =
-        continues ? (char *)"Slurm's time limit was reached; the job continues in a new Slurm job"
-                  : (char *)"Slurm's time limit was reached, and this attempt saved no progress";
-}
-
-/* Whether the agent's cause holds although the Slurm job has ended. */
-static bool has_own_cause(const Wafer__AttemptEnd *end, enum slurm_state state)
-{
-    bool is_killed = state > SLURM_ENDED && state < SLURM_FORGOTTEN;
-
-    if (end->cause == WAFER__CAUSE__FINISHED)
-        return end->before_slurm_signal || !is_killed;
-    if (state == SLURM_CANCELLED || state == SLURM_OUT_OF_MEMORY)
-        return false;
-    return end->before_slurm_signal || end->at_slurm_limit ||
-           (state == SLURM_FORGOTTEN && end->cause == WAFER__CAUSE__PREEMPTED);
-}
-
-static void report_end(struct slot *slot, bool has_started)
+static void report_end(struct slot *slot, const struct slurm_ending *ending)
 {
     struct slot_use *use = &slot->use;
-    struct slurm_batch *batch = &use->allocation->batch;
     Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
-    Wafer__AttemptEnd end = use->end ? *use->end : (Wafer__AttemptEnd)WAFER__ATTEMPT_END__INIT;
-    bool is_own = has_own_cause(&end, batch->status.state);
-    owned(free) char *detail = NULL;
+    owned(free) char *text = NULL;
+    Wafer__AttemptEnd end = slurm_ending_decide(ending, &text);
 
     end.job = use->allocation->job;
     end.fence = &use->allocation->fence;
     if (!use->end || !use->courier_us) /* otherwise the node has been free since then */
         end.time_us = daemon_time_us(daemon_of(slot));
-    end.system = NULL; /* a slot is not a machine that could be blamed */
-    if (batch->status.state >= SLURM_ENDED && !is_own) {
-        end.cause = cause_in_slurm(batch->status.state, has_started);
-        /* Slurm also reports a launch that it has aborted itself as cancelled. */
-        if (batch->status.state == SLURM_CANCELLED && batch->status.has_nodes && !has_started)
-            end.cause = WAFER__CAUSE__LAUNCH_REFUSED;
-        end.exit = NULL;
-        end.signal = 0;
-        if (batch->status.state == SLURM_ENDED)
-            detail = text_format("%s; see %s/slurm-%" PRId64 ".out", batch->status.text,
-                                 batch->submission.directory ? batch->submission.directory : "~",
-                                 batch->status.id);
-        /* The script has failed before any agent ran, as it would again. */
-        if (batch->status.has_exited && !batch->has_run && batch->output.text[0] &&
-            !strstr(batch->output.text, "the controller has been unreachable")) {
-            end.cause = WAFER__CAUSE__CONFIG;
-            free(detail);
-            detail = text_format("%s; %s", batch->status.text, batch->output.text);
-        }
-        end.detail = detail ? detail : batch->status.text;
-    } else if (!use->end) {
-        end.cause = use->stop ? use->stop : WAFER__CAUSE__SYSTEM_LOST;
-        end.detail =
-            use->stop ? NULL : (char *)"no contact with the Slurm node within program_lease";
-    }
-    bool was_killed_at_limit = batch->status.state == SLURM_TIMEOUT && has_started && !is_own;
-    bool was_stopped_for_limit =
-        use->allocation->is_expiring && end.cause == WAFER__CAUSE__PREEMPTED;
-    if (!use->stop && (was_killed_at_limit || was_stopped_for_limit))
-        judge_time_limit(use->allocation, &end);
     use->is_ended = true;
     use->allocation->has_leader_ended |= use->is_leader;
     message.ended = &end;
     tell_core(slot, &message);
-}
-
-/* Whether nothing of the attempt runs here any more, and the cause is as well known as it will be.
- */
-static bool has_ended(const struct slot_use *use, const struct hosted_attempt *attempt)
-{
-    const struct slurm_batch *batch = &use->allocation->batch;
-    enum slurm_state state = batch->status.state;
-    int64_t now_us = daemon_mono_us();
-    int64_t silent_us = use->cut_off_us > use->contact_us ? use->cut_off_us : use->contact_us;
-
-    if (use->end) /* Slurm's signal may be why the program exited, even with status 0 */
-        return use->stop || state >= SLURM_ENDED || now_us > use->end_us + CAUSE_US ||
-               (batch->status_us >= use->end_us && state != SLURM_COMPLETING);
-    if (!use->may_run) /* Slurm may take half an hour to notice that it has lost a launch */
-        return use->stop || state >= SLURM_ENDED ||
-               (state == SLURM_RUNNING && batch->status_us > silent_us + attempt->lease_us);
-    if (awaits_outbox(use))
-        return false;
-    if (!use->agent && state > SLURM_ENDED && state != SLURM_FORGOTTEN)
-        return true; /* Slurm has killed its processes */
-    if (attempt->continues && state < SLURM_ENDED && (batch->has_run || batch->may_exist))
-        return false; /* only Slurm can say that the program has ended */
-    return now_us > silent_us + attempt->lease_us &&
-           (batch->has_run || use->stop || state > SLURM_PENDING);
 }
 
 static void stop_agent(struct slot *slot, Wafer__Cause cause, bool may_save)
@@ -376,8 +302,9 @@ void slot_advance(struct slot *slot)
     use->allocation->has_saved |= is_active && may_have_saved(use, &attempt);
     if (is_active && awaits_outbox(use))
         open_outbox(slot);
-    if (!is_active || has_ended(use, &attempt))
-        report_end(slot, attempt.has_started);
+    struct slurm_ending ending = ending_of(use, &attempt);
+    if (!is_active || slurm_ending_is_certain(&ending))
+        report_end(slot, &ending);
     else if (use->courier_us) /* it has no program to stop */
         return;
     else if (use->agent && batch->status.state >= SLURM_ENDED) /* Slurm has given the node up */

@@ -1,0 +1,122 @@
+#include "slurm/ending.h"
+
+#include <inttypes.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+
+#define CAUSE_US (60 * SECOND_US) /* for Slurm to say whether it caused a failure */
+
+static bool is_killed(enum slurm_state state)
+{
+    return state > SLURM_ENDED && state < SLURM_FORGOTTEN;
+}
+
+/* Slurm's signal may be why the program exited, even with status 0. */
+static bool knows_cause(const struct slurm_ending *ending)
+{
+    enum slurm_state state = ending->batch->status.state;
+
+    return ending->stop || state >= SLURM_ENDED || ending->now_us > ending->end_us + CAUSE_US ||
+           (ending->batch->status_us >= ending->end_us && state != SLURM_COMPLETING);
+}
+
+bool slurm_ending_is_certain(const struct slurm_ending *ending)
+{
+    const struct slurm_batch *batch = ending->batch;
+    enum slurm_state state = batch->status.state;
+    int64_t expiry_us = ending->silent_us + ending->lease_us;
+
+    if (ending->end)
+        return knows_cause(ending);
+    if (!ending->may_run) /* Slurm may take half an hour to notice that it has lost a launch */
+        return ending->stop || state >= SLURM_ENDED ||
+               (state == SLURM_RUNNING && batch->status_us > expiry_us);
+    if (ending->awaits_outbox)
+        return false;
+    if (!ending->has_agent && (is_killed(state) || state == SLURM_REJECTED))
+        return true;
+    if (ending->continues && state < SLURM_ENDED && (batch->has_run || batch->may_exist))
+        return false; /* only Slurm can say that the program has ended */
+    return ending->now_us > expiry_us && (batch->has_run || ending->stop || state > SLURM_PENDING);
+}
+
+/* Whether the agent's cause holds although the Slurm job has ended. */
+static bool has_own_cause(const Wafer__AttemptEnd *end, enum slurm_state state)
+{
+    if (end->cause == WAFER__CAUSE__FINISHED)
+        return end->before_slurm_signal || !is_killed(state);
+    if (state == SLURM_CANCELLED || state == SLURM_OUT_OF_MEMORY)
+        return false;
+    return end->before_slurm_signal || end->at_slurm_limit ||
+           (state == SLURM_FORGOTTEN && end->cause == WAFER__CAUSE__PREEMPTED);
+}
+
+static Wafer__Cause cause_in_slurm(const struct slurm_status *status, bool has_started)
+{
+    switch (status->state) {
+    case SLURM_CANCELLED: /* Slurm also reports a launch that it has aborted itself as cancelled */
+        return status->has_nodes && !has_started ? WAFER__CAUSE__LAUNCH_REFUSED
+                                                 : WAFER__CAUSE__CANCELLED;
+    case SLURM_PREEMPTED: return WAFER__CAUSE__PREEMPTED;
+    case SLURM_TIMEOUT:
+        return has_started ? WAFER__CAUSE__TIME_LIMIT : WAFER__CAUSE__LAUNCH_REFUSED;
+    case SLURM_OUT_OF_MEMORY: return WAFER__CAUSE__PROGRAM;
+    default: return has_started ? WAFER__CAUSE__SYSTEM_LOST : WAFER__CAUSE__LAUNCH_REFUSED;
+    }
+}
+
+/* Replace the agent's cause with Slurm's. Returns the detail, which the caller frees. */
+static char *take_slurm_cause(const struct slurm_ending *ending, Wafer__AttemptEnd *end)
+{
+    const struct slurm_batch *batch = ending->batch;
+    const struct slurm_status *status = &batch->status;
+
+    end->cause = cause_in_slurm(status, ending->has_started);
+    end->exit = NULL;
+    end->signal = 0;
+    if (status->has_exited && !batch->has_run && batch->output.text[0] && !batch->has_given_up) {
+        end->cause = WAFER__CAUSE__CONFIG; /* the script failed before any agent ran */
+        return text_format("%s; %s", status->text, batch->output.text);
+    }
+    if (status->state != SLURM_ENDED)
+        return text_copy(status->text);
+    return text_format("%s; see %s/slurm-%" PRId64 ".out", status->text,
+                       batch->submission.directory ?: "~", status->id);
+}
+
+/* A job continues after Slurm's time limit, unless it would only repeat the same work. After a
+ * maintenance it gets more time. */
+static void judge_time_limit(const struct slurm_ending *ending, Wafer__AttemptEnd *end)
+{
+    bool continues = ending->has_saved || ending->batch->is_cut_short;
+
+    end->cause = continues ? WAFER__CAUSE__PREEMPTED : WAFER__CAUSE__TIME_LIMIT;
+    end->detail =
+        continues ? (char *)"Slurm's time limit was reached; the job continues in a new Slurm job"
+                  : (char *)"Slurm's time limit was reached, and this attempt saved no progress";
+}
+
+Wafer__AttemptEnd slurm_ending_decide(const struct slurm_ending *ending, char **ret_text)
+{
+    enum slurm_state state = ending->batch->status.state;
+    Wafer__AttemptEnd end =
+        ending->end ? *ending->end : (Wafer__AttemptEnd)WAFER__ATTEMPT_END__INIT;
+    bool is_own = has_own_cause(&end, state);
+
+    *ret_text = NULL;
+    end.system = NULL; /* a slot is not a machine that could be blamed */
+    if (state >= SLURM_ENDED && !is_own) {
+        end.detail = *ret_text = take_slurm_cause(ending, &end);
+    } else if (!ending->end && ending->stop) {
+        end.cause = ending->stop;
+    } else if (!ending->end) {
+        end.cause = WAFER__CAUSE__SYSTEM_LOST;
+        end.detail = (char *)"no contact with the Slurm node within program_lease";
+    }
+    bool was_killed_at_limit = state == SLURM_TIMEOUT && ending->has_started && !is_own;
+    bool was_stopped_for_limit = ending->is_expiring && end.cause == WAFER__CAUSE__PREEMPTED;
+    if (!ending->stop && (was_killed_at_limit || was_stopped_for_limit))
+        judge_time_limit(ending, &end);
+    return end;
+}

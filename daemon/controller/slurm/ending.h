@@ -1,0 +1,34 @@
+/* ending — decides when and why an attempt in a Slurm job has ended on one node.
+ *
+ * Pure. tests/slurm/endings.txt has an example of each rule. Times are monotonic. */
+#ifndef WAFERD_SLURM_ENDING_H
+#define WAFERD_SLURM_ENDING_H
+
+#include "agent.pb-c.h"
+#include "slurm/batch.h"
+
+struct slurm_ending {
+    const struct slurm_batch *batch;
+    const Wafer__AttemptEnd *end; /* from the agent, or NULL */
+    Wafer__Cause stop;            /* as the core has ordered */
+    bool may_run;                 /* an agent may have received the start */
+    bool has_started;
+    bool has_agent;     /* its link is open */
+    bool awaits_outbox; /* see outbox.h */
+    bool continues;     /* the program runs beyond its lease */
+    bool is_expiring;   /* the program was stopped ahead of Slurm's time limit */
+    bool has_saved;
+    int64_t now_us;
+    int64_t end_us;    /* when `end` arrived */
+    int64_t silent_us; /* since then, the agent could have made contact and has not */
+    int64_t lease_us;
+};
+
+/* Whether nothing of the attempt runs any more, and the cause is as well known as it will be. */
+bool slurm_ending_is_certain(const struct slurm_ending *ending);
+
+/* The end that the core gets. It borrows from `ending`, and from `*ret_text`, which the caller
+ * frees. */
+Wafer__AttemptEnd slurm_ending_decide(const struct slurm_ending *ending, char **ret_text);
+
+#endif
