@@ -717,6 +717,7 @@ static int on_slurm_tick(sd_event_source *source, uint64_t usec, void *userdata)
     const struct absence absence = {
         .is_absent = !host->welcomed || silent_us / 2 > HEARTBEAT_MOST_US,
         .has_outlasted_lease = silent_us > host->program_lease_us,
+        .contact_us = host->lease.from_us,
         .host = host->config->agent.host,
         .samples = &host->samples,
     };

@@ -66,6 +66,9 @@ const char options_usage[] =
     "  --key-file FILE    this host's private key; created if it is missing\n"
     "  --once             exit when the controller refuses or dismisses this agent\n"
     "  --outbox DIR       with --once, leave the job's end there if the controller is away\n"
+    "  --start-wait DURATION, --give-up-file FILE\n"
+    "                     with --once, create FILE and exit if a program cannot start because\n"
+    "                     the controller has been away for DURATION\n"
     "  --help, --version\n";
 
 /* --- values --- */
@@ -334,6 +337,8 @@ enum {
     OPTION_KEY_FILE,
     OPTION_ONCE,
     OPTION_OUTBOX,
+    OPTION_START_WAIT,
+    OPTION_GIVE_UP_FILE,
     OPTION_HELP,
     OPTION_VERSION
 };
@@ -382,6 +387,11 @@ static int option_take(struct options *options, int option, const char *value, s
     case OPTION_KEY_FILE: options->key_file = value; return 0;
     case OPTION_ONCE: options->once = true; return 0;
     case OPTION_OUTBOX: options->programs.outbox = value; return 0;
+    case OPTION_START_WAIT:
+        return duration_parse(value, &options->programs.start_wait_us, diag) < 0
+                   ? diag_prefix(diag, -EINVAL, "--start-wait")
+                   : 0;
+    case OPTION_GIVE_UP_FILE: options->programs.give_up_file = value; return 0;
     case OPTION_HELP: options->what = OPTIONS_HELP; return 0;
     case OPTION_VERSION: options->what = OPTIONS_VERSION; return 0;
     default: return -EINVAL;
@@ -447,6 +457,8 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "key-file", required_argument, NULL, OPTION_KEY_FILE },
         { "once", no_argument, NULL, OPTION_ONCE },
         { "outbox", required_argument, NULL, OPTION_OUTBOX },
+        { "start-wait", required_argument, NULL, OPTION_START_WAIT },
+        { "give-up-file", required_argument, NULL, OPTION_GIVE_UP_FILE },
         { "help", no_argument, NULL, OPTION_HELP },
         { "version", no_argument, NULL, OPTION_VERSION },
         { NULL, 0, NULL, 0 },

@@ -6,7 +6,10 @@
  *   left     an agent has exited, so the others cannot complete the last backup
  * After the Slurm job, the controller starts an agent with each spool on the login node. If the job
  * has a run directory, the leader's spool has a FixedResult instead of an end, so that agent makes
- * the last backup. */
+ * the last backup.
+ *
+ * An agent *gives up* if the program cannot start without the controller. It creates a file, which
+ * tells the controller and the job's other agents, and exits to free its node. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -16,6 +19,7 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "engine/verdict.h"
 #include "host/programs_state.h"
 #include "io/files.h"
@@ -299,6 +303,13 @@ static bool all_are_done(const struct hosted *attempt)
     return true;
 }
 
+static void leave(struct hosted *attempt)
+{
+    attempt->slurm.exit_us = boottime_us() + EXIT_US;
+    attempt->is_reported = true; /* only what the outbox says counts */
+    stop_program(attempt, false);
+}
+
 /* After Slurm's signal, the rest of the grace time is a chance to store the last save. */
 static void leave_if_done(struct hosted *attempt, const struct absence *absence)
 {
@@ -310,9 +321,40 @@ static void leave_if_done(struct hosted *attempt, const struct absence *absence)
     if (access(left, F_OK) < 0)
         return;
     log_notice("the program has ended without the controller: freeing the node");
-    attempt->slurm.exit_us = boottime_us() + EXIT_US;
-    attempt->is_reported = true; /* only the end in the outbox counts */
-    stop_program(attempt, false);
+    leave(attempt);
+}
+
+/* The preparation needs the controller for the vault, and for the notes between several nodes.
+ * Otherwise it goes on, as the pull of an image does. */
+static bool waits_for_controller(const struct hosted *attempt)
+{
+    int64_t lately_us = boottime_us() - attempt->programs->config->start_wait_us / 2;
+    const Wafer__Gang *gang = attempt->launch->start->gang;
+    bool reads_vault = !list_is_empty(&attempt->store_tasks) || attempt->slurm.asked_us > lately_us;
+
+    return !attempt->slurm.is_prepared && (reads_vault || (gang && gang->member_count > 1));
+}
+
+/* Returns true if this agent, or another one of the job, has given up. `attempt` may be NULL. */
+static bool give_up_if_due(const struct programs *programs, const struct hosted *attempt,
+                           const struct absence *absence)
+{
+    const struct programs_config *config = programs->config;
+    int64_t silent_us = boottime_us() - max_i64(absence->contact_us, programs->created_us);
+
+    if (!config->start_wait_us || !config->give_up_file || silent_us < config->start_wait_us)
+        return false;
+    if (attempt && (attempt->last || attempt->has_exited))
+        return false;
+    if (attempt && !waits_for_controller(attempt) && access(config->give_up_file, F_OK) < 0)
+        return false;
+    log_notice("the program cannot start without the controller: freeing the node");
+    int r = files_make_parents(AT_FDCWD, config->give_up_file);
+    if (r == 0)
+        r = files_replace(AT_FDCWD, config->give_up_file, "", 0, NULL);
+    if (r < 0)
+        log_warning("cannot create %s: %s", config->give_up_file, strerror(-r));
+    return true;
 }
 
 bool programs_slurm_tick(struct programs *programs, const struct absence *absence)
@@ -321,10 +363,14 @@ bool programs_slurm_tick(struct programs *programs, const struct absence *absenc
     int64_t now_us = boottime_us();
 
     if (!attempt)
-        return false;
+        return give_up_if_due(programs, NULL, absence);
     struct slurm_attempt *slurm = &attempt->slurm;
     if (slurm->exit_us)
         return attempt->last || now_us > slurm->exit_us;
+    if (give_up_if_due(programs, attempt, absence)) {
+        leave(attempt);
+        return false;
+    }
     bool is_due = programs->slurm_stop_us && now_us >= programs->slurm_stop_us;
     if (is_due && absence->is_absent && !slurm->is_at_limit) {
         slurm->is_at_limit = true;

@@ -151,6 +151,7 @@ void hosted_follow_room(struct hosted *attempt, const Wafer__RunStatus *status)
         return;
     attempt->room_bytes = status->progress->room_bytes & BYTES_MASK;
     attempt->room_device = status->progress->room_device;
+    attempt->slurm.is_prepared = status->progress->phase > WAFER__JOB__PHASE__LOAD;
     attempt->has_exited = status->progress->phase == WAFER__JOB__PHASE__CHECKPOINT;
     bool is_due = status->has_unstored_bytes && attempt->quota == QUOTA_UNTESTED;
     bool matters =
@@ -174,6 +175,7 @@ void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, in
     task->room = (struct room_wanted){ .bytes = room_bytes ? room_bytes + request->left_bytes : 0,
                                        .is_optional = attempt->may_skip,
                                        .was_refused = attempt->quota == QUOTA_LACKS_ROOM };
+    attempt->slurm.asked_us = boottime_us();
     list_push_tail(&attempt->store_tasks, &task->link);
     workers_add(attempt->programs->transfer_workers, &task->task);
 }

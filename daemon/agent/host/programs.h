@@ -31,8 +31,10 @@ struct programs_config {    /* borrowed */
     const char *run_socket; /* of wafer-run.socket; NULL: start wafer-run directly */
     const char *platforms;  /* the directory `formats` is beside it */
     uint32_t first_port, last_port;
-    bool is_temporary;  /* the agent serves one job, as inside Slurm */
-    const char *outbox; /* see program_slurm.c; or NULL */
+    bool is_temporary;        /* the agent serves one job, as inside Slurm */
+    const char *outbox;       /* see program_slurm.c; or NULL */
+    const char *give_up_file; /* likewise */
+    int64_t start_wait_us;    /* 0: no limit */
     struct system_variable *variables;
     size_t variable_count;
     Wafer__HostFacts *facts;
@@ -82,6 +84,7 @@ void programs_set_time(struct programs *programs, int64_t cluster_us);
 
 struct absence { /* of the controller */
     bool is_absent, has_outlasted_lease;
+    int64_t contact_us;      /* the last one, by CLOCK_BOOTTIME; 0: there has been none */
     const char *host;        /* the name of this agent */
     struct samples *samples; /* that it has not sent */
 };

@@ -70,6 +70,8 @@ struct slurm_attempt {    /* see program_slurm.c; times are CLOCK_BOOTTIME, or 0
     bool is_signalled;    /* by Slurm */
     bool has_ended_first; /* before that signal */
     bool is_at_limit;     /* this agent has stopped the program ahead of Slurm's time limit */
+    bool is_prepared;     /* the supervisor has started the program */
+    int64_t asked_us;     /* for the vault, by the supervisor */
     int64_t ended_us, retry_us, exit_us;
     Wafer__RunStatus *provisional;   /* the status with a ProvisionalEnd, or NULL */
     const Wafer__RunStatus *written; /* the status that the outbox has, or NULL */

@@ -16,8 +16,10 @@ struct slurm_agents {
     char *hosts; /* their names, one for each node, separated by spaces */
     uint64_t job;
     int64_t linger_s;
-    const char *outbox; /* its name, or NULL; see outbox.h */
-    bool has_run_dir;   /* see services/pools/run_dirs.h */
+    int64_t start_wait_s; /* without contact, for a program that cannot start */
+    const char *name;     /* of the Slurm job */
+    bool has_outbox;      /* see outbox.h */
+    bool has_run_dir;     /* see services/pools/run_dirs.h */
 };
 
 struct slurm_asked {      /* by the user; 0: Waferd chooses */
@@ -44,7 +46,7 @@ struct slurm_batch {
     int64_t status_us;  /* when the request for that status was sent */
     struct diag fault;  /* of the last request; empty: none */
     struct diag output; /* the last lines of a job whose agents never connected; empty: unknown */
-    bool has_given_up;  /* an agent has exited because it could not reach the controller */
+    bool has_given_up;  /* an agent has exited because it needed the controller for its start */
     bool is_cut_short;  /* by a maintenance, to less time than sbatch would get */
 
     bool is_fitted; /* the submission has its time and gres */

@@ -15,6 +15,7 @@
 #include "slurm/batch.h"
 #include "slurm/limits.h"
 #include "slurm/listing.h"
+#include "slurm/outbox.h"
 #include "ssh/login.h"
 #include "ssh/shell.h"
 
@@ -375,7 +376,10 @@ static void on_listed(void *userdata, int status, char *output)
         owned(free) char *lines = ssh_value(output, label);
         if (lines && *lines)
             batch->output = login_fault("its output ends with", lines);
-        batch->has_given_up = strstr(batch->output.text, "the controller has been unreachable");
+        owned(free) char *gave_up = text_format("waferd-gave-up=%s.", batch->submission.name);
+        /* An installed agent, or one of release 0.8.0, says so only in its output. */
+        batch->has_given_up = strstr(output, gave_up) ||
+                              strstr(batch->output.text, "the controller has been unreachable");
         slurm_batch_on_status(batch, is_known ? &found : NULL, &fault);
     }
     free(TAKE(self->polled.items));
@@ -392,6 +396,16 @@ static void ask_for_output(const struct slurm_batch *batch, struct buffer *scrip
     buffer_format(script,
                   " && tail -c 1000 slurm-%" PRId64 ".out) 2>/dev/null | tr '\\n\\0' '  '; echo; }",
                   batch->status.id);
+}
+
+static void ask_whether_given_up(const struct slurm_batch *batch, struct buffer *script)
+{
+    owned(free) char *path = outbox_give_up_path(batch->transport, &batch->agents);
+
+    if (!path)
+        return;
+    shell_quote(script, " && { [ ! -e ", path);
+    buffer_format(script, " ] || echo 'waferd-gave-up=%s.'; }", batch->submission.name);
 }
 
 /* One squeue covers all jobs. sacct runs only for those that slurmctld no longer lists. */
@@ -415,8 +429,10 @@ static void list_jobs(struct commands *self)
                  "[ -z \"$w_gone\" ] || sacct -n -P -X -j \"${w_gone#,}\" -o " SACCT_FORMAT);
     append_clusters(self, &script);
     buffer_append_text(&script, " || :; }");
-    for (size_t i = 0; i < self->polled.count; i++)
+    for (size_t i = 0; i < self->polled.count; i++) {
         ask_for_output(self->polled.items[i], &script);
+        ask_whether_given_up(self->polled.items[i], &script);
+    }
     run(self->session, &script, on_listed, self);
 }
 

@@ -12,6 +12,16 @@ static bool is_killed(enum slurm_state state)
     return state > SLURM_ENDED && state < SLURM_FORGOTTEN;
 }
 
+/* Whether the Slurm job has ended because the program could not start without the controller. A
+ * controller that is present cancels such a job before its agents give up, so this is no fault. */
+static bool was_given_up(const struct slurm_ending *ending)
+{
+    enum slurm_state state = ending->batch->status.state;
+
+    return ending->batch->has_given_up && !ending->end &&
+           (state == SLURM_ENDED || state == SLURM_FORGOTTEN);
+}
+
 /* Slurm's signal may be why the program exited, even with status 0. */
 static bool knows_cause(const struct slurm_ending *ending)
 {
@@ -34,6 +44,8 @@ bool slurm_ending_is_certain(const struct slurm_ending *ending)
                (state == SLURM_RUNNING && batch->status_us > expiry_us);
     if (ending->awaits_outbox)
         return false;
+    if (was_given_up(ending) && (batch->status.has_exited || batch->submission.nodes == 1))
+        return true; /* no other node can still run a part of the program */
     if (!ending->has_agent && (is_killed(state) || state == SLURM_REJECTED))
         return true;
     if (ending->continues && state < SLURM_ENDED && (batch->has_run || batch->may_exist))
@@ -75,7 +87,7 @@ static char *take_slurm_cause(const struct slurm_ending *ending, Wafer__AttemptE
     end->cause = cause_in_slurm(status, ending->has_started);
     end->exit = NULL;
     end->signal = 0;
-    if (status->has_exited && !batch->has_run && batch->output.text[0] && !batch->has_given_up) {
+    if (status->has_exited && !batch->has_run && batch->output.text[0]) {
         end->cause = WAFER__CAUSE__CONFIG; /* the script failed before any agent ran */
         return text_format("%s; %s", status->text, batch->output.text);
     }
@@ -106,6 +118,12 @@ Wafer__AttemptEnd slurm_ending_decide(const struct slurm_ending *ending, char **
 
     *ret_text = NULL;
     end.system = NULL; /* a slot is not a machine that could be blamed */
+    if (was_given_up(ending)) {
+        end.cause = WAFER__CAUSE__PREEMPTED;
+        end.detail = (char *)"the program could not start without the controller, so the job freed "
+                             "its nodes; it waits for a new Slurm job";
+        return end;
+    }
     if (state >= SLURM_ENDED && !is_own) {
         end.detail = *ret_text = take_slurm_cause(ending, &end);
     } else if (!ending->end && ending->stop) {

@@ -18,12 +18,24 @@ static const char courier[] =
     "rm -rf \"$spool\"; } >/dev/null 2>&1 3<&- &\n";
 
 /* Outside the directory of one version, for jobs that outlive an upgrade. */
-char *outbox_path(const struct slurm_transport *transport, const struct slurm_agents *agents)
+static char *path_of(const struct slurm_transport *transport, const struct slurm_agents *agents,
+                     const char *suffix)
 {
-    if (!agents->outbox || !transport->agent_dir)
+    if (!transport->agent_dir)
         return NULL;
     owned(free) char *directory = text_copy(transport->agent_dir);
-    return text_format("%s/outbox/%s", dirname(directory), agents->outbox);
+    return text_format("%s/outbox/%s%s", dirname(directory), agents->name, suffix);
+}
+
+char *outbox_path(const struct slurm_transport *transport, const struct slurm_agents *agents)
+{
+    return agents->has_outbox ? path_of(transport, agents, "") : NULL;
+}
+
+char *outbox_give_up_path(const struct slurm_transport *transport,
+                          const struct slurm_agents *agents)
+{
+    return path_of(transport, agents, "/gave-up");
 }
 
 void outbox_start_courier(const struct slurm_batch *batch, const char *host, shell_done_fn *done,
@@ -56,7 +68,7 @@ void outbox_start_courier(const struct slurm_batch *batch, const char *host, she
 void outbox_remove(const struct slurm_batch *batch)
 {
     owned(buffer_done) struct buffer script = BUFFER_EMPTY;
-    owned(free) char *path = outbox_path(batch->transport, &batch->agents);
+    owned(free) char *path = path_of(batch->transport, &batch->agents, "");
 
     if (!path)
         return;

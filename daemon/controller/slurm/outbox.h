@@ -13,6 +13,11 @@ enum { OUTBOX_IS_EMPTY = 66 }; /* an exit status */
 
 /* NULL if the job has none, or the agent has not been copied yet. The caller frees it. */
 char *outbox_path(const struct slurm_transport *transport, const struct slurm_agents *agents);
+/* The file that an agent creates when it frees its node because the program could not start without
+ * the controller. A job without an outbox has this path too. NULL unless the agent has been copied.
+ * The caller frees it. */
+char *outbox_give_up_path(const struct slurm_transport *transport,
+                          const struct slurm_agents *agents);
 /* `done` gets 0 if the courier has been started, OUTBOX_IS_EMPTY, or another status after an error.
  * The transport must be healthy. */
 void outbox_start_courier(const struct slurm_batch *batch, const char *host, shell_done_fn *done,

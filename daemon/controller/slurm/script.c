@@ -66,6 +66,8 @@ static const char body[] =
     "shift \"$SLURM_NODEID\"\n"
     "set -- --host \"$1\" --pool \"$W_POOL=$W_PLATFORM:1:slurm\"\n"
     "[ -z \"$W_OUTBOX\" ] || set -- \"$@\" --outbox \"$W_OUTBOX\"\n"
+    "[ -z \"$W_GIVE_UP\" ] ||\n"
+    "    set -- \"$@\" --start-wait \"$W_START_WAIT\" --give-up-file \"$W_GIVE_UP\"\n"
     "for name in $W_CHANGED; do set -- \"$@\" --env \"$W_POOL:$name\"; done\n"
     "for name in $W_DEVICES; do\n"
     "    if value=$(printenv $name); then set -- \"$@\" --env \"$W_POOL:$name=$value\"; fi\n"
@@ -126,6 +128,9 @@ char *slurm_script(const struct slurm_transport *transport, const struct slurm_a
     shell_quote(&script, " W_KEY=", agents->private_key);
     owned(free) char *outbox = outbox_path(transport, agents);
     shell_quote(&script, " W_OUTBOX=", outbox ? outbox : "");
+    owned(free) char *give_up = outbox_give_up_path(transport, agents);
+    shell_quote(&script, " W_GIVE_UP=", give_up ?: "");
+    buffer_format(&script, " W_START_WAIT=%" PRId64 "s", agents->start_wait_s);
     for (const char *const *name = device_variables; *name; name++)
         buffer_format(&script, "%s%s", name == device_variables ? " W_DEVICES=" : "\\ ", *name);
     if (transport->agent_dir) /* see services/pools/job_ids.c */
@@ -133,6 +138,8 @@ char *slurm_script(const struct slurm_transport *transport, const struct slurm_a
                       "\nw_owner=$(readlink \"${W_AGENT%%/*/bin/*}/job-ids/%" PRIu64 "\") &&"
                       " [ \"$w_owner\" != %.16s ] && export WAFERD_ID_IS_SHARED=1",
                       agents->job / SLURM_ID_BLOCK, agents->controller_key);
+    if (give_up) /* a job that Slurm has forgotten is submitted again under the same name */
+        buffer_append_text(&script, "\nrm -f -- \"$W_GIVE_UP\"");
     if (agents->has_run_dir) {
         owned(free) char *parent = slurm_run_parent(transport, agents->controller_key);
         shell_quote(&script, "\nW_RUN=", parent);

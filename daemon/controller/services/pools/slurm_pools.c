@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "batch/pool_options.h"
 #include "log/log.h"
 #include "model/message.h"
@@ -15,8 +16,9 @@
 #include "services/pools/slurm_slots.h"
 #include "slurm/outbox.h"
 
-#define ROUND_US  (SECOND_US / 4)
-#define LINGER_US (10 * MINUTE_US) /* an agent keeps its result for this long beyond the lease */
+#define ROUND_US      (SECOND_US / 4)
+#define LINGER_US     (10 * MINUTE_US) /* an agent keeps its result for this long beyond the lease */
+#define POLL_DELAY_US (5 * SECOND_US)
 
 /* The pool's own settings come first. sbatch rejects two kinds of memory options. */
 static void request_resources(struct slurm_submission *submission, const Wafer__SlurmPool *config,
@@ -82,6 +84,8 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
     bool has_outbox = attempt->continues && !config->url && !config->agent;
     /* With an outbox, an agent applies --linger only until its program has started. */
     int64_t lease_us = attempt->continues && !has_outbox ? 365 * DAY_US : attempt->lease_us;
+    /* Within this time after the lease, the controller has seen that an agent cannot connect. */
+    int64_t notice_us = 3 * slurm_poll_us(config) + POLL_DELAY_US;
     allocation->batch.agents = (struct slurm_agents){
         .pool = pool->config->name,
         .platform = pool->config->platform,
@@ -89,10 +93,12 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
         .private_key = text_copy(private_key),
         .hosts = core_attempt_hosts(daemon->core, attempt->job),
         .job = attempt->job,
-        .outbox = has_outbox ? submission->name : NULL,
+        .name = submission->name,
+        .has_outbox = has_outbox,
         .has_run_dir = attempt->may_use_run_dir && slurm_pool_is_personal(pool) &&
                        (attempt->systems == 1 || config->share_run_dir),
-        .linger_s = (lease_us + pool->outage_us + LINGER_US) / SECOND_US,
+        .linger_s = (lease_us + pool->outage_us + max_i64(LINGER_US, notice_us)) / SECOND_US,
+        .start_wait_s = (attempt->lease_us + notice_us) / SECOND_US,
     };
 }
 

@@ -88,7 +88,7 @@ static bool awaits_outbox(const struct slot_use *use)
 {
     const struct slurm_batch *batch = &use->allocation->batch;
 
-    return batch->agents.outbox && batch->status.state >= SLURM_ENDED && use->may_run &&
+    return batch->agents.has_outbox && batch->status.state >= SLURM_ENDED && use->may_run &&
            !use->end && !use->has_empty_outbox && use->stop != WAFER__CAUSE__CANCELLED;
 }
 
