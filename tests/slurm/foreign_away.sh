@@ -6,11 +6,19 @@ with_torch=1
 settings='LR=0.004 HF_TOKEN=named-secret OTHER_TOKEN=kept-at-home DB_PASS=hunter2 HF_HUB_OFFLINE=1 ACCELERATE_TORCH_DEVICE=cpu'
 
 # The tutorial's script, with a variable and a secret. While ~/slow exists, it cannot finish within Slurm's limit.
+# The save before that limit outlasts the time that the Trainer has to begin it.
 {
     cat <<'END'
 import os, time, zlib
 from torch.optim.optimizer import register_optimizer_step_post_hook
 register_optimizer_step_post_hook(lambda *_: print("a step", flush=True) or os.path.exists(os.path.expanduser("~/slow")) and time.sleep(1))
+import torch
+save, delays = torch.save, [16]
+def slow_save(*args, **options):
+    if delays and os.path.exists(os.environ.get("WAFER_ADAPTER_DIR", "none") + "/save"):
+        time.sleep(delays.pop())
+    return save(*args, **options)
+torch.save = slow_save
 END
     sed 's/set_seed(0)/set_seed(zlib.crc32(os.environ["HF_TOKEN"].encode()))/; s/0\.005/float(os.environ["LR"])/' "$top_srcdir/examples/programs/train.py"
 } >train.py

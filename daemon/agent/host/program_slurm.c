@@ -27,6 +27,7 @@
 #include "model/file_index.h"
 #include "model/files/originals.h"
 #include "model/message.h"
+#include "spool/attempt.h"
 
 #define SIGNAL_US SECOND_US /* Slurm signals all processes of a step within this time */
 #define RETRY_US  (30 * SECOND_US)
@@ -42,6 +43,20 @@ static struct hosted *only_attempt(const struct programs *programs)
 
 /* ---- stopping ---- */
 
+/* The controller asks for a stop after three quarters of Slurm's time limit at the earliest, and
+ * keeps a quarter of the rest for the upload. */
+static int64_t grace_before_limit_us(const struct hosted *attempt)
+{
+    const struct programs *programs = attempt->programs;
+    const ProtobufCBinaryData *packed = &attempt->launch->start->spec;
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, packed->len, packed->data);
+    int64_t grace_us = spec ? attempt_grace_us(&(struct attempt){ .spec = spec }) : 0;
+
+    wafer__job_spec__free_unpacked(spec, NULL);
+    return min_i64(grace_us, (programs->slurm_stop_us - programs->created_us) / 4);
+}
+
+/* After Slurm's signal, the time that is left is unknown. */
 static void stop_program(struct hosted *attempt, bool may_save)
 {
     Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
@@ -51,6 +66,8 @@ static void stop_program(struct hosted *attempt, bool may_save)
     stop.fence = attempt->launch->start->fence;
     stop.save = may_save;
     SET(&stop, power_off, !may_save);
+    if (attempt->slurm.is_at_limit && !attempt->slurm.is_signalled)
+        SET(&stop, grace_us, grace_before_limit_us(attempt));
     stop.cause = WAFER__CAUSE__PREEMPTED;
     order.stop = &stop;
     hosted_send(attempt, &order, NULL);

@@ -247,12 +247,16 @@ static bool is_stuck(const struct supervisor *self)
            boottime_us() - alive_us > SILENCE_US + 2 * self->progress.longest_gap_us;
 }
 
+/* In Slurm, a save that has begun gets all the time that is left: the controller or Slurm ends it.
+ */
 bool trainer_is_saving(const struct supervisor *self)
 {
     const struct training *training = &self->trainer.training;
+    bool has_time = boottime_us() < self->trainer.save_end_us ||
+                    (training->is_saving && self->attempt->launch->in_slurm);
 
-    return can_save(self) && training->settled_count < training->open_count &&
-           boottime_us() < self->trainer.save_end_us && !is_stuck(self);
+    return can_save(self) && training->settled_count < training->open_count && has_time &&
+           !is_stuck(self);
 }
 
 /* ---- the end ---- */

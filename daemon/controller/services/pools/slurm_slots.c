@@ -225,15 +225,17 @@ static void report_end(struct slot *slot, const struct slurm_ending *ending)
     tell_core(slot, &message);
 }
 
-static void stop_agent(struct slot *slot, Wafer__Cause cause, bool may_save)
+/* The program may save for `grace_us`. Without any such time, it is killed. */
+static void stop_agent(struct slot *slot, Wafer__Cause cause, int64_t grace_us)
 {
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     Wafer__StopJob stop = WAFER__STOP_JOB__INIT;
 
     stop.job = slot->use.allocation->job;
     stop.fence = &slot->use.allocation->fence;
-    stop.save = may_save;
-    stop.now = !may_save;
+    stop.save = stop.has_grace_us = grace_us > 0;
+    stop.now = !stop.save;
+    stop.grace_us = grace_us;
     stop.cause = cause;
     message.stop = &stop;
     agents_send(daemon_of(slot)->agents, slot->use.agent, &message);
@@ -271,7 +273,7 @@ static void stop_before_time_limit(struct slot *slot, const struct hosted_attemp
     if (!margin_us || own_limit_is_first(batch) || left_us > margin_us)
         return;
     slot->use.allocation->is_expiring = true;
-    stop_agent(slot, WAFER__CAUSE__PREEMPTED, left_us > margin_us / 4);
+    stop_agent(slot, WAFER__CAUSE__PREEMPTED, left_us - margin_us / 4);
 }
 
 /* Without contact and without an end, the program may have saved at any time. */
@@ -308,7 +310,7 @@ void slot_advance(struct slot *slot)
     else if (use->courier_us) /* it has no program to stop */
         return;
     else if (use->agent && batch->status.state >= SLURM_ENDED) /* Slurm has given the node up */
-        stop_agent(slot, WAFER__CAUSE__SYSTEM_LOST, false);
+        stop_agent(slot, WAFER__CAUSE__SYSTEM_LOST, 0);
     else if (use->agent && batch->status.state == SLURM_COMPLETING &&
              use->allocation->has_leader_ended)
         agents_dismiss(daemon_of(slot)->agents,
