@@ -41,6 +41,10 @@ row 'exit statuses' <<'END'
 srun sh -c 'exit $((3 + SLURM_PROCID))'; echo $?
 srun sh -c 'kill -9 $$'; echo $?
 srun ./missing; echo $?
+printf '#!/bin/sh\nexit 5\n' | tee helper.sh >uname && chmod +x helper.sh uname
+srun helper.sh; echo $?
+srun uname; echo $?
+rm helper.sh uname
 srun -N 5 -n 5 true; echo $?
 srun --kill-on-bad-exit=1 sh -c '[ $SLURM_PROCID = 0 ] && exec sleep 999' || echo killed
 srun --wait=1 sh -c '[ $SLURM_PROCID = 0 ] || exec sleep 999' || echo killed

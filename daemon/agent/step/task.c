@@ -15,6 +15,7 @@
 #include "io/files.h"
 #include "io/python.h"
 #include "io/shell_state.h"
+#include "io/system.h"
 #include "model/limits.h"
 #include "remote/tcp.h"
 #include "spool/spool.h"
@@ -52,6 +53,15 @@ static void set_step_environment(const Wafer__TaskFrame__Start *start,
     variables_set("SLURM_TASK_PID", "%d", getpid());
 }
 
+/* As in Slurm, a step's command is searched in PATH, and then in the working directory. */
+static char *locate_command(char *name)
+{
+    if (strchr(name, '/'))
+        return name;
+    owned(free) char *found = executable_find(getenv("PATH") ?: "/bin:/usr/bin", name);
+    return found ? name : executable_find(".", name) ?: name;
+}
+
 __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start *start,
                                                   char **command, const Wafer__RunLaunch *launch)
 {
@@ -80,6 +90,8 @@ __attribute__((noreturn)) static void become_task(const Wafer__TaskFrame__Start 
         command = memory_new((start->n_command + 1) * sizeof(char *));
         memcpy(command, start->command, start->n_command * sizeof(char *));
     }
+    if (launch)
+        command[0] = locate_command(command[0]);
     signals_execute(command);
 }
 
