@@ -152,6 +152,7 @@ libcli_a_SOURCES = \
   cli/spec/own_container.c cli/spec/own_container.h \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
+  cli/spec/cluster_paths.c cli/spec/cluster_paths.h \
   cli/spec/needed_paths.c cli/spec/needed_paths.h \
   cli/spec/node_choice.c cli/spec/node_choice.h \
   cli/spec/system_request.c cli/spec/system_request.h \

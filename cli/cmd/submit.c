@@ -21,6 +21,7 @@
 #include "cli/personal/remote_pools.h"
 #include "cli/personal/session.h"
 #include "cli/spec/launcher.h"
+#include "cli/spec/cluster_paths.h"
 #include "cli/spec/needed_paths.h"
 #include "cli/spec/preflight.h"
 #include "cli/spec/private_env_cleanup.h"
@@ -222,6 +223,7 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
         message_note(command, "warning: the job cannot start as submitted: %s", reason->detail);
     if (spec->program)
         warn_of_program(command, *connection, spec);
+    cluster_paths_warn(command, spec);
     *ret_job = jobs[0];
     private_env_clean(command, *connection);
     return 0;

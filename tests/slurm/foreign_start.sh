@@ -40,4 +40,23 @@ ok 'jobs that Slurm starts without the controller free their nodes, and a runnin
 rmdir blocked && come_back && touch "$far/go" && lost_nothing "$restoring" "$single" "$leased" "$pair" && is "$single" .attempt 1 && ends 0 "$running" &&
     is "$running" .attempt 1 && within 60 rmdir "$far/.cache/waferd/outbox" 2>/dev/null
 ok 'they run when the controller is back, and use no retry'
+
+mkdir data && echo rows >data/set && chown -R 61235 data && answers=$ada/.local/state/waferd/one/cluster-paths
+held() { run 0 run -d --hold "$@" true; }
+held --queue cluster && err_has 'warning: pool cluster lacks the working directory /home/ada/project,' &&
+    held --fallback cluster && err_has 'fallback.program.workdir=DIR' &&
+    held --snapshot --link data --fallback cluster && err_has 'lacks the linked path /home/ada/project/data' && ! err_has 'working directory /' &&
+    touch box.sif && held --queue cluster --set program.workdir=/u/grace --image "$workdir/box.sif" --mount "$workdir/data:/data" &&
+    err_has 'lacks the image /home/ada/project/box.sif' && err_has 'lacks the mount /home/ada/project/data' && held && ! err_has lacks
+ok 'a submission warns of each path that the cluster lacks'
+
+mkdir "$far/data" && echo far rows >"$far/data/set" && set -- --snapshot --link data --fallback cluster --set fallback.program.workdir=/u/grace &&
+    run 0 run -d "$@" sh -c '[ "$WAFER_POOL" = cluster ] || exec sleep 600; cat data/set' && ! err_has lacks && id=$(last_job) &&
+    within 60 is "$id" .state RUNNING && run 0 fallback "$id" && ends 0 "$id" && logged "$id" 'far rows'
+ok "the warning's remedy leads a link to the cluster's copy"
+
+# This ssh never answers, and counts its calls.
+printf '#!/bin/sh\necho >>~/calls\nexec sleep 600\n' >"$ada/venv/bin/ssh" && chmod +x "$ada/venv/bin/ssh" && held "$@" && test ! -e "$ada/calls" &&
+    rm -r "$answers" && held "$@" && err_has 'were not tested' && held --queue cluster && same "$(wc -l <"$ada/calls")" 1
+ok 'a sweep asks once, and a silent ssh does not block a submission'
 finish
