@@ -61,7 +61,7 @@ void alerts_on_progress(const struct progress *progress, struct job_log *job_log
     const Wafer__JobSpec *spec = job_log->attempt->spec;
     if (progress->resume_step) /* the controller raises this one from Progress.restarted_step */
         job_log_note(job_log,
-                     "warning: the program counts from the beginning, so it may not have loaded "
+                     "warning: the program counts from the beginning, as if it did not load "
                      "its checkpoint; %spass ${WAFER_RESUME_FROM} to it with --resume-args",
                      resuming_framework_advice(spec->program));
     else

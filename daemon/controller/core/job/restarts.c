@@ -79,7 +79,7 @@ char *restart_review(const struct core *core, const struct job *job, const Wafer
         text = describe_unproven(program);
     } else if (report->has_restarted_step) {
         text = text_format("the program resumed from step %" PRIu64 " but reports step %" PRIu64
-                           ", so it may not have loaded its checkpoint; %spass "
+                           ", as if it did not load its checkpoint; %spass "
                            "${WAFER_RESUME_FROM} to it with --resume-args",
                            job->state.resume_step, report->restarted_step,
                            resuming_framework_advice(program));
