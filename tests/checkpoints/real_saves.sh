@@ -34,8 +34,9 @@ stored() { [ "$(wafer -o json ckpt ls "$id" | jq -c '[.items[] | select(.state =
 id=$(start --output-dir out --set checkpoint.keep.last=1 ./forgetful) && within 30 has_verified "$id" 35 && run 0 requeue "$id" &&
     within 30 stored '[35,36]' && touch next1 && within 30 stored '[35,37]' && exported "$id@35" copy && [ -f copy/step-35.pt ]
 ok 'the highest save stays in the vault after a restart from the beginning'
-touch next2 && within 30 stored '[40]' && run 0 cancel "$id"
-ok 'it goes once it is overtaken'
+is_dropped() { ! wafer -o json ckpt ls "$id" | jq -e '.items[] | select(.state == "VERIFIED" and .step == 35)'; }
+touch next2 && within 30 stored '[35,40]' && touch next40 && ends 0 "$id" && within 30 is_dropped
+ok 'it goes once the job has succeeded'
 
 program summary <<'END'
 [ "$WAFER_ATTEMPT" != 1 ] || { echo 1 >"$D/step-25.pt" && exit 1; }
