@@ -313,6 +313,8 @@ static int find_newest(struct export *export, const char *job)
         if (newest && !newest->directory && newest->state != WAFER__CHECKPOINT__STATE__VERIFIED &&
             connection_now_us() <= deadline_us)
             continue;
+        if (response->warning)
+            message_note(export->command, "warning: %s", response->warning);
         exit = check_newest(export, job, &target, newest);
         return exit || !newest
                    ? exit

@@ -56,6 +56,9 @@ run 1 run ./retrains && id=$(last_job) && is "$id" .attempt 2 && has_event "$id"
     logged "$id" 'running the same command again' && ! logged "$id" resuming &&
     has_event "$id" "add --framework .* checkpoint $id@5.* is kept"
 ok 'a restart from the beginning keeps its checkpoint, and a repeated error ends the retries'
+run 0 ckpt export "$id" retrained && err_has "less trained model than $id@5" && run 0 ckpt export "$id@5" earlier &&
+    ! err_has 'less trained' && same "$(cat retrained/last.pt earlier/last.pt | xargs)" 'attempt 2 attempt 1'
+ok 'the export of such a job names that checkpoint'
 
 run 0 run ./retrains quiet && once 'no step shows that the restarted program continued'
 ok 'a restart without steps gets a warning'

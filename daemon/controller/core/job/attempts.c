@@ -98,7 +98,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     if (!resume && !job->state.origin && job->spec->terms.init_from &&
         !strchr(job->spec->terms.init_from, '@')) {
         job_end(core, job, WAFER__JOB__STATE__FAILED, WAFER__CAUSE__CHECKPOINT_UNREADABLE,
-                "the job named in resume.init_from left no checkpoint", NULL);
+                "the job named in resume.init_from left no checkpoint of its final files", NULL);
         return;
     }
     for (size_t i = 0; i < count; i++) {

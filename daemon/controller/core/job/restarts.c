@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/buffer.h"
 #include "base/memory.h"
 #include "core/job/attempts.h"
 #include "core/job/in_place.h"
@@ -18,6 +19,26 @@ bool restart_is_kept_start(const Wafer__JobState *job, uint64_t number)
         if (job_used(job)->kept_starts[i] == number)
             return true;
     return false;
+}
+
+char *restart_kept_warning(const Wafer__JobState *job, Wafer__CheckpointState *const *states,
+                           size_t count)
+{
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+
+    for (size_t i = 0; i + 1 < count && job->state != WAFER__JOB__STATE__SUCCEEDED; i++) {
+        if (!restart_is_kept_start(job, states[i]->number) || !checkpoint_is_usable(states[i]))
+            continue;
+        owned(free) char *name = view_checkpoint_id(states[i]);
+        buffer_format(&names, "%s%s", names.length ? ", " : "", name);
+    }
+    if (!names.length)
+        return NULL;
+    owned(free) char *list = buffer_text(&names);
+    return text_format(
+        "a restart may have trained from the beginning, so the newest checkpoint may "
+        "have a less trained model than %s",
+        list);
 }
 
 /* Keep the stored save from which the attempt started. Returns it, or NULL if there is none. */

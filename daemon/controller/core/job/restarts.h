@@ -15,5 +15,9 @@ char *restart_review(const struct core *core, const struct job *job, const Wafer
                      Wafer__UsedState *used, uint64_t room[static KEPT_STARTS_MAX]);
 /* Whether the checkpoint with this number is a kept start, or was one until the job succeeded. */
 bool restart_is_kept_start(const Wafer__JobState *job, uint64_t number);
+/* A warning that names the kept starts before a job's newest checkpoint, or NULL if it has none or
+ * has succeeded. `states` are its checkpoints, the oldest first. The caller frees it. */
+char *restart_kept_warning(const Wafer__JobState *job, Wafer__CheckpointState *const *states,
+                           size_t count);
 
 #endif

@@ -8,6 +8,7 @@
 #include "core/governance/disposal.h"
 #include "core/job/checkpoints.h"
 #include "core/job/in_place.h"
+#include "core/job/restarts.h"
 #include "core/job/retention.h"
 #include "core/request/request.h"
 #include "core/request/request_data.h"
@@ -92,6 +93,10 @@ void on_checkpoint_list(struct request *request)
     if (!chosen.job)
         request_warn(request, core_overdue_pin(request->core, request->input->request.facts,
                                                request->core->now_us));
+    const Wafer__JobState *job =
+        chosen.job ? &chosen.job->state : request->input->request.facts->state;
+    if (job)
+        request_warn(request, restart_kept_warning(job, chosen.states, chosen.count));
     effect_reply_checkpoints(request->core, request->input, chosen.states, NULL, chosen.count);
 }
 
