@@ -84,6 +84,7 @@ libcli_a_SOURCES = \
   cli/options/personal.c cli/options/personal.h \
   cli/client/supervisor.c cli/client/supervisor.h \
   cli/personal/cluster.c cli/personal/cluster.h \
+  cli/personal/cluster_paths.c cli/personal/cluster_paths.h \
   cli/personal/remote_pools.c cli/personal/remote_pools.h \
   cli/personal/controller.c cli/personal/controller.h \
   cli/personal/login.c cli/personal/login.h \
@@ -152,7 +153,6 @@ libcli_a_SOURCES = \
   cli/spec/own_container.c cli/spec/own_container.h \
   cli/spec/private_env.c cli/spec/private_env.h \
   cli/spec/private_env_cleanup.c cli/spec/private_env_cleanup.h \
-  cli/spec/cluster_paths.c cli/spec/cluster_paths.h \
   cli/spec/needed_paths.c cli/spec/needed_paths.h \
   cli/spec/node_choice.c cli/spec/node_choice.h \
   cli/spec/system_request.c cli/spec/system_request.h \

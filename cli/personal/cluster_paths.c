@@ -1,4 +1,4 @@
-#include "cli/spec/cluster_paths.h"
+#include "cli/personal/cluster_paths.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
