@@ -222,7 +222,7 @@ clears sh -c 'PYTHONPATH=src:$PYTHONPATH python3 tools/imports.py top proj && ! 
 ok 'PYTHONPATH=src:$PYTHONPATH keeps the current directory, and a failed import before a training has no effect'
 mkdir site-packages && touch site-packages/top.py && clears sh -c 'PYTHONPATH=$PYTHONPATH:site-packages python3 tools/imports.py top' &&
     ends_in 1 false && has_event "$id" 'an installed module hid one in the current directory'
-ok 'that directory comes last, and the job is told if this matters'
+ok 'that directory comes last, and the job gets a warning if an installed module hides one there'
 program default <<'END'
 [ -n "$PYTHONPATH" ] || export PYTHONPATH=src
 python3 "$@"

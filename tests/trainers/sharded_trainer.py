@@ -12,7 +12,7 @@ import transformers.training_args
 from accelerate.state import DistributedType, PartialState
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments, set_seed
 
-# Accelerate shards only on GPUs, so it is told that these CPUs are GPUs.
+# Accelerate shards only on GPUs, so this script presents the CPUs as GPUs.
 PartialState._prepare_backend = lambda *_, **__: ("gloo", DistributedType.MULTI_GPU)
 transformers.training_args.is_torch_bf16_gpu_available = lambda: True
 barrier = torch.distributed.barrier
