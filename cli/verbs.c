@@ -319,6 +319,8 @@ const struct flag flags[FLAGS] = {
     [FLAG_SLURM_ACCOUNT] = { "account", 0, "NAME", .summary = "the Slurm account to charge" },
     [FLAG_SLURM_SETUP] = { "setup", 0, "COMMANDS",
                            .summary = "run these on the cluster before each job" },
+    [FLAG_SLURM_NATIVE] = { "native", 0, NULL,
+                            .summary = "give scripts the cluster's own Slurm" },
     [FLAG_NAMED] = { "name", 0, "PATTERN",
                      .summary = "only jobs with this name, such as 'sweep-*'" },
     [FLAG_OLDER_THAN] = { "older-than", 0, "AGE",
@@ -702,7 +704,7 @@ const struct verb verbs[] = {
       run_replay },
     { NULL, "up", NULL, 0, 0,
       FLAG_LIST(FLAG_ADD_HOST, FLAG_ADOPT, FLAG_SET, FLAG_SLURM_HOST, FLAG_SLURM_PARTITION,
-                FLAG_SLURM_ACCOUNT, FLAG_SLURM_SETUP, FLAG_MIG, FLAG_AMD_GPUS),
+                FLAG_SLURM_ACCOUNT, FLAG_SLURM_SETUP, FLAG_SLURM_NATIVE, FLAG_MIG, FLAG_AMD_GPUS),
       "start your personal controller",
       "It runs in the background, with this host's GPUs and a simulated wafer pool. With --host "
       "or\n"

@@ -164,6 +164,7 @@ static int prepare_site(const struct command *command, const struct personal *pe
     if (exit || (exit = moved_home_follow(command, personal, *ret)) ||
         (exit = cpu_pool_upgrade(command, personal, ret)) ||
         (!is_new && (exit = update_gpus(command, personal, ret, &has_changed))) ||
+        (exit = cluster_make_native(command, *ret, &has_changed)) ||
         (exit = cluster_add(command, *ret, &ret_added->cluster)) ||
         (exit = workstation_add(command, personal, *ret, &ret_added->host)))
         return exit;

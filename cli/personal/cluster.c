@@ -23,7 +23,7 @@
 
 #define CHECK_US (2 * MINUTE_US)
 #define POLL_US  (SECOND_US / 4)
-enum { NODES_MAX = 16 };
+enum { NODES_MAX = 16, NATIVE_NODES = 64 };
 
 /* A login shell finds sinfo where the site's profile puts it, and may print anything itself. */
 static const char probe[] =
@@ -186,6 +186,29 @@ static int read_flags(const struct command *command, Wafer__SlurmPool *slurm)
     return exit;
 }
 
+/* Each job takes at least one of the pool's nodes, even if it shares a node of the cluster. */
+static uint32_t default_nodes(const Wafer__SlurmPool *slurm, unsigned in_partition)
+{
+    return slurm->native ? NATIVE_NODES : in_partition < NODES_MAX ? in_partition : NODES_MAX;
+}
+
+int cluster_make_native(const struct command *command, Wafer__Site *site, bool *ret_changed)
+{
+    if (!command_has(command, FLAG_SLURM_NATIVE) || command_has(command, FLAG_SLURM_HOST))
+        return 0;
+    Wafer__SlurmPool *slurm = pool_of(site)->slurm;
+    if (!slurm)
+        return message_fail(command, EXIT_USAGE,
+                            "--native needs a Slurm pool" HINT "add one with --slurm HOST");
+    if (slurm->native)
+        return 0;
+    SET(slurm, native, true);
+    if (slurm->nodes < NATIVE_NODES)
+        slurm->nodes = NATIVE_NODES;
+    *ret_changed = true;
+    return 0;
+}
+
 int cluster_add(const struct command *command, Wafer__Site *site, const Wafer__Pool **ret_pool)
 {
     owned(free) char *text = NULL;
@@ -194,11 +217,14 @@ int cluster_add(const struct command *command, Wafer__Site *site, const Wafer__P
     if (!command_has(command, FLAG_SLURM_HOST))
         return 0;
     Wafer__Pool *pool = pool_of(site);
-    /* The scripts of an existing pool may rely on either value. */
+    /* The scripts of an existing pool may rely on the values of these two. */
     bool shares_run_dir = !pool->slurm || pool->slurm->share_run_dir;
+    bool is_native =
+        command_has(command, FLAG_SLURM_NATIVE) || (pool->slurm && pool->slurm->native);
     wafer__slurm_pool__free_unpacked(pool->slurm, NULL);
     Wafer__SlurmPool *slurm = pool->slurm = message_create(&wafer__slurm_pool__descriptor);
     slurm->has_share_run_dir = slurm->share_run_dir = shares_run_dir;
+    slurm->has_native = slurm->native = is_native;
     int exit = read_flags(command, slurm);
     if (exit || (exit = ask_cluster(command, slurm, &text)))
         return exit;
@@ -210,7 +236,7 @@ int cluster_add(const struct command *command, Wafer__Site *site, const Wafer__P
     if (!slurm->partition)
         slurm->partition = text_copy(nodes.partition);
     if (!slurm->nodes)
-        slurm->nodes = nodes.count < NODES_MAX ? nodes.count : NODES_MAX;
+        slurm->nodes = default_nodes(slurm, nodes.count);
     if (!slurm->gres && nodes.gpus)
         slurm->gres = gres_request(&nodes);
     message_note(command, "using partition %s%s%s; --partition chooses another", slurm->partition,

@@ -34,3 +34,8 @@ bool batch_stops_as_in_slurm(const Wafer__JobSpec *spec)
     return spec->program && spec->program->batch && !spec->program->n_resume_args &&
            !has_checkpoints && !has_grace;
 }
+
+bool batch_may_be_native(const Wafer__JobSpec *spec)
+{
+    return spec->program && spec->program->batch && !spec->program->interactive;
+}

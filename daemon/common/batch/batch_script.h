@@ -38,4 +38,8 @@ bool batch_has_warning(const Wafer__JobSpec *spec);
 /* Whether the job is a script that has not asked Waferd for checkpoints or for time to save. */
 bool batch_stops_as_in_slurm(const Wafer__JobSpec *spec);
 
+/* Whether the job gets the cluster's own Slurm in a native pool. An interactive script does not,
+ * because only Waferd's srun can reach its client. */
+bool batch_may_be_native(const Wafer__JobSpec *spec);
+
 #endif

@@ -526,6 +526,7 @@ struct hosted_attempt {
     uint32_t ranks;            /* on each node; 0: not given */
     const char *account, *qos; /* of its script, under a personal controller; or NULL */
     const Wafer__Program *program; /* under a personal controller, or NULL */
+    const Wafer__JobSpec *spec;    /* likewise, with its size in this pool; NULL if it is confined */
     bool may_use_run_dir;      /* see services/pools/run_dirs.h */
     bool is_leader, has_started;
     bool is_served;         /* the pool accepts jobs of its owner */

@@ -20,6 +20,9 @@ struct slurm_agents {
     const char *name;     /* of the Slurm job */
     bool has_outbox;      /* see outbox.h */
     bool has_run_dir;     /* see services/pools/run_dirs.h */
+    bool is_native;       /* the pool is native; see docs/slurm.md */
+    bool has_real_slurm;  /* the job is a script that uses the cluster's own Slurm */
+    bool has_one_agent;   /* it is such a script, or has only one node */
 };
 
 struct slurm_asked {      /* by the user; 0: Waferd chooses */

@@ -464,6 +464,8 @@ bool core_attempt_on(const struct core *core, const char *name, struct hosted_at
         .account = script_option(core, job, SCRIPT_ACCOUNT_VARIABLE),
         .qos = script_option(core, job, SCRIPT_QOS_VARIABLE),
         .program = core->config.is_personal ? job->spec->message->program : NULL,
+        .spec = core->config.is_personal && !job_confinement(core, job) ? job_sized(job)->message
+                                                                        : NULL,
         .may_use_run_dir = may_use_run_dir(core, job),
         .memory_bytes = request.memory_bytes,
         .continues = job_used(&job->state)->continues,

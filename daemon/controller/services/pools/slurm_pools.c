@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "batch/batch_script.h"
 #include "batch/pool_options.h"
 #include "log/log.h"
 #include "model/message.h"
@@ -51,6 +52,14 @@ static struct slurm_asked asked_by(const struct hosted_attempt *attempt)
     };
 }
 
+static bool is_native(const struct slurm_pool *pool)
+{
+    const Wafer__SlurmPool *config = pool->config->slurm;
+
+    return config->native && pool->all->daemon->settings->site->single_user && !config->url &&
+           !config->agent;
+}
+
 static void describe(struct allocation *allocation, const struct slurm_pool *pool,
                      const struct hosted_attempt *attempt)
 {
@@ -86,6 +95,7 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
     int64_t lease_us = attempt->continues && !has_outbox ? 365 * DAY_US : attempt->lease_us;
     /* Within this time after the lease, the controller has seen that an agent cannot connect. */
     int64_t notice_us = 3 * slurm_poll_us(config) + POLL_DELAY_US;
+    bool has_real_slurm = is_native(pool) && attempt->spec && batch_may_be_native(attempt->spec);
     allocation->batch.agents = (struct slurm_agents){
         .pool = pool->config->name,
         .platform = pool->config->platform,
@@ -95,6 +105,9 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
         .job = attempt->job,
         .name = submission->name,
         .has_outbox = has_outbox,
+        .is_native = is_native(pool),
+        .has_real_slurm = has_real_slurm,
+        .has_one_agent = has_real_slurm || attempt->systems == 1,
         .has_run_dir = attempt->may_use_run_dir && slurm_pool_is_personal(pool) &&
                        (attempt->systems == 1 || config->share_run_dir),
         .linger_s = (lease_us + pool->outage_us + max_i64(LINGER_US, notice_us)) / SECOND_US,
