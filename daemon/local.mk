@@ -2,7 +2,7 @@
 helperdir = $(libexecdir)/waferd
 helper_PROGRAMS =
 
-DAEMON_LIBS = libmain.a libgateway.a libhttp.a libapi.a libstandby.a libservices.a libmlflow.a libslurm.a libssh.a \
+DAEMON_LIBS = libmain.a libgateway.a libhttp.a libapi.a libstandby.a libservices.a libmlflow.a libslurm.a libssh.a libimport.a \
   libruntime.a libconfig.a libnotify.a libasync.a libstore.a $(REMOTE_LIBS) liblog.a libnet.a libio.a $(CORE_LIBS) \
   $(MICROHTTPD_LIBS) $(CURL_LIBS) $(SYSTEMD_LIBS) $(SQLITE_LIBS) $(ZLIB_LIBS) -lpthread
 

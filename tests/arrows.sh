@@ -48,7 +48,7 @@ load    import io model base
 gateway runtime config async core net io log base
 relay   remote net model base
 mlflow  vault io model base
-services mlflow slurm ssh remote runtime config async core store vault net notify log batch gpu model base
+services import mlflow slurm ssh remote runtime config async core store vault net notify log batch gpu model base
 standby remote io runtime config store vault log model base
 api     standby services runtime config async core policy store vault net log batch model base
 doctor  main standby remote io policy runtime config store vault net model base

@@ -11,6 +11,7 @@
 #include "cli/options/command.h"
 #include "io/files.h"
 #include "model/limits.h"
+#include "model/personal.h"
 
 enum { CMDLINE_BYTES = 64 << 10 };
 
@@ -197,4 +198,21 @@ bool personal_pool_uses_sbatch(const struct command *command, const char *name)
         if (strcmp(site->pools[i]->name, name) == 0)
             return site->pools[i]->slurm && !site->pools[i]->slurm->url;
     return false;
+}
+
+char *personal_native_pool(const struct command *command)
+{
+    owned(site_free) Wafer__Site *site = personal_site_of(command);
+
+    for (size_t i = 0; site && i < site->n_pools; i++)
+        if (site_pool_is_native(site, site->pools[i]))
+            return text_copy(site->pools[i]->name);
+    return NULL;
+}
+
+bool personal_pool_is_native(const struct command *command, const char *name)
+{
+    owned(free) char *native = name ? personal_native_pool(command) : NULL;
+
+    return native && strcmp(native, name) == 0;
 }

@@ -52,6 +52,9 @@ struct command;
 Wafer__Site *personal_site_of(const struct command *command);
 /* Whether `name`, which may be NULL, is a pool of that site that submits jobs with sbatch. */
 bool personal_pool_uses_sbatch(const struct command *command, const char *name);
+/* The name of that site's native Slurm pool, or NULL. The caller frees it. */
+char *personal_native_pool(const struct command *command);
+bool personal_pool_is_native(const struct command *command, const char *name); /* may be NULL */
 
 /* The socket of the user's controller on this host, or NULL if `wafer up` has never run here. The
  * caller frees it. */

@@ -152,7 +152,8 @@ int sbatch_print_help(const struct command *command, const struct sbatch_call *c
 
 #define NO_CONTROLLER                                                                              \
     "sbatch submitted no job, because this host cannot reach the controller; to continue this "    \
-    "job, use 'scontrol requeue $SLURM_JOB_ID'"
+    "job, use 'scontrol requeue $SLURM_JOB_ID'; after 'wafer up --native', a script has the "      \
+    "cluster's own sbatch"
 
 int sbatch_run(struct command *command, int argc, char **argv)
 {

@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "base/hint.h"
+#include "batch/batch_script.h"
 #include "cli/client/connection.h"
 #include "cli/options/message.h"
+#include "cli/options/personal.h"
 #include "cli/spec/gpu_request.h"
 #include "model/job.h"
 #include "model/message.h"
@@ -94,5 +96,46 @@ int batch_spec_complete(const struct command *command, Wafer__JobSpec *spec)
     }
     if (spec->array)
         describe_array(spec);
+    return 0;
+}
+
+void batch_spec_expect_native(const struct command *command, struct sbatch_call *call)
+{
+    owned(free) char *pool = personal_native_pool(command);
+
+    call->may_be_native = pool != NULL;
+}
+
+bool batch_spec_is_native(const struct command *command, const Wafer__JobSpec *spec)
+{
+    return batch_may_be_native(spec) &&
+           personal_pool_is_native(command,
+                                   spec->queue ?: command_setting(command, SETTING_QUEUE)->value);
+}
+
+int batch_spec_judge_options(const struct command *command, struct import_notes *notes,
+                             Wafer__JobSpec *spec)
+{
+    const struct sbatch_call *call = &notes->sbatch;
+
+    if (notes->format != IMPORT_SBATCH || !call->may_be_native)
+        return 0;
+    for (size_t i = call->passed_of_script; i < call->passed.count; i += 2)
+        MESSAGE_APPEND(spec->program->batch, sbatch_options, text_copy(call->passed.items[i + 1]));
+    if (!batch_spec_is_native(command, spec)) {
+        owned(free) char *pool = call->refusal ? personal_native_pool(command) : NULL;
+        return call->refusal
+                   ? message_fail(command, EXIT_DATA,
+                                  "%s" HINT
+                                  "only a batch job of queue %s can give that option to Slurm",
+                                  call->refusal, pool)
+                   : 0;
+    }
+    if (!command_has(command, FLAG_RESERVATION)) /* the script's is one of Slurm */
+        free(TAKE(spec->reservation));
+    while (notes->n_skipped)
+        free(notes->skipped[--notes->n_skipped]);
+    for (size_t i = 0; i < call->own_notes.count; i++)
+        MESSAGE_APPEND(notes, skipped, text_copy(call->own_notes.items[i]));
     return 0;
 }

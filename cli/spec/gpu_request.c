@@ -15,6 +15,7 @@
 #include "cli/options/command.h"
 #include "cli/options/message.h"
 #include "cli/options/personal.h"
+#include "cli/spec/batch_spec.h"
 #include "cli/spec/exclusive.h"
 #include "cli/spec/system_request.h"
 #include "import/sbatch_size.h"
@@ -85,7 +86,7 @@ static int use_no_gpu(const struct command *command, Wafer__JobSpec *spec,
 {
     const Wafer__Queue *queue = find_queue(queues, spec->queue);
 
-    if (queue && queue->gpus)
+    if (queue && queue->gpus && !batch_spec_is_native(command, spec))
         return message_fail(command, EXIT_DATA,
                             "--gpus 0: every job of queue %s gets a GPU" HINT
                             "remove the queue, or choose one without GPUs",
@@ -276,10 +277,12 @@ static void note_whole_node(const struct command *command, const Wafer__Queue *q
                     (command->slurm_name &&
                      (strcmp(command->slurm_name, "sbatch") != 0 || !isatty(STDERR_FILENO)));
 
-    if (!is_quiet && queue && queue->gpus > 1 && personal_pool_uses_sbatch(command, queue->name))
+    if (!is_quiet && queue && queue->gpus > 1 && personal_pool_uses_sbatch(command, queue->name) &&
+        !personal_pool_is_native(command, queue->name))
         message_note(command,
                      "the script requests no GPU, so it takes all %u GPUs of each of its nodes in "
-                     "queue %s; to take only one, add '#SBATCH --gres=gpu:1'",
+                     "queue %s; to take only one, add '#SBATCH --gres=gpu:1'; after "
+                     "'wafer up --native', it takes none",
                      queue->gpus, queue->name);
 }
 
@@ -331,7 +334,9 @@ static int choose_script_queue(const struct command *command, Wafer__JobSpec *sp
         queue && queue->is_cpu ? exclusive_choose_queue(command, spec, nodes, queues, &queue) : 0;
     if (exit)
         return exit;
-    if (spec->queue)
+    const Wafer__Queue *chosen = queue ?: default_queue(command, queues);
+    if (spec->queue &&
+        !(chosen && personal_pool_is_native(command, chosen->name))) /* Slurm gets it */
         message_note(
             command,
             "warning: there is no queue '%s'; using the %s%s%s (choose another with --partition)",
@@ -421,6 +426,8 @@ static int resolve_script(const struct command *command, const struct node_choic
     if (sbatch_set_size(spec, node_gpus, &diag) < 0)
         return message_fail(command, EXIT_DATA, "%s", diag.text);
 
+    if (batch_spec_is_native(command, spec)) /* its partition may have other nodes */
+        return 0;
     uint32_t per_node = program_batch_number(program, "SLURM_GPUS_ON_NODE");
     if (queue && per_node > node_gpus)
         return message_fail(

@@ -9,6 +9,7 @@
 #include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/options/personal.h"
+#include "cli/spec/batch_spec.h"
 #include "cli/spec/node_features.h"
 #include "model/limits.h"
 #include "model/message.h"
@@ -21,6 +22,7 @@ void node_choice_donep(struct node_choice *choice)
     strings_done(&choice->excluded);
     free(choice->has_features);
     free(choice->absent);
+    free(choice->missing);
 }
 
 static bool is_among(const Wafer__System *system, const struct strings *names)
@@ -82,15 +84,8 @@ int node_choice_read(const struct command *command, const struct sbatch_call *ca
     if (exit || !ret->systems)
         return exit;
     const Wafer__SystemList *systems = ret->systems->systems;
-    owned(free) char *missing = read_names(systems, call->nodelist, &ret->required);
+    ret->missing = read_names(systems, call->nodelist, &ret->required);
     ret->absent = read_names(systems, call->exclude, &ret->excluded);
-    if (missing && (call->has_nodelist_option || ret->required.count))
-        return message_fail(
-            command, EXIT_DATA,
-            "--nodelist: Invalid node name %.200s" HINT "'sinfo -N' lists the nodes", missing);
-    if (missing)
-        message_note(command, "not translated: --nodelist=%.200s: there is no such node here",
-                     missing);
     ret->has_features = node_features_match(NULL, systems, call->constraint, call->gpu_type);
     if (!spec->queue)
         spec->queue = text_copy(only_queue(systems, &ret->required));
@@ -198,12 +193,28 @@ static void pass_to_slurm(const struct node_choice *choice, Wafer__Program *prog
             program_set_variable(program, wish_variables[i], text_copy(wishes[i]));
 }
 
+static int report_missing(const struct command *command, const struct node_choice *choice)
+{
+    if (choice->call->has_nodelist_option || choice->required.count)
+        return message_fail(command, EXIT_DATA,
+                            "--nodelist: Invalid node name %.200s" HINT
+                            "'sinfo -N' lists the nodes",
+                            choice->missing);
+    message_note(command, "not translated: --nodelist=%.200s: there is no such node here",
+                 choice->missing);
+    return 0;
+}
+
 int node_choice_apply(const struct command *command, struct node_choice *choice,
                       Wafer__JobSpec *spec)
 {
     owned(strings_done) struct strings allowed = { NULL, 0 };
     int exit;
 
+    if (batch_spec_is_native(command, spec))
+        return 0;
+    if (choice->missing && (exit = report_missing(command, choice)))
+        return exit;
     bool names_no_queue = !spec->queue;
     if (choice->systems && names_no_queue && (exit = set_default_queue(command, spec)))
         return exit;

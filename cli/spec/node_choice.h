@@ -14,6 +14,7 @@ struct node_choice { /* starts zeroed */
     Wafer__Response *systems;
     struct strings required, excluded; /* the names that exist */
     char *absent;                      /* the other names of --exclude, or NULL */
+    char *missing;                     /* likewise for --nodelist */
     const struct sbatch_call *call;
     bool *has_features; /* for each system; NULL: the script requests none that exist */
     bool has_gpu_part;  /* as in struct sbatch_call */

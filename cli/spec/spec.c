@@ -457,7 +457,7 @@ int spec_translate(const struct command *command, Wafer__JobSpec **ret, struct i
 }
 
 /* Frees the spec after an error. */
-static int complete(const struct command *command, const struct import_notes *notes,
+static int complete(const struct command *command, struct import_notes *notes,
                     Wafer__JobSpec **ret)
 {
     owned(node_choice_done) struct node_choice nodes = { .systems = NULL };
@@ -473,7 +473,8 @@ static int complete(const struct command *command, const struct import_notes *no
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
     else
         fill_defaults(command, *ret);
-    if (!exit && ((exit = node_choice_apply(command, &nodes, *ret)) ||
+    if (!exit && ((exit = batch_spec_judge_options(command, notes, *ret)) ||
+                  (exit = node_choice_apply(command, &nodes, *ret)) ||
                   (exit = system_request_apply(command, &request, *ret)) ||
                   (exit = exclusive_take_gpus(command, *ret))))
         wafer__job_spec__free_unpacked(TAKE(*ret), NULL);
@@ -500,8 +501,9 @@ int spec_change(const struct command *command, Wafer__JobSpec *spec)
 int spec_read_with_notes(const struct command *command, Wafer__JobSpec **ret,
                          struct import_notes *notes)
 {
+    if (!command_runs_program(command))
+        batch_spec_expect_native(command, &notes->sbatch);
     int exit = spec_translate(command, ret, notes);
-
     return exit ? exit : complete(command, notes, ret);
 }
 
@@ -513,6 +515,7 @@ int spec_read_script(const struct command *command, const char *name, const stru
     int exit = sets_make(command, &sets);
 
     notes->sbatch.resolve_time = slurm_time_resolve;
+    batch_spec_expect_native(command, &notes->sbatch);
     if (!exit && import_read((const char *)buffer_data(text), text->length, name, sets.all + 1, ret,
                              notes, &errors) < 0)
         exit = message_bind(command, name, &errors);

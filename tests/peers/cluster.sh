@@ -14,6 +14,7 @@
 #   cluster_shares   more files and directories that the cluster sees at the same paths, separated by spaces
 #   cluster_python   ~/venv gets the packages of this interpreter, whose directories must be shared; default: none
 #   cluster_gpus     the GPUs in each node, 4 or 0
+#   cluster_gres     another resource of each node with GPUs, such as nvme:100; default: none
 #   slurm_gpu_types  the GPU type of each node, separated by commas; default: none
 #   slurm_accounting, slurm_policies   as in slurm.sh
 # shellcheck shell=sh disable=SC1091,SC2154,SC2034,SC2016 # the cluster's shells expand their own variables
@@ -69,10 +70,10 @@ cluster_boot() { # NODES LINES
             printf "NodeName=n$n Name=gpu Type=$(echo "$slurm_gpu_types" | cut -d, -f"$n") File=/dev/%s Flags=nvidia_gpu_env\n" null zero full random
         done >/site/slurm/gres.conf
     elif [ "${cluster_gpus:-4}" != 0 ]; then
-        slurm_node="$slurm_node Gres=gpu:4"
+        slurm_node="$slurm_node Gres=gpu:4${cluster_gres:+,$cluster_gres}"
         printf 'Name=gpu File=/dev/%s Flags=nvidia_gpu_env\n' null zero full random >/site/slurm/gres.conf
     fi
-    slurm_start /site/slurm "$1" 16 "GresTypes=gpu
+    slurm_start /site/slurm "$1" 16 "GresTypes=gpu${cluster_gres:+,${cluster_gres%:*}}
 SchedulerParameters=batch_sched_delay=0,sched_interval=1
 KillWait=5
 TaskProlog=/site/task-prolog
@@ -118,7 +119,8 @@ cluster_start() {
     for cluster_disk in login $(seq -f n%g "$2"); do mkdir -m 1777 "$1/$cluster_disk"; done
     # shellcheck disable=SC2086 # a command
     ${cluster_network-} env -i -C "$1" PATH=/usr/bin:/bin:/usr/sbin:/sbin cluster_shares="${cluster_shares-}" \
-        cluster_python="${cluster_python-}" cluster_gpus="${cluster_gpus-}" slurm_accounting="${slurm_accounting-}" \
+        cluster_python="${cluster_python-}" cluster_gpus="${cluster_gpus-}" cluster_gres="${cluster_gres-}" \
+        slurm_accounting="${slurm_accounting-}" \
         slurm_policies="${slurm_policies-}" slurm_gpu_types="${slurm_gpu_types-}" unshare --mount --uts --pid --fork --kill-child \
         sh -c '. "$0" && cluster_boot "$@"' "$cluster_peers/cluster.sh" "$2" "${3-}" >>"$1.log" 2>&1 </dev/null &
     echo $! >"$1/pid"

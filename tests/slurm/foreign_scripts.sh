@@ -19,7 +19,7 @@ runs_on n3 --gres=gpu:v100:1 && is_quiet && runs_on 'n[12]' --gres=gpu:l40s:1 --
     has_event "$id" "WARNING.*GPU type 'l40s' is ignored.*too few" && has_event "$id" "WARNING.*partition 'gpu' is ignored.*uses partition main"
 ok 'a GPU type of the partition reaches Slurm; another type or partition gets a warning'
 
-script_runs 'sbatch job.sh; squeue; exit 0' && logged "$id" 'sbatch submitted no job' && logged "$id" 'squeue.*no controller' && ! logged "$id" 'wafer up'
+script_runs 'sbatch job.sh; squeue; exit 0' && logged "$id" 'sbatch submitted no job' && logged "$id" 'squeue.*no controller' && ! logged "$id" 'wafer up\($\|[^ ]\| [^-]\)'
 ok "a job's commands do not advise starting a controller"
 
 printf '%s\n' '#!/bin/sh' '#SBATCH --gres=gpu:1' '#SBATCH --array=1-2%1' 'cd "$SLURM_SUBMIT_DIR" && echo "$PWD $SLURM_ARRAY_TASK_ID" >>state' >chain.sh &&

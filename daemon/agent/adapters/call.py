@@ -222,7 +222,8 @@ class Call:
             stop_for_hold(  # as in supervisor_move.c
                 f"after the move, {', and '.join(changes)}; move the job back with 'wafer resume --pool "
                 f"{os.environ.get('WAFER_RESUME_POOL')}', or accept the change with 'wafer release'; "
-                "a job that is submitted with --gpus keeps its ranks"
+                "a job that is submitted with --gpus keeps its ranks, and --fallback-gpus or 'wafer up --native' "
+                "limits its GPUs on a Slurm cluster"
             )
         for change in changes:
             facts.warn(change, f"that save is {self.source}")

@@ -53,6 +53,8 @@ WAFER_ADAPTER_IGNORE_NAN=1  The adapter does not check the weights.
 WAFER_ADAPTER_KEEP_SCHEDULE=1  The job has just moved, so another global batch or total than the save's is a `hold`.
 WAFER_ADAPTER_GPUS=1      The job has fallen back from a pool without GPUs to one with GPUs.
 
+In a script that uses the real Slurm, wafer-step sets WAFER_BATCH_NODE to the node of the job's only supervisor.
+
 Only rank 0 chooses a save and keeps the facts of a call, except `refused`. It tells the other ranks through
 torch's store. history.py describes the kept facts. The supervisor understands only `ended`.
 """
@@ -100,7 +102,9 @@ def encode(fact: Fact) -> bytes:
 
 
 def append(lines: bytes) -> None:
-    """A full disk must not stop the training."""
+    """A full disk must not stop the training. Only one node appends, because NFS would lose lines of several."""
+    if os.environ.get("WAFER_BATCH_NODE") not in (None, os.environ.get("SLURMD_NODENAME")):
+        return
     try:
         with open(os.path.join(HOME, "facts"), "ab", buffering=0) as file:
             file.write(lines)

@@ -441,11 +441,14 @@ static void set_defaults(const struct attempt *attempt, struct strings *variable
     set(variables, "PWD=%s", directory ? directory : ".");
     set(variables, "PATH=/usr/local/bin:/usr/bin:/bin");
     set(variables, "LANG=C.UTF-8");
-    set(variables, "TMPDIR=%s", attempt->temporary_dir);
     set(variables, "PYTHONUNBUFFERED=1");
-    set_interface(attempt->launch->start->gang, variables);
+    if (!attempt->launch->native_dir)
+        set_interface(attempt->launch->start->gang, variables);
     for (size_t i = 0; i < attempt->launch->n_inherited; i++)
         set(variables, "%s", attempt->launch->inherited[i]);
+    /* The real srun would take this directory to nodes that lack it. */
+    if (!attempt->launch->native_dir || attempt->launch->start->classified)
+        set(variables, "TMPDIR=%s", attempt->temporary_dir);
     if (attempt->world_size > 1 && attempt->spec->program->launch != WAFER__PROGRAM__LAUNCH__plain)
         set(variables, "OMP_NUM_THREADS=1"); /* as torchrun does */
     if (attempt->spec->program->cpus_per_task)
@@ -595,6 +598,15 @@ static void set_image_variables(const struct attempt *attempt, const struct stri
             set(variables, "%s", given.items[i]);
 }
 
+/* These variables of a job hold its script's options. The real Slurm sets its own. */
+static bool is_left_to_slurm(const struct attempt *attempt, const char *name)
+{
+    return attempt->launch->native_dir &&
+           fnmatch("SLURM_@(NTASKS*|CPUS_PER_*|GPU*|MEM_PER_*|DISTRIBUTION|OVERCOMMIT|JOB_ACCOUNT|"
+                   "SUBMIT_HOST)",
+                   name, FNM_EXTMATCH) == 0;
+}
+
 void environment_make(const struct attempt *attempt, const struct start_facts *facts,
                       const struct strings *exported, struct process_role role,
                       struct strings *words, struct strings *ret_variables)
@@ -615,7 +627,8 @@ void environment_make(const struct attempt *attempt, const struct start_facts *f
     set_private_caches(attempt, ret_variables);
     for (size_t i = 0; i < program->n_env; i++) {
         owned(free) char *value = expand(&job, program->env[i]->value);
-        if (!gpu_variables_ignore(attempt->launch, program->env[i]->key))
+        if (!gpu_variables_ignore(attempt->launch, program->env[i]->key) &&
+            !is_left_to_slurm(attempt, program->env[i]->key))
             set(ret_variables, "%s=%s", program->env[i]->key, value);
     }
     set_image_variables(attempt, exported, ret_variables);

@@ -118,7 +118,8 @@ void move_compare_total(struct supervisor *self)
                     progress->total, before);
     owned(free) char *hold = text_format(
         "after the move, %s; move the job back with 'wafer resume --pool %s', or accept the change "
-        "with 'wafer release'; a job that is submitted with --gpus keeps its ranks",
+        "with 'wafer release'; a job that is submitted with --gpus keeps its ranks, and "
+        "--fallback-gpus or 'wafer up --native' limits its GPUs on a Slurm cluster",
         change, self->facts.restored_pool ?: "");
     if (move_keeps_schedule(self))
         self->trainer.hold = supervisor_keep(hold);

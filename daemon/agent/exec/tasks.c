@@ -21,6 +21,7 @@
 #include "step.pb-c.h"
 
 static char *batch_directory; /* of the batch script, once it has started */
+static bool is_native;        /* its script uses the real Slurm */
 
 static void add_step_command(struct strings *arguments, const char *mode)
 {
@@ -84,14 +85,16 @@ static bool ends_job_early(Wafer__Cause cause)
            cause == WAFER__CAUSE__FINISHED;
 }
 
+/* The real Slurm has warned a native script before its time limit. */
 void tasks_stop_batch(Wafer__Cause cause, bool is_requeue)
 {
     static Wafer__RunOrder__BatchStop sent;
     Wafer__RunOrder order = WAFER__RUN_ORDER__INIT;
+    bool is_warned = is_native && cause == WAFER__CAUSE__TIME_LIMIT;
 
     SET(&order, batch_stop,
-        is_requeue || ends_job_early(cause) ? WAFER__RUN_ORDER__BATCH_STOP__terminate
-                                            : WAFER__RUN_ORDER__BATCH_STOP__interrupt);
+        is_requeue || is_warned || ends_job_early(cause) ? WAFER__RUN_ORDER__BATCH_STOP__terminate
+                                                         : WAFER__RUN_ORDER__BATCH_STOP__interrupt);
     if (!batch_directory || order.batch_stop <= sent)
         return;
     sent = order.batch_stop;
@@ -164,6 +167,7 @@ int tasks_wrap_batch(const struct attempt *attempt, unsigned port, struct string
     if (r < 0)
         return diag_fail(diag, r, "cannot write to %s: %s", directory, strerror(-r));
     add_step_command(arguments, "batch");
+    is_native = attempt->launch->native_dir;
     free(batch_directory);
     batch_directory = text_copy(directory);
     strings_add(arguments, TAKE(directory));

@@ -372,6 +372,10 @@ void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
         SET(use, gpu_percent, (uint32_t)(usage->gpu_percent_sum / usage->gpu_samples));
     usage->idle_samples = idle ? usage->idle_samples + 1 : 0;
     if (usage->idle_samples == IDLE_SAMPLES)
-        job_log_warn(job_log, "no process uses %zu of the job's %zu GPUs on this host", idle,
-                     count);
+        job_log_warn(job_log, "no process uses %zu of the job's %zu GPUs on this host%s", idle,
+                     count,
+                     job_log->attempt->launch->in_slurm
+                         ? "; request fewer with --gpus, or run 'wafer up --native', after which a "
+                           "program gets one GPU for each rank"
+                         : "");
 }

@@ -148,16 +148,21 @@ static Wafer__RunLaunch__System *describe_system(const struct programs_config *c
 }
 
 /* In a Slurm pool, the program gets the environment of the agent's step, which has the variables of
- * Slurm's plugins and TaskProlog. SLURM_NTASKS and the like would describe the agents. */
+ * Slurm's plugins and TaskProlog. SLURM_NTASKS and the like would describe the agents, unless
+ * the only agent runs in the batch step for a script that uses the real Slurm. */
 static void inherit_step_environment(Wafer__RunLaunch *launch)
 {
-    static const char own[] = "@(W_*|WAFER_*|SLURM!(_TMPDIR=*|_JOB_QOS=*)|"
-                              "SRUN_*|SBATCH_*|PMI_*|PMIX_*|SSH_*|"
-                              "WATCHDOG_*|LISTEN_*|@(NOTIFY_SOCKET|JOURNAL_STREAM|INVOCATION_ID|"
-                              "CREDENTIALS_DIRECTORY|ENVIRONMENT|TMPDIR|PWD|OLDPWD|SHLVL|_)=*)";
+    static const char own[] =
+        "@(W_*|WAFER_*|SSH_*|WATCHDOG_*|LISTEN_*|@(NOTIFY_SOCKET|"
+        "JOURNAL_STREAM|INVOCATION_ID|CREDENTIALS_DIRECTORY|PWD|OLDPWD|SHLVL|_)=*)";
+    const char *of_agent =
+        launch->native_dir
+            ? "SLURM_@(JOB_NAME|SUBMIT_DIR)=*"
+            : "@(SLURM!(_TMPDIR=*|_JOB_QOS=*)|SRUN_*|SBATCH_*|PMI_*|PMIX_*|ENVIRONMENT=*|TMPDIR=*)";
 
     for (char **variable = environ; getenv("WAFER_PASS_ENV") && *variable; variable++)
-        if (strchr(*variable, '=') && fnmatch(own, *variable, FNM_EXTMATCH) != 0)
+        if (strchr(*variable, '=') && fnmatch(own, *variable, FNM_EXTMATCH) != 0 &&
+            fnmatch(of_agent, *variable, FNM_EXTMATCH) != 0)
             MESSAGE_APPEND(launch, inherited, text_copy(*variable));
 }
 
@@ -247,6 +252,7 @@ int launch_describe(struct hosted *attempt, struct diag *diag)
     launch->has_in_slurm = launch->in_slurm = attempt->programs->config->is_temporary;
     const char *run_dir = config->is_temporary ? getenv("W_RUN") : NULL; /* see slurm/script.c */
     launch->run_dir = run_dir && *run_dir ? text_copy(run_dir) : NULL;
+    launch->native_dir = config->is_temporary ? text_copy(getenv("W_NATIVE")) : NULL;
     launch->has_lacks_run_dir = launch->lacks_run_dir = run_dir && !*run_dir;
     SET(launch, excludes_owner, launch->start->confinement && config->facts->excludes_owner);
     launch->gpu_sample =

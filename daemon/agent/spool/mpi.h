@@ -10,7 +10,8 @@
 
 #define MPI_REMEDY                                                                                 \
     "to run an MPI program, call mpirun instead of srun in an sbatch script, or run it on one "    \
-    "host with 'wafer run --launch plain mpirun ...', which also takes --image"
+    "host with 'wafer run --launch plain mpirun ...', which also takes --image; on a Slurm "       \
+    "cluster, 'wafer up --native' gives a script the real srun"
 
 /* A warning if `command` uses MPI and starts `copies` times, or NULL. `path` is the job's PATH, and
  * relative names count from the current directory. The caller frees the text. */

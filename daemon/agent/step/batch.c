@@ -1,5 +1,6 @@
 /* One host of a batch job. Each host starts the tasks that srun sends to it. The first also runs
- * the script, and copies its output both to the --output file and to the job's log. */
+ * the script, and copies its output both to the --output file and to the job's log. A script that
+ * uses the real Slurm has only that host; see native.h. */
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +25,7 @@
 #include "spool/spool.h"
 #include "step/allocation.h"
 #include "step/commands.h"
+#include "step/native.h"
 #include "step/signals.h"
 #include "step/stop.h"
 #include "step/task.h"
@@ -106,22 +108,25 @@ static const Wafer__JobSpec *describe_for_sbatch(const Wafer__StartJob *start)
     return spec;
 }
 
-static void describe_job(const Wafer__RunLaunch *launch)
+static void imitate_job(const Wafer__RunLaunch *launch)
 {
-    const Wafer__StartJob *start = launch->start;
-
-    variables_set("SLURM_JOB_ID SLURM_JOBID", "%" PRIu64, start->job);
+    variables_set("SLURM_JOB_ID SLURM_JOBID", "%" PRIu64, launch->start->job);
     variables_set("SLURM_JOB_UID", "%u", getuid());
     variables_set("SLURM_JOB_GID", "%u", getgid());
     variables_set("SLURM_PROCID SLURM_LOCALID SLURM_NODEID SLURM_GTIDS", "0");
     setenv("SLURM_JOB_USER", variable_text("USER"), true);
     setenv("SLURM_JOB_PARTITION", launch->pool, true);
     setenv("SLURM_CLUSTER_NAME", "waferd", true);
+    setenv("SLURM_TMPDIR", variable_text("TMPDIR"), false);
+    setenv("ENVIRONMENT", "BATCH", true);
+}
+
+/* A real Slurm job cannot know these. */
+static void describe_job(const Wafer__StartJob *start)
+{
     setenv("SLURM_JOB_NAME", variable_text("WAFER_JOB_NAME"), false);
     if (access(variable_text("SLURM_SUBMIT_DIR"), X_OK) < 0) /* unset, or on another machine */
         setenv("SLURM_SUBMIT_DIR", variable_text("PWD"), true);
-    setenv("SLURM_TMPDIR", variable_text("TMPDIR"), false);
-    setenv("ENVIRONMENT", "BATCH", true);
     if (start->attempt > 1 + start->failed_starts)
         variables_set("SLURM_RESTART_COUNT", "%u", start->attempt - 1 - start->failed_starts);
     if (start->has_array_index) {
@@ -175,9 +180,15 @@ static void set_environment(const Wafer__RunLaunch *launch, Wafer__Allocation *a
 {
     uint32_t own = launch->start->gang ? launch->start->gang->first_system : 0;
 
+    describe_job(launch->start);
+    if (launch->native_dir) {
+        setenv(REAL_SLURM_VARIABLE, "1", true);
+        setenv("WAFER_BATCH_NODE", variable_text("SLURMD_NODENAME"), true); /* for the adapters */
+        return;
+    }
     if (!variable_number("SLURM_MEM_PER_NODE")) /* Slurm does not set it for --mem=0 */
         unsetenv("SLURM_MEM_PER_NODE");
-    describe_job(launch);
+    imitate_job(launch);
     describe_nodes(allocation, own);
     variables_set_node(launch, own);
     use_commands(directory);
@@ -247,8 +258,9 @@ static void start_script(struct batch *self, char **command)
         if (options->input)
             dup2(pattern_open_input(options->input), STDIN_FILENO);
         variables_set("SLURM_TASK_PID", "%d", getpid());
-        signals_execute(with_commands_after_profile(command));
+        signals_execute(self->launch->native_dir ? command : with_commands_after_profile(command));
     }
+    native_note_start(self->launch->native_dir, self->job.script);
     fd_closep(&input[1]);
     for (int i = 0; i < count; i++)
         close(ends[i][1]);
@@ -315,6 +327,7 @@ static void reap(struct batch *self)
         if (pid == job->script) {
             job->script = 0;
             self->status = status;
+            native_note_exit(job->native_dir, status);
             self->exited_us = boottime_us();
         }
         for (size_t i = job->server_count; i-- > 0;)
@@ -358,6 +371,7 @@ int batch_main(const char *directory, char **command)
                           .orders = fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1),
                           .script_input = -1,
                           .job.spec = describe_for_sbatch(given->launch->start),
+                          .job.native_dir = given->launch->native_dir,
                           .pipes = { -1, -1 } };
 
     if (!freopen("/dev/null", "r", stdin))
@@ -365,7 +379,8 @@ int batch_main(const char *directory, char **command)
     self.allocation = allocation_join(given, &self.listener, &self.leader);
     self.signals = signals_open();
     prctl(PR_SET_CHILD_SUBREAPER, 1);
-    add_commands(directory);
+    if (!self.launch->native_dir)
+        add_commands(directory);
     set_environment(self.launch, self.allocation, directory);
     publish(self.allocation);
     if (self.leader < 0)

@@ -1,10 +1,14 @@
 #include "step/stop.h"
 
+#include <string.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "batch/batch_script.h"
 #include "io/clock.h"
+#include "io/system.h"
+#include "step/native.h"
 
 enum reach { TO_SCRIPT, TO_TASKS, TO_PROGRAMS, TO_ALL };
 
@@ -16,6 +20,27 @@ static bool is_server(const struct job_processes *job, pid_t pid)
     return false;
 }
 
+static bool is_srun(pid_t pid)
+{
+    owned(free) char *name = text_of_file("/proc/%d/comm", pid);
+
+    return strcmp(name, "srun\n") == 0;
+}
+
+/* The real srun does not pass SIGTERM on, but kills its tasks at once. So Slurm signals them, and
+ * srun only counts as signalled, which makes the job wait for it. Slurm takes SIGKILL for a request
+ * to cancel the job. */
+static void deliver_through_slurm(const struct job_processes *job, struct delivery *delivery)
+{
+    bool has_steps = false;
+
+    for (size_t i = 0; delivery->signal != SIGKILL && i < delivery->count; i++)
+        if (is_srun(delivery->processes[i].pid))
+            delivery->is_signalled[i] = has_steps = true;
+    if (has_steps)
+        native_signal_steps(job->native_dir, delivery->signal);
+}
+
 static void deliver(const struct job_processes *job, int signal, enum reach reach,
                     struct delivery *ret)
 {
@@ -25,6 +50,8 @@ static void deliver(const struct job_processes *job, int signal, enum reach reac
     if (pauses)
         kill(job->script, SIGSTOP);
     delivery_begin(ret, signal, reach != TO_SCRIPT);
+    if (job->native_dir && reach != TO_SCRIPT)
+        deliver_through_slurm(job, ret);
     for (size_t i = 0; i < ret->count; i++) {
         bool is_script = ret->processes[i].pid == job->script;
         bool is_task = is_server(job, ret->processes[i].parent);
@@ -88,7 +115,7 @@ void stop_on_order(struct job_processes *job, const Wafer__RunOrder *order)
     }
     if (!order->has_batch_stop || job->stage == STOP_TERMINATED)
         return;
-    if (!is_interruption || !batch_has_warning(job->spec)) {
+    if (!is_interruption || !batch_has_warning(job->spec) || native_is_ending(job->native_dir)) {
         terminate(job, is_interruption);
         return;
     }

@@ -12,6 +12,7 @@
 
 struct job_processes {
     const Wafer__JobSpec *spec;
+    const char *native_dir;              /* see native.h; NULL: Waferd's srun starts the tasks */
     pid_t script;                        /* 0 on the other hosts, and once it has exited */
     pid_t servers[2 * LIMIT_HOST_RANKS]; /* each is the parent of one task */
     size_t server_count;

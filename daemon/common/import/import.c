@@ -36,6 +36,9 @@ void import_notes_done(struct import_notes *notes)
     free(TAKE(notes->assumed));
     free(TAKE(notes->skipped));
     strings_done(&notes->sbatch.options);
+    strings_done(&notes->sbatch.passed);
+    strings_done(&notes->sbatch.own_notes);
+    free(notes->sbatch.refusal);
     free(notes->sbatch.nodelist);
     free(notes->sbatch.exclude);
     free(notes->sbatch.constraint);

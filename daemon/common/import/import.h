@@ -21,6 +21,15 @@ struct sbatch_call {
     char *partitions;            /* likewise */
     bool has_nodelist_option;    /* on the command line */
     bool has_gpu_part;           /* its one GPU stands for --gres=shard or mps */
+
+    /* A native Slurm pool gives most options to the real sbatch, which then judges them. If the
+     * caller sets `may_be_native`, the importer refuses none of those, and fills in the rest. */
+    bool may_be_native;
+    struct strings passed;    /* an option's long name ("": unknown), then the word for sbatch */
+    size_t passed_of_script;  /* the items of `passed` before those of the command line */
+    char *refusal;            /* the first reason why any other pool refuses the job, or NULL */
+    struct strings own_notes; /* those of `skipped` that also apply in a native pool */
+
     bool holds, waits, only_tests, is_parsable, is_quiet, is_verbose, shows_help, shows_version;
 };
 

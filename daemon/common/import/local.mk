@@ -12,4 +12,5 @@ libimport_a_SOURCES = \
   daemon/common/import/request_trace.c daemon/common/import/request_trace.h \
   daemon/common/import/modelzoo.c \
   daemon/common/import/sbatch.c \
+  daemon/common/import/sbatch_native.c daemon/common/import/sbatch_native.h \
   daemon/common/import/sbatch_size.c daemon/common/import/sbatch_size.h

@@ -518,26 +518,6 @@ static const struct option *find_option(const char *name)
     return count == 1 ? abbreviated : NULL;
 }
 
-static void read_option(struct script *script, const char *name, const char *value)
-{
-    const struct option *option = find_option(name);
-    owned(free) char *given = text_format("%s%.60s%s%.100s", place_of(script).text, name,
-                                          !*value                   ? ""
-                                          : pattern_in(name, "--*") ? "="
-                                                                    : " ",
-                                          value);
-
-    if (!option)
-        draft_refuse(script->draft, NULL, "%s is not supported; see wafer-batch(7)", given);
-    else if (!option->translate)
-        draft_skip(script->draft, "%s: %s", given, option->text);
-    else if (!option->translate(script, option->text, value) &&
-             !draft_is_overridden(script->draft, option->text))
-        draft_refuse(script->draft, NULL, "%s: the value is invalid or not supported", given);
-}
-
-/* ---- the command line ---- */
-
 /* `name` may be abbreviated. */
 static bool is_flag(const struct option *option, const char *name)
 {
@@ -550,6 +530,63 @@ static bool is_flag(const struct option *option, const char *name)
             return pattern_in(each, FLAG_NAMES);
     return false;
 }
+
+/* Waferd carries these out itself in every pool, or ignores them. It chooses the partition. */
+#define OWN_NAMES                                                                                  \
+    "job-name partition time begin deadline array chdir input output error open-mode export "      \
+    "no-requeue requeue dependency kill-on-invalid-dep clusters"
+
+/* Record an option that the real sbatch gets in a native pool. Returns false for any other.
+ * `option` is NULL if it is unknown. */
+static bool pass_on(struct sbatch_call *call, const struct option *option, const char *name,
+                    const char *value)
+{
+    const char *names = option ? option->names : "";
+    owned(free) char *first = text_copy_length(names, strcspn(names, " "));
+    bool is_long = pattern_in(name, "--?*");
+    bool takes_value = *value || (option && !is_flag(option, name));
+
+    if (!call->may_be_native || keyword_in(first, OWN_NAMES) ||
+        (option && option->translate == as_mode))
+        return false;
+    /* Anything else would become sbatch's script, or would take the next word as its value. */
+    if (!is_long && (!pattern_in(name, "-[A-Za-z]") || (!*value && (!option || takes_value))))
+        return false;
+    strings_add(&call->passed, TAKE(first));
+    strings_add(&call->passed,
+                text_format("%s%s%s", name, is_long && takes_value ? "=" : "", value));
+    return true;
+}
+
+static void read_option(struct script *script, const char *name, const char *value)
+{
+    const struct option *option = find_option(name);
+    struct import_notes *notes = script->draft->notes;
+    bool is_passed = pass_on(&notes->sbatch, option, name, value);
+    size_t note_count = notes->n_skipped;
+    owned(free) char *refusal = NULL;
+    owned(free) char *given = text_format("%s%.60s%s%.100s", place_of(script).text, name,
+                                          !*value                   ? ""
+                                          : pattern_in(name, "--*") ? "="
+                                                                    : " ",
+                                          value);
+
+    if (!option)
+        refusal = text_format("%s is not supported; see wafer-batch(7)", given);
+    else if (!option->translate)
+        draft_skip(script->draft, "%s: %s", given, option->text);
+    else if (!option->translate(script, option->text, value) &&
+             !draft_is_overridden(script->draft, option->text))
+        refusal = text_format("%s: the value is invalid or not supported", given);
+    if (refusal && !is_passed)
+        draft_refuse(script->draft, NULL, "%s", refusal);
+    else if (!notes->sbatch.refusal)
+        notes->sbatch.refusal = TAKE(refusal);
+    while (!is_passed && note_count < notes->n_skipped)
+        strings_add_all(&notes->sbatch.own_notes, notes->skipped[note_count++], NULL);
+}
+
+/* ---- the command line ---- */
 
 static void add_to_call(struct sbatch_call *call, const struct option *option, const char *name,
                         const char *value)
@@ -771,6 +808,7 @@ void sbatch_read(struct draft *draft, const char *text, const char *path)
     if (script.option_count > OPTIONS_MAX)
         draft_refuse(draft, NULL, "the sbatch script has more than %d options", OPTIONS_MAX);
     script.line = 0;
+    draft->notes->sbatch.passed_of_script = draft->notes->sbatch.passed.count;
     for (size_t i = 0; i < given->count; i += 2)
         read_option(&script, given->items[i], given->items[i + 1]);
     if (!script.nodes && script.listed_nodes > 1) /* as in Slurm, the job gets each of them */

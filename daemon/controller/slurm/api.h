@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "base/diag.h"
+#include "base/strings.h"
 #include "site.pb-c.h"
 
 enum { SLURM_API_OLDEST = 38, SLURM_API_NEWEST = 45, SLURM_INVALID_JOB_ID = 2017 };
@@ -29,6 +30,9 @@ struct slurm_submission {
     char *account, *qos;               /* NULL: the default */
     const char *constraint, *gpu_type; /* see nodes.h, as for the next two; NULL: none */
     char *exclude, *warnings;
+    /* Of a script that uses the real Slurm. They take precedence over the pool's. */
+    struct strings options;
+    char *partition; /* NULL: the pool's */
     uint32_t uid, nodes;
     char *gres;    /* of each node, as the next three; or NULL */
     uint32_t cpus; /* 0: Slurm's default, but at least `least_cpus` */

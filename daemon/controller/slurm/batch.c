@@ -180,6 +180,8 @@ void slurm_batch_done(struct slurm_batch *batch)
     free(batch->submission.name);
     free(batch->submission.account);
     free(batch->submission.qos);
+    strings_done(&batch->submission.options);
+    free(batch->submission.partition);
     free(batch->submission.exclude);
     free(batch->submission.warnings);
     free(batch->submission.gres);

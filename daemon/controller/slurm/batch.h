@@ -38,10 +38,11 @@ struct slurm_batch {
     struct slurm_asked asked;
     char *wishes[WISHES]; /* of the job's script; NULL: none */
     struct slurm_agents agents;
-    int64_t wanted_minutes; /* 0: no limit */
-    const char *refusal;    /* why it must not be submitted, or NULL */
-    bool may_exist;         /* it may have been submitted already */
-    bool has_run;           /* so it is never submitted again */
+    int64_t wanted_minutes;  /* 0: no limit */
+    bool is_warned_by_slurm; /* sbatch has the script's --signal */
+    const char *refusal;     /* why it must not be submitted, or NULL */
+    bool may_exist;          /* it may have been submitted already */
+    bool has_run;            /* so it is never submitted again */
     bool is_unwanted;
     int64_t due_us; /* of the next request */
 
@@ -79,7 +80,7 @@ void slurm_batch_on_cancelled(struct slurm_batch *batch, const struct diag *faul
  * account's home. The agent must have been copied, unless the pool sets run_dir. The caller frees
  * it. */
 char *slurm_run_parent(const struct slurm_transport *transport, const char *controller_key);
-/* A batch script that runs one agent on each node. The caller frees it. */
+/* A batch script that runs the job's agents. The caller frees it. */
 char *slurm_script(const struct slurm_transport *transport, const struct slurm_agents *agents);
 
 #endif

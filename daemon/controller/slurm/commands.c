@@ -269,6 +269,18 @@ static void on_submitted(void *userdata, int status, char *output)
                              &fault);
 }
 
+/* sbatch takes the last of two equal options, so these follow the pool's. An unknown option that
+ * lacks its value would take the next word, which is therefore one that changes nothing. */
+static void append_script_options(const struct slurm_submission *job, struct buffer *script)
+{
+    shell_quote(script, " --partition=", job->partition);
+    if (job->minutes)
+        buffer_format(script, " --time=%" PRId64, job->minutes);
+    for (size_t i = 0; i < job->options.count; i++)
+        shell_quote(script, " ", job->options.items[i]);
+    buffer_append_text(script, " --parsable");
+}
+
 static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
 {
     const Wafer__SlurmPool *config = transport->config;
@@ -292,15 +304,17 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
     shell_quote(&script, " --gres=", job->gres);
     if (job->memory_mib)
         buffer_format(&script, " --mem=%" PRId64 "M", job->memory_mib);
-    if (job->minutes)
+    if (job->minutes && !batch->agents.has_real_slurm)
         buffer_format(&script, " --time=%" PRId64, job->minutes);
     for (size_t i = 0; i < config->n_sbatch_options; i++)
         shell_quote(&script, " ", config->sbatch_options[i]);
+    if (batch->agents.has_real_slurm)
+        append_script_options(job, &script);
+    else
+        buffer_format(&script, " --nodes=%u --ntasks=%u", job->nodes, job->nodes);
     shell_quote(&script, " --exclude=", job->exclude);
     shell_quote(&script, " --job-name=", job->name);
-    buffer_format(&script,
-                  " --parsable --no-requeue --dependency=singleton --nodes=%u --ntasks=%u)",
-                  job->nodes, job->nodes);
+    buffer_append_text(&script, " --parsable --no-requeue --dependency=singleton)");
     run(commands_of(transport)->session, &script, on_submitted, batch);
 }
 

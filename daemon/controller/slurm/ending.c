@@ -98,11 +98,18 @@ static char *take_slurm_cause(const struct slurm_ending *ending, Wafer__AttemptE
 }
 
 /* A job continues after Slurm's time limit, unless it would only repeat the same work. After a
- * maintenance it gets more time. */
+ * maintenance it gets more time. For a script that uses the real Slurm, that limit may be its own.
+ */
 static void judge_time_limit(const struct slurm_ending *ending, Wafer__AttemptEnd *end)
 {
-    bool continues = ending->has_saved || ending->batch->is_cut_short;
+    const struct slurm_batch *batch = ending->batch;
+    bool continues = ending->has_saved || batch->is_cut_short;
 
+    if (batch->agents.has_real_slurm && batch->wanted_minutes &&
+        batch->status.minutes >= batch->wanted_minutes) {
+        end->cause = WAFER__CAUSE__TIME_LIMIT;
+        return;
+    }
     end->cause = continues ? WAFER__CAUSE__PREEMPTED : WAFER__CAUSE__TIME_LIMIT;
     end->detail =
         continues ? (char *)"Slurm's time limit was reached; the job continues in a new Slurm job"

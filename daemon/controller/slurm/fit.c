@@ -8,6 +8,7 @@
 #include "batch/gres.h"
 #include "batch/pool_options.h"
 #include "slurm/limits.h"
+#include "slurm/listing.h"
 #include "slurm/nodes.h"
 
 /* Patterns for pending reasons and for the errors of a submission. */
@@ -35,8 +36,17 @@ static struct slurm_limits limits_of(const struct slurm_batch *batch)
 {
     const struct slurm_transport *transport = batch->transport;
 
-    return slurm_limits_of(transport->limits, slurm_pool_option(transport->config, POOL_PARTITION),
+    return slurm_limits_of(transport->limits,
+                           batch->submission.partition
+                               ?: slurm_pool_option(transport->config, POOL_PARTITION),
                            &batch->submission);
+}
+
+static int64_t partition_minutes(const struct slurm_batch *batch)
+{
+    const char *own = batch->submission.partition;
+
+    return own ? listing_max_minutes(batch->transport->limits, own) : batch->transport->max_minutes;
 }
 
 static void set_gpus(struct slurm_batch *batch, uint32_t gpus)
@@ -117,14 +127,17 @@ void fit_to_limits(struct slurm_batch *batch)
     const Wafer__Duration *max_time = batch->transport->config->max_time;
 
     slurm_choose_nodes(batch);
-    set_gpus(batch, batch->asked.gpus);
+    if (!batch->agents.has_real_slurm)
+        set_gpus(batch, batch->asked.gpus);
     const struct slurm_limits limits = limits_of(batch);
     int64_t allowed = limits.overrides_partition && limits.minutes
                           ? limits.minutes
-                          : slurm_shorter(limits.minutes, batch->transport->max_minutes);
+                          : slurm_shorter(limits.minutes, partition_minutes(batch));
 
     allowed = slurm_shorter(allowed, max_time ? max_time->us / MINUTE_US : 0);
     batch->submission.minutes = slurm_shorter(batch->wanted_minutes, allowed);
+    if (batch->agents.has_real_slurm && !batch->wanted_minutes && !max_time)
+        batch->submission.minutes = 0; /* the partition's default, as under sbatch */
     reduce_gpus(batch, limits.gpus);
 }
 

@@ -7,8 +7,10 @@
 #include "base/memory.h"
 #include "slurm/limits.h"
 
-#define REMEDY "; 'wafer up --slurm HOST --partition NAME' chooses another"
-#define FIXED  "chooses its nodes with sbatch_options"
+#define REMEDY                                                                                     \
+    "; 'wafer up --slurm HOST --partition NAME' chooses another, and after 'wafer up --native' "   \
+    "each script chooses its own"
+#define FIXED "chooses its nodes with sbatch_options"
 
 /* Count the `nodes` that are not in `list`, and append the others to `ret`, each after a comma. */
 static uint32_t exclude(struct strings nodes, const char *list, struct buffer *ret)
@@ -41,7 +43,7 @@ static void warn(struct slurm_batch *batch, enum wish wish, const char *why)
             : TAKE(before);
 }
 
-void slurm_choose_nodes(struct slurm_batch *batch)
+static void grant_wishes(struct slurm_batch *batch)
 {
     const Wafer__SlurmPool *config = batch->transport->config;
     const char *limits = batch->transport->limits ?: "", *type = batch->wishes[WISH_GPU_TYPE] ?: "";
@@ -81,4 +83,15 @@ void slurm_choose_nodes(struct slurm_batch *batch)
         warn(batch, WISH_EXCLUDE, FIXED);
     if (slurm_is_other_partition(limits, partition, batch->wishes[WISH_PARTITION]))
         warn(batch, WISH_PARTITION, uses);
+}
+
+void slurm_choose_nodes(struct slurm_batch *batch)
+{
+    const char *partition = slurm_pool_option(batch->transport->config, POOL_PARTITION);
+
+    if (!batch->agents.has_real_slurm)
+        grant_wishes(batch);
+    else if (slurm_is_other_partition(batch->transport->limits ?: "", partition,
+                                      batch->wishes[WISH_PARTITION]))
+        batch->submission.partition = TAKE(batch->wishes[WISH_PARTITION]);
 }

@@ -50,18 +50,15 @@ static const char run_dir[] =
     "    dd if=/dev/zero of=\"$w_lock\" bs=1M count=2 conv=fsync status=none; } || W_RUN=\n"
     "[ -z \"$w_lock\" ] || : >\"$w_lock\"\n";
 
-/* The key travels in the environment, which other users cannot read, unlike the arguments.
- * Slurm's SIGTERM must reach the agent, but not srun, which would kill the step.
+/* Sets $w_agent to the shell text that runs the agent on one node.
+ * The key travels in the environment, which other users cannot read, unlike the arguments.
  * Checkpoints may hold absolute paths, so a job has the same scratch directory on every node unless
  * that is taken. A link tells the nodes whether they share TMPDIR; flock does not, over NFS. The
- * directory is kept if it has the only copy of some files.
- * With a number of CPUs for each task, srun would give the step no more than those. */
-static const char body[] =
-    "trap : TERM\n"
-    "unset SLURM_CPUS_PER_TASK SLURM_TRES_PER_TASK SRUN_CPUS_PER_TASK\n"
+ * directory is kept if it has the only copy of some files. */
+static const char define_agent[] =
     "export " REAL_SLURM_VARIABLE "=1 WAFER_PASS_ENV=1\n"
     "ln -sT 0 \"${TMPDIR:-/tmp}/waferd-$(id -u)-$W_JOB.$SLURM_JOB_ID\" 2>/dev/null\n"
-    "srun --ntasks-per-node=1 --whole --cpu-bind=none --export=ALL /bin/sh -c '\n"
+    "w_agent='\n"
     "set -e -- $W_HOSTS\n"
     "shift \"$SLURM_NODEID\"\n"
     "set -- --host \"$1\" --pool \"$W_POOL=$W_PLATFORM:1:slurm\"\n"
@@ -90,6 +87,36 @@ static const char body[] =
     "trap \"kill $! || :\" TERM\n"
     "until wait $!; do kill -0 $! 2>/dev/null || exit; done\n"
     "'\n";
+
+/* Each of the next two runs the agents, waits for them, and sets $w_status to the job's exit
+ * status.
+ *
+ * Slurm's SIGTERM must reach the agents, but not srun, which would kill the step.
+ * With a number of CPUs for each task, srun would give the step no more than those. */
+static const char run_on_each_node[] =
+    "trap : TERM\n"
+    "unset SLURM_CPUS_PER_TASK SLURM_TRES_PER_TASK SRUN_CPUS_PER_TASK\n"
+    "srun --ntasks-per-node=1 --whole --cpu-bind=none --export=ALL /bin/sh -c \"$w_agent\"\n"
+    "w_status=$?\n";
+
+/* This shell stands for the user's script; see agent/step/native.h. A SIGTERM is the script's if
+ * the job goes on, as with --signal=B:TERM. The agent has its own process group, because `scancel
+ * --full` signals that of the shell. */
+static const char run_in_batch_step[] =
+    "W_NATIVE=$(mktemp -d) && export W_NATIVE || exit\n"
+    "w_forward() { read -r w_script <\"$W_NATIVE/pid\" && kill -s \"$1\" \"$w_script\"; } "
+    "2>/dev/null\n"
+    "w_terminate() {\n"
+    "    if timeout 5 squeue -h -j \"$SLURM_JOB_ID\" -o %T | grep -qx RUNNING; then w_forward "
+    "TERM\n"
+    "    else rm -f \"$W_NATIVE/pid\"; kill \"$w_pid\"; fi\n"
+    "}\n"
+    "for name in HUP INT QUIT USR1 USR2 ALRM URG XCPU; do trap \"w_forward $name\" $name; done\n"
+    "set -m; /bin/sh -c \"$w_agent\" & w_pid=$!; set +m\n"
+    "trap w_terminate TERM\n"
+    "until wait $w_pid; do kill -0 $w_pid 2>/dev/null || break; done\n"
+    "w_status=$(cat \"$W_NATIVE/status\" 2>/dev/null) || w_status=1\n"
+    "rm -rf \"$W_NATIVE\"\n";
 
 char *slurm_run_parent(const struct slurm_transport *transport, const char *controller_key)
 {
@@ -146,6 +173,8 @@ char *slurm_script(const struct slurm_transport *transport, const struct slurm_a
         buffer_format(&script, "/%" PRIu64 "\n%s", agents->job, run_dir);
     }
     shell_quote(&script, "\nW_SETUP=", config->setup);
-    buffer_format(&script, "\n%s%s%s", shell ? setup : "", shell ? hand_over : "", body);
+    buffer_format(&script, "\n%s%s%s", shell ? setup : "", shell ? hand_over : "", define_agent);
+    buffer_append_text(&script, agents->has_real_slurm ? run_in_batch_step : run_on_each_node);
+    buffer_append_text(&script, "exit \"$w_status\"\n");
     return buffer_text(&script);
 }

@@ -430,15 +430,13 @@ static const char *script_option(const struct core *core, const struct job *job,
     return core->config.is_personal && program ? program_variable(program, name) : NULL;
 }
 
-/* Protected files must stay where Waferd can delete them at once. Several hosts cannot share a run
- * directory as well as an output directory outside it. */
+/* Protected files must stay where Waferd can delete them at once. */
 static bool may_use_run_dir(const struct core *core, const struct job *job)
 {
     const Wafer__JobSpec *spec = job->spec->message;
 
-    return spec->program && spec->program->snapshot && !job_used(&job->state)->runs_on_node &&
-           !job_needs_private_files(core, job) && !job_confinement(core, job) &&
-           (job->state.n_systems == 1 || program_outputs_are_private(spec));
+    return spec->program && !job_used(&job->state)->runs_on_node &&
+           !job_needs_private_files(core, job) && !job_confinement(core, job);
 }
 
 char *core_output_dir(const Wafer__JobSpec *spec, const Wafer__JobState *state)

@@ -8,11 +8,16 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "batch/batch_script.h"
+#include "batch/gres.h"
 #include "batch/pool_options.h"
+#include "import/sbatch_native.h"
 #include "log/log.h"
 #include "model/message.h"
 #include "model/personal.h"
+#include "model/program.h"
 #include "model/program_resources.h"
+#include "model/trainer/adapt.h"
+#include "model/trainer/command_line.h"
 #include "remote/enrolment.h"
 #include "services/pools/slurm_slots.h"
 #include "slurm/outbox.h"
@@ -52,12 +57,80 @@ static struct slurm_asked asked_by(const struct hosted_attempt *attempt)
     };
 }
 
-static bool is_native(const struct slurm_pool *pool)
+static bool names_pool(const Wafer__Site *site, const char *name)
+{
+    for (size_t i = 0; name && i < site->n_pools; i++)
+        if (strcmp(site->pools[i]->name, name) == 0)
+            return true;
+    return false;
+}
+
+/* The pool gives only defaults for the partition, the account and the QOS. A partition with the
+ * name of a pool may have been meant for Waferd, so Slurm gets it only if the cluster has it. */
+static void request_as_script(struct slurm_batch *batch, const struct slurm_pool *pool,
+                              const struct hosted_attempt *attempt)
+{
+    const Wafer__SlurmPool *config = pool->config->slurm;
+    struct slurm_submission *submission = &batch->submission;
+    char *partition =
+        sbatch_native_options(attempt->spec, slurm_gres_gpus(config->gres), &submission->options);
+
+    if (names_pool(pool->all->daemon->settings->site, partition))
+        batch->wishes[WISH_PARTITION] = partition;
+    else
+        submission->partition = partition;
+    submission->account = text_copy(attempt->account ?: slurm_pool_option(config, POOL_ACCOUNT));
+    submission->qos = text_copy(attempt->qos ?: slurm_pool_option(config, POOL_QOS));
+    batch->wanted_minutes = batch->asked.minutes;
+    /* Slurm sends the signal of --signal before its limit, so Waferd need not stop the script. */
+    batch->is_warned_by_slurm = batch_has_warning(attempt->spec);
+}
+
+/* Whether each process of the program is one that Waferd starts as a rank. */
+static bool runs_only_ranks(const Wafer__JobSpec *spec, const char *pool)
+{
+    owned(command_line_done) struct command_line line = { .count = 0 };
+    Wafer__JobSpec *adapted = MESSAGE_COPY(spec);
+
+    program_adapt(adapted, pool);
+    bool has_ranks = adapted->program->launch == WAFER__PROGRAM__LAUNCH__per_rank;
+    command_line_parse(adapted->program, &line);
+    for (size_t i = 0; i < line.count; i++)
+        has_ranks &= !line.statements[i].launcher;
+    wafer__job_spec__free_unpacked(adapted, NULL);
+    return has_ranks;
+}
+
+static void request_as_pool(struct slurm_batch *batch, const struct slurm_pool *pool,
+                            const struct hosted_attempt *attempt)
+{
+    const Wafer__JobSpec *spec = attempt->spec;
+
+    request_resources(&batch->submission, pool->config->slurm, attempt);
+    for (size_t i = 0; attempt->program && i < WISHES; i++)
+        batch->wishes[i] = text_copy(program_variable(attempt->program, wish_variables[i]));
+    batch->wanted_minutes =
+        attempt->longest_us == INT64_MAX ? 0 : attempt->longest_us / MINUTE_US + 1;
+    if (batch->agents.is_native && !attempt->gpus && spec && spec->program &&
+        runs_only_ranks(spec, pool->config->name))
+        batch->asked.gpus = attempt->ranks ?: 1;
+}
+
+/* The other nodes of a script that uses the real Slurm need its files there, such as the adapter.
+ * Several agents cannot share a run directory as well as an output directory outside it. */
+static bool has_run_dir(const struct slurm_pool *pool, const struct hosted_attempt *attempt,
+                        bool has_real_slurm)
 {
     const Wafer__SlurmPool *config = pool->config->slurm;
 
-    return config->native && pool->all->daemon->settings->site->single_user && !config->url &&
-           !config->agent;
+    if (!attempt->may_use_run_dir || !slurm_pool_has_run_dirs(pool))
+        return false;
+    if (has_real_slurm)
+        return true;
+    if (!attempt->program->snapshot)
+        return config->native && attempt->systems == 1;
+    return attempt->systems == 1 ||
+           (config->share_run_dir && program_outputs_are_private(attempt->spec));
 }
 
 static void describe(struct allocation *allocation, const struct slurm_pool *pool,
@@ -79,23 +152,18 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
     submission->directory = text_copy(
         config->output_dir || !config->url || !owner ? config->output_dir : owner->pw_dir);
     submission->nodes = attempt->systems;
-    request_resources(submission, config, attempt);
     if (!attempt->is_served)
         allocation->batch.refusal = "the job's owner is not in the `users` of this Slurm pool";
     else if (config->url && !owner)
         allocation->batch.refusal = "Slurm needs a user name, but the owner's uid has none";
     allocation->batch.asked = asked_by(attempt);
-    for (size_t i = 0; attempt->program && i < WISHES; i++)
-        allocation->batch.wishes[i] =
-            text_copy(program_variable(attempt->program, wish_variables[i]));
-    allocation->batch.wanted_minutes =
-        attempt->longest_us == INT64_MAX ? 0 : attempt->longest_us / MINUTE_US + 1;
     bool has_outbox = attempt->continues && !config->url && !config->agent;
     /* With an outbox, an agent applies --linger only until its program has started. */
     int64_t lease_us = attempt->continues && !has_outbox ? 365 * DAY_US : attempt->lease_us;
     /* Within this time after the lease, the controller has seen that an agent cannot connect. */
     int64_t notice_us = 3 * slurm_poll_us(config) + POLL_DELAY_US;
-    bool has_real_slurm = is_native(pool) && attempt->spec && batch_may_be_native(attempt->spec);
+    bool is_native = site_pool_is_native(daemon->settings->site, pool->config);
+    bool has_real_slurm = is_native && attempt->spec && batch_may_be_native(attempt->spec);
     allocation->batch.agents = (struct slurm_agents){
         .pool = pool->config->name,
         .platform = pool->config->platform,
@@ -105,14 +173,17 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
         .job = attempt->job,
         .name = submission->name,
         .has_outbox = has_outbox,
-        .is_native = is_native(pool),
+        .is_native = is_native,
         .has_real_slurm = has_real_slurm,
         .has_one_agent = has_real_slurm || attempt->systems == 1,
-        .has_run_dir = attempt->may_use_run_dir && slurm_pool_is_personal(pool) &&
-                       (attempt->systems == 1 || config->share_run_dir),
+        .has_run_dir = has_run_dir(pool, attempt, has_real_slurm),
         .linger_s = (lease_us + pool->outage_us + max_i64(LINGER_US, notice_us)) / SECOND_US,
         .start_wait_s = (attempt->lease_us + notice_us) / SECOND_US,
     };
+    if (has_real_slurm)
+        request_as_script(&allocation->batch, pool, attempt);
+    else
+        request_as_pool(&allocation->batch, pool, attempt);
 }
 
 struct allocation *allocation_of(struct slot *slot, const struct hosted_attempt *attempt)

@@ -35,6 +35,12 @@ static bool is_current(const struct slot *slot, struct hosted_attempt *ret)
            is_attempt(slot->use.allocation, ret->job, ret->epoch);
 }
 
+/* The other nodes of a job with one agent hold their slots, but nothing connects to them. */
+static bool expects_no_agent(const struct slot_use *use)
+{
+    return use->allocation->batch.agents.has_one_agent && !use->is_leader;
+}
+
 void slot_clear(struct slot *slot)
 {
     struct allocation *allocation = slot->use.allocation;
@@ -141,6 +147,8 @@ static char *describe_status(const struct slot *slot)
 {
     const struct slurm_status *status = &slot->use.allocation->batch.status;
 
+    if (expects_no_agent(&slot->use))
+        return text_copy(status->text[0] ? status->text : "waiting for Slurm");
     if (awaits_outbox(&slot->use))
         return text_format("%s; reading its result on the login node", status->text);
     if (status->state != SLURM_RUNNING || slot->use.boot_id)
@@ -221,6 +229,26 @@ static void report_end(struct slot *slot, const struct slurm_ending *ending)
         end.time_us = daemon_time_us(daemon_of(slot));
     use->is_ended = true;
     use->allocation->has_leader_ended |= use->is_leader;
+    if (use->is_leader)
+        use->allocation->leader_end_us = end.time_us;
+    message.ended = &end;
+    tell_core(slot, &message);
+}
+
+/* This end has no weight, so the leader's decides how the attempt has ended. */
+static void end_with_leader(struct slot *slot)
+{
+    struct allocation *allocation = slot->use.allocation;
+    Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
+    Wafer__AttemptEnd end = WAFER__ATTEMPT_END__INIT;
+
+    if (!allocation->leader_end_us)
+        return;
+    end.job = allocation->job;
+    end.fence = &allocation->fence;
+    end.cause = WAFER__CAUSE__FINISHED;
+    end.time_us = allocation->leader_end_us;
+    slot->use.is_ended = true;
     message.ended = &end;
     tell_core(slot, &message);
 }
@@ -252,12 +280,13 @@ static bool own_limit_is_first(const struct slurm_batch *batch)
 }
 
 /* How long before Slurm's time limit the program must be asked to save. 0: it keeps all of its
- * time, because it takes no checkpoints or there is no limit. */
+ * time, because it takes no checkpoints, there is no limit, or Slurm warns it. */
 static int64_t stop_margin_us(const struct slurm_batch *batch, const struct hosted_attempt *attempt)
 {
     const struct slurm_status *status = &batch->status;
 
-    if (status->state != SLURM_RUNNING || !status->minutes || !attempt->takes_checkpoints)
+    if (status->state != SLURM_RUNNING || !status->minutes || !attempt->takes_checkpoints ||
+        batch->is_warned_by_slurm)
         return 0;
     if (own_limit_is_first(batch))
         return attempt->grace_us;
@@ -293,6 +322,10 @@ void slot_advance(struct slot *slot)
     report(slot, NULL);
     if (!use->allocation || use->is_ended)
         return;
+    if (expects_no_agent(use)) {
+        end_with_leader(slot);
+        return;
+    }
     const struct slurm_batch *batch = &use->allocation->batch;
     if (batch->status.state == SLURM_PENDING && !batch->has_run) {
         use->may_run = false;
@@ -348,7 +381,9 @@ static void pass_start(struct slot *slot, const Wafer__StartJob *start)
         own.uid = slot->pool->transport->uid;
     }
     own.systems = &system;
-    if (start->gang) {
+    if (use->allocation->batch.agents.has_one_agent) {
+        own.gang = NULL;
+    } else if (start->gang) {
         gang = *start->gang;
         gang.address = use->address;
         gang.leader_address = use->allocation->leader_address;

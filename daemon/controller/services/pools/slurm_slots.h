@@ -3,6 +3,7 @@
 #define WAFERD_SERVICES_SLURM_SLOTS_H
 
 #include "base/list.h"
+#include "model/personal.h"
 #include "runtime/daemon.h"
 #include "services/pools/run_dirs.h"
 #include "services/pools/slurm_pools.h"
@@ -40,6 +41,7 @@ struct allocation { /* the Slurm job of one attempt */
     bool is_expiring; /* its program was stopped ahead of Slurm's time limit */
     bool has_saved;
     bool has_leader_ended;
+    int64_t leader_end_us; /* in cluster time, once the core has been told; otherwise 0 */
 };
 
 struct slot {
@@ -71,6 +73,12 @@ static inline bool slurm_pool_is_personal(const struct slurm_pool *pool)
     const Wafer__SlurmPool *config = pool->config->slurm;
 
     return pool->all->daemon->settings->site->single_user && config->ssh && !config->agent;
+}
+
+static inline bool slurm_pool_has_run_dirs(const struct slurm_pool *pool)
+{
+    return slurm_pool_is_personal(pool) ||
+           site_pool_is_native(pool->all->daemon->settings->site, pool->config);
 }
 
 /* Find or create the allocation of the attempt on this slot. */

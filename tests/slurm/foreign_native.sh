@@ -1,0 +1,110 @@
+#!/bin/sh
+# A native pool: scripts get the foreign cluster's own Slurm, and are compared with plain sbatch there.
+# shellcheck disable=SC1091,SC2154,SC2016,SC2034 # the libraries have the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/foreign_lib.sh"
+needs "Open MPI and Slurm's headers (scripts/install-deps slurm)" sh -c 'command -v mpicc >/dev/null && test -e /usr/include/slurm/spank.h'
+
+# The site's plugin adds the option --flavour to sbatch and srun. A task gets its value in SITE_FLAVOUR.
+mkdir -p "$folder/cluster/site" "$far/plain" "$far/native" && cc -shared -fPIC -o "$folder/cluster/site/flavour.so" -x c - <<'END'
+#include <slurm/spank.h>
+#include <string.h>
+SPANK_PLUGIN(flavour, 1)
+static char *flavour;
+static int take(int id, const char *value, int is_remote) { flavour = strdup(value); return 0; }
+static struct spank_option option = { "flavour", "NAME", "a setting of this site", 1, 0, take };
+int slurm_spank_init(spank_t spank, int argc, char **argv) { return spank_option_register(spank, &option); }
+int slurm_spank_task_init(spank_t spank, int argc, char **argv) { return flavour ? spank_setenv(spank, "SITE_FLAVOUR", flavour, 1) : 0; }
+END
+echo 'required /site/flavour.so' >"$folder/cluster/site/plugstack.conf"
+mpicc -o "$far/ranks" -x c - <<'END'
+#include <mpi.h>
+#include <stdio.h>
+#include <stdlib.h>
+int main(void)
+{
+    int rank, size, sum;
+    MPI_Init(NULL, NULL);
+    MPI_Comm_rank(MPI_COMM_WORLD, &rank);
+    MPI_Comm_size(MPI_COMM_WORLD, &size);
+    MPI_Allreduce(&rank, &sum, 1, MPI_INT, MPI_SUM, MPI_COMM_WORLD);
+    printf("rank %d of %d on %s: sum %d, %s\n", rank, size, getenv("SLURMD_NODENAME"), sum, getenv("SITE_FLAVOUR"));
+    return MPI_Finalize();
+}
+END
+
+script() { body=$1 && shift && { echo '#!/bin/bash' && printf '#SBATCH %s\n' "$@" && printf '%s\n' "$body"; } | tee "$far/plain/job.sh" >job.sh; } # BODY OPTION...
+as_grace() { cluster_run setpriv --reuid 7001 --regid 7001 --clear-groups env HOME=/u/grace USER=grace bash -lc "cd ~/plain && $1"; }
+submits() { run 0 submit --queue cluster --set program.workdir=/u/grace/native "$@" job.sh && cp "$folder/err" "$folder/notes" && id=$(last_job); } # FLAG...
+is_quiet() { ! grep 'warning\|not translated\|takes all' "$folder/notes" && is "$id" .warning_count null; }
+# Both ways write the same file `result`.
+is_as_plain() { submits && ends 0 "$id" && as_grace 'sbatch -Q --wait job.sh' && diff "$far/plain/result" "$far/native/result" >&2 && is_quiet; }
+result_has() { grep -q -e "$1" "$far/native/result"; checked "the result has '$1'" "cat $far/native/result"; }
+slurm_has() { cluster_run scontrol show job "$(slurm_id "$id")" | grep -q -e "$1"; } # PATTERN: in the Slurm job of $id
+variables_body='env | grep -E "^(SLURM|SRUN|ENVIRONMENT|CUDA|GLOO)" | grep -Ev "^SLURM_(JOB_?ID|JOB_DEPENDENCY|TASK_PID|SUBMIT_DIR)=" | sort >result'
+
+cluster_gres=nvme:100
+foreign_start 2 'PartitionName=gputest Nodes=n2
+MpiDefault=pmix
+PlugStackConfig=/site/plugstack.conf' && foreign_up && script 'srun -n 2 --mpi=pmix true' --nodes=2 && submits --snapshot --set program.workdir=. &&
+    err_has 'wafer up --native' && ends 0 "$id" && logged "$id" 'no PMI.*wafer up --native' && script true --flavour=mint && run 65 submit --queue cluster job.sh
+ok 'a pool that is not native names the flag, and refuses an option of the site'
+
+run 0 up --native && grep -q 'native: true' "$site" && foreign_up && grep -q 'native: true' "$site" && grep -q 'nodes: 64' "$site"
+ok 'wafer up --native changes an existing pool, and --slurm keeps the key'
+
+script 'echo "script: $SITE_FLAVOUR" >result
+export OMPI_MCA_btl=self,tcp OMPI_MCA_btl_tcp_if_include=lo OMPI_MCA_pml=ob1 OMPI_MCA_mpi_yield_when_idle=1 PMIX_MCA_gds=hash
+set -o pipefail
+srun --flavour=lemon ~/ranks | sort >>result' --nodes=2 --ntasks-per-node=2 '--flavour mint' && is_as_plain && result_has '^script: mint$' &&
+    result_has '^rank 3 of 4 on n2: sum 6, lemon$' && run 65 submit --queue gpu job.sh && err_has 'flavour=mint is not supported'
+ok "a two-node MPI script with an option of the site gives the result of plain sbatch; another pool refuses it"
+
+script "$variables_body" '-p gputest' --gres=gpu:1,nvme:10 '-c 3' --mem-per-cpu=10M --time=7 --mail-type=NONE '-J "two words"' -wn2 && is_as_plain &&
+    result_has '^SLURM_JOB_PARTITION=gputest' && slurm_has 'TresPerNode=gres:gpu:1,gres:nvme:10' && slurm_has TimeLimit=00:07:00
+ok "a script's partition, gres, time and variables are those of plain sbatch"
+
+script "$variables_body" --ntasks=20 && is_as_plain && result_has '^SLURM_JOB_NUM_NODES=2' && ! grep -q GPU "$far/native/result"
+ok 'a script without a GPU request gets no GPU, and Slurm chooses its number of nodes'
+
+script "$variables_body" --gpus=4 --gres=nvme:10 --mem-per-cpu=10M && submits --gpus 2 --mem 50M && ends 0 "$id" && result_has '^SLURM_GPUS_ON_NODE=2' &&
+    result_has '^SLURM_MEM_PER_NODE=50' && slurm_has nvme:10 && script true '-p nowhere' && submits &&
+    within 60 has_event "$id" 'nvalid partition' && run 0 cancel "$id"
+ok "a flag replaces the script's options for its resource, and Slurm judges the partition"
+
+script 'squeue -h -j "$SLURM_JOB_ID" -o "%T %u" >result
+for kind in afterok afternotok; do sbatch -Q --kill-on-invalid-dep=yes -d "$kind:$SLURM_JOB_ID" -o "$kind" --wrap "echo ran"; done
+exit 3' --time=5 && submits && ends 1 "$id" && result_has '^RUNNING grace$' && within 60 grep -qs ran "$far/native/afternotok" &&
+    test ! -e "$far/native/afterok" && slurm_has ExitCode=3:0
+ok "a script's squeue and sbatch are the real ones, and Slurm sees its exit status"
+
+script 'echo "task $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT"; echo "$SLURM_JOB_ID" >&2' --array=1-2 '-J sweep' --output=%x-%a.out --error=%j.err &&
+    submits --wait && same "$(cat "$far"/native/sweep-[12].out | tr '\n' ,)" 'task 1 of 2,task 2 of 2,' &&
+    same "$(cat "$far/native/$(slurm_id "$id").err")" "$(slurm_id "$id")"
+ok "an array writes its --output files in the job's directory, with Slurm's job ID"
+
+# Slurm looks for due signals every 30 s, so the next cases run in the meantime.
+script 'trap "echo warned with \$(squeue -h -j $SLURM_JOB_ID -o %T); exit" USR1; sleep 600 & wait' --time=2 --signal=B:USR1@115 && submits && warned=$id
+
+script 'trap "echo got TERM" TERM; trap "echo got USR2; exit" USR2; echo ready; while :; do sleep 0.1; done' --time=5 && submits && within 60 logged "$id" ready &&
+    cluster_run scancel --batch --signal=TERM "$(slurm_id "$id")" && within 20 logged "$id" 'got TERM' &&
+    cluster_run scancel --full --signal=USR2 "$(slurm_id "$id")" && ends 0 "$id" && logged "$id" 'got USR2' && is "$id" .attempt 1
+ok "scancel's signals reach the script, and do not stop the job"
+
+script 'srun bash -c "trap \"sleep 1; echo saved on \\\$SLURMD_NODENAME; exit\" TERM; echo ready \$SLURM_PROCID; while :; do sleep 0.1; done"' --nodes=2 &&
+    submits && within 60 logged "$id" 'ready 0' && within 60 logged "$id" 'ready 1' && run 0 cancel "$id" && within 60 is "$id" .state CANCELLED &&
+    logged "$id" 'saved on n1' && logged "$id" 'saved on n2' && within 60 has_left "$id"
+ok 'at a stop, the tasks of the real srun get SIGTERM and time to save'
+
+id=$(start --snapshot --queue cluster --ranks-per-system 2 sh -c 'echo "sees $CUDA_VISIBLE_DEVICES."') && ends 0 "$id" && logged "$id" 'sees [0-3],[0-3]\.' &&
+    id=$(start --snapshot --queue cluster --launch plain sh -c 'echo "sees $CUDA_VISIBLE_DEVICES."') && ends 0 "$id" && logged "$id" 'sees 0,1,2,3\.'
+ok 'a program gets one GPU for each rank, unless it starts its own ranks'
+
+ends 0 "$warned" && same "$(wafer logs "$warned" | grep -c 'warned with RUNNING')" 1
+ok '--signal=B:USR1 reaches the script before the time limit'
+
+script 'echo ready; until [ -e ~/go ]; do sleep 0.1; done; srun hostname | sort | xargs >result' --nodes=2 && run 0 submit --snapshot --queue cluster job.sh &&
+    id=$(last_job) && within 60 logged "$id" ready && go_away && touch "$far/go" && within 120 sh -c "ls '$far'/.cache/waferd/outbox/wafer-$id-*/done.0 >/dev/null 2>&1" &&
+    cluster_run scancel "$(slurm_id "$id")" && within 60 has_left "$id" && come_back && ends 0 "$id" && run 0 fetch "$id" && same "$(cat result)" 'n1 n2' &&
+    within 60 has_no_run_dir
+ok 'a two-node script ends without the controller, and its files come home'
+finish
