@@ -163,8 +163,12 @@ static int outcome_of(const struct watch *watch, const Wafer__Job *job)
 
 int watch_check_hold(const struct command *command, const Wafer__Job *job)
 {
-    if (job->state != WAFER__JOB__STATE__HELD || !job->reason || !job->reason->path ||
-        !job->reason->has_needs)
+    if (job->state != WAFER__JOB__STATE__HELD || !job->reason || !job->reason->has_needs)
+        return 0;
+    if (!job->reason->path && command_has(command, FLAG_FAIL_ON_HOLD))
+        return message_fail(command, EXIT_FAILURE, "job %s is held: %s", job_id_text(job).text,
+                            job->reason->detail ?: "see 'wafer explain'");
+    if (!job->reason->path)
         return 0;
     return message_fail(command, EXIT_FAILURE,
                         "job %s is held, because a file that it needs is missing or has changed; "

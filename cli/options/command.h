@@ -109,6 +109,7 @@ enum flag_id {
     FLAG_RAW,
     FLAG_BARE,
     FLAG_ANY,
+    FLAG_FAIL_ON_HOLD,
     FLAG_PROPAGATE_EXIT,
     FLAG_REASON,
     FLAG_NOW,

@@ -116,7 +116,8 @@ program holds <<'END'
 begin && fact warning '"text": "take care", "detail": "in file x"' && fact returned
 END
 trains ./holds && within 20 is "$id" .state HELD && has_event "$id" 'would start from zero' &&
-    { wafer wait --timeout 1s "$id" 2>&1 | grep -q 'held until a person acts'; } && run 0 release "$id" && ends 0 "$id" &&
+    { wafer wait --timeout 1s "$id" 2>&1 | grep -q 'held until a person acts'; } &&
+    run 1 wait --fail-on-hold "$id" && err_has 'would start from zero' && run 0 release "$id" && ends 0 "$id" &&
     has_event "$id" 'take care' && logged "$id" 'in file x' && ! wafer events "$id" | grep 'in file x'
 ok 'the adapter can hold a job until its release, and can warn'
 
