@@ -7,8 +7,45 @@
 #include <sys/types.h>
 
 #include "cli/options/message.h"
+#include "cli/view/job_text.h"
 #include "io/private_mount.h"
+#include "model/message.h"
 #include "model/trainer/command_line.h"
+
+bool submission_is_held(Wafer__Response *response, Wafer__Target *ret)
+{
+    Wafer__Job **jobs;
+
+    if (response_jobs(response, &jobs) == 0 || jobs[0]->state != WAFER__JOB__STATE__HELD ||
+        jobs[0]->attempt > 0)
+        return false;
+    SET(ret, job, jobs[0]->id);
+    return true;
+}
+
+int submission_release(const struct command *command, struct connection *connection,
+                       Wafer__Target *target, const char *reason, Wafer__Response **response)
+{
+    owned(response_free) Wafer__Response *released = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ReleaseRequest body = WAFER__RELEASE_REQUEST__INIT;
+
+    if (command_has(command, FLAG_HOLD))
+        return 0;
+    body.target = target;
+    body.reason = (char *)reason;
+    request.body_case = WAFER__REQUEST__BODY_RELEASE;
+    request.release = &body;
+    int exit = connection_call(connection, &request, RESPONSE_HAS_JOBS, &released);
+    if (exit)
+        return exit;
+    free(released->warning);
+    released->warning = TAKE((*response)->warning);
+    released->note = TAKE((*response)->note);
+    response_free(*response);
+    *response = TAKE(released);
+    return 0;
+}
 
 int submission_cancel(const struct command *command, Wafer__Target *target, const char *reason)
 {

@@ -13,6 +13,13 @@ void submission_key(char ret[static SUBMISSION_KEY_SIZE]);
  * this machine forbids. The job's host may differ, so this refuses nothing. */
 void submission_check_mount(const struct command *command, const Wafer__JobSpec *spec);
 
+/* Whether the job of `response` is held and has never run, so that it still waits for its files.
+ * With --key, an earlier command may have sent them. Sets `ret` to the job or its array. */
+bool submission_is_held(Wafer__Response *response, Wafer__Target *ret);
+/* Release such a job unless --hold was given, and replace `*response`, which has the job. */
+int submission_release(const struct command *command, struct connection *connection,
+                       Wafer__Target *target, const char *reason, Wafer__Response **response);
+
 /* Cancel what this command has submitted, over a new connection. `reason` may be NULL. */
 int submission_cancel(const struct command *command, Wafer__Target *target, const char *reason);
 

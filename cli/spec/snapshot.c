@@ -25,7 +25,6 @@ struct packing {
     const char *root;
     int directory;
     struct buffer *archive;
-    const Wafer__CodeSnapshot *snapshot;
     struct buffer listed; /* by Git in `root`, each name ending in a NUL */
     struct map packed;
     size_t file_count;
@@ -54,12 +53,58 @@ bool snapshot_list_files(const char *directory, struct buffer *ret)
     return is_listed;
 }
 
-static int cannot_read(const struct packing *self, const char *path, int error)
+static int cannot_read(const struct command *command, const char *flag, const char *path, int error)
 {
-    return message_fail(self->command, EXIT_NO_INPUT,
-                        "--snapshot: cannot read %s: %s" HINT
-                        "list it in .gitignore to leave it out",
+    return message_fail(command, EXIT_NO_INPUT,
+                        "%s: cannot read %s: %s" HINT "list it in .gitignore to leave it out", flag,
                         path, strerror(error));
+}
+
+/* `prefix` is empty or ends with a slash. Git lists a directory only if it is another repository.
+ */
+static int walk_directory(const struct project_walk *self, const char *prefix)
+{
+    owned(free) char *directory = text_format("%s/%s", self->root, prefix);
+    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
+    int exit = 0;
+
+    if (!snapshot_list_files(directory, &list))
+        return message_fail(self->command, EXIT_NO_INPUT,
+                            "%s: git cannot list the files in %s" HINT
+                            "check that git is installed",
+                            self->flag, directory);
+    if (list.length >= GIT_OUTPUT_BYTES)
+        return message_fail(self->command, EXIT_DATA,
+                            "%s: %s has too many files" HINT "list data and outputs in .gitignore",
+                            self->flag, directory);
+    buffer_append(&list, "\0", 2);
+    if (!*prefix && self->listed)
+        buffer_append(self->listed, buffer_data(&list), list.length);
+    for (const char *name = (const char *)buffer_data(&list); !exit && *name;
+         name += strlen(name) + 1) {
+        owned(free) char *path = text_format("%s%s", prefix, name);
+        owned(free) char *inside =
+            text_format("%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/");
+        struct stat status;
+        if (strcmp(name, "./") == 0) /* a submodule that is not checked out */
+            continue;
+        if (self->snapshot && snapshot_links_path(self->snapshot, path))
+            continue;
+        if (fstatat(self->directory, path, &status, AT_SYMLINK_NOFOLLOW) < 0)
+            exit = errno == ENOENT || errno == ENOTDIR
+                       ? 0
+                       : cannot_read(self->command, self->flag, path, errno);
+        else if (S_ISDIR(status.st_mode))
+            exit = walk_directory(self, inside);
+        else if (S_ISREG(status.st_mode) || S_ISLNK(status.st_mode))
+            exit = self->on_file(self->userdata, path, &status);
+    }
+    return exit;
+}
+
+int snapshot_walk(const struct project_walk *walk)
+{
+    return walk_directory(walk, "");
 }
 
 static int too_large(const struct packing *self)
@@ -92,8 +137,9 @@ static char *link_target(const struct packing *self, const char *path, const cha
     return buffer_text(&relative);
 }
 
-static int add_file(struct packing *self, const char *path, const struct stat *status)
+static int add_file(void *userdata, const char *path, const struct stat *status)
 {
+    struct packing *self = userdata;
     owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
     char target[PATH_MAX] = "";
 
@@ -108,14 +154,14 @@ static int add_file(struct packing *self, const char *path, const struct stat *s
     omitted_mark_packed(&self->packed, path);
     if (S_ISLNK(status->st_mode)) {
         if (readlinkat(self->directory, path, target, sizeof(target) - 1) < 0)
-            return cannot_read(self, path, errno);
+            return cannot_read(self->command, "--snapshot", path, errno);
         owned(free) char *stored = link_target(self, path, target);
         archive_add_record(self->archive, 'S', stored, 0);
         archive_add_record(self->archive, 'L', path, 0);
     } else {
         int r = files_read_path(self->directory, path, CODE_BYTES_MAX, &bytes);
         if (r < 0)
-            return cannot_read(self, path, -r);
+            return cannot_read(self->command, "--snapshot", path, -r);
         archive_add_record(self->archive, status->st_mode & S_IXUSR ? 'X' : 'F', path,
                            bytes.length);
         buffer_append(self->archive, buffer_data(&bytes), bytes.length);
@@ -124,47 +170,6 @@ static int add_file(struct packing *self, const char *path, const struct stat *s
                        (uint64_t)status->st_mtim.tv_sec * 1000000000 +
                            (uint64_t)status->st_mtim.tv_nsec);
     return 0;
-}
-
-/* `prefix` is empty or ends with a slash. Git lists a directory only if it is another repository.
- */
-static int add_directory(struct packing *self, const char *prefix)
-{
-    owned(free) char *directory = text_format("%s/%s", self->root, prefix);
-    owned(buffer_done) struct buffer list = BUFFER_EMPTY;
-    int exit = 0;
-
-    if (!snapshot_list_files(directory, &list))
-        return message_fail(self->command, EXIT_NO_INPUT,
-                            "--snapshot: git cannot list the files in %s" HINT
-                            "check that git is installed",
-                            directory);
-    if (list.length >= GIT_OUTPUT_BYTES)
-        return message_fail(self->command, EXIT_DATA,
-                            "--snapshot: %s has too many files" HINT
-                            "list data and outputs in .gitignore",
-                            directory);
-    buffer_append(&list, "\0", 2);
-    if (!*prefix)
-        buffer_append(&self->listed, buffer_data(&list), list.length);
-    for (const char *name = (const char *)buffer_data(&list); !exit && *name;
-         name += strlen(name) + 1) {
-        owned(free) char *path = text_format("%s%s", prefix, name);
-        owned(free) char *inside =
-            text_format("%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/");
-        struct stat status;
-        if (strcmp(name, "./") == 0) /* a submodule that is not checked out */
-            continue;
-        if (snapshot_links_path(self->snapshot, path))
-            continue;
-        if (fstatat(self->directory, path, &status, AT_SYMLINK_NOFOLLOW) < 0)
-            exit = errno == ENOENT || errno == ENOTDIR ? 0 : cannot_read(self, path, errno);
-        else if (S_ISDIR(status.st_mode))
-            exit = add_directory(self, inside);
-        else if (S_ISREG(status.st_mode) || S_ISLNK(status.st_mode))
-            exit = add_file(self, path, &status);
-    }
-    return exit;
 }
 
 /* A job file from `wafer rerun` describes the earlier snapshot. Only its links are the user's. */
@@ -189,11 +194,12 @@ static void reset_description(Wafer__Program *program)
 static int pack_files(struct packing *self, Wafer__Program *program)
 {
     reset_description(program);
-    self->snapshot = program->snapshot;
     self->file_count = 0;
     buffer_clear(self->archive);
     buffer_clear(&self->listed);
-    return add_directory(self, "");
+    return snapshot_walk(&(struct project_walk){ self->command, "--snapshot", self->root,
+                                                 self->directory, program->snapshot, &self->listed,
+                                                 add_file, self });
 }
 
 int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct buffer *ret)
@@ -261,33 +267,14 @@ static int upload(struct connection **connection, Wafer__Target *target,
 int snapshot_send(const struct command *command, struct connection **connection,
                   const struct buffer *archive, Wafer__Response **response)
 {
-    owned(response_free) Wafer__Response *released = NULL;
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ReleaseRequest body = WAFER__RELEASE_REQUEST__INIT;
     Wafer__Target target = WAFER__TARGET__INIT;
-    Wafer__Job **jobs;
 
-    /* With --key, an earlier command may have done this already. */
-    if (response_jobs(*response, &jobs) == 0 || jobs[0]->state != WAFER__JOB__STATE__HELD ||
-        jobs[0]->attempt > 0)
+    if (!submission_is_held(*response, &target))
         return 0;
-    SET(&target, job, jobs[0]->id);
     int exit = upload(connection, &target, archive);
     if (exit && !command_has(command, FLAG_KEY))
         submission_cancel(command, &target, "its snapshot could not be stored");
-    if (exit || command_has(command, FLAG_HOLD))
-        return exit;
-    body.target = &target;
-    body.reason = (char *)"its snapshot is stored";
-    request.body_case = WAFER__REQUEST__BODY_RELEASE;
-    request.release = &body;
-    exit = connection_call(*connection, &request, RESPONSE_HAS_JOBS, &released);
-    if (exit)
-        return exit;
-    free(released->warning);
-    released->warning = TAKE((*response)->warning);
-    released->note = TAKE((*response)->note);
-    response_free(*response);
-    *response = TAKE(released);
-    return 0;
+    return exit ? exit
+                : submission_release(command, *connection, &target, "its snapshot is stored",
+                                     response);
 }
