@@ -65,6 +65,13 @@ libcli_a_SOURCES = \
   cli/cmd/show.c \
   cli/cmd/in_place/comparison.c cli/cmd/in_place/comparison.h cli/cmd/in_place/store.c \
   cli/cmd/in_place/remote.c cli/cmd/in_place/remote.h \
+  cli/cmd/sync/choice.c cli/cmd/sync/choice.h \
+  cli/cmd/sync/download.c cli/cmd/sync/download.h \
+  cli/cmd/sync/records.c cli/cmd/sync/records.h \
+  cli/cmd/sync/shell.c cli/cmd/sync/shell.h \
+  cli/cmd/sync/sync.c cli/cmd/sync/sync.h \
+  cli/cmd/sync/upload.c cli/cmd/sync/upload.h \
+  cli/cmd/sync/versions.c cli/cmd/sync/versions.h \
   cli/cmd/submit.c cli/cmd/submit.h \
   cli/cmd/system.c \
   cli/cmd/token.c \

@@ -65,6 +65,8 @@ const struct flag flags[FLAGS] = {
     [FLAG_IN_SYSTEM] = { "system", 0, "SYSTEM", .summary = "run on this system of the job" },
     [FLAG_SNAPSHOT] = { "snapshot", 0, NULL,
                         .summary = "run in a copy of the files here that Git does not ignore" },
+    [FLAG_SYNC] = { "sync", 0, "DIR",
+                    .summary = "copy those files to the cluster's DIR, and run there" },
     [FLAG_LINK] = { "link", 0, "PATH",
                     .summary = "with --snapshot: read PATH, such as data, at its original path",
                     .repeats = REPEATS },
@@ -351,7 +353,7 @@ const struct flag flags[FLAGS] = {
 #define PROGRAM_FLAGS                                                                              \
     FLAG_CHECKPOINT_FORMAT, FLAG_OUTPUT_DIR, FLAG_SAVES, FLAG_RESUME_ARGS, FLAG_RANKS_PER_SYSTEM,  \
         FLAG_GPUS, FLAG_MEM, FLAG_CPUS_PER_TASK, FLAG_FALLBACK, FLAG_FALLBACK_GPUS, FLAG_ENV, FLAG_SECRET,             \
-        FLAG_SNAPSHOT, FLAG_LINK, FLAG_ON_HOST, FLAG_FRAMEWORK, IMAGE_FLAGS
+        FLAG_SNAPSHOT, FLAG_SYNC, FLAG_LINK, FLAG_ON_HOST, FLAG_FRAMEWORK, IMAGE_FLAGS
 
 const struct verb verbs[] = {
     { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,

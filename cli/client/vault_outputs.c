@@ -15,8 +15,8 @@
 
 enum { DEPENDENCIES_CHECKED = 8 };
 #define WITHOUT_SNAPSHOT                                                                           \
-    "without --snapshot (on a cluster, copy the code to a directory there, and add "               \
-    "--set program.workdir=DIR)"
+    "without --snapshot (on a cluster, use --sync DIR, or copy the code to a directory there and " \
+    "add --set program.workdir=DIR)"
 
 /* Returns whether there was a refusal to print. */
 static bool note_refusal(const struct command *command, const Wafer__Response *response)

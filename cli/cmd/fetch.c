@@ -1,7 +1,8 @@
 /* fetch — puts the outputs of jobs where plain runs would have left them.
  *
  * Each job's newest checkpoint is exported to a staging directory, and its outputs are gathered
- * there with those of the other jobs. Only then does anything move into the current directory. */
+ * there with those of the other jobs. The changes of each synced directory are added. Only then
+ * does anything move into the current directory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -17,6 +18,9 @@
 #include "cli/client/list_pages.h"
 #include "cli/client/sweep.h"
 #include "cli/client/targets.h"
+#include "cli/cmd/sync/download.h"
+#include "cli/cmd/sync/sync.h"
+#include "cli/cmd/sync/versions.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/view/job_text.h"
@@ -26,6 +30,7 @@
 #include "model/job.h"
 #include "model/message.h"
 #include "model/program.h"
+#include "model/program_resources.h"
 
 struct fetch {
     const struct command *command;
@@ -41,6 +46,14 @@ struct fetch {
         char *path;
     } * updated;
     size_t updated_count;
+    struct synced { /* the oldest job of a directory of --sync */
+        Wafer__ShowResponse *oldest;
+        char *project; /* relative to the current directory, as `exported` is */
+        size_t job_count;
+    } * synced;
+    size_t synced_count;
+    struct strings exported; /* output directories of jobs that can move */
+    struct map unedited;     /* see sync/download.h */
     size_t job_count, kept_count;
     bool has_noted_directory, has_noted_private;
     int exit; /* of the first problem */
@@ -235,12 +248,16 @@ static int gather_export(struct fetch *self, const Wafer__JobSpec *spec)
     owned(free) char *grandparent = text_format("%s/../..", workdir);
     const char *output_dir = spec->checkpoint ? spec->checkpoint->output_dir : NULL;
     bool has_snapshot = spec->program->snapshot;
-    bool is_outside = program_output_dir_is_exposed(spec);
+    bool is_outside = output_dir && program_output_dir_is_exposed(spec);
     owned(free) char *top =
         is_outside ? expand_output_dir(self->job, output_dir, workdir) : text_copy(workdir);
     int exit = 0;
 
     note_updated(self, is_outside ? top : NULL);
+    /* A job that has returned from the cluster has left an outdated copy there. */
+    char *below = top && spec->fallback ? path_from_here(self, top) : NULL;
+    if (below)
+        strings_add(&self->exported, below);
     set_apart(staging, "one/" OWN_DIRECTORY, "own");
     if (has_snapshot && is_outside) {
         set_apart(staging, "own/private", "snapshot");
@@ -257,6 +274,59 @@ static int gather_export(struct fetch *self, const Wafer__JobSpec *spec)
     return exit ? exit : gather_part(self, staging, "one", top);
 }
 
+/* Note the job's directory on the cluster, and give `shown` the local paths. False if the job has
+ * never run there. */
+static bool note_synced(struct fetch *self, Wafer__ShowResponse *shown)
+{
+    owned(site_free) Wafer__Site *site = remote_pools_site(self->command);
+    Wafer__JobSpec *spec = shown->spec;
+    const char *directory = sync_directory_of(spec), *pool = sync_pool_of(site, spec);
+    char **output_dir = spec->checkpoint ? &spec->checkpoint->output_dir : NULL;
+    const Wafer__Job *job = self->job = shown->job;
+
+    free(spec->program->workdir);
+    spec->program->workdir = text_copy(program_variable(spec->program, SYNC_SOURCE_VARIABLE));
+    if (output_dir && *output_dir && path_is_within(*output_dir, directory)) {
+        owned(free) char *given = *output_dir;
+        *output_dir = text_format(".%s", given + strlen(directory));
+    }
+    if (!job->attempt || (job->attempt == 1 && !job->has_resumed_from && pool && job->pool &&
+                          strcmp(job->pool, pool) != 0))
+        return false;
+    owned(free) char *workdir = choose_workdir(self, spec->program);
+    owned(free) char *project = path_from_here(self, workdir);
+    struct synced *at = self->synced, *end = at + self->synced_count;
+    while (at < end && (strcmp(sync_directory_of(at->oldest->spec), directory) != 0 ||
+                        strcmp(sync_pool_of(site, at->oldest->spec) ?: "", pool ?: "") != 0 ||
+                        strcmp(at->project, project) != 0))
+        at++;
+    if (at == end) {
+        self->synced = memory_resize(self->synced, self->synced_count + 1, sizeof(*at));
+        at = &self->synced[self->synced_count++];
+        *at = (struct synced){ MESSAGE_COPY(shown), TAKE(project), 0 };
+    } else if (job->lineage < at->oldest->job->lineage) {
+        wafer__show_response__free_unpacked(at->oldest, NULL);
+        at->oldest = MESSAGE_COPY(shown);
+    }
+    at->job_count++;
+    return true;
+}
+
+/* The files of the vault are fetched even if a cluster cannot be reached. */
+static void gather_synced(struct fetch *self)
+{
+    owned(free) char *all = text_format("%s/all", self->staging);
+
+    for (size_t i = 0; i < self->synced_count; i++) {
+        const struct synced *synced = &self->synced[i];
+        const struct download download = { self->command, all, synced->project, &self->exported,
+                                           &self->unedited };
+        int exit = sync_download(&download, synced->oldest->job, synced->oldest->spec);
+        self->job_count -= exit ? synced->job_count : 0;
+        set_exit(self, exit);
+    }
+}
+
 /* Returns an exit status only if the command cannot go on to the next job. */
 static int gather_job(struct fetch *self, const Wafer__Job *job)
 {
@@ -269,8 +339,16 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
     if (exit)
         return exit;
     const Wafer__JobSpec *spec = response->show->spec;
-    if (!spec || !spec->program ||
-        !(spec->program->snapshot || (spec->checkpoint && spec->checkpoint->output_dir))) {
+    bool is_synced = sync_directory_of(spec) && note_synced(self, response->show);
+    bool has_export =
+        spec && spec->program &&
+        (spec->program->snapshot || (spec->checkpoint && spec->checkpoint->output_dir));
+    if (!has_export && !is_synced && sync_directory_of(spec)) {
+        message_note(self->command, "job %s has not run on the cluster, so it has no files there",
+                     id);
+        return 0;
+    }
+    if (!has_export && !is_synced) {
         set_exit(self,
                  message_fail(self->command, EXIT_NOTHING_MATCHED,
                               "job %s has no snapshot or output directory that you may read" HINT
@@ -280,8 +358,9 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
     }
     /* The export waits for a last backup. */
     bool has_result = job->has_last_backup || job->state == WAFER__JOB__STATE__SUCCEEDED;
+    bool has_backup = job->checkpoint && job->checkpoint->has_last_good_step;
     if (!has_result && !job_state_is_terminal(job->state)) {
-        bool has_files = job->checkpoint && job->checkpoint->has_last_good_step;
+        bool has_files = has_backup || is_synced;
         message_note(self->command, "warning: job %s has not ended, and %s", id,
                      has_files ? "its files may be incomplete" : "has no files yet");
         if (!has_files)
@@ -289,6 +368,10 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
     } else if (!has_result) {
         message_note(self->command, "warning: job %s ended as %s, so its files may be incomplete",
                      id, job_state_name(job->state));
+    }
+    if (is_synced && !(has_export && (has_backup || job->has_last_backup))) {
+        self->job_count++;
+        return 0;
     }
     struct command export = *self->command;
     export.targets = (const char *[]){ id, directory };
@@ -299,6 +382,7 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
     exit = run_ckpt_export(&export);
     if (exit == EXIT_NOTHING_MATCHED || exit == EXIT_DENIED || exit == EXIT_IO) {
         set_exit(self, exit);
+        self->job_count += is_synced;
         return 0;
     }
     self->job = job;
@@ -335,6 +419,8 @@ static int gather(struct fetch *self, const struct words *words)
         for (size_t j = 0; !exit && j < jobs->n_items; j++)
             exit = gather_job(self, jobs->items[j]);
     }
+    if (!exit)
+        gather_synced(self);
     return exit;
 }
 
@@ -345,7 +431,8 @@ static bool on_difference(void *userdata, const char *path, bool is_directory)
 {
     struct fetch *self = userdata;
 
-    if (!is_directory && command_has(self->command, FLAG_OVERWRITE))
+    if (!is_directory &&
+        (command_has(self->command, FLAG_OVERWRITE) || map_get(&self->unedited, sync_key(path))))
         return true;
     message_note(self->command, "%s: not fetched, because %s", path,
                  is_directory ? "a link, file or directory of another type is in its place"
@@ -484,6 +571,13 @@ int run_fetch(const struct command *command)
     if (!exit && self.updated_count)
         exit = release_dependents(&self);
     free(self.updated);
+    for (size_t i = 0; i < self.synced_count; i++) {
+        wafer__show_response__free_unpacked(self.synced[i].oldest, NULL);
+        free(self.synced[i].project);
+    }
+    free(self.synced);
+    strings_done(&self.exported);
+    map_done(&self.unedited);
     strings_done(&self.collisions);
     return exit;
 }

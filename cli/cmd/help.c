@@ -69,7 +69,8 @@ static const struct {
     const enum flag_id *flags;
 } sections[] = {
     { "common flags", FLAG_LIST(FLAG_GPUS, FLAG_DETACH, FLAG_NAME, FLAG_FRAMEWORK, FLAG_OUTPUT_DIR,
-                                FLAG_SNAPSHOT, FLAG_LINK, FLAG_ARRAY, FLAG_AFTER, FLAG_LIMIT) },
+                                FLAG_SNAPSHOT, FLAG_SYNC, FLAG_LINK, FLAG_ARRAY, FLAG_AFTER,
+                                FLAG_LIMIT) },
     { "resources", FLAG_LIST(FLAG_QUEUE, FLAG_SYSTEMS, FLAG_MEM, FLAG_CPUS_PER_TASK,
                              FLAG_RANKS_PER_SYSTEM, FLAG_LAUNCH, FLAG_FALLBACK,
                              FLAG_FALLBACK_GPUS) },

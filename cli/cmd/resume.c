@@ -10,6 +10,7 @@
 #include "cli/client/sweep.h"
 #include "cli/client/targets.h"
 #include "cli/cmd/plan_page.h"
+#include "cli/cmd/sync/sync.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/spec/private_env.h"
@@ -105,6 +106,8 @@ static int send_resume(const struct command *command, struct connection **connec
     request.body_case = WAFER__REQUEST__BODY_RESUME;
     request.resume = body;
     int exit = body->plan ? 0 : restore_environment(command, *connection, body->target);
+    if (!exit)
+        exit = sync_check_resume(command, *connection, body->target);
     if (!exit)
         exit = connection_call_expecting(
             connection, &request, body->plan ? BIT(WAFER__RESPONSE__BODY_PLAN) : RESPONSE_HAS_JOBS,

@@ -15,6 +15,7 @@
 #include "cli/client/submission.h"
 #include "cli/client/sweep.h"
 #include "cli/client/vault_outputs.h"
+#include "cli/cmd/sync/sync.h"
 #include "cli/options/message.h"
 #include "cli/options/personal.h"
 #include "cli/options/run.h"
@@ -177,13 +178,13 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     Wafer__SubmitRequest body = WAFER__SUBMIT_REQUEST__INIT;
     Wafer__Job **jobs;
     owned(buffer_done) struct buffer code = BUFFER_EMPTY;
+    owned(sync_done) struct sync sync = { .lock_path = NULL };
     bool has_snapshot = spec->program && spec->program->snapshot;
 
     program_spec_add_shell_state(command, spec);
     submission_key(key);
     body.spec = spec;
     body.key = command_has(command, FLAG_KEY) ? (char *)command->values[FLAG_KEY] : key;
-    body.has_hold = body.hold = command_has(command, FLAG_HOLD) || has_snapshot;
     body.has_brief = body.brief = is_brief(command);
     request.body_case = WAFER__REQUEST__BODY_SUBMIT;
     request.submit = &body;
@@ -192,6 +193,10 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     if (!exit)
         exit = program_spec_store_secrets(command, spec);
     owned(free) char *kept_variables = exit ? NULL : remote_pools_allow_settings(command, spec);
+    if (!exit)
+        exit = sync_prepare(&sync, command, spec);
+    bool has_sync = sync_directory_of(spec);
+    body.has_hold = body.hold = command_has(command, FLAG_HOLD) || has_snapshot || has_sync;
     if (!exit && has_snapshot)
         exit = snapshot_pack(command, spec, &code);
     if (!exit)
@@ -203,6 +208,8 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     wafer__needed_paths__free_unpacked(paths, NULL);
     if (!exit && has_snapshot)
         exit = snapshot_send(command, connection, &code, response);
+    if (!exit && has_sync)
+        exit = sync_send(&sync, command, connection, spec, count_jobs(spec), response);
     if (exit)
         return exit;
     if (response_jobs(*response, &jobs) == 0) {
@@ -223,7 +230,7 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
         message_note(command, "warning: the job cannot start as submitted: %s", reason->detail);
     if (spec->program)
         warn_of_program(command, *connection, spec);
-    cluster_paths_warn(command, spec);
+    cluster_paths_warn(command, *connection, spec);
     *ret_job = jobs[0];
     private_env_clean(command, *connection);
     return 0;
@@ -250,6 +257,12 @@ static int submit_spec(const struct command *command, Wafer__JobSpec *spec)
     return exit;
 }
 
+static void adjust_workdir(const struct command *command, Wafer__JobSpec *spec)
+{
+    sync_restore_source(command, spec);
+    cluster_paths_expand_home(command, spec);
+}
+
 int run_submit(const struct command *command)
 {
     Wafer__JobSpec *spec = NULL;
@@ -262,7 +275,7 @@ int run_submit(const struct command *command)
     if (!exit && command_has(command, FLAG_PLAN))
         return run_plan(command);
     if (!exit)
-        exit = spec_read(command, &spec);
+        exit = spec_read_adjusted(command, adjust_workdir, &spec);
     if (exit)
         return exit;
     if (spec->program && needs_exact_output(command))

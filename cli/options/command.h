@@ -208,6 +208,7 @@ enum flag_id {
     FLAG_ENV,
     FLAG_SECRET,
     FLAG_SNAPSHOT,
+    FLAG_SYNC,
     FLAG_LINK,
     FLAG_MODEL,
     FLAG_UPDATE,

@@ -1,6 +1,7 @@
 #include "cli/personal/cluster_paths.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -12,19 +13,25 @@
 #include "base/digest.h"
 #include "base/memory.h"
 #include "base/ssh_command.h"
+#include "cli/client/targets.h"
 #include "cli/options/message.h"
 #include "cli/personal/remote_pools.h"
+#include "cli/view/job_text.h"
 #include "io/files.h"
 #include "io/process.h"
 #include "model/file_index.h"
 #include "model/image/image.h"
+#include "model/job.h"
 #include "model/message.h"
 #include "model/trainer/adapt.h"
 
 #define MISSING "waferd-missing="
-enum { ANSWER_MS = 3000, ANSWER_BYTES = 64 << 10 };
+#define HOME    "waferd-home="
+enum { ANSWER_MS = 3000, HOME_MS = 30000, ANSWER_BYTES = 64 << 10 };
 /* How long an answer is reused. The user may create a missing path at once. */
 enum { PRESENT_S = 600, MISSING_S = 10, FAILED_S = 300 };
+enum { KEPT_S = 24 * 3600 }; /* a lock may be held for the whole of a long copy */
+enum { EARLIER_JOBS = 50, EARLIER_JOBS_READ = 3 };
 
 struct survey {
     const char *pool;
@@ -46,18 +53,19 @@ static void add_directory(struct survey *self, const Wafer__Program *program)
 {
     if (!program->snapshot)
         add(self, "the working directory", program->workdir,
-            self->is_fallback ? "add --snapshot, or name a directory of the cluster with --set "
-                                "fallback.program.workdir=DIR"
-                              : "add --snapshot, or name a directory of the cluster with --set "
-                                "program.workdir=DIR");
+            self->is_fallback ? "add --sync DIR or --snapshot, or name a directory of the cluster "
+                                "with --set fallback.program.workdir=DIR"
+                              : "add --sync DIR or --snapshot, or name a directory of the cluster "
+                                "with --set program.workdir=DIR");
     for (size_t i = 0; program->snapshot && i < program->snapshot->n_links; i++) {
         owned(free) char *path =
             text_format("%s/%s", program->workdir, program->snapshot->links[i]);
         add(self, "the linked path", path,
             self->is_fallback
                 ? "copy it below a directory of the cluster, and add --set "
-                  "fallback.program.workdir=DIR"
-                : "copy it to that path, or give the program the cluster's path instead of --link");
+                  "fallback.program.workdir=DIR, or use --sync DIR instead of --snapshot"
+                : "copy it to that path, or to a directory of the cluster for --sync DIR, or give "
+                  "the program the cluster's path instead of --link");
     }
 }
 
@@ -83,7 +91,8 @@ static void add_paths(struct survey *self, const Wafer__JobSpec *spec)
     Wafer__JobSpec *there = MESSAGE_COPY(spec);
 
     program_adapt(there, self->pool);
-    add_directory(self, there->program);
+    if (!sync_directory_of(spec) || strcmp(sync_directory_of(spec), there->program->workdir) != 0)
+        add_directory(self, there->program);
     if (image_of_job(there, false))
         add_container(self, there->program,
                       spec->program->snapshot ? spec->program->workdir : NULL);
@@ -91,7 +100,7 @@ static void add_paths(struct survey *self, const Wafer__JobSpec *spec)
 }
 
 /* The script's output, or NULL if ssh has failed. The caller frees it. */
-static char *ask(const Wafer__SlurmPool *pool, const char *script)
+static char *ask(const Wafer__SlurmPool *pool, const char *script, int timeout_ms)
 {
     const struct ssh_login login = { pool->ssh, pool->ssh_options, pool->n_ssh_options };
     owned(strings_done) struct strings words = { NULL, 0 };
@@ -105,7 +114,7 @@ static char *ask(const Wafer__SlurmPool *pool, const char *script)
                                          .errors = PROCESS_DEV_NULL,
                                          .group = PROCESS_OWN_SESSION };
     if (input < 0 || files_write_all(input, script, strlen(script)) < 0 ||
-        lseek(input, 0, SEEK_SET) < 0 || process_run(&ssh, ANSWER_MS, ANSWER_BYTES, &output) != 0)
+        lseek(input, 0, SEEK_SET) < 0 || process_run(&ssh, timeout_ms, ANSWER_BYTES, &output) != 0)
         return NULL;
     return buffer_text(&output);
 }
@@ -128,6 +137,27 @@ static char *recall(const char *path)
     return is_recent(path, strstr(answer, MISSING) ? MISSING_S : PRESENT_S) ? TAKE(answer) : NULL;
 }
 
+static void prune(const Wafer__Site *site)
+{
+    owned(free) char *pattern = text_format("%s/cluster-paths/*", site->state_dir);
+    glob_t found;
+
+    if (glob(pattern, GLOB_NOSORT, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        if (!is_recent(found.gl_pathv[i], KEPT_S))
+            unlink(found.gl_pathv[i]);
+    globfree(&found);
+}
+
+char *cluster_paths_file(const Wafer__Site *site, const char *pool, const char *subject)
+{
+    const char *host = remote_pool_named(site, pool)->ssh;
+
+    return text_format("%s/cluster-paths/%016" PRIx64 ".%016" PRIx64, site->state_dir,
+                       hash64(host, strlen(host)), hash64(subject, strlen(subject)));
+}
+
 static void remember(const char *path, const char *answer)
 {
     if (files_make_parents(AT_FDCWD, path) == 0)
@@ -137,16 +167,13 @@ static void remember(const char *path, const char *answer)
 /* As ask(), but without a login if the answer, or a failure of ssh, is recent. */
 static char *answer_of(const Wafer__Site *site, const char *name, const char *script)
 {
-    const Wafer__SlurmPool *pool = remote_pool_named(site, name);
-    owned(free) char *stem = text_format("%s/cluster-paths/%016" PRIx64, site->state_dir,
-                                         hash64(pool->ssh, strlen(pool->ssh)));
-    owned(free) char *failed = text_format("%s.failed", stem);
-    owned(free) char *known = text_format("%s.%016" PRIx64, stem, hash64(script, strlen(script)));
+    owned(free) char *failed = cluster_paths_file(site, name, "failed");
+    owned(free) char *known = cluster_paths_file(site, name, script);
     char *answer = recall(known);
 
     if (answer || is_recent(failed, FAILED_S))
         return answer;
-    answer = ask(pool, script);
+    answer = ask(remote_pool_named(site, name), script, ANSWER_MS);
     remember(answer ? known : failed, answer ?: "");
     return answer;
 }
@@ -172,15 +199,104 @@ static void warn_of_pool(const struct command *command, const Wafer__Site *site,
     }
 }
 
-void cluster_paths_warn(const struct command *command, const Wafer__JobSpec *spec)
+static bool have_same_words(char *const *a, size_t a_count, char *const *b, size_t b_count)
 {
-    if (!spec->program || !spec->program->workdir || command_has(command, FLAG_QUIET))
+    for (size_t i = 0; i < a_count && a_count == b_count; i++)
+        if (strcmp(a[i], b[i]) != 0)
+            return false;
+    return a_count == b_count;
+}
+
+static bool repeats(const Wafer__Program *now, const Wafer__Program *before)
+{
+    return before && before->snapshot && strcmp(now->workdir, before->workdir ?: "") == 0 &&
+           strcmp(now->script ?: "", before->script ?: "") == 0 &&
+           have_same_words(now->command, now->n_command, before->command, before->n_command) &&
+           have_same_words(now->args, now->n_args, before->args, before->n_args);
+}
+
+/* A script that resumes from its own files would start from the beginning without an error. Only
+ * the newest jobs of the same name are read, so that a sweep stays fast. */
+static void warn_of_earlier_files(const struct command *command, struct connection *connection,
+                                  const Wafer__JobSpec *spec)
+{
+    owned(response_free) Wafer__Response *list = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
+    size_t read_count = 0;
+
+    SET(&body, ended, true);
+    SET(&body, before, INT64_MAX);
+    SET(&body, limit, EARLIER_JOBS);
+    request.body_case = WAFER__REQUEST__BODY_LIST;
+    request.list = &body;
+    if (spec->resume || connection_try(command, &request, BIT(WAFER__RESPONSE__BODY_JOBS), &list))
+        return;
+    for (size_t i = list ? list->jobs->n_items : 0; i-- > 0 && read_count < EARLIER_JOBS_READ;) {
+        const Wafer__Job *job = list->jobs->items[i];
+        owned(response_free) Wafer__Response *shown = NULL;
+        Wafer__Target target = target_of_job(job);
+        if (!job->checkpoint || !job->checkpoint->has_last_good_step ||
+            !job_state_is_terminal(job->state) || strcmp(job->name ?: "", spec->name) != 0)
+            continue;
+        read_count++;
+        if (connection_try_show(connection, &target, &shown) || !shown || !shown->show->spec ||
+            !repeats(spec->program, shown->show->spec->program))
+            continue;
+        message_note(command,
+                     "warning: job %s ran the same command, but this job's snapshot lacks the "
+                     "files that it left; to continue from earlier files, use --sync DIR instead "
+                     "of --snapshot",
+                     job_id_text(job).text);
+        return;
+    }
+}
+
+void cluster_paths_expand_home(const struct command *command, Wafer__JobSpec *spec)
+{
+    static const char script[] = "echo \"" HOME "$HOME\"";
+    Wafer__Program *program = spec->program;
+
+    if (!program || !program->workdir || !path_is_within(program->workdir, "~") ||
+        program->snapshot || command_has(command, FLAG_SYNC))
         return;
     owned(site_free) Wafer__Site *site = remote_pools_site(command);
     if (!site)
         return;
-    warn_of_pool(command, site, spec,
-                 (struct survey){ .pool = spec->queue ?: site->pools[0]->name });
+    const char *pool =
+        spec->queue ?: command_setting(command, SETTING_QUEUE)->value ?: site->pools[0]->name;
+    if (!remote_pool_named(site, pool))
+        return;
+    owned(free) char *known = cluster_paths_file(site, pool, script), *answer = recall(known);
+    if (!answer && (answer = ask(remote_pool_named(site, pool), script, HOME_MS)))
+        remember(known, answer);
+    owned(free) char *home = answer ? ssh_value(answer, HOME) : NULL;
+    if (!home) {
+        message_note(command,
+                     "warning: ssh did not answer, so ~ in program.workdir is your home directory "
+                     "here, and not that in pool %s",
+                     pool);
+        return;
+    }
+    owned(free) char *given = program->workdir;
+    program->workdir = text_format("%s%s", home, given + 1);
+}
+
+void cluster_paths_warn(const struct command *command, struct connection *connection,
+                        const Wafer__JobSpec *spec)
+{
+    if (!spec->program || !spec->program->workdir)
+        return;
+    owned(site_free) Wafer__Site *site = remote_pools_site(command);
+    if (!site)
+        return;
+    prune(site);
+    if (command_has(command, FLAG_QUIET))
+        return;
+    const char *pool = spec->queue ?: site->pools[0]->name;
+    if (spec->program->snapshot && remote_pool_named(site, pool))
+        warn_of_earlier_files(command, connection, spec);
+    warn_of_pool(command, site, spec, (struct survey){ .pool = pool });
     if (spec->fallback)
         warn_of_pool(command, site, spec,
                      (struct survey){ .pool = spec->fallback->pool, .is_fallback = true });

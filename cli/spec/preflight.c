@@ -144,7 +144,7 @@ static void drop_shell_caches(const struct command *command, Wafer__Program *pro
             program_set_variable(program, *name, NULL);
 }
 
-static int ask_plan(const struct command *command, Wafer__JobSpec *spec, Wafer__Response **ret)
+int preflight_ask_plan(const struct command *command, Wafer__JobSpec *spec, Wafer__Response **ret)
 {
     owned(connection_close) struct connection *connection = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -169,7 +169,7 @@ int preflight_link_targets(const struct command *command, Wafer__JobSpec *spec)
         wafer__key_value__free_unpacked(snapshot->link_targets[--snapshot->n_link_targets], NULL);
     if (!snapshot || !snapshot->n_links || !spec->data)
         return 0;
-    int exit = ask_plan(command, spec, &response);
+    int exit = preflight_ask_plan(command, spec, &response);
     const char *field =
         !exit && response->body_case == WAFER__RESPONSE__BODY_ERROR ? response->error->field : NULL;
     return field && strcmp(field, "program.snapshot.links") == 0 ? link_targets_set(command, spec)
@@ -184,7 +184,7 @@ int preflight_run(const struct command *command, Wafer__JobSpec *spec)
         return 0;
     int exit = preflight_link_targets(command, spec);
     if (!exit && (spec->data || spec->resume))
-        exit = ask_plan(command, spec, &response);
+        exit = preflight_ask_plan(command, spec, &response);
     if (exit)
         return exit;
     /* After an error, the submission gets the same one, and that is audited. */

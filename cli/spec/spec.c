@@ -498,13 +498,21 @@ int spec_change(const struct command *command, Wafer__JobSpec *spec)
     return exit;
 }
 
-int spec_read_with_notes(const struct command *command, Wafer__JobSpec **ret,
-                         struct import_notes *notes)
+static int read_adjusted(const struct command *command, spec_adjust_fn *adjust,
+                         Wafer__JobSpec **ret, struct import_notes *notes)
 {
     if (!command_runs_program(command))
         batch_spec_expect_native(command, &notes->sbatch);
     int exit = spec_translate(command, ret, notes);
+    if (!exit && adjust)
+        adjust(command, *ret);
     return exit ? exit : complete(command, notes, ret);
+}
+
+int spec_read_with_notes(const struct command *command, Wafer__JobSpec **ret,
+                         struct import_notes *notes)
+{
+    return read_adjusted(command, NULL, ret, notes);
 }
 
 int spec_read_script(const struct command *command, const char *name, const struct buffer *text,
@@ -532,12 +540,17 @@ void spec_print_notes(const struct command *command, const struct import_notes *
         message_note(command, "not translated: %s", notes->skipped[i]);
 }
 
-int spec_read(const struct command *command, Wafer__JobSpec **ret)
+int spec_read_adjusted(const struct command *command, spec_adjust_fn *adjust, Wafer__JobSpec **ret)
 {
     owned(import_notes_done) struct import_notes notes = { .n_assumed = 0 };
-    int exit = spec_read_with_notes(command, ret, &notes);
+    int exit = read_adjusted(command, adjust, ret, &notes);
 
     if (!exit)
         spec_print_notes(command, &notes, true);
     return exit;
+}
+
+int spec_read(const struct command *command, Wafer__JobSpec **ret)
+{
+    return spec_read_adjusted(command, NULL, ret);
 }

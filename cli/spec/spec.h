@@ -11,6 +11,9 @@
 /* The first target is its path, or - for standard input; for `wafer run`, the targets are the
  * program. Returns 0, or an exit status after a message. The caller frees the result. */
 int spec_read(const struct command *command, Wafer__JobSpec **ret);
+/* The same, but `adjust` first sees what the file and the flags say, without any defaults. */
+typedef void spec_adjust_fn(const struct command *command, Wafer__JobSpec *spec);
+int spec_read_adjusted(const struct command *command, spec_adjust_fn *adjust, Wafer__JobSpec **ret);
 /* Only the bytes of such a file. */
 int spec_read_text(const struct command *command, const char *path, struct buffer *ret);
 

@@ -1,0 +1,201 @@
+#include "cli/cmd/sync/download.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/ssh_command.h"
+#include "cli/cmd/sync/records.h"
+#include "cli/cmd/sync/sync.h"
+#include "cli/cmd/sync/versions.h"
+#include "cli/options/message.h"
+#include "cli/personal/remote_pools.h"
+#include "cli/view/job_text.h"
+#include "io/files.h"
+#include "model/file_index.h"
+
+/* Prints E with each Python environment, and F as a record of a fetch with each changed file. The
+ * time of the last status change also finds a file that a job has renamed, or copied with cp -p. */
+static const char find_changes[] =
+    "\nfinish() { :; }\n"
+    "find . -ignore_readdir_race -mindepth 1 "
+    "\\( -name .git -o -name .waferd -o -name '.waferd-*' -o -name __pycache__ -o -name '.~tmp~' "
+    "-o -name '.nfs0*' -o -type d ! -readable \\) -prune "
+    "-o \\( -name pyvenv.cfg -o -name conda-meta \\) "
+    "-exec sh -c 'test -e \"${0%/*}/bin\"' {} \\; -printf 'E%h\\0' "
+    "-o \\( -type f -o -type l \\) -newerct \"@$since\" -printf 'F%s %T@ %p\\0'";
+
+struct transfer {
+    const struct download *options;
+    const Wafer__SlurmPool *pool;
+    struct login_shell shell;
+    struct records records;
+    struct buffer found;    /* by find_changes */
+    struct strings results; /* the paths among those that are worth a look */
+    struct map sent;        /* struct sync_file, for the results that a sync has recorded */
+    struct buffer to_copy;
+};
+
+/* The path of a result below the staging directory or the current one. The caller frees it. */
+static char *local_path(const struct transfer *self, const char *top, const char *path)
+{
+    const char *project = self->options->project;
+
+    return text_format("%s%s%s%s%s", top, *top ? "/" : "", project, *project ? "/" : "", path);
+}
+
+/* Whether the local file is the one that a field of find_changes describes. That prints the time
+ * with ten decimals. */
+static bool is_here(const struct transfer *self, const char *field, const char *path)
+{
+    owned(free) char *local = local_path(self, "", path);
+    owned(buffer_done) struct buffer stamp = BUFFER_EMPTY;
+    struct stat status;
+
+    if (lstat(local, &status) < 0)
+        return false;
+    record_add_fetch(&stamp, &status, "");
+    return strncmp(field, (const char *)buffer_data(&stamp), stamp.length - 2) == 0;
+}
+
+static void select_results(struct transfer *self)
+{
+    owned(strings_done) struct strings environments = { NULL, 0 };
+    struct map recorded = MAP_EMPTY;
+
+    fields_foreach (&self->found, field)
+        if (*field == 'E' && strcmp(field, "E.") != 0)
+            strings_add_all(&environments, field + strlen("E./"), NULL);
+    fields_foreach (&self->records.fields, field)
+        if (record_path(field))
+            map_put(&recorded, sync_key(record_path(field)), field);
+    fields_foreach (&self->found, field) {
+        const char *path = *field == 'F' ? strchr(field, '/') : NULL;
+        bool is_wanted = path && path_is_safe(++path);
+        for (size_t i = 0; is_wanted && i < environments.count; i++)
+            is_wanted = !path_is_within(path, environments.items[i]);
+        if (!is_wanted || is_here(self, field, path))
+            continue;
+        strings_add_all(&self->results, path, NULL);
+        if (map_get(&recorded, sync_key(path))) {
+            struct sync_file *file = NEW(struct sync_file);
+            file->path = self->results.items[self->results.count - 1];
+            map_put(&self->sent, sync_key(path), file);
+        }
+    }
+    map_done(&recorded);
+}
+
+static bool is_unedited(const struct transfer *self, const char *local, const char *path)
+{
+    struct stat status;
+
+    return lstat(local, &status) == 0 &&
+           (records_have_fetch(&self->records, &status, path) ||
+            (map_get(&self->sent, sync_key(path)) &&
+             records_have_version(&self->records, sync_version(AT_FDCWD, local, &status), path)));
+}
+
+static void choose(struct transfer *self, const char *path)
+{
+    const struct download *options = self->options;
+    const struct sync_file *sent = map_get(&self->sent, sync_key(path));
+    owned(free) char *local = local_path(self, "", path);
+    owned(free) char *staged = local_path(self, options->staging, path);
+
+    if (sent && records_have_version(&self->records, sent->remote, path))
+        return; /* a later sync has written it, or the job has only touched it */
+    if (is_unedited(self, local, path))
+        map_put(options->unedited, sync_key(local), options->unedited);
+    for (size_t i = 0; i < options->exported->count; i++)
+        if (!*options->exported->items[i] || path_is_within(local, options->exported->items[i]))
+            return;
+    if (lstat(staged, &(struct stat){ 0 }) < 0)
+        fields_add_path(&self->to_copy, path);
+}
+
+/* Without these records, the next sync would send the results back over their later versions. */
+static bool record_fetch(struct transfer *self, const char *directory)
+{
+    owned(buffer_done) struct buffer fields = BUFFER_EMPTY, script = BUFFER_EMPTY;
+    struct stat status;
+
+    for (size_t i = 0; i < self->results.count; i++) {
+        const char *path = self->results.items[i];
+        owned(free) char *staged = local_path(self, self->options->staging, path);
+        if (lstat(staged, &status) == 0 && !records_have_fetch(&self->records, &status, path))
+            record_add_fetch(&fields, &status, path);
+    }
+    if (!fields.length)
+        return true;
+    shell_quote(&script, "cd ", directory);
+    buffer_append_text(&script, " && ");
+    login_shell_add_print(&script, &fields);
+    buffer_append_text(&script, " >>" HISTORY_FILE);
+    login_shell_done(&self->shell);
+    return login_shell_open(&self->shell, self->pool) &&
+           login_shell_run(&self->shell, &script, &fields);
+}
+
+static bool copy_changes(struct transfer *self, const char *since)
+{
+    owned(buffer_done) struct buffer script = BUFFER_EMPTY;
+    owned(free) char *target = local_path(self, self->options->staging, ".");
+
+    shell_quote(&script, "since=", since);
+    buffer_append_text(&script, find_changes);
+    if (!login_shell_run(&self->shell, &script, &self->found))
+        return false;
+    select_results(self);
+    if (map_count(&self->sent) && !sync_survey(&self->shell, &self->sent))
+        return false;
+    for (size_t i = 0; i < self->results.count; i++)
+        choose(self, self->results.items[i]);
+    if (!self->to_copy.length)
+        return true;
+    owned(fd_close) int made = files_open_parent(AT_FDCWD, target, true);
+    return made >= 0 && login_shell_copy(&self->shell, &self->to_copy, target, false);
+}
+
+static int run(struct transfer *self, const Wafer__Job *job, const char *directory)
+{
+    const struct command *command = self->options->command;
+    bool is_read = self->pool && login_shell_open(&self->shell, self->pool) &&
+                   records_read(&self->records, &self->shell, directory, false);
+    const char *since = is_read ? records_submission_time(&self->records, job) : NULL;
+
+    if (is_read && !since)
+        return message_fail(command, EXIT_NOTHING_MATCHED,
+                            "%s on the cluster has no record of job %s", directory,
+                            job_id_text(job).text);
+    if (!is_read || !copy_changes(self, since))
+        return message_fail(command, EXIT_IO, "cannot copy the files of job %s from %s%s",
+                            job_id_text(job).text, directory,
+                            self->pool ? "" : HINT "its pool is not in the site file");
+    if (!record_fetch(self, directory)) /* as when the user's quota is full */
+        message_note(command,
+                     "warning: cannot record this fetch in %s, so the next --sync may send these "
+                     "files back; list them in .gitignore",
+                     directory);
+    return 0;
+}
+
+int sync_download(const struct download *download, const Wafer__Job *job,
+                  const Wafer__JobSpec *spec)
+{
+    owned(site_free) Wafer__Site *site = remote_pools_site(download->command);
+    struct transfer self = { download, .pool = remote_pool_named(site, sync_pool_of(site, spec)) };
+    int exit = run(&self, job, sync_directory_of(spec));
+    struct sync_file *file;
+
+    for (size_t cursor = 0; (file = map_next(&self.sent, &cursor));)
+        free(file);
+    map_done(&self.sent);
+    login_shell_done(&self.shell);
+    records_done(&self.records);
+    buffer_done(&self.found);
+    buffer_done(&self.to_copy);
+    strings_done(&self.results);
+    return exit;
+}

@@ -1,0 +1,130 @@
+#include "cli/cmd/sync/shell.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/ssh_command.h"
+#include "io/files.h"
+#include "io/process.h"
+
+/* A script's output ends with a zero byte, a dot and its exit status in three digits. */
+#define END_OF_SCRIPT "printf '\\0.%03d' $?\n"
+enum { END_BYTES = 5 };
+
+/* rsync runs this in place of ssh, with the shell's output on descriptor 3 and its input on 4. The
+ * shell reads ahead, so rsync's data must wait until the shell has answered with an empty line. */
+#define RELAY                                                                                      \
+    "sh -c 'shift; echo \"echo; $* && finish; exit\" >&4; read -r line <&3; "                      \
+    "exec 5<&0; cat <&5 >&4 & exec cat <&3' relay"
+
+bool login_shell_run(struct login_shell *self, struct buffer *script, struct buffer *ret)
+{
+    /* The braces make the shell read all of the script before it prints anything. */
+    owned(free) char *body = buffer_text(script);
+    owned(free) char *text = text_format("{ %s\n} </dev/null; %s", body, END_OF_SCRIPT);
+
+    buffer_clear(ret);
+    if (files_write_all(self->input, text, strlen(text)) < 0)
+        return false;
+    while (files_read_some(self->output, -1, ret) > 0) {
+        char *end = (char *)buffer_data(ret) + ret->length;
+        if (ret->length < END_BYTES || memcmp(end - END_BYTES, "\0.", 2) != 0)
+            continue;
+        end[1 - END_BYTES] = '\0'; /* a full disk may have cut the last field short */
+        return memcmp(end - 3, "000", 3) == 0;
+    }
+    return false;
+}
+
+bool login_shell_open(struct login_shell *self, const Wafer__SlurmPool *pool)
+{
+    const struct ssh_login login = { pool->ssh, pool->ssh_options, pool->n_ssh_options };
+    owned(strings_done) struct strings words = { NULL, 0 };
+    owned(buffer_done) struct buffer script = BUFFER_EMPTY, answer = BUFFER_EMPTY;
+    int input[2];
+
+    if (pipe2(input, O_CLOEXEC) < 0)
+        return false;
+    ssh_command_add(&words, &login, NULL);
+    strings_add_all(&words, "sh", NULL);
+    pid_t ssh = process_start_piped(
+        &(struct process_options){ .arguments = words.items, .input = input[0] }, &self->output);
+    close(input[0]);
+    if (ssh < 0) {
+        close(input[1]);
+        return false;
+    }
+    self->ssh = ssh;
+    self->input = input[1];
+    /* The first zero byte ends whatever the login has printed. */
+    buffer_append_text(&script, "export LC_ALL=C; printf '\\0H%s\\0' \"$HOME\"");
+    if (!login_shell_run(self, &script, &answer))
+        return false;
+    const char *noise = (const char *)buffer_data(&answer);
+    self->home = text_copy(noise + strlen(noise) + 2);
+    return true;
+}
+
+/* Returns the status of ssh. */
+static int hang_up(struct login_shell *self)
+{
+    pid_t ssh = self->ssh;
+
+    self->ssh = 0;
+    close(self->input);
+    int status = process_wait(ssh);
+    close(self->output);
+    return status;
+}
+
+void login_shell_done(struct login_shell *self)
+{
+    if (self->ssh)
+        hang_up(self);
+    free(TAKE(self->home));
+}
+
+void fields_add_path(struct buffer *fields, const char *path)
+{
+    buffer_format(fields, "./%s", path);
+    buffer_append(fields, "", 1);
+}
+
+void login_shell_add_print(struct buffer *script, const struct buffer *fields)
+{
+    const char *all = (const char *)buffer_data(fields);
+
+    buffer_append_text(script, fields->length ? "printf '%s\\0'" : ":");
+    for (size_t at = 0; at < fields->length; at += strlen(all + at) + 1)
+        shell_quote(script, " ", all + at);
+}
+
+bool login_shell_copy(struct login_shell *self, const struct buffer *paths, const char *local,
+                      bool is_upload)
+{
+    owned(fd_close) int list = memfd_create("paths", MFD_CLOEXEC);
+    owned(strings_done) struct strings words = { NULL, 0 };
+    owned(free) char *here = text_format("%s%s/", *local == '/' ? "" : "./", local);
+
+    if (list < 0 || files_write_all(list, buffer_data(paths), paths->length) < 0)
+        return false;
+    strings_add_all(&words, "sh", "-c", NULL);
+    strings_add(&words,
+                text_format("exec rsync \"$@\" 3<&0 4>&1 </proc/%d/fd/%d >&2", getpid(), list));
+    strings_add_all(&words, "sh", "-e", RELAY, "--links", "--perms", "--ignore-times", "--from0",
+                    "--files-from=-", NULL);
+    /* A sent file gets the current time, so that make and Python see the change. The cluster's
+     * directories keep their permissions. A running job may delete a file during a fetch. */
+    if (is_upload)
+        strings_add_all(&words, "--delay-updates", "--no-implied-dirs", here, "cluster:./", NULL);
+    else
+        strings_add_all(&words, "--times", "--ignore-missing-args", "cluster:./", here, NULL);
+    pid_t rsync = process_start(&(struct process_options){
+        .arguments = words.items, .input = self->output, .output = self->input });
+    bool is_copied = rsync > 0 && process_wait(rsync) == 0;
+    return hang_up(self) == 0 && is_copied;
+}

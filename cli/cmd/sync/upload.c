@@ -1,0 +1,337 @@
+#include "cli/cmd/sync/upload.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/hint.h"
+#include "base/memory.h"
+#include "base/ssh_command.h"
+#include "cli/client/list_pages.h"
+#include "cli/cmd/sync/records.h"
+#include "cli/cmd/sync/versions.h"
+#include "cli/options/message.h"
+#include "cli/personal/remote_pools.h"
+#include "cli/spec/snapshot.h"
+#include "cli/view/job_text.h"
+#include "io/files.h"
+#include "io/python.h"
+#include "model/code_snapshot.h"
+#include "model/file_index.h"
+#include "model/message.h"
+#include "model/program_resources.h"
+
+#define REPLACED OWN_DIRECTORY "/replaced"
+enum { NAMES_SHOWN = 5 };
+
+/* A directory that a removal has emptied goes too, because Python would import it. */
+static const char functions[] =
+    "aside() { mkdir -p \"" REPLACED "/${1%/*}\" && "
+    "mv -T --backup=numbered \"$1\" \"" REPLACED "/$1\"; }\n"
+    "remove() { aside \"$1\" && { rmdir -p \"${1%/*}\" 2>/dev/null || :; }; }\n";
+
+/* A list for a message. */
+struct names {
+    struct buffer text;
+    size_t count;
+};
+
+struct upload {
+    const struct command *command;
+    const char *source, *directory;
+    int root; /* `source` */
+    struct records records;
+    struct map files; /* struct sync_file, by sync_key() */
+    uint64_t bytes;
+    size_t sent_count;
+    struct buffer script;
+    struct buffer sent;             /* paths */
+    struct buffer pending, settled; /* records for the time of the copy, and afterwards */
+    struct names kept, linked, replaced, removed, changed;
+};
+
+static void names_add(struct names *names, const char *name)
+{
+    if (names->count++ < NAMES_SHOWN)
+        buffer_format(&names->text, "%s%s", names->text.length ? ", " : "", name);
+}
+
+static char *names_text(struct names *names)
+{
+    if (names->count > NAMES_SHOWN)
+        buffer_format(&names->text, " and %zu more", names->count - NAMES_SHOWN);
+    return buffer_text(&names->text);
+}
+
+/* ---- the files ---- */
+
+/* The directory above the file, or NULL. */
+static struct sync_file *parent_of(const struct upload *self, const struct sync_file *file)
+{
+    const char *slash = strrchr(file->path, '/');
+    owned(free) char *path =
+        slash ? text_copy_length(file->path, (size_t)(slash - file->path)) : NULL;
+
+    return path ? map_get(&self->files, sync_key(path)) : NULL;
+}
+
+/* This adds the file if necessary, and the directories above it. */
+static struct sync_file *file_at(struct upload *self, const char *path)
+{
+    struct sync_file *file = map_get(&self->files, sync_key(path));
+
+    if (!file) {
+        file = NEW(struct sync_file);
+        file->path = text_copy(path);
+        map_put(&self->files, sync_key(path), file);
+        const char *slash = strrchr(path, '/');
+        owned(free) char *parent = slash ? text_copy_length(path, (size_t)(slash - path)) : NULL;
+        if (parent)
+            file_at(self, parent);
+    }
+    return file;
+}
+
+/* An environment works only on the machine that has built it. */
+static bool stays_here(const struct upload *self, const char *path)
+{
+    owned(free) char *parent = text_format("%s/%s", self->source, path);
+
+    *strrchr(parent, '/') = '\0';
+    return fnmatch("?(*/)@(" OWN_DIRECTORY "?(-*)|__pycache__)?(/*)", path, FNM_EXTMATCH) == 0 ||
+           is_in_python_environment(self->source, parent);
+}
+
+static int on_file(void *userdata, const char *path, const struct stat *status)
+{
+    struct upload *self = userdata;
+    bool was_fetched = records_have_fetch(&self->records, status, path);
+
+    /* A result belongs to the cluster until the user edits it. */
+    if (stays_here(self, path) || (was_fetched && !map_get(&self->files, sync_key(path))))
+        return 0;
+    struct sync_file *file = file_at(self, path);
+    file->local = sync_version(self->root, path, status);
+    if (file->local == VERSION_UNREADABLE)
+        return message_fail(self->command, EXIT_NO_INPUT,
+                            "--sync: cannot read %s" HINT "list it in .gitignore to leave it out",
+                            path);
+    file->is_local_known = was_fetched || records_have_version(&self->records, file->local, path);
+    file->is_link = S_ISLNK(status->st_mode);
+    file->is_executable = status->st_mode & S_IXUSR;
+    self->bytes += (uint64_t)status->st_size;
+    return 0;
+}
+
+static int list_files(struct upload *self)
+{
+    const struct project_walk walk = { self->command, "--sync",           self->source,
+                                       self->root,    .on_file = on_file, .userdata = self };
+
+    fields_foreach (&self->records.fields, field) {
+        struct sync_file *file = record_path(field) ? file_at(self, record_path(field)) : NULL;
+        if (!file || *field != RECORD_SENT)
+            continue;
+        file->was_sent = true;
+        while ((file = parent_of(self, file)))
+            file->holds_sent = true;
+    }
+    return snapshot_walk(&walk);
+}
+
+/* ---- the plan ---- */
+
+static void add_move(struct upload *self, const char *function, const char *path)
+{
+    owned(free) char *relative = text_format("./%s", path);
+
+    shell_quote(&self->script, function, relative);
+    buffer_append_text(&self->script, " &&\n");
+}
+
+/* Whether it exists here as a file or a link, and not behind a link. */
+static bool exists_here(const struct upload *self, const char *path)
+{
+    owned(fd_close) int parent = files_open_parent(self->root, path, false);
+    struct stat status;
+
+    return parent >= 0 && fstatat(parent, basename(path), &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           !S_ISDIR(status.st_mode);
+}
+
+/* The survey has looked through the links above the file. One of those may be about to go. */
+static enum sync_action choose(const struct upload *self, struct sync_file *file)
+{
+    for (struct sync_file *above = file; (above = parent_of(self, above));) {
+        if (above->is_remote_link && choose(self, above) == SYNC_REMOVE)
+            file->remote = VERSION_ABSENT;
+        else if (above->is_remote_link)
+            file->is_behind_link = true;
+    }
+    file->is_remote_known = records_have_version(&self->records, file->remote, file->path);
+    file->is_omitted = file->local == VERSION_ABSENT && exists_here(self, file->path);
+    return sync_choose(file);
+}
+
+static void plan_file(struct upload *self, struct sync_file *file)
+{
+    enum sync_action action = choose(self, file);
+    bool sends = action == SYNC_SEND || action == SYNC_REPLACE;
+    if (action == SYNC_KEEP)
+        names_add(file->is_link || file->is_behind_link ? &self->linked : &self->kept, file->path);
+    if (action == SYNC_REPLACE || action == SYNC_REMOVE) {
+        names_add(sends ? &self->replaced : &self->removed, file->path);
+        add_move(self, sends ? "aside " : "remove ", file->path);
+    }
+    if (action == SYNC_REMOVE || (sends && file->remote != VERSION_ABSENT))
+        names_add(&self->changed, file->path);
+    if (sends) {
+        fields_add_path(&self->sent, file->path);
+        self->sent_count++;
+        record_add_version(&self->pending, RECORD_SENT, file->local, file->path);
+    }
+    if (file->local != VERSION_ABSENT)
+        record_add_version(&self->settled, sends || file->was_sent ? RECORD_SENT : RECORD_FOUND,
+                           file->local, file->path);
+}
+
+/* The script prepares the copy, and defines what follows it. The recorded time is a millisecond
+ * early, which a file system with whole seconds rounds down. */
+static void plan(struct upload *self, uint64_t first, size_t count)
+{
+    struct sync_file *file;
+
+    buffer_append_text(&self->script, functions);
+    buffer_format(&self->script,
+                  "finish() { touch " SYNCED_FILE ".new && "
+                  "touch -r " SYNCED_FILE ".new -d '-0.001 seconds' " SYNCED_FILE ".new && "
+                  "find " SYNCED_FILE ".new -printf 'J%" PRIu64 " %zu %%T@\\0' >>" HISTORY_FILE
+                  " && mv " SYNCED_FILE ".new " SYNCED_FILE "; }\n",
+                  first, count);
+    for (size_t cursor = 0; (file = map_next(&self->files, &cursor));)
+        plan_file(self, file);
+    login_shell_add_print(&self->script, &self->pending);
+    buffer_append_text(&self->script, " >>" SYNCED_FILE " && ");
+    login_shell_add_print(&self->script, &self->settled);
+    buffer_format(&self->script, " >" SYNCED_FILE ".new%s", self->sent.length ? "" : " && finish");
+}
+
+/* ---- messages ---- */
+
+static char *unfinished_jobs(const struct upload *self, struct connection *connection,
+                             uint64_t first, size_t count)
+{
+    Wafer__JobList *jobs = message_create(&wafer__job_list__descriptor);
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ListRequest list = WAFER__LIST_REQUEST__INIT;
+    const struct job_filter all = { .name = "*", .limit = UINT64_MAX };
+    struct names names = { .count = 0 };
+
+    request.body_case = WAFER__REQUEST__BODY_LIST;
+    request.list = &list;
+    list_pages_complete(connection, &request, &all, UINT64_MAX, jobs);
+    for (size_t i = jobs->n_items; i-- > 0;)
+        if (jobs->items[i]->id - first >= count &&
+            records_submission_time(&self->records, jobs->items[i]))
+            names_add(&names, job_id_text(jobs->items[i]).text);
+    wafer__job_list__free_unpacked(jobs, NULL);
+    return names_text(&names);
+}
+
+/* --quiet does not hide that a job runs other code than was submitted with it. */
+static void report(struct upload *self, const char *unfinished)
+{
+    owned(free) char *kept = names_text(&self->kept), *replaced = names_text(&self->replaced);
+    owned(free) char *removed = names_text(&self->removed), *changed = names_text(&self->changed);
+    owned(free) char *linked = names_text(&self->linked);
+    struct command loud = *self->command;
+
+    loud.values[FLAG_QUIET] = NULL;
+    if (*kept)
+        message_note(&loud,
+                     "warning: these files have changed only on the cluster, so the job uses the "
+                     "versions there (to send yours, delete those): %s",
+                     kept);
+    if (*linked)
+        message_note(self->command,
+                     "warning: these paths are not sent, because they lead through a symbolic "
+                     "link to other files on the cluster: %s",
+                     linked);
+    if (*replaced)
+        message_note(&loud,
+                     "warning: the cluster had other versions of these files, which are now in "
+                     "%s/" REPLACED ": %s",
+                     self->directory, replaced);
+    if (*removed)
+        message_note(self->command,
+                     "these files are gone here, so the cluster's copies are now in %s/" REPLACED
+                     ": %s",
+                     self->directory, removed);
+    if (unfinished && *unfinished)
+        message_note(&loud,
+                     "warning: this sync has changed %s for the unfinished jobs %s; use --snapshot "
+                     "or another directory to keep a job's code as it was submitted",
+                     changed, unfinished);
+    if (self->bytes > CODE_BYTES_MAX)
+        message_note(self->command,
+                     "each sync reads %" PRIu64 " MiB on both sides; list data in .gitignore",
+                     self->bytes >> 20);
+}
+
+static int cannot_copy(const struct upload *self)
+{
+    return message_fail(self->command, EXIT_IO, "--sync: cannot copy the files to %s",
+                        self->directory);
+}
+
+static int run(struct upload *self, struct connection *connection, struct login_shell *shell,
+               uint64_t first, size_t count)
+{
+    owned(buffer_done) struct buffer answer = BUFFER_EMPTY;
+
+    if (!records_read(&self->records, shell, self->directory, true))
+        return cannot_copy(self);
+    int exit = list_files(self);
+    if (exit)
+        return exit;
+    if (!sync_survey(shell, &self->files))
+        return cannot_copy(self);
+    plan(self, first, count);
+    if (!login_shell_run(shell, &self->script, &answer) ||
+        (self->sent.length && !login_shell_copy(shell, &self->sent, self->source, true)))
+        return cannot_copy(self);
+    owned(free) char *unfinished =
+        self->changed.count ? unfinished_jobs(self, connection, first, count) : NULL;
+    message_note(self->command,
+                 "sent %zu file%s to %s; to copy the results here, run: wafer fetch %" PRIu64,
+                 self->sent_count, self->sent_count == 1 ? "" : "s", self->directory, first);
+    report(self, unfinished);
+    return 0;
+}
+
+int sync_upload(const struct command *command, struct connection *connection,
+                struct login_shell *shell, const Wafer__JobSpec *spec, uint64_t first, size_t count)
+{
+    const char *source = program_variable(spec->program, SYNC_SOURCE_VARIABLE);
+    owned(fd_close) int root = open(source, O_DIRECTORY | O_CLOEXEC);
+    struct upload self = { command, source, sync_directory_of(spec), .root = root };
+    struct buffer *buffers[] = { &self.script,       &self.sent,         &self.pending,
+                                 &self.settled,      &self.kept.text,    &self.replaced.text,
+                                 &self.removed.text, &self.changed.text, &self.linked.text };
+    struct sync_file *file;
+    int exit = root < 0 ? message_fail(command, EXIT_NO_INPUT, "--sync: cannot open %s: %s", source,
+                                       strerror(errno))
+                        : run(&self, connection, shell, first, count);
+
+    for (size_t cursor = 0; (file = map_next(&self.files, &cursor));) {
+        free(file->path);
+        free(file);
+    }
+    map_done(&self.files);
+    records_done(&self.records);
+    for (size_t i = 0; i < ELEMENTS(buffers); i++)
+        buffer_done(buffers[i]);
+    return exit;
+}

@@ -1,0 +1,108 @@
+#include "cli/cmd/sync/versions.h"
+
+#include <endian.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/digest.h"
+#include "base/memory.h"
+
+/* A file's version is the start of its SHA-256, because every cluster has sha256sum. */
+enum { VERSION_DIGITS = 16, SUM_DIGITS = 64 };
+
+/* Each existing path gives a field with its type and permissions, such as "T-rw-r--r--./a", and a
+ * link also one with its target. Each line of sha256sum then gives a field of the kind S. */
+static const char survey[] =
+    "; }; each() { paths | xargs -0 sh -c \"find \\\"\\$@\\\" -maxdepth 0 $1\" sh 2>/dev/null; }\n"
+    "each \"-printf 'T%M%p\\0' -type l -printf 'L%l\\0'\"\n"
+    "each '-type f -exec sha256sum {} +' | sed 's/^\\\\*/S/' | tr '\\n' '\\0'";
+
+uint64_t sync_key(const char *text)
+{
+    return hash64(text, strlen(text)) >> 1;
+}
+
+uint64_t sync_version(int directory, const char *path, const struct stat *status)
+{
+    char target[PATH_MAX] = "";
+    size_t length = (size_t)status->st_size;
+    struct digest digest;
+    uint64_t start;
+
+    if (S_ISLNK(status->st_mode))
+        return readlinkat(directory, path, target, sizeof(target) - 1) < 0 ? VERSION_UNREADABLE
+                                                                           : sync_key(target);
+    owned(fd_close) int fd = openat(directory, path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    void *bytes = length ? mmap(NULL, length, PROT_READ, MAP_PRIVATE, fd, 0) : target;
+    if (fd < 0 || bytes == MAP_FAILED)
+        return VERSION_UNREADABLE;
+    digest_sha256(bytes, length, &digest);
+    if (length)
+        munmap(bytes, length);
+    memcpy(&start, digest.bytes, sizeof(start));
+    return be64toh(start);
+}
+
+/* sha256sum escapes backslashes and line breaks in a name. */
+static void unescape(char *name)
+{
+    char *end = name;
+
+    for (const char *at = name; *at; at++) {
+        bool is_escape = *at == '\\' && at[1];
+        at += is_escape;
+        *end++ = (char)(is_escape && *at == 'n' ? '\n' : is_escape && *at == 'r' ? '\r' : *at);
+    }
+    *end = '\0';
+}
+
+static void take_sum(const struct map *files, const char *line)
+{
+    owned(free) char *name = text_copy(line + SUM_DIGITS + strlen("  ./"));
+    owned(free) char *digits = text_copy_length(line, VERSION_DIGITS);
+
+    unescape(name);
+    struct sync_file *file = map_get(files, sync_key(name));
+    if (file)
+        file->remote = strtoull(digits, NULL, 16);
+}
+
+static struct sync_file *take_type(const struct map *files, const char *line)
+{
+    struct sync_file *file = map_get(files, sync_key(line + strlen("-rwxrwxrwx./")));
+
+    if (file) {
+        file->remote = *line == 'd' ? VERSION_DIRECTORY : VERSION_UNREADABLE;
+        file->is_remote_executable = line[3] == 'x';
+        file->is_remote_link = *line == 'l';
+    }
+    return file;
+}
+
+bool sync_survey(struct login_shell *shell, const struct map *files)
+{
+    owned(buffer_done) struct buffer paths = BUFFER_EMPTY, script = BUFFER_EMPTY;
+    owned(buffer_done) struct buffer answer = BUFFER_EMPTY;
+    struct sync_file *file;
+
+    for (size_t cursor = 0; (file = map_next(files, &cursor));)
+        fields_add_path(&paths, file->path);
+    buffer_append_text(&script, "paths() { ");
+    login_shell_add_print(&script, &paths);
+    buffer_append_text(&script, survey);
+    if (!login_shell_run(shell, &script, &answer))
+        return false;
+    fields_foreach (&answer, field) {
+        if (*field == 'T' && strlen(field) > strlen("T-rwxrwxrwx./"))
+            file = take_type(files, field + 1);
+        else if (*field == 'L' && file)
+            file->remote = sync_key(field + 1);
+        else if (*field == 'S' && strlen(field) > SUM_DIGITS + strlen("S  ./"))
+            take_sum(files, field + 1);
+    }
+    return true;
+}

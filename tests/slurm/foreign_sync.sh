@@ -1,0 +1,96 @@
+#!/bin/sh
+# --sync on the foreign cluster: the submitted code runs, it sees the earlier files, and its results come home.
+# tests/cli/test_sync_choice.c has the rules for one file.
+# shellcheck disable=SC1091,SC2154,SC2016,SC2034 # the libraries have the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/foreign_lib.sh"
+needs 'rsync (scripts/install-deps ssh)' test -x /usr/bin/rsync
+
+there=$far/work/proj settings=${site%/*}
+sh_here() { as_ada one sh -ec "$1"; }
+sh_there() { as_ada one ssh cluster "cd work/proj && $1"; }
+synced() { run 0 run -d --queue cluster --gpus 1 --sync work/proj "$@" && id=$(last_job); }
+copied() { synced --hold true && cp "$folder/err" "$folder/said" && run 0 cancel "$id" && cp "$folder/said" "$folder/err"; }
+has() { same "$(cat "$1")" "$2"; } # FILE TEXT
+
+odd='-a "b'\''s" \n $(c)
+d'
+cat >job.sh <<'END'
+#!/bin/sh
+#SBATCH --gres=gpu:1
+scontrol show job "$SLURM_JOB_ID" | grep -q Command=/u/grace/work/proj/job.sh && cd "$SLURM_SUBMIT_DIR" && echo "$(cat code)$(cat lib/module)" >>state
+END
+# The cluster also has a directory at the local path, which the script must not enter.
+echo 1 >code && echo "$odd" >"./$odd" && mkdir lib data .venv .venv/bin && echo a >lib/module && echo near >data/set && echo data/ >.gitignore &&
+    touch .venv/pyvenv.cfg && echo head >table && ln -s code link && chown -R 61235 . && foreign_start 2 && foreign_up --set nodes=4 &&
+    sh_here 'git() { command git -c user.name=a -c user.email=a@b "$@"; }
+        (cd lib && git init -q && git add . && git commit -qm a) && git init -q && git add -A 2>/dev/null && git commit -qm a' &&
+    cluster_run mkdir -p /home/ada/project && run 0 submit --queue cluster --sync /home/ada/work/proj job.sh && first=$(last_job) && ! err_has lacks && ends 0 "$first" && has "$there/state" 1a &&
+    cmp "./$odd" "$there/$odd" && same "$(readlink "$there/link")" code && test ! -e "$there/data" && test ! -e "$there/.venv" && test ! -e "$there/.git"
+ok 'a script runs in the directory, which has submodules and odd names, but no ignored file or environment'
+
+sh_here 'touch -r code ../time && echo 2 >code && touch -r ../time code' && run 0 rerun "$first" && ! err_has warning && ends 0 "$(last_job)" &&
+    has "$there/state" '1a
+2a'
+ok 'a rerun sends an edit that has kept its size and time, and sees the earlier files'
+
+synced --array 0-1 sh -c 'mkdir -p out env/bin __pycache__; echo $WAFER_ARRAY_INDEX >out/$WAFER_ARRAY_INDEX; touch code env/pyvenv.cfg env/lib __pycache__/x' &&
+    array=$((id - 1)) && synced --after "afterok:$array" sh -c 'cat out/0 out/1 >>table; echo far >>job.sh' && ends 0 "$id" &&
+    sh_here 'echo 3 >code; echo "# near" >>job.sh' && run 73 fetch "$array" "$id" && err_has 'job.sh: not fetched' && ! err_has 'code: not' &&
+    has out/1 1 && same "$(xargs <table)" 'head 0 1' && has code 3 && grep -q near job.sh && test ! -e env && test ! -e __pycache__ && test ! -e state
+ok 'a fetch brings the files of an array and its dependent, also a sent one, and spares local edits'
+
+sh_there 'echo later >>table; echo later >out/1; echo own >extra' && sh_here 'rm out/0 lib/module; echo ours >extra' && copied &&
+    err_has 'changed only on the cluster' && grep -q later "$there/table" && has "$there/out/1" later && has "$there/out/0" 0 &&
+    err_has 'had other versions' && has "$there/extra" ours && has "$there/.waferd/replaced/extra" own && grep -q far "$there/.waferd/replaced/job.sh" &&
+    test ! -e "$there/lib" && has "$there/.waferd/replaced/lib/module" a && run 0 fetch "$array" && has out/1 later && grep -q later table
+ok 'a sync sends no result back, removes only what it sent, and keeps what it replaces'
+
+sh_there 'mkdir ~/sets && ln -s ~/sets sets' && sh_here 'mkdir sets && echo small >sets/list' && synced --hold true && ! err_has unfinished && held=$id &&
+    is "$held" .state HELD && err_has 'symbolic link to other files on the cluster: sets/list' && test -L "$there/sets" && sh_here 'echo 4 >code' && copied &&
+    err_has "changed code for the unfinished jobs $held;" && run 0 cancel "$held" &&
+    synced --hold cat "$workdir/code" && err_has 'use a relative path' && run 0 cancel "$id"
+ok "--hold stays, the cluster's link stays, and a change of a waiting job's code or a local path gets a warning"
+
+sh_here 'rm -r sets && mkdir one two && echo x >one/file && echo x >two/file && ln -s one three' && copied &&
+    sh_here 'rm -r two three && cp -r one three && ln -s one two' && copied && test -L "$there/two" && test ! -L "$there/three" && has "$there/three/file" x
+ok 'a link and a directory can take the place of each other'
+
+# This rsync fails, or waits for its end.
+printf '#!/bin/sh\n[ -e ~/stall ] || exit 12\necho $PPID $$ >~/stalled\nexec sleep 600\n' >"$ada/venv/bin/rsync" && chmod +x "$ada/venv/bin/rsync" &&
+    set -- run -d --queue cluster --gpus 1 --sync work/proj && sh_here 'echo 5 >code' && run 74 "$@" --array 0-1 true && err_has 'cancelled job' &&
+    is "$(last_job)" ' | [.state, .attempt // 0] | join(" ")' 'CANCELLED 0' && run 65 resume "$(last_job)" &&
+    touch "$ada/stall" && { wafer "$@" true 2>/dev/null & } &&
+    within 60 test -s "$ada/stalled" && is "$(last_job)" .state HELD && sh_here 'kill -KILL $(cat ~/stalled)' && within 20 is "$(last_job)" .state CANCELLED &&
+    rm "$ada/stall" && run 74 "$@" --key k cat code && id=$(last_job) && is "$id" .state HELD && rm "$ada/venv/bin/rsync" &&
+    run 0 "$@" --key k cat code && ends 0 "$id" && logged "$id" '] 5$'
+ok 'a failed copy or a killed client cancels the job; with --key, the same command completes it'
+
+run 0 run -d --gpus 1 --fallback cluster --sync /scratch/proj --output-dir model sh -c '. ./helpers; echo $WAFER_POOL >model/pool; echo began
+    [ $WAFER_POOL = cluster ] || await never; pwd >where' && ! err_has lacks && id=$(last_job) && within 60 logged "$id" began && run 0 fallback "$id" &&
+    ends 0 "$id" && ln -s /bin/false "$ada/venv/bin/ssh" && run 74 fetch --overwrite "$id" && has model/pool cluster && test ! -e where &&
+    rm "$ada/venv/bin/ssh" && cluster_run touch /scratch/proj/model/outdated && run 0 fetch "$id" && has where /scratch/proj && test ! -e model/outdated &&
+    sh_here 'echo 6 >code' && run 0 rerun --hold "$id" && same "$(cluster_run cat /scratch/proj/code)" 6
+ok 'a job that falls back runs in the directory, and its output directory comes from the vault, also without ssh'
+
+refused() { # STATUS TEXT FLAG...
+    wanted_status=$1 text=$2 && shift 2 && run "$wanted_status" run -d --gpus 1 "$@" true && err_has "$text" && test ! -e "$far/never" && same "$(last_job)" "$id"
+}
+policy() { echo "{apiVersion: wafer/v1, serial: $1, $3}" >"$settings/$2.yaml" && run 0 policy reload; } # SERIAL FILE KEYS
+id=$(last_job) && set -- --queue cluster --sync never && refused 64 'needs a job for a cluster' --sync never && refused 64 'with --snapshot' "$@" --snapshot &&
+    refused 64 'this project alone' --queue cluster --sync . && refused 64 'whole home' "$@" --set program.workdir=/home/ada &&
+    refused 65 'not allowed in pool' "$@" --set data.class=confidential && sed -i 's/^\( *\)backend: slurm/&\n\1classes: [internal, confidential]/' "$site" &&
+    run 0 up && refused 65 'is classified' "$@" --set data.class=confidential &&
+    policy 1 approvals 'kind: Approvals, rules: [{class: internal, approvers: 1}]' && refused 65 'needs an approval' "$@" && policy 2 approvals 'kind: Approvals' &&
+    policy 1 labels 'kind: Labels, confine: [{class: internal}]' && refused 65 'is confined' "$@" && policy 2 labels 'kind: Labels, export_zone: lab,
+        zones: [{name: lab, pools: [gpu, cpu, wafer]}, {name: far, pools: [cluster], max_class: public}]' && refused 65 'zone' --fallback cluster --sync never &&
+    policy 3 labels 'kind: Labels'
+ok 'nothing is copied for a job that is refused, classified, confined or in need of an approval'
+
+stale=$ada/.local/state/waferd/one/cluster-paths/stale && touch -d '2 days ago' "$stale" &&
+    run 0 run --queue cluster --gpus 1 --set 'program.workdir=~/work/proj' pwd && out_has /u/grace/work/proj && test ! -e "$stale"
+ok "~ in the working directory is the cluster's home, and old answers are removed"
+
+set -- run --queue cluster --gpus 1 --snapshot && run 0 "$@" touch left && ! err_has --sync && run 0 "$@" -d --hold touch left && err_has 'use --sync DIR' &&
+    run 0 "$@" -d --hold touch other && ! err_has --sync
+ok 'a snapshot that repeats a command whose job left files names --sync'
+finish
