@@ -83,7 +83,7 @@ script 'echo "task $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT"; echo "$SLUR
 ok "an array writes its --output files in the job's directory, with Slurm's job ID"
 
 # Slurm looks for due signals every 30 s, so the next cases run in the meantime.
-script 'trap "echo warned with \$(squeue -h -j $SLURM_JOB_ID -o %T); exit" USR1; sleep 600 & wait' --time=2 --signal=B:USR1@115 && submits && warned=$id
+script 'trap "echo warned with \$(squeue -h -j $SLURM_JOB_ID -o %T)" USR1; while :; do sleep 0.1; done' --time=1 --signal=B:USR1@55 && submits && warned=$id
 
 script 'trap "echo got TERM" TERM; trap "echo got USR2; exit" USR2; echo ready; while :; do sleep 0.1; done' --time=5 && submits && within 60 logged "$id" ready &&
     cluster_run scancel --batch --signal=TERM "$(slurm_id "$id")" && within 20 logged "$id" 'got TERM' &&
@@ -99,12 +99,28 @@ id=$(start --snapshot --queue cluster --ranks-per-system 2 sh -c 'echo "sees $CU
     id=$(start --snapshot --queue cluster --launch plain sh -c 'echo "sees $CUDA_VISIBLE_DEVICES."') && ends 0 "$id" && logged "$id" 'sees 0,1,2,3\.'
 ok 'a program gets one GPU for each rank, unless it starts its own ranks'
 
-ends 0 "$warned" && same "$(wafer logs "$warned" | grep -c 'warned with RUNNING')" 1
-ok '--signal=B:USR1 reaches the script before the time limit'
+script 'trap "echo got USR1" USR1; trap "echo got TERM" TERM; echo ready; while :; do sleep 0.1; done' --time=60 --signal=B:USR1@2 && submits &&
+    within 60 logged "$id" ready && cluster_run scancel "$(slurm_id "$id")" && within 60 is "$id" .state CANCELLED && logged "$id" 'got TERM' && ! logged "$id" 'got USR1'
+ok 'scancel ends a script without the signal of --signal'
 
-script 'echo ready; until [ -e ~/go ]; do sleep 0.1; done; srun hostname | sort | xargs >result' --nodes=2 && run 0 submit --snapshot --queue cluster job.sh &&
-    id=$(last_job) && within 60 logged "$id" ready && go_away && touch "$far/go" && within 120 sh -c "ls '$far'/.cache/waferd/outbox/wafer-$id-*/done.0 >/dev/null 2>&1" &&
-    cluster_run scancel "$(slurm_id "$id")" && within 60 has_left "$id" && come_back && ends 0 "$id" && run 0 fetch "$id" && same "$(cat result)" 'n1 n2' &&
-    within 60 has_no_run_dir
-ok 'a two-node script ends without the controller, and its files come home'
+report='from waferd_adapters import facts; facts.warn(\"from $SLURMD_NODENAME.\")'
+script "srun bash -c 'python3 -c \"$report\"' && sbatch --wait -o next.out --wrap 'python3 -c \"import waferd_adapters\"'" --nodes=2 &&
+    submits --framework transformers --output-dir adapted && ends 1 "$id" && logged "$id" 'warning: from n1\.' && ! logged "$id" 'from n2' &&
+    grep -q ModuleNotFoundError "$far/native/next.out"
+ok "every node has the adapter, only the first reports, and a job of the real sbatch has none"
+
+within 120 is "$warned" .state TIMEOUT && logged "$warned" 'warned with RUNNING' && same "$(wafer logs "$warned" | grep -c warned)" 1
+ok '--signal=B:USR1 reaches the script once, before the time limit'
+
+# The first job must not be stopped for its grace period. Another job changes the output directory of the last one.
+await='echo ready; until [ -e ~/go ]; do sleep 0.1; done'
+printf '%s: 8s\n' lease program_lease >>"$site" && come_back && script 'echo ready; until [ -e ~/go-late ]; do sleep 0.1; done' --time=2 && submits --output-dir early --set checkpoint.grace=1h && timed=$id &&
+    script "$await; srun hostname | sort | xargs >result" --nodes=2 && run 0 submit --snapshot --queue cluster job.sh && copied=$(last_job) &&
+    script "$await; mkdir -p out; echo first >out/step-1.pt" --time=5 && submits --output-dir out &&
+    within 60 logged "$timed" ready && within 60 logged "$copied" ready && within 60 logged "$id" ready &&
+    go_away && touch "$far/go" && within 120 has_left "$id" && touch "$far/go-late" &&
+    within 60 has_left "$timed" && within 60 has_left "$copied" &&
+    echo second job >"$far/native/out/step-1.pt" && come_back &&
+    ends 0 "$timed" && ends 0 "$id" && ends 0 "$copied" && run 0 fetch "$copied" && same "$(cat result)" 'n1 n2' && within 60 has_no_run_dir
+ok "scripts end without the controller, and a snapshot's files come home"
 finish

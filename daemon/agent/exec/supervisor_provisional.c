@@ -104,14 +104,18 @@ static int send_provisional_end(struct supervisor *self)
     Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
     bool has_progress = checkpoints_review_end(self);
     bool has_files = tree->files.count > 0 || tree->omitted;
-    bool has_run_dir = self->attempt->launch->run_dir != NULL;
+    const char *run_dir = self->attempt->launch->run_dir;
+    /* Files in the user's directory stay in place, because the next job may change them before a
+     * courier comes. A snapshot always needs the courier. */
+    bool needs_backup = (run_dir && self->attempt->spec->program->snapshot) ||
+                        (has_files && !sync_output_directory(self));
+    bool has_courier = run_dir && needs_backup;
     struct outcome outcome;
 
-    provisional.needs_vault =
-        has_run_dir ? !leave_to_courier(self) : has_files && !sync_output_directory(self);
+    provisional.needs_vault = has_courier ? !leave_to_courier(self) : needs_backup;
     if (has_files && !provisional.needs_vault && tree->is_users) {
         provisional.directory = (char *)tree->root;
-        status.checkpoint = has_run_dir ? NULL : report_in_place(self);
+        status.checkpoint = has_courier ? NULL : report_in_place(self);
     }
     job_log_note(&self->job_log, "the program has ended, and the controller is out of reach");
     job_log_flush(&self->job_log);
@@ -124,7 +128,7 @@ static int send_provisional_end(struct supervisor *self)
         unstored = result_unstored_text(exit.result);
         exit.unstored = unstored;
     }
-    if (has_progress && !has_run_dir) /* the job is retried even if that save gets no record */
+    if (has_progress && !has_courier) /* the job is retried even if that save gets no record */
         exit_note_saved(&exit, WAFER__PROGRAM_EXIT__SAVED__IN_DIRECTORY);
     outcome.end.exit = &exit;
     attempt_end_flag_saves(&outcome.end);

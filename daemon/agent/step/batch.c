@@ -183,7 +183,9 @@ static void set_environment(const Wafer__RunLaunch *launch, Wafer__Allocation *a
     describe_job(launch->start);
     if (launch->native_dir) {
         setenv(REAL_SLURM_VARIABLE, "1", true);
-        setenv("WAFER_BATCH_NODE", variable_text("SLURMD_NODENAME"), true); /* for the adapters */
+        /* The adapters use these to recognise another node, and a job of the real sbatch. */
+        setenv("WAFER_BATCH_NODE", variable_text("SLURMD_NODENAME"), true);
+        setenv("WAFER_SLURM_JOB_ID", variable_text("SLURM_JOB_ID"), true);
         return;
     }
     if (!variable_number("SLURM_MEM_PER_NODE")) /* Slurm does not set it for --mem=0 */

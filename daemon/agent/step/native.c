@@ -37,11 +37,21 @@ void native_note_exit(const char *directory, int status)
                  WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
 }
 
+/* Under proctrack/linuxproc, the agent may get Slurm's signal before the shell has removed the
+ * file. */
 bool native_is_ending(const char *directory)
 {
     owned(free) char *path = directory ? text_format("%s/pid", directory) : NULL;
+    int status = -1;
 
-    return path && access(path, F_OK) < 0;
+    if (!path || access(path, F_OK) < 0)
+        return path != NULL;
+    pid_t child = fork();
+    if (child == 0)
+        signals_execute((char *[]){
+            (char *)"/bin/sh", (char *)"-c",
+            (char *)"timeout 5 squeue -h -j \"$SLURM_JOB_ID\" -o %T | grep -qx COMPLETING", NULL });
+    return child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
 
 /* Slurm refuses the request for a job that it is ending, whose steps it has signalled itself. */

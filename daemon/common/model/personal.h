@@ -2,6 +2,8 @@
 #ifndef WAFERD_MODEL_PERSONAL_H
 #define WAFERD_MODEL_PERSONAL_H
 
+#include <stdbool.h>
+
 #include "site.pb-c.h"
 
 #define LOCAL_HOST "local" /* the agent of a site's agent_options */

@@ -200,6 +200,9 @@ def install() -> None:
     job = rows[0][0]
     if os.environ.get("WAFER_JOB_ID", job) != job:  # a job that this one submitted has inherited PYTHONPATH
         return
+    slurm_job = os.environ.get("WAFER_SLURM_JOB_ID")
+    if slurm_job and os.environ.get("SLURM_JOB_ID", slurm_job) != slurm_job:  # the same, through the real sbatch
+        return
     if os.environ.get("WAFER_OWNS_PYTHONPATH"):  # a plain run would begin without PYTHONPATH
         keep_current_directory()
         atexit.register(report_failed_import)

@@ -288,8 +288,8 @@ static int64_t stop_margin_us(const struct slurm_batch *batch, const struct host
     if (status->state != SLURM_RUNNING || !status->minutes || !attempt->takes_checkpoints ||
         batch->is_warned_by_slurm)
         return 0;
-    if (own_limit_is_first(batch))
-        return attempt->grace_us;
+    if (own_limit_is_first(batch)) /* a native script's Slurm job has no time for a grace period */
+        return batch->agents.has_real_slurm ? 0 : attempt->grace_us;
     return slurm_shorter(attempt->grace_us * 4 / 3 + 1, status->minutes * MINUTE_US / 4);
 }
 
