@@ -49,7 +49,7 @@ PlugStackConfig=/site/plugstack.conf' && foreign_up && script 'srun -n 2 --mpi=p
     err_has 'wafer up --native' && ends 0 "$id" && logged "$id" 'no PMI.*wafer up --native' && script true --flavour=mint && run 65 submit --queue cluster job.sh
 ok 'a pool that is not native names the flag, and refuses an option of the site'
 
-run 0 up --native && grep -q 'native: true' "$site" && foreign_up && grep -q 'native: true' "$site" && grep -q 'nodes: 64' "$site"
+run 0 up --native && grep -q 'native: true' "$site" && foreign_up --account other && grep -q 'native: true' "$site" && grep -q 'nodes: 64' "$site"
 ok 'wafer up --native changes an existing pool, and --slurm keeps the key'
 
 script 'echo "script: $SITE_FLAVOUR" >result
@@ -59,11 +59,11 @@ srun --flavour=lemon ~/ranks | sort >>result' --nodes=2 --ntasks-per-node=2 '--f
     result_has '^rank 3 of 4 on n2: sum 6, lemon$' && run 65 submit --queue gpu job.sh && err_has 'flavour=mint is not supported'
 ok "a two-node MPI script with an option of the site gives the result of plain sbatch; another pool refuses it"
 
-script "$variables_body" '-p gputest' --gres=gpu:1,nvme:10 '-c 3' --mem-per-cpu=10M --time=7 --mail-type=NONE '-J "two words"' -wn2 && is_as_plain &&
-    result_has '^SLURM_JOB_PARTITION=gputest' && slurm_has 'TresPerNode=gres:gpu:1,gres:nvme:10' && slurm_has TimeLimit=00:07:00
+script "$variables_body" '-p gputest' '-A lab' --gres=gpu:1,nvme:10 '-c 3' --mem-per-cpu=10M --time=7 --mail-type=NONE '-J "two words"' -wn2 && is_as_plain &&
+    result_has '^SLURM_JOB_PARTITION=gputest' && slurm_has 'TresPerNode=gres:gpu:1,gres:nvme:10' && slurm_has TimeLimit=00:07:00 && slurm_has Account=lab
 ok "a script's partition, gres, time and variables are those of plain sbatch"
 
-script "$variables_body" --ntasks=20 && is_as_plain && result_has '^SLURM_JOB_NUM_NODES=2' && ! grep -q GPU "$far/native/result"
+script "$variables_body" --ntasks=20 '-A other' && is_as_plain && result_has '^SLURM_JOB_NUM_NODES=2' && ! grep -q GPU "$far/native/result"
 ok 'a script without a GPU request gets no GPU, and Slurm chooses its number of nodes'
 
 script "$variables_body" --gpus=4 --gres=nvme:10 --mem-per-cpu=10M && submits --gpus 2 --mem 50M && ends 0 "$id" && result_has '^SLURM_GPUS_ON_NODE=2' &&
@@ -96,7 +96,9 @@ script 'srun bash -c "trap \"sleep 1; echo saved on \\\$SLURMD_NODENAME; exit\" 
 ok 'at a stop, the tasks of the real srun get SIGTERM and time to save'
 
 id=$(start --snapshot --queue cluster --ranks-per-system 2 sh -c 'echo "sees $CUDA_VISIBLE_DEVICES."') && ends 0 "$id" && logged "$id" 'sees [0-3],[0-3]\.' &&
-    id=$(start --snapshot --queue cluster --launch plain sh -c 'echo "sees $CUDA_VISIBLE_DEVICES."') && ends 0 "$id" && logged "$id" 'sees 0,1,2,3\.'
+    id=$(start --snapshot --queue cluster --launch plain sh -c 'echo "sees $CUDA_VISIBLE_DEVICES."') && ends 0 "$id" && logged "$id" 'sees 0,1,2,3\.' &&
+    run 0 run -d --hold --snapshot --queue wafer --fallback cluster python train.py && err_has '1 GPU on 1 node in pool cluster' &&
+    run 0 run -d --hold --snapshot --queue wafer --fallback cluster torchrun train.py && err_has '4 GPUs on 1 node in pool cluster'
 ok 'a program gets one GPU for each rank, unless it starts its own ranks'
 
 script 'trap "echo got USR1" USR1; trap "echo got TERM" TERM; echo ready; while :; do sleep 0.1; done' --time=60 --signal=B:USR1@2 && submits &&

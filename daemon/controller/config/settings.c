@@ -440,6 +440,7 @@ int settings_read(const char *path, struct settings **ret, struct buffer *errors
                  classes_of(site->pools[i]), errors);
     for (size_t i = 0; i < settings->pool_count; i++) {
         settings->pools[i].is_slurm = site->pools[i]->slurm != NULL;
+        settings->pools[i].is_native = site_pool_is_native(site, site->pools[i]);
         const Wafer__SlurmPool *slurm = site->pools[i]->slurm;
         settings->pools[i].sets_lost_contact = slurm && slurm->has_on_lost_contact;
         settings->pools[i].programs_continue =

@@ -73,6 +73,7 @@ struct core *core_new(const struct core_config *config)
         pool->currency = text_copy(config->pools[i].currency);
         pool->price_micro = config->pools[i].price_micro;
         pool->is_slurm = config->pools[i].is_slurm;
+        pool->is_native = config->pools[i].is_native;
         pool->sets_lost_contact = config->pools[i].sets_lost_contact;
         pool->programs_continue = config->pools[i].programs_continue;
         pool->account = text_copy(config->pools[i].account);

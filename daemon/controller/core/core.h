@@ -48,7 +48,7 @@ struct core_pool {
     const char *currency;
     unsigned classes; /* bits of Label.Level: what may run here; 0: whatever */
     int64_t mtbf_us;  /* of one system, before anything was seen of them; 0: not known */
-    bool is_slurm;
+    bool is_slurm, is_native;
     const char *account, *qos;      /* that a Slurm pool sets, or NULL */
     bool sets_lost_contact, programs_continue; /* slurm.on_lost_contact */
     uint32_t gpus;                  /* of one system; 0: as its platform says */

@@ -6,6 +6,8 @@
 #include "base/memory.h"
 #include "model/message.h"
 #include "model/program_resources.h"
+#include "model/trainer/adapt.h"
+#include "model/trainer/command_line.h"
 
 #define KEEP(name) WAFER__FALLBACK_SPEC__KEEP__##name
 
@@ -31,6 +33,24 @@ uint32_t job_gpu_count(const Wafer__JobSpec *spec, uint32_t systems, uint32_t gp
     uint32_t each = program && gpus ? program_node_request(program, systems).gpus : 0;
 
     return each && gpus > 1 ? each * (systems / program_systems_per_node(program)) : gpus * systems;
+}
+
+uint32_t job_native_gpus(const Wafer__JobSpec *spec, const char *pool)
+{
+    owned(command_line_done) struct command_line line = { .count = 0 };
+
+    if (!spec->program)
+        return 0;
+    Wafer__JobSpec *adapted = MESSAGE_COPY(spec);
+    program_adapt(adapted, pool);
+    const Wafer__Program *program = adapted->program;
+    uint32_t gpus =
+        program->launch == WAFER__PROGRAM__LAUNCH__per_rank ? program->ranks_per_system ?: 1 : 0;
+    command_line_parse(program, &line);
+    for (size_t i = 0; i < line.count; i++)
+        gpus = line.statements[i].launcher ? 0 : gpus;
+    wafer__job_spec__free_unpacked(adapted, NULL);
+    return gpus;
 }
 
 static uint32_t divide_up(uint32_t total, uint32_t parts)

@@ -29,5 +29,8 @@ int fallback_size_apply(Wafer__JobSpec *spec, uint32_t first_gpus, uint32_t gpus
 
 /* The GPUs that the job uses on `systems` with `gpus` each. */
 uint32_t job_gpu_count(const Wafer__JobSpec *spec, uint32_t systems, uint32_t gpus);
+/* The GPUs on each node of the native Slurm pool `pool`, for a program that requests none: one for
+ * each rank. It is 0, for the whole node, if the program starts its own ranks. */
+uint32_t job_native_gpus(const Wafer__JobSpec *spec, const char *pool);
 
 #endif

@@ -97,6 +97,10 @@ static void append_size(struct buffer *text, const struct core *core, const stru
     uint32_t systems = job_systems_in(job, queue), each = pool ? pool_gpus(pool) : 0;
     uint32_t gpus = job_gpu_count(spec, systems, each);
 
+    if (pool && pool->is_native && spec->program && !program_node_request(spec->program, systems).gpus) {
+        uint32_t ranks = job_native_gpus(spec, queue);
+        gpus = spec->program->batch ? 0 : ranks && ranks < each ? ranks * systems : gpus;
+    }
     if (gpus)
         buffer_format(text, "%u GPU%s%s", gpus, gpus == 1 ? "" : "s", each > 1 ? " on " : "");
     if (each != 1)

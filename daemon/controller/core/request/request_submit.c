@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "batch/batch_script.h"
 #include "batch/pool_options.h"
 #include "core/cluster/fencing.h"
 #include "core/governance/approvals.h"
@@ -624,6 +625,8 @@ static void warn_of_slurm_options(struct request *request, const Wafer__JobSpec 
         if (!pool || !pool->is_slurm)
             continue;
         may_use_slurm = true;
+        if (pool->is_native && batch_may_be_native(spec))
+            continue;
         request_warn(request, override_warning(pool, "account", account, pool->account));
         request_warn(request, override_warning(pool, "qos", qos, pool->qos));
     }

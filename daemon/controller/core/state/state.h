@@ -359,7 +359,7 @@ struct pool {
     unsigned classes; /* bits of Label.Level; 0: whatever */
     bool stopped;     /* durable, in core->queues */
     char *account, *qos; /* that a Slurm pool sets, or NULL */
-    bool is_slurm;
+    bool is_slurm, is_native;
     bool sets_lost_contact, programs_continue; /* slurm.on_lost_contact */
     bool is_cpu;   /* each system is one CPU */
     uint32_t gpus; /* of one system; 0: as its platform says */

@@ -16,8 +16,7 @@
 #include "model/personal.h"
 #include "model/program.h"
 #include "model/program_resources.h"
-#include "model/trainer/adapt.h"
-#include "model/trainer/command_line.h"
+#include "model/trainer/fallback_size.h"
 #include "remote/enrolment.h"
 #include "services/pools/slurm_slots.h"
 #include "slurm/outbox.h"
@@ -86,34 +85,16 @@ static void request_as_script(struct slurm_batch *batch, const struct slurm_pool
     batch->is_warned_by_slurm = batch_has_warning(attempt->spec);
 }
 
-/* Whether each process of the program is one that Waferd starts as a rank. */
-static bool runs_only_ranks(const Wafer__JobSpec *spec, const char *pool)
-{
-    owned(command_line_done) struct command_line line = { .count = 0 };
-    Wafer__JobSpec *adapted = MESSAGE_COPY(spec);
-
-    program_adapt(adapted, pool);
-    bool has_ranks = adapted->program->launch == WAFER__PROGRAM__LAUNCH__per_rank;
-    command_line_parse(adapted->program, &line);
-    for (size_t i = 0; i < line.count; i++)
-        has_ranks &= !line.statements[i].launcher;
-    wafer__job_spec__free_unpacked(adapted, NULL);
-    return has_ranks;
-}
-
 static void request_as_pool(struct slurm_batch *batch, const struct slurm_pool *pool,
                             const struct hosted_attempt *attempt)
 {
-    const Wafer__JobSpec *spec = attempt->spec;
-
     request_resources(&batch->submission, pool->config->slurm, attempt);
     for (size_t i = 0; attempt->program && i < WISHES; i++)
         batch->wishes[i] = text_copy(program_variable(attempt->program, wish_variables[i]));
     batch->wanted_minutes =
         attempt->longest_us == INT64_MAX ? 0 : attempt->longest_us / MINUTE_US + 1;
-    if (batch->agents.is_native && !attempt->gpus && spec && spec->program &&
-        runs_only_ranks(spec, pool->config->name))
-        batch->asked.gpus = attempt->ranks ?: 1;
+    if (batch->agents.is_native && !attempt->gpus && attempt->spec)
+        batch->asked.gpus = job_native_gpus(attempt->spec, pool->config->name);
 }
 
 /* The other nodes of a script that uses the real Slurm need its files there, such as the adapter.
