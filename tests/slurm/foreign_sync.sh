@@ -47,7 +47,7 @@ ok 'a sync sends no result back, removes only what it sent, and keeps what it re
 
 sh_there 'mkdir ~/sets && ln -s ~/sets sets' && sh_here 'mkdir sets && echo small >sets/list' && synced --hold true && ! err_has unfinished && held=$id &&
     is "$held" .state HELD && err_has 'symbolic link to other files on the cluster: sets/list' && test -L "$there/sets" && sh_here 'echo 4 >code' && copied &&
-    err_has "changed code for the unfinished jobs $held;" && run 0 cancel "$held" &&
+    err_has "changes code for the unfinished jobs $held;" && run 0 cancel "$held" &&
     synced --hold cat "$workdir/code" && err_has 'use a relative path' && run 0 cancel "$id"
 ok "--hold stays, the cluster's link stays, and a change of a waiting job's code or a local path gets a warning"
 
@@ -64,6 +64,9 @@ printf '#!/bin/sh\n[ -e ~/stall ] || exit 12\necho $PPID $$ >~/stalled\nexec sle
     rm "$ada/stall" && run 74 "$@" --key k cat code && id=$(last_job) && is "$id" .state HELD && rm "$ada/venv/bin/rsync" &&
     run 0 "$@" --key k cat code && ends 0 "$id" && logged "$id" '] 5$'
 ok 'a failed copy or a killed client cancels the job; with --key, the same command completes it'
+
+set -- run -d --hold --queue cluster --sync /scratch/full && truncate -s 300M large && run 74 "$@" true && err_has 'No space left' && rm large && run 0 "$@" true
+ok "a copy that fills the cluster's disk leaves nothing in the way of the next"
 
 run 0 run -d --gpus 1 --fallback cluster --sync /scratch/proj --output-dir model sh -c '. ./helpers; echo $WAFER_POOL >model/pool; echo began
     [ $WAFER_POOL = cluster ] || await never; pwd >where' && ! err_has lacks && id=$(last_job) && within 60 logged "$id" began && run 0 fallback "$id" &&

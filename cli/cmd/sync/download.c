@@ -20,7 +20,7 @@
 static const char find_changes[] =
     "\nfinish() { :; }\n"
     "find . -ignore_readdir_race -mindepth 1 "
-    "\\( -name .git -o -name .waferd -o -name '.waferd-*' -o -name __pycache__ -o -name '.~tmp~' "
+    "\\( -name .git -o -name .waferd -o -name '.waferd-*' -o -name __pycache__ "
     "-o -name '.nfs0*' -o -type d ! -readable \\) -prune "
     "-o \\( -name pyvenv.cfg -o -name conda-meta \\) "
     "-exec sh -c 'test -e \"${0%/*}/bin\"' {} \\; -printf 'E%h\\0' "

@@ -120,7 +120,7 @@ bool login_shell_copy(struct login_shell *self, const struct buffer *paths, cons
     /* A sent file gets the current time, so that make and Python see the change. The cluster's
      * directories keep their permissions. A running job may delete a file during a fetch. */
     if (is_upload)
-        strings_add_all(&words, "--delay-updates", "--no-implied-dirs", here, "cluster:./", NULL);
+        strings_add_all(&words, "--no-implied-dirs", here, "cluster:./", NULL);
     else
         strings_add_all(&words, "--times", "--ignore-missing-args", "cluster:./", here, NULL);
     pid_t rsync = process_start(&(struct process_options){

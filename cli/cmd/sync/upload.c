@@ -271,7 +271,7 @@ static void report(struct upload *self, const char *unfinished)
                      self->directory, removed);
     if (unfinished && *unfinished)
         message_note(&loud,
-                     "warning: this sync has changed %s for the unfinished jobs %s; use --snapshot "
+                     "warning: this sync changes %s for the unfinished jobs %s; use --snapshot "
                      "or another directory to keep a job's code as it was submitted",
                      changed, unfinished);
     if (self->bytes > CODE_BYTES_MAX)
@@ -299,16 +299,18 @@ static int run(struct upload *self, struct connection *connection, struct login_
     if (!sync_survey(shell, &self->files))
         return cannot_copy(self);
     plan(self, first, count);
-    if (!login_shell_run(shell, &self->script, &answer) ||
-        (self->sent.length && !login_shell_copy(shell, &self->sent, self->source, true)))
+    if (!login_shell_run(shell, &self->script, &answer))
         return cannot_copy(self);
+    bool is_copied = !self->sent.length || login_shell_copy(shell, &self->sent, self->source, true);
+    if (is_copied)
+        message_note(self->command,
+                     "sent %zu file%s to %s; to copy the results here, run: wafer fetch %" PRIu64,
+                     self->sent_count, self->sent_count == 1 ? "" : "s", self->directory, first);
+    /* A failed copy has made the moves, and may have changed some files. */
     owned(free) char *unfinished =
         self->changed.count ? unfinished_jobs(self, connection, first, count) : NULL;
-    message_note(self->command,
-                 "sent %zu file%s to %s; to copy the results here, run: wafer fetch %" PRIu64,
-                 self->sent_count, self->sent_count == 1 ? "" : "s", self->directory, first);
     report(self, unfinished);
-    return 0;
+    return is_copied ? 0 : cannot_copy(self);
 }
 
 int sync_upload(const struct command *command, struct connection *connection,
