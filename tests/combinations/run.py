@@ -19,7 +19,7 @@ from pathlib import Path
 import image
 import pairs
 from row import Row, unsupported_pair
-from table import BYPASSING, DIMENSIONS, EXCLUDED, TRIPLES, UNSUPPORTED
+from table import BYPASSING, DIMENSIONS, EXCLUDED, SYNC_ROWS, TRIPLES, UNPAIRED, UNSUPPORTED
 
 HERE = Path(__file__).resolve().parent
 SOURCE = HERE.parent.parent
@@ -27,8 +27,10 @@ NAMESPACES = ["unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill
 
 
 def generate(seed):
-    rows = pairs.cover([list(values) for values in DIMENSIONS.values()], EXCLUDED, BYPASSING, seed)
-    return [Row(*row) for row in rows] + [parse_row(",".join(values)) for values in [*UNSUPPORTED, *TRIPLES]]
+    paired = [[value for value in values if value not in UNPAIRED] for values in DIMENSIONS.values()]
+    rows = pairs.cover(paired, EXCLUDED, BYPASSING, seed)
+    listed = [*UNSUPPORTED, *TRIPLES, *SYNC_ROWS]
+    return [Row(*row) for row in rows] + [parse_row(",".join(values)) for values in listed]
 
 
 def parse_row(text):

@@ -334,7 +334,7 @@ class SlurmPool(Personal):
         shell(f"""cluster_peers={BIN}/source cluster_gpus={self.gpu_count} cluster_shares='{" ".join(map(str, shares))}'
             . $cluster_peers/cluster.sh; cluster_start /srv/cluster {nodes}; cluster_admit {HOME}
             echo 'PATH=$PATH:/srv/apptainer/bin' >>/srv/cluster/home/.profile""")
-        if job.has_snapshot:
+        if job.has_snapshot or job.row.files == "sync":
             self.anywhere = ["--snapshot"]
         else:  # the user keeps a second copy of the code at the same path
             self.make_project(self.home_of(self.slurm_pool))

@@ -71,6 +71,11 @@ def snapshot(job):
     job.add({"program.snapshot": {}}, "--snapshot")
 
 
+def synced_directory(job):
+    output_directory(job)
+    job.add({}, "--sync", "project")
+
+
 def temporary_directory(job):
     job.styles.append("scratch")
     if job.row.policy != "restricted":
@@ -321,6 +326,7 @@ DIMENSIONS = {
         "output-dir": output_directory,
         "ckpt-dir": lambda job: None,
         "snapshot": snapshot,
+        "sync": synced_directory,
         "tmpdir": temporary_directory,
     },
     "vault": {
@@ -424,3 +430,10 @@ BYPASSING = {("added-host", "simulated"), ("slurm", "simulated")}
 
 # A move to larger nodes needs three values, which no pair ensures.
 TRIPLES = [("larger-nodes", how, "two-gpus", "fallback") for how in ("run", "job-file", "sbatch")]
+
+# --sync exists only for a cluster and has no key in the job file, so it gets these rows instead of all pairs.
+UNPAIRED = {"sync"}
+SYNC_ROWS = [
+    ("slurm", "sbatch", "two-gpus", "sync", "crash", "rerun"),
+    ("larger-nodes", "array", "two-gpus", "sync", "fallback", "export"),
+]

@@ -40,7 +40,7 @@ synced --array 0-1 sh -c 'mkdir -p out env/bin __pycache__; echo $WAFER_ARRAY_IN
 ok 'a fetch brings the files of an array and its dependent, also a sent one, and spares local edits'
 
 sh_there 'echo later >>table; echo later >out/1; echo own >extra' && sh_here 'rm out/0 lib/module; echo ours >extra' && copied &&
-    err_has 'changed only on the cluster' && grep -q later "$there/table" && has "$there/out/1" later && has "$there/out/0" 0 &&
+    err_has 'changed only on the cluster' && ! err_has out/1 && grep -q later "$there/table" && has "$there/out/1" later && has "$there/out/0" 0 &&
     err_has 'had other versions' && has "$there/extra" ours && has "$there/.waferd/replaced/extra" own && grep -q far "$there/.waferd/replaced/job.sh" &&
     test ! -e "$there/lib" && has "$there/.waferd/replaced/lib/module" a && run 0 fetch "$array" && has out/1 later && grep -q later table
 ok 'a sync sends no result back, removes only what it sent, and keeps what it replaces'
