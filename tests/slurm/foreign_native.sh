@@ -49,7 +49,7 @@ PlugStackConfig=/site/plugstack.conf' && foreign_up && script 'srun -n 2 --mpi=p
     err_has 'wafer up --native' && ends 0 "$id" && logged "$id" 'no PMI.*wafer up --native' && script true --flavour=mint && run 65 submit --queue cluster job.sh
 ok 'a pool that is not native names the flag, and refuses an option of the site'
 
-run 0 up --native && grep -q 'native: true' "$site" && foreign_up --account other && grep -q 'native: true' "$site" && grep -q 'nodes: 64' "$site"
+printf '%s: 8s\n' lease program_lease >>"$site" && run 0 up --native && grep -q 'native: true' "$site" && foreign_up --account other && grep -q 'native: true' "$site" && grep -q 'nodes: 64' "$site"
 ok 'wafer up --native changes an existing pool, and --slurm keeps the key'
 
 script 'echo "script: $SITE_FLAVOUR" >result
@@ -82,8 +82,14 @@ script 'echo "task $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT"; echo "$SLUR
     same "$(cat "$far/native/$(slurm_id "$id").err")" "$(slurm_id "$id")"
 ok "an array writes its --output files in the job's directory, with Slurm's job ID"
 
+script 'echo "$PWD $SLURM_SUBMIT_DIR"; srun ls job.sh' --nodes=2 --output=synced.out && run 0 submit --queue cluster --sync synced --wait job.sh &&
+    same "$(tr '\n' , <"$far/synced/synced.out")" '/u/grace/synced /u/grace/synced,job.sh,job.sh,'
+ok 'with --sync, a script runs as after cd and sbatch'
+
 # Slurm looks for due signals every 30 s, so the next cases run in the meantime.
 script 'trap "echo warned with \$(squeue -h -j $SLURM_JOB_ID -o %T)" USR1; while :; do sleep 0.1; done' --time=1 --signal=B:USR1@55 && submits && warned=$id
+# This one must not be stopped for its grace period in the last case.
+script 'until [ -e ~/go-late ]; do sleep 0.1; done' --time=30 && submits --output-dir early --set checkpoint.grace=1h && timed=$id
 
 script 'trap "echo got TERM" TERM; trap "echo got USR2; exit" USR2; echo ready; while :; do sleep 0.1; done' --time=5 && submits && within 60 logged "$id" ready &&
     cluster_run scancel --batch --signal=TERM "$(slurm_id "$id")" && within 20 logged "$id" 'got TERM' &&
@@ -114,15 +120,15 @@ ok "every node has the adapter, only the first reports, and a job of the real sb
 within 120 is "$warned" .state TIMEOUT && logged "$warned" 'warned with RUNNING' && same "$(wafer logs "$warned" | grep -c warned)" 1
 ok '--signal=B:USR1 reaches the script once, before the time limit'
 
-# The first job must not be stopped for its grace period. Another job changes the output directory of the last one.
+# Another job changes the output directory of the second job.
 await='echo ready; until [ -e ~/go ]; do sleep 0.1; done'
-printf '%s: 8s\n' lease program_lease >>"$site" && come_back && script 'echo ready; until [ -e ~/go-late ]; do sleep 0.1; done' --time=2 && submits --output-dir early --set checkpoint.grace=1h && timed=$id &&
-    script "$await; srun hostname | sort | xargs >result" --nodes=2 && run 0 submit --snapshot --queue cluster job.sh && copied=$(last_job) &&
+script "$await; srun hostname | sort | xargs >result" --nodes=2 && run 0 submit --snapshot --queue cluster job.sh && copied=$(last_job) &&
     script "$await; mkdir -p out; echo first >out/step-1.pt" --time=5 && submits --output-dir out &&
-    within 60 logged "$timed" ready && within 60 logged "$copied" ready && within 60 logged "$id" ready &&
+    within 60 logged "$copied" ready && within 60 logged "$id" ready &&
     go_away && touch "$far/go" && within 120 has_left "$id" && touch "$far/go-late" &&
     within 60 has_left "$timed" && within 60 has_left "$copied" &&
     echo second job >"$far/native/out/step-1.pt" && come_back &&
-    ends 0 "$timed" && ends 0 "$id" && ends 0 "$copied" && run 0 fetch "$copied" && same "$(cat result)" 'n1 n2' && within 60 has_no_run_dir
+    ends 0 "$timed" && is "$timed" .attempt 1 && ends 0 "$id" && run 0 show "$id" && out_has 'in place, in /u/grace/native/out' &&
+    ends 0 "$copied" && run 0 fetch "$copied" && same "$(cat result)" 'n1 n2' && within 60 has_no_run_dir
 ok "scripts end without the controller, and a snapshot's files come home"
 finish
