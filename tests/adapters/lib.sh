@@ -10,4 +10,5 @@ needs() { # needs WHAT COMMAND...: skip all tests unless the command succeeds
     [ "${WAFERD_REQUIRE_PEERS-}" != 1 ] || { echo "Bail out! missing: $what" && exit 99; }
     skip "$what"
 }
+cached_python() { echo "$("$top_srcdir/scripts/install-deps" --cache)/$1/bin/python"; }
 run_with() { exec "$1" -B "$top_srcdir/tests/adapters/$2"; } # PYTHON FILE

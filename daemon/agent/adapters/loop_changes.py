@@ -1,0 +1,433 @@
+"""Captures what a loop has changed since its Start, and applies those changes to another Start. Pure.
+
+Old objects change in place and are saved as references, so aliases survive and constant data takes no room.
+New objects are saved by value. tests/adapters/test_loop_state.py has an example of each rule.
+"""
+
+from __future__ import annotations
+
+import importlib
+import importlib.util
+import io
+import marshal
+import operator
+import pickle
+import types
+from typing import Any, Callable, Dict, NamedTuple
+
+from . import loop_tensors as tensors
+from .loop_digests import digest, is_near
+from .loop_fields import write_attributes, write_items
+from .loop_kinds import SIMPLE_TYPES, Kind, get_state, set_state
+from .loop_start import (
+    ATTRIBUTES,
+    ELEMENTS,
+    ITEMS,
+    TABLE,
+    Contents,
+    Data,
+    Path,
+    Start,
+    Unsavable,
+    are_identical,
+    list_names,
+    name_of,
+    read,
+    step_for,
+)
+
+Changes = Dict[str, Any]  # a stored format, of built-in types and tensors
+SET, DELETE, ORDER, REPLACE, FILL, STATE = "set", "delete", "order", "replace", "fill", "state"
+
+
+class Edit(NamedTuple):
+    """One change of an old object. A save holds it as a tuple."""
+
+    action: str
+    path: Path
+    aspect: str = ""
+    key: Any = None
+    value: Any = None
+
+    def place(self) -> Path:
+        return (*self.path, step_for(self.key, 0)) if self.action in (SET, DELETE) else self.path
+
+
+class Capture(NamedTuple):
+    changes: Changes
+    saved: list[Path]
+    unsaved: list[Path]  # these may change, and a restart leaves them as the set-up has made them
+    dropped: list[Path]  # new variables that the loop assigns before it reads them
+
+
+class Misfit(Exception):
+    """The argument says why a save does not fit this set-up. Nothing has been changed."""
+
+
+class Lost(Exception):
+    """The argument is a new object that cannot be saved."""
+
+
+# ---- finding the changes ----
+
+
+def edit_fields(start: Start, path: Path, aspect: str, old: Contents, now: Contents) -> list[Edit]:
+    if are_identical(old.keys, now.keys) and are_identical(old.values, now.values) and path not in start.saved:
+        return []
+    before, after = dict(zip(*old)), dict(zip(*now))
+    edits = [Edit(DELETE, path, aspect, key) for key in before if key not in after]
+    for key, value in after.items():
+        is_sticky = type(key) in SIMPLE_TYPES and (path, aspect, key) in start.saved
+        if key not in before or before[key] is not value or is_sticky:
+            edits.append(Edit(SET, path, aspect, key, value))
+    expected = [key for key in before if key in after] + [key for key in after if key not in before]
+    has_order = aspect == ITEMS and len(path) > 1 and "__builtins__" not in start.objects[path]
+    if has_order and list(map(hash, expected)) != list(map(hash, after)):
+        edits.append(Edit(ORDER, path, aspect, None, now.keys))
+    return edits
+
+
+def find_edits(start: Start) -> list[Edit]:
+    edits = []
+    for (path, aspect), old in start.contents.items():
+        now = read(start.objects[path], aspect)
+        if aspect != ELEMENTS:
+            edits += edit_fields(start, path, aspect, old, now)
+        elif path in start.saved or not are_identical(old.values, now.values):
+            edits.append(Edit(REPLACE, path, aspect, None, now.values))
+    for path, old_sum in start.checksums.items():
+        x = start.objects[path]
+        if path not in start.memories and (path in start.saved or tensors.checksum_array(x) != old_sum):
+            edits.append(Edit(FILL, path, value=x.view()))
+    return edits + [Edit(STATE, path, value=get_state(start.objects[path])) for path in start.stateful]
+
+
+def find_tensors(start: Start) -> dict[Path, Any]:
+    found = {}
+    for path, memory in start.memories.items():
+        x = start.objects[path]
+        has_new_memory = tensors.memory_of(x) != memory
+        if path in start.saved or has_new_memory or tensors.checksum(x) != start.checksums[path]:
+            found[path] = tensors.pack(x, has_new_memory)
+    return found
+
+
+def keep_saving(start: Start, edits: list[Edit], changed: dict[Path, Any]) -> None:
+    """A script's own resume may give the next set-up other values than this one had."""
+    start.saved.update(changed, (edit.path for edit in edits))
+    start.saved.update(edit[1:4] for edit in edits if edit.action == SET and type(edit.key) in SIMPLE_TYPES)
+
+
+# ---- writing ----
+
+
+def encode(*reference: Any) -> bytes:
+    """As bytes, because pickle would search a tuple for references too. Every Python reads this version."""
+    return marshal.dumps(reference, 2)
+
+
+class Writer(pickle.Pickler):
+    """Replaces old objects by references, and leaves tensors to torch.save(), which writes them without a copy."""
+
+    def __init__(self, start: Start, members: dict[int, Any], bases: dict[Any, list[Path]]) -> None:
+        self.file = io.BytesIO()
+        super().__init__(self.file, 4)
+        self.start, self.members, self.bases = start, members, bases
+        self.tensors: list[Any] = []
+        self.references: dict[int, tuple[Any, Any]] = {}  # each with its object, whose id must not be used again
+        self.needs: set[Path] = set()
+        self.has_code = False
+
+    def persistent_id(self, x: Any) -> Any:
+        start = self.start
+        if type(x) in SIMPLE_TYPES:
+            if id(x) in start.texts:
+                self.needs.add(start.texts[id(x)])
+                return encode("text", start.texts[id(x)])
+            return self.members.get(id(x)) if type(x) is str else None
+        if id(x) in start.paths:
+            self.needs.add(start.paths[id(x)])
+            return encode("old", start.paths[id(x)])
+        if id(x) in self.members:
+            return self.members[id(x)]
+        if id(x) not in self.references:
+            reference = self.describe(x)
+            if reference is None:
+                return None
+            self.references[id(x)] = reference, x
+        return self.references[id(x)][0]
+
+    def describe(self, x: Any) -> Any:
+        kind, is_own = self.start.kind_of(x), self.start.kinds.is_own
+        if kind is Kind.TENSOR:
+            return self.describe_tensor(x)
+        if isinstance(x, types.ModuleType):
+            return encode("module", x.__name__)
+        is_new_class = (
+            isinstance(x, type) and is_own(x.__module__) and (f"module:{x.__module__}",) in self.start.objects
+        )
+        is_new_class |= isinstance(x, type) and x.__module__ == "__main__"
+        if is_new_class or kind in (Kind.ITERATOR, Kind.SHARDED) or (kind is Kind.INERT and not is_harmless(x)):
+            raise Lost(x)
+        return None
+
+    def describe_tensor(self, x: Any) -> bytes:
+        """A batch that is a view of the data set must not bring that along."""
+        is_view = type(x).__name__ == "Tensor" and not (x.is_leaf and x.requires_grad)
+        for path in self.bases.get(tensors.memory_of(x), []) if is_view else []:
+            view = tensors.describe_view(x, self.start.objects[path])
+            if view:
+                self.needs.add(path)
+                return encode("view", len(self.references), path, *view)
+        self.tensors.append(tensors.pack(x))
+        return encode("new", len(self.tensors) - 1)
+
+    def reducer_override(self, x: Any) -> Any:
+        """A function that the loop has defined, such as the rule of a new LambdaLR, has no name in a restart."""
+        if type(x).__name__ == "cell":
+            return make_cell, (), (x.cell_contents,), None, None, fill_cell
+        if not isinstance(x, types.FunctionType) or id(x.__globals__) not in self.start.paths:
+            return NotImplemented
+        self.has_code = True
+        words = marshal.dumps(x.__code__), x.__globals__, x.__closure__, x.__defaults__, x.__kwdefaults__
+        return make_function, words, vars(x) or None
+
+
+def is_harmless(x: Any) -> bool:
+    """Whether it is a value, although it is no state of its own."""
+    return isinstance(x, (slice, BaseException, type(...))) or type(x).__module__.startswith(("re", "PIL.", "numpy"))
+
+
+def make_cell() -> Any:
+    return types.CellType()
+
+
+def fill_cell(cell: Any, state: tuple[Any]) -> None:
+    cell.cell_contents = state[0]
+
+
+def make_function(code: bytes, namespace: Any, cells: Any, defaults: Any, keyword_defaults: Any) -> Any:
+    function = types.FunctionType(marshal.loads(code), namespace, None, defaults, cells)
+    function.__kwdefaults__ = keyword_defaults
+    return function
+
+
+def find_members(start: Start, edits: list[Edit]) -> dict[int, Any]:
+    """The old items of the changed tables. A shuffled data set is saved as positions."""
+    members = {}
+    for edit in edits:
+        is_table = edit.action == REPLACE and edit.path in start.data
+        if is_table and not isinstance(start.objects[edit.path], set):
+            for at, each in enumerate(start.contents[edit.path, ELEMENTS].values):
+                if type(each) not in SIMPLE_TYPES or (type(each) is str and len(each) >= TABLE):
+                    members[id(each)] = encode("member", edit.path, at)
+    return members
+
+
+def write(start: Start, edits: list[Edit], lose: Callable[[Edit, Any], None]) -> tuple[Writer, list[Edit]]:
+    """Returns the edits that can be saved. `lose` gets each of the others, with the object that is at fault."""
+    members = find_members(start, edits)
+    bases: dict[Any, list[Path]] = {}
+    for path in start.memories:
+        bases.setdefault(tensors.memory_of(start.objects[path]), []).append(path)
+    bases.pop(None, None)
+    while True:
+        writer, at = Writer(start, members, bases), 0
+        try:
+            for at in range(len(edits)):
+                writer.dump(tuple(edits[at]))
+            return writer, edits
+        except (Lost, pickle.PicklingError, TypeError, AttributeError, ValueError, RuntimeError) as error:
+            lose(edits[at], error.args[0] if isinstance(error, Lost) else edits[at].value)
+            edits = edits[:at] + edits[at + 1 :]
+
+
+def capture(start: Start, is_temporary: Callable[[str], bool] = lambda name: False) -> Capture:
+    """`is_temporary`: whether each pass of the loop assigns that variable before it reads it. Raises Unsavable."""
+    changed_lists = [path for path, old in start.fingerprints.items() if start.fingerprint(path) != old]
+    if changed_lists:
+        names = list_names(changed_lists)
+        raise Unsavable(f"it changes the items of {names}, which is a set or a long list; name a list in also=[...]")
+    unsaved, dropped = start.unsaved(), []
+
+    def lose(edit: Edit, culprit: Any) -> None:
+        is_inert = start.kind_of(culprit) is Kind.INERT
+        before = dict(zip(*start.contents[edit.path, edit.aspect])) if edit.action == SET else {}
+        if edit.action == SET and edit.path in (("local",), ("global",)) and is_temporary(edit.key):
+            dropped.append(edit.place())
+        elif is_inert and culprit is edit.value and (edit.key in before or len(edit.path) > 1):
+            pass  # such as self.bar = tqdm()
+        elif before.get(edit.key) is not None or edit.action != SET:
+            unsaved.append(edit.place())
+        else:
+            raise Unsavable(f"it creates {name_of(edit.place())}, which a restart would lack")
+
+    changed, edits = find_tensors(start), find_edits(start)
+    writer, edits = write(start, edits, lose)
+    keep_saving(start, edits, changed)
+    saved = [*changed, *(edit.place() for edit in edits)]
+    return Capture(assemble(start, writer, edits, changed), saved, unsaved, dropped)
+
+
+def capture_nothing(start: Start) -> Changes:
+    """It only describes the set-up."""
+    return assemble(start, Writer(start, {}, {}), [], {})
+
+
+def assemble(start: Start, writer: Writer, edits: list[Edit], changed: dict[Path, Any]) -> Changes:
+    return {
+        "edits": writer.file.getvalue(),
+        "count": len(edits),
+        "old": changed,
+        "new": writer.tensors,
+        "needs": writer.needs | set(changed) | {edit.path for edit in edits},
+        "python": importlib.util.MAGIC_NUMBER if writer.has_code else None,
+        "data": describe_data(start, edits, changed, writer.members),
+        "settings": {path: digest(value) for path, value in start.settings.items() if len(path) < 7},
+        "replaced": {edit.place() for edit in edits if edit.place() in start.settings},
+    }
+
+
+def describe_data(start: Start, edits: list[Edit], changed: dict[Path, Any], members: Any) -> dict[Path, Any]:
+    """What the next set-up must repeat: the constant data, and the shapes of what the save overwrites."""
+    places = {edit.place() for edit in edits if edit.action != FILL}
+    by_position = {marshal.loads(member)[1] for member in members.values()} if members else set()
+    filled = {edit.path for edit in edits if edit.action == FILL} | set(changed)
+    return {
+        path: tuple(data._replace(samples=[]) if path in filled else data)
+        for path, data in start.data.items()
+        if start.compared is None or path in start.compared
+        if path in by_position or path in filled or not any(path[:end] in places for end in range(2, len(path) + 1))
+    }
+
+
+# ---- reading ----
+
+
+class Plan(NamedTuple):
+    """The changes of a save, ready to be applied."""
+
+    changes: Changes
+    edits: list[Edit]
+    placer: tensors.Placer
+    views: list[tuple[Any, ...]]
+    unlike: list[Path]  # constant tensors that are on another kind of device, and have other values there
+
+
+class Reader(pickle.Unpickler):
+    def __init__(self, start: Start, changes: Changes, placer: tensors.Placer) -> None:
+        super().__init__(io.BytesIO(changes["edits"]))
+        self.start, self.new, self.placer = start, changes["new"], placer
+        self.made: dict[bytes, Any] = {}
+        self.views: list[tuple[Any, ...]] = []
+
+    def persistent_load(self, reference: bytes) -> Any:
+        if reference not in self.made:
+            self.made[reference] = self.find(*marshal.loads(reference))
+        return self.made[reference]
+
+    def find(self, how: str, which: Any, *rest: Any) -> Any:
+        if how == "new":
+            return self.placer.create(self.new[which])
+        if how == "view":  # it is made again once its base has its saved memory
+            base = self.start.find(rest[0])
+            self.views.append((self.start.objects[base].detach(), base, *rest[1:]))
+            return self.views[-1][0]
+        if how == "module":
+            return importlib.import_module(which)
+        which = self.start.find(which)
+        if how == "member":
+            return self.start.contents[which, ELEMENTS].values[rest[0]]
+        return self.start.settings[which] if how == "text" else self.start.objects[which]
+
+
+def compare_data(start: Start, changes: Changes) -> tuple[list[Path], list[Path]]:
+    """Returns the paths whose data differs, and those for which another device explains that."""
+    wrong: list[Path] = []
+    unlike: list[Path] = []
+    for path, fields in changes["data"].items():
+        saved, now = Data(*fields), start.data.get(path)
+        if now is None:
+            wrong += [path] * ((path, ELEMENTS) in start.contents)  # it has shrunk
+        elif now.shape != saved.shape:
+            wrong.append(path)
+        elif saved.samples and now.samples and not is_near(saved.samples, now.samples):
+            (wrong if now.device == saved.device else unlike).append(path)
+    return wrong, unlike
+
+
+def plan(start: Start, changes: Changes, has_own_resume: bool = False) -> Plan:
+    """Raises Misfit. It changes no old object. A script with its own resume loads other data in each attempt."""
+    changes = {**changes, "needs": set(map(start.find, changes["needs"]))}
+    changes.update({key: {start.find(path): each for path, each in changes[key].items()} for key in ("old", "data")})
+    missing = [path for path in changes["needs"] if path not in start.objects and path not in start.settings]
+    missing += [path for path in changes["old"] if path not in start.memories]
+    wrong, unlike = compare_data(start, changes)
+    wrong = [path for path in wrong if path in changes["old"] or not has_own_resume]
+    if missing or wrong:
+        raise Misfit(f"the script has made {list_names(missing + wrong, most=3)} differently than before its save")
+    if changes["python"] not in (None, importlib.util.MAGIC_NUMBER):
+        raise Misfit("its save has a function of another release of Python")
+    placer = tensors.Placer()
+    reader = Reader(start, changes, placer)
+    try:
+        edits = [Edit(*reader.load()) for _ in range(changes["count"])]
+    except (AttributeError, ImportError, LookupError, TypeError) as error:
+        raise Misfit(f"an object of its save cannot be created ({type(error).__name__})") from error
+    edits = [edit._replace(path=start.find(edit.path)) for edit in edits]
+    changed = [edit.path for edit in edits if edit.aspect and (edit.path, edit.aspect) not in start.contents]
+    if changed:
+        raise Misfit(f"{list_names(changed, most=3)} has another type than before its save")
+    return Plan(changes, edits, placer, reader.views, unlike)
+
+
+def apply_edit(x: Any, edit: Edit) -> None:
+    write_fields = write_attributes if edit.aspect == ATTRIBUTES else write_items
+    if edit.action == SET:
+        write_fields(x, {edit.key: edit.value}, [])
+    elif edit.action == DELETE:
+        write_fields(x, {}, [edit.key])
+    elif edit.action == ORDER:
+        for key in filter(x.__contains__, edit.value):
+            x[key] = x.pop(key)
+    elif edit.action == REPLACE:
+        x.clear()
+        (x.update if isinstance(x, set) else x.extend)(edit.value)
+    elif edit.action == FILL:
+        operator.setitem(x, ..., edit.value)
+    else:
+        set_state(x, edit.value)
+
+
+def has_moved(start: Start, changes: Changes) -> bool:
+    return any(str(start.objects[path].device) != tensors.Packed(*each).device for path, each in changes["old"].items())
+
+
+def follow_predecessor(start: Start, edit: Edit) -> None:
+    """After a move, the result of `mean = 0.9 * mean + x` belongs where the set-up has put `mean`."""
+    old: Any = start.objects.get(edit.place())
+    are_tensors = start.kind_of(old) is start.kind_of(edit.value) is Kind.TENSOR
+    if are_tensors and id(edit.value) not in start.paths and not old.is_meta:
+        edit.value.data = edit.value.data.to(old.device)
+
+
+def apply(start: Start, ready: Plan) -> None:
+    is_moved = has_moved(start, ready.changes)
+    for path, packed in ready.changes["old"].items():
+        ready.placer.overwrite(start.objects[path], packed)
+    for view, path, *layout in ready.views:
+        view.data = tensors.make_view(start.objects[path], *layout)
+    for edit in ready.edits:
+        if is_moved and edit.action == SET:
+            follow_predecessor(start, edit)
+        apply_edit(start.objects[edit.path], edit)
+    if is_moved:
+        tensors.move_optimizer_states()
+    keep_saving(start, ready.edits, ready.changes["old"])
+    start.compared = set(ready.changes["data"])
+
+
+def changed_settings(start: Start, changes: Changes) -> list[Path]:
+    """Those that this set-up has made differently. A save overrides only those in changes["replaced"]."""
+    saved = changes["settings"]
+    return [path for path, value in start.settings.items() if path in saved and saved[path] != digest(value)]

@@ -1,0 +1,113 @@
+"""Digests that show whether an object has changed, or whether two attempts have the same data. Pure."""
+
+from __future__ import annotations
+
+import gc
+import hashlib
+import math
+import pickle
+import zlib
+from typing import Any, Callable, Sequence
+
+from .loop_kinds import SIMPLE_TYPES, Kind, Kinds
+
+SAMPLES = 64
+CHUNK = 1000  # items
+DEPTH = 6
+MOST_VALUES = 8_000_000  # of one long list
+MOST_BYTES = 256 << 20  # of one object of a library
+
+
+def digest(value: Any) -> str:
+    return hashlib.blake2b(repr(value).encode(errors="backslashreplace"), digest_size=8).hexdigest()
+
+
+def number_for(value: Any, depth: int = 2) -> float:
+    """Of a path only the last part counts, because the job's directory differs on another host."""
+    if isinstance(value, (int, float)):
+        return value if isinstance(value, float) or abs(value) < 1 << 53 else value % (1 << 53)
+    if isinstance(value, (tuple, list)):
+        return sum(number_for(each, depth - 1) * (1 + at) for at, each in enumerate(value[:4])) if depth else 0
+    if type(value) in SIMPLE_TYPES or hasattr(type(value), "__fspath__"):
+        return zlib.crc32(str(value).rpartition("/")[2].encode(errors="backslashreplace")) & 0xFFFF
+    return float(value) if hasattr(type(value), "is_integer") else 0  # a number of NumPy
+
+
+def spread(items: Sequence[Any]) -> Sequence[Any]:
+    return items[:: len(items) // SAMPLES + 1]
+
+
+def is_near(these: Sequence[float], those: Sequence[float], tolerance: float = 1e-3) -> bool:
+    """Another processor may round differently. Integers must be equal."""
+
+    def is_same(a: float, b: float) -> bool:
+        if isinstance(a, int):
+            return a == b
+        return (a != a and b != b) or math.isclose(a, b, rel_tol=tolerance, abs_tol=1e-5)
+
+    return len(these) == len(those) and all(is_same(a, b) for a, b in zip(these, those))
+
+
+def fingerprint(items: list[Any], kinds: Kinds, known: dict[int, Any]) -> int:
+    """A sum over the values within the items of a long list, as far as they are not `known`. It holds in one process.
+
+    gc.get_referents() reads an object without creating its __dict__, which would take much memory.
+    """
+    total, room = 0, MOST_VALUES
+    opened = Kind.SEQUENCE, Kind.MAPPING, Kind.OBJECT
+    for at in range(0, len(items), CHUNK):
+        level = items[at : at + CHUNK]
+        for _ in range(DEPTH):
+            room -= len(level)
+            simple = [each for each in level if type(each) in SIMPLE_TYPES]
+            total += sum(map(hash, zip(simple)))  # a small integer is its own hash, so two changes could cancel
+            if len(simple) == len(level) or room < 0:
+                break
+            others = [each for each in level if type(each) not in SIMPLE_TYPES and id(each) not in known]
+            by_type = {cls: kinds.of_type(cls) for cls in set(map(type, others)) - kinds.by_type.keys()}
+            kinds.by_type.update(by_type)
+            inner = [each for each in others if kinds.by_type[type(each)] in opened and not isinstance(each, type)]
+            if len(inner) < len(others):
+                total += sum(mark(each, kinds) for each in others if kinds.by_type[type(each)] not in opened)
+            level = gc.get_referents(*inner)
+        if room < 0:
+            break
+    return total
+
+
+def mark(x: Any, kinds: Kinds) -> int:
+    if kinds.by_type[type(x)] is Kind.TENSOR and not x.is_inference():
+        return id(x) + x._version
+    return 0 if isinstance(x, type) else id(x)
+
+
+class Full(Exception):
+    pass
+
+
+class Sink:
+    def __init__(self) -> None:
+        self.checksum = self.length = 0
+
+    def write(self, data: Any) -> None:
+        view = data.raw() if isinstance(data, pickle.PickleBuffer) else data
+        self.checksum, self.length = zlib.crc32(view, self.checksum), self.length + len(view)
+        if self.length > MOST_BYTES:
+            raise Full
+
+
+def watch(x: Any, stand_in: Callable[[Any], Any]) -> int | None:
+    """A checksum of a library's object, or None if pickle cannot read it. `stand_in` replaces its parts, or is None."""
+
+    class Pickler(pickle.Pickler):
+        def persistent_id(self, part: Any) -> Any:
+            return None if part is x or type(part) in SIMPLE_TYPES else stand_in(part)
+
+    sink = Sink()
+    try:
+        Pickler(sink, 5, buffer_callback=sink.write).dump(x)
+    except Full:
+        pass
+    except Exception:
+        return None
+    return sink.checksum

@@ -1,0 +1,8 @@
+#!/bin/sh
+# What a loop's save keeps, on the newest Python that the adapters support.
+# shellcheck disable=SC1091
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/adapters/lib.sh"
+
+python=$(cached_python python-newest)
+needs 'the newest Python (scripts/install-deps python)' test -x "$python"
+run_with "$python" test_loop_state.py
