@@ -79,11 +79,14 @@ const struct flag flags[FLAGS] = {
                           .summary = "back up and restore what the program writes there",
                           .key = "checkpoint.output_dir", .is_text = true },
     [FLAG_FRAMEWORK] = { "framework", 0, "NAME",
-                         .summary = "modelzoo, transformers, lightning or a file",
+                         .summary = "transformers, lightning, pytorch, modelzoo or a file",
                          .key = "program.framework", .is_text = true },
     [FLAG_SAVES] = { "saves", 0, "PATTERN",
                      .summary = "the names of the program's saves, such as 'step-*.pt'",
                      .repeats = REPEATS, .key = "checkpoint.saves", .is_text = true },
+    [FLAG_SAVE_EVERY] = { "save-every", 0, "DURATION",
+                          .summary = "make a resumable loop or the Trainer save this often",
+                          .key = "checkpoint.max_interval" },
     [FLAG_RESUME_ARGS] = { "resume-args", 0, "WORDS",
                            .summary = "arguments to append when the program resumes" },
     [FLAG_RANKS_PER_SYSTEM] = { "ranks-per-system", 0, "N",
@@ -353,7 +356,8 @@ const struct flag flags[FLAGS] = {
 #define PROGRAM_FLAGS                                                                              \
     FLAG_CHECKPOINT_FORMAT, FLAG_OUTPUT_DIR, FLAG_SAVES, FLAG_RESUME_ARGS, FLAG_RANKS_PER_SYSTEM,  \
         FLAG_GPUS, FLAG_MEM, FLAG_CPUS_PER_TASK, FLAG_FALLBACK, FLAG_FALLBACK_GPUS, FLAG_ENV, FLAG_SECRET,             \
-        FLAG_SNAPSHOT, FLAG_SYNC, FLAG_LINK, FLAG_ON_HOST, FLAG_FRAMEWORK, IMAGE_FLAGS
+        FLAG_SNAPSHOT, FLAG_SYNC, FLAG_LINK, FLAG_ON_HOST, FLAG_FRAMEWORK, FLAG_SAVE_EVERY,        \
+        IMAGE_FLAGS
 
 const struct verb verbs[] = {
     { NULL, "run", "PROGRAM [ARG...]", 1, ANY_NUMBER,

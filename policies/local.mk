@@ -22,6 +22,7 @@ dist_formats_DATA = \
 frameworksdir = $(pkgdatadir)/frameworks
 dist_frameworks_DATA = \
   policies/frameworks/lightning.yaml \
+  policies/frameworks/pytorch.yaml \
   policies/frameworks/modelzoo.yaml \
   policies/frameworks/transformers.yaml
 

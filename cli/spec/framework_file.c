@@ -13,6 +13,7 @@
 #include "base/strings.h"
 #include "cli/options/message.h"
 #include "cli/spec/launcher.h"
+#include "cli/spec/loop_search.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/message.h"
@@ -148,6 +149,8 @@ static int fill_output_dir(const struct command *command, Wafer__JobSpec *spec,
     bool is_private = directory && strstr(directory, "WAFER_CKPT_DIR");
 
     if (spec->checkpoint->output_dir || spec->checkpoint->dir || is_private)
+        return 0;
+    if (!directory && framework_is_for_loops(rules)) /* its saves go to WAFER_CKPT_DIR */
         return 0;
     if (!directory || strstr(directory, "://") || strstr(directory, "WAFER_OUTPUT_DIR"))
         return message_fail(command, EXIT_USAGE,
@@ -295,6 +298,10 @@ static int apply_to_fallback(const struct command *command, Wafer__JobSpec *spec
 
 int framework_file_apply(const struct command *command, Wafer__JobSpec *spec)
 {
+    bool has_files = !command->ssh_host || spec->program->snapshot;
+
+    if (!spec->program->framework && loop_search(spec->program, has_files))
+        spec->program->framework = text_copy("pytorch");
     int exit = apply_to_program(command, spec);
 
     if (!exit)

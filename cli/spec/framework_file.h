@@ -6,7 +6,8 @@
 #include "job.pb-c.h"
 
 /* Read the job's framework file, fill in the keys that the job leaves unset, and print them. A job
- * that is submitted again keeps its rules, unless --framework is given. Returns an exit status. */
+ * that is submitted again keeps its rules, unless --framework is given. A job without a framework
+ * gets `pytorch` if its script uses waferd.resumable(). Returns an exit status. */
 int framework_file_apply(const struct command *command, Wafer__JobSpec *spec);
 
 /* Turn the adapter off for a script with ${PYTHONPATH:-src}, because the adapter sets that

@@ -24,6 +24,7 @@
 #include "model/message.h"
 #include "model/program.h"
 #include "model/program_resources.h"
+#include "model/trainer/framework.h"
 
 /* These are recorded in the job file, so they also reach a host without the user's home directory.
  * None holds a credential. */
@@ -273,7 +274,11 @@ static void warn(const struct command *command, const Wafer__JobSpec *spec)
                      "warning: your PATH and directory are not passed on to %s; set "
                      "program.env.PATH and program.workdir to select an environment there",
                      command->ssh_host);
-    if (spec->checkpoint && spec->checkpoint->every)
+    if (spec->checkpoint && spec->checkpoint->max_interval &&
+        !framework_saves_on_time(spec->program))
+        message_note(command, "warning: --save-every (checkpoint.max_interval) has no effect "
+                              "without the adapter of --framework transformers or pytorch");
+    if (spec->checkpoint && spec->checkpoint->every && !framework_adapts_loops(spec->program))
         message_note(command, "warning: a program decides when it saves; checkpoint.every only "
                               "sets WAFER_CKPT_EVERY_STEPS and WAFER_CKPT_EVERY_SECONDS");
     if (!command->verb->group)

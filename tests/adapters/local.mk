@@ -1,6 +1,7 @@
 # tests/adapters — the trainer adapters, with a stand-in for the supervisor
 dist_check_SCRIPTS += tests/adapters/transformers.sh tests/adapters/lightning.sh tests/adapters/modelzoo.sh \
-  tests/adapters/call.sh tests/adapters/choose.sh
+  tests/adapters/call.sh tests/adapters/choose.sh tests/adapters/pytorch.sh tests/adapters/loop_state.sh \
+  tests/adapters/loop_state_oldest.sh
 EXTRA_DIST += tests/adapters/lib.sh tests/adapters/supervisor.py tests/adapters/toy.py tests/adapters/test_call.py \
   tests/adapters/test_choose.py tests/adapters/test_transformers.py tests/adapters/test_lightning.py \
-  tests/adapters/test_modelzoo.py
+  tests/adapters/test_modelzoo.py tests/adapters/test_pytorch.py tests/adapters/test_loop_state.py

@@ -45,6 +45,13 @@ ROWS = {
     "other settings start from zero": (["10"], {"settings": 2}, "zero; moves step-10; warns .*settings.*differ"),
     "that holds after an hour": (["10/3601"], {"settings": 2}, "holds .*from zero and discard 1.0 hours"),
     "a release accepts it": (["10/3601"], {"settings": 2, **ACCEPTED}, "zero; moves step-10; warns .*"),
+    "a misfit starts from zero": (["10"], {"misfit": "it is wide"}, "zero; moves step-10; warns .*it is wide.*"),
+    "that also holds after an hour": (["10/3601"], {"misfit": "it is wide"}, "holds .*it is wide"),
+    "a loop ignores a save of its script": (
+        ["10"],
+        {"given": "best.pt", "is_from_other_pool": True, "ignores_given": True},
+        "step-10",
+    ),
     "other errors leave the saves": (["10 20", "raised", "raised", "raised"], {}, "step-20"),
     "a save gets a second try": (["10 20", "refused"], {}, "step-20"),
     "and then gives way": (["10 20", "refused", "refused"], {}, "step-10; moves step-20; warns .*failed twice.*"),
@@ -91,7 +98,8 @@ class Job:
         self.count += 1
         given = given and "/out/" + given
         self.disk.paths = (self.disk.paths | {given}) - {"", *("/out/" + name for name in deleted)}
-        situation = Situation(settings, directory, given if attempt.get("is_appended") else argument)
+        own = {name: attempt.pop(name) for name in list(attempt) if name in Situation._fields}
+        situation = Situation(settings, directory, given if attempt.get("is_appended") else argument, **own)
         attempt = Attempt("/out", f"run-{self.count}", f"process-{self.count}", "command", given=given, **attempt)
         return choose(self.history, situation, self.disk, attempt)
 

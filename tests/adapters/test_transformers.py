@@ -106,6 +106,22 @@ class Transformers(Case):
         self.assert_same(self.job.run(train, save_strategy="no"), self.plain(train, save_strategy="no"), 23)
         self.assertEqual(self.job.names(), [])
 
+    def test_a_maximal_interval_adds_saves_without_a_pause(self):
+        timed = {"variables": {"WAFER_ADAPTER_INTERVAL_US": "1"}, "save_strategy": "no"}
+        first = self.job.crash(train, {15: crash}, **timed)
+        self.assertEqual(first.field("saved", "step"), [*range(1, 12), 13, 14])  # step 12 ends an epoch
+        self.assertEqual((first.facts("saving"), first.facts("settled"), self.job.names()), ([], [], ["checkpoint-14"]))
+        hourly = self.job.run(train, variables={"WAFER_ADAPTER_INTERVAL_US": "3600000000"}, save_strategy="no")
+        self.assert_same(hourly, self.plain(train, save_strategy="no"), 16)
+        self.assertEqual((hourly.facts("saved"), self.job.names()), ([], []))
+
+    def test_two_ranks_agree_on_the_saves_of_a_maximal_interval(self):
+        options = {"ranks": 2, "save_strategy": "no", "ddp_backend": "gloo"}
+        first = self.job.crash(train, {16: crash}, variables={"WAFER_ADAPTER_INTERVAL_US": "1"}, **options)
+        saved = first.field("saved", "step")
+        self.assertGreater(len(saved), 2)
+        self.assert_same(self.job.run(train, **options), self.plain(train, **options), 30 - saved[-1])
+
     def test_a_withdrawn_request_may_be_repeated(self):
         def withdraw():
             os.unlink(os.environ["WAFER_ADAPTER_DIR"] + "/save")

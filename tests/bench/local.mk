@@ -55,7 +55,7 @@ bench: all
 CLEANFILES += bench.json tests/bench/loop_watch.so $(tests_bench_programs)
 EXTRA_DIST += tests/bench/main.sh tests/bench/null.yaml tests/bench/long.yaml tests/bench/idle.yaml \
   tests/bench/loop_watch.c
-EXTRA_DIST += tests/bench/sweep.sh tests/bench/preempted.sh tests/bench/move.sh tests/bench/sync.sh tests/bench/delay.py
+EXTRA_DIST += tests/bench/sweep.sh tests/bench/preempted.sh tests/bench/loop.sh tests/bench/move.sh tests/bench/sync.sh tests/bench/delay.py
 EXTRA_DIST += tests/bench/direct.sh tests/bench/programs.sh tests/bench/programs_systemd.sh tests/peers/slurm.sh
 EXTRA_DIST += tests/bench/fallback.sh tests/bench/hosts.sh tests/bench/catalog.sh tests/bench/pilot.sh tests/bench/plan.sh
 EXTRA_DIST += tests/bench/growth.sh tests/bench/http.sh tests/bench/http_load.py

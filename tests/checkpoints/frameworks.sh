@@ -34,7 +34,7 @@ run 0 run --framework modelzoo --output-dir fourth -- sh -c './cszoo fit plain -
 ok 'a shell that drops the resume arguments gets a warning'
 
 own() { echo "{apiVersion: wafer/v1, kind: Framework, name: own, output_options: [--to], $1}" >own.yaml; }
-run 64 run --framework keras true && err_has 'lightning, modelzoo, transformers' && run 65 run --framework ./none.yaml true &&
+run 64 run --framework keras true && err_has 'lightning, modelzoo, pytorch, transformers' && run 65 run --framework ./none.yaml true &&
     own 'loaded: "("' && run 65 run --framework own.yaml true --to o && err_has 'not an extended regular' &&
     own 'loaded: loading' && run 65 run --framework own.yaml true --to o && err_has groups &&
     own 'errors: [{pattern: done, cause: FINISHED}]' && run 65 run --framework own.yaml true --to o && err_has 'the cause must be' &&

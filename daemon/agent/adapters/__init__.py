@@ -17,6 +17,7 @@ ADAPTERS = {
     "transformers": ("transformers_trainer", ["transformers.trainer"]),
     "lightning": ("lightning_trainer", ["pytorch_lightning.trainer.trainer", "lightning.pytorch.trainer.trainer"]),
     "modelzoo": ("modelzoo_trainer", ["cerebras.modelzoo.trainer.trainer", "cerebras.modelzoo.trainer.utils"]),
+    "pytorch": ("pytorch_trainer", ["waferd"]),
 }
 RANK_VARIABLES = "RANK", "LOCAL_RANK", "NODE_RANK", "SLURM_PROCID", "OMPI_COMM_WORLD_RANK"
 SHELL_VARIABLES = "_", "SHLVL", "PWD", "OLDPWD"
@@ -130,6 +131,8 @@ class Process:
         # The three libraries use the same algorithm, so equal seeds would give related numbers.
         if module.__name__ == "torch" and hasattr(module, "default_generator"):
             module.default_generator.manual_seed(seed >> 1)
+            if self.framework == "pytorch":  # a loop's set-up may draw constants on its GPU
+                module.cuda.manual_seed_all(seed >> 2)
         elif module.__name__ == "numpy.random":
             module.seed([seed >> 32, seed & 0xFFFFFFFF, 1])
         elif hasattr(module, "SystemRandom"):  # not a project's own random.py
@@ -151,6 +154,16 @@ class Loader:
         run_guarded(self.action, module)
 
 
+class EmptyLoader:
+    """For the package waferd, where it is not installed."""
+
+    def create_module(self, spec: "Any") -> None:
+        return None
+
+    def exec_module(self, module: "Any") -> None:
+        pass
+
+
 class Finder:
     def __init__(self, actions: "dict[str, Callable[[Any], None]]") -> None:
         self.actions = actions
@@ -165,6 +178,10 @@ class Finder:
             spec = next(filter(None, specs), None)  # type: Any
         finally:
             self.searching.discard(name)
+        if name == "waferd" and not (spec and spec.has_location):  # a directory with that name is no package
+            from importlib.machinery import ModuleSpec
+
+            spec = ModuleSpec(name, EmptyLoader())  # type: ignore[arg-type]
         if spec and hasattr(spec.loader, "exec_module"):
             spec.loader = Loader(spec.loader, self.actions[name])
         return spec

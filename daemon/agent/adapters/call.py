@@ -5,14 +5,19 @@ function. It may use only the members below, and assigns none. A test enforces t
 
 In this order:
     choose         before the library loads a save
+    loading        around the load, if the adapter itself loads
     write_alone    if rank 0 writes whole saves
     loaded         when the library is about to train
+    replan         when it learns its total number of steps later
     stepped        after each step
     is_save_due    after that, if the framework saves on request
+    is_overdue     also after that, if it obeys checkpoint.max_interval
+    reset_interval when all ranks begin a save with an optimizer
     logged         when the library logs a loss
     saved          when this rank has written its part of a save
     settle         when the library and the script's callbacks have finished that save
     settle_request the same, if the framework saves on request
+    decline_request  if it cannot save
     finished       when the library's function has returned
 
 To read:
@@ -21,17 +26,18 @@ To read:
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import math
 import os
 import sys
 import time
-from typing import TYPE_CHECKING, Any, Callable, Iterable, NoReturn
+from typing import TYPE_CHECKING, Any, Callable, Iterable, Iterator, NoReturn
 
 from . import disk, facts, process
 from .choose import Attempt, Situation, choose, cleared_directory
 from .facts import name_of, path_of
-from .guards import guarded
+from .guards import guarded, is_from_program
 from .history import Past, save_name
 from .loads import is_load_error
 from .ranks import Ranks, Request
@@ -97,6 +103,9 @@ class Call:
         self.pending: list[tuple[str, Fact]] = []  # saves that other ranks are still writing
         self.request: Request | None = None
         self.request_count = 0
+        self.interval: tuple[int, float] = 0, 0.0  # the step and the time at which it began
+        self.overdue: Request | None = None
+        self.new_total: Fact = {}
 
     @property
     def rank(self) -> int:
@@ -181,6 +190,7 @@ class Call:
         if choice["hold"]:
             stop_for_hold(choice["hold"])
         self.key, self.save, self.earlier_result = choice["key"], choice["save"], choice["result"]
+        self.source, self.source_fact = "", {}  # a call chooses again after a misfit
         if self.save or (is_appended and not choice["is_replaced"]):
             self.source, self.source_fact = choice["name"], choice["fact"]
         if not choice["is_replaced"]:
@@ -189,6 +199,17 @@ class Call:
         is_elsewhere = ranks.rank and self.save and not os.path.exists(choice["path"])
         return path_of(self.source) if is_elsewhere else choice["path"]
 
+    @contextlib.contextmanager
+    def loading(self) -> Iterator[None]:
+        """An error within it counts against the save, also after loaded()."""
+        try:
+            yield
+        except Exception as error:
+            if not (isinstance(error, MemoryError) or "OutOfMemory" in type(error).__name__ or is_from_program(error)):
+                facts.report("refused", keep=True, call=self.key, path=self.source)
+                self.ranks.set_flag("refused")
+            raise
+
     def write_alone(self, rank: int) -> None:
         """From now on, the other ranks need not confirm a save."""
         self.ranks = Ranks(rank)
@@ -196,6 +217,7 @@ class Call:
     def loaded(self, model: Any, step: int, total: float, batch: int | None, places: list[str]) -> None:
         """`model` is None if its weights cannot be read. `places` are the directories of the coming saves."""
         self.first_step, self.started_at = step, time.monotonic()
+        self.reset_interval(step)
         self.shape = {"total": int(total) if 0 < total < sys.maxsize else 0, "batch": batch and int(batch)}
         self.shape["ranks"] = self.ranks.count
         if model is not None and not facts.IGNORES_NAN:
@@ -209,6 +231,10 @@ class Call:
         self.compare_schedule()
         facts.report("loaded", step=step, total=self.shape["total"], saves_on_request=self.saves_on_request)
         self.keep("places", places=[name_of(place) for place in places if "://" not in place])
+
+    def replan(self, total: int) -> None:
+        """0: it is unknown."""
+        self.shape["total"] = self.new_total["total"] = total
 
     def compare_schedule(self) -> None:
         """Another global batch or total than that of the call's save ends the process after a move, and else warns."""
@@ -266,7 +292,7 @@ class Call:
         self.reported_step, self.reported_at = step, time.monotonic()
         if self.rank == 0:
             has_loss = loss is not None and math.isfinite(loss) and not self.has_diverged
-            facts.report("step", step=step, **({"loss": loss} if has_loss else {}))
+            facts.report("step", step=step, **self.new_total, **({"loss": loss} if has_loss else {}))
 
     def check_weights(self, model: Any) -> bool:
         """Report a divergence, and return whether this rank's weights are free of NaN."""
@@ -352,6 +378,20 @@ class Call:
             self.request_count += 1
             self.request = Request(self.ranks, self.request_count)
         return self.request.is_due(step)
+
+    def is_overdue(self, step: int) -> bool:
+        """Whether all ranks should save after this step, because checkpoint.max_interval has passed."""
+        first_step, began_at = self.interval
+        if not self.overdue and self.saves_on_request and 0 < facts.INTERVAL_SECONDS <= time.monotonic() - began_at:
+            self.overdue = Request(self.ranks, f"after-{first_step}")
+        return bool(self.overdue and self.overdue.is_due(step))
+
+    def reset_interval(self, step: int) -> None:
+        self.interval, self.overdue = (step, time.monotonic()), None
+
+    def decline_request(self) -> None:
+        """The supervisor need not wait for a save."""
+        facts.report("settled")
 
     def settle(self) -> bool:
         """Tell the supervisor of a resume point if it waits for one. Returns whether it does."""

@@ -35,6 +35,9 @@ class Situation(NamedTuple):
     argument: Any  # the save that the script passes to the library
     is_full: Callable[[str], bool] | None = None  # whether a path looks like a resume point; by default, any does
     is_shared: bool = False  # other experiments save below the same directory
+    ignores_given: bool = False  # the call can load only its own saves, and the given one is the script's
+    misfit: str = ""  # why the save that this call has just got does not fit it
+    origin: str = ""  # the job and the pool; a finished call whose saves have another origin may train on
 
 
 class Attempt(NamedTuple):
@@ -92,6 +95,7 @@ class Case:
     """The inputs of one choice, and the facts that several rules derive from them."""
 
     def __init__(self, history: History, situation: Situation, disk: Disk, attempt: Attempt) -> None:
+        attempt = attempt._replace(given="") if situation.ignores_given else attempt
         self.history, self.situation, self.disk, self.attempt = history, situation, disk, attempt
         self.directory = disk.name_of(situation.directory)
         self.sole = self.sole_earlier_call()
@@ -115,17 +119,22 @@ class Case:
     def sole_earlier_call(self) -> str:
         calls = self.history.calls
         key = next(iter(calls)) if len(calls) == 1 else ""
-        return key if key and calls[key].start["run"] != self.attempt.run else ""
+        return key if key and (calls[key].start["run"] != self.attempt.run or self.situation.misfit) else ""
 
     def find_key(self) -> str:
         """The job's only unfinished call may change its directory, whose name may have a time stamp."""
         key = call_key(self.history.framework, self.situation.settings, self.directory)
         has_same_settings = self.sole.rpartition(" ")[0] == key.rpartition(" ")[0]
-        return self.sole if has_same_settings and self.history.calls[self.sole].result is None else key
+        return self.sole if has_same_settings and self.is_open(self.history.calls[self.sole]) else key
+
+    def is_open(self, past: Past) -> bool:
+        """`wafer resume` may give a finished loop more epochs."""
+        origins = [save.get("origin", "") for save in past.current_saves()[-1:]]
+        return past.result is None or any(origin != self.situation.origin for origin in origins)
 
     def is_repeated(self) -> bool:
         """Whether this attempt has had a call with this key."""
-        return self.past.start.get("run") == self.attempt.run
+        return self.past.start.get("run") == self.attempt.run and not self.situation.misfit
 
     def is_ambiguous(self) -> bool:
         """Whether one attempt has two calls with this key. A command that is repeated after an error is one call."""
@@ -190,6 +199,8 @@ def own_saves(case: Case) -> list[Fact]:
 def take_own_save(case: Case) -> Source | None:
     """A save gets two tries, and all saves together get three. Trying every save would use up the retries."""
     past = case.past
+    if case.situation.misfit:
+        return Source(None, True)
     if case.is_bound or case.is_ambiguous() or past.is_overwritten or len(past.refusals) >= 3:
         return None
     usable = (save for save in reversed(own_saves(case)) if past.refusals.count(save_name(save)) < 2)
@@ -261,6 +272,8 @@ def lost_saves(case: Case, unwanted: list[Fact]) -> list[Fact]:
 
 
 def reason_for_zero(case: Case, abandoned: list[str]) -> str:
+    if case.situation.misfit:
+        return case.situation.misfit
     if case.past.refusals:
         return "it could not load any save that it tried"
     if case.is_ambiguous():

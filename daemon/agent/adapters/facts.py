@@ -1,7 +1,7 @@
 """The protocol between an adapter and the supervisor.
 
-A call is one call of a library's train() or fit(). WAFER_ADAPTER_DIR is a scratch directory of the attempt on
-each host, with these files:
+A call is one call of a library's train() or fit(), or one outermost loop of waferd.resumable().
+WAFER_ADAPTER_DIR is a scratch directory of the attempt on each host, with these files:
 
 facts   The adapter appends one JSON object per line, each with one write. Its key "fact" names the kind.
 record  The supervisor provides the lines of earlier attempts that have "keep": true, in order. They come from the
@@ -27,11 +27,14 @@ uncaught  {id, error}   A process that had begun a call died of an uncaught exce
                         or caught the exception of its call and exited with an error status.
 loaded    {step, total, saves_on_request}
                         Rank 0 is about to train from that step. `total` is 0 if it is unknown.
-step      {step, loss?} From rank 0: the first and the last step, each logged loss, and about one step a second.
+step      {step, loss?, total?}
+                        From rank 0: the first and the last step, each logged loss, and about one step a second.
+                        `total` corrects that of `loaded`.
 saved     {path, step}  From rank 0: the save is complete on every rank, and has an optimizer and no NaN weights.
 weights   {path, step}  From rank 0: the save is no resume point.
 saving    {}            From every rank: it has begun the save that answers the request.
 settled   {}            From every rank: a save that answers the request is complete, with the callbacks' files.
+                        A loop also reports it if it cannot save.
 diverged  {step}        From any rank: the weights contain NaN.
 warning   {text, detail?}
                         The text is shown once and enters the journal, so only the detail may name a file.
@@ -40,6 +43,7 @@ deleted   {}            From every rank: it has made a request to restore files.
 hold      {text}        The process ends without training, and the job should be held.
 
 A path is relative to the output directory: WAFER_OUTPUT_DIR, or else WAFER_CKPT_DIR. It may begin with "..".
+For the adapter pytorch, it is always relative to WAFER_CKPT_DIR.
 The steps of a ModelZoo configuration with several phases include those of the earlier phases.
 The adapter moves saves that are in a training's way to .waferd/run-DIGEST/PATH.aside, as aside.c does.
 
@@ -52,6 +56,7 @@ WAFER_ADAPTER_ACCEPT=1    The user has released the job after a `hold`.
 WAFER_ADAPTER_IGNORE_NAN=1  The adapter does not check the weights.
 WAFER_ADAPTER_KEEP_SCHEDULE=1  The job has just moved, so another global batch or total than the save's is a `hold`.
 WAFER_ADAPTER_GPUS=1      The job has fallen back from a pool without GPUs to one with GPUs.
+WAFER_ADAPTER_INTERVAL_US  checkpoint.max_interval, or 0.
 
 In a script that uses the real Slurm, wafer-step sets WAFER_BATCH_NODE to the node of the job's only supervisor.
 
@@ -75,13 +80,15 @@ if TYPE_CHECKING:
 HOME = os.environ.get("WAFER_ADAPTER_DIR", "")
 JOB = os.environ.get("WAFER_JOB_ID", "")
 CHECKPOINT_ROOT = os.path.realpath(os.environ.get("WAFER_CKPT_DIR") or os.environ.get("WAFER_OUTPUT_DIR") or ".")
-ROOT = os.path.realpath(os.environ.get("WAFER_OUTPUT_DIR") or CHECKPOINT_ROOT)
+OUTPUT_ROOT = os.path.realpath(os.environ.get("WAFER_OUTPUT_DIR") or CHECKPOINT_ROOT)
+ROOT = CHECKPOINT_ROOT if os.environ.get("WAFER_ADAPTER") == "pytorch" else OUTPUT_ROOT
 GIVEN = os.environ.get("WAFER_RESUME_FROM", "")
 IS_PINNED = os.environ.get("WAFER_ADAPTER_PINNED") == "1"
 IS_ACCEPTED = os.environ.get("WAFER_ADAPTER_ACCEPT") == "1"
 IGNORES_NAN = os.environ.get("WAFER_ADAPTER_IGNORE_NAN") == "1"
 KEEPS_SCHEDULE = os.environ.get("WAFER_ADAPTER_KEEP_SCHEDULE") == "1"
 IS_ON_GPUS = os.environ.get("WAFER_ADAPTER_GPUS") == "1"
+INTERVAL_SECONDS = int(os.environ.get("WAFER_ADAPTER_INTERVAL_US") or 0) / 1e6
 IS_FROM_OTHER_POOL = os.environ.get("WAFER_RESUME_POOL", "") not in ("", os.environ.get("WAFER_POOL"))
 
 warned: set[str] = set()

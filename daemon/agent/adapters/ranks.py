@@ -68,8 +68,8 @@ class Request:
     No rank can finish that step without rank 0, so all of them learn it in time.
     """
 
-    def __init__(self, ranks: Ranks, number: int) -> None:
-        self.ranks, self.topic = ranks, f"request/{number}"
+    def __init__(self, ranks: Ranks, name: int | str) -> None:
+        self.ranks, self.topic = ranks, f"request/{name}"
         self.step: int | None = None if ranks.store else 0
         ranks.vote(self.topic)
 

@@ -1,7 +1,7 @@
 """The adapter for the Trainer of Hugging Face Transformers, and for its subclasses such as those of TRL.
 
-An extra save is one that the supervisor asked for. It has an optimizer, is not pushed to the hub, takes no place in
-save_total_limit, and is removed once another save supersedes it.
+An extra save is one that the supervisor or checkpoint.max_interval asked for. It has an optimizer, is not pushed to
+the hub, takes no place in save_total_limit, and is removed once another save supersedes it.
 """
 
 from __future__ import annotations
@@ -198,9 +198,10 @@ class WaferdCallback(TrainerCallback):
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         self.call.stepped(state.global_step)
         self.is_due = self.call.is_save_due(state.global_step)
+        is_overdue = self.call.is_overdue(state.global_step)
         # A resume from an epoch's last step would skip that epoch's evaluation, and could change the best model.
         is_busy = control.should_save or control.should_evaluate or control.should_training_stop
-        if self.is_due and state.epoch % 1 and not (is_busy or control.should_epoch_stop):
+        if (self.is_due or is_overdue) and state.epoch % 1 and not (is_busy or control.should_epoch_stop):
             control.should_save = self.is_extra = True
 
     def note_loss(self, log_save_evaluate: Callable[..., Any], *words: Any, **options: Any) -> Any:
@@ -236,6 +237,8 @@ class WaferdCallback(TrainerCallback):
             result = save_checkpoint(*words, **options)
         finally:
             vars(args).update(usual)
+        if is_extra or not args.save_only_model:
+            self.call.reset_interval(self.trainer.state.global_step)
         self.on_written(is_extra)
         return result
 

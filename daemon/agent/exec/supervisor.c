@@ -131,7 +131,7 @@ bool supervisor_has_private_files(const struct supervisor *self)
     const struct tree *tree = &self->job_files.tree;
 
     index_foreach (&tree->files, file)
-        if (path_is_within(file->path, PRIVATE_PREFIX))
+        if (format_is_private_output(file->path))
             return true;
     return !tree->is_users;
 }

@@ -93,6 +93,8 @@ static void explain_protection(struct supervisor *self, const struct file_index 
                  tree->root);
     if (save->certainty < SAVE_NAMED && self->attempt->spec->program->n_resume_args)
         checkpoints_warn_of_guess(self, save->path);
+    if (format_is_of_loop(save->path)) /* it finds its save by itself */
+        return;
     job_log_note(&self->job_log,
                  self->attempt->spec->program->n_resume_args
                      ? "after a failure they are restored, and the command runs again with its "

@@ -85,7 +85,8 @@ void resumption_use(void *supervisor)
         job_log_note(&self->job_log,
                      "running the same command again; WAFER_RESUME_FROM is only a guess: %s",
                      resumption->path);
-    else if (resumption->path && !resuming_gives_save(self->attempt->spec->program))
+    else if (resumption->path && !resuming_gives_save(self->attempt->spec->program) &&
+             !format_is_of_loop(resumption->path))
         job_log_note(&self->job_log, "running the same command again; WAFER_RESUME_FROM is %s",
                      resumption->path);
     else if (resumption->path || resumption->init_path)

@@ -132,6 +132,11 @@ static bool names_saves(const struct capability_job *job)
     return job->spec->checkpoint && job->spec->checkpoint->n_saves;
 }
 
+static bool has_max_interval(const struct capability_job *job)
+{
+    return job->spec->checkpoint && job->spec->checkpoint->max_interval;
+}
+
 /* The client's connection reaches such a script on the channel that also carries signals. */
 static bool is_interactive_script(const struct capability_job *job)
 {
@@ -233,6 +238,7 @@ static const struct {
     [CAPABILITY_IMAGES] = { "images", has_image },
     [CAPABILITY_PATH_CHECKS] = { "path-checks", needs_path_checks },
     [CAPABILITY_ADAPTERS] = { "adapters", never },
+    [CAPABILITY_LOOPS] = { "loops", has_max_interval },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

@@ -120,6 +120,7 @@ static void check_checkpoint(const struct bind_report *report, const Wafer__JobS
         { "checkpoint.format", checkpoint->has_format },
         { "checkpoint.marker", checkpoint->marker },
         { "checkpoint.saves", checkpoint->n_saves > 0 },
+        { "checkpoint.max_interval", checkpoint->max_interval },
     };
 
     for (size_t i = 0; i < ELEMENTS(keys) && !spec->program; i++)

@@ -6,10 +6,13 @@
 Each function runs the client `wafer`, which finds the controller as it does in a shell.
 Other keyword arguments are the command's flags: `output_dir="out"` is `--output-dir out`.
 The functions may be called from several threads.
+
+resumable() is for the job's own script, and runs no command.
 """
 
 from __future__ import annotations
 
+import itertools
 import json
 import math
 import os
@@ -17,19 +20,21 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Union
+from typing import Any, TypeVar, Union, overload
 
 __all__ = [
     "Error", "Job", "JobFailed", "Point", "Timeout",
-    "cancel", "fetch", "get", "jobs", "logs", "metrics", "submit", "tasks", "wait",
+    "cancel", "fetch", "get", "jobs", "logs", "metrics", "resumable", "submit", "tasks", "wait",
 ]  # fmt: skip
 
 Word = Union[str, int, float, "os.PathLike[str]", "Job"]
 # True gives a flag without a value, and False or None omits it. A sequence or a mapping repeats the flag.
 Flag = Union[None, bool, Word, Sequence[Word], Mapping[str, Word]]
+
+_Item = TypeVar("_Item")
 
 _CHECK_SECONDS = 5  # how often wait() looks for a job that Waferd has held
 _OUTAGE_SECONDS = 600  # how long it waits for a controller that is restarting
@@ -303,3 +308,24 @@ def cancel(job: Target, **flags: Flag) -> bool:
             raise
         return False
     return True
+
+
+@overload
+def resumable(items: None = None, *, also: Iterable[object] = ()) -> Iterable[int]: ...
+@overload
+def resumable(items: Iterable[_Item], *, also: Iterable[object] = ()) -> Iterable[_Item]: ...
+def resumable(items: Iterable[Any] | None = None, *, also: Iterable[object] = ()) -> Iterable[Any]:
+    """Make a PyTorch loop continue after a restart: `for epoch in waferd.resumable(range(epochs)):`.
+
+    The loop saves what it has changed. Without `items`, it counts from 0 for ever. `also` names objects of
+    libraries whose attributes are state, and long lists whose items change. Outside a job it returns `items`.
+    """
+    # In a job with the adapter pytorch, the agent replaces this function.
+    if os.environ.get("WAFER_JOB_ID") and not _warned:
+        _warned.append(True)
+        text = "the loop runs without saves, because the job lacks the adapter; submit it with --framework pytorch"
+        print("Waferd: warning:", text, file=sys.stderr, flush=True)
+    return itertools.count() if items is None else items
+
+
+_warned: list[bool] = []

@@ -10,6 +10,9 @@
 
 #define DIGITS      "0123456789"
 #define PHASES_FILE "waferd-phases.json" /* see modelzoo_trainer.py */
+#define LOOPS       "waferd-loop"        /* see loop_saves.py, also for the next two */
+#define LOOP_MARKER "complete"
+#define LOOP_RUNS   "running"
 enum { GROUPS_MAX = 12, STEP_DIGITS = 12 };
 
 struct name_pattern {
@@ -101,6 +104,17 @@ bool format_is_temporary(struct format *format, const char *path)
 bool format_is_weights(struct format *format, const char *path)
 {
     return is_of_kind(format, WEIGHTS, path);
+}
+
+bool format_is_of_loop(const char *path)
+{
+    return strstr(path, LOOPS) && fnmatch("?(*/)" LOOPS "?(/*)", path, FNM_EXTMATCH) == 0;
+}
+
+bool format_is_private_output(const char *path)
+{
+    return path_is_within(path, PRIVATE_PREFIX) && strcmp(path, PRIVATE_PREFIX) != 0 &&
+           !format_is_of_loop(path);
 }
 
 /* ---- one entry ---- */
@@ -512,10 +526,26 @@ static void continue_series(const struct file_index *files, const struct candida
     }
 }
 
+static bool has_running_loop(const struct format *format, const struct file_index *files)
+{
+    index_foreach (files, file)
+        if (format_is_of_loop(file->path) && strcmp(basename(file->path), LOOP_RUNS) == 0)
+            return format->lists_loops;
+    return false;
+}
+
+static enum certainty recognise_loop(const struct format *format, const struct file_index *files,
+                                     const struct save *save)
+{
+    return format->lists_loops && holds(files, save->path, LOOP_MARKER) ? SAVE_MARKED : SAVE_NONE;
+}
+
 /* `known` is the result of an earlier pass. */
 static void collect(struct format *format, const struct file_index *files, const char *announced,
                     bool guesses, const struct candidates *known, struct candidates *ret)
 {
+    bool wants_only_loops = !announced && has_running_loop(format, files);
+
     index_foreach (files, entry) {
         const char *name = basename(entry->path);
         if (entry->target || strcmp(entry->path, OWN_DIRECTORY) == 0)
@@ -524,10 +554,14 @@ static void collect(struct format *format, const struct file_index *files, const
         bool is_own = path_is_within(without_prefix(entry->path), OWN_DIRECTORY);
         bool is_hidden = is_of_kind(format, TEMPORARY, name) || name[0] == '.';
         bool is_skipped = is_own || (is_hidden && !announced);
-        if (!is_skipped)
+        bool is_of_loop = format_is_of_loop(entry->path);
+        bool is_of_program = !is_skipped && !is_of_loop && !wants_only_loops;
+        if (!is_skipped && is_of_loop && !announced)
+            found.save.certainty = recognise_loop(format, files, &found.save);
+        if (is_of_program)
             found.save.certainty = guesses ? guess(format, files, &found)
                                            : recognise(format, files, announced, &found);
-        if (!is_skipped && found.save.is_directory && found.save.number != UNNUMBERED)
+        if (is_of_program && found.save.is_directory && found.save.number != UNNUMBERED)
             continue_series(files, known, &found);
         if (found.save.certainty) {
             found.save.series = series_of(&found);

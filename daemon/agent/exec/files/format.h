@@ -3,7 +3,8 @@
  * A save is a match of checkpoint.saves or, without that key, of the conventional names; a
  * directory with a framework's marker; or a path of the series that the program announces. Matches
  * in one directory with the same numbers form one save. A series is the saves whose paths differ
- * only in their numbers. If a job has no save, one may be guessed.
+ * only in their numbers. If a job has no save, one may be guessed. While a loop of
+ * waferd.resumable() runs, only its own saves count.
  *
  * Pure: the files come from an index, and their bytes through `struct probe_ops`. */
 #ifndef WAFERD_EXEC_FILES_FORMAT_H
@@ -32,6 +33,7 @@ struct format {
     uint32_t first_rank, local_ranks, world_size; /* the last two are 0 if they are unknown */
     bool expects_saves; /* the job's flags say that it saves, so a guess may have any name */
     bool is_exclusive;  /* only the names of `chosen` are saves, and none is guessed */
+    bool lists_loops;   /* the program takes no resume point, so that may be a loop's save */
     bool extends_globs; /* the conventional names count too, for a second trainer */
     bool counts_again;  /* a second trainer may use the numbers of the first one's saves */
     const struct probe_ops *probes;
@@ -106,6 +108,12 @@ bool format_is_zip(const struct format *format, const void *tree, const struct s
 /* Whether passing format_check() is enough, because the framework writes a marker last or renames
  * a finished file into place. */
 bool format_proves(const struct format *format, const struct save *save);
+
+/* Whether the adapter of waferd.resumable() has written it. */
+bool format_is_of_loop(const char *path);
+/* Whether it is in the private directory of a job with an output directory, and a plain run would
+ * have written it too. */
+bool format_is_private_output(const char *path);
 
 /* A path that programs use before a rename, and one with an extension such as .pt. */
 bool format_is_temporary(struct format *format, const char *path);

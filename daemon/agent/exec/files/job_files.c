@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "model/message.h"
+#include "model/trainer/framework.h"
 
 /* Whether only the job's framework writes its saves. Another trainer may have other names. */
 static bool has_one_framework(const struct attempt *attempt)
@@ -12,7 +13,7 @@ static bool has_one_framework(const struct attempt *attempt)
     const Wafer__JobSpec *spec = attempt->spec;
     const Wafer__CheckpointFormat *format = attempt->launch->format;
 
-    return spec->program->framework_rules && format && format->n_checkpoints &&
+    return framework_of_trainer(spec->program) && format && format->n_checkpoints &&
            !attempt->has_two_trainers;
 }
 
@@ -21,7 +22,7 @@ static bool has_known_ranks(const struct attempt *attempt)
 {
     const Wafer__Program *program = attempt->spec->program;
 
-    if (program->framework_rules)
+    if (framework_of_trainer(program))
         return program->launch == WAFER__PROGRAM__LAUNCH__per_rank && attempt->world_size > 1;
     return program->launch != WAFER__PROGRAM__LAUNCH__plain;
 }
@@ -53,6 +54,7 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
                                .world_size = knows_ranks ? attempt->world_size : 0,
                                .expects_saves = says_it_saves || globs.count,
                                .is_exclusive = has_one_framework(attempt),
+                               .lists_loops = !attempt->spec->program->n_resume_args,
                                .extends_globs = other && other->framework,
                                .counts_again = attempt->spec->fallback &&
                                                attempt->spec->fallback->carries ==
@@ -106,7 +108,7 @@ bool job_files_may_skip(const struct job_files *job_files, const struct file_ind
         (spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue))
         return false;
     index_foreach (index, file)
-        if (path_is_within(file->path, PRIVATE_PREFIX))
+        if (format_is_private_output(file->path))
             return false;
     return true;
 }

@@ -36,7 +36,14 @@ adapter_sources = daemon/agent/adapters/__init__.py daemon/agent/adapters/call.p
   daemon/agent/adapters/history.py daemon/agent/adapters/loads.py daemon/agent/adapters/ranks.py \
   daemon/agent/adapters/record.py daemon/agent/adapters/reporter.py daemon/agent/adapters/tensors.py \
   daemon/agent/adapters/lightning_trainer.py daemon/agent/adapters/modelzoo_gpus.py \
-  daemon/agent/adapters/modelzoo_trainer.py daemon/agent/adapters/transformers_trainer.py
+  daemon/agent/adapters/modelzoo_trainer.py daemon/agent/adapters/transformers_trainer.py \
+  daemon/agent/adapters/pytorch_trainer.py daemon/agent/adapters/loop_changes.py \
+  daemon/agent/adapters/loop_digests.py daemon/agent/adapters/loop_fields.py \
+  daemon/agent/adapters/loop_files.py daemon/agent/adapters/loop_hooks.py \
+  daemon/agent/adapters/loop_kinds.py daemon/agent/adapters/loop_level.py \
+  daemon/agent/adapters/loop_saves.py daemon/agent/adapters/loop_schedule.py \
+  daemon/agent/adapters/loop_source.py daemon/agent/adapters/loop_start.py \
+  daemon/agent/adapters/loop_tensors.py
 EXTRA_DIST += daemon/agent/exec/files/sitecustomize.py daemon/agent/exec/files/watch.py $(adapter_sources)
 BUILT_SOURCES += sitecustomize.inc watch.inc adapters.inc
 CLEANFILES += sitecustomize.inc watch.inc adapters.inc

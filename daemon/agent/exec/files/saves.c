@@ -297,13 +297,18 @@ char *saves_result(struct saves *saves, const Wafer__IndexedSave *resume_point)
 {
     const struct indexed_file *newest = NULL;
     owned(free) char *model = NULL;
+    /* Only its own script can read the save of a loop, so the script's newest model counts. */
+    bool follows_loop = resume_point && format_is_of_loop(resume_point->path);
 
+    if (follows_loop)
+        resume_point = NULL;
     index_foreach (saves->files, file) {
         const char *name = basename(file->path);
         bool is_model = file->bytes && (format_is_weights(&saves->format, name) ||
                                         strstr(name, "final") || strstr(name, "weights"));
         bool is_later = !resume_point || file->modified_ns >= resume_point->modified_ns;
-        if (!is_model || !is_later || is_in_save(saves, file) || strstr(name, ".aside"))
+        bool is_save = format_is_of_loop(file->path) || (!follows_loop && is_in_save(saves, file));
+        if (!is_model || !is_later || is_save || strstr(name, ".aside"))
             continue;
         owned(free) char *directory = model_directory(saves, file->path);
         if (model && strstr(model, "best") && directory && strstr(directory, "final"))

@@ -154,6 +154,7 @@ void submitted_redirect(const struct attempt *attempt, struct strings *words,
     owned(free) char *directory = text_format("%s/" IMPORT_HOOK_DIRECTORY, attempt->scratch_dir);
     const char *hook = access(directory, F_OK) == 0 ? directory : NULL;
     bool has_python_path = false, shares_environment = false, chooses_sync = false;
+    bool has_hash_seed = false;
     bool is_own = hook; /* a plain run would have no PYTHONPATH */
 
     for (size_t i = 0; i < variables->count; i++) {
@@ -161,11 +162,15 @@ void submitted_redirect(const struct attempt *attempt, struct strings *words,
         shares_environment |=
             environment && *environment == '/' && is_python_environment(environment);
         chooses_sync |= value_of(variables->items[i], "UV_NO_SYNC=") != NULL;
+        has_hash_seed |= value_of(variables->items[i], "PYTHONHASHSEED=") != NULL;
         is_own &= !*(value_of(variables->items[i], "PYTHONPATH=") ?: "");
         has_python_path |= redirect_assignment(attempt, hook, &variables->items[i]);
     }
     if (hook && !has_python_path)
         strings_add(variables, text_format("PYTHONPATH=%s", hook));
+    /* A restarted loop needs the same order of a set, as in `vocabulary = list(set(words))`. */
+    if (framework_adapts_loops(program) && !has_hash_seed)
+        strings_add_all(variables, "PYTHONHASHSEED=0", NULL);
     /* `uv run` would point the user's own environment at this snapshot. */
     if (program->snapshot && shares_environment && !chooses_sync)
         strings_add_all(variables, "UV_NO_SYNC=1", NULL);

@@ -108,14 +108,17 @@ static int write_settings(const struct adapter *adapter, const struct resumption
 {
     const struct attempt *attempt = resumption->job_files->attempt;
     const Wafer__StartJob *start = attempt->launch->start;
+    const Wafer__CheckpointSpec *checkpoint = attempt->spec->checkpoint;
+    int64_t interval_us = checkpoint && checkpoint->max_interval ? checkpoint->max_interval->us : 0;
     owned(free) char *text = text_format(
         "WAFER_ADAPTER=%s\n"
         "WAFER_ADAPTER_RUN=%" PRIu64 ".%" PRIu64 ".%" PRIu64 "\n"
         "WAFER_ADAPTER_PINNED=%d\nWAFER_ADAPTER_ACCEPT=%d\nWAFER_ADAPTER_IGNORE_NAN=%d\n"
-        "WAFER_ADAPTER_KEEP_SCHEDULE=%d\nWAFER_ADAPTER_GPUS=%d\n",
+        "WAFER_ADAPTER_KEEP_SCHEDULE=%d\nWAFER_ADAPTER_GPUS=%d\n"
+        "WAFER_ADAPTER_INTERVAL_US=%" PRId64 "\n",
         framework_adapter(attempt->spec->program), start->job, start->fence->term,
         start->fence->epoch, resumption->is_pinned, start->accepts_start, options.ignores_nan,
-        options.keeps_schedule, start->falls_back_to_gpus);
+        options.keeps_schedule, start->falls_back_to_gpus, interval_us);
 
     return write_file(adapter->directory, "settings", text, strlen(text));
 }

@@ -63,6 +63,7 @@ bool fact_parse(const char *line, size_t length, struct fact *ret)
         .is_kept = json_is_true(json_object_get(object, "keep")),
         .step = count_of(object, "step"),
         .total = count_of(object, "total"),
+        .has_total = json_object_get(object, "total") != NULL,
         .process = number_in_text(object, "id", 16),
         .job = number_in_text(object, "job", 10),
         .loss = json_is_number(loss) ? json_number_value(loss) : NAN,

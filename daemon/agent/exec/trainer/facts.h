@@ -38,7 +38,7 @@ struct fact {
     uint64_t step, total;
     uint64_t process, job; /* 0: none */
     double loss;           /* NaN: none */
-    bool saves_on_request, is_inline;
+    bool has_total, saves_on_request, is_inline;
     char *text, *detail, *error, *path; /* each may be NULL */
 };
 

@@ -62,7 +62,8 @@ static void on_diverged(struct supervisor *self)
         return;
     /* The Trainer prints finite losses after its weights have diverged. */
     progress->saw_nan = self->trainer.has_diverged = true;
-    if (progress->finite_step > good_step)
+    /* A loop reports few losses, or none, but has checked the weights of its last save. */
+    if (progress->finite_step > good_step || framework_adapts_loops(self->attempt->spec->program))
         progress->finite_step = good_step;
     supervisor_on_progress(self, false);
 }
@@ -97,6 +98,8 @@ static void on_fact(void *userdata, const struct fact *fact)
             progress_start_over(progress);
         break;
     case FACT_STEP:
+        if (fact->has_total && gives_progress(self) && !progress->has_status_lines)
+            progress->total = fact->total ? fact->total + progress->step_offset : 0;
         if (gives_progress(self) &&
             progress_take_fact(progress, fact->step, fact->loss, boottime_us()))
             supervisor_on_progress(self, true);
@@ -151,7 +154,7 @@ void trainer_warn_if_absent(struct supervisor *self)
     const struct training *training = &self->trainer.training;
 
     if (self->trainer.adapter.directory && training->state == TRAINING_NOT_BEGUN &&
-        !training->has_declined)
+        !training->has_declined && framework_of_trainer(self->attempt->spec->program))
         job_log_warn(&self->job_log,
                      "the program saves without the trainer adapter, so a restart relies on its "
                      "resume option; a script that sets PYTHONPATH must keep the old value");

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "exec/supervisor_state.h"
+#include "model/trainer/framework.h"
 
 void framework_on_start(struct supervisor *self)
 {
@@ -10,6 +11,8 @@ void framework_on_start(struct supervisor *self)
     const char *path = self->facts.restored;
 
     if (!path || launch->start->accepts_start || self->resumption.is_guess)
+        return;
+    if (!framework_of_trainer(self->attempt->spec->program))
         return;
     if (self->progress.may_count_again) /* a start from weights alone is no resume */
         return;

@@ -67,11 +67,13 @@ int framework_check(const Wafer__Framework *rules, struct diag *diag)
 static const struct adapter_row {
     const char *name;
     enum capability capability;
-    bool is_optional; /* a job without it resumes through the framework's resume arguments */
+    bool is_optional;   /* a job without it resumes through the framework's resume arguments */
+    bool saves_on_time; /* it obeys checkpoint.max_interval */
 } adapters[] = {
-    [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", CAPABILITY_ADAPTERS, true },
-    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", CAPABILITY_ADAPTERS, true },
-    [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", CAPABILITY_ADAPTERS, false },
+    [WAFER__FRAMEWORK__ADAPTER__transformers] = { "transformers", CAPABILITY_ADAPTERS, true, true },
+    [WAFER__FRAMEWORK__ADAPTER__lightning] = { "lightning", CAPABILITY_ADAPTERS, true, false },
+    [WAFER__FRAMEWORK__ADAPTER__modelzoo] = { "modelzoo", CAPABILITY_ADAPTERS, false, false },
+    [WAFER__FRAMEWORK__ADAPTER__pytorch] = { "pytorch", CAPABILITY_LOOPS, false, true },
 };
 
 static bool is_modelzoo(const Wafer__Framework *rules)
@@ -88,6 +90,16 @@ bool framework_has_phases(const Wafer__Framework *rules)
 bool framework_has_exact_lines(const Wafer__Framework *rules)
 {
     return is_modelzoo(rules);
+}
+
+bool framework_is_for_loops(const Wafer__Framework *rules)
+{
+    return rules && rules->has_adapter && rules->adapter == WAFER__FRAMEWORK__ADAPTER__pytorch;
+}
+
+const Wafer__Framework *framework_of_trainer(const Wafer__Program *program)
+{
+    return framework_is_for_loops(program->framework_rules) ? NULL : program->framework_rules;
 }
 
 static const struct adapter_row *find_adapter(const Wafer__Program *program)
@@ -115,6 +127,18 @@ uint64_t framework_adapter_capability(const Wafer__Program *program)
     const struct adapter_row *adapter = find_adapter(program);
 
     return adapter ? CAPABILITY_BIT(adapter->capability) : 0;
+}
+
+bool framework_adapts_loops(const Wafer__Program *program)
+{
+    return find_adapter(program) && framework_is_for_loops(program->framework_rules);
+}
+
+bool framework_saves_on_time(const Wafer__Program *program)
+{
+    const struct adapter_row *adapter = find_adapter(program);
+
+    return adapter && adapter->saves_on_time;
 }
 
 /* A snapshot sets PYTHONPATH too. */

@@ -24,10 +24,20 @@ bool framework_has_phases(const Wafer__Framework *rules);
 /* Whether its log lines give the steps, and not its adapter. `rules` may be NULL. */
 bool framework_has_exact_lines(const Wafer__Framework *rules);
 
+/* Whether it has the adapter for waferd.resumable(). `rules` may be NULL. */
+bool framework_is_for_loops(const Wafer__Framework *rules);
+/* The program's framework if that describes its trainer, or else NULL. The framework for loops says
+ * nothing about the script's own saves, ranks or output. */
+const Wafer__Framework *framework_of_trainer(const Wafer__Program *program);
+
 /* The name of the adapter that runs inside the program's trainer, or NULL. */
 const char *framework_adapter(const Wafer__Program *program);
 /* The capability of the agents that have this adapter, as a set. It is empty without an adapter. */
 uint64_t framework_adapter_capability(const Wafer__Program *program);
+/* Whether that adapter is the one for waferd.resumable(). */
+bool framework_adapts_loops(const Wafer__Program *program);
+/* Whether the program has an adapter that obeys checkpoint.max_interval. */
+bool framework_saves_on_time(const Wafer__Program *program);
 /* Whether the program has an adapter that Waferd may omit, so that PYTHONPATH stays unset. */
 bool framework_may_omit_adapter(const Wafer__Program *program);
 /* Whether the program has resume arguments, and they are its framework's and not the user's. */

@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "model/message.h"
+#include "model/trainer/framework.h"
 
 static bool drop_from_framework(Wafer__Framework *rules)
 {
@@ -38,4 +39,18 @@ void spec_fit_older_agent(Wafer__JobSpec *spec)
         return;
     wafer__fallback_systems__free_unpacked(TAKE(spec->fallback->systems), NULL);
     UNSET(spec->fallback, gpus);
+}
+
+static void drop_loop_adapter(Wafer__Framework *rules)
+{
+    if (framework_is_for_loops(rules))
+        rules->has_adapter = false;
+}
+
+void spec_drop_loop_adapter(Wafer__JobSpec *spec)
+{
+    if (spec->program)
+        drop_loop_adapter(spec->program->framework_rules);
+    if (spec->fallback && spec->fallback->program)
+        drop_loop_adapter(spec->fallback->program->framework_rules);
 }

@@ -1,5 +1,5 @@
-/* older_spec — removes the keys of a job that release 0.7.0 would refuse as unknown, where the job
- * can run as it did under that release. */
+/* older_spec — removes the keys of a job that an older release would refuse as unknown, where the
+ * job can run as it did under that release. */
 #ifndef WAFERD_MODEL_OLDER_SPEC_H
 #define WAFERD_MODEL_OLDER_SPEC_H
 
@@ -12,5 +12,7 @@
 bool spec_drop_implied_keys(Wafer__JobSpec *spec);
 /* Also remove the fallback's size, which the controller has already applied. */
 void spec_fit_older_agent(Wafer__JobSpec *spec);
+/* For an agent of 0.8.0, which does not know the adapter pytorch. */
+void spec_drop_loop_adapter(Wafer__JobSpec *spec);
 
 #endif

@@ -14,8 +14,8 @@ static bool names_resume_point(char *const *words, size_t count)
 
 bool resuming_gives_save(const Wafer__Program *program)
 {
-    return framework_adapter(program) || program->n_resume_args > 0 ||
-           names_resume_point(program->command, program->n_command) ||
+    return (framework_adapter(program) && framework_of_trainer(program)) ||
+           program->n_resume_args > 0 || names_resume_point(program->command, program->n_command) ||
            names_resume_point(program->args, program->n_args) ||
            (program->script && names_resume_point(&program->script, 1));
 }
@@ -25,5 +25,6 @@ const char *resuming_framework_advice(const Wafer__Program *program)
     return program->framework_rules
                ? ""
                : "for a script that uses the Transformers Trainer or Lightning, add --framework "
-                 "transformers or --framework lightning; otherwise, ";
+                 "transformers or --framework lightning; for a PyTorch loop, write 'for epoch in "
+                 "waferd.resumable(range(epochs)):'; otherwise, ";
 }

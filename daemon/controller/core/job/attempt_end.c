@@ -26,6 +26,7 @@
 #include "model/files/attempt_files.h"
 #include "model/given_up.h"
 #include "model/message.h"
+#include "model/trainer/framework.h"
 
 enum { KILL_SIGNAL = 9 }; /* it comes from outside, so no file is to blame */
 enum { OLDER_SAVES = 2 }; /* that a program is given once its retries are used up */
@@ -49,7 +50,7 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     uint64_t known = job_step(job);
     /* The final files of a program may be stored under the number after its last step. */
     bool prints_steps =
-        job->spec->message->program && job->spec->message->program->framework_rules;
+        job->spec->message->program && framework_of_trainer(job->spec->message->program);
     bool is_exact = ending->exit && (ending->cause == WAFER__CAUSE__FINISHED ||
                                      ending->exit->stepped ||
                                      (prints_steps && ending->step >= job->state.resume_step));

@@ -134,12 +134,15 @@ static void send_start(struct core *core, struct host *host, Wafer__StartJob sta
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     bool is_older = host->lacks & CAPABILITY_BIT(CAPABILITY_ADAPTERS);
     bool omits_adapter = setbacks_have_failed_import(start.past_setbacks);
-    Wafer__JobSpec *spec = is_older || omits_adapter
+    bool lacks_loops = host->lacks & CAPABILITY_BIT(CAPABILITY_LOOPS);
+    Wafer__JobSpec *spec = is_older || omits_adapter || lacks_loops
                                ? wafer__job_spec__unpack(NULL, start.spec.len, start.spec.data)
                                : NULL;
 
     if (spec && omits_adapter)
         SET(spec->program, adapter, false);
+    if (spec && lacks_loops)
+        spec_drop_loop_adapter(spec);
     if (spec && is_older)
         spec_fit_older_agent(spec);
     __attribute__((unused)) owned(free) uint8_t *packed = spec ? replace_spec(&start, spec) : NULL;

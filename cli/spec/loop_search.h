@@ -1,0 +1,13 @@
+/* loop_search — finds out whether a job's script uses waferd.resumable(). */
+#ifndef WAFERD_CLI_LOOP_SEARCH_H
+#define WAFERD_CLI_LOOP_SEARCH_H
+
+#include <stdbool.h>
+
+#include "job.pb-c.h"
+
+/* Search the command. With `has_files`, also search the scripts and the `-m` modules that it names,
+ * and those that its shell scripts name. Imported modules are not searched. */
+bool loop_search(const Wafer__Program *program, bool has_files);
+
+#endif

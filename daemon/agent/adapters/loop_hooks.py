@@ -1,0 +1,136 @@
+"""Observes a running loop: its loss, its optimizer steps, the files that it writes and the script's signal handlers."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+import signal
+import sys
+import threading
+from typing import Any, Callable
+
+from .loop_files import Files
+from .loop_tensors import values_of
+
+SIGNALS = signal.SIGTERM, signal.SIGINT, signal.SIGUSR1, signal.SIGUSR2
+
+
+class Handler:
+    """Notes that the script's own handler has run. A saved stop flag would end every restart at once."""
+
+    has_run = False
+
+    def __init__(self, handler: Any) -> None:
+        self.handler, self.__code__ = handler, Handler.__call__.__code__  # for guards.is_from_program()
+
+    def __call__(self, *words: Any) -> Any:
+        Handler.has_run = True
+        return self.handler(*words)
+
+
+def watch_handlers() -> None:
+    for number in SIGNALS if threading.current_thread() is threading.main_thread() else ():
+        handler = signal.getsignal(number)
+        if callable(handler) and handler is not signal.default_int_handler and not isinstance(handler, Handler):
+            signal.signal(number, Handler(handler))
+
+
+def release_handlers() -> None:
+    for number in SIGNALS if threading.current_thread() is threading.main_thread() else ():
+        handler = signal.getsignal(number)
+        if isinstance(handler, Handler):
+            signal.signal(number, handler.handler)
+
+
+class Current(threading.local):
+    hooks: Hooks | None = None  # a script may train in several threads
+
+
+current = Current()
+
+
+def on_audit(event: str, arguments: Any) -> None:
+    if (event == "open" or event == "os.rename") and current.hooks:
+        with contextlib.suppress(Exception):
+            if event == "os.rename":
+                current.hooks.files.note(arguments[1])
+            elif arguments[2] & os.O_TRUNC:
+                current.hooks.files.note(arguments[0])
+
+
+def on_optimizer_step(optimizer: Any, *_: Any) -> None:
+    if current.hooks and current.hooks.pid == os.getpid():
+        current.hooks.has_stepped = True
+        current.hooks.on_step(optimizer)
+
+
+def wrap(owner: Any, name: str, observe: Callable[..., None]) -> None:
+    function = getattr(owner, name)
+
+    @functools.wraps(function)
+    def wrapper(*words: Any, **options: Any) -> Any:
+        result = function(*words, **options)
+        if current.hooks:
+            observe(current.hooks, result, *words, **options)
+        return result
+
+    setattr(owner, name, wrapper)
+
+
+@functools.lru_cache(maxsize=None)
+def install() -> None:
+    """Once for each process. Outside a loop, the hooks do nothing."""
+    torch = sys.modules["torch"]
+    sys.modules["torch.optim.optimizer"].register_optimizer_step_post_hook(on_optimizer_step)
+    wrap(torch.Tensor, "backward", Hooks.note_backward)
+    wrap(getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler, "scale", Hooks.note_scale)
+    wrap(torch, "save", Hooks.note_save)  # it opens its file unseen by Python
+    sys.addaudithook(on_audit)
+
+
+class Hooks:
+    """Of one outermost loop. The loss is the last number on which the script has called backward()."""
+
+    def __init__(self, on_step: Callable[[Any], Any]) -> None:
+        self.on_step, self.pid, self.files = on_step, os.getpid(), Files()
+        self.loss: Any = None
+        self.scaled_id = 0
+        self.has_stepped = False
+
+    def enter(self) -> None:
+        install()
+        watch_handlers()
+        current.hooks = self
+
+    def leave(self) -> None:
+        if current.hooks is self:
+            current.hooks = None
+        release_handlers()
+
+    def note_backward(self, _: Any, loss: Any = None, *words: Any, **options: Any) -> None:
+        if id(loss) != self.scaled_id and loss is not None and loss.numel() == 1:
+            self.loss = loss.detach()
+        self.scaled_id = 0
+
+    def note_scale(self, scaled: Any, _: Any = None, outputs: Any = None, **options: Any) -> None:
+        if isinstance(outputs, sys.modules["torch"].Tensor) and outputs.numel() == 1:
+            self.loss, self.scaled_id = outputs.detach(), id(scaled)
+
+    def note_save(self, _: Any, obj: Any = None, f: Any = None, *words: Any, **options: Any) -> None:
+        self.files.note(getattr(f, "name", None) if hasattr(f, "write") else f, is_model=True)
+
+    def read_loss(self) -> float | None:
+        return None if self.loss is None or self.loss.is_meta else float(self.loss.real)
+
+
+def describe_step(optimizer: Any) -> list[float]:
+    """The norms of the weights and of the gradients after a step, and the learning rates."""
+    weights = [each for group in optimizer.param_groups for each in group["params"] if each.grad is not None]
+
+    def norm(tensors: list[Any]) -> float:
+        norms = (values_of(each).norm() for each in tensors if not each.is_meta)
+        return sum(float(each) ** 2 for each in norms) ** 0.5
+
+    rates = [float(group.get("lr") or 0) * 1e6 for group in optimizer.param_groups]
+    return [norm(weights), norm([each.grad for each in weights]), *rates]

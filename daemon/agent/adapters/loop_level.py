@@ -1,0 +1,188 @@
+"""Level: one run of one wrapped `for` statement. A loop within a wrapped loop is the next level."""
+
+from __future__ import annotations
+
+import collections
+import inspect
+import itertools
+import os
+import sys
+import time
+from typing import Any, Iterable, Iterator
+
+from . import facts
+from . import loop_changes as changes
+from .guards import is_from_program
+from .loop_changes import Misfit
+from .loop_digests import number_for, spread
+from .loop_fields import read_items
+from .loop_files import Places
+from .loop_kinds import Kinds, derives_from
+from .loop_source import find_statement, place_of
+from .loop_start import Start, Unsavable
+from .loop_tensors import get_random_states, set_random_states
+
+
+def explain(error: Exception) -> str:
+    """Why a loop is not saved. The message of another exception may name a file, so only the log gets it."""
+    if is_from_program(error):
+        raise error
+    if isinstance(error, Unsavable):
+        return str(error)
+    print(f"Waferd: {type(error).__name__}: {error!s:.300}", file=sys.stderr, flush=True)
+    return f"the adapter failed with {type(error).__name__}"
+
+
+def length_of(items: Any) -> int | None:
+    try:
+        return len(items)
+    except Exception:  # a DataLoader of a stream has this method too
+        return None
+
+
+def describe_item(item: Any) -> list[float]:
+    """Its integers and strings, such as the count of enumerate()."""
+    parts = item[:4] if type(item) is tuple else [item]
+    return [number_for(each) if type(each) in (int, str) else 0 for each in parts]
+
+
+def find_roots(frame: Any, kinds: Kinds) -> dict[str, Any]:
+    roots = {"local": frame} if frame.f_code.co_flags & inspect.CO_OPTIMIZED else {}
+    roots["global"] = frame.f_globals
+    for name in sorted(filter(kinds.is_own, list(sys.modules))):
+        if sys.modules[name] is not None and name != "__mp_main__":  # a second name of __main__
+            roots[f"module:{name}"] = object.__getattribute__(sys.modules[name], "__dict__")
+    return roots
+
+
+class Level:
+    def __init__(self, frame: Any, line: int, items: Iterable[Any], also: list[Any]) -> None:
+        self.frame, self.line, self.items, self.also = frame, line, items, also
+        self.kinds = Kinds(str(frame.f_globals.get("__name__")).partition(".")[0])
+        self.start: Start | None = None
+        self.problem = ""  # why it has no Start
+        self.place: list[Any] = []
+        self.length = length_of(items)
+        self.has_own_resume = False
+        self.iterator: Iterator[Any] | None = None
+        self.done = 0  # the number of finished items
+        self.first_item: list[float] | None = None
+        self.item: Any = None
+        self.file = ""  # its newest save
+        self.is_at_save = True  # its current item began at that save, or at its start
+        self.has_inner = self.has_inner_save = False  # in its current item
+        self.item_began_at, self.item_began_step = time.monotonic(), 0
+        self.next_check = 1  # the ranks next agree when this many items are done
+
+    def note_start(self, function: Any) -> None:
+        """`function` is resumable()."""
+        try:
+            self.statement = find_statement(self.frame, self.line, function)
+            self.place = place_of(self.frame, self.line, self.kinds, read_items)
+            self.entry = get_random_states()
+            self.start = Start(find_roots(self.frame, self.kinds), self.kinds, self.also)
+        except Exception as error:
+            self.problem = explain(error)
+
+    def started(self) -> Start:
+        if not self.start:
+            raise Unsavable(self.problem)
+        return self.start
+
+    def places(self) -> Places:
+        settings = self.started().settings.items()
+        texts = {path: os.fspath(x) for path, x in settings if isinstance(x, (str, os.PathLike))}
+        own = {"directory": os.getcwd(), "output": facts.OUTPUT_ROOT, "checkpoints": facts.CHECKPOINT_ROOT}
+        return {**{path: text for path, text in texts.items() if text and "\0" not in text}, **own}
+
+    def counted(self) -> Any:
+        """The items without their progress bar."""
+        return vars(self.items).get("iterable") if derives_from(type(self.items), "tqdm.") else self.items
+
+    def describe_done(self, done: int) -> list[Any] | None:
+        items = self.counted()
+        return list(map(describe_item, spread(items[:done]))) if type(items) in (range, list, tuple) else None
+
+    def capture(self, is_exhausted: bool) -> tuple[dict[str, Any], changes.Capture]:
+        found = changes.capture(self.started(), self.statement.is_temporary)
+        contents = {
+            "changes": found.changes,
+            "place": facts.digest(repr(self.place)),
+            "random": get_random_states(),
+            "entry": self.entry,
+            "done": self.done,
+            "is_exhausted": is_exhausted,
+            "range": self.describe_range(),
+            "items": self.describe_done(self.done),
+            "first_item": self.first_item,
+            "last_item": describe_item(self.item),
+        }
+        return contents, found
+
+    def capture_start(self) -> dict[str, Any]:
+        """For an outer loop in its first item. An inner save is valid only if the set-up repeats."""
+        fields = {"place": facts.digest(repr(self.place)), "done": 0, "items": None, "range": self.describe_range()}
+        return {"changes": changes.capture_nothing(self.started()), **fields}
+
+    def describe_range(self) -> tuple[int, int] | None:
+        items = self.counted()
+        return (items.start, items.step) if type(items) is range else None
+
+    def follow_own_resume(self, save: dict[str, Any]) -> None:
+        """In `range(first_epoch, epochs)`, the script may have loaded a checkpoint of its own. The save replaces it."""
+        items = self.counted()
+        if type(items) is range and save["range"] and save["range"][0] < items.start:
+            self.items = range(save["range"][0], items.stop, items.step)
+            self.length, self.has_own_resume = len(self.items), True
+
+    def plan(self, save: dict[str, Any]) -> changes.Plan:
+        """Raises Misfit. The loop can then still run from its first item."""
+        if not self.start:
+            raise Misfit(self.problem)
+        if save["place"] != facts.digest(repr(self.place)):
+            raise Misfit("its save is of another loop")
+        if self.length is not None and self.length < save["done"]:
+            raise Misfit(f"it has {self.length} items, and its save has finished {save['done']}")
+        if save["items"] not in (None, self.describe_done(save["done"])):
+            raise Misfit("its items differ from those of its save")
+        return changes.plan(self.start, save["changes"], self.has_own_resume)
+
+    def begin_replay(self, save: dict[str, Any]) -> None:
+        """Raises Misfit, as plan() does. A DataLoader draws its order now, and must draw the same as before."""
+        set_random_states(save["entry"])
+        self.entry, items = save["entry"], iter(self.items)
+        first = list(itertools.islice(items, 1))
+        self.iterator = itertools.chain(first, items)
+        if list(map(describe_item, first)) != [save["first_item"]]:
+            raise Misfit("its first item differs from that of its save")
+
+    def replay(self, save: dict[str, Any]) -> bool:
+        """Pass over the finished items. Returns whether there were that many."""
+        assert self.iterator
+        last = collections.deque(enumerate(itertools.islice(self.iterator, save["done"]), 1), 1)
+        self.done, self.item = last[0]
+        self.first_item, self.next_check = save["first_item"], self.done + 1
+        if save["is_exhausted"]:  # the end of a DataLoader may draw random numbers
+            self.iterator = itertools.chain(list(itertools.islice(self.iterator, 1)), self.iterator)
+        return self.done == save["done"]
+
+    def apply(self, save: dict[str, Any], ready: changes.Plan) -> None:
+        changes.apply(self.started(), ready)
+        set_random_states(save["random"])
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self.items) if self.iterator is None else self.iterator
+
+    # A Call checks these for NaN.
+
+    def named_parameters(self) -> list[tuple[str, Any]]:
+        """The loop may have added parameters to its modules."""
+        start, is_parameter = self.start, lambda x: isinstance(x, sys.modules["torch"].nn.Parameter)
+        old = [start.objects[path] for path in start.memories] if start else []
+        modules = [start.objects[path] for path in start.modules] if start else []
+        new = [each for module in modules for each in vars(module).get("_parameters", {}).values()]
+        found = [each for each in old if each.is_leaf and each.requires_grad] + list(filter(is_parameter, new))
+        return list({str(id(each)): each for each in found if not each.is_sparse}.items())
+
+    def parameters(self) -> list[Any]:
+        return [each for _, each in self.named_parameters()]

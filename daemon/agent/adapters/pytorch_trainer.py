@@ -1,0 +1,568 @@
+"""The adapter for a plain PyTorch loop: `for epoch in waferd.resumable(range(epochs)):`.
+
+Each outermost wrapped loop is one call. A step is a finished item of the innermost wrapped loop. A loop saves only
+between two items. An inner loop saves only if the outer item began at a save, because a restart repeats the code
+between the two. loop_changes.py says what a save contains, and loop_saves.py where it is.
+"""
+
+from __future__ import annotations
+
+import collections
+import itertools
+import math
+import os
+import sys
+import threading
+import time
+from typing import Any, Callable, Iterable, Iterator
+
+from . import facts, process
+from . import loop_saves as saves
+from .call import Call, is_in_search
+from .choose import Situation
+from .loop_changes import Capture, Misfit, Plan, changed_settings
+from .loop_digests import digest, is_near
+from .loop_files import link
+from .loop_hooks import Handler, Hooks, describe_step, watch_handlers
+from .loop_level import Level, describe_item, explain
+from .loop_schedule import Work, read_schedule
+from .loop_source import without_time
+from .loop_start import Unsavable, list_names
+from .ranks import Ranks
+
+ARRIVAL_SECONDS = 30  # for the other ranks to finish the same item
+WRITE_SECONDS = 1800  # for them to read or write a save
+FIRST_STEP_SECONDS = 3  # from a requested save to the optimizer step that a restart is compared with
+QUIET_SECONDS = 0.0002  # between two looks for a request, which would slow down a very fast loop
+MOST_LOOPS = 10
+ORIGIN = f"{facts.JOB} {os.environ.get('WAFER_POOL', '')}"
+
+places: collections.Counter[str] = collections.Counter()  # how often this process has begun each outermost loop
+said: set[str] = set()
+
+
+def say(text: str) -> None:
+    if text not in said:
+        said.add(text)
+        print("Waferd:", text, file=sys.stderr, flush=True)
+
+
+def warn_of_no_saves(reason: str) -> None:
+    facts.warn(f"the loop runs without saves, because {reason}")
+
+
+def find_ranks() -> Ranks:
+    distributed = sys.modules["torch"].distributed
+    has_ranks = distributed.is_available() and distributed.is_initialized()
+    return Ranks(distributed.get_rank(), distributed.get_world_size()) if has_ranks else Ranks()
+
+
+def describe_command(words: list[str]) -> str:
+    """The same in every attempt, although the job's directories move and a shell may add a time stamp."""
+    is_snapshot = os.path.basename(facts.CHECKPOINT_ROOT) == "wafer-ckpt"
+    text = repr(words).replace(facts.CHECKPOINT_ROOT, "").replace(facts.OUTPUT_ROOT, "")
+    return digest(without_time(text.replace(os.path.dirname(facts.CHECKPOINT_ROOT), "") if is_snapshot else text))
+
+
+def script_arguments() -> list[str]:
+    """Without resume_args. Only sys.argv has them in a process that multiprocessing has spawned."""
+    words = [os.path.basename(sys.argv[0]), *sys.argv[1:]] if sys.argv else []
+    found = [at for at, word in enumerate(words) if facts.GIVEN and word.endswith(facts.GIVEN)]
+    return words[: found[-1] - (words[found[-1]] == facts.GIVEN)] if found else words
+
+
+class Training:
+    """An outermost loop in one rank, with the loops within it."""
+
+    def __init__(self, level: Level, ranks: Ranks) -> None:
+        self.levels, self.ranks = [level], ranks
+        self.call, self.hooks = Call(saves_on_request=True), Hooks(self.on_optimizer_step)
+        self.schedule = read_schedule(os.environ, facts.INTERVAL_SECONDS)
+        self.arguments = describe_command(script_arguments())
+        self.saves = saves.Saves("", ranks.rank)
+        self.step = self.saved_step = 0
+        self.steps_per_item = 1  # of the outermost loop
+        self.saved_at, self.save_seconds = time.monotonic(), 0.0
+        self.checked_at = 0.0  # when it last considered a save
+        self.kept: list[str] = []  # the last two saves
+        self.inner_saves: list[dict[str, Any]] = []  # for the inner loops that have not begun yet
+        self.unchecked = ""  # the save whose next optimizer step is still to come
+        self.is_checked = True  # whether that step should equal the one of the earlier attempt
+        self.deepest = sys.maxsize  # the innermost level that may save; -1: none
+        self.has_failed = False  # the adapter itself
+        self.is_answered = self.is_leaving = False  # of a request for a save
+
+    def safely(self, function: Callable[..., Any], *words: Any) -> Any:
+        """After a fault of the adapter, the loop runs on without saves."""
+        try:
+            return None if self.has_failed else function(*words)
+        except Exception as error:
+            reason, self.has_failed, self.deepest = explain(error), True, -1
+            if type(error).__name__ != "DistNetworkError":  # rank 0 has ended
+                warn_of_no_saves(reason)
+            self.release_ranks("")
+            saves.set_running(False)
+            return None
+
+    # ---- the ranks ----
+
+    def topic(self, name: str) -> str:
+        return ".".join([name, *(str(level.done) for level in self.levels)])
+
+    def release_ranks(self, topic: str) -> None:
+        """They stop waiting for the decisions of rank 0."""
+        try:
+            if self.ranks.rank == 0:
+                self.ranks.set_flag("left" + topic)
+        except Exception as error:
+            explain(error)
+
+    def worst(self, name: str, problem: str) -> str:
+        """The problem of any rank. All ranks must call this."""
+        topic = self.topic(name)
+        self.ranks.vote(topic, problem)
+        if not self.ranks.have_voted(topic, WRITE_SECONDS):
+            raise Unsavable("a rank did not answer")
+        return problem or next((vote for vote in self.ranks.votes(topic) if vote != "-"), "")
+
+    def outer_topic(self) -> str:
+        return "".join(f".{level.done}" for level in self.levels[:-1])
+
+    def hear(self, level: Level) -> dict[str, Any] | None:
+        """Rank 0's decision after this item, or None if rank 0 does not run that item."""
+        topic, ranks = self.topic("item"), self.ranks
+        is_unproven = level is not self.levels[0] and level.done == 1
+        deadline = time.monotonic() + (ARRIVAL_SECONDS if is_unproven else math.inf)
+        ranks.vote(topic)
+        while not ranks.has_flag(topic):
+            if ranks.has_flag("left") or ranks.has_flag("left" + self.outer_topic()) or time.monotonic() > deadline:
+                break
+            time.sleep(0.0005)
+        return ranks.broadcast(topic, dict) if ranks.has_flag(topic) else None
+
+    def announce(self, level: Level, decision: dict[str, Any]) -> dict[str, Any]:
+        topic = self.topic("item")
+        self.ranks.vote(topic)
+        if decision["saves"] and not self.ranks.have_voted(topic, ARRIVAL_SECONDS):
+            which = "the loop" if level is self.levels[0] else "an inner loop"
+            facts.warn(f"{which} runs without saves, because not all ranks run its items together")
+            self.deepest = len(self.levels) - 2
+        decision.update(saves=decision["saves"] and self.deepest >= len(self.levels) - 1, deepest=self.deepest)
+        return self.ranks.broadcast(topic, lambda: decision)
+
+    # ---- the start ----
+
+    def choose(self, misfit: str = "") -> str | None:
+        level = self.levels[0]
+        if not self.saves.directory:
+            places[repr(level.place)] += 1
+            multiprocessing = sys.modules.get("multiprocessing")
+            worker = multiprocessing.current_process().name if multiprocessing else "MainProcess"
+            self.settings = level.place, places[repr(level.place)], worker, process.rank
+            context = describe_command([*process.assignments(), os.getcwd()])
+            name = self.ranks.broadcast("name", lambda: digest((self.settings, self.arguments, context)))
+            self.saves.directory = os.path.join(saves.HOME, name)
+        is_foreign = "/waferd-loop/" not in facts.GIVEN  # the supervisor has chosen one of the script's own saves
+        options: dict[str, Any] = {"ignores_given": is_foreign, "misfit": misfit, "origin": ORIGIN}
+        return self.call.choose(
+            find_ranks(), None, lambda: Situation(self.settings, self.saves.directory, None, **options)
+        )
+
+    def begin(self) -> None:
+        level, path = self.levels[0], self.safely(self.choose)
+        misfit = self.resume(path) if path else ""
+        if misfit:
+            self.safely(self.choose, misfit)
+        self.safely(self.hooks.enter)
+        total = (level.length or 0) * self.steps_per_item
+        self.safely(self.call.loaded, level, self.step, total, None, [self.saves.directory])
+        saves.set_running(not self.has_failed)
+        self.saved_at = time.monotonic()
+        if sum(places.values()) > MOST_LOOPS:
+            facts.warn("each finished loop keeps a save; wrap the loop around these loops in waferd.resumable() too")
+
+    def read(self, path: str) -> list[dict[str, Any]]:
+        """The outermost level first. Its file may be of an earlier save."""
+        if (self.call.save or {}).get("ranks", self.ranks.count) != self.ranks.count:
+            raise Misfit(f"its save is of {(self.call.save or {})['ranks']} ranks, and it now has {self.ranks.count}")
+        levels = [self.saves.read(path, at) for at in range((self.call.save or {}).get("levels", 1))]
+        if levels[-1].get("format") != saves.FORMAT:
+            raise Misfit("its save is of another release of Waferd")
+        return levels
+
+    def check_command(self, save: dict[str, Any]) -> None:
+        """A shell that skips the first command of a sweep must not give that command's save to the second."""
+        level, is_same = self.levels[0], save["arguments"] == self.arguments
+        start = level.start
+        edited = [start.settings[path] for path in changed_settings(start, save["changes"])] if start else []
+        numbers = {str(value) for value in edited if type(value) in (int, float)}
+        has_other_variable = any(each.partition("=")[2] in numbers for each in process.assignments())  # FOLD=$i
+        if save["origin"] == ORIGIN and (not is_same or has_other_variable):
+            raise Misfit("its command differs from that of its save")
+        if save["origin"].split()[0] == facts.JOB or is_same:
+            level.follow_own_resume(save)
+        elif level.length == save["done"]:
+            facts.warn("the loop does not train with its new arguments, because it has finished all its items before")
+        self.is_checked = is_same or save["origin"].split()[0] == facts.JOB
+
+    def resume(self, path: str) -> str:
+        """Returns why the save does not fit, or ""."""
+        level, items = self.levels[0], self.levels[0].items
+        found: list[dict[str, Any]] = []
+
+        def prepare() -> Plan:
+            found.extend(self.read(path))
+            self.check_command(found[0])
+            return level.plan(found[0])
+
+        misfit = self.restore(level, prepare, lambda: found[0])
+        if misfit:
+            if level.has_own_resume:
+                level.items, level.iterator, level.length = items, None, len(items)  # type: ignore[arg-type]
+            return misfit
+        newest, self.inner_saves = found[-1], found[1:]
+        is_in_place = facts.is_within(path, saves.HOME)  # the supervisor may give a copy
+        self.saves.directory = os.path.dirname(path) if is_in_place else self.saves.directory
+        self.step = self.saved_step = newest["step"]
+        self.steps_per_item, self.kept, self.unchecked = newest["steps_per_item"], [path], path
+        level.file = self.saves.level_file(path, 0)
+        missing = self.hooks.files.restore(newest["files"], path, level.places())
+        if missing:
+            text = "some model files that the loop wrote are missing after the restart; the job's log names one"
+            facts.warn(text, f"the loop wrote {missing[0]}")
+        if self.ranks.rank == 0:
+            say(f"the loop continues after step {self.step}")
+        return ""
+
+    def restore(self, level: Level, prepare: Callable[[], Plan], read: Callable[[], dict[str, Any]]) -> str:
+        """Returns why the save of some rank does not fit, and then changes no variable."""
+        with self.call.loading():
+            try:
+                misfit, ready = "", prepare()
+            except Misfit as error:
+                misfit = str(error)
+        misfit = self.worst("plan", misfit)
+        if misfit or not read()["done"]:  # an outer loop in its first item has nothing to restore
+            return misfit
+        save = read()
+        try:
+            level.begin_replay(save)
+        except Misfit as error:
+            misfit = str(error)
+        misfit = self.worst("replay", misfit)
+        if misfit:
+            return misfit
+        has_all = level.replay(save)
+        with self.call.loading():
+            if not has_all:
+                raise RuntimeError(
+                    f"waferd.resumable: the save has finished {save['done']} items, but {level.done} exist"
+                )
+            level.apply(save, ready)
+        self.report_resume(level, save, ready)
+        return ""
+
+    def report_resume(self, level: Level, save: dict[str, Any], ready: Plan) -> None:
+        if describe_item(level.item) != save["last_item"]:
+            facts.warn("the loop's items differ from those before its save, so the resume is not exact")
+        if ready.unlike:
+            facts.warn(f"on this device the script has made {list_names(ready.unlike)} with other values than before")
+        edited, replaced = set(changed_settings(level.started(), save["changes"])), save["changes"]["replaced"]
+        for paths, which in (edited - replaced, "new"), (edited & replaced, "saved"):
+            if paths and self.ranks.rank == 0 and level is self.levels[0]:
+                say(f"the script has set {list_names(paths)} differently than before; the {which} values apply")
+
+    def enter_inner(self, level: Level) -> None:
+        outer = self.levels[-1]
+        self.levels.append(level)
+        outer.has_inner = True
+        self.steps_per_item = math.prod(each.length or 0 for each in self.levels[1:])
+        self.safely(self.call.replan, (self.levels[0].length or 0) * self.steps_per_item)
+        level.is_at_save = outer.is_at_save and self.may_save()
+        if not level.is_at_save:
+            level.next_check = sys.maxsize
+            return
+        level.note_start(resumable)
+        if level.problem:
+            facts.warn(f"an inner loop runs without saves, because {level.problem}")
+        if not self.inner_saves:
+            return
+        save, outer.has_inner_save = self.inner_saves.pop(0), True
+        misfit = self.restore(level, lambda: level.plan(save), lambda: save)
+        level.file = "" if misfit else self.saves.level_file(self.kept[-1], len(self.levels) - 1)
+        if misfit:
+            facts.warn(f"an inner loop starts again from its first item, because {misfit}")
+            self.inner_saves, self.unchecked = [], ""
+
+    # ---- items ----
+
+    def run(self, level: Level) -> Iterator[Any]:
+        level.item_began_at, level.item_began_step = time.monotonic(), self.step
+        first = level.done
+        for item in level:
+            level.item = item
+            if not level.done:
+                level.first_item = describe_item(item)
+            yield item  # a `break` cannot be told from an exception, so it saves nothing
+            level.done += 1
+            self.safely(self.end_item, level)
+            if self.has_failed and facts.is_save_requested():
+                self.decline()
+        if level is self.levels[0] and level.done > first and not level.is_at_save and level.done != level.length:
+            level.next_check = 0
+            self.safely(self.consider_save, level, True)
+
+    def may_save(self) -> bool:
+        return len(self.levels) - 1 <= self.deepest
+
+    def end_item(self, level: Level) -> None:
+        if self.step in (level.item_began_step, self.saved_step):  # no two saves have the same step
+            self.step += 1
+        self.inner_saves = []
+        self.call.stepped(self.step, self.hooks.read_loss, self.levels[0])
+        if self.is_leaving:
+            self.settle()
+        is_last, now = level.done == level.length, time.monotonic()
+        is_too_soon = now < self.checked_at + QUIET_SECONDS and not (is_last or self.ranks.store or self.schedule.steps)
+        level.is_at_save = level.done >= level.next_check and not is_too_soon and self.consider_save(level, False)
+        level.has_inner = level.has_inner_save = False
+        level.item_began_at, level.item_began_step = time.monotonic(), self.step
+
+    def decide(self, level: Level, is_exhausted: bool) -> dict[str, Any]:
+        """In rank 0. The last item of an inner loop is saved with the outer item."""
+        now, is_outermost = time.monotonic(), level is self.levels[0]
+        is_last = is_exhausted or level.done == level.length
+        item = Work(now - level.item_began_at, self.step - level.item_began_step)
+        unsaved = Work(now - self.saved_at, self.step - self.saved_step)
+        is_requested, self.checked_at = facts.is_save_requested(), now
+        self.is_answered &= is_requested
+        is_due = not self.saved_step or level.has_inner_save or self.schedule.is_due(unsaved, item, self.save_seconds)
+        is_wanted = is_outermost if is_last else (is_due or is_requested) and not self.is_answered
+        if item.steps == 1 and 0 < self.schedule.most_seconds < item.seconds / 2:
+            facts.warn(
+                "one item of the loop takes longer than --save-every, and a loop saves only between its items; "
+                "wrap the loop over the batches in waferd.resumable() too"
+            )
+        stride = (
+            self.schedule.items_to_next_check(Work(0, 0) if is_wanted else unsaved, item) if self.ranks.store else 1
+        )
+        next_check = min(level.done + stride, level.length if level.length and not is_last else sys.maxsize)
+        return {"saves": is_wanted and self.may_save(), "stops": is_requested, "step": self.step, "next": next_check}
+
+    def consider_save(self, level: Level, is_exhausted: bool) -> bool:
+        level.done += is_exhausted  # for a topic of its own
+        if self.ranks.rank:
+            decision = self.hear(level)
+        else:
+            decision = self.decide(level, is_exhausted)
+            decision = self.announce(level, decision) if self.ranks.store else decision
+        level.done -= is_exhausted
+        level.next_check = decision["next"] if decision else sys.maxsize
+        if not decision:
+            return False
+        self.step, self.deepest = decision["step"], decision.get("deepest", self.deepest)
+        if decision["stops"] and decision["saves"]:
+            facts.report("saving")
+        has_saved = decision["saves"] and self.save(level, is_exhausted)
+        if has_saved and (decision["stops"] or (not self.ranks.store and facts.is_save_requested())):
+            self.answer()
+        elif decision["stops"] and level is self.levels[0]:
+            self.decline()
+        return has_saved
+
+    # ---- saves ----
+
+    def write(self, level: Level, is_exhausted: bool) -> Capture:
+        """This rank's part of a save. An outer loop has not changed since its own last save."""
+        watch_handlers()
+        contents, found = level.capture(is_exhausted)
+        if Handler.has_run:
+            raise Unsavable("the script has handled a signal, and a saved stop flag would end each restart")
+        needed = [path for path in found.dropped if level.statement.is_read_later(path[-1])]
+        if needed and (is_exhausted or level.done == level.length):
+            raise Unsavable(f"the script reads {list_names(needed)} after the last item, and that cannot be saved")
+        if not self.saves.has_room(contents, self.hooks.files.size()):
+            raise Unsavable("the disk lacks room")
+        path = self.saves.begin(self.step)
+        shared = {"origin": ORIGIN, "arguments": self.arguments}
+        for at, outer in enumerate(self.levels[:-1]):
+            if outer.done:
+                link(outer.file, self.saves.level_file(path, at))
+            else:
+                self.saves.write(self.saves.level_file(path, at), {**outer.capture_start(), **shared})
+        files = self.hooks.files.store(self.saves.file_prefix(path), self.levels[0].places())
+        contents.update(shared, step=self.step, steps_per_item=self.steps_per_item, files=files)
+        self.saves.write(self.saves.level_file(path, len(self.levels) - 1), contents)
+        return found
+
+    def save(self, level: Level, is_exhausted: bool) -> bool:
+        began, path, problem = time.monotonic(), self.saves.path(self.step), ""
+        try:
+            self.report_contents(self.write(level, is_exhausted))
+        except Exception as error:
+            problem = explain(error)
+        problem = self.worst("exhausted" if is_exhausted else "save", problem)
+        fields: dict[str, Any] = {"levels": len(self.levels), "origin": ORIGIN}
+        is_saved = not problem and self.call.saved(path, self.step, self.levels[0], True, **fields)
+        is_saved = not self.worst("exhausted-check" if is_exhausted else "check", "" if is_saved else "no")
+        if is_saved:
+            self.keep(path, is_last=level is self.levels[0] and (is_exhausted or level.done == level.length))
+        else:
+            self.saves.delete_others(self.kept)
+        if problem and not (Handler.has_run and facts.is_save_requested()):
+            which = "the loop" if level is self.levels[0] else "an inner loop"
+            facts.warn(f"{which} goes on without this save, because {problem}")
+        saves.set_running(is_saved or bool(self.kept and not problem))
+        self.saved_step, self.saved_at = self.step, time.monotonic()
+        self.save_seconds = self.saved_at - began
+        return is_saved
+
+    def keep(self, path: str, is_last: bool) -> None:
+        """The save before stays, because a backup may be reading it."""
+        self.saves.complete(path)
+        self.kept, self.unchecked, self.is_checked = [*self.kept[-1:], path][-1 if is_last else 0 :], path, True
+        self.saves.delete_others(self.kept)
+        for at, level in enumerate(self.levels):
+            level.file, level.has_inner_save = self.saves.level_file(path, at), True
+
+    def report_contents(self, found: Capture) -> None:
+        if self.ranks.rank == 0 and not any(text.startswith("the loop saves") for text in said):
+            say(f"the loop saves {list_names(found.saved, 1, 40)}, and the random states")
+        if found.unsaved:
+            names = list_names(found.unsaved, most=6)
+            facts.warn(f"the loop cannot save {names}; a restart has what the script made before the loop")
+
+    # ---- the first step after a save, and the stop ----
+
+    def on_optimizer_step(self, optimizer: Any) -> None:
+        self.safely(self.note_step, optimizer)
+
+    def note_step(self, optimizer: Any) -> None:
+        if self.inner_saves:  # the script repeats its way to an inner loop
+            return
+        self.call.stepped(self.step, self.hooks.read_loss, self.levels[0])
+        path, self.unchecked = self.unchecked, ""
+        if path and self.ranks.rank == 0 and self.is_checked:
+            now = describe_step(optimizer)
+            before = self.saves.exchange_first_step(path, now)
+            is_on_cpu = all(each.device.type == "cpu" for each in optimizer.param_groups[0]["params"][:1])
+            if before is not None and is_near(before, now, 1e-4 if is_on_cpu else 2e-2):
+                say("the first step after the restart equals the one before it")
+            elif before is not None:
+                facts.warn(
+                    "the first step after the restart differs from the one before it, so the resume is not exact"
+                )
+        if self.is_leaving:
+            self.settle()
+
+    def answer(self) -> None:
+        """One more optimizer step gives the restart something to compare with."""
+        self.is_answered = self.is_leaving = True
+        if not self.hooks.has_stepped:
+            self.settle()
+            return
+        timer = threading.Timer(FIRST_STEP_SECONDS, self.call.settle)
+        timer.daemon = True
+        timer.start()
+
+    def settle(self) -> None:
+        self.is_leaving = False
+        self.call.settle_request(True)
+
+    def decline(self) -> None:
+        if not self.is_answered:
+            self.is_answered = True
+            self.call.decline_request()
+
+    # ---- the end ----
+
+    def end(self, has_finished: bool) -> None:
+        self.hooks.leave()
+        self.release_ranks("")
+        saves.set_running(False)
+        self.safely(self.call.finished, self.levels[0], {} if has_finished else None)
+        self.levels, self.hooks.loss = [], None  # the next fold needs the memory before the garbage collector runs
+
+
+class Active(threading.local):
+    training: Training | None = None
+
+
+active = Active()
+
+
+def run_inner(training: Training, level: Level) -> Iterator[Any]:
+    """A restart would repeat an earlier inner loop of the same item, so only the first one saves."""
+    if training.levels[-1].has_inner or training.has_failed:
+        yield from level.items
+        return
+    depth = len(training.levels)
+    try:
+        training.enter_inner(level)
+        yield from training.run(level)
+    finally:
+        training.release_ranks(training.outer_topic())
+        del training.levels[depth:]
+
+
+def prepare(level: Level) -> Training | None:
+    """Returns None if the loop runs as it would without the adapter."""
+    if is_in_search():
+        say("a trial of Optuna is not saved, because a restarted study tries other settings")
+        return None
+    try:
+        if not hasattr(sys.modules.get("torch.optim.optimizer"), "register_optimizer_step_post_hook"):
+            raise Unsavable("the script has not imported PyTorch 2.0 or later")
+        ranks = find_ranks()
+        level.note_start(resumable)
+        problem = ranks.broadcast("problem", lambda: level.problem)
+        if problem:
+            raise Unsavable(problem)
+        return Training(level, ranks)
+    except Exception as error:
+        warn_of_no_saves(explain(error))
+        return None
+
+
+def run_outermost(level: Level) -> Iterator[Any]:
+    training, has_finished = prepare(level), False
+    if not training:
+        yield from level.items
+        return
+    with training.call:
+        try:
+            active.training = training
+            training.begin()
+            yield from training.run(level)
+            has_finished = True
+        except GeneratorExit:  # a `break`, or an exception of the loop's body, which the Reporter sees if it is fatal
+            pass
+        finally:
+            active.training = None
+            if training.hooks.pid == os.getpid():
+                training.end(has_finished)
+
+
+class Resumable:
+    def __init__(self, frame: Any, items: Any, also: list[Any]) -> None:
+        self.words = frame, frame.f_lineno, items, also
+
+    def __len__(self) -> int:
+        return len(self.words[2])
+
+    def __bool__(self) -> bool:
+        return bool(self.words[2])
+
+    def __iter__(self) -> Iterator[Any]:
+        training, level = active.training, Level(*self.words)
+        is_inner = training and training.hooks.pid == os.getpid()
+        return run_inner(training, level) if training and is_inner else run_outermost(level)
+
+
+def resumable(items: Iterable[Any] | None = None, *, also: Iterable[Any] = ()) -> Iterable[Any]:
+    """This replaces the function of the package waferd, which has the description."""
+    return Resumable(sys._getframe(1), itertools.count() if items is None else items, list(also))
+
+
+def adapt(module: Any) -> None:
+    module.resumable = resumable

@@ -1,0 +1,401 @@
+"""The adapter for plain loops, with the real PyTorch.
+
+Each script has a shape of public training scripts. It calls at(N) where a test may disturb it, and leaves `result`.
+"""
+
+import builtins
+import os
+import runpy
+import shutil
+import signal
+import sys
+import textwrap
+from pathlib import Path
+
+import numpy  # noqa: F401
+import torch
+import torch._dynamo  # noqa: F401 - the first optimizer imports it, which takes seconds
+from supervisor import PACKAGE, Case, crash, main, request_save, stop_once_settled
+
+torch.set_num_threads(1)
+WHEEL = str(PACKAGE.parents[2] / "packaging/python")
+OFTEN = {"WAFER_CKPT_EVERY_STEPS": "1"}
+SETUP = """
+import copy, itertools, os, random, sys
+import numpy as np, torch, waferd
+from torch import nn
+from torch.utils.data import DataLoader, TensorDataset
+from tqdm import tqdm
+SEED
+x = torch.randn(16, 3)
+loader = DataLoader(TensorDataset(x, x.sum(1, keepdim=True)), 4, shuffle=True)
+def make():
+    return nn.Sequential(nn.Linear(3, 4), nn.BatchNorm1d(4), nn.Dropout(0.2), nn.Linear(4, 1))
+model = make()
+optimizer = torch.optim.Adam(model.parameters(), 0.05)
+def step(batch, net=None, opt=None):
+    loss = ((net or model)(batch[0] + random.random() * np.random.rand()) - batch[1]).square().mean()
+    (opt or optimizer).zero_grad()
+    loss.backward()
+    (opt or optimizer).step()
+    return loss.item()
+def train(*words):
+    return sum(step(batch, *words) for batch in loader)
+def flat(state):
+    return [each.tolist() for each in state.values()]
+result = None
+"""
+SEED = "torch.manual_seed(0); random.seed(0); np.random.seed(0)"
+EPOCHS = "for epoch in waferd.resumable(range(6)):\n    at(epoch); train()\n"
+NESTED = """
+scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 1, 0.7)
+result = []
+for epoch in waferd.resumable(range(3)):
+    total = 0
+    scheduler.step() if epoch else None
+    for i, batch in waferd.resumable(enumerate(loader)):
+        at(epoch * 4 + i); total += step(batch)
+    result.append(total)
+"""
+RANKS = """
+torch.distributed.init_process_group("gloo")
+torch.manual_seed(torch.distributed.get_rank())
+model = nn.parallel.DistributedDataParallel(model)
+"""
+END_RANKS = "\ntorch.distributed.barrier()"
+
+SHAPES = {
+    "a best model in memory, and a scheduler": """
+        def main():
+            scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, patience=0)
+            best, weights, history = 1e9, copy.deepcopy(model.state_dict()), {"loss": []}
+            for epoch in waferd.resumable(range(6)):
+                at(epoch); loss = train() * (1 + 9 * (epoch > 1)); scheduler.step(loss); history["loss"].append(loss)
+                if loss < best:
+                    best, weights = loss, copy.deepcopy(model.state_dict())
+            return best, flat(weights), history
+        result = main()""",
+    "a best model that is an alias": """
+        for epoch in tqdm(waferd.resumable(range(6)), disable=True):
+            at(epoch); train()
+            if epoch == 1:
+                best = model.state_dict()
+        result = flat(best)""",
+    "a best file that the set-up deletes": """
+        import shutil; shutil.rmtree("models", ignore_errors=True); os.mkdir("models")
+        for epoch in waferd.resumable(range(6)):
+            at(epoch); train()
+            torch.save(model.state_dict(), "models/best.pt" if epoch < 2 else "models/last.pt")
+        result = flat(torch.load("models/best.pt"))""",
+    "a best file in a directory with a time stamp": """
+        stamp = os.urandom(6).hex(); os.makedirs(f"runs/{stamp}")
+        for epoch in waferd.resumable(range(6)):
+            at(epoch); train()
+            if epoch == 1:
+                with open(f"runs/{stamp}/model.pkl", "wb") as file:
+                    torch.serialization.save(model.state_dict(), file)
+        result = flat(torch.load(f"runs/{stamp}/model.pkl"))""",
+    "folds that share one best file": """
+        result = []
+        for fold in range(3):
+            net = make(); opt = torch.optim.SGD(net.parameters(), 0.01, 0.9)
+            for epoch in waferd.resumable(range(2)):
+                at(fold * 2 + epoch); train(net, opt); torch.save(net.state_dict(), "best.pt")
+            result.append(flat(torch.load("best.pt")))""",
+    "a trainer class with an average of the weights": """
+        class Trainer:
+            def __init__(self):
+                self.average, self.mean, self.counts = copy.deepcopy(model), torch.zeros(1), np.zeros(6)
+                self.scaler, self.noise = torch.amp.GradScaler("cpu", growth_interval=2), np.random.default_rng(1)
+            def fit(self):
+                for self.epoch in waferd.resumable(range(6)):
+                    at(self.epoch); self.bar = tqdm(loader, disable=True); self.mean = self.mean + train()
+                    self.scaler.scale(model(x).sum()).backward(); self.scaler.step(optimizer); self.scaler.update()
+                    self.counts[self.epoch] = self.noise.random() + self.scaler.get_scale()
+                    for a, b in zip(self.average.parameters(), model.parameters()):
+                        a.data = 0.5 * a.data + 0.5 * b.data
+        trainer = Trainer(); trainer.fit()
+        result = flat(trainer.average.state_dict()), trainer.mean.item(), trainer.counts.tolist()""",
+    "a new optimizer after unfreezing": """
+        model[0].requires_grad_(False)
+        for epoch in waferd.resumable(range(6)):
+            at(epoch)
+            if epoch == 1:
+                model[0].requires_grad_(True); optimizer = torch.optim.AdamW(model.parameters(), 0.02)
+                scheduler = torch.optim.lr_scheduler.LambdaLR(optimizer, lambda n: 0.8 ** n)
+            train(); scheduler.step() if epoch else None""",
+    "accumulation over a loader with workers": """
+        loader = DataLoader(loader.dataset, 2, shuffle=True, num_workers=1, multiprocessing_context="fork")
+        for i, (a, b) in waferd.resumable(enumerate(loader)):
+            at(i); (model(a) - b).square().mean().backward()
+            if i % 2:
+                optimizer.step(); optimizer.zero_grad()""",
+    "a while loop with manual updates and a carried state": """
+        w, hidden, rnn = torch.ones(3, requires_grad=True), None, nn.LSTM(3, 3)
+        for n in waferd.resumable():
+            at(n); out, hidden = rnn(x[n : n + 2] * w, hidden); out.sum().backward()
+            hidden = tuple(each.detach() for each in hidden)
+            with torch.no_grad():
+                w -= 0.1 * w.grad
+            if n == 6:
+                break
+        result = w.tolist()""",
+    "a resume of its own": """
+        first = 0
+        if os.path.exists("last.pt"):
+            saved = torch.load("last.pt"); first = saved["epoch"] + 1
+            model.load_state_dict(saved["model"]); optimizer.load_state_dict(saved["optimizer"])
+        for epoch in waferd.resumable(range(first, 6)):
+            at(epoch); train()
+            torch.save(dict(epoch=epoch, model=model.state_dict(), optimizer=optimizer.state_dict()), "last.pt")""",
+    "a bar that is closed after the loop": """
+        for epoch in waferd.resumable(range(6)):
+            at(epoch); bar = tqdm(loader, disable=True); train()
+        at(9); bar.close()""",
+    "wrapped epochs and batches": NESTED,
+}
+
+
+def script(text, at=None, words=(), seed=SEED, wheel=False):
+    """Returns the script's result, its weights, and where it has been."""
+    passed = []
+    builtins.at = lambda n: (passed.append(n), (at or {}).get(n, int)())
+    path = Path(f"rank-{os.environ.get('RANK', 0)}", "train.py")
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(SETUP.replace("SEED", seed) + textwrap.dedent(text))
+    sys.argv += words
+    sys.path += [WHEEL] * wheel
+    del sys.modules["supervisor"]  # it is no part of the script's project
+    names = runpy.run_path(str(path), run_name="__main__")
+    return {"result": names["result"], "weights": names["flat"](names["model"].state_dict()), "passed": passed}
+
+
+def preempt():
+    stop_once_settled()
+    request_save()
+
+
+class Loops(Case):
+    framework = "pytorch"
+
+    def attempt(self, text, at=None, variables=OFTEN, **options):
+        status = -signal.SIGKILL if at and {crash, preempt} & set(at.values()) else 0
+        private = {"WAFER_CKPT_DIR": str(self.job.home / "private"), "WAFER_ADAPTER": "pytorch"}
+        return self.job.run(script, text, at, variables={**private, **variables}, **{"status": status, **options})
+
+    def saves(self):
+        return sorted(path.parent.name for path in self.job.home.glob("private/waferd-loop/*/*/complete"))
+
+    def assert_exact(self, attempt, text, first, **options):
+        plain = self.plain(script, text, wheel=True, **options)
+        self.assertEqual(attempt.value, {**plain, "passed": plain["passed"][first:]}, attempt.output)
+
+    def test_each_shape_survives_two_crashes_and_a_move(self):
+        for name, text in SHAPES.items():
+            try:
+                self.job = self.new_job()
+                warnings = self.attempt(text, {3: crash}).warnings
+                self.job.move()
+                warnings += self.attempt(text, {5: crash}).warnings
+                last = self.attempt(text)
+                self.assertRegex(warnings + last.warnings, "reads bar after the last item" if "bar " in name else "^$")
+                self.assert_exact(last, text, 5)
+            except AssertionError as error:
+                raise AssertionError(name) from error
+
+    def test_it_reports_the_steps_the_loss_and_what_it_saves(self):
+        first = self.attempt(EPOCHS, {4: crash}, variables={})
+        self.assertEqual((first.field("saved", "step"), first.field("loaded", "total")), ([1], [6]))
+        self.assertIn("the loop saves epoch, model, optimizer, and the random states", first.output)
+        self.assertEqual(first.field("start", "call")[0][:24], "pytorch bdcf1118777611b9")  # a stored format
+        second = self.attempt(EPOCHS, variables={})
+        self.assert_exact(second, EPOCHS, 1)
+        self.assertEqual((second.loaded, second.field("step", "step")[-1], self.saves()), ([1], 6, ["step-6"]))
+        self.assertGreater(second.field("step", "loss")[0], 0)
+        self.assertIn("first step after the restart equals", second.output)
+        self.assert_exact(self.attempt(EPOCHS), EPOCHS, 6)  # as after a crash in the final evaluation
+
+    def test_a_preemption_loses_no_item(self):
+        for text, requested in (EPOCHS, 2), (NESTED, 2):
+            self.job = self.new_job()
+            first = self.attempt(text, {requested: preempt}, variables={})
+            self.assertEqual((first.field("saved", "step"), first.hosts[0][-1]), ([1, 3], {"fact": "settled"}))
+            second = self.attempt(text, variables={})
+            self.assert_exact(second, text, 3)
+            self.assertIn("first step after the restart equals", second.output)
+
+    def test_inner_loops_give_the_total(self):
+        text = NESTED.replace("i, batch in waferd.resumable(enumerate(loader))", "batch in waferd.resumable(loader)")
+        text = text.replace("at(epoch * 4 + i)", "i = int(optimizer.state[model[0].bias].get('step', 0)); at(i)")
+        self.attempt(text, {6: crash})
+        second = self.attempt(text)
+        self.assert_exact(second, text, 6)
+        self.assertEqual(
+            (second.warnings, second.facts("step")[-1]["step"], second.facts("step")[-1]["total"]), ("", 12, 12)
+        )
+
+    def test_an_unseeded_split_repeats(self):
+        self.attempt(EPOCHS, {3: crash}, seed="")
+        second = self.attempt(EPOCHS, seed="")
+        self.assertEqual((second.loaded, second.warnings), ([3], ""))
+
+    def test_a_save_that_does_not_fit_skips_nothing(self):
+        rows = {
+            "made .*x": ("x += np.random.default_rng().random()\n" + EPOCHS, None),
+            "made model": (EPOCHS, "model[3] = nn.Linear(4, 2)\n" + EPOCHS),
+            "it has 2 items": (EPOCHS, EPOCHS.replace("6", "2")),
+            "its items differ": (EPOCHS, EPOCHS.replace("range(6)", "[0, 2, 1, 3]")),
+            "its first item": (EPOCHS.replace("range(6)", "iter(range(6))"), EPOCHS.replace("range(6)", "iter([1])")),
+        }
+        for reason, (before, after) in rows.items():
+            self.job = self.new_job()
+            self.attempt(before, {3: crash})
+            second = self.attempt(after or before)
+            self.assertRegex(second.warnings, f"^the training starts from zero, because .*{reason}")
+            self.assertEqual((second.loaded, second.value["passed"][0]), ([0], 1 if "first" in reason else 0))
+
+    def test_a_misfit_holds_after_an_hour(self):
+        self.attempt(EPOCHS, {3: crash})
+        self.job.record = [line.replace('"seconds": ', '"seconds": 400') for line in self.job.record]
+        held = self.attempt(EPOCHS.replace("6", "2"), status=1)
+        self.assertRegex(held.field("hold", "text")[0], "discard 1.1 hours .* it has 2 items")
+        self.assertEqual(self.attempt(EPOCHS).loaded, [3])
+
+    def test_another_command_continues_only_in_another_job(self):
+        self.attempt(EPOCHS, {3: crash}, words=["--out", "runs/20260131-1200"])
+        self.assertEqual(self.attempt(EPOCHS, {4: crash}, words=["--out", "runs/20260131-1307"]).loaded, [3])
+        self.assertIn("its command differs", self.attempt(EPOCHS, words=["--rate", "2"]).warnings)
+        longer = self.attempt(EPOCHS.replace("6", "8"), words=["--epochs", "8"], variables={"WAFER_JOB_ID": "2"})
+        self.assertEqual(longer.value["passed"], [6, 7])
+
+    def test_a_skipped_fold_keeps_its_save(self):
+        text = "for fold in range(int(os.environ['FIRST']), 2):\n" + textwrap.indent(EPOCHS, " ")
+        text = text.replace("at(epoch)", "at(fold * 6 + epoch)")
+        self.attempt(text, {6: crash}, variables={"FIRST": "0"})
+        self.assertEqual(self.attempt(text, variables={"FIRST": "1"}).value["passed"], list(range(6, 12)))
+
+    def test_a_damaged_save_gives_way_to_the_one_before(self):
+        self.attempt(EPOCHS, {3: crash})
+        next(self.job.home.glob("private/waferd-loop/*/step-3/*.pt")).write_text("damaged")
+        for _ in range(2):
+            self.assertEqual(len(self.attempt(EPOCHS, status=1).facts("refused")), 1)
+        self.assert_exact(self.attempt(EPOCHS), EPOCHS, 2)
+
+    def test_an_inexact_resume_gives_warnings(self):
+        text = "batches = itertools.cycle(list(loader))\n" + EPOCHS.replace("train()", "step(next(batches))")
+        first = self.attempt(
+            text.replace("at(epoch); step(next(batches))", "step(next(batches)); at(epoch)"), {3: crash}
+        )
+        self.assertIn("cannot save batches", first.warnings)
+        self.assertIn("first step after the restart differs", self.attempt(text).warnings)
+        hooked = EPOCHS + "    model.register_forward_hook(lambda *words: None)"
+        self.job = self.new_job()
+        self.assertIn("cannot save model.hooks", self.attempt(hooked).warnings)
+
+    def test_some_loops_run_on_without_saves(self):
+        sharded = """
+            torch.distributed.init_process_group("gloo", store=torch.distributed.HashStore(), rank=0, world_size=1)
+            import torch.distributed.fsdp
+            other = torch.distributed.fsdp.fully_shard(nn.Linear(2, 2))
+        """
+        body = "\n    at(epoch); train()"
+        epochs = "def epochs():\n for n in waferd.resumable(range(6)): yield n\n"
+        full = "import shutil; shutil.disk_usage = lambda _: shutil._ntuple_diskusage(9, 9, 0)\n"
+        rows = {
+            "must come right after": "for epoch, _ in enumerate(waferd.resumable(range(6))):" + body,
+            "in a generator": epochs + "for epoch in epochs():" + body,
+            "other is sharded.*own checkpoints": textwrap.dedent(sharded) + EPOCHS,
+            "it creates it": "it = None\n" + EPOCHS + "    it = it or iter([])",
+            "the disk lacks room": full + EPOCHS,
+            "failed with OSError": "def full(*words): raise OSError(28, 'full')\nos.fsync = full\n" + EPOCHS,
+        }
+        for reason, text in rows.items():
+            self.job = self.new_job()
+            attempt = self.attempt(text, variables={**OFTEN, "GLOO_SOCKET_IFNAME": "lo"})
+            self.assertEqual((len(attempt.facts("warning")), self.saves()), (1, []), attempt.warnings)
+            self.assertRegex(attempt.warnings, reason)
+            self.assertEqual(attempt.value["passed"], list(range(6)))
+
+    def test_a_loop_that_cannot_save_does_not_delay_a_stop(self):
+        attempt = self.attempt("it = None\n" + EPOCHS + "    it = it or iter([])", {2: request_save})
+        self.assertEqual(len(attempt.facts("settled")), 1)
+
+    def test_a_stop_flag_is_not_saved(self):
+        text = """
+            import signal
+            stops = []
+            signal.signal(signal.SIGTERM, lambda *words: stops.append(1))
+            for epoch in waferd.resumable(range(6)):
+                if stops:
+                    break
+                at(epoch); train()"""
+        self.attempt(text, {2: lambda: signal.raise_signal(signal.SIGTERM)})
+        self.assert_exact(self.attempt(text), text, 2)
+
+    def test_nan_weights_are_no_save(self):
+        attempt = self.attempt(EPOCHS + "    if epoch == 2: model[0].bias.data += float('nan')")
+        self.assertEqual((len(attempt.facts("diverged")), self.saves()), (1, ["step-1", "step-2"]))
+
+    def test_an_exception_of_the_body_is_the_scripts(self):
+        attempt = self.attempt(EPOCHS + "    1 / (epoch - 2)", status=1)
+        self.assertEqual(
+            (attempt.output.splitlines()[-1], self.saves()),
+            ("ZeroDivisionError: division by zero", ["step-1", "step-2"]),
+        )
+
+    def test_a_missing_model_file_gives_a_warning(self):
+        text = "os.makedirs('models', exist_ok=True)\n" + EPOCHS + "    torch.save(1, f'models/{epoch}.pt')"
+        self.attempt(text, {3: crash})
+        shutil.rmtree(self.job.home / "models")
+        self.assertIn("model files that the loop wrote are missing", self.attempt(text).warnings)
+
+    def test_the_optimizer_follows_its_parameters_to_another_device(self):
+        text = """
+            model = nn.Linear(3, 1, device=os.environ["DEVICE"]); optimizer = torch.optim.Adam(model.parameters())
+            flat = lambda state: None
+            for epoch in waferd.resumable(range(3)):
+                at(epoch); model(x.to(model.weight.device)).sum().backward(); optimizer.step()
+            result = {name: str(each.device) for name, each in optimizer.state[model.weight].items()}"""
+        options = {"WAFER_ADAPTER_IGNORE_NAN": "1", **OFTEN}
+        self.attempt(text, {2: crash}, variables={"DEVICE": "cpu", **options})
+        value = self.attempt(text, variables={"DEVICE": "meta", **options}).value
+        self.assertEqual(
+            (value["passed"], value["result"]), ([2], {"step": "cpu", "exp_avg": "meta", "exp_avg_sq": "meta"})
+        )
+
+    def test_a_long_item_gets_advice_under_a_maximal_interval(self):
+        attempt = self.attempt(EPOCHS, variables={"WAFER_ADAPTER_INTERVAL_US": "1"})
+        self.assertEqual(attempt.field("saved", "step"), [1, 2, 3, 4, 5, 6])
+        self.assertIn("wrap the loop over the batches", attempt.warnings)
+
+    def test_two_ranks_resume_exactly(self):
+        text = RANKS + NESTED + END_RANKS
+        self.attempt(text, {6: crash}, ranks=2)
+        self.assertEqual(
+            self.attempt(text, {9: preempt}, ranks=2, status=None).facts("settled", 1), [{"fact": "settled"}]
+        )
+        last = self.attempt(text, ranks=2)
+        self.assert_exact(last, text, 10, ranks=2)
+        self.assertEqual(last.warnings, "")
+        self.assertIn("its save is of 2 ranks", self.attempt(NESTED).warnings)
+
+    def test_a_misfit_of_one_rank_is_one_of_all(self):
+        text = RANKS + "x += np.random.default_rng().random() * torch.distributed.get_rank()\n" + EPOCHS + END_RANKS
+        self.attempt(text, {3: crash}, ranks=2)
+        self.assertEqual([value["passed"][0] for value in self.attempt(text, ranks=2).values], [0, 0])
+
+    def test_the_package_gets_the_function_or_warns(self):
+        old = self.directory / "old"
+        old.mkdir()
+        (old / "waferd.py").write_text("submit = 'old'")
+        text = EPOCHS + "result = waferd.submit"
+        sys.path.append(str(old))
+        self.addCleanup(sys.path.remove, str(old))
+        attempt = self.attempt(text)
+        self.assertEqual((attempt.value["result"], self.saves()), ("old", ["step-6"]))
+        sys.path[-1:] = [WHEEL, str(old)]
+        self.addCleanup(sys.path.remove, WHEEL)
+        self.assertIn("submit it with --framework pytorch", self.job.run(script, EPOCHS, adapted=False).output)
+
+
+main()

@@ -1,0 +1,94 @@
+#!/bin/sh
+# A plain PyTorch loop with waferd.resumable() ends with a plain run's weights. The job's Python lacks the package waferd.
+# shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/trainers/lib.sh"
+
+python=${WAFERD_TORCH_PYTHON-}
+needs 'PyTorch; set WAFERD_TORCH_PYTHON' test -x "$python"
+site_with ''
+example=$top_srcdir/examples/programs/train_loop.py
+PYTHONPATH=$top_srcdir/packaging/python "$python" -B "$example" >plain.log 2>&1 && mv out plain && ! grep Waferd plain.log
+ok 'the example runs without Waferd'
+has_plain_weights() { cmp plain/final.pt out/final.pt && cmp plain/best.pt out/best.pt; }
+epochs() { wafer logs "$id" | sed -n 's/.*epoch \([0-9]*\): accuracy.*/\1/p' | xargs; }
+
+# Attempt 1 is killed in its fourth epoch, and attempt 2 waits in its ninth for a preemption. It has saves of its own.
+cat >events <<'END'
+    torch.save(epoch, f"out/checkpoint-{epoch}.pt")
+    if (os.environ["WAFER_ATTEMPT"], epoch) == ("1", 3):
+        os.kill(os.getpid(), 9)
+    if (os.environ["WAFER_ATTEMPT"], epoch) == ("2", 8):
+        open("paused", "w").close()
+        while not os.path.exists(os.environ["WAFER_ADAPTER_DIR"] + "/save"):
+            optimizer.zero_grad(), optimizer.step()  # without gradients, it is only a sign of life
+END
+sed '/^for epoch/r events' "$example" >train.py
+id=$(start --priority p3 --systems 4 --launch plain --output-dir out -- "$python" train.py)
+{ pauses && preempt && ends 0 "$id" && has_plain_weights && same "$(epochs)" "0 1 2 $(seq 19 | xargs)"; } || print_log
+ok 'without a flag, it resumes after a crash, and a preemption repeats no epoch'
+{ is "$id" '.progress | "\(.step)/\(.max_steps)"' 20/20 && is "$id" '.metrics.loss > 0' true && has_event "$id" 'from step 9' &&
+    is "$id" .warning_count null && logged "$id" 'the loop saves .*best_accuracy.*model' && logged "$id" 'first step .* equals'; } || print_log
+ok "the job has the loop's steps and loss, and its log says what is saved"
+exported "$id" model && cmp plain/final.pt "$(find model -name final.pt)"
+ok "the result is the script's model"
+
+sed 's/range(20)/range(22)/' "$example" >train.py && run 0 resume "$id" && id=$(last_job) && ends 0 "$id" &&
+    { same "$(epochs)" '20 21' || print_log; }
+ok 'wafer resume gives a finished loop more epochs'
+
+# Attempt 1 diverges, once its first save has a backup.
+cat >ranks.py <<'END'
+import os, time, torch, waferd
+torch.distributed.init_process_group("gloo")
+torch.manual_seed(torch.distributed.get_rank())
+model = torch.nn.parallel.DistributedDataParallel(torch.nn.Linear(2, 1))
+optimizer = torch.optim.Adam(model.parameters())
+for step in waferd.resumable(range(9)):
+    is_bad = step == 4 and os.environ["WAFER_ATTEMPT"] == "1" and os.path.exists("diverges")
+    while is_bad and not os.path.exists("verified"):
+        time.sleep(0.05)
+    model(torch.randn(2) * (float("nan") if is_bad else 1)).sum().backward()
+    optimizer.step()
+print("weights", model.module.weight.tolist(), flush=True)
+torch.distributed.barrier()
+os._exit(0)
+END
+weights() { wafer logs "$id" | grep -o 'weights \[.*' | tail -n 1; }
+id=$(start --systems 2 "$python" ranks.py) && ends 0 "$id" && expected=$(weights) && touch diverges &&
+    id=$(start --systems 2 "$python" ranks.py) && within 300 has_verified "$id" 1 && touch verified && ends 0 "$id" &&
+    { { has_event "$id" NAN_LOSS && logged "$id" 'continues after step 1' && same "$(weights)" "$expected"; } || print_log; }
+ok 'two ranks without an output directory roll back from NaN weights'
+
+# The client reads these files, and Python never does.
+echo 'for x in waferd.resumable(y):' >dotted.py && printf 'from waferd import (\n    get,\n    resumable,\n)\n' >named.py
+mkdir package && cp dotted.py package/loop.py && echo 'true python ./named.py' >wrapper.sh
+echo 'import waferd  # it is not resumable' >other.py
+adapter_of() { wafer run -q sh -c 'grep -sh "^WAFER_ADAPTER=" "${PYTHONPATH%%:*}/adapter/settings" || echo none' "$@" 2>>"$folder/err"; }
+for words in dotted.py named.py '-m package.loop' wrapper.sh; do
+    # shellcheck disable=SC2086 # the words of the command
+    same "$(adapter_of $words)" WAFER_ADAPTER=pytorch
+    ok "the client finds the loop in '$words'"
+done
+same "$(adapter_of other.py missing.py package)" none
+ok 'another script gets no adapter'
+
+program own <<'END'
+echo "step 10" && echo 10 >"$WAFER_CKPT_DIR/step-10.pt"
+[ "$WAFER_ATTEMPT" = 1 ] || exec echo "given ${WAFER_RESUME_FROM##*/}"
+await never
+END
+id=$(start --framework pytorch ./own) && within 60 has_verified "$id" 10 && run 0 requeue "$id" && ends 0 "$id" &&
+    logged "$id" 'given step-10.pt' && ! wafer logs "$id" | grep adapter
+ok 'without a wrapped loop, --framework pytorch leaves a program its own saves'
+id=$(start --framework pytorch "$python" -c 'import missing') && ends 1 "$id" && is "$id" .attempt 1 && has_event "$id" PYTHONPATH
+ok 'a failed import gives only the warning'
+run 0 run --save-every 5m true && err_has 'has no effect' &&
+    run 0 run --framework pytorch --save-every 5m sh -c 'grep -x WAFER_ADAPTER_INTERVAL_US=300000000 "${PYTHONPATH%%:*}/adapter/settings"' &&
+    ! err_has 'has no effect'
+ok '--save-every reaches the adapter, and warns without one'
+
+sed 's/^best_accuracy = .*/&\nballast = torch.randn(1_000_000)/; s/^    scheduler.step()/&; ballast += 1; time.sleep(0.1)/; s/^import os/&, time/' "$example" >large.py
+rm -r out && run 0 quota set "user:$(id -u)" --set storage=2M && id=$(start --output-dir out "$python" large.py) &&
+    { { ends 0 "$id" && logged "$id" 'backups are skipped'; } || print_log; }
+ok 'a job with an output directory succeeds although the backups of its loop do not fit'
+finish
