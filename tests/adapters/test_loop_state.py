@@ -71,12 +71,14 @@ EXACT = {
     "a long list in also": (MANY + "; also = [rows]", "rows[5 + n].n = -1", "sum(r.n for r in rows)"),
     "a library's constant object": ("p = library.Plain(); t = string.Template('x')", "pass", "p.n"),
     "a logger and a lock": ("log = logging.getLogger('x'); k = threading.Lock()", "log.debug('')", "1"),
+    "a file that it does not read": ("f = io.BufferedReader(io.BytesIO(b'ab'))", "pass", "f.tell()"),
     "a new file in an attribute": ("b = Box(n=0)", "b.file = io.StringIO(); b.n += 1", "b.n"),
 }
 # The set-up, the body, and the names in the warning.
 UNSAVED = {
     "a live iterator": ("it = iter(range(9))", "next(it)", "it"),
     "a replaced iterator": ("it = iter([1])", "it = iter([2])", "it"),
+    "a file that it reads": ("f = io.BufferedReader(io.BytesIO(b'ab'))", "f.read(1)", "f"),
     "a generator": ("b = Box(g=(x for x in range(9)))", "next(b.g)", "b.g"),
     "a library's changed object": ("p = library.Plain()", "p.n += 1", "p"),
     "an object that pickle cannot read": ("p = library.Opaque()", "pass", "p"),

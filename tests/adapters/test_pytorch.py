@@ -152,6 +152,16 @@ SHAPES = {
         for epoch in waferd.resumable(range(6)):
             at(epoch); bar = tqdm(loader, disable=True); train()
         at(9); bar.close()""",
+    "a second phase that loads and freezes the first one's file, after a look at one batch": """
+        batches = iter(loader); sample = next(batches)
+        def phase(first):
+            net = make(); opt = torch.optim.Adam(net.parameters(), 0.05)
+            if first:
+                net.load_state_dict(torch.load("net.pt")); net[0].requires_grad_(False)
+            for epoch in waferd.resumable(range(first, first + 4)):
+                at(epoch); train(net, opt); torch.save(net.state_dict(), "net.pt")
+            return flat(net.state_dict())
+        result = phase(0), phase(4)""",
     "wrapped epochs and batches": NESTED,
 }
 
@@ -268,6 +278,20 @@ class Loops(Case):
         longer = self.attempt(EPOCHS.replace("6", "8"), words=["--epochs", "8"], variables={"WAFER_JOB_ID": "2"})
         self.assertEqual(longer.value["passed"], [6, 7])
 
+    def test_a_sweep_that_skips_its_finished_command_trains_the_next(self):
+        for pool in "", "other":
+            self.job = self.new_job()
+            self.attempt(EPOCHS, words=["--fold", "0"])
+            second = self.attempt(EPOCHS, words=["--fold", "1"], variables={"WAFER_POOL": pool})
+            self.assertEqual(second.value["passed"], list(range(6)))
+
+    def test_finished_loops_survive_a_move_to_another_directory(self):
+        text = "for fold in range(2):\n" + textwrap.indent(EPOCHS.replace("at(epoch)", "at(fold * 6 + epoch)"), " ")
+        self.attempt(text, {8: crash})
+        self.job.move()
+        self.attempt(text, {10: crash}, variables={**OFTEN, "WAFER_POOL": "other"})
+        self.assert_exact(self.attempt(text, variables={"WAFER_POOL": "other"}), text, 10)
+
     def test_a_skipped_fold_keeps_its_save(self):
         text = "for fold in range(int(os.environ['FIRST']), 2):\n" + textwrap.indent(EPOCHS, " ")
         text = text.replace("at(epoch)", "at(fold * 6 + epoch)")
@@ -292,6 +316,12 @@ class Loops(Case):
         self.job = self.new_job()
         self.assertIn("cannot save model.hooks", self.attempt(hooked).warnings)
 
+    def test_another_rate_gives_a_warning_within_one_job(self):
+        text = "optimizer.param_groups[0]['lr'] = np.random.default_rng().random()\n" + EPOCHS
+        self.attempt(text, {3: crash})
+        self.assertRegex(self.attempt(text, {4: crash}).warnings, "set optimizer.param_groups.0.lr differently")
+        self.assertEqual(self.attempt(text, variables={"WAFER_JOB_ID": "2"}).warnings, "")
+
     def test_some_loops_run_on_without_saves(self):
         sharded = """
             torch.distributed.init_process_group("gloo", store=torch.distributed.HashStore(), rank=0, world_size=1)
@@ -305,6 +335,7 @@ class Loops(Case):
             "must come right after": "for epoch, _ in enumerate(waferd.resumable(range(6))):" + body,
             "in a generator": epochs + "for epoch in epochs():" + body,
             "other is sharded.*own checkpoints": textwrap.dedent(sharded) + EPOCHS,
+            "lazy.weight is of a lazy module": "lazy = nn.LazyLinear(1)\n" + EPOCHS,
             "it creates it": "it = None\n" + EPOCHS + "    it = it or iter([])",
             "the disk lacks room": full + EPOCHS,
             "failed with OSError": "def full(*words): raise OSError(28, 'full')\nos.fsync = full\n" + EPOCHS,
@@ -315,6 +346,13 @@ class Loops(Case):
             self.assertEqual((len(attempt.facts("warning")), self.saves()), (1, []), attempt.warnings)
             self.assertRegex(attempt.warnings, reason)
             self.assertEqual(attempt.value["passed"], list(range(6)))
+
+    def test_finished_loops_leave_room_on_the_disk(self):
+        text = "import shutil; shutil.disk_usage = lambda _: shutil._ntuple_diskusage(9, 9, 10**6)\n"
+        text += "for fold in range(12):\n for n in waferd.resumable(range(1)): large = torch.ones(50_000)"
+        warnings = self.attempt(text).warnings
+        self.assertRegex(warnings, "lacks room\n.*wrap the loop around these loops")
+        self.assertEqual(len(self.saves()), 3)
 
     def test_a_loop_that_cannot_save_does_not_delay_a_stop(self):
         attempt = self.attempt("it = None\n" + EPOCHS + "    it = it or iter([])", {2: request_save})

@@ -37,7 +37,7 @@ class Situation(NamedTuple):
     is_shared: bool = False  # other experiments save below the same directory
     ignores_given: bool = False  # the call can load only its own saves, and the given one is the script's
     misfit: str = ""  # why the save that this call has just got does not fit it
-    origin: str = ""  # the job and the pool; a finished call whose saves have another origin may train on
+    origin: str = ""  # only for a loop: its job and its pool
 
 
 class Attempt(NamedTuple):
@@ -99,7 +99,7 @@ class Case:
         self.history, self.situation, self.disk, self.attempt = history, situation, disk, attempt
         self.directory = disk.name_of(situation.directory)
         self.sole = self.sole_earlier_call()
-        self.key = self.find_key()
+        self.key = self.find_loop_key() if situation.origin else self.find_key()
         self.is_known = self.key in history.calls
         self.past = history.calls.get(self.key) or Past(self.directory)
         self.given = find_given(history, disk, attempt.root, attempt.given)
@@ -119,18 +119,30 @@ class Case:
     def sole_earlier_call(self) -> str:
         calls = self.history.calls
         key = next(iter(calls)) if len(calls) == 1 else ""
-        return key if key and (calls[key].start["run"] != self.attempt.run or self.situation.misfit) else ""
+        return key if key and calls[key].start["run"] != self.attempt.run else ""
 
     def find_key(self) -> str:
         """The job's only unfinished call may change its directory, whose name may have a time stamp."""
         key = call_key(self.history.framework, self.situation.settings, self.directory)
         has_same_settings = self.sole.rpartition(" ")[0] == key.rpartition(" ")[0]
-        return self.sole if has_same_settings and self.is_open(self.history.calls[self.sole]) else key
+        return self.sole if has_same_settings and self.history.calls[self.sole].result is None else key
 
-    def is_open(self, past: Past) -> bool:
-        """`wafer resume` may give a finished loop more epochs."""
-        origins = [save.get("origin", "") for save in past.current_saves()[-1:]]
-        return past.result is None or any(origin != self.situation.origin for origin in origins)
+    def find_loop_key(self) -> str:
+        """A loop's settings are its place in the script, and its directory stands for its command.
+
+        It continues the only loop at that place, unless that one has finished in this job and pool. For example, a
+        move changes the command, and `wafer resume` may give a finished loop more epochs.
+        """
+        key = call_key(self.history.framework, self.situation.settings, self.directory)
+        calls = self.history.calls
+        alike = [each for each in calls if each.rpartition(" ")[0] == key.rpartition(" ")[0]]
+        known = [each for each in alike if each == key or self.directory in calls[each].places]
+        if known or len(alike) != 1:
+            return known[0] if known else key
+        past = calls[alike[0]]
+        is_earlier = past.start["run"] != self.attempt.run or self.situation.misfit
+        has_moved = any(save.get("origin") != self.situation.origin for save in past.current_saves()[-1:])
+        return alike[0] if is_earlier and (past.result is None or has_moved) else key
 
     def is_repeated(self) -> bool:
         """Whether this attempt has had a call with this key."""

@@ -9,10 +9,12 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import io
+import logging
 import marshal
 import operator
 import pickle
 import types
+import weakref
 from typing import Any, Callable, Dict, NamedTuple
 
 from . import loop_tensors as tensors
@@ -194,8 +196,10 @@ class Writer(pickle.Pickler):
 
 
 def is_harmless(x: Any) -> bool:
-    """Whether it is a value, although it is no state of its own."""
-    return isinstance(x, (slice, BaseException, type(...))) or type(x).__module__.startswith(("re", "PIL.", "numpy"))
+    """Whether pickle may try an inert object. A copy of a model has a configuration, and may have a logger."""
+    return type(x).__module__.partition(".")[0] in ("builtins", "re", "typing", "PIL", "numpy", "transformers") or (
+        isinstance(x, (BaseException, logging.Logger))
+    )
 
 
 def make_cell() -> Any:
@@ -257,6 +261,8 @@ def capture(start: Start, is_temporary: Callable[[str], bool] = lambda name: Fal
             dropped.append(edit.place())
         elif is_inert and culprit is edit.value and (edit.key in before or len(edit.path) > 1):
             pass  # such as self.bar = tqdm()
+        elif isinstance(culprit, weakref.ref) and str(edit.place()[-1]).startswith("_"):
+            pass  # a library's own bookkeeping, as in Accelerate
         elif before.get(edit.key) is not None or edit.action != SET:
             unsaved.append(edit.place())
         else:

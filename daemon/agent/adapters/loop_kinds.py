@@ -51,6 +51,7 @@ INERT = (
     *("tqdm.", "rich.", "loguru.", "absl.", "click.", "typer.", "matplotlib.", "PIL.", "h5py.", "lmdb."),
     *("wandb.", "mlflow.", "comet_ml.", "neptune.", "clearml.", "visdom.", "tensorboardX.", "torch.utils.tensorboard."),
     *("tokenizers.", "transformers.tokenization_", "tiktoken.", "sentencepiece.", "datasets.arrow_dataset."),
+    *("transformers.configuration_utils.", "transformers.generation.configuration_utils."),
     *("datasets.dataset_dict.", "torch._dynamo.eval_frame._TorchDynamoContext;", "torch.utils.hooks."),
     *("torch.amp.autocast_mode.", "torch.utils._contextlib.", "torch.cuda.streams.", "torch.profiler."),
     *("torch._C._distributed_c10d.", "torch.distributed.distributed_c10d."),

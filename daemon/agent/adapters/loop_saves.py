@@ -24,6 +24,8 @@ from . import facts
 HOME = os.path.join(facts.CHECKPOINT_ROOT, "waferd-loop")
 FORMAT = 1
 
+taken_bytes: dict[str, int] = {}  # by the last save of each loop of this process
+
 
 def touch(path: str) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -67,11 +69,12 @@ class Saves:
         return os.path.join(save, f"rank-{self.rank}-file-")
 
     def has_room(self, contents: dict[str, Any], other_bytes: int) -> bool:
-        """The script needs room for its own files too."""
+        """The script needs room for its own files too. All loops together take at most half of the free space."""
         os.makedirs(self.directory, exist_ok=True)
         changes, disk = contents["changes"], shutil.disk_usage(self.directory)
         needed = measure([changes["old"], changes["new"], changes["edits"]], set()) + other_bytes
-        return not disk.total or disk.free > 2 * needed
+        taken_bytes[self.directory] = needed
+        return not disk.total or disk.free > needed + sum(taken_bytes.values())
 
     def begin(self, step: int) -> str:
         """A crash may have left files with this step."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import functools
+import io
 import operator
 import sys
 import types
@@ -83,6 +84,21 @@ def is_private_text(x: Any) -> bool:
     return len(x) >= 20 or type(x) is bytes or sys.intern((x + " ")[:-1]) is not x
 
 
+def is_input_file(x: Any) -> bool:
+    try:
+        return issubclass(type(x), io.IOBase) and x.readable() and not x.writable() and x is not sys.stdin
+    except ValueError:  # it is closed
+        return False
+
+
+def position_of(x: Any) -> int | None:
+    """Of a file, or of a DataLoader's iterator, from which many set-ups take one batch. Else None."""
+    try:
+        return x.tell() if issubclass(type(x), io.IOBase) else vars(x).get("_num_yielded")
+    except (OSError, TypeError, ValueError):
+        return None
+
+
 class Start:
     """`roots` has the loop's frame and the project's namespaces. The attributes of the objects in `also` are state."""
 
@@ -112,6 +128,7 @@ class Start:
                 (by_position if str(path[-1]).startswith("#") else queue).append((path, x))
         self.fingerprints = {path: self.fingerprint(path) for path in self.long}
         self.watched = {path: self.watch(path) for path in self.foreign}
+        self.positions = {path: position_of(self.objects.get(path)) for path in self.iterators}
         self.hook_counts = {path: count_hooks(self.objects[path]) for path in self.modules}
 
     def find(self, path: Path) -> Path:
@@ -142,6 +159,8 @@ class Start:
                 f"{name_of(path)} is sharded; use the library's own checkpoints, such as "
                 "torch.distributed.checkpoint or DeepSpeed's save_checkpoint, with --resume-args"
             )
+        if kind is Kind.TENSOR and type(x).__name__.startswith("Uninitialized"):
+            raise Unsavable(f"{name_of(path)} is of a lazy module; run one forward pass before the loop")
         if kind is Kind.TENSOR:
             self.checksums[path], self.memories[path] = tensors.checksum(x), tensors.memory_of(x)
             self.data[path] = Data(tuple(x.shape), tensors.sample(x), x.device.type)
@@ -155,7 +174,9 @@ class Start:
             children = self.open(path, x, ELEMENTS if kind is Kind.SEQUENCE else ITEMS)
             has_attributes = self.kinds.is_own(type(x).__module__)
             return children + (self.open_object(path, x) if has_attributes else [])
-        elif kind is not Kind.INERT:
+        elif kind is Kind.INERT:
+            self.iterators += [path] * is_input_file(x)
+        else:
             {Kind.STATEFUL: self.stateful, Kind.ITERATOR: self.iterators, Kind.FOREIGN: self.foreign}[kind].append(path)
         return []
 
@@ -241,4 +262,5 @@ class Start:
         """What may have changed, and cannot be saved."""
         changed = [path for path, old in self.watched.items() if old is None or self.watch(path) != old]
         hooks = [path for path, old in self.hook_counts.items() if count_hooks(self.objects[path]) != old]
-        return self.iterators + changed + [(*path, "hooks") for path in hooks]
+        moved = [path for path, old in self.positions.items() if old is None or position_of(self.objects[path]) != old]
+        return moved + changed + [(*path, "hooks") for path in hooks]

@@ -35,6 +35,7 @@ WRITE_SECONDS = 1800  # for them to read or write a save
 FIRST_STEP_SECONDS = 3  # from a requested save to the optimizer step that a restart is compared with
 QUIET_SECONDS = 0.0002  # between two looks for a request, which would slow down a very fast loop
 MOST_LOOPS = 10
+DEVICE_OPTIONS = "device", "fused", "foreach", "capturable"
 ORIGIN = f"{facts.JOB} {os.environ.get('WAFER_POOL', '')}"
 
 places: collections.Counter[str] = collections.Counter()  # how often this process has begun each outermost loop
@@ -49,6 +50,10 @@ def say(text: str) -> None:
 
 def warn_of_no_saves(reason: str) -> None:
     facts.warn(f"the loop runs without saves, because {reason}")
+
+
+def is_of_this_job(save: dict[str, Any]) -> bool:
+    return save["origin"].partition(" ")[0] == facts.JOB
 
 
 def find_ranks() -> Ranks:
@@ -170,12 +175,13 @@ class Training:
 
     def begin(self) -> None:
         level, path = self.levels[0], self.safely(self.choose)
+        own_directory = self.saves.directory  # it goes on in that of its save
         misfit = self.resume(path) if path else ""
         if misfit:
             self.safely(self.choose, misfit)
         self.safely(self.hooks.enter)
         total = (level.length or 0) * self.steps_per_item
-        self.safely(self.call.loaded, level, self.step, total, None, [self.saves.directory])
+        self.safely(self.call.loaded, level, self.step, total, None, sorted({own_directory, self.saves.directory}))
         saves.set_running(not self.has_failed)
         self.saved_at = time.monotonic()
         if sum(places.values()) > MOST_LOOPS:
@@ -197,13 +203,15 @@ class Training:
         edited = [start.settings[path] for path in changed_settings(start, save["changes"])] if start else []
         numbers = {str(value) for value in edited if type(value) in (int, float)}
         has_other_variable = any(each.partition("=")[2] in numbers for each in process.assignments())  # FOLD=$i
-        if save["origin"] == ORIGIN and (not is_same or has_other_variable):
+        is_same_job, has_finished = is_of_this_job(save), level.length == save["done"]
+        may_differ = not is_same_job or (save["origin"] != ORIGIN and not has_finished)  # a fallback's own command
+        if (not is_same or has_other_variable) and not may_differ:
             raise Misfit("its command differs from that of its save")
-        if save["origin"].split()[0] == facts.JOB or is_same:
+        self.is_checked = is_same or is_same_job
+        if self.is_checked:
             level.follow_own_resume(save)
-        elif level.length == save["done"]:
+        elif has_finished:
             facts.warn("the loop does not train with its new arguments, because it has finished all its items before")
-        self.is_checked = is_same or save["origin"].split()[0] == facts.JOB
 
     def resume(self, path: str) -> str:
         """Returns why the save does not fit, or ""."""
@@ -268,6 +276,12 @@ class Training:
         if ready.unlike:
             facts.warn(f"on this device the script has made {list_names(ready.unlike)} with other values than before")
         edited, replaced = set(changed_settings(level.started(), save["changes"])), save["changes"]["replaced"]
+        # Only a new job has new arguments. An unseeded search may give a restart another rate or dropout.
+        drawn = [path for path in edited if {"param_groups", "_modules"} & set(path) and path[-1] not in DEVICE_OPTIONS]
+        if drawn and level is self.levels[0] and is_of_this_job(save):
+            facts.warn(
+                f"the script has set {list_names(drawn, 4, 3)} differently than before, so the resume is not exact"
+            )
         for paths, which in (edited - replaced, "new"), (edited & replaced, "saved"):
             if paths and self.ranks.rank == 0 and level is self.levels[0]:
                 say(f"the script has set {list_names(paths)} differently than before; the {which} values apply")
