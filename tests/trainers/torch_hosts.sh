@@ -37,4 +37,29 @@ touch slow && id=$(train) && within 300 has_verified "$id" 20 && ip link set por
     rm slow && ip link set port3 up && ends 0 "$id" && has_event "$id" 'from step' && exported "$id" got &&
     cmp expected/model.pt got/model.pt
 ok 'after a partition it ends with the weights of an undisturbed run'
+
+# A save within an epoch has more files than one between two epochs.
+cat >loop.py <<'END'
+import os, time, torch, waferd
+torch.distributed.init_process_group("gloo")
+torch.manual_seed(torch.distributed.get_rank())
+model = torch.nn.parallel.DistributedDataParallel(torch.nn.Linear(2, 1))
+optimizer = torch.optim.Adam(model.parameters())
+for epoch in waferd.resumable(range(3)):
+    for step in waferd.resumable(range(4)):
+        while os.environ["WAFER_ATTEMPT"] == "1" and os.path.exists(f"wait-{epoch}-{step}"):
+            time.sleep(0.05)
+        model(torch.randn(2)).sum().backward()
+        optimizer.step()
+print("weights", model.module.weight.tolist(), flush=True)
+torch.distributed.barrier()
+os._exit(0)
+END
+loop() { id=$(start --systems 2 --set checkpoint.every.steps=1 --set checkpoint.grace=4s "$WAFERD_TORCH_PYTHON" loop.py); }
+weights() { wafer logs "$id" | grep -o 'weights \[.*' | tail -n 1; }
+loop && ends 0 "$id" && expected=$(weights) && touch wait-0-3 wait-1-0 wait-1-2 && loop && within 300 has_verified "$id" 3 && rm wait-0-3 &&
+    within 60 has_verified "$id" 4 && rm wait-1-0 && within 60 has_verified "$id" 6 && run 0 requeue --hold "$id" &&
+    within 60 is "$id" .state HELD && rm -r "$folder"/h?-.spool/work/*/"$id" && run 0 release "$id" && ends 0 "$id" &&
+    logged "$id" 'continues after step 6' && same "$(weights)" "$expected"
+ok "a wrapped loop resumes from the backup of both hosts' files"
 finish

@@ -244,9 +244,15 @@ int saves_part(struct saves *saves, const void *tree, const Wafer__IndexedSave *
             if (save->files[j] != entry)
                 save_add(ret, files, save->files[j]);
     }
-    if (!is_announced && before && saves->has_part &&
-        paths_are_of_one_series(before->path, wanted->path) && wanted->step != before->step &&
-        written_count(saves, ret) < before->written_count)
+    bool has_predecessor = !is_announced && before && saves->has_part &&
+                           paths_are_of_one_series(before->path, wanted->path) &&
+                           wanted->step != before->step;
+    /* The saves of a loop vary in their number of files. All ranks have written theirs, so files
+     * that are missing have been deleted, and will not come. */
+    bool is_of_loop = format_is_of_loop(wanted->path);
+    if (has_predecessor && is_of_loop && before->written_count && !written_count(saves, ret))
+        return diag_fail(diag, -ESTALE, "a host no longer has its files of %s", wanted->path);
+    if (has_predecessor && !is_of_loop && written_count(saves, ret) < before->written_count)
         return diag_fail(diag, -EAGAIN, "a host lacks its files of %s", wanted->path);
     return format_check(&saves->format, tree, ret, diag);
 }

@@ -70,7 +70,8 @@ const struct save *saves_find(struct saves *saves, enum writers writers,
 Wafer__IndexedSave saves_describe(const struct saves *saves, const struct save *save,
                                   uint64_t step);
 
-/* This host's part of the leader's save, which may be empty. -EAGAIN: it is incomplete */
+/* This host's part of the leader's save, which may be empty.
+ * -EAGAIN: it is incomplete; -ESTALE: it will stay so */
 int saves_part(struct saves *saves, const void *tree, const Wafer__IndexedSave *wanted,
                struct save *ret, struct diag *diag);
 
