@@ -244,6 +244,17 @@ class Loops(Case):
             (second.warnings, second.facts("step")[-1]["step"], second.facts("step")[-1]["total"]), ("", 12, 12)
         )
 
+    def test_a_loop_is_known_after_an_edit_and_beside_another(self):
+        text = EPOCHS + EPOCHS.replace("at(epoch)", "at(epoch + 6)")
+        self.attempt(text, {8: crash})
+        second = self.attempt("import os\nif os.sep == '':\n    pass  # a new waferd.resumable()\n" + text)
+        self.assert_exact(second, text, 8)
+
+    def test_a_skipped_loop_does_not_give_its_save_to_the_next(self):
+        text = "if 'SKIP' not in os.environ:\n" + textwrap.indent(EPOCHS, " ") + "at(9)\n" + EPOCHS
+        self.attempt(text, {9: crash})
+        self.assertEqual(self.attempt(text, variables={"SKIP": "1"}).value["passed"], [9, *range(6)])
+
     def test_an_unseeded_split_repeats(self):
         self.attempt(EPOCHS, {3: crash}, seed="")
         second = self.attempt(EPOCHS, seed="")

@@ -24,7 +24,7 @@ TIME_STAMP = re.compile(
 
 @functools.lru_cache(maxsize=None)
 def parse(text: str) -> list[Any]:
-    return [node for node in ast.walk(ast.parse(text)) if isinstance(node, (ast.For, *SCOPES))]
+    return [node for node in ast.walk(ast.parse(text)) if isinstance(node, (ast.For, ast.Call, *SCOPES))]
 
 
 def source_of(frame: Any) -> str:
@@ -141,7 +141,7 @@ def place_of(frame: Any, line: int, kinds: Kinds, read_variables: Any) -> list[A
         targets = [node.target for node in loops if (node.iter.end_lineno or 0) < at <= (node.end_lineno or 0)]
         names = [node.id for target in targets for node in ast.walk(target) if isinstance(node, ast.Name)]
         variables = read_variables(each) if names else {}
-        earlier_calls = "".join(text.splitlines(True)[: at - 1]).count(callee + "(")
+        earlier_calls = sum(called_name(node) == callee and node.end_lineno < at for node in parse(text))
         file, callee = os.path.basename(each.f_code.co_filename), each.f_code.co_name
         place.append((file, callee, earlier_calls, [describe(variables.get(name), kinds) for name in names]))
     return place
