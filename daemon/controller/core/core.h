@@ -518,6 +518,8 @@ Wafer__JobRow *core_job_row(const struct core *core, const Wafer__JobTableReques
 struct hosted_attempt {
     bool continues; /* beyond its lease */
     uint64_t job, term, epoch;
+    uint64_t first_epoch; /* in its Slurm job; see job/slurm_requeue.h */
+    bool is_protected;    /* it is classified or confined, or needs an approval */
     uint32_t uid, systems;
     uint32_t tasks; /* on each node */
     uint32_t cpus;  /* that it requests of each node, as the next two; 0: nothing */

@@ -183,6 +183,10 @@ static void end_attempt(struct core *core, struct job *job, const Wafer__Attempt
                              .ended_us = end->time_us,
                              .started_us = end->started_us,
                              .is_gpu_in_use = end->gpu_in_use };
+    ending.is_requeued_in_slurm =
+        end->requeued_in_slurm && job_pool(core, job) && job_pool(core, job)->is_slurm;
+    ending.renews_limit = ending.is_requeued_in_slurm && !end->at_slurm_limit &&
+                          job->spec->message->program && job->spec->message->program->batch;
     owned(free) char *detail = end->exit && end->exit->filled_vault_disk && end->detail
                                    ? storage_on_full_disk(core, end->detail)
                                    : NULL;
@@ -292,6 +296,8 @@ static void on_report(struct core *core, uint64_t link, const Wafer__Report *rep
     free(host->backend_error);
     host->backend_status = text_copy(report->backend_status);
     host->backend_error = text_copy(report->backend_error);
+    host->submitted_job = report->submitted_job;
+    host->awaits_login = report->awaits_login;
     started_there(core, host, report);
     /* Ends and checkpoints first: what has ended there must not be taken for missing. */
     for (size_t i = 0; i < report->n_checkpoints; i++)

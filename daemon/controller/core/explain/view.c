@@ -476,6 +476,10 @@ Wafer__System *view_system(const struct core *core, const struct system *system)
     }
     if (is_up && !host_answers(system->agent))
         view->silent_since = view_time(host_contact_us(core, system->agent));
+    if (system->job && system->agent->submitted_job == system->job->state.id)
+        SET(view, is_submitted, true);
+    if (system->job && system->agent->awaits_login)
+        SET(view, awaits_login, true);
     if (state->slow_permille)
         SET(view, slow, state->slow_permille / 1000.0);
     SET(view, quarantined, state->has_quarantined && state->quarantined);

@@ -19,6 +19,7 @@
 #include "core/job/redate.h"
 #include "core/job/retention.h"
 #include "core/job/setbacks.h"
+#include "core/job/slurm_requeue.h"
 #include "core/job/storing.h"
 #include "core/job/suspects.h"
 #include "core/state/state.h"
@@ -72,7 +73,8 @@ static void close_attempt(struct core *core, struct job *job, const struct endin
     next->used = used;
     if (over->has_started_us)
         SET(next, run_us, job->state.run_us + held_until_us - over->started_us);
-    bool renews_limit = job_stop(job)->renews_limit || (ending->exit && ending->exit->requeued_itself);
+    bool renews_limit = job_stop(job)->renews_limit || ending->renews_limit ||
+                        (ending->exit && ending->exit->requeued_itself);
     if (renews_limit && attempt_final_state(core, job, ending->cause) < 0)
         SET(used, renewed_run_us, next->run_us);
     if (over->has_started_us && may_have_unstored_save(core, job, ending))
@@ -624,7 +626,9 @@ static bool has_not_trained(const struct job *job, const struct ending *ending)
 void attempt_ended(struct core *core, struct job *job, const struct ending *ending)
 {
     int64_t ended_us = ended_us_of(core, job, ending);
-    Wafer__Cause cause = deciding_cause(core, job, ending->cause, ended_us);
+    Wafer__Cause cause = ending->is_requeued_in_slurm
+                             ? ending->cause
+                             : deciding_cause(core, job, ending->cause, ended_us);
     /* As in Slurm, a script may requeue itself in the grace period of its time limit. */
     if (ending->exit && ending->exit->requeued_itself && cause == WAFER__CAUSE__TIME_LIMIT)
         cause = WAFER__CAUSE__REQUEUED;
@@ -746,7 +750,9 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     bool is_blameless = cause == WAFER__CAUSE__PREEMPTED || cause == WAFER__CAUSE__BUDGET ||
                         cause == WAFER__CAUSE__SYSTEM_SLOW ||
                         ((ending->is_gpu_in_use || ending->is_excused) && cause == ending->cause);
-    if (other)
+    if (ending->is_requeued_in_slurm)
+        slurm_requeue_continue(core, job, &next, text, &over.state);
+    else if (other)
         attempt_fall_back(core, job, &next, other,
                           lacks_operator ? LEAVES_FOR_FAILURE : LEAVES_FOR_PROJECTION, text,
                           &over.state);

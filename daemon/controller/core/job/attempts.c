@@ -78,7 +78,10 @@ void attempt_record_job(struct core *core, Wafer__RecordKind kind, const Wafer__
     attempt_record_end(core, kind, next, text, uid, NULL);
 }
 
-void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count)
+/* `requeues` is the number of earlier attempts in the same Slurm job. If there are any, Slurm starts
+ * this one whatever the vault has, and its run directory has the files. */
+static void grant(struct core *core, struct job *job, struct system *const *systems, size_t count,
+                  int64_t granted_us, uint32_t requeues)
 {
     Wafer__JobState next = job->state;
     const Wafer__CheckpointState *own = checkpoint_to_resume(job), *resume = own;
@@ -86,7 +89,7 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     uint32_t numbers[LIMIT_SYSTEMS];
     uint64_t step = 0;
 
-    if (checkpoint_named_is_lost(job)) {
+    if (!requeues && checkpoint_named_is_lost(job)) {
         job_end(core, job, WAFER__JOB__STATE__FAILED, WAFER__CAUSE__CHECKPOINT_UNREADABLE,
                 "the checkpoint specified for resuming is damaged", NULL);
         return;
@@ -95,14 +98,14 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
         resume = origin_to_resume(&job->state);
     if (!resume && job->state.origin && !job->state.origin->in_place)
         resume = job->state.origin; /* if only to say that it is damaged */
-    if (!resume && !job->state.origin && job->spec->terms.init_from &&
+    if (!requeues && !resume && !job->state.origin && job->spec->terms.init_from &&
         !strchr(job->spec->terms.init_from, '@')) {
         job_end(core, job, WAFER__JOB__STATE__FAILED, WAFER__CAUSE__CHECKPOINT_UNREADABLE,
                 "the job named in resume.init_from left no checkpoint of its final files", NULL);
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        assert(system_is_healthy(systems[i]));
+        assert(requeues || system_is_healthy(systems[i]));
         numbers[i] = systems[i]->state.number;
     }
     checkpoint_begun_lost(core, job); /* a crash may have interrupted a late report */
@@ -113,8 +116,9 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     next.epoch++;
     next.systems = numbers;
     next.n_systems = count;
-    SET(&next, granted_us, core->now_us);
+    SET(&next, granted_us, granted_us);
     Wafer__UsedState used = *job_used(&job->state);
+    used.has_slurm_requeues = (used.slurm_requeues = requeues) > 0;
     int64_t weight_micro = capacity_weight_micro(core, job, systems[0]->host);
     SET(&used, price_micro,
         (int64_t)((__int128)job_pool(core, job)->price_micro * weight_micro / WEIGHT_ONE));
@@ -192,6 +196,17 @@ void attempt_grant(struct core *core, struct job *job, struct system *const *sys
     list_init(&progress->interrupted_link);
     fencing_granted(core, job);
     attempt_send_start(core, job, NULL);
+}
+
+void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count)
+{
+    grant(core, job, systems, count, core->now_us, 0);
+}
+
+void attempt_regrant(struct core *core, struct job *job, struct system *const *systems,
+                     size_t count, int64_t granted_us)
+{
+    grant(core, job, systems, count, granted_us, job_used(&job->state)->slurm_requeues + 1);
 }
 
 uint32_t attempt_number(const struct job *job)

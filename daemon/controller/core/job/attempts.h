@@ -22,6 +22,8 @@ struct ending {
     bool is_lost;                   /* its lease expired */
     bool is_gpu_in_use;             /* refused, and neither the job nor its system is at fault */
     bool is_excused;                /* it uses no retry: the controller was away, or the spool full */
+    bool is_requeued_in_slurm;      /* see slurm_requeue.h */
+    bool renews_limit;              /* as for a script that Slurm requeues */
 };
 
 void attempt_grant(struct core *core, struct job *job, struct system *const *systems, size_t count);

@@ -9,6 +9,9 @@ void attempt_record_end(struct core *core, Wafer__RecordKind kind, const Wafer__
                         const char *text, const uid_t *uid, Wafer__AttemptState *attempt);
 void attempt_record_job(struct core *core, Wafer__RecordKind kind, const Wafer__JobState *next,
                         const char *text, const uid_t *uid);
+/* As attempt_grant(), for the next attempt in the same Slurm job; see slurm_requeue.h. */
+void attempt_regrant(struct core *core, struct job *job, struct system *const *systems,
+                     size_t count, int64_t granted_us);
 /* How the job ends if this cause is what ended its attempt; -1: it does not, it tries again. */
 int attempt_final_state(const struct core *core, const struct job *job, Wafer__Cause cause);
 /* It was killed, and is still there: without power nothing goes on. Its systems are down then,

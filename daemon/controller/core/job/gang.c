@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "batch/pool_options.h"
+#include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
@@ -316,6 +317,8 @@ Wafer__AttemptEnd *gang_member_ended(struct core *core, struct job *job, const s
     Wafer__AttemptEnd *result = conclude(core, job);
     if (result)
         return result;
+    if (end->requeued_in_slurm) /* the other slots have no agent to stop */
+        return NULL;
     if (weight(end) > 0 && job->state.state != WAFER__JOB__STATE__STOPPING)
         attempt_stop(core, job, end->cause, true, 0, end->detail, NULL);
     send_ended(core, job, end, NULL);
@@ -473,6 +476,9 @@ bool core_attempt_on(const struct core *core, const char *name, struct hosted_at
         .job = job->state.id,
         .term = core->term,
         .epoch = job->state.epoch,
+        .first_epoch = job->state.epoch - job_used(&job->state)->slurm_requeues,
+        .is_protected = job_used(&job->state)->classified || job_confinement(core, job) ||
+                        job_approvers_needed(core, job) > 0,
         .uid = job->state.uid,
         .systems = (uint32_t)job->state.n_systems,
         .is_leader = system->agent == gang_leader(core, job),

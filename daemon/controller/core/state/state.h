@@ -338,7 +338,9 @@ struct host {
     uint64_t lacks;                       /* capabilities that its agent did not announce */
     char version[16];                     /* of its agent; empty if unknown */
     char hostname[65];                    /* of its machine, as jobs see it; likewise */
-    char *backend_status, *backend_error; /* as last reported */
+    char *backend_status, *backend_error; /* as last reported, like the next two */
+    uint64_t submitted_job;
+    bool awaits_login;
     char *refusal;                        /* of the last agent, until one registers; or NULL */
     Wafer__HostHealth *health;            /* likewise; NULL: not known */
     int64_t quiet_until_us; /* monotonic: until then, refused agents are not recorded */
