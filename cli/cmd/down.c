@@ -72,7 +72,8 @@ static bool is_absent(const struct running *running, const Wafer__Job *job)
 {
     const Wafer__System *system = system_of(running, job);
 
-    return system && !system_is_connected(system);
+    return system && (!system_is_connected(system) ||
+                      (system->awaits_login && job->state == WAFER__JOB__STATE__STOPPING));
 }
 
 /* The first `count` items of the list are then those on `host`, or all if that is NULL. */
@@ -146,7 +147,8 @@ static int leave_absent(const struct command *command, const struct running *run
                             host, running->count, running->count == 1 ? "" : "s", host);
     for (size_t i = 0; i < running->count; i++) {
         const Wafer__Job *job = running->jobs->jobs->items[i];
-        const char *why = system_of(running, job)->reason;
+        const Wafer__System *system = system_of(running, job);
+        const char *why = system->awaits_login ? "the login node is out of reach" : system->reason;
         message_note(command, "warning: job %" PRIu64 " was not stopped, and may still run: %s",
                      job->id, why ? why : "its host is not connected");
     }

@@ -42,7 +42,6 @@ END
 on_cluster() { start --queue cluster --gpus 1 "$@"; }
 have_run() { for job; do test -e "$far/runs.$job" || return; done; }
 ran() { same "$(wc -l <"$far/runs.$1")" "$2"; } # JOB TIMES
-have_left() { for job; do has_left "$job" || return; done; }
 elapsed_s() { cluster_run squeue -h -j "$(slurm_id "$1")" -o %M | awk -F: '{ print $1 * 60 + $2 }'; } # JOB
 has_run_for() { [ "$(elapsed_s "$1")" -ge "$2" ]; }                                                   # JOB SECONDS
 # limit JOB...: the shortest time limit that stops no job within 20 s. The stop comes after three quarters of it.

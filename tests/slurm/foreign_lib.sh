@@ -19,7 +19,14 @@ if [ -n "${with_torch-}" ]; then
     machine_shares=$cluster_shares
 fi
 . "$cluster_peers/machine.sh"
-trap 'cluster_stop; machines_off; clean' EXIT
+# The logs of the controller and of the last Slurm jobs, for a failed script.
+describe_cluster() {
+    [ "$1" != 0 ] || return 0
+    cluster_run squeue -t all -o '%i %j %T %r' && find "$far/.cache/waferd/inbox" "$far/.cache/waferd/outbox" ! -type d
+    find "$far/.cache/waferd/outbox" -name log -exec tail -n 20 {} +
+    find "$far/.cache/waferd/output" -type f | sort -V | tail -n 4 | xargs tail -n 20 "$ada"/.local/state/waferd/one/waferd.log
+} 2>&1
+trap 'describe_cluster $? | sed "s/^/# /"; cluster_stop; machines_off; clean' EXIT
 machine_new one 61235
 ada=$folder/one/home/ada far=$folder/cluster/home workdir=/home/ada/project
 project=$ada/project site=$ada/.config/waferd/one/waferd.yaml
@@ -46,3 +53,26 @@ with() ( # ASSIGNMENTS COMMAND...: with more variables in ada's environment
 )
 is_on_cluster() { grep -rqsF -D skip "$1" "$far" "$folder"/cluster/n? "$folder/cluster/login" "$folder/cluster/site/slurm"; } # TEXT: in a file
 has_no_run_dir() { [ -z "$(find "$far/.cache/waferd/runs" -mindepth 2 -type d)" ]; }
+in_slurm() { [ "$(cluster_run squeue -h -j "$(slurm_id "$1")" -o %T)" = "$2" ]; } # JOB STATE
+have_left() { for job; do has_left "$job" || return; done; }
+partition() { cluster_run scontrol update PartitionName=main State="$1"; }
+
+# The login node is out of reach, and then answers again.
+cut_ssh() {
+    printf '#!/bin/sh\nexit 255\n' >"$ada/venv/bin/ssh" && chmod +x "$ada/venv/bin/ssh" || return
+    for process in $(pgrep -x ssh --ns "$(machine_init one)" --nslist pid); do kill "$process" 2>/dev/null || :; done
+}
+mend_ssh() { rm "$ada/venv/bin/ssh"; }
+
+# Slurm requeues a preempted job of main, and lets it start again after 6 s in place of two minutes.
+requeuing='AuthInfo=socket=/site/slurm/munge.sock,cred_expire=5
+PreemptType=preempt/partition_prio
+PreemptMode=REQUEUE
+PartitionName=urgent Nodes=ALL PriorityTier=9'
+preempt_all() { cluster_run sbatch -Q -p urgent -N "${1:-1}" --exclusive -t 1 -o /dev/null -D / --wrap true; } # NODES
+
+attempts_are() { # JOB FILTER VALUE
+    [ "$(wafer -o json report "$1" | plain_jq -r ".items[0].attempts | $2")" = "$3" ]
+    checked "the attempts of job $1 have '$2' = $3" "wafer show --attempts $1"
+}
+stored() { exported "$1" ../copy && same "$(find ../copy -name "$2" -exec cat {} +)" "$3"; } # JOB FILE CONTENT

@@ -1,16 +1,12 @@
 #!/bin/sh
-# What a job needs in order to start on the foreign cluster: the controller, and its paths.
+# What a job needs in order to start on the foreign cluster: its order or the controller, and its paths.
 # shellcheck disable=SC1091,SC2154,SC2016,SC2034 # the libraries have the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/foreign_lib.sh"
 
 on_cluster() { start --queue cluster --gpus 1 --snapshot "$@"; }
-in_slurm() { [ "$(cluster_run squeue -h -j "$(slurm_id "$1")" -o %T)" = "$2" ]; } # JOB STATE
-partition() { cluster_run scontrol update PartitionName=main State="$1"; }
-have_left() { for job; do has_left "$job" || return; done; }
 lost_nothing() { # JOB...
     for job; do
-        ends 0 "$job" && has_event "$job" 'could not start without the controller' &&
-            ! has_event "$job" 'LAUNCH_REFUSED\|SYSTEM_LOST' || return
+        ends 0 "$job" && ! has_event "$job" 'LAUNCH_REFUSED\|SYSTEM_LOST' || return
     done
 }
 
@@ -28,18 +24,52 @@ END
     within 20 test -d blocked
 }
 
-foreign_start 2 && foreign_up --set nodes=8 && printf '%s: 8s\n' lease program_lease >>"$site" && run 0 down && come_back &&
-    running=$(on_cluster sh -c '. ./helpers; echo waiting; await ~/go') && within 60 logged "$running" waiting &&
-    restoring=$(on_cluster --hold true) && block_snapshot "$restoring" && run 0 release "$restoring" && within 60 has_event "$restoring" 'restore is waiting' &&
-    partition DOWN && single=$(on_cluster true) && leased=$(on_cluster --set program.on_lost_contact=stop true) &&
-    pair=$(start --snapshot --queue cluster --systems 2 --set program.gpus_per_system=1 true) &&
-    within 60 has_node "$single" && within 60 has_node "$leased" && within 60 has_node "$pair" && go_away && partition UP &&
-    within 60 in_slurm "$single" RUNNING && within 120 have_left "$restoring" "$single" "$leased" "$pair" && in_slurm "$running" RUNNING
-ok 'jobs that Slurm starts without the controller free their nodes, and a running job keeps its node'
+# It saves on the workstation, and continues from that save anywhere else.
+program mover <<'END'
+[ -z "$WAFER_RESUME_FROM" ] || exec cksum <"$WAFER_RESUME_FROM"
+seq 3000000 >out/step-1.pt && exec sleep 600
+END
+printf '#!/bin/sh\n#SBATCH --gres=gpu:1\necho "$LR $SLURM_ARRAY_TASK_ID" >>~/tasks\n' >tasks.sh
+has_copied() { [ "$(find "$far/.cache/waferd/inbox" -path "*/wafer-$1-*" -name "piece.$1.1.*" ! -name '*.new' | wc -l)" = 2 ]; } # JOB
+has_order() { find "$far/.cache/waferd/inbox" -path "*/wafer-$1-*" -name 'order.*' | grep -q .; }                              # JOB
+are_queued() { for job; do has_node "$job" || return; done; }
+with_secret() { with HF_TOKEN=named-secret on_cluster --secret HF_TOKEN "$@"; }
 
-rmdir blocked && come_back && touch "$far/go" && lost_nothing "$restoring" "$single" "$leased" "$pair" && is "$single" .attempt 1 && ends 0 "$running" &&
-    is "$running" .attempt 1 && within 60 rmdir "$far/.cache/waferd/outbox" 2>/dev/null
-ok 'they run when the controller is back, and use no retry'
+foreign_start 2 MinJobAge=2 && foreign_up --set nodes=12 && printf '%s: 8s\n' lease program_lease >>"$site" && run 0 down && come_back &&
+    running=$(on_cluster sh -c '. ./helpers; echo waiting; await ~/go') && within 60 logged "$running" waiting &&
+    restoring=$(with_secret --hold true) && block_snapshot "$restoring" && run 0 release "$restoring" && within 60 has_event "$restoring" 'restore is waiting' &&
+    moved=$(start --snapshot --gpus 1 --fallback cluster --output-dir out ./mover) && within 60 has_verified "$moved" 1 && partition DOWN &&
+    run 0 fallback "$moved" && single=$(on_cluster sh -c 'date +%s >>~/began; sleep 3; echo alone') && secret=$(with_secret true) &&
+    array=$(with LR=0.5 submit --snapshot --queue cluster --array 1-2 tasks.sh) && leased=$(on_cluster --set program.on_lost_contact=stop true) &&
+    pair=$(start --snapshot --queue cluster --systems 2 --set program.gpus_per_system=1 true) &&
+    set -- "$moved" "$single" "$array" $((array + 1)) "$secret" "$leased" "$pair" && within 60 are_queued "$@" && within 60 has_copied "$moved" &&
+    same "$(find "$far/.cache/waferd/inbox" -name "piece.$array.0.*" -links 2 | wc -l)" 2 && ! is_on_cluster named-secret &&
+    go_away && partition UP && within 180 have_left "$restoring" "$@" && in_slurm "$running" RUNNING && same "$(sort "$far/tasks" | tr '\n' ,)" '0.5 1,0.5 2,'
+ok 'queued jobs start without the controller, those that cannot free their nodes, and a running job keeps its node'
+
+rmdir blocked && come_back && touch "$far/go" && lost_nothing "$restoring" "$secret" "$leased" "$pair" && is "$secret" .attempt 1 &&
+    has_event "$restoring" 'could not start without the controller' &&    ends 0 "$running" && is "$running" .attempt 1
+ok 'the others run when the controller is back, and use no retry'
+
+ends 0 "$single" && logged "$single" alone && same "$(wc -l <"$far/began")" 1 && ends 0 "$array" && same "$(wc -l <"$far/tasks")" 2 &&
+    attempts_are "$single" "length == 1 and (.[0].started_at | sub(\"[.][0-9]*\"; \"\") | $(cat "$far/began") - fromdate | . >= -1 and . < 10 * $slowness)" true &&
+    is "$single" ".cost.system_s | . >= 3 and . < 20 * $slowness" true && ends 0 "$moved" && logged "$moved" "$(seq 3000000 | cksum)" &&
+    within 60 rmdir "$far/.cache/waferd/outbox" "$far"/.cache/waferd/inbox/* 2>/dev/null
+ok 'a job that ran alone has its log, times and cost, and has continued from its save'
+
+partition DOWN && cancelled=$(on_cluster sh -c 'touch ~/ran') && returned=$(start --snapshot --gpus 1 --fallback cluster sh -c '. ./helpers; await ~/go') &&
+    run 0 fallback "$returned" && within 60 are_queued "$cancelled" "$returned" && cut_ssh && within 60 is "$returned" '.detail | test("login node")' true &&
+    run 0 requeue "$returned" && run 0 cancel "$cancelled" && within 20 is "$cancelled" .state CANCELLED && has_event "$cancelled" 'may still start' &&
+    is "$returned" .state STOPPING && go_away && mend_ssh && come_back && within 60 has_left "$cancelled" && ! has_order "$cancelled" &&
+    within 60 is "$returned" .state STARTING && run 0 cancel "$returned" && within 60 has_left "$returned" && partition UP && test ! -e "$far/ran"
+ok 'while ssh is down, a cancellation ends a queued job, any other stop waits, and the next connection withdraws both'
+
+warned() { text=$1 && shift && run 0 run -d --hold --snapshot --queue cluster "$@" true && err_has "only while this machine is connected to pool cluster, because $text"; }
+with HF_TOKEN=x warned 'Waferd writes no secret' --secret HF_TOKEN && ! err_has 'with --env' && warned 'Waferd starts its ranks' --systems 2 &&
+    warned 'it depends on another job' --after "afterok:$single" && warned 'only 12 of its tasks' --array 1-13 &&
+    with DATA=/data/x run 0 submit --hold --snapshot --queue cluster --export DATA tasks.sh && err_has 'the exported variable DATA may be a secret' &&
+    run 0 run -d --hold --snapshot --queue cluster true && ! err_has 'only while'
+ok 'a submission says why a job cannot start alone'
 
 mkdir data && echo rows >data/set && chown -R 61235 data && answers=$ada/.local/state/waferd/one/cluster-paths
 held() { run 0 run -d --hold "$@" true; }

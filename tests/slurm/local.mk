@@ -9,6 +9,7 @@ dist_check_SCRIPTS += tests/slurm/shared_host.sh tests/slurm/gpu_cluster.sh test
 dist_check_SCRIPTS += tests/slurm/foreign.sh tests/slurm/foreign_away.sh tests/slurm/foreign_move.sh
 dist_check_SCRIPTS += tests/slurm/foreign_native.sh tests/slurm/foreign_scripts.sh tests/slurm/foreign_start.sh
 dist_check_SCRIPTS += tests/slurm/foreign_sync.sh tests/slurm/foreign_loop.sh
+dist_check_SCRIPTS += tests/slurm/foreign_night.sh tests/slurm/foreign_twice.sh
 EXTRA_DIST += tests/slurm/endings.txt tests/slurm/foreign_lib.sh tests/peers/cluster.sh
 EXTRA_DIST += tests/slurm/gpu_cluster_lib.sh tests/bench/gpu_cluster.sh
 EXTRA_DIST += tests/slurm/slurm_lib.sh tests/slurm/batch_lib.sh tests/slurm/clients.py \

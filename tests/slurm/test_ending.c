@@ -1,8 +1,8 @@
 /* How an attempt in Slurm ends, on the scenarios in endings.txt.
  *
  * A line at the margin has the facts, which are named as in struct slurm_ending and struct
- * slurm_batch. Times are seconds, and the lease is 300. The indented line after it is `waits`, or
- * the cause and the detail. */
+ * slurm_batch. Times are seconds, and the lease is 300, and the first epoch is 1. The indented line
+ * after it is `waits`, or the cause and the detail. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,6 +45,8 @@ static void set_flag(struct scenario *self, const char *name)
         { "continues", &self->ending.continues },
         { "is_expiring", &self->ending.is_expiring },
         { "has_saved", &self->ending.has_saved },
+        { "has_order", &self->ending.has_order },
+        { "may_be_requeued", &self->batch.agents.may_be_requeued },
         { "has_run", &self->batch.has_run },
         { "has_given_up", &self->batch.has_given_up },
         { "is_cut_short", &self->batch.is_cut_short },
@@ -80,6 +82,16 @@ static void add_fact(struct scenario *self, const char *key, char *value)
         self->end.before_slurm_signal = true;
     else if (strcmp(key, "at_slurm_limit") == 0)
         self->end.at_slurm_limit = true;
+    else if (strcmp(key, "is_last_sign") == 0)
+        self->end.is_last_sign = true;
+    else if (strcmp(key, "epoch") == 0)
+        self->ending.epoch = strtoul(value, NULL, 10);
+    else if (strcmp(key, "claimed") == 0)
+        self->batch.status.runs.claimed = strtoul(value, NULL, 10);
+    else if (strcmp(key, "ordered") == 0)
+        self->batch.status.runs.ordered = strtoul(value, NULL, 10);
+    else if (strcmp(key, "seen") == 0)
+        self->batch.seen_epoch = strtoul(value, NULL, 10);
     else if (strcmp(key, "stop") == 0)
         self->ending.stop = cause_of(value);
     else if (strcmp(key, "now") == 0)
@@ -104,7 +116,7 @@ static char *result_of(const struct slurm_ending *ending)
         return text_copy("    waits");
     Wafer__AttemptEnd end = slurm_ending_decide(ending, &text);
     return text_format(
-        "    %s%s%s",
+        "    %s%s%s%s", end.requeued_in_slurm ? "next run after " : "",
         protobuf_c_enum_descriptor_get_value(&wafer__cause__descriptor, (int)end.cause)->name,
         end.detail ? " " : "", end.detail ?: "");
 }
@@ -112,9 +124,11 @@ static char *result_of(const struct slurm_ending *ending)
 START_TEST(an_attempt_in_slurm_ends_as_its_scenario_says)
 {
     const char *facts = lines.items[2 * (size_t)_i], *expected = lines.items[2 * (size_t)_i + 1];
-    struct scenario self = { .ending = { .end_us = SECOND_US, .lease_us = 300 * SECOND_US },
-                             .batch = { .status.id = 7, .submission.nodes = 1 },
-                             .end = WAFER__ATTEMPT_END__INIT };
+    struct scenario self = {
+        .ending = { .epoch = 1, .end_us = SECOND_US, .lease_us = 300 * SECOND_US },
+        .batch = { .status.id = 7, .agents.first_epoch = 1, .submission.nodes = 1 },
+        .end = WAFER__ATTEMPT_END__INIT
+    };
     owned(free) char *copy = text_copy(facts);
 
     for (char *rest = copy, *value; (value = strsep(&rest, " "));) {

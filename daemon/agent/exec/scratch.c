@@ -306,7 +306,9 @@ Wafer__RunStatus__Kept scratch_release(const struct attempt *attempt, bool keeps
     temporary_remove(attempt);
     if (attempt->node_dir != attempt->scratch_dir) {
         files_remove_tree(AT_FDCWD, attempt->node_dir);
-        keeps_cache = false; /* no agent would remove it */
+        /* Only the controller knows whether Slurm has requeued the job. No agent removes a cache.
+         */
+        keeps_cache = is_needed = attempt->launch->start->may_be_requeued;
     }
     if (attempt->link && is_link_of(attempt->link, basename(attempt->scratch_dir)))
         unlink(attempt->link);

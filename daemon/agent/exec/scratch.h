@@ -10,7 +10,8 @@
  * TMPDIR, are deleted with it. The agent removes the rest later; see host/program_leftovers.c.
  *
  * In a Slurm pool, the leader may use RunLaunch.run_dir instead. That *run directory* is on a
- * shared file system, and outlasts an attempt only if the vault lacks some of its files. */
+ * shared file system, and outlasts an attempt only if the vault lacks some of its files, or if
+ * Slurm may requeue the job. */
 #ifndef WAFERD_EXEC_SCRATCH_H
 #define WAFERD_EXEC_SCRATCH_H
 

@@ -23,7 +23,8 @@ static bool may_reuse(const struct attempt *attempt)
 {
     const Wafer__StartJob *start = attempt->launch->start;
 
-    return !start->classified && !start->confinement && !start->has_snapshot_job;
+    return !start->classified && !start->confinement && !start->has_snapshot_job &&
+           !attempt->launch->run_dir;
 }
 
 static char *spare_path(const struct attempt *attempt)

@@ -133,6 +133,7 @@ static int send_provisional_end(struct supervisor *self)
     outcome.end.exit = &exit;
     attempt_end_flag_saves(&outcome.end);
     provisional.end = &outcome.end;
+    SET(&provisional, has_progress, has_progress);
     status.progress = &outcome.progress;
     status.provisional = &provisional;
     int r = channel_send(self->agent, &status.base, NULL, 0);

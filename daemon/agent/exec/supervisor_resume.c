@@ -63,6 +63,8 @@ void resumption_use(void *supervisor)
         self->backup.last_step = from->step - from->outputs_only;
         self->backup.save_step = from->has_save_step ? from->save_step : from->step;
     }
+    if (start->stored_step > self->backup.last_step)
+        self->backup.last_step = start->stored_step;
     if (state)
         move_on_restored(self, state);
     if (resumption->path && state) {

@@ -42,6 +42,7 @@ enum {
     PROGRESS_MIN_US = 100 * 1000, /* at most ten a second leave, whatever the job does */
     HEARTBEAT_MIN_US = 10 * 1000,
     SLURM_TICK_US = 500 * 1000,
+    ALONE_LEASE_US = 60 * 1000 * 1000,
 };
 
 /* What must not wait for anything comes first; catching up with time comes last. */
@@ -315,6 +316,8 @@ static void carry_out_one(struct host *host, struct agent_effect *effect)
                            take_time(host) - host->pace.ahead_us);
         else
             programs_order(host->programs, effect->job, effect->order);
+        if (effect->start && host->config->once) /* for the first record of the attempt */
+            timer_in(host->on_slurm_tick, 0);
         break;
     case AGENT_LOG:
         logs_add(host->logs, effect->job, effect->epoch, effect->attempt, effect->offset,
@@ -710,6 +713,22 @@ static int on_linger(sd_event_source *source, uint64_t usec, void *userdata)
     return sd_event_exit(host->event, 0);
 }
 
+/* The lease only lets the supervisor begin: a program with an order continues beyond it. */
+static void start_alone(struct host *host, const Wafer__SlurmOrder *order)
+{
+    Wafer__ClockAnchor anchor = WAFER__CLOCK_ANCHOR__INIT;
+    Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
+
+    log_notice("the controller is out of reach: starting the program without it");
+    anchor.cluster_us = realtime_us() + order->clock_offset_us;
+    anchor.speed = 1;
+    take_anchor(host, &anchor);
+    programs_renew(host->programs, boottime_us() + ALONE_LEASE_US);
+    message.start = order->start;
+    agent_on_message(host->agent, take_time(host), &message, &host->effects);
+    carry_out(host);
+}
+
 static int on_slurm_tick(sd_event_source *source, uint64_t usec, void *userdata)
 {
     struct host *host = userdata;
@@ -723,6 +742,9 @@ static int on_slurm_tick(sd_event_source *source, uint64_t usec, void *userdata)
     };
 
     timer_in(source, SLURM_TICK_US);
+    const Wafer__SlurmOrder *order = programs_take_order(host->programs, &absence);
+    if (order)
+        start_alone(host, order);
     return programs_slurm_tick(host->programs, &absence) ? sd_event_exit(host->event, 0) : 0;
 }
 

@@ -7,6 +7,8 @@ libsim_a_SOURCES = \
   daemon/agent/host/host.c daemon/agent/host/host.h \
   daemon/agent/host/identity.c daemon/agent/host/identity.h \
   daemon/agent/host/logs.c daemon/agent/host/logs.h \
+  daemon/agent/host/program_inbox.c \
+  daemon/agent/host/program_outbox.c \
   daemon/agent/host/program_slurm.c \
   daemon/agent/host/notices.c daemon/agent/host/notices.h \
   daemon/agent/host/options.c daemon/agent/host/options.h \
@@ -24,6 +26,7 @@ libsim_a_SOURCES = \
   daemon/agent/host/program_transfer.c \
   daemon/agent/host/programs.c daemon/agent/host/programs.h \
   daemon/agent/host/programs_state.h \
+  daemon/agent/host/slurm_job.c daemon/agent/host/slurm_job.h \
   daemon/agent/host/shards.c daemon/agent/host/shards.h
 
 SIM_LIBS = libsim.a libasync.a libspool.a $(REMOTE_LIBS) liblog.a libnet.a libio.a $(ENGINE_LIBS) $(SYSTEMD_LIBS) -lpthread

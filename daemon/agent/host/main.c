@@ -249,6 +249,10 @@ static int host_run(const struct options *options, const struct agent_pool *pool
         return EX_OSERR;
     }
     r = host_new(event, &config, &host, &diag);
+    if (r == -EALREADY) {
+        log_notice("exiting: %s", diag.text);
+        return EXIT_SUCCESS;
+    }
     if (r < 0) {
         log_error("%s", diag.text);
         return EX_CANTCREAT;

@@ -14,6 +14,7 @@
 #include "base/duration.h"
 #include "base/keyword.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "base/size.h"
 #include "gpu/devices.h"
 #include "model/fault.h"
@@ -66,6 +67,8 @@ const char options_usage[] =
     "  --key-file FILE    this host's private key; created if it is missing\n"
     "  --once             exit when the controller refuses or dismisses this agent\n"
     "  --outbox DIR       with --once, leave the job's end there if the controller is away\n"
+    "  --inbox DIR, --epoch N\n"
+    "                     with --once, start the program from the order in DIR if it is away\n"
     "  --start-wait DURATION, --give-up-file FILE\n"
     "                     with --once, create FILE and exit if a program cannot start because\n"
     "                     the controller has been away for DURATION\n"
@@ -337,6 +340,8 @@ enum {
     OPTION_KEY_FILE,
     OPTION_ONCE,
     OPTION_OUTBOX,
+    OPTION_INBOX,
+    OPTION_EPOCH,
     OPTION_START_WAIT,
     OPTION_GIVE_UP_FILE,
     OPTION_HELP,
@@ -387,6 +392,11 @@ static int option_take(struct options *options, int option, const char *value, s
     case OPTION_KEY_FILE: options->key_file = value; return 0;
     case OPTION_ONCE: options->once = true; return 0;
     case OPTION_OUTBOX: options->programs.outbox = value; return 0;
+    case OPTION_INBOX: options->programs.inbox = value; return 0;
+    case OPTION_EPOCH:
+        return number_parse_whole(value, INT64_MAX, &options->programs.first_epoch) < 0
+                   ? diag_fail(diag, -EINVAL, "--epoch must be a whole number")
+                   : 0;
     case OPTION_START_WAIT:
         return duration_parse(value, &options->programs.start_wait_us, diag) < 0
                    ? diag_prefix(diag, -EINVAL, "--start-wait")
@@ -457,6 +467,8 @@ int options_parse(int argc, char **argv, struct options *ret, struct diag *diag)
         { "key-file", required_argument, NULL, OPTION_KEY_FILE },
         { "once", no_argument, NULL, OPTION_ONCE },
         { "outbox", required_argument, NULL, OPTION_OUTBOX },
+        { "inbox", required_argument, NULL, OPTION_INBOX },
+        { "epoch", required_argument, NULL, OPTION_EPOCH },
         { "start-wait", required_argument, NULL, OPTION_START_WAIT },
         { "give-up-file", required_argument, NULL, OPTION_GIVE_UP_FILE },
         { "help", no_argument, NULL, OPTION_HELP },

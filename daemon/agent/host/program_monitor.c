@@ -170,6 +170,8 @@ static void omit_unchecked(const struct programs *programs, Wafer__Report *repor
 
 void programs_report(const struct programs *programs, Wafer__Report *report)
 {
+    if (programs->inbox.epoch)
+        SET(report, order_epoch, programs->inbox.epoch);
     if (report->registration)
         report->identity = MESSAGE_COPY(programs->identity);
     else

@@ -16,7 +16,7 @@
 
 #define KIND(name) WAFER__STORE_REQUEST__KIND__##name
 #define BYTES_MASK (INT64_MAX >> 12) /* sums of what supervisors report cannot overflow */
-enum { PROBED_BYTES_MIN = 1 << 20 };
+enum { PROBED_BYTES_MIN = 1 << 20, BLOCK_BYTES = 256 << 10 };
 
 struct store_task {
     struct task task;
@@ -24,6 +24,7 @@ struct store_task {
     struct hosted *attempt;
     Wafer__StoreRequest *request;
     int stream, channel;
+    int copy; /* in the inbox; -1: the vault is asked */
     struct room_wanted room;
 };
 
@@ -63,6 +64,17 @@ static int serve_write(struct store_task *task, struct vault *vault, struct diag
     return r;
 }
 
+static int serve_copy(struct store_task *task, struct diag *diag)
+{
+    owned(free) uint8_t *block = memory_resize(NULL, 1, BLOCK_BYTES);
+    ssize_t length;
+
+    while ((length = files_read_up_to(task->copy, block, BLOCK_BYTES)) > 0)
+        if (to_supervisor(&task->stream, block, (size_t)length) < 0)
+            return -EPIPE;
+    return length < 0 ? diag_fail(diag, -EAGAIN, "cannot read the copy on the cluster") : 0;
+}
+
 static int serve_read(struct store_task *task, struct vault *vault, struct diag *diag)
 {
     const Wafer__StartJob *start = task->attempt->launch->start;
@@ -70,6 +82,8 @@ static int serve_read(struct store_task *task, struct vault *vault, struct diag 
     const Wafer__StoreRequest *request = task->request;
     const struct vault_io io = { to_supervisor, &task->stream };
 
+    if (task->copy >= 0)
+        return serve_copy(task, diag);
     if (request->piece && request->piece->term == 0) { /* of the code snapshot */
         const struct vault_place place = { .job = task->attempt->launch->start->snapshot_job };
         struct piece piece = piece_from_message(request->piece);
@@ -114,6 +128,9 @@ static void done(struct task *base)
     list_remove(&task->link);
     fd_closep(&task->stream);
     fd_closep(&task->channel);
+    if (task->copy < 0)
+        task->attempt->slurm.vault_calls--;
+    fd_closep(&task->copy);
     wafer__store_request__free_unpacked(task->request, NULL);
     hosted_advance(task->attempt);
 }
@@ -151,7 +168,6 @@ void hosted_follow_room(struct hosted *attempt, const Wafer__RunStatus *status)
         return;
     attempt->room_bytes = status->progress->room_bytes & BYTES_MASK;
     attempt->room_device = status->progress->room_device;
-    attempt->slurm.is_prepared = status->progress->phase > WAFER__JOB__PHASE__LOAD;
     attempt->has_exited = status->progress->phase == WAFER__JOB__PHASE__CHECKPOINT;
     bool is_due = status->has_unstored_bytes && attempt->quota == QUOTA_UNTESTED;
     bool matters =
@@ -175,7 +191,12 @@ void hosted_serve_store(struct hosted *attempt, Wafer__StoreRequest *request, in
     task->room = (struct room_wanted){ .bytes = room_bytes ? room_bytes + request->left_bytes : 0,
                                        .is_optional = attempt->may_skip,
                                        .was_refused = attempt->quota == QUOTA_LACKS_ROOM };
-    attempt->slurm.asked_us = boottime_us();
+    bool reads = request->kind == KIND(PIECE_READ) || request->kind == KIND(SHARD_READ);
+    task->copy = reads ? inbox_open_file(attempt, request) : -1;
+    if (task->copy < 0) {
+        attempt->slurm.asked_us = boottime_us();
+        attempt->slurm.vault_calls++;
+    }
     list_push_tail(&attempt->store_tasks, &task->link);
     workers_add(attempt->programs->transfer_workers, &task->task);
 }

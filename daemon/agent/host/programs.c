@@ -68,6 +68,7 @@ static void hosted_free(struct hosted *attempt)
     wafer__run_launch__free_unpacked(attempt->launch, NULL);
     wafer__run_status__free_unpacked(attempt->last, NULL);
     wafer__run_status__free_unpacked(attempt->slurm.provisional, NULL);
+    wafer__progress__free_unpacked(attempt->slurm.progress, NULL);
     wafer__checkpoint_ack__free_unpacked(attempt->verdict, NULL);
     free(attempt->restore_error);
     free(attempt->name);
@@ -244,7 +245,7 @@ void hosted_advance(struct hosted *attempt)
     hosted_ship_log(attempt);
     /* The end waits for the log, so that readers get all of it, unless the vault is failing. */
     if (!attempt->last || attempt->stream >= 0 || !list_is_empty(&attempt->store_tasks) ||
-        attempt->log_is_busy || attempt->log_is_unreachable)
+        attempt->log_is_busy || attempt->log_is_unreachable || slurm_expects_requeue(attempt))
         return;
     if (!attempt->is_reported) {
         attempt->is_reported = true;
@@ -294,8 +295,10 @@ static int on_channel(sd_event_source *source, int fd, uint32_t events, void *us
     int r = channel_receive(fd, &wafer__run_status__descriptor, &status, fds, 2);
 
     attempt->awaits_gpu_check &= r < 0;
-    if (r == 0)
+    if (r == 0) {
         hosted_follow_room(attempt, status);
+        slurm_on_status(attempt, status);
+    }
     if (r == 0 && status->has_scratch_bytes) {
         attempt->scratch_bytes = status->scratch_bytes >> 20 << 20; /* small jobs cause no orders */
         share_scratch_use(programs);
@@ -348,6 +351,7 @@ void programs_start(struct programs *programs, const Wafer__StartJob *start, con
     struct hosted *older = map_get(&programs->newest, start->job);
     struct diag diag;
 
+    inbox_claim(programs);
     launch->start = MESSAGE_COPY(start);
     launch->pool = text_copy(pool);
     launch->started_us = now_us;
@@ -407,8 +411,7 @@ void programs_on_message(struct programs *programs, const Wafer__ToAgent *messag
                              : ended ? find(programs, ended->job, ended->fence)
                                      : NULL;
 
-    if (message->beat)
-        slurm_on_beat(programs, message->beat);
+    slurm_on_message(programs, message);
     if (message->kept)
         leftovers_on_answer(programs, message->kept);
     if (message->signal &&
@@ -532,6 +535,8 @@ int programs_new(sd_event *event, const struct programs_config *config, struct v
         r = workers_new(event, 1, 1, &programs->log_workers, NULL);
     if (r < 0)
         return diag_fail(diag, r, "cannot start the threads for programs: %s", strerror(-r));
+    if (!inbox_open(programs))
+        return diag_fail(diag, -EALREADY, "the job's attempt has ended or was withdrawn");
     if (config->spool) {
         r = launch_open_spool(programs, diag);
         if (r < 0)
@@ -550,6 +555,7 @@ struct programs *programs_free(struct programs *programs)
     if (!programs)
         return NULL;
     programs->is_closing = true;
+    slurm_on_exit(programs);
     programs_end_tasks(programs);
     map_done(&programs->tasks);
     list_foreach (&programs->attempts, link)
@@ -571,6 +577,7 @@ struct programs *programs_free(struct programs *programs)
     sd_event_source_disable_unref(programs->monitor);
     wafer__host_health__free_unpacked(programs->health, NULL);
     wafer__host_facts__free_unpacked(programs->sample, NULL);
+    wafer__slurm_order__free_unpacked(programs->inbox.order, NULL);
     free(programs->gpu_uses);
     free(programs->spool_error);
     wafer__host_identity__free_unpacked(programs->identity, NULL);

@@ -34,6 +34,8 @@ struct programs_config {    /* borrowed */
     bool is_temporary;        /* the agent serves one job, as inside Slurm */
     const char *outbox;       /* see program_slurm.c; or NULL */
     const char *give_up_file; /* likewise */
+    const char *inbox;        /* see model/files/inbox.h; or NULL */
+    uint64_t first_epoch;     /* of the Slurm job */
     int64_t start_wait_us;    /* 0: no limit */
     struct system_variable *variables;
     size_t variable_count;
@@ -63,7 +65,8 @@ Wafer__HostFacts *programs_probe(const struct programs_config *config);
  * here. */
 void programs_report(const struct programs *programs, Wafer__Report *report);
 
-/* Adopts every attempt in the spool, so call it before registering with the controller. */
+/* Adopts every attempt in the spool, so call it before registering with the controller.
+ * -EALREADY  the inbox has no order for this run of the Slurm job */
 int programs_new(sd_event *event, const struct programs_config *config, struct vault *vault,
                  const struct programs_ops *ops, void *userdata, struct programs **ret,
                  struct diag *diag);
@@ -90,6 +93,9 @@ struct absence { /* of the controller */
 };
 /* Call this regularly inside Slurm. Returns true when the agent should exit to free its node. */
 bool programs_slurm_tick(struct programs *programs, const struct absence *absence);
+/* The order, if the agent must now start it without the controller. This returns it only once. */
+const Wafer__SlurmOrder *programs_take_order(struct programs *programs,
+                                             const struct absence *absence);
 /* Whether the agent must stay without contact until that function or Slurm ends it. */
 bool programs_wait_for_slurm(const struct programs *programs);
 /* Ask the program inside Slurm to save and stop. Returns false if there is none. */

@@ -26,6 +26,13 @@ struct launcher { /* a resident wafer-run; see program_launch.c */
     struct stat executable; /* as it was before the start */
 };
 
+struct inbox {                /* see program_inbox.c */
+    uint64_t epoch;           /* of this run; 0: unknown */
+    Wafer__SlurmOrder *order; /* of this run, or NULL */
+    bool is_claimed;
+    bool has_next; /* the order of the next run exists */
+};
+
 struct programs {
     const struct programs_config *config;
     const struct programs_ops *ops;
@@ -52,6 +59,7 @@ struct programs {
     char *spool_error; /* why the host is paused, or NULL; see program_pause.c */
     int64_t probed_us;
     int64_t slurm_stop_us; /* Beat.stop_in_us by CLOCK_BOOTTIME; 0: none */
+    struct inbox inbox;
 
     bool is_in_burst;    /* jobs are starting in quick succession */
     int64_t launched_us; /* the last one, by CLOCK_BOOTTIME */
@@ -69,10 +77,16 @@ struct programs {
 struct slurm_attempt {    /* see program_slurm.c; times are CLOCK_BOOTTIME, or 0 */
     bool is_signalled;    /* by Slurm */
     bool has_ended_first; /* before that signal */
-    bool is_at_limit;     /* this agent has stopped the program ahead of Slurm's time limit */
-    bool is_prepared;     /* the supervisor has started the program */
+    bool has_asked_slurm; /* whether it has caused the program's end */
+    bool is_at_limit;     /* the program was stopped ahead of Slurm's time limit */
+    bool has_prepared;    /* the supervisor has started the program */
+    bool has_saved;       /* the controller was offered a checkpoint with progress */
+    uint64_t stored_step; /* the highest step of a checkpoint that it was offered */
     int64_t asked_us;     /* for the vault, by the supervisor */
+    unsigned vault_calls; /* such requests that have no answer yet */
     int64_t ended_us, retry_us, exit_us;
+    int64_t sign_us;                 /* when the last sign of life was written */
+    Wafer__Progress *progress;       /* the latest, or NULL */
     Wafer__RunStatus *provisional;   /* the status with a ProvisionalEnd, or NULL */
     const Wafer__RunStatus *written; /* the status that the outbox has, or NULL */
 };
@@ -158,9 +172,38 @@ void pause_tick(struct programs *programs);
 void pause_report(const struct programs *programs, Wafer__HostHealth *health);
 
 /* program_slurm.c */
-void slurm_on_beat(struct programs *programs, const Wafer__Beat *beat);
+void slurm_on_message(struct programs *programs, const Wafer__ToAgent *message);
+void slurm_on_status(struct hosted *attempt, const Wafer__RunStatus *status);
+/* Whether the attempt has ended, and the next run of its Slurm job is to continue it. Such an end
+ * reaches the controller only through the outbox, once Slurm has decided. */
+bool slurm_expects_requeue(const struct hosted *attempt);
+/* Call this before the agent exits. */
+void slurm_on_exit(struct programs *programs);
 /* Say in the end what part Slurm had in it. */
 void slurm_judge_end(const struct hosted *attempt, Wafer__AttemptEnd *end);
+
+/* program_inbox.c */
+/* Read the order of this run. Returns false if the run has nothing to do. */
+bool inbox_open(struct programs *programs);
+/* Call this before the attempt starts. Returns false if the order is absent or withdrawn. */
+bool inbox_claim(struct programs *programs);
+/* Do not start the order of this run. */
+void inbox_discard(struct programs *programs);
+/* A descriptor of the copy that a read asks for, or -1. */
+int inbox_open_file(const struct hosted *attempt, const Wafer__StoreRequest *request);
+/* Write the order of the next run, if Slurm may requeue the job and it has time left. */
+void inbox_write_next(struct hosted *attempt);
+void inbox_remove_next(struct programs *programs);
+
+/* program_outbox.c */
+/* Whether some of the files of the ended attempt exist only on this node. */
+bool outbox_needs_node(const struct hosted *attempt);
+/* Record that the attempt is still running, in case it leaves no end. */
+int outbox_write_sign(const struct hosted *attempt, const struct absence *absence);
+int outbox_write_end(const struct hosted *attempt, const struct absence *absence);
+void outbox_remove_attempt(const struct hosted *attempt, const struct absence *absence);
+/* Whether every member has ended, and has no files that would be lost with its node. */
+bool outbox_all_are_done(const struct hosted *attempt);
 
 /* program_gpus.c */
 void gpu_use_on_sample(struct programs *programs, const Wafer__HostFacts *facts);

@@ -75,3 +75,20 @@ void variables_divide(const struct buffer *file, bool only_named, struct buffer 
         }
     }
 }
+
+char *variables_find_private(const struct buffer *file)
+{
+    const char *entries = (const char *)buffer_data(file);
+    bool is_named = false;
+
+    for (size_t at = 0, length; at < file->length; at += length + 1) {
+        length = strnlen(entries + at, file->length - at);
+        owned(free) char *name = text_copy_length(entries + at, length);
+        char *value = name;
+        strsep(&value, "=");
+        is_named |= length == 0;
+        if (value && is_named && variable_fate(name, value) != VARIABLE_SENT)
+            return TAKE(name);
+    }
+    return NULL;
+}

@@ -26,5 +26,7 @@ enum variable_fate variable_fate(const char *name, const char *value);
  * that are VARIABLE_KEPT to `ret_kept`. */
 void variables_divide(const struct buffer *file, bool only_named, struct buffer *ret_sent,
                       struct strings *ret_kept);
+/* The name of a named variable that would otherwise stay at home, or NULL. The caller frees it. */
+char *variables_find_private(const struct buffer *file);
 
 #endif

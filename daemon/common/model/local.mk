@@ -41,6 +41,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/given_up.c daemon/common/model/given_up.h \
   daemon/common/model/files/attempt_files.c \
   daemon/common/model/files/attempt_files.h \
+  daemon/common/model/files/inbox.h \
   daemon/common/model/files/originals.h \
   daemon/common/model/job.c daemon/common/model/job.h \
   daemon/common/model/job_check.c \

@@ -41,6 +41,11 @@ struct slurm_submission {
     int64_t minutes;    /* 0: the default of the partition */
 };
 
+struct slurm_runs { /* what a job's inbox says; see model/files/inbox.h. All 0: nothing */
+    int64_t id;     /* of the Slurm job that has started */
+    uint64_t claimed, ordered; /* the highest such epochs */
+};
+
 struct slurm_status {
     int64_t id;
     enum slurm_state state;
@@ -48,6 +53,7 @@ struct slurm_status {
     bool has_exited;         /* it ended because its script did, and not its node */
     int64_t minutes, left_s; /* its time limit (0: none), and the rest of it while it runs */
     char text[320];          /* for people */
+    struct slurm_runs runs;
 };
 
 /* Set the state and the text of a status that has its id. -EBADMSG: unknown state */

@@ -68,6 +68,12 @@ void slurm_batch_on_status(struct slurm_batch *batch, const struct slurm_status 
         batch->fault = *fault;
         return;
     }
+    batch->has_run |= status->runs.claimed > 0;
+    if (!status->id && status->runs.id) { /* sacct needs the id */
+        batch->status.id = status->runs.id;
+        batch->due_us = 0;
+        return;
+    }
     if (!status->id && !batch->has_run) { /* the fault of the submission stays visible */
         batch->may_exist = batch->sent_us < batch->settled_us;
         return;
@@ -145,10 +151,13 @@ void slurm_batch_advance(struct slurm_batch *batch, int64_t now_us)
     if (!transport->is_healthy || batch->is_busy || now_us < batch->due_us ||
         batch->status.state >= SLURM_ENDED)
         return;
+    bool polls = batch->status.id || batch->may_exist || batch->has_run;
+    if (!polls && batch->awaits_inbox && !batch->refusal)
+        return;
     batch->sent_us = now_us;
     batch->cancels = batch->is_unwanted;
     batch->due_us = (now_us / period_us + 1) * period_us; /* together with the pool's other jobs */
-    if (batch->status.id || batch->may_exist || batch->has_run) {
+    if (polls) {
         batch->is_busy = true;
         transport->ops->poll(transport, batch);
     } else if (batch->refusal) {

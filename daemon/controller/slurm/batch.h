@@ -19,10 +19,13 @@ struct slurm_agents {
     int64_t start_wait_s; /* without contact, for a program that cannot start */
     const char *name;     /* of the Slurm job */
     bool has_outbox;      /* see outbox.h */
-    bool has_run_dir;     /* see services/pools/run_dirs.h */
-    bool is_native;       /* the pool is native; see docs/slurm.md */
-    bool has_real_slurm;  /* the job is a script that uses the cluster's own Slurm */
-    bool has_one_agent;   /* it is such a script, or has only one node */
+    bool has_inbox;       /* see inbox.h */
+    bool may_be_requeued; /* by Slurm; each run is then one attempt */
+    uint64_t first_epoch;
+    bool has_run_dir;    /* see services/pools/run_dirs.h */
+    bool is_native;      /* the pool is native; see docs/slurm.md */
+    bool has_real_slurm; /* the job is a script that uses the cluster's own Slurm */
+    bool has_one_agent;  /* it is such a script, or has only one node */
 };
 
 struct slurm_asked {      /* by the user; 0: Waferd chooses */
@@ -43,6 +46,8 @@ struct slurm_batch {
     const char *refusal;     /* why it must not be submitted, or NULL */
     bool may_exist;          /* it may have been submitted already */
     bool has_run;            /* so it is never submitted again */
+    bool awaits_inbox;       /* it is not submitted until that is filled */
+    uint64_t seen_epoch;     /* the highest that an agent has connected for */
     bool is_unwanted;
     int64_t due_us; /* of the next request */
 

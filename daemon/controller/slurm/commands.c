@@ -13,6 +13,7 @@
 #include "batch/batch_script.h"
 #include "batch/pool_options.h"
 #include "slurm/batch.h"
+#include "slurm/inbox.h"
 #include "slurm/limits.h"
 #include "slurm/listing.h"
 #include "slurm/outbox.h"
@@ -308,13 +309,16 @@ static void submit(struct slurm_transport *transport, struct slurm_batch *batch)
         buffer_format(&script, " --time=%" PRId64, job->minutes);
     for (size_t i = 0; i < config->n_sbatch_options; i++)
         shell_quote(&script, " ", config->sbatch_options[i]);
+    if (batch->agents.may_be_requeued)
+        buffer_append_text(&script, " --requeue --open-mode=append");
     if (batch->agents.has_real_slurm)
         append_script_options(job, &script);
     else
         buffer_format(&script, " --nodes=%u --ntasks=%u", job->nodes, job->nodes);
     shell_quote(&script, " --exclude=", job->exclude);
     shell_quote(&script, " --job-name=", job->name);
-    buffer_append_text(&script, " --parsable --no-requeue --dependency=singleton)");
+    buffer_format(&script, " --parsable%s --dependency=singleton)",
+                  batch->agents.may_be_requeued ? "" : " --no-requeue");
     run(commands_of(transport)->session, &script, on_submitted, batch);
 }
 
@@ -384,8 +388,9 @@ static void on_listed(void *userdata, int status, char *output)
     for (size_t i = 0; i < self->polled.count; i++) {
         struct slurm_batch *batch = self->polled.items[i];
         struct slurm_status found = batch->status;
-        bool is_known =
-            status == 0 && listing_status(output, batch->submission.name, &found, &fault) == 0;
+        bool is_known = status == 0 &&
+                        listing_status(output, batch->submission.name, &found, &fault) == 0 &&
+                        inbox_read_listings(batch, output, &found.runs);
         owned(free) char *label = text_format("waferd-output-%" PRId64 "=", batch->status.id);
         owned(free) char *lines = ssh_value(output, label);
         if (lines && *lines)
@@ -429,8 +434,11 @@ static void list_jobs(struct commands *self)
 
     self->polled = self->collected;
     self->collected = (struct batches){ .count = 0 };
+    buffer_append_text(&script, "true");
+    for (size_t i = 0; i < self->polled.count; i++)
+        inbox_append_listing(self->polled.items[i], &script);
     buffer_append_text(&script,
-                       "w_jobs=$(squeue -h -a -t all -u \"$w_uid\" -o '" SQUEUE_FORMAT "'");
+                       " && w_jobs=$(squeue -h -a -t all -u \"$w_uid\" -o '" SQUEUE_FORMAT "'");
     append_clusters(self, &script);
     for (size_t i = 0; i < self->polled.count; i++)
         shell_quote(&script, i ? "," : " -n ", self->polled.items[i]->submission.name);
@@ -444,6 +452,7 @@ static void list_jobs(struct commands *self)
     append_clusters(self, &script);
     buffer_append_text(&script, " || :; }");
     for (size_t i = 0; i < self->polled.count; i++) {
+        inbox_append_listing(self->polled.items[i], &script);
         ask_for_output(self->polled.items[i], &script);
         ask_whether_given_up(self->polled.items[i], &script);
     }

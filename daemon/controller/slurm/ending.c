@@ -12,11 +12,64 @@ static bool is_killed(enum slurm_state state)
     return state > SLURM_ENDED && state < SLURM_FORGOTTEN;
 }
 
+/* ---- requeued jobs ---- */
+
+static bool has_later_run(const struct slurm_batch *batch, uint64_t epoch)
+{
+    return batch->agents.may_be_requeued &&
+           (batch->status.runs.claimed > epoch || batch->seen_epoch > epoch);
+}
+
+static bool is_queued_again(const struct slurm_batch *batch, uint64_t epoch)
+{
+    return batch->agents.may_be_requeued && batch->status.state == SLURM_PENDING &&
+           batch->status.runs.claimed == epoch;
+}
+
+enum slurm_state slurm_state_of_epoch(const struct slurm_batch *batch, uint64_t epoch)
+{
+    return has_later_run(batch, epoch) || is_queued_again(batch, epoch) ? SLURM_PREEMPTED
+                                                                        : batch->status.state;
+}
+
+static enum slurm_state state_of(const struct slurm_ending *ending)
+{
+    return slurm_state_of_epoch(ending->batch, ending->epoch);
+}
+
+/* A program that ends by itself removes the next order, but the listing may be older than that. */
+static bool continues_in_slurm(const struct slurm_ending *ending)
+{
+    const struct slurm_batch *batch = ending->batch;
+    const Wafer__AttemptEnd *end = ending->end;
+    bool has_ended_itself =
+        end && end->before_slurm_signal && end->cause != WAFER__CAUSE__PREEMPTED;
+
+    return has_later_run(batch, ending->epoch) ||
+           (is_queued_again(batch, ending->epoch) && batch->status.runs.ordered > ending->epoch &&
+            !has_ended_itself);
+}
+
+/* Whether the agent's cause holds, although no further run follows. Either the agent has left no
+ * order for one, or it has exited in a preemption's grace time and Slurm has refused the requeue.
+ */
+static bool has_cause_without_next_run(const struct slurm_ending *ending)
+{
+    const struct slurm_batch *batch = ending->batch;
+
+    if (!ending->end || ending->end->is_last_sign || !batch->agents.may_be_requeued)
+        return false;
+    return is_queued_again(batch, ending->epoch) ||
+           (batch->status.has_exited && ending->end->cause == WAFER__CAUSE__PREEMPTED);
+}
+
+/* ---- all jobs ---- */
+
 /* Whether the Slurm job has ended because the program could not start without the controller. A
  * controller that is present cancels such a job before its agents give up, so this is no fault. */
 static bool was_given_up(const struct slurm_ending *ending)
 {
-    enum slurm_state state = ending->batch->status.state;
+    enum slurm_state state = state_of(ending);
 
     return ending->batch->has_given_up && !ending->end &&
            (state == SLURM_ENDED || state == SLURM_FORGOTTEN);
@@ -25,7 +78,7 @@ static bool was_given_up(const struct slurm_ending *ending)
 /* Slurm's signal may be why the program exited, even with status 0. */
 static bool knows_cause(const struct slurm_ending *ending)
 {
-    enum slurm_state state = ending->batch->status.state;
+    enum slurm_state state = state_of(ending);
 
     return ending->stop || state >= SLURM_ENDED || ending->now_us > ending->end_us + CAUSE_US ||
            (ending->batch->status_us >= ending->end_us && state != SLURM_COMPLETING);
@@ -34,14 +87,15 @@ static bool knows_cause(const struct slurm_ending *ending)
 bool slurm_ending_is_certain(const struct slurm_ending *ending)
 {
     const struct slurm_batch *batch = ending->batch;
-    enum slurm_state state = batch->status.state;
+    enum slurm_state state = state_of(ending);
     int64_t expiry_us = ending->silent_us + ending->lease_us;
 
     if (ending->end)
         return knows_cause(ending);
     if (!ending->may_run) /* Slurm may take half an hour to notice that it has lost a launch */
-        return ending->stop || state >= SLURM_ENDED ||
-               (state == SLURM_RUNNING && batch->status_us > expiry_us);
+        return state >= SLURM_ENDED ||
+               (!ending->has_order &&
+                (ending->stop || (state == SLURM_RUNNING && batch->status_us > expiry_us)));
     if (ending->awaits_outbox)
         return false;
     if (was_given_up(ending) && (batch->status.has_exited || batch->submission.nodes == 1))
@@ -64,9 +118,15 @@ static bool has_own_cause(const Wafer__AttemptEnd *end, enum slurm_state state)
            (state == SLURM_FORGOTTEN && end->cause == WAFER__CAUSE__PREEMPTED);
 }
 
-static Wafer__Cause cause_in_slurm(const struct slurm_status *status, bool has_started)
+static Wafer__Cause cause_in_slurm(const struct slurm_ending *ending)
 {
-    switch (status->state) {
+    const struct slurm_status *status = &ending->batch->status;
+    bool has_started = ending->has_started;
+
+    /* The job has ended between two runs, as when Slurm cancels it in place of a requeue. */
+    if (!has_started && ending->epoch > ending->batch->agents.first_epoch)
+        return status->state == SLURM_CANCELLED ? WAFER__CAUSE__CANCELLED : WAFER__CAUSE__PREEMPTED;
+    switch (state_of(ending)) {
     case SLURM_CANCELLED: /* Slurm also reports a launch that it has aborted itself as cancelled */
         return status->has_nodes && !has_started ? WAFER__CAUSE__LAUNCH_REFUSED
                                                  : WAFER__CAUSE__CANCELLED;
@@ -84,7 +144,7 @@ static char *take_slurm_cause(const struct slurm_ending *ending, Wafer__AttemptE
     const struct slurm_batch *batch = ending->batch;
     const struct slurm_status *status = &batch->status;
 
-    end->cause = cause_in_slurm(status, ending->has_started);
+    end->cause = cause_in_slurm(ending);
     end->exit = NULL;
     end->signal = 0;
     if (status->has_exited && !batch->has_run && batch->output.text[0]) {
@@ -118,13 +178,23 @@ static void judge_time_limit(const struct slurm_ending *ending, Wafer__AttemptEn
 
 Wafer__AttemptEnd slurm_ending_decide(const struct slurm_ending *ending, char **ret_text)
 {
-    enum slurm_state state = ending->batch->status.state;
+    enum slurm_state state = state_of(ending);
     Wafer__AttemptEnd end =
         ending->end ? *ending->end : (Wafer__AttemptEnd)WAFER__ATTEMPT_END__INIT;
-    bool is_own = has_own_cause(&end, state);
+    bool is_own = has_own_cause(&end, state) || has_cause_without_next_run(ending);
 
     *ret_text = NULL;
     end.system = NULL; /* a slot is not a machine that could be blamed */
+    if (continues_in_slurm(ending)) {
+        end.cause = WAFER__CAUSE__PREEMPTED;
+        end.detail = end.at_slurm_limit
+                         ? (char *)"Slurm's time limit was reached; the job is requeued in Slurm"
+                         : (char *)"Slurm has requeued the job";
+        end.signal = 0;
+        end.has_requeued_in_slurm = end.requeued_in_slurm = true;
+        return end;
+    }
+    end.has_requeued_in_slurm = end.requeued_in_slurm = false;
     if (was_given_up(ending)) {
         end.cause = WAFER__CAUSE__PREEMPTED;
         end.detail = (char *)"the program could not start without the controller, so the job freed "

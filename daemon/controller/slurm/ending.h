@@ -10,8 +10,10 @@
 struct slurm_ending {
     const struct slurm_batch *batch;
     const Wafer__AttemptEnd *end; /* from the agent, or NULL */
-    Wafer__Cause stop;            /* as the core has ordered */
-    bool may_run;                 /* an agent may have received the start */
+    uint64_t epoch;
+    bool has_order;    /* the Slurm job may still start the attempt by itself */
+    Wafer__Cause stop; /* as the core has ordered */
+    bool may_run;      /* an agent may have received the start */
     bool has_started;
     bool has_agent;     /* its link is open */
     bool awaits_outbox; /* see outbox.h */
@@ -23,6 +25,9 @@ struct slurm_ending {
     int64_t silent_us; /* since then, the agent could have made contact and has not */
     int64_t lease_us;
 };
+
+/* The state of the Slurm job as it concerns one epoch. After a requeue, that is SLURM_PREEMPTED. */
+enum slurm_state slurm_state_of_epoch(const struct slurm_batch *batch, uint64_t epoch);
 
 /* Whether nothing of the attempt runs any more, and the cause is as well known as it will be. */
 bool slurm_ending_is_certain(const struct slurm_ending *ending);

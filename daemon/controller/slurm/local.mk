@@ -8,6 +8,7 @@ libslurm_a_SOURCES = \
   daemon/controller/slurm/fit.c daemon/controller/slurm/fit.h \
   daemon/controller/slurm/limits.c daemon/controller/slurm/limits.h \
   daemon/controller/slurm/nodes.c daemon/controller/slurm/nodes.h \
+  daemon/controller/slurm/inbox.c daemon/controller/slurm/inbox.h \
   daemon/controller/slurm/outbox.c daemon/controller/slurm/outbox.h \
   daemon/controller/slurm/listing.c daemon/controller/slurm/listing.h \
   daemon/controller/slurm/rest.c \

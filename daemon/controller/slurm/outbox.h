@@ -2,11 +2,13 @@
  * without the controller. agent/host/program_slurm.c writes it.
  *
  * A *courier* is an agent on the login node that reports one node's part of it, and runs no
- * program. It also backs up the files in the job's run directory.
+ * program. It also backs up the files in the job's run directory, unless a later run of a
+ * requeued job needs that directory.
  * Only a pool whose agent is copied has outboxes, because its `agent_dir` is known to be shared. */
 #ifndef WAFERD_SLURM_OUTBOX_H
 #define WAFERD_SLURM_OUTBOX_H
 
+#include "record.pb-c.h"
 #include "slurm/batch.h"
 
 enum { OUTBOX_IS_EMPTY = 66 }; /* an exit status */
@@ -20,8 +22,8 @@ char *outbox_give_up_path(const struct slurm_transport *transport,
                           const struct slurm_agents *agents);
 /* `done` gets 0 if the courier has been started, OUTBOX_IS_EMPTY, or another status after an error.
  * The transport must be healthy. */
-void outbox_start_courier(const struct slurm_batch *batch, const char *host, shell_done_fn *done,
-                          void *userdata);
+void outbox_start_courier(const struct slurm_batch *batch, const char *host,
+                          const Wafer__Fence *fence, shell_done_fn *done, void *userdata);
 void outbox_remove(const struct slurm_batch *batch);
 
 #endif

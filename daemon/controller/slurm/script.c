@@ -12,6 +12,7 @@
 #include "gpu/devices.h"
 #include "model/program_resources.h"
 #include "slurm/batch.h"
+#include "slurm/inbox.h"
 #include "slurm/outbox.h"
 
 /* The set-up command runs as in an sbatch script. The functions that it defines are exported. */
@@ -63,6 +64,7 @@ static const char define_agent[] =
     "shift \"$SLURM_NODEID\"\n"
     "set -- --host \"$1\" --pool \"$W_POOL=$W_PLATFORM:1:slurm\"\n"
     "[ -z \"$W_OUTBOX\" ] || set -- \"$@\" --outbox \"$W_OUTBOX\"\n"
+    "[ -z \"$W_INBOX\" ] || set -- \"$@\" --inbox \"$W_INBOX\" --epoch \"$W_EPOCH\"\n"
     "[ -z \"$W_GIVE_UP\" ] ||\n"
     "    set -- \"$@\" --start-wait \"$W_START_WAIT\" --give-up-file \"$W_GIVE_UP\"\n"
     "for name in $W_CHANGED; do set -- \"$@\" --env \"$W_POOL:$name\"; done\n"
@@ -167,6 +169,10 @@ char *slurm_script(const struct slurm_transport *transport, const struct slurm_a
                       agents->job / SLURM_ID_BLOCK, agents->controller_key);
     if (give_up) /* a job that Slurm has forgotten is submitted again under the same name */
         buffer_append_text(&script, "\nrm -f -- \"$W_GIVE_UP\"");
+    owned(free) char *inbox = inbox_path(transport, agents);
+    shell_quote(&script, "\nexport W_INBOX=$(cd && realpath -m -- ", inbox);
+    if (inbox) /* sbatch has --open-mode for this script's output, and srun would inherit it */
+        buffer_format(&script, ") W_EPOCH=%" PRIu64 "\nunset SLURM_OPEN_MODE", agents->first_epoch);
     if (agents->has_run_dir) {
         owned(free) char *parent = slurm_run_parent(transport, agents->controller_key);
         shell_quote(&script, "\nW_RUN=", parent);

@@ -561,7 +561,7 @@ int resume_prepare(void *resumption, struct diag *diag)
 
     if (resumes && start->resume->has_file_bytes) {
         r = stored_load_index(job_files, start->resume, &job_files->settled, diag);
-        job_files->may_share = start->resume->job == start->job;
+        job_files->may_share = start->resume->job == start->job && !start->has_stored_step;
         job_files_set_latest(job_files, &job_files->settled);
     }
     if (r < 0 || (r = check_other_runs(self, diag)) < 0 || (r = workdir_fetch(job_files, diag)) < 0)

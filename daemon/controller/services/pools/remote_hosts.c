@@ -182,6 +182,11 @@ static int permit(void *userdata, const struct tls_peer *peer, const Wafer__Vaul
     const struct remote_host *host = connection_of(hosts, peer);
     if (!host)
         return -ENOTCONN;
+    /* The next run of a requeued job waits until the core has heard of it. */
+    if (host->slurm_job == request->job && !reads &&
+        core_grant(core, peer->name, request->job, &grant) &&
+        (request->epoch > grant.epoch || request->attempt > grant.attempt))
+        return -ENOTCONN;
     /* Jobs of other users have had this slot, and one may have it already. */
     if (host->slurm_job && (reads ? !core_grant(core, peer->name, host->slurm_job, &grant)
                                   : request->job != host->slurm_job))

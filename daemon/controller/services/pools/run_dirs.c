@@ -50,8 +50,10 @@ static void on_listed(void *userdata, int status, char *output)
         Wafer__KeptFiles *answer = kept_files_answer(pool->all->daemon, &question);
         owned(free) char *removal = text_format(
             "{ chmod -R u+w %" PRIu64 "; rm -rf %" PRIu64 " %" PRIu64 ".lock; }", job, job, job);
-        if (answer->n_deleted)
-            run_there(pool, removal, NULL);
+        owned(free) char *if_stored =
+            text_format("[ -e %" PRIu64 "/unstored ] || %s", job, removal);
+        if (answer->n_deleted || answer->n_ended)
+            run_there(pool, answer->n_deleted ? removal : if_stored, NULL);
         wafer__kept_files__free_unpacked(answer, NULL);
         map_put(&dirs->jobs, job, pool);
     }

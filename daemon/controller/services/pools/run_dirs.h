@@ -2,7 +2,8 @@
  *
  * A job's *run directory* is on the cluster's shared file system, so all of its nodes see it, and
  * it outlasts the Slurm job. The job's supervisor removes it once the vault has its files. If that
- * has not happened, the next attempt takes it over. This file removes those of deleted jobs. */
+ * has not happened, the next attempt takes it over. It also stays while Slurm may requeue the job.
+ * This file removes those of deleted jobs, and those of ended jobs whose files the vault has. */
 #ifndef WAFERD_SERVICES_RUN_DIRS_H
 #define WAFERD_SERVICES_RUN_DIRS_H
 
@@ -20,7 +21,7 @@ struct run_dirs {
     int64_t due_us;
 };
 
-/* List the directories if that is due, and remove those of deleted jobs. */
+/* List the directories if that is due, and remove those that are no longer needed. */
 void run_dirs_tick(struct slurm_pool *pool, int64_t now_us);
 /* An attempt that may have left a directory has ended. */
 void run_dirs_changed(struct run_dirs *dirs);

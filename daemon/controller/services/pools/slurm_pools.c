@@ -18,12 +18,15 @@
 #include "model/program_resources.h"
 #include "model/trainer/fallback_size.h"
 #include "remote/enrolment.h"
+#include "services/pools/inbox_copy.h"
 #include "services/pools/slurm_slots.h"
+#include "slurm/inbox.h"
 #include "slurm/outbox.h"
 
-#define ROUND_US      (SECOND_US / 4)
-#define LINGER_US     (10 * MINUTE_US) /* an agent keeps its result for this long beyond the lease */
-#define POLL_DELAY_US (5 * SECOND_US)
+#define ROUND_US            (SECOND_US / 4)
+#define SUBMITTING_ROUND_US (SECOND_US / 50)
+#define LINGER_US           (10 * MINUTE_US) /* an agent keeps its result for this long beyond the lease */
+#define POLL_DELAY_US       (5 * SECOND_US)
 
 /* The pool's own settings come first. sbatch rejects two kinds of memory options. */
 static void request_resources(struct slurm_submission *submission, const Wafer__SlurmPool *config,
@@ -126,7 +129,7 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
     getpwuid_r(attempt->uid, &entry, strings, sizeof(strings), &owner);
     tls_public_key(pool->all->seed, controller_key);
     submission->name = text_format("wafer-%" PRIu64 "-%" PRIu64 ".%" PRIu64 "-%.8s", attempt->job,
-                                   attempt->term, attempt->epoch, controller_key);
+                                   attempt->term, attempt->first_epoch, controller_key);
     tls_derive_key(pool->all->seed, submission->name, private_key, allocation->key);
     submission->uid = attempt->uid;
     submission->user = owner ? text_copy(owner->pw_name) : NULL;
@@ -153,6 +156,7 @@ static void describe(struct allocation *allocation, const struct slurm_pool *poo
         .hosts = core_attempt_hosts(daemon->core, attempt->job),
         .job = attempt->job,
         .name = submission->name,
+        .first_epoch = attempt->first_epoch,
         .has_outbox = has_outbox,
         .is_native = is_native,
         .has_real_slurm = has_real_slurm,
@@ -174,16 +178,17 @@ struct allocation *allocation_of(struct slot *slot, const struct hosted_attempt 
 
     list_foreach (&pool->all->allocations, link) {
         allocation = CONTAINER_OF(link, struct allocation, link);
-        if (allocation->job == attempt->job && allocation->fence.epoch == attempt->epoch)
+        if (allocation->job == attempt->job &&
+            allocation->batch.agents.first_epoch == attempt->first_epoch)
             return allocation;
     }
     allocation = NEW(struct allocation);
     *allocation = (struct allocation){ .batch = { .transport = pool->transport },
+                                       .pool = pool,
                                        .job = attempt->job,
-                                       .fence = WAFER__FENCE__INIT };
-    allocation->fence.term = attempt->term;
-    allocation->fence.epoch = attempt->epoch;
+                                       .epoch = attempt->epoch };
     describe(allocation, pool, attempt);
+    orders_plan(allocation, attempt);
     list_push_tail(&pool->all->allocations, &allocation->link);
     return allocation;
 }
@@ -191,6 +196,7 @@ struct allocation *allocation_of(struct slot *slot, const struct hosted_attempt 
 static void allocation_free(struct allocation *allocation)
 {
     list_remove(&allocation->link);
+    orders_done(&allocation->orders);
     slurm_batch_done(&allocation->batch);
     free(allocation->leader_address);
     free(allocation);
@@ -216,16 +222,22 @@ static int on_round(sd_event_source *source, uint64_t usec, void *userdata)
             pool->transport->ops->probe(pool->transport);
         }
         job_ids_tick(pool, now_us); /* before a submission, whose script reads the claim */
+        orders_remove_others(pool);
     }
     for (size_t i = 0; i < pools->slot_count; i++)
         slot_advance(&pools->slots[i]);
     list_foreach_safe (&pools->allocations, link) {
         struct allocation *allocation = CONTAINER_OF(link, struct allocation, link);
-        if (allocation->slot_count == 0 && slurm_batch_is_over(&allocation->batch)) {
+        orders_tick(allocation);
+        if (allocation->slot_count == 0 && slurm_batch_is_over(&allocation->batch) &&
+            !allocation->orders.is_withdrawing) {
+            inbox_remove(&allocation->batch);
             outbox_remove(&allocation->batch);
             allocation_free(allocation);
         } else {
             slurm_batch_advance(&allocation->batch, now_us);
+            if (allocation->batch.is_busy && !allocation->batch.may_exist) /* a client may wait */
+                sd_event_source_set_time_relative(source, SUBMITTING_ROUND_US);
         }
     }
     for (struct slurm_pool *pool = pools->pools; pool < pools->pools + pools->pool_count; pool++) {
@@ -264,6 +276,9 @@ static int add_pool(struct slurm_pools *pools, const Wafer__Pool *config, struct
 
     *pool = (struct slurm_pool){ .all = pools, .config = MESSAGE_COPY(config) };
     int r = add_transport(pool, diag);
+    if (r >= 0 && slurm_pool_has_run_dirs(pool))
+        r = inbox_copier_new(pools->daemon->event, pool->config->slurm, pools->daemon->vault,
+                             &pool->copier, diag);
     for (uint32_t i = 1; r >= 0 && i <= config->slurm->nodes; i++) {
         struct slot *slot = &pools->slots[pools->slot_count++];
         *slot = (struct slot){ .pool = pool, .name = text_format("%s-slot%u", config->name, i) };
@@ -310,12 +325,13 @@ bool slurm_pools_are_cancelling(const struct slurm_pools *pools)
     return false;
 }
 
-/* The next controller process does not know these jobs. `wafer down` prints the lines. */
+/* These jobs may start while no controller runs. `wafer down` prints the lines. */
 static void log_uncancelled(const struct slurm_pools *pools)
 {
     list_foreach (&pools->allocations, link) {
-        const struct slurm_batch *batch = &CONTAINER_OF(link, struct allocation, link)->batch;
-        if (slurm_batch_needs_cancel(batch))
+        const struct allocation *allocation = CONTAINER_OF(link, struct allocation, link);
+        const struct slurm_batch *batch = &allocation->batch;
+        if (slurm_batch_needs_cancel(batch) || allocation->orders.awaits_withdrawal)
             log_warning(SLURM_JOB_LEFT " of pool %s; on the cluster, run: scancel --name=%s",
                         batch->agents.pool, batch->submission.name);
     }
@@ -330,7 +346,10 @@ struct slurm_pools *slurm_pools_free(struct slurm_pools *pools)
         slot_clear(&pools->slots[i]);
         free(pools->slots[i].name);
     }
+    list_foreach (&pools->allocations, link)
+        orders_abandon_copy(&CONTAINER_OF(link, struct allocation, link)->orders);
     for (size_t i = 0; i < pools->pool_count; i++) {
+        inbox_copier_free(pools->pools[i].copier);
         if (pools->pools[i].transport)
             pools->pools[i].transport->ops->free(pools->pools[i].transport);
         wafer__pool__free_unpacked(pools->pools[i].config, NULL);

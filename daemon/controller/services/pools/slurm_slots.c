@@ -23,16 +23,21 @@ static struct daemon *daemon_of(const struct slot *slot)
     return slot->pool->all->daemon;
 }
 
-static bool is_attempt(const struct allocation *allocation, uint64_t job, uint64_t epoch)
+static bool is_attempt(const struct slot_use *use, uint64_t job, uint64_t epoch)
 {
-    return allocation && allocation->job == job && allocation->fence.epoch == epoch;
+    return use->allocation && use->allocation->job == job && use->fence.epoch == epoch;
+}
+
+static enum slurm_state state_of(const struct slot_use *use)
+{
+    return slurm_state_of_epoch(&use->allocation->batch, use->fence.epoch);
 }
 
 /* The core is ahead of its messages, which wait for the journal. */
 static bool is_current(const struct slot *slot, struct hosted_attempt *ret)
 {
     return core_attempt_on(daemon_of(slot)->core, slot->name, ret) &&
-           is_attempt(slot->use.allocation, ret->job, ret->epoch);
+           is_attempt(&slot->use, ret->job, ret->epoch);
 }
 
 /* The other nodes of a job with one agent hold their slots, but nothing connects to them. */
@@ -66,13 +71,36 @@ static void release(struct slot *slot)
         agents_dismiss(daemon_of(slot)->agents, agent);
 }
 
+/* Slurm has requeued the job. A running job's status may still describe the run before. */
+static void begin_next_run(struct allocation *allocation, uint64_t epoch)
+{
+    struct slurm_batch *batch = &allocation->batch;
+
+    allocation->epoch = epoch;
+    allocation->is_expiring = allocation->has_saved = allocation->has_leader_ended = false;
+    allocation->leader_end_us = 0;
+    free(TAKE(allocation->leader_address));
+    if (batch->status.state == SLURM_RUNNING && batch->status.runs.claimed < epoch)
+        batch->status.state = SLURM_UNKNOWN;
+    batch->due_us = 0;
+}
+
 static void occupy(struct slot *slot, const struct hosted_attempt *attempt)
 {
+    struct allocation *allocation = allocation_of(slot, attempt);
+
     release(slot);
-    slot->use = (struct slot_use){ .allocation = allocation_of(slot, attempt),
+    allocation->batch.is_unwanted = false;
+    allocation->batch.has_run |= attempt->epoch > attempt->first_epoch;
+    if (attempt->epoch > allocation->epoch)
+        begin_next_run(allocation, attempt->epoch);
+    slot->use = (struct slot_use){ .allocation = allocation,
+                                   .fence = WAFER__FENCE__INIT,
                                    .is_leader = attempt->is_leader,
                                    .contact_us = daemon_mono_us() };
-    slot->use.allocation->slot_count++;
+    slot->use.fence.term = attempt->term;
+    slot->use.fence.epoch = attempt->epoch;
+    allocation->slot_count++;
     slurm_pools_wake(slot->pool->all);
 }
 
@@ -84,18 +112,19 @@ void slot_recover(struct slot *slot)
         return;
     occupy(slot, &attempt);
     slot->use.may_run = slot->use.allocation->batch.may_exist = true;
-    slot->use.allocation->batch.has_run = attempt.has_started;
+    slot->use.allocation->batch.has_run |= attempt.has_started;
 }
 
 /* ---- the outbox ---- */
 
-/* Whether the Slurm job has ended, and only its outbox can say how the attempt did. */
+/* Whether the Slurm job has ended or was requeued, and only its outbox can say how the attempt did.
+ */
 static bool awaits_outbox(const struct slot_use *use)
 {
     const struct slurm_batch *batch = &use->allocation->batch;
 
-    return batch->agents.has_outbox && batch->status.state >= SLURM_ENDED && use->may_run &&
-           !use->end && !use->has_empty_outbox && use->stop != WAFER__CAUSE__CANCELLED;
+    return batch->agents.has_outbox && state_of(use) >= SLURM_ENDED && use->may_run && !use->end &&
+           !use->has_empty_outbox && use->stop != WAFER__CAUSE__CANCELLED;
 }
 
 static void on_outbox_opened(void *userdata, int status, char *output)
@@ -130,7 +159,7 @@ static void open_outbox(struct slot *slot)
     use->agent = 0;
     use->courier_us = now_us;
     slot->is_opening_outbox = true;
-    outbox_start_courier(batch, slot->name, on_outbox_opened, slot);
+    outbox_start_courier(batch, slot->name, &use->fence, on_outbox_opened, slot);
 }
 
 /* ---- to the core ---- */
@@ -151,6 +180,11 @@ static char *describe_status(const struct slot *slot)
         return text_copy(status->text[0] ? status->text : "waiting for Slurm");
     if (awaits_outbox(&slot->use))
         return text_format("%s; reading its result on the login node", status->text);
+    owned(free) char *of_order =
+        status->state <= SLURM_PENDING ? orders_describe(slot->use.allocation) : NULL;
+    if (of_order)
+        return text_format("%s; %s", status->text[0] ? status->text : "waiting for Slurm",
+                           of_order);
     if (status->state != SLURM_RUNNING || slot->use.boot_id)
         return text_copy(status->text[0] ? status->text : "waiting for Slurm");
     return text_format("%s; its agent has not yet connected to %s", status->text,
@@ -182,6 +216,10 @@ static void report(struct slot *slot, const Wafer__Report *agent)
     if (batch && !body.backend_error && batch->fault.text[0])
         body.backend_error = batch->fault.text;
     body.backend_status = status;
+    if (batch && batch->status.state != SLURM_UNKNOWN && batch->status.state != SLURM_REJECTED)
+        SET(&body, submitted_job, slot->use.allocation->job);
+    if (batch && batch->transport->fault.text[0] && !slot->use.may_run)
+        SET(&body, awaits_login, true);
     if (agent) {
         body.has_sent_us = agent->has_sent_us;
         body.sent_us = agent->sent_us;
@@ -195,12 +233,35 @@ static void report(struct slot *slot, const Wafer__Report *agent)
     tell_core(slot, &message);
 }
 
+/* A courier's attempt is not reported as running, and any other message would date its start now.
+ */
+static void report_start(struct slot *slot, const Wafer__RunningJob *running)
+{
+    Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
+    Wafer__Started started = WAFER__STARTED__INIT;
+
+    started.job = slot->use.allocation->job;
+    started.fence = &slot->use.fence;
+    SET(&started, time_us, running->started_us);
+    message.started = &started;
+    tell_core(slot, &message);
+}
+
+/* A cancellation does not wait for the login node. The next connection removes the order. */
+static bool has_order(const struct slot_use *use)
+{
+    return orders_are_open(use->allocation, use->fence.epoch) &&
+           (use->stop != WAFER__CAUSE__CANCELLED || use->allocation->batch.transport->is_healthy);
+}
+
 static struct slurm_ending ending_of(const struct slot_use *use,
                                      const struct hosted_attempt *attempt)
 {
     return (struct slurm_ending){
         .batch = &use->allocation->batch,
         .end = use->end,
+        .epoch = use->fence.epoch,
+        .has_order = has_order(use),
         .stop = use->stop,
         .may_run = use->may_run,
         .has_started = attempt->has_started,
@@ -224,9 +285,12 @@ static void report_end(struct slot *slot, const struct slurm_ending *ending)
     Wafer__AttemptEnd end = slurm_ending_decide(ending, &text);
 
     end.job = use->allocation->job;
-    end.fence = &use->allocation->fence;
+    end.fence = &use->fence;
     if (!use->end || !use->courier_us) /* otherwise the node has been free since then */
         end.time_us = daemon_time_us(daemon_of(slot));
+    if (!use->may_run && ending->stop && orders_are_open(use->allocation, use->fence.epoch) &&
+        !use->end && state_of(use) < SLURM_ENDED)
+        end.detail = (char *)"Slurm may still start the job until the login node is reached again";
     use->is_ended = true;
     use->allocation->has_leader_ended |= use->is_leader;
     if (use->is_leader)
@@ -245,7 +309,7 @@ static void end_with_leader(struct slot *slot)
     if (!allocation->leader_end_us)
         return;
     end.job = allocation->job;
-    end.fence = &allocation->fence;
+    end.fence = &slot->use.fence;
     end.cause = WAFER__CAUSE__FINISHED;
     end.time_us = allocation->leader_end_us;
     slot->use.is_ended = true;
@@ -260,11 +324,12 @@ static void stop_agent(struct slot *slot, Wafer__Cause cause, int64_t grace_us)
     Wafer__StopJob stop = WAFER__STOP_JOB__INIT;
 
     stop.job = slot->use.allocation->job;
-    stop.fence = &slot->use.allocation->fence;
+    stop.fence = &slot->use.fence;
     stop.save = stop.has_grace_us = grace_us > 0;
     stop.now = !stop.save;
     stop.grace_us = grace_us;
     stop.cause = cause;
+    stop.has_at_slurm_limit = stop.at_slurm_limit = slot->use.allocation->is_expiring;
     message.stop = &stop;
     agents_send(daemon_of(slot)->agents, slot->use.agent, &message);
 }
@@ -308,10 +373,38 @@ static void stop_before_time_limit(struct slot *slot, const struct hosted_attemp
 /* Without contact and without an end, the program may have saved at any time. */
 static bool may_have_saved(const struct slot_use *use, const struct hosted_attempt *attempt)
 {
-    bool is_unknown = use->allocation->batch.status.state == SLURM_TIMEOUT && !use->agent &&
-                      !use->end && !awaits_outbox(use) && !use->allocation->is_expiring;
+    bool is_unknown = use->allocation->batch.status.state == SLURM_TIMEOUT &&
+                      (use->end ? use->end->is_last_sign : !use->agent && !awaits_outbox(use)) &&
+                      !use->allocation->is_expiring;
 
     return attempt->has_saved || (is_unknown && attempt->takes_checkpoints);
+}
+
+/* Learn from the last poll whether the attempt may have started. */
+static void follow_status(struct slot_use *use)
+{
+    const struct slurm_batch *batch = &use->allocation->batch;
+    uint64_t epoch = use->fence.epoch;
+    bool is_claimed = batch->status.runs.claimed >= epoch || batch->seen_epoch > epoch;
+    bool had_agent = epoch > batch->agents.first_epoch ? use->boot_id != NULL : batch->has_run;
+    bool is_unsubmitted = !batch->may_exist && !batch->status.id;
+
+    use->may_run |= is_claimed;
+    if ((batch->status.state == SLURM_PENDING || is_unsubmitted) && !is_claimed && !had_agent) {
+        use->may_run = false;
+        use->contact_us = daemon_mono_us();
+    }
+}
+
+/* Withdraw the order if nothing else keeps the attempt from ending. */
+static void withdraw_if_due(struct allocation *allocation, struct slurm_ending ending)
+{
+    bool is_certain = slurm_ending_is_certain(&ending);
+
+    ending.has_order = false;
+    allocation->orders.awaits_withdrawal = !is_certain && slurm_ending_is_certain(&ending);
+    if (allocation->orders.awaits_withdrawal)
+        orders_withdraw(allocation);
 }
 
 void slot_advance(struct slot *slot)
@@ -327,10 +420,7 @@ void slot_advance(struct slot *slot)
         return;
     }
     const struct slurm_batch *batch = &use->allocation->batch;
-    if (batch->status.state == SLURM_PENDING && !batch->has_run) {
-        use->may_run = false;
-        use->contact_us = daemon_mono_us();
-    }
+    follow_status(use);
     if (!batch->transport->is_healthy && daemon_mono_us() < use->contact_us + slot->pool->outage_us)
         use->cut_off_us = daemon_mono_us();
     bool is_active = is_current(slot, &attempt);
@@ -338,11 +428,12 @@ void slot_advance(struct slot *slot)
     if (is_active && awaits_outbox(use))
         open_outbox(slot);
     struct slurm_ending ending = ending_of(use, &attempt);
+    withdraw_if_due(use->allocation, ending);
     if (!is_active || slurm_ending_is_certain(&ending))
         report_end(slot, &ending);
     else if (use->courier_us) /* it has no program to stop */
         return;
-    else if (use->agent && batch->status.state >= SLURM_ENDED) /* Slurm has given the node up */
+    else if (use->agent && state_of(use) >= SLURM_ENDED) /* Slurm has given the node up */
         stop_agent(slot, WAFER__CAUSE__SYSTEM_LOST, 0);
     else if (use->agent && batch->status.state == SLURM_COMPLETING &&
              use->allocation->has_leader_ended)
@@ -363,7 +454,9 @@ static void add_settings(Wafer__StartJob *start)
     wafer__job_spec__free_unpacked(spec, NULL);
 }
 
-static void pass_start(struct slot *slot, const Wafer__StartJob *start)
+/* Give the start to the agent, or to the order of a job that has none yet. */
+static void pass_start(struct slot *slot, const struct hosted_attempt *attempt,
+                       const Wafer__StartJob *start)
 {
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     struct slot_use *use = &slot->use;
@@ -371,9 +464,10 @@ static void pass_start(struct slot *slot, const Wafer__StartJob *start)
     Wafer__StartJob own = *start;
     Wafer__Gang gang;
 
-    if (!use->agent || use->is_started || use->is_ended || !use->allocation->leader_address)
-        return;
-    if (use->courier_us) /* nothing may run on the login node */
+    /* Nothing may run on the login node. */
+    bool has_agent = use->agent && !use->courier_us && use->allocation->leader_address;
+    bool is_for_order = !has_agent && use->is_leader && orders_are_due(use->allocation);
+    if (!(has_agent || is_for_order) || use->is_started || use->end || use->is_ended)
         return;
     if (own.has_uid && !slot->pool->config->slurm->url) { /* all jobs run under one account */
         if (!slot->pool->transport->is_healthy)
@@ -389,11 +483,15 @@ static void pass_start(struct slot *slot, const Wafer__StartJob *start)
         gang.leader_address = use->allocation->leader_address;
         own.gang = &gang;
     }
-    use->may_run = true;
+    own.has_may_be_requeued = own.may_be_requeued = use->allocation->batch.agents.may_be_requeued;
+    use->may_run |= has_agent;
     message.start = MESSAGE_COPY(&own);
     if (slurm_pool_is_personal(slot->pool) && start->has_uid && start->uid == geteuid())
         add_settings(message.start);
-    agents_send(daemon_of(slot)->agents, use->agent, &message);
+    if (has_agent)
+        agents_send(daemon_of(slot)->agents, use->agent, &message);
+    else
+        orders_send(use->allocation, attempt, message.start);
     wafer__start_job__free_unpacked(message.start, NULL);
 }
 
@@ -446,21 +544,23 @@ void slurm_pools_from_core(struct slurm_pools *pools, uint64_t link, const Wafer
         if (!core_attempt_on(pools->daemon->core, slot->name, &attempt) || attempt.job != job ||
             attempt.epoch != epoch)
             return;
-        if (!is_attempt(slot->use.allocation, job, epoch))
+        if (!is_attempt(&slot->use, job, epoch))
             occupy(slot, &attempt);
     }
-    if (stop)
+    if (stop && slot->use.stop != stop->cause) {
         slot->use.stop = stop->cause;
+        slurm_pools_wake(pools);
+    }
     /* A courier's backup goes on, whatever limit has passed while the controller was away. */
     if (stop && slot->use.courier_us && stop->cause != WAFER__CAUSE__CANCELLED)
         return;
     if (start)
-        pass_start(slot, start);
+        pass_start(slot, &attempt, start);
     else if (slot->use.agent && message->welcome)
         pass_welcome(slot, *message->welcome);
     else if (slot->use.agent)
         agents_send(pools->daemon->agents, slot->use.agent, message);
-    if (ack && is_attempt(slot->use.allocation, ack->job, ack->fence->epoch))
+    if (ack && is_attempt(&slot->use, ack->job, ack->fence->epoch))
         release(slot);
 }
 
@@ -518,11 +618,22 @@ static void on_registration(struct slot *slot, uint64_t link, const struct tls_p
     }
 }
 
+/* The agent of a later run connects again, until the core has heard of the runs before it. */
+static void put_off(struct slot *slot, uint64_t link, uint64_t epoch)
+{
+    struct slurm_batch *batch = &slot->use.allocation->batch;
+
+    if (epoch > batch->seen_epoch)
+        batch->due_us = 0;
+    batch->seen_epoch = max_u64(batch->seen_epoch, epoch);
+    agents_drop(daemon_of(slot)->agents, link);
+}
+
 static void keep_end(struct slot *slot, const Wafer__AttemptEnd *end)
 {
     struct translated_end translated;
 
-    if (slot->use.end || !is_attempt(slot->use.allocation, end->job, end->fence->epoch))
+    if (slot->use.end || !is_attempt(&slot->use, end->job, end->fence->epoch))
         return;
     slot->use.end = MESSAGE_COPY(end);
     slot->use.end_us = daemon_mono_us();
@@ -541,8 +652,15 @@ bool slurm_pools_from_agent(struct slurm_pools *pools, uint64_t link, const stru
     Wafer__ToController passed = *message;
     struct hosted_attempt attempt;
 
-    if (slot && message->report && message->report->registration)
-        on_registration(slot, link, peer, message->report);
+    const Wafer__Report *registration =
+        slot && message->report && message->report->registration ? message->report : NULL;
+    if (registration && registration->order_epoch > slot->use.fence.epoch) {
+        put_off(slot, link, registration->order_epoch);
+        return true;
+    }
+    if (registration &&
+        (!registration->has_order_epoch || registration->order_epoch == slot->use.fence.epoch))
+        on_registration(slot, link, peer, registration);
     if (!slot || slot->use.agent != link)
         return false;
     if (!is_current(slot, &attempt))
@@ -558,6 +676,9 @@ bool slurm_pools_from_agent(struct slurm_pools *pools, uint64_t link, const stru
         for (size_t i = 0; i < message->report->n_ended; i++)
             keep_end(slot, message->report->ended[i]);
         slot->use.is_started = message->report->n_running > 0;
+        slot->use.may_run |= slot->use.is_started;
+        if (registration && registration->n_running && slot->use.courier_us)
+            report_start(slot, registration->running[0]);
         report(slot, message->report);
     } else if (!message->checked) {
         tell_core(slot, &passed);

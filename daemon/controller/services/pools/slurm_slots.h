@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "model/personal.h"
 #include "runtime/daemon.h"
+#include "services/pools/orders.h"
 #include "services/pools/run_dirs.h"
 #include "services/pools/slurm_pools.h"
 #include "slurm/batch.h"
@@ -26,18 +27,23 @@ struct slurm_pool {
     int64_t outage_us; /* how long programs run while the relay is down; 0: there is no relay */
     int64_t probe_us;  /* when the next probe is due */
     struct run_dirs run_dirs;
-    uint64_t claimed_until; /* the end of its block of job ids; see job_ids.c */
-    int64_t claim_us;       /* when the next block may be claimed */
+    struct inbox_copier *copier; /* NULL: its jobs have no inboxes */
+    bool was_healthy;            /* its transport, in the last round */
+    uint64_t claimed_until;      /* the end of its block of job ids; see job_ids.c */
+    int64_t claim_us;            /* when the next block may be claimed */
 };
 
-struct allocation { /* the Slurm job of one attempt */
+struct allocation { /* one Slurm job: one attempt, or several if Slurm requeues it */
     struct list link;
     struct slurm_batch batch;
+    struct slurm_pool *pool;
+    struct orders orders;
     uint64_t job;
-    Wafer__Fence fence;
     char key[TLS_KEY_SIZE]; /* of its agents */
-    char *leader_address;
     size_t slot_count;
+
+    uint64_t epoch; /* of the attempt that the rest describes */
+    char *leader_address;
     bool is_expiring; /* its program was stopped ahead of Slurm's time limit */
     bool has_saved;
     bool has_leader_ended;
@@ -51,6 +57,7 @@ struct slot {
     bool is_opening_outbox; /* the script runs, perhaps for an earlier use */
     struct slot_use {
         struct allocation *allocation; /* NULL: the slot is free */
+        Wafer__Fence fence;
         bool is_leader;
         uint64_t agent; /* its link; 0: not connected */
         char *boot_id, *address;

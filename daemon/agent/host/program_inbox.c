@@ -1,0 +1,220 @@
+/* The orders of an agent inside a Slurm job; see model/files/inbox.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "host/programs_state.h"
+#include "host/slurm_job.h"
+#include "io/files.h"
+#include "log/log.h"
+#include "model/files/inbox.h"
+#include "model/limits.h"
+#include "model/message.h"
+
+#define CONTACT_US (10 * SECOND_US) /* for the controller to send the start itself */
+#define COURIER_US MINUTE_US        /* for a courier to leave the run directory */
+
+static char *path_of(const struct programs *programs, const char *kind, uint64_t epoch)
+{
+    return text_format("%s/%s%" PRIu64, programs->config->inbox, kind, epoch);
+}
+
+/* ---- this run ---- */
+
+/* A later run continues from the run directory, because the order names an earlier checkpoint. */
+static bool has_files_for(const Wafer__StartJob *start)
+{
+    const char *run_dir = getenv("W_RUN");
+
+    return !start->has_stored_step || (run_dir && access(run_dir, F_OK) == 0);
+}
+
+/* The estimate holds until a beat of the controller replaces it. If the job's own limit comes
+ * first, the supervisor enforces that. */
+static void plan_stop(struct programs *programs, const Wafer__SlurmOrder *order)
+{
+    int64_t left_us = order->has_grace_us ? slurm_job_left_us() : 0;
+
+    if (!left_us || order->start->stop_after_us < left_us + MINUTE_US)
+        return;
+    programs->slurm_stop_us =
+        boottime_us() + left_us - min_i64(order->grace_us * 4 / 3, left_us / 4);
+}
+
+bool inbox_open(struct programs *programs)
+{
+    struct inbox *inbox = &programs->inbox;
+    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
+
+    inbox->epoch = programs->config->first_epoch;
+    if (!programs->config->inbox)
+        return true;
+    files_is_empty_directory(AT_FDCWD, programs->config->inbox); /* refreshes NFS's cache */
+    for (;; inbox->epoch++) {
+        owned(free) char *claim = path_of(programs, INBOX_CLAIM, inbox->epoch);
+        char owner[32] = "";
+        if (readlink(claim, owner, sizeof(owner) - 1) < 0)
+            break;
+        if (strcmp(owner, slurm_job_id()) != 0)
+            return false;
+    }
+    owned(free) char *path = path_of(programs, INBOX_ORDER, inbox->epoch);
+    if (files_read_path(AT_FDCWD, path, LIMIT_AGENT_BYTES, &bytes) < 0)
+        return inbox->epoch == programs->config->first_epoch;
+    inbox->order = wafer__slurm_order__unpack(NULL, bytes.length, buffer_data(&bytes));
+    if (inbox->order && inbox->order->start && !has_files_for(inbox->order->start))
+        wafer__start_job__free_unpacked(TAKE(inbox->order->start), NULL);
+    if (inbox->order && inbox->order->start)
+        plan_stop(programs, inbox->order);
+    return true;
+}
+
+/* The courier of the run before this one leaves when it sees the claim. */
+static void await_courier(const struct programs *programs)
+{
+    owned(free) char *path = text_format("%s/" INBOX_COURIER, programs->config->inbox);
+
+    for (int64_t until_us = boottime_us() + COURIER_US; boottime_us() < until_us; sleep(1)) {
+        files_is_empty_directory(AT_FDCWD, programs->config->inbox);
+        if (access(path, F_OK) < 0)
+            return;
+    }
+    unlink(path);
+}
+
+bool inbox_claim(struct programs *programs)
+{
+    struct inbox *inbox = &programs->inbox;
+
+    if (!inbox->order || inbox->is_claimed)
+        return inbox->is_claimed;
+    owned(free) char *path = path_of(programs, INBOX_CLAIM, inbox->epoch);
+    inbox->is_claimed = symlink(slurm_job_id(), path) == 0;
+    if (inbox->is_claimed)
+        await_courier(programs);
+    else
+        log_notice("cannot claim the order: %s", strerror(errno));
+    return inbox->is_claimed;
+}
+
+const Wafer__SlurmOrder *programs_take_order(struct programs *programs,
+                                             const struct absence *absence)
+{
+    struct inbox *inbox = &programs->inbox;
+    int64_t silent_us = boottime_us() - max_i64(absence->contact_us, programs->created_us);
+
+    if (!inbox->order || !inbox->order->start || inbox->is_claimed || silent_us < CONTACT_US)
+        return NULL;
+    if (inbox_claim(programs))
+        return inbox->order;
+    inbox_discard(programs);
+    return NULL;
+}
+
+void inbox_discard(struct programs *programs)
+{
+    if (!programs->inbox.is_claimed)
+        wafer__slurm_order__free_unpacked(TAKE(programs->inbox.order), NULL);
+}
+
+int inbox_open_file(const struct hosted *attempt, const Wafer__StoreRequest *request)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    const Wafer__CheckpointState *from = request->of_initial ? start->initial : start->resume;
+    const struct piece piece =
+        request->piece ? piece_from_message(request->piece) : (struct piece){ .term = 1 };
+    bool is_code = piece.term == 0;
+    struct stat status;
+
+    if (!attempt->programs->config->inbox ||
+        (!is_code && (!from || request->shard >= from->n_shards)))
+        return -1;
+    owned(free) char *name =
+        request->piece ? inbox_piece_name(is_code ? start->snapshot_job : from->job, &piece)
+                       : inbox_shard_name(from, request->shard);
+    owned(free) char *path = text_format("%s/%s", attempt->programs->config->inbox, name);
+    owned(fd_close) int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int64_t bytes = request->piece ? piece.bytes : from->shards[request->shard]->bytes;
+    return fd >= 0 && fstat(fd, &status) == 0 && status.st_size == bytes ? fd_take(&fd) : -1;
+}
+
+/* ---- the next run ---- */
+
+/* These apply to one start. The run directory then has their effect. */
+static void forget_rollback(Wafer__StartJob *start)
+{
+    UNSET(start, rolled_back);
+    UNSET(start, steps_back);
+    UNSET(start, no_guess);
+    UNSET(start, accepts_start);
+    UNSET(start, loss_tolerance_micro);
+    start->in_place = NULL;
+}
+
+/* What the controller would remember of this attempt. `start` borrows from it. */
+static void remember_progress(const Wafer__Progress *progress, Wafer__StartJob *start)
+{
+    SET(start, previous_step, progress->step);
+    start->previous_code = progress->code ?: start->previous_code;
+    if (progress->n_images) {
+        start->images = progress->images;
+        start->n_images = progress->n_images;
+    }
+}
+
+/* As in Slurm, a requeued script has its whole time again, unless Slurm's limit was the shorter. */
+static int64_t time_left_us(const struct hosted *attempt)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
+    bool is_renewed = spec && spec->program->batch && !attempt->slurm.is_at_limit;
+
+    wafer__job_spec__free_unpacked(spec, NULL);
+    return start->stop_after_us - (is_renewed ? 0 : boottime_us() - attempt->launch->boottime_us);
+}
+
+/* The next order derives from this run's, because the inbox has the files for that one. */
+void inbox_write_next(struct hosted *attempt)
+{
+    struct inbox *inbox = &attempt->programs->inbox;
+    const Wafer__StartJob *own = attempt->launch->start;
+    int64_t left_us = time_left_us(attempt);
+
+    if (!inbox->is_claimed || !own->may_be_requeued || left_us <= 0) {
+        inbox_remove_next(attempt->programs);
+        return;
+    }
+    Wafer__SlurmOrder order = *inbox->order;
+    Wafer__Fence fence = *own->fence;
+    Wafer__StartJob start = order.start ? *order.start : *own;
+    fence.epoch++;
+    start.fence = &fence;
+    start.attempt = own->attempt + 1;
+    start.stop_after_us = left_us;
+    uint64_t resumed_step = own->resume && !own->weights_only ? own->resume->step : 0;
+    SET(&start, stored_step,
+        max_u64(max_u64(start.stored_step, resumed_step), attempt->slurm.stored_step));
+    if (attempt->slurm.has_prepared)
+        forget_rollback(&start);
+    if (attempt->slurm.progress)
+        remember_progress(attempt->slurm.progress, &start);
+    order.start = order.start && attempt->launch->run_dir ? &start : NULL;
+
+    owned(free) char *path = path_of(attempt->programs, INBOX_ORDER, fence.epoch);
+    owned(free) uint8_t *bytes = memory_new(wafer__slurm_order__get_packed_size(&order) + 1);
+    int r = files_replace(AT_FDCWD, path, bytes, wafer__slurm_order__pack(&order, bytes), NULL);
+    if (r < 0)
+        log_warning("cannot write %s: %s", path, strerror(-r));
+    inbox->has_next |= r == 0;
+}
+
+void inbox_remove_next(struct programs *programs)
+{
+    if (!programs->inbox.has_next)
+        return;
+    owned(free) char *path = path_of(programs, INBOX_ORDER, programs->inbox.epoch + 1);
+    programs->inbox.has_next = unlink(path) < 0 && errno != ENOENT;
+}
