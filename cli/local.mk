@@ -93,6 +93,7 @@ libcli_a_SOURCES = \
   cli/personal/cluster.c cli/personal/cluster.h \
   cli/personal/cluster_paths.c cli/personal/cluster_paths.h \
   cli/personal/remote_pools.c cli/personal/remote_pools.h \
+  cli/personal/slurm_start.c cli/personal/slurm_start.h \
   cli/personal/controller.c cli/personal/controller.h \
   cli/personal/login.c cli/personal/login.h \
   cli/personal/moved_home.c cli/personal/moved_home.h \

@@ -21,6 +21,7 @@
 #include "cli/options/run.h"
 #include "cli/personal/cluster_paths.h"
 #include "cli/personal/remote_pools.h"
+#include "cli/personal/slurm_start.h"
 #include "cli/personal/session.h"
 #include "cli/spec/launcher.h"
 #include "cli/spec/needed_paths.h"
@@ -185,7 +186,8 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     submission_key(key);
     body.spec = spec;
     body.key = command_has(command, FLAG_KEY) ? (char *)command->values[FLAG_KEY] : key;
-    body.has_brief = body.brief = is_brief(command);
+    /* Only the full view has the job's class, which slurm_start_warn() reads. */
+    body.has_brief = body.brief = is_brief(command) && !spec->data && !spec->resume;
     request.body_case = WAFER__REQUEST__BODY_SUBMIT;
     request.submit = &body;
 
@@ -231,6 +233,9 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     if (spec->program)
         warn_of_program(command, *connection, spec);
     cluster_paths_warn(command, *connection, spec);
+    slurm_start_warn(command, spec, jobs[0]);
+    if (!waits(command))
+        slurm_start_await(command, *connection, jobs[0]);
     *ret_job = jobs[0];
     private_env_clean(command, *connection);
     return 0;

@@ -1,0 +1,130 @@
+#include "cli/personal/slurm_start.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "batch/batch_script.h"
+#include "batch/start_alone.h"
+#include "cli/client/listing.h"
+#include "cli/client/targets.h"
+#include "cli/options/message.h"
+#include "cli/personal/remote_pools.h"
+#include "io/files.h"
+#include "model/job.h"
+#include "model/program.h"
+#include "model/program_resources.h"
+
+#define WAIT_US (30 * SECOND_US)
+#define POLL_US (SECOND_US / 100)
+
+/* The controller submits these jobs to Slurm only later. */
+static char *reason_to_wait(const Wafer__JobSpec *spec, const Wafer__SlurmPool *pool)
+{
+    struct job_terms terms;
+
+    if (spec->n_after)
+        return text_copy("it depends on another job");
+    if (spec->begin)
+        return text_copy("it has a begin time");
+    job_terms(spec, &terms);
+    if (terms.array_first > terms.array_last)
+        return NULL;
+    uint32_t at_once = pool->nodes / (terms.systems_count ?: 1);
+    if (terms.array_parallel && terms.array_parallel < at_once)
+        at_once = terms.array_parallel;
+    return terms.array_size > at_once
+               ? text_format("only %u of its tasks are in Slurm at a time", at_once)
+               : NULL;
+}
+
+static char *find_obstacle(const Wafer__JobSpec *spec, const Wafer__Job *job,
+                           const Wafer__SlurmPool *pool)
+{
+    const Wafer__Program *program = spec->program;
+    const char *path = program->env_file ?: program_variable(program, ENVIRONMENT_FILE_VARIABLE);
+    owned(buffer_done) struct buffer variables = BUFFER_EMPTY;
+    struct job_terms terms;
+    Wafer__Program__LostContact on_lost_contact =
+        program->has_on_lost_contact ? program->on_lost_contact : pool->on_lost_contact;
+
+    job_terms(spec, &terms);
+    if (path)
+        files_read_path(AT_FDCWD, path, PROGRAM_ENV_FILE_BYTES, &variables);
+    return start_alone_obstacle(&(struct start_alone){
+        .spec = spec,
+        .variables = &variables,
+        .is_native = pool->native,
+        .continues = on_lost_contact == WAFER__PROGRAM__LOST_CONTACT__continue,
+        .has_one_agent = terms.systems_count <= 1 || (pool->native && batch_may_be_native(spec)),
+        .is_protected = job->class_ >= WAFER__LABEL__LEVEL__confidential,
+    });
+}
+
+void slurm_start_warn(const struct command *command, const Wafer__JobSpec *spec,
+                      const Wafer__Job *job)
+{
+    if (!spec->program || spec->program->interactive || command_has(command, FLAG_QUIET))
+        return;
+    owned(site_free) Wafer__Site *site = remote_pools_site(command);
+    const Wafer__SlurmPool *pool = remote_pool_named(site, job->queue);
+    if (!pool || pool->agent)
+        return;
+    owned(free) char *why = reason_to_wait(spec, pool) ?: find_obstacle(spec, job, pool);
+    if (why)
+        message_note(command,
+                     "warning: the job starts only while this machine is connected to pool %s, "
+                     "because %s",
+                     job->queue, why);
+}
+
+/* The tasks of an array have higher IDs than the first. */
+static bool awaits_slurm(const Wafer__SystemList *list, const Wafer__Job *job)
+{
+    for (size_t i = 0; i < list->n_items; i++) {
+        const Wafer__System *slot = list->items[i];
+        if (slot->job >= job->id && strcmp(slot->pool, job->queue) == 0 && !slot->is_submitted &&
+            !slot->awaits_login)
+            return true;
+    }
+    return false;
+}
+
+/* The detail of a job in Slurm's queue has Slurm's ID, and that of a refused one Slurm's message.
+ */
+static void print_status(const struct command *command, struct connection *connection,
+                         const Wafer__Job *submitted)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Target target = target_of_job(submitted);
+
+    if (connection_show(connection, &target, &response) != 0)
+        return;
+    const Wafer__Job *job = response->show->job;
+    const char *why = job->detail ?: job->reason ? job->reason->detail : NULL;
+    if (job->state == WAFER__JOB__STATE__STARTING && why)
+        message_note(command, "%s", why);
+    else if (!job->attempt && why && !job_state_has_systems(job->state))
+        message_note(command, "Slurm does not have the job: %s", why);
+}
+
+void slurm_start_await(const struct command *command, struct connection *connection,
+                       const Wafer__Job *job)
+{
+    owned(site_free) Wafer__Site *site = remote_pools_site(command);
+    const Wafer__SlurmPool *pool = remote_pool_named(site, job->queue);
+
+    if (!pool || !pool->native || command_has(command, FLAG_HOLD))
+        return;
+    for (int64_t until_us = connection_now_us() + WAIT_US; connection_now_us() < until_us;) {
+        owned(response_free) Wafer__Response *response = NULL;
+        if (connection_systems(connection, &response) != 0)
+            return;
+        if (!awaits_slurm(response->systems, job))
+            break;
+        connection_pause(connection, POLL_US);
+    }
+    if (!command_has(command, FLAG_QUIET))
+        print_status(command, connection, job);
+}

@@ -1,0 +1,16 @@
+/* slurm_start — tells the submitter whether a job in a Slurm pool behind ssh still needs this
+ * machine for its start. */
+#ifndef WAFERD_CLI_SLURM_START_H
+#define WAFERD_CLI_SLURM_START_H
+
+#include "cli/client/connection.h"
+#include "cli/options/command.h"
+
+/* Warn if the new job cannot start without the controller. `job` is its first task. */
+void slurm_start_warn(const struct command *command, const Wafer__JobSpec *spec,
+                      const Wafer__Job *job);
+/* In a native pool, wait until Slurm has the job, as sbatch does. This takes at most 30 s. */
+void slurm_start_await(const struct command *command, struct connection *connection,
+                       const Wafer__Job *job);
+
+#endif
