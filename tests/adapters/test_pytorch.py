@@ -234,6 +234,10 @@ class Loops(Case):
             self.assert_exact(second, text, 3)
             self.assertIn("first step after the restart equals", second.output)
 
+    def test_an_outer_item_saves_after_an_inner_save(self):
+        slow = "sys.modules['waferd_adapters.pytorch_trainer'].QUIET_SECONDS = 9"
+        self.assertEqual(self.attempt(slow + NESTED, variables={}).field("saved", "step"), [1, 4, 12])
+
     def test_inner_loops_give_the_total(self):
         text = NESTED.replace("i, batch in waferd.resumable(enumerate(loader))", "batch in waferd.resumable(loader)")
         text = text.replace("at(epoch * 4 + i)", "i = int(optimizer.state[model[0].bias].get('step', 0)); at(i)")

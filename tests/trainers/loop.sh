@@ -26,7 +26,7 @@ sed '/^for epoch/r events' "$example" >train.py
 id=$(start --priority p3 --systems 4 --launch plain --output-dir out -- "$python" train.py)
 { pauses && preempt && ends 0 "$id" && has_plain_weights && same "$(epochs)" "0 1 2 $(seq 19 | xargs)"; } || print_log
 ok 'without a flag, it resumes after a crash, and a preemption repeats no epoch'
-{ is "$id" '.progress | "\(.step)/\(.max_steps)"' 20/20 && is "$id" '.metrics.loss > 0' true && has_event "$id" 'from step 9' &&
+{ is "$id" '.progress | "\(.step)/\(.max_steps)"' 20/20 && is "$id" '.metrics.loss > 0' true && logged "$id" 'continues after step 9' &&
     is "$id" .warning_count null && logged "$id" 'the loop saves .*best_accuracy.*model' && logged "$id" 'first step .* equals'; } || print_log
 ok "the job has the loop's steps and loss, and its log says what is saved"
 exported "$id" model && cmp plain/final.pt "$(find model -name final.pt)"
@@ -87,8 +87,15 @@ run 0 run --save-every 5m true && err_has 'has no effect' &&
     ! err_has 'has no effect'
 ok '--save-every reaches the adapter, and warns without one'
 
-sed 's/^best_accuracy = .*/&\nballast = torch.randn(1_000_000)/; s/^    scheduler.step()/&; ballast += 1; time.sleep(0.1)/; s/^import os/&, time/' "$example" >large.py
-rm -r out && run 0 quota set "user:$(id -u)" --set storage=2M && id=$(start --output-dir out "$python" large.py) &&
-    { { ends 0 "$id" && logged "$id" 'backups are skipped'; } || print_log; }
+cat >large.py <<'END'
+import os, time, torch, waferd
+for step in waferd.resumable(range(2)):
+    weights = torch.randn(1_000_000)
+    while step and not os.path.exists("stored"):
+        time.sleep(0.05)
+torch.save(1, "out/model.pt")
+END
+run 0 quota set "user:$(id -u)" --set storage=2M && rm -r out && id=$(start --output-dir out "$python" large.py) &&
+    { { within 300 has_verified "$id" 1 && touch stored && ends 0 "$id" && logged "$id" 'backups are skipped'; } || print_log; }
 ok 'a job with an output directory succeeds although the backups of its loop do not fit'
 finish

@@ -336,8 +336,8 @@ class Training:
         self.call.stepped(self.step, self.hooks.read_loss, self.levels[0])
         if self.is_leaving:
             self.settle()
-        is_last, now = level.done == level.length, time.monotonic()
-        is_too_soon = now < self.checked_at + QUIET_SECONDS and not (is_last or self.ranks.store or self.schedule.steps)
+        must_check = level.done == level.length or level.has_inner or self.ranks.store or self.schedule.steps
+        is_too_soon = not must_check and time.monotonic() < self.checked_at + QUIET_SECONDS
         level.is_at_save = level.done >= level.next_check and not is_too_soon and self.consider_save(level, False)
         level.has_inner = level.has_inner_save = False
         level.item_began_at, level.item_began_step = time.monotonic(), self.step
