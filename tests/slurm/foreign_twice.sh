@@ -81,6 +81,6 @@ ok 'without the controller, every job frees its node'
 { [ "$has_ssh" ] || mend_ssh; } && come_back && within 90 have_ended && have_results
 ok 'every job that was not cancelled succeeds, and has its result'
 
-same "$(cat "$witness/faults" && unexcused_repeats)" '' && same "$(sort "$witness/started" | uniq -d)" ''
+same "faults: $(cat "$witness/faults" && unexcused_repeats && sort "$witness/started" | uniq -d)" 'faults: ' && test -s "$witness/started"
 ok 'no job ran twice at once, or after it had finished, and no attempt ran twice'
 finish
