@@ -78,7 +78,7 @@ echo "step 10" && echo 10 >"$WAFER_CKPT_DIR/step-10.pt"
 await never
 END
 id=$(start --framework pytorch ./own) && within 60 has_verified "$id" 10 && run 0 requeue "$id" && ends 0 "$id" &&
-    logged "$id" 'given step-10.pt' && ! wafer logs "$id" | grep adapter
+    logged "$id" 'given step-10.pt' && logged "$id" 'same command again; WAFER_RESUME_FROM is' && ! wafer logs "$id" | grep adapter
 ok 'without a wrapped loop, --framework pytorch leaves a program its own saves'
 id=$(start --framework pytorch "$python" -c 'import missing') && ends 1 "$id" && is "$id" .attempt 1 && has_event "$id" PYTHONPATH
 ok 'a failed import gives only the warning'
@@ -86,16 +86,48 @@ run 0 run --save-every 5m true && err_has 'has no effect' &&
     run 0 run --framework pytorch --save-every 5m sh -c 'grep -x WAFER_ADAPTER_INTERVAL_US=300000000 "${PYTHONPATH%%:*}/adapter/settings"' &&
     ! err_has 'has no effect'
 ok '--save-every reaches the adapter, and warns without one'
+run 0 run --framework pytorch --set checkpoint.every=5m sh -c 'test "$PYTHONHASHSEED" = 0' && ! err_has 'checkpoint.every only' &&
+    run 0 run --framework pytorch --env PYTHONHASHSEED=7 sh -c 'test "$(tr "\0" "\n" </proc/$$/environ | grep ^PYTHONHASHSEED)" = PYTHONHASHSEED=7'
+ok "checkpoint.every gives no warning, and PYTHONHASHSEED is 0 unless the job sets it"
 
+# This program writes the files of a loop that is saving, and a later save of its own.
+program both <<'END'
+[ "$WAFER_ATTEMPT" = 1 ] || exec echo "given ${WAFER_RESUME_FROM##*/}"
+cd "$WAFER_CKPT_DIR" && mkdir -p waferd-loop/a/step-3 && touch waferd-loop/running && echo 3 >waferd-loop/a/step-3/rank-0-level-0.pt &&
+    touch waferd-loop/a/step-3/complete && echo 10 >step-10.pt && await never
+END
+given() { # STEP FLAG...
+    step=$1 && shift && id=$(start --framework pytorch "$@" ./both) && within 30 has_verified "$id" "$step" && run 0 requeue "$id" && ends 0 "$id"
+}
+given 3 && logged "$id" 'given step-3$' && ! wafer logs "$id" | grep WAFER_RESUME_FROM
+ok "a running loop's save is the resume point, and the log asks nothing of the script"
+given 10 --resume-args --resume && logged "$id" 'given step-10.pt'
+ok "with --resume-args, the script's own save is"
+
+export STORED="$PWD/stored"
 cat >large.py <<'END'
 import os, time, torch, waferd
 for step in waferd.resumable(range(2)):
     weights = torch.randn(1_000_000)
-    while step and not os.path.exists("stored"):
+    while step and not os.path.exists(os.environ["STORED"]):
         time.sleep(0.05)
-torch.save(1, "out/model.pt")
+if os.path.isdir("out"):
+    torch.save(1, "out/model.pt")
 END
 run 0 quota set "user:$(id -u)" --set storage=2M && rm -r out && id=$(start --output-dir out "$python" large.py) &&
     { { within 300 has_verified "$id" 1 && touch stored && ends 0 "$id" && logged "$id" 'backups are skipped'; } || print_log; }
 ok 'a job with an output directory succeeds although the backups of its loop do not fit'
+# The quota is spent once the job runs, because no job starts at the limit.
+over_quota() { # FLAG...
+    run 0 quota set "user:$(id -u)" --reset && rm -rf stored out && id=$(start "$@" "$python" large.py) && within 300 has_verified "$id" 1 &&
+        run 0 quota set "user:$(id -u)" --set storage=2M
+}
+for flag in '' --snapshot; do
+    { over_quota ${flag:+"$flag"} && touch stored && ends 0 "$id" && is "$id" ' | "\(.attempt) \(.unstored_files)"' '1 null' &&
+        has_event "$id" "backups are skipped.*loop's newest saves" && ! wafer logs "$id" | grep 'output directory'; } || print_log
+    ok "so does a job whose only files are its loop's saves, and it leaves none on its host${flag:+ ($flag)}"
+done
+sed -i 's/^    while step/    torch.save(1, os.environ["WAFER_CKPT_DIR"] + "\/own.pt")\n    while step/' large.py &&
+    over_quota && within 60 has_event "$id" BUDGET && run 0 cancel "$id"
+ok 'a job that also writes to WAFER_CKPT_DIR is stopped at the limit'
 finish

@@ -125,7 +125,8 @@ static bool is_stored(const struct supervisor *self)
     return self->backup.is_complete && !self->job_files.tree.omitted;
 }
 
-/* Files in the user's own directory are where a plain run would leave them. */
+/* Files in the user's own directory are where a plain run would leave them. A plain run leaves no
+ * saves of a loop. */
 bool supervisor_has_private_files(const struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
@@ -133,7 +134,7 @@ bool supervisor_has_private_files(const struct supervisor *self)
     index_foreach (&tree->files, file)
         if (format_is_private_output(file->path))
             return true;
-    return !tree->is_users;
+    return !tree->is_users && !job_files_are_only_of_loops(&self->job_files, &tree->files);
 }
 
 void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *detail)
@@ -678,22 +679,24 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
         self->exit.output_host = attempt->host;
     self->job_files.mark.has_ended = true;
     job_files_mark(&self->job_files, &self->job_files.mark, true);
-    if (is_stored(self))
+    bool has_finished =
+        supervisor_cause(self) == WAFER__CAUSE__FINISHED || supervisor_has_succeeded(self);
+    bool has_no_result =
+        has_finished && job_files_are_only_of_loops(&self->job_files, &self->job_files.tree.files);
+    if (is_stored(self) || has_no_result)
         scratch_set_unstored(attempt, false);
     attempt->is_unstored = self->started_us && !is_stored(self) && scratch_is_unstored(attempt);
     if (is_last && is_stored(self) && scratch_keep_spare(attempt))
         self->kept = WAFER__RUN_STATUS__KEPT__NOTHING;
     else
-        self->kept = scratch_release(attempt, !is_last);
+        self->kept = scratch_release(attempt, !is_last && !has_no_result);
     Wafer__ResultState *state = &self->result.state;
     if (self->kept == WAFER__RUN_STATUS__KEPT__UNSTORED) {
         state->scratch = scratch_describe_unstored(attempt);
         job_log_warn(&self->job_log, "files that were not stored remain in %s", state->scratch);
     }
     state->behind_link = self->backup.has_linked_saves;
-    state->only_in_place =
-        self->exit.output_host && !self->backup.is_complete &&
-        (supervisor_cause(self) == WAFER__CAUSE__FINISHED || supervisor_has_succeeded(self));
+    state->only_in_place = self->exit.output_host && !self->backup.is_complete && has_finished;
 }
 
 /* The guard runs it, unless it did so during the backup. The end is reported afterwards, because

@@ -111,8 +111,8 @@ static bool may_stay_in_place(const struct supervisor *self, const struct checkp
     index_foreach (&checkpoint->index, file)
         if (file->flags & FILE_EXTERNAL && file->flags & PART_OF_SAVE)
             return false;
-    return checkpoint->may_skip && self->attempt->first_rank == 0 &&
-           !redirect_is_needed(self->attempt);
+    return checkpoint->may_skip && job_files_have_lasting_root(&self->job_files) &&
+           self->attempt->first_rank == 0 && !redirect_is_needed(self->attempt);
 }
 
 void backup_describe_in_place(const struct supervisor *self, struct checkpoint *checkpoint)
@@ -308,9 +308,10 @@ void backup_on_verified(struct supervisor *self)
 static void warn_of_skip(struct supervisor *self, const char *why)
 {
     if (!self->backup.skipped_round)
-        job_log_warn(&self->job_log,
-                     "backups are skipped while they cannot be stored, and the job's files are "
-                     "only in its output directory: %s",
+        job_log_warn(&self->job_log, "backups are skipped while they cannot be stored, and %s: %s",
+                     self->job_files.tree.is_users
+                         ? "the job's files are only in its output directory"
+                         : "the loop's newest saves are only on this host",
                      why);
     self->backup.skipped_round = self->backup.queue[0]->round;
 }

@@ -19,7 +19,7 @@ static bool leaves_room(const struct supervisor *self)
     struct statvfs disk;
     uint64_t bytes = 0;
 
-    if (tree->is_users && !path_is_within(tree->root, tree->scratch))
+    if (job_files_have_lasting_root(&self->job_files))
         return !supervisor_has_private_files(self);
     index_foreach (&tree->files, file)
         bytes += file->bytes;

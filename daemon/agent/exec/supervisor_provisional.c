@@ -16,7 +16,8 @@ static bool sync_output_directory(const struct supervisor *self)
     const struct tree *tree = &self->job_files.tree;
     const atomic_bool is_cancelled = false;
 
-    return job_files_may_skip(&self->job_files, &tree->files) &&
+    return job_files_have_lasting_root(&self->job_files) &&
+           job_files_may_skip(&self->job_files, &tree->files) &&
            !redirect_is_needed(self->attempt) &&
            in_place_sync(tree->root, &tree->files, &is_cancelled) == 0;
 }

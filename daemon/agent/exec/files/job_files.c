@@ -99,14 +99,35 @@ const char *job_files_announced(const struct job_files *job_files)
     return save && save->certainty == SAVE_ANNOUNCED ? save->path : NULL;
 }
 
+bool job_files_have_lasting_root(const struct job_files *job_files)
+{
+    const struct tree *tree = &job_files->tree;
+
+    return tree->is_users && !path_is_within(tree->root, tree->scratch);
+}
+
+bool job_files_are_only_of_loops(const struct job_files *job_files, const struct file_index *index)
+{
+    const struct tree *tree = &job_files->tree;
+    const char *loop = NULL;
+
+    index_foreach (index, file)
+        if (!loop && format_is_of_loop(file->path))
+            loop = file->path;
+    index_foreach (index, file) /* a snapshot also lists the directories above the saves */
+        if (!loop || !(format_is_of_loop(file->path) || path_is_within(loop, file->path)))
+            return false;
+    return loop && !tree->is_users && !tree->omitted && !tree->deleted.count;
+}
+
 bool job_files_may_skip(const struct job_files *job_files, const struct file_index *index)
 {
     const Wafer__CheckpointSpec *spec = job_files->attempt->spec->checkpoint;
-    const struct tree *tree = &job_files->tree;
 
-    if (!tree->is_users || path_is_within(tree->root, tree->scratch) ||
-        (spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue))
+    if (spec && spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue)
         return false;
+    if (!job_files_have_lasting_root(job_files))
+        return job_files_are_only_of_loops(job_files, index);
     index_foreach (index, file)
         if (format_is_private_output(file->path))
             return false;

@@ -45,8 +45,12 @@ bool job_files_were_here(const struct job_files *job_files);
 /* Whether the last attempt that stored files, or a later one, has used the directory of `path`. */
 bool job_files_are_current(const struct job_files *job_files, const char *path);
 
-/* Whether a failed backup of `index` is skipped: its files outlast the job in the user's own
- * directory, and checkpoint.on_error does not ask to pause or fail. */
+/* Whether the tree is the user's own directory, which outlasts the job. */
+bool job_files_have_lasting_root(const struct job_files *job_files);
+/* Whether the job has no output directory, and `index` has only the saves of waferd.resumable(). */
+bool job_files_are_only_of_loops(const struct job_files *job_files, const struct file_index *index);
+/* Whether a failed backup of `index` is skipped: each file outlasts the job in the user's own
+ * directory or is a loop's save, and checkpoint.on_error does not ask to pause or fail. */
 bool job_files_may_skip(const struct job_files *job_files, const struct file_index *index);
 
 /* The path of the resume point if the program announces its saves, or NULL. */

@@ -8,6 +8,7 @@
 #include "base/size.h"
 #include "core/governance/lineage.h"
 #include "core/job/checkpoints.h"
+#include "model/trainer/framework.h"
 #include "model/view.h"
 #include "policy/data_rules.h"
 
@@ -102,10 +103,12 @@ void core_set_vault_full(struct core *core, bool is_full)
 bool storage_stops(const struct job *job)
 {
     const Wafer__CheckpointSpec *spec = job->spec->message->checkpoint;
+    const Wafer__Program *program = job->spec->message->program;
 
-    return !job->spec->message->program || !spec || !spec->output_dir ||
-           (spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue) ||
-           job_progress(job)->needs_vault;
+    if (spec && spec->has_on_error && spec->on_error != WAFER__CHECKPOINT_SPEC__ON_ERROR__continue)
+        return true;
+    bool may_skip = program && ((spec && spec->output_dir) || framework_adapts_loops(program));
+    return !may_skip || job_progress(job)->needs_vault;
 }
 
 /* The first backup after a reclaimed one is always refused. That tells the host that the pieces

@@ -2,7 +2,8 @@
  *
  * The core does not hold the checkpoints of ended jobs, so the controller reads the totals from
  * history and passes them to core_set_storage(). At the limit, meters.c starts no job. A running
- * job whose files are in its output directory loses only its backups; other jobs are stopped. */
+ * job whose files are in its output directory, or are a loop's saves, loses only its backups. Other
+ * jobs are stopped. */
 #ifndef WAFERD_CORE_STORAGE_H
 #define WAFERD_CORE_STORAGE_H
 
