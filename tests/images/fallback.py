@@ -56,6 +56,15 @@ if rank == 0:
 torch.distributed.barrier()
 torch.distributed.destroy_process_group()
 """
+LOOP = """
+import os, torch, waferd
+total = torch.zeros(1)
+for step in waferd.resumable(range(5)):
+    total += step
+    if step == 1 and os.environ["WAFER_ATTEMPT"] == "1":
+        os.kill(os.getpid(), 9)
+print("total", int(total))
+"""
 
 
 def push(rate):
@@ -86,6 +95,15 @@ def test_the_job_ends_on_slurm_with_the_weights_of_a_plain_run():
     has(log, "rank 1 starts at 10 as 5001 under slurm")
     same(log.count(f"pulling the image {pinned}"), 2)
     same((PROJECT / "out/weights").read_text(), (PROJECT / "weights").read_text())
+
+
+def test_a_wrapped_loop_resumes_in_an_image_without_the_package():
+    (PROJECT / "loop.py").write_text(LOOP)
+    shell(f"cp {Path(__file__).resolve().parents[2]}/policies/frameworks/pytorch.yaml {PROJECT}")
+    name, _ = push(0.01)
+    script = "! python -Ic 'import waferd' || exit 1; exec python loop.py"
+    job = site.run(name, script, *FLAGS, "--framework", "./pytorch.yaml")
+    has(job.ends(), "No module named 'waferd'", "continues after step 1", "total 10")
 
 
 def test_packages_in_the_home_directory_shadow_nothing():
