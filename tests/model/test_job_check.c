@@ -220,6 +220,8 @@ static const struct {
     { { "program={command: [true], ranks_per_system: 0}" },
       "program.ranks_per_system: the job would have 0 ranks; it must have 1 to 8192\n" },
     { { "checkpoint.dir=/x" }, "checkpoint.dir: applies only to a job with a program\n" },
+    { { "checkpoint.max_interval=5m" },
+      "checkpoint.max_interval: applies only to a job with a program\n" },
     { { "cost={center: '4711', cap: 0 EUR}" }, "cost.cap: must be greater than 0\n" },
 };
 
