@@ -87,7 +87,7 @@ run 0 run --save-every 5m true && err_has 'has no effect' &&
     ! err_has 'has no effect'
 ok '--save-every reaches the adapter, and warns without one'
 run 0 run --framework pytorch --set checkpoint.every=5m sh -c 'test "$PYTHONHASHSEED" = 0' && ! err_has 'checkpoint.every only' &&
-    run 0 run --framework pytorch --env PYTHONHASHSEED=7 sh -c 'test "$(tr "\0" "\n" </proc/$$/environ | grep ^PYTHONHASHSEED)" = PYTHONHASHSEED=7'
+    (export PYTHONHASHSEED=7 && run 0 run --framework pytorch sh -c 'test "$PYTHONHASHSEED" = 7')
 ok "checkpoint.every gives no warning, and PYTHONHASHSEED is 0 unless the job sets it"
 
 # This program writes the files of a loop that is saving, and a later save of its own.
@@ -103,6 +103,12 @@ given 3 && logged "$id" 'given step-3$' && ! wafer logs "$id" | grep WAFER_RESUM
 ok "a running loop's save is the resume point, and the log asks nothing of the script"
 given 10 --resume-args --resume && logged "$id" 'given step-10.pt'
 ok "with --resume-args, the script's own save is"
+program trains <<'END'
+printf '{"fact": %s}\n' "\"begun\", \"pid\": $$, \"id\": \"1\"" '"loaded", "step": 0, "total": 2' '"step", "step": 3, "total": 7' \
+    '"returned", "id": "1"' >>"${PYTHONPATH%%:*}/adapter/facts"
+END
+id=$(start --framework pytorch ./trains) && ends 0 "$id" && is "$id" .progress.max_steps 7
+ok 'a step of a loop corrects its total'
 
 export STORED="$PWD/stored"
 cat >large.py <<'END'
