@@ -109,6 +109,12 @@ printf '{"fact": %s}\n' "\"begun\", \"pid\": $$, \"id\": \"1\"" '"loaded", "step
 END
 id=$(start --framework pytorch ./trains) && ends 0 "$id" && is "$id" .progress.max_steps 7
 ok 'a step of a loop corrects its total'
+program best <<'END'
+cd "$WAFER_CKPT_DIR" && mkdir -p waferd-loop/a/step-3 && echo 1 >best.pt && touch -d '-1 minute' best.pt &&
+    echo 3 >waferd-loop/a/step-3/rank-0-level-0.pt && touch waferd-loop/a/step-3/complete
+END
+id=$(start --framework pytorch --saves 'step-*.pt' ./best) && ends 0 "$id" && run 0 run --init-from "$id" sh -c 'test "${WAFER_INIT_FROM##*/}" = best.pt'
+ok "the result is the script's model, although the loop's last save is newer"
 
 export STORED="$PWD/stored"
 cat >large.py <<'END'
