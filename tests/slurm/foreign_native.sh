@@ -45,6 +45,7 @@ variables_body='env | grep -E "^(SLURM|SRUN|ENVIRONMENT|CUDA|GLOO)" | grep -Ev "
 cluster_gres=nvme:100
 foreign_start 2 'PartitionName=gputest Nodes=n2
 MpiDefault=pmix
+AuthInfo=socket=/site/slurm/munge.sock,cred_expire=5
 PlugStackConfig=/site/plugstack.conf' && foreign_up && script 'srun -n 2 --mpi=pmix true' --nodes=2 && submits --snapshot --set program.workdir=. &&
     err_has 'wafer up --native' && ends 0 "$id" && logged "$id" 'no PMI.*wafer up --native' && script true --flavour=mint && run 65 submit --queue cluster job.sh
 ok 'a pool that is not native names the flag, and refuses an option of the site'
@@ -62,6 +63,24 @@ ok "a two-node MPI script with an option of the site gives the result of plain s
 script "$variables_body" '-p gputest' '-A lab' --gres=gpu:1,nvme:10 '-c 3' --mem-per-cpu=10M --time=7 --mail-type=NONE '-J "two words"' -wn2 && is_as_plain &&
     result_has '^SLURM_JOB_PARTITION=gputest' && slurm_has 'TresPerNode=gres:gpu:1,gres:nvme:10' && slurm_has TimeLimit=00:07:00 && slurm_has Account=lab
 ok "a script's partition, gres, time and variables are those of plain sbatch"
+
+# The handler's save ends at a second SIGTERM.
+cat >"$far/native/once.py" <<'END'
+import os, signal, subprocess, sys, time
+def save(*_):
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    time.sleep(2)
+    print("saved", file=open("requeued", "w"), flush=True)
+    sys.exit()
+signal.signal(signal.SIGTERM, save)
+array, task = os.environ["SLURM_ARRAY_JOB_ID"], os.environ["SLURM_ARRAY_TASK_ID"]
+assert subprocess.call(["scancel", f"{array}_7"]) == 1
+subprocess.Popen(["scontrol", "requeue", f"{array}_{task}"])
+time.sleep(600)
+END
+script 'if [ "$SLURM_RESTART_COUNT" ]; then cp requeued result; else python3 once.py; fi' --array=3 && submits && ends 0 "$id" && is "$id" .attempt 2 &&
+    result_has '^saved$' && logged "$id" "scancel: ${id}_7 is an ID of Waferd"
+ok 'a task of an array requeues itself, and gets SIGTERM only once'
 
 script "$variables_body" --ntasks=20 '-A other' && is_as_plain && result_has '^SLURM_JOB_NUM_NODES=2' && ! grep -q GPU "$far/native/result"
 ok 'a script without a GPU request gets no GPU, and Slurm chooses its number of nodes'

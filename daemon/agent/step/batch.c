@@ -72,14 +72,19 @@ static void add_commands(const char *directory)
     owned(free) char *own = executable_directory(), *step = text_format("%s/wafer-step", own);
     owned(free) char *client = own_client();
     owned(free) char *cli = executable_find(variable_text("PATH"), "wafer");
-    owned(fd_close) int startup = allocation_open_file("bash_env", O_WRONLY | O_CREAT);
 
     add_link(directory, "srun", step);
     for (size_t i = 0; i < ELEMENTS(names); i++)
         add_link(directory, names[i], client);
     add_link(directory, "wafer", cli ? cli : client);
-    /* After `#!/bin/bash -l`, the profile may have reset PATH. If it has activated a virtual
-     * environment, the next activation goes back to the PATH that this one has saved. */
+}
+
+/* After `#!/bin/bash -l`, the profile may have reset PATH. If it has activated a virtual
+ * environment, the next activation goes back to the PATH that this one has saved. */
+static void write_startup_file(void)
+{
+    owned(fd_close) int startup = allocation_open_file("bash_env", O_WRONLY | O_CREAT);
+
     dprintf(startup, "[ ! -r \"${WAFER_BASH_ENV-}\" ] || . \"$WAFER_BASH_ENV\"\n"
                      "! shopt -q login_shell || PATH=$" BATCH_VARIABLE "/bin:$PATH\n"
                      "[ -z \"${_OLD_VIRTUAL_PATH-}\" ] || _OLD_VIRTUAL_PATH=$" BATCH_VARIABLE
@@ -186,6 +191,8 @@ static void set_environment(const Wafer__RunLaunch *launch, Wafer__Allocation *a
         /* The adapters use these to recognise another node, and a job of the real sbatch. */
         setenv("WAFER_BATCH_NODE", variable_text("SLURMD_NODENAME"), true);
         setenv("WAFER_SLURM_JOB_ID", variable_text("SLURM_JOB_ID"), true);
+        if (launch->start->has_array_index)
+            use_commands(directory);
         return;
     }
     if (!variable_number("SLURM_MEM_PER_NODE")) /* Slurm does not set it for --mem=0 */
@@ -383,6 +390,9 @@ int batch_main(const char *directory, char **command)
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     if (!self.launch->native_dir)
         add_commands(directory);
+    else if (self.launch->start->has_array_index)
+        native_translate_task_id(directory);
+    write_startup_file();
     set_environment(self.launch, self.allocation, directory);
     publish(self.allocation);
     if (self.leader < 0)

@@ -18,7 +18,13 @@ void native_note_start(const char *directory, pid_t script);
 void native_note_exit(const char *directory, int status);
 /* Whether Slurm is ending the job, and has therefore sent the signal of --signal if it was due. */
 bool native_is_ending(const char *directory);
+/* Whether Slurm has sent SIGTERM to all of the script's processes. */
+bool native_has_terminated(const char *directory);
 /* Ask Slurm to signal the tasks of the job's steps. This does not wait. */
 void native_signal_steps(const char *directory, int signal);
+
+/* For a task of an array, which is a Slurm job of its own. Write commands to `directory`/bin that
+ * run Slurm's, with the job's real ID in place of ARRAY_TASK. */
+void native_translate_task_id(const char *directory);
 
 #endif

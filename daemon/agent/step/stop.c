@@ -96,6 +96,16 @@ static void terminate(struct job_processes *job, bool is_interruption)
                 may_save && !program->signal_all ? TO_PROGRAMS : TO_ALL);
 }
 
+/* A second signal could interrupt the save that Slurm's has started. The job only waits. */
+static void follow_slurm(struct job_processes *job)
+{
+    job->stage = STOP_TERMINATED;
+    delivery_done(&job->delivery);
+    delivery_begin(&job->delivery, SIGTERM, true);
+    for (size_t i = 0; i < job->delivery.count; i++)
+        job->delivery.is_signalled[i] = true;
+}
+
 static enum reach reach_of(Wafer__Batch__Target target)
 {
     return target == WAFER__BATCH__TARGET__script  ? TO_SCRIPT
@@ -115,6 +125,10 @@ void stop_on_order(struct job_processes *job, const Wafer__RunOrder *order)
     }
     if (!order->has_batch_stop || job->stage == STOP_TERMINATED)
         return;
+    if (native_has_terminated(job->native_dir)) {
+        follow_slurm(job);
+        return;
+    }
     if (!is_interruption || !batch_has_warning(job->spec) || native_is_ending(job->native_dir)) {
         terminate(job, is_interruption);
         return;
