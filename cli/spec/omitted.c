@@ -506,3 +506,23 @@ void omitted_report(const struct command *command, const struct map *packed, Waf
     strings_done(&self.files);
     strings_done(&self.environments);
 }
+
+char *omitted_names(const char *root, const struct map *packed)
+{
+    Wafer__CodeSnapshot no_links = WAFER__CODE_SNAPSHOT__INIT;
+    Wafer__Program program = WAFER__PROGRAM__INIT;
+    struct survey self = { .root = root, .packed = packed, .program = &program };
+    owned(free) struct dirent **entries = NULL;
+    int count = scandir(root, &entries, is_no_litter, alphasort);
+
+    program.snapshot = &no_links;
+    for (int i = 0; i < count; i++) {
+        char *path = find_omitted(&self, entries[i]->d_name);
+        if (path)
+            strings_add(&self.files, path);
+        free(entries[i]);
+    }
+    char *names = list_names(&self);
+    strings_done(&self.files);
+    return names;
+}

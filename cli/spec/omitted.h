@@ -18,5 +18,8 @@ bool omitted_link_mounts(const struct command *command, const struct map *packed
                          Wafer__JobSpec *spec);
 /* Tell the user what is not in that set, and record the consequences in `spec`. */
 void omitted_report(const struct command *command, const struct map *packed, Wafer__JobSpec *spec);
+/* For --sync: a list for a message, with the first path outside that set below each entry of
+ * `root`. NULL if there is none. The caller frees it. */
+char *omitted_names(const char *root, const struct map *packed);
 
 #endif

@@ -24,11 +24,12 @@ echo 1 >code && echo "$odd" >"./$odd" && mkdir lib data .venv .venv/bin && echo 
     touch .venv/pyvenv.cfg && echo head >table && ln -s code link && chown -R 61235 . && foreign_start 2 && foreign_up --set nodes=4 &&
     sh_here 'git() { command git -c user.name=a -c user.email=a@b "$@"; }
         (cd lib && git init -q && git add . && git commit -qm a) && git init -q && git add -A 2>/dev/null && git commit -qm a' &&
-    cluster_run mkdir -p /home/ada/project && run 0 submit --queue cluster --sync /home/ada/work/proj job.sh && first=$(last_job) && ! err_has lacks && ends 0 "$first" && has "$there/state" 1a &&
+    cluster_run mkdir -p /home/ada/project && run 0 submit --queue cluster --sync /home/ada/work/proj job.sh && first=$(last_job) && ! err_has lacks &&
+    err_has 'a sync leaves out data;' && ends 0 "$first" && has "$there/state" 1a &&
     cmp "./$odd" "$there/$odd" && same "$(readlink "$there/link")" code && test ! -e "$there/data" && test ! -e "$there/.venv" && test ! -e "$there/.git"
 ok 'a script runs in the directory, which has submodules and odd names, but no ignored file or environment'
 
-sh_here 'touch -r code ../time && echo 2 >code && touch -r ../time code' && run 0 rerun "$first" && ! err_has warning && ends 0 "$(last_job)" &&
+sh_here 'touch -r code ../time && echo 2 >code && touch -r ../time code' && run 0 rerun "$first" && ! err_has warning && ! err_has 'leaves out' && ends 0 "$(last_job)" &&
     has "$there/state" '1a
 2a'
 ok 'a rerun sends an edit that has kept its size and time, and sees the earlier files'

@@ -14,6 +14,7 @@
 #include "cli/cmd/sync/versions.h"
 #include "cli/options/message.h"
 #include "cli/personal/remote_pools.h"
+#include "cli/spec/omitted.h"
 #include "cli/spec/snapshot.h"
 #include "cli/view/job_text.h"
 #include "io/files.h"
@@ -280,6 +281,25 @@ static void report(struct upload *self, const char *unfinished)
                      self->bytes >> 20);
 }
 
+/* Only a directory's first sync says so, because the user may keep those files on the cluster. */
+static void report_omitted(const struct upload *self)
+{
+    struct map sent = MAP_EMPTY;
+    const struct sync_file *file;
+
+    fields_foreach (&self->records.fields, field)
+        if (record_path(field))
+            return;
+    for (size_t cursor = 0; (file = map_next(&self->files, &cursor));)
+        omitted_mark_packed(&sent, file->path);
+    owned(free) char *names = omitted_names(self->source, &sent);
+    if (names)
+        message_note(self->command,
+                     "a sync leaves out %s; if the job reads such a path, copy it to %s yourself",
+                     names, self->directory);
+    map_done(&sent);
+}
+
 static int cannot_copy(const struct upload *self)
 {
     return message_fail(self->command, EXIT_IO, "--sync: cannot copy the files to %s",
@@ -310,6 +330,7 @@ static int run(struct upload *self, struct connection *connection, struct login_
     owned(free) char *unfinished =
         self->changed.count ? unfinished_jobs(self, connection, first, count) : NULL;
     report(self, unfinished);
+    report_omitted(self);
     return is_copied ? 0 : cannot_copy(self);
 }
 
