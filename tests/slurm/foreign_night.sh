@@ -58,7 +58,7 @@ is_dated() { # JOB ATTEMPT
 }
 
 foreign_start 2 "$requeuing
-PartitionName=graced Nodes=ALL GraceTime=600" && foreign_up --native --setup 'source ~/venv/bin/activate' --set max_time=1m &&
+PartitionName=graced Nodes=ALL GraceTime=600" && foreign_up --native --setup 'source ~/venv/bin/activate' --set max_time=2m &&
     printf '%s: 8s\n' lease program_lease >>"$site" &&
     run 0 down && come_back && touch "$far/slow" &&
     cluster_run sbatch -Q -N 2 --exclusive -J full -o /dev/null -D / --wrap 'sleep 600' &&
@@ -66,7 +66,7 @@ PartitionName=graced Nodes=ALL GraceTime=600" && foreign_up --native --setup 'so
     go_away && in_slurm "$night" PENDING && cluster_run scancel -n full && within 120 has_stepped 1
 ok 'Slurm has the job when its submission returns, and starts it without the controller'
 
-within 180 has_stepped 2 && preempt_all 2 && within 120 has_stepped 3 && rm "$far/slow" && within 120 has_left "$night" &&
+within 240 has_stepped 2 && preempt_all 2 && within 120 has_stepped 3 && rm "$far/slow" && within 120 has_left "$night" &&
     same "$(slurm_jobs "$night")" 1
 ok 'the job crosses a time limit and a preemption in one Slurm job, and frees its node'
 
