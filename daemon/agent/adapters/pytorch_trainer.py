@@ -444,7 +444,10 @@ class Training:
             say(f"the loop saves {list_names(found.saved, 1, 40)}, and the random states")
         if found.unsaved:
             names = list_names(found.unsaved, most=6)
-            facts.warn(f"the loop cannot save {names}; a restart has what the script made before the loop")
+            facts.warn(
+                f"the loop cannot save {names}; a restart has what the script made before the loop. "
+                "Name a library's object in resumable(items, also=[...]), and turn persistent_workers off"
+            )
 
     # ---- the first step after a save, and the stop ----
 
