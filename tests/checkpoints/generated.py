@@ -168,6 +168,8 @@ class Program:
             if self.habits.link == "text":
                 self.write(link + "~", os.path.basename(path).encode(), 0, None)
             else:
+                if os.path.islink(link + "~"):  # the last run was killed here
+                    os.unlink(link + "~")
                 os.symlink(path if self.habits.link == "absolute" else os.path.basename(path), link + "~")
             os.replace(link + "~", link)
         for old in map(self.saves.paths, self.saves.numbers()[:-self.habits.kept]):
