@@ -70,8 +70,8 @@ char *remote_pools_allow_settings(const struct command *command, Wafer__JobSpec 
         if (!arrives(program, &sent, kept.items[i]))
             buffer_format(&note, " %s", kept.items[i]);
     owned(free) char *names = buffer_text(&note);
-    return *names ? text_format("these variables are not sent to pool %s (use --env NAME or "
-                                "--secret NAME):%s",
+    return *names ? text_format("these variables are not sent to pool %s (use --env for a setting, "
+                                "and --secret for a secret):%s",
                                 pool, names)
                   : NULL;
 }

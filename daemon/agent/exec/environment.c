@@ -142,7 +142,10 @@ static void name_unsent(const Wafer__Program *program, const struct strings *sen
             buffer_format(&list, " %s", name);
     owned(free) char *text = buffer_text(&list);
     if (*text)
-        diag_fail(diag, 0, "variables that were not sent to the cluster (use --env NAME):%s", text);
+        diag_fail(diag, 0,
+                  "variables that were not sent to the cluster (use --env for a setting, and "
+                  "--secret for a secret):%s",
+                  text);
 }
 
 int exports_read(const struct attempt *attempt, struct strings *ret, struct diag *diag)
