@@ -65,7 +65,7 @@ static bool is_shared(const char *directory, const char *outbox)
     return own.st_dev == shared.st_dev || is_on_cluster_file_system(path);
 }
 
-bool outbox_needs_node(const struct hosted *attempt)
+static bool needs_node(const struct hosted *attempt)
 {
     if (attempt->last)
         return attempt->last->has_kept && !attempt->launch->run_dir &&
@@ -231,11 +231,15 @@ int outbox_write_end(const struct hosted *attempt, const struct absence *absence
 {
     const Wafer__Gang *gang = attempt->launch->start->gang;
     owned(free) char *done = done_path(attempt->programs->config->outbox, gang ? gang->member : 0);
-    bool must_stay = outbox_needs_node(attempt);
+
+    unlink(done); /* of an earlier record, or an earlier run */
+    int r = files_make_parents(AT_FDCWD, done);
+    if (r < 0)
+        return r;
+    bool must_stay = needs_node(attempt); /* which examines the outbox */
     Wafer__RunStatus *status = final_status(attempt, must_stay);
     Wafer__RunStatus *result = must_stay ? NULL : result_to_store(attempt, status);
-    int r = fill_outbox(attempt, absence, status, result);
-
+    r = fill_outbox(attempt, absence, status, result);
     wafer__run_status__free_unpacked(status, NULL);
     wafer__run_status__free_unpacked(result, NULL);
     if (r == 0 && must_stay)

@@ -255,8 +255,7 @@ static void leave_if_done(struct hosted *attempt, const struct absence *absence)
     bool may_store = attempt->slurm.is_signalled && !attempt->last;
     bool is_due = (slurm_expects_requeue(attempt) && (absence->is_absent || attempt->last)) ||
                   (absence->has_outlasted_lease && !may_store);
-    bool is_done = is_due && (attempt->launch->start->gang ? outbox_all_are_done(attempt)
-                                                           : !outbox_needs_node(attempt));
+    bool is_done = is_due && outbox_all_are_done(attempt);
 
     if (is_done && attempt->launch->start->gang)
         files_replace(AT_FDCWD, left, "", 0, NULL);

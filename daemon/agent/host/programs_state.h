@@ -196,8 +196,6 @@ void inbox_write_next(struct hosted *attempt);
 void inbox_remove_next(struct programs *programs);
 
 /* program_outbox.c */
-/* Whether some of the files of the ended attempt exist only on this node. */
-bool outbox_needs_node(const struct hosted *attempt);
 /* Record that the attempt is still running, in case it leaves no end. */
 int outbox_write_sign(const struct hosted *attempt, const struct absence *absence);
 int outbox_write_end(const struct hosted *attempt, const struct absence *absence);
