@@ -1,4 +1,4 @@
-# A hosted API against your own server, without training; see docs/pilot.md. The prices are made up.
+# A hosted API against your own server, without training; see docs/evaluate/pilot.md. The prices are made up.
 apiVersion: wafer/v1
 kind: Pilot
 name: inference

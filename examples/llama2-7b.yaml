@@ -7,7 +7,7 @@
 # sequence length). Batch, steps, precision and checkpoint interval are from github.com/Cerebras/modelzoo
 # (2e12 tokens / (1024 x 4096) = 476,837 steps). The system count and time limit were chosen for this
 # example. `wafer plan` estimates 44 days on eight CS-3. A published rate of 32 sequences per second
-# per system would halve that, but its sequence length is unknown; see docs/performance-model.md.
+# per system would halve that, but its sequence length is unknown; see docs/evaluate/performance-model.md.
 #
 # This job runs on the 4 systems of the default pool. To give it all 8, start the controller with
 # `waferd --dev DIR --pool cs3:8`.

@@ -1,4 +1,4 @@
-# A pilot that finishes on `waferd --dev`; see docs/pilot.md and wafer-pilot(1).
+# A pilot that finishes on `waferd --dev`; see docs/evaluate/pilot.md and wafer-pilot(1).
 # The workload is modelled, and the limits and all prices except compute are made up for this example.
 apiVersion: wafer/v1
 kind: Pilot

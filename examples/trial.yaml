@@ -1,4 +1,4 @@
-# A pilot of two sets of existing runs, which needs no pool; see docs/pilot.md. All numbers are made up.
+# A pilot of two sets of existing runs, which needs no pool; see docs/evaluate/pilot.md. All numbers are made up.
 apiVersion: wafer/v1
 kind: Pilot
 name: trial

@@ -1,5 +1,5 @@
 # Policies for a small institute with its own pool (wafer) and rented GPUs (gpu).
-# docs/governance.md walks through them. Try: wafer policy test examples/institute
+# docs/site/governance.md walks through them. Try: wafer policy test examples/institute
 #
 # The bindings use numbers so that the example loads on any host. Write `groups: [NAME]` at your site.
 apiVersion: wafer/v1

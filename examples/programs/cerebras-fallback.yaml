@@ -1,4 +1,4 @@
-# Trains with cerebras-pytorch, and continues in plain PyTorch if the wafers fail; see docs/cerebras.md.
+# Trains with cerebras-pytorch, and continues in plain PyTorch if the wafers fail; see docs/jobs/cerebras.md.
 # Submit it from this directory: wafer submit cerebras-fallback.yaml
 apiVersion: wafer/v1
 kind: Job

@@ -1,4 +1,4 @@
-# ModelZoo on the user node of a Cerebras cluster; see docs/cerebras.md.
+# ModelZoo on the user node of a Cerebras cluster; see docs/jobs/cerebras.md.
 apiVersion: wafer/v1
 kind: Job
 name: modelzoo

@@ -1,4 +1,4 @@
-# Trains a Llama with ModelZoo, and continues with the Transformers Trainer if the wafers fail; see docs/cerebras.md.
+# Trains a Llama with ModelZoo, and continues with the Transformers Trainer if the wafers fail; see docs/jobs/cerebras.md.
 # Submit it with ModelZoo's environment active, from a directory that has params.yaml and the two scripts.
 # hf-env is a second environment with Transformers and h5py: under ModelZoo's PyTorch 2.4, it cannot load its own saves.
 apiVersion: wafer/v1

@@ -2,7 +2,7 @@
 apiVersion: wafer/v1
 kind: CheckpointFormat
 name: file
-checkpoints:                    # the conventional names; docs/checkpoints.md lists them
+checkpoints:                    # the conventional names; docs/jobs/checkpoints.md lists them
   - '^(model[-_])?(checkpoint|ckpt|snapshot|global_step|step|iter|epoch)([-_](step|iter|epoch))?[-_=]?([0-9]+)([-_](global_step|step|iter|batch)[-_=]?[0-9]+)?(([-_.].*)?\.(pt|pth|ckpt|bin|safetensors|npz|pkl|h5|keras|msgpack|tar))?$'
   - '^(checkpoint|ckpt|snapshot|last|latest)([-_](last|latest|checkpoint|ckpt))?(\.(pt|pth|pth\.tar|bin|safetensors|npz|pkl|h5|keras|msgpack|tar))?$'
   - '^model[-_]([0-9]+)\.(pt|pth|bin|safetensors|npz|pkl|h5|keras|msgpack|tar)$'

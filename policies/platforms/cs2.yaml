@@ -1,6 +1,6 @@
 # One CS-2.
 # Comments give the source of each figure. "assumed" marks an estimate without a published source.
-# "fitted" marks a constant from the calibration in docs/performance-model.md.
+# "fitted" marks a constant from the calibration in docs/evaluate/performance-model.md.
 #
 # [USC] arXiv 2409.00287, table V    [ALCF] argonne-lcf/user-guides, docs/ai-testbed/cerebras
 # [SURV] survey pages quoting the vendor's data sheets    [SNL] report of a 1T-parameter run

@@ -1,6 +1,6 @@
 # One CS-3.
 # Comments give the source of each figure. "assumed" marks an estimate without a published source.
-# "fitted" marks a constant from the calibration in docs/performance-model.md.
+# "fitted" marks a constant from the calibration in docs/evaluate/performance-model.md.
 #
 # [ALCF] argonne-lcf/user-guides, docs/ai-testbed/cerebras    [LOG-L2] public log of a Llama2-7B run
 # [SURV] survey pages quoting the vendor's data sheets    [SNL] report of a 1T-parameter run

@@ -1,6 +1,6 @@
 # One node with eight H100 SXM 80 GB GPUs.
 # Comments give the source of each figure. "assumed" marks an estimate without a published source.
-# "fitted" marks a constant from the calibration in docs/performance-model.md.
+# "fitted" marks a constant from the calibration in docs/evaluate/performance-model.md.
 #
 # [STAS] stas00/ml-engineering    [LLMF] mosaicml/llm-foundry, scripts/train/benchmarking
 # [L3] arXiv 2407.21783, table 5    [MERC] mercatus-ai.com, May 2026

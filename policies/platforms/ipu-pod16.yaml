@@ -1,6 +1,6 @@
 # One Bow Pod16: four Bow-2000 machines with 16 IPUs in total.
 # Comments give the source of each figure. "assumed" marks an estimate without a published source.
-# "fitted" marks a constant from the calibration in docs/performance-model.md.
+# "fitted" marks a constant from the calibration in docs/evaluate/performance-model.md.
 #
 # [BOW] docs.graphcore.ai, Bow-2000 data sheet    [MLP] MLPerf training v2.0, v2.1
 # [ICPE24] Peng et al. 2024, table 1    [CARAML] tables I to III

@@ -39,11 +39,11 @@ guide() { # PAGE
 }
 
 guide README.md
-guide docs/getting-started.md
-guide docs/scheduling.md
-guide docs/fault-tolerance.md
-guide docs/operations.md
-guide docs/pilot.md
+guide docs/start/getting-started.md
+guide docs/site/scheduling.md
+guide docs/evaluate/fault-tolerance.md
+guide docs/site/operations.md
+guide docs/evaluate/pilot.md
 
 ASAN_OPTIONS="$quick_asan" "$top_srcdir/scripts/tour" "$top_builddir" "$folder/tour" >"$folder/out" 2>&1 &&
     [ "$(wc -l <"$folder/out")" -lt 95 ]

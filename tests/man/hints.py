@@ -288,7 +288,7 @@ def main():
     cases = [
         ("the check finds wrong hints, and accepts prose", in_examples(), 9),
         ("messages and reports recommend only commands and flags that exist", in_sources(), 400),
-        ("so do the guides", in_pages([source / "README.md", *source.glob("docs/*.md")], guide_code), 400),
+        ("so do the guides", in_pages([source / "README.md", *source.glob("docs/**/*.md")], guide_code), 400),
         ("so do the man pages", in_pages(source.glob("man/*.[1-8]"), man_code), 100),
     ]
     print(f"1..{len(cases)}")

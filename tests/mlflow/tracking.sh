@@ -67,9 +67,9 @@ assert client.get_run(run).data.metrics["eval_loss"] == 1.5
 END
 ok "MLflow's client reads the registered version, and registering again adds none"
 good=$id
-sed -n '/^```sh$/,/^```$/{/^```/!p}' "$top_srcdir/docs/mlflow.md" >guide && PATH=$top_builddir:$PATH sh -e guide >"$folder/out" 2>&1 &&
+sed -n '/^```sh$/,/^```$/{/^```/!p}' "$top_srcdir/docs/jobs/mlflow.md" >guide && PATH=$top_builddir:$PATH sh -e guide >"$folder/out" 2>&1 &&
     out_has 'summariser version 1'
-ok 'the commands in docs/mlflow.md succeed'
+ok 'the commands in docs/jobs/mlflow.md succeed'
 run 65 model register "$good" --name a/b && run 64 model register "$good" &&
     run 0 run --queue gpu --set "$target" ./train 2.5 && run 2 model register "$(last_job)" --name m && err_has misses &&
     run 0 run --queue gpu ./train && untargeted=$(last_job) && run 0 model register "$untargeted" --name untargeted &&

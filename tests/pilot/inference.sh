@@ -1,5 +1,5 @@
 #!/bin/sh
-# A pilot of only serving: a hosted API against one's own server, as in docs/pilot.md.
+# A pilot of only serving: a hosted API against one's own server, as in docs/evaluate/pilot.md.
 # shellcheck disable=SC1091,SC2154,SC2034
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/e2e/lib.sh"
 . "$top_srcdir/tests/pilot/lib.sh"

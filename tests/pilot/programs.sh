@@ -1,10 +1,10 @@
 #!/bin/sh
-# Pilots of a real program, from the file in docs/pilot.md, and the site's cost rates.
+# Pilots of a real program, from the file in docs/evaluate/pilot.md, and the site's cost rates.
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
 . "$top_srcdir/tests/pilot/lib.sh"
 example=$PWD/pilot.yaml
-sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$top_srcdir/docs/pilot.md" >"$example"
+sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$top_srcdir/docs/evaluate/pilot.md" >"$example"
 
 program train <<'END'
 first=1

@@ -5,7 +5,7 @@
 . "$top_srcdir/tests/pilot/lib.sh"
 example=$PWD/pilot.yaml
 # shellcheck disable=SC2016
-sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$top_srcdir/docs/pilot.md" >"$example"
+sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$top_srcdir/docs/evaluate/pilot.md" >"$example"
 
 program train <<'END'
 if [ -z "$WAFER_RESUME_FROM" ]; then

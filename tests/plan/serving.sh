@@ -24,8 +24,8 @@ sed 's/^/# /' "$folder/rows"
 summary=$(jq -rs 'map(select(.set == "test")) | (map(.error | fabs) | sort) as $all |
     "| \(length) | \($all[length / 2 | floor])% | \($all[-1])% | \(map(select(.covered)) | length) |"' "$folder/rows")
 echo "# $summary"
-grep -qF "$summary" "$top_srcdir/docs/performance-model.md"
-ok 'docs/performance-model.md has the error of the test rows'
+grep -qF "$summary" "$top_srcdir/docs/evaluate/performance-model.md"
+ok 'docs/evaluate/performance-model.md has the error of the test rows'
 same "$(jq -s 'map(select(.set == "seen") | .covered) == [true, true]' "$folder/rows")" true
 ok 'the ranges cover one client on eight GPUs, and experts under load'
 

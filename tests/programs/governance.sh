@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs docs/governance.md with one Unix user for each role, and then checks dataset groups.
+# Runs docs/site/governance.md with one Unix user for each role, and then checks dataset groups.
 #
 # In a "console" block, "USER$ COMMAND" must exit with 0, or with N if it ends in "# exit N". Each line
 # below it must occur in its output, ignoring repeated spaces. The accounts and paths of the page exist
@@ -57,7 +57,7 @@ as() { # USER STATUS COMMAND
     same $? "$2"
 }
 
-sed -n '/^```console$/,/^```$/{/^```/!p}' "$top_srcdir/docs/governance.md" >page
+sed -n '/^```console$/,/^```$/{/^```/!p}' "$top_srcdir/docs/site/governance.md" >page
 while read -r first rest; do
     case $first in
     *\$)

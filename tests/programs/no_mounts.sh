@@ -28,7 +28,7 @@ id=$(start --output-dir named --fallback gpu sh -c 'printenv WAFER_OUTPUT_DIR; e
     rm starts && run 0 fallback --drill "$id" && ends 1 "$(last_job)" && [ ! -e starts ] && run 0 cancel --now "$id"
 ok 'a command that only names the variable does not start without the mount'
 
-example=$PWD/pilot.yaml && sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$top_srcdir/docs/pilot.md" >"$example" &&
+example=$PWD/pilot.yaml && sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$top_srcdir/docs/evaluate/pilot.md" >"$example" &&
     new trial job.checkpoint.output_dir=results 'job.program.command=[./train, results]' && run 0 pilot run trial --detach &&
     head -n 1 "$folder/err" | grep -q "warning: .*$remedy" && run 0 pilot close trial --yes
 ok 'a pilot warns before its first run'

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The commands of docs/first-site.md. Ordinary users then follow the other guides on that site.
+# The commands of docs/site/first-site.md. Ordinary users then follow the other guides on that site.
 # shellcheck disable=SC1091,SC2154,SC2016 # site_lib.sh has the variables
 . "$(dirname "$0")/site_lib.sh"
 
@@ -42,28 +42,28 @@ ok 'the site has an operator, and the examples are installed'
 # The guide's run is shortened. Its first attempt waits for the crash after one save.
 if has_peer PyTorch test -n "${WAFERD_TORCH_PYTHON-}"; then
     as_ben "sed -i 's/^        optimizer.step()/&; step == 20 and not done and __import__(\"signal\").pause()/' train_ddp.py
-        $(line programs.md 'wafer run --output-dir' | sed 's/run/run --detach/; s/20000/30/; s/1000/10/')" &&
-        within 90 as_ben 'wafer ckpt ls train_ddp | grep VERIFIED' && by olga "$(line programs.md 'wafer system fault')" &&
-        as_ben "$(for command in ls wait ckpt; do line programs.md "wafer $command"; done)
+        $(line jobs/programs.md 'wafer run --output-dir' | sed 's/run/run --detach/; s/20000/30/; s/1000/10/')" &&
+        within 90 as_ben 'wafer ckpt ls train_ddp | grep VERIFIED' && by olga "$(line jobs/programs.md 'wafer system fault')" &&
+        as_ben "$(for command in ls wait ckpt; do line jobs/programs.md "wafer $command"; done)
             cmp out/model.pt result/model.pt; wafer logs train_ddp" &&
         out_has 'attempt 2: starting' && same "$(grep -c 'step 10/30' "$folder/out")" 1 && by olga 'wafer system heal s1'
     ok 'programs.md: a PyTorch script resumes after a crash, and its result is exported'
 fi
 
 # runbook FROM TO: these lines of the runbook's commands.
-runbook() { sed -n '/^## Runbook/,$p' "$docs/fault-tolerance.md" | blocks - | sed -n "/$1/,\$p" | sed "/${2-$1}/q" | grep . || echo false; }
-as_ben "$(line fault-tolerance.md 'cc ')
+runbook() { sed -n '/^## Runbook/,$p' "$docs/evaluate/fault-tolerance.md" | blocks - | sed -n "/$1/,\$p" | sed "/${2-$1}/q" | grep . || echo false; }
+as_ben "$(line evaluate/fault-tolerance.md 'cc ')
     $(runbook '^cat ' '^wafer show')" && by olga "$(runbook 'system fault')" && as_ben "$(runbook 'pool gpu, within')" &&
     by olga "$(runbook 'system heal')" && as_ben "$(runbook 'pool wafer, within' cancel)"
 ok 'the runbook: a job passes its drill, moves to the GPUs and returns'
 
-blocks "$docs/pilot.md" yaml >"$root/pilot.yaml"
+blocks "$docs/evaluate/pilot.md" yaml >"$root/pilot.yaml"
 cat >"$root/train" <<'END'
 #!/bin/sh
 echo "wafer: step=1 loss=2 eval_loss=2.0$2" && echo weights >"$4/step-1.pt"
 END
 chmod 755 "$root/pilot.yaml" "$root/train"
-as_ben "$(blocks "$docs/pilot.md" | grep trial)" &&
+as_ben "$(blocks "$docs/evaluate/pilot.md" | grep trial)" &&
     as_ben 'cp /train .; wafer pilot new /pilot.yaml --set runs=3; wafer pilot run finetune; wafer pilot report finetune' &&
     as_ben 'wafer -o json ls --all' &&
     same "$(jq -c '[.items[] | select(.run_class == "pilot") | [.state, .project]] | unique' "$folder/out")" '[["SUCCEEDED","nlp"]]'
@@ -72,13 +72,13 @@ ok 'pilot.md: one pilot imports its runs, and another runs a program in the defa
 if has_peer HAProxy haproxy -v; then
     install -m 644 "$top_srcdir/tests/serving/server.py" "$root"
     says() {
-        as_ben "$(line serving.md 'export OPENAI_BASE' && line serving.md 'export OPENAI_API')"'
+        as_ben "$(line jobs/serving.md 'export OPENAI_BASE' && line jobs/serving.md 'export OPENAI_API')"'
             curl -sSf -H "Authorization: Bearer $OPENAI_API_KEY" -d {} $OPENAI_BASE_URL/chat/completions' && out_has "\"$1\""
     }
     start_gateway && within 30 as_ben 'wafer run true' && as_ben 'wafer serve up chat -- python3 /server.py one' && says one &&
         as_ben 'wafer serve up chat -- python3 /server.py two' && says two && as_ben 'wafer serve rollback chat' && says one
     ok 'serving.md: a service starts, is updated and rolls back'
-    as_ben "$(line pilot.md 'wafer pilot new examples.inference')
+    as_ben "$(line evaluate/pilot.md 'wafer pilot new examples.inference')
         wafer serve bench chat --rate 5 --duration 1s; wafer serve down chat"
     ok 'a pilot without training is accepted, and the service is measured'
 fi

@@ -30,7 +30,7 @@ start_institute &&
     by researcher "wafer run true; cp /finetune.py $examples/programs/serve_transformers.py .; ln -s /srv/notes data; ! cat data/train.jsonl"
 ok 'a steward registers a restricted dataset, which the researcher cannot read'
 
-tune="EPOCHS=30 $(line governance.md 'wafer run --name tuned')"
+tune="EPOCHS=30 $(line site/governance.md 'wafer run --name tuned')"
 by researcher "$(echo "$tune" | sed 's/wafer run/& --plan/') || test \$? = 2" && out_has 'does not get.*EPOCHS' &&
     out_has 'hf download distilbert/distilgpt2'
 ok 'the plan names a variable and a model that the job would lack'
@@ -56,7 +56,7 @@ answers() {
             -d "{\"model\": \"notes\", \"prompt\": \"The\", \"max_tokens\": 2}" $(wafer -q serve show notes)/completions' &&
         out_has '"completion_tokens": ?2'
 }
-by researcher "$(line governance.md 'wafer serve up')" && out_has 'approval 2' && approve 2 && answers &&
+by researcher "$(line site/governance.md 'wafer serve up')" && out_has 'approval 2' && approve 2 && answers &&
     by officer '! wafer token create --service notes'
 ok 'after its own approval, `transformers serve` answers with the result'
 

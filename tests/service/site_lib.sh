@@ -1,4 +1,4 @@
-# site_lib.sh - sourced by the tests that begin with the site of docs/first-site.md, in a container with systemd.
+# site_lib.sh - sourced by the tests that begin with the site of docs/site/first-site.md, in a container with systemd.
 # Step 1 uses the packages in WAFERD_PACKAGES_DIR, or else `make install`. The container has only loopback.
 # shellcheck shell=sh disable=SC1091,SC2154,SC2034 # lib.sh has the variables
 PATH=$PATH:/usr/sbin:/sbin
@@ -40,20 +40,20 @@ share() {
 }
 
 start_gateway() {
-    run "echo 'gateway: {listen: \"127.0.0.1:8443\"}' >>$site/waferd.yaml; $(line serving.md systemctl)"
+    run "echo 'gateway: {listen: \"127.0.0.1:8443\"}' >>$site/waferd.yaml; $(line jobs/serving.md systemctl)"
 }
 
 # The site of first-site.md with all that the other guides recommend: the data rules of examples/institute with the GPUs
 # on campus, the policy of scheduling.md, the role of serving.md and the HTTP listener. The dataset is /srv/notes.
 start_institute() {
-    sed -n '/^cat >~.trial-policy.scheduling.yaml/,/^END/{/^cat \|^END/!p}' "$docs/scheduling.md" >"$root/scheduling.yaml"
+    sed -n '/^cat >~.trial-policy.scheduling.yaml/,/^END/{/^cat \|^END/!p}' "$docs/site/scheduling.md" >"$root/scheduling.yaml"
     box_boot
     run "$install; sed -i '/^groupadd wafer-data/,\$d; /--probe/d' /guide.sh; sh -e /guide.sh; cd $site
         for user in researcher colleague; do useradd -m -G wafer,nlp,researchers \$user; done
         for user in steward officer; do useradd -m -G wafer,data-protection \$user; done
         sed -i '/^  - {name: /s/confidential]/confidential, restricted], hardware: true/; \$a http: 127.0.0.1:9470' waferd.yaml
         sed -i 's/clearance: confidential/clearance: restricted/; s/^serial: 2/serial: 3/
-            s/^bindings:/  $(line serving.md '- {name: caller' | sed 's/ *#.*//')\n&/
+            s/^bindings:/  $(line jobs/serving.md '- {name: caller' | sed 's/ *#.*//')\n&/
             s/\nbindings:/&\n  - {role: steward, users: [steward]}\n  - {role: custodian, users: [officer]}/' policies/roles.yaml
         for file in approvals labels retention; do sed 's/^serial: 1/serial: 3/' $examples/institute/\$file.yaml >policies/\$file.yaml; done
         sed -i '/pools: .gpu.$/d; s/pools: .wafer.$/pools: [wafer, gpu]/' policies/labels.yaml
@@ -69,7 +69,7 @@ docs=$top_srcdir/docs site=/etc/waferd examples=/usr/share/doc/wafer/examples
 path=$(configured sbindir):$(configured bindir):/usr/sbin:/usr/bin:/sbin:/bin
 box_make
 box_has_own_network=1 # a confined job cannot set up its loopback otherwise
-blocks "$docs/first-site.md" >"$root/guide.sh"
+blocks "$docs/site/first-site.md" >"$root/guide.sh"
 if [ -n "${WAFERD_PACKAGES_DIR-}" ]; then
     mkdir "$root/packages" && cp "$WAFERD_PACKAGES_DIR"/waferd_*.deb "$WAFERD_PACKAGES_DIR"/wafer_*.deb "$root/packages" || exit 99
     rm -f "$root/usr/sbin/policy-rc.d" # in a container image, it keeps packages from starting services

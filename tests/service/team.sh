@@ -8,7 +8,7 @@ if ! has_peer HAProxy haproxy -v; then
 fi
 mkdir -p "$root/srv/notes/visits" "$root/srv/other" && echo patient >"$root/srv/notes/visits/train.txt"
 install -m 644 "$top_srcdir/tests/serving/server.py" "$root"
-blocks "$docs/pilot.md" yaml | sed 's/"${WAFER_CKPT_DIR}"/out/; s/format: file/output_dir: out, &/
+blocks "$docs/evaluate/pilot.md" yaml | sed 's/"${WAFER_CKPT_DIR}"/out/; s/format: file/output_dir: out, &/
     s/class: internal/inputs: [{id: notes}]/; s/runs: 10/runs: 2/; s/_ratio: [0-9.]*/_ratio: 1000/g' >"$root/pilot.yaml"
 cat >"$root/train" <<'END'
 #!/bin/sh -e
@@ -117,7 +117,7 @@ run "cd $site/policies; sed -i 's/^serial: 3/serial: 4/; s/default_limit: 4h, ma
     wafer policy reload" &&
     by researcher 'wafer serve up chat --detach --replicas 2 --snapshot --set "data.inputs=[{id: notes}]" -- python3 /server.py one' &&
     approve "$(newest)" && within 90 ready 2 && refused colleague 'wafer token create --service chat' "a role with 'call'" &&
-    run "cd $site/policies; sed -i 's/^serial: 3/serial: 4/; /^bindings:/a\\  $(line serving.md '- {role: caller')' roles.yaml; wafer policy reload
+    run "cd $site/policies; sed -i 's/^serial: 3/serial: 4/; /^bindings:/a\\  $(line jobs/serving.md '- {role: caller')' roles.yaml; wafer policy reload
         wafer policy diff ." &&
     by colleague 'wafer -q token create --service chat >token' && replica=$(get 'serve show chat' '.item.replicas[0].job') &&
     refused colleague "wafer logs $replica" permission && run 'chmod 644 /client; systemd-run -u client --uid colleague sh /client'
@@ -154,11 +154,11 @@ ok 'an administrator scales the service, and a colleague can only start another'
 
 first=$(get 'pilot status finetune' '.item.runs[1].job')
 refused colleague "wafer ckpt ls $first" permission &&
-    run "cd $site/policies; sed -i 's/^serial: 4/serial: 5/; s/^bindings:/  $(line first-site.md '- {name: successor')\n&\n  $(line first-site.md '- {role: successor' | sed s/ben/colleague/)/; s/successor, clearance: confidential/successor, clearance: restricted/' roles.yaml
+    run "cd $site/policies; sed -i 's/^serial: 4/serial: 5/; s/^bindings:/  $(line site/first-site.md '- {name: successor')\n&\n  $(line site/first-site.md '- {role: successor' | sed s/ben/colleague/)/; s/successor, clearance: confidential/successor, clearance: restricted/' roles.yaml
         wafer policy reload" && by colleague "wafer run --plan --snapshot --init-from $first true || test \$? = 2" &&
     by colleague "wafer run -d --hold --snapshot --set resume.from=$first@1 true"
 ok "with the role of first-site.md, a colleague can continue a leaver's job"
-run "$(blocks "$docs/first-site.md" | sed -n '/^cd \/$/,/^userdel/p' | sed 's/anna/researcher/')" &&
+run "$(blocks "$docs/site/first-site.md" | sed -n '/^cd \/$/,/^userdel/p' | sed 's/anna/researcher/')" &&
     run 'wafer -q serve ls' && same "$(cat "$folder/out")" chat2
 ok "the guide's steps remove a leaver who has a service"
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The commands of docs/two-heads.md, on four containers with systemd, in a network of their own.
+# The commands of docs/site/two-heads.md, on four containers with systemd, in a network of their own.
 # Step 1 is done here, with the packages in WAFERD_PACKAGES_DIR or else `make install`. A bind mount is the shared file system.
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables
 PATH=$PATH:/usr/sbin:/sbin
@@ -80,7 +80,7 @@ prepare() { on "$1" "$install && useradd -u 4321 -m -G wafer trainer"; }
 { prepare head1 && prepare head2 && prepare node1 && prepare node2 && within 60 s3 mb s3://wafer; } >"$folder/out" 2>&1
 ok 'step 1: the machines are prepared'
 
-guide=$top_srcdir/docs/two-heads.md
+guide=$top_srcdir/docs/site/two-heads.md
 [ "$(grep -c '^\*\*[0-9]*\. ' "$guide")" -le 10 ] && sed -n '/^```sh$/,/^```$/{/^```/!p}' "$guide" >"$folder/guide.sh" &&
     (cd "$folder/admin" && PATH=$folder/bin:$PATH S3_URL=http://s3:9000/wafer/site S3_KEY=$AWS_ACCESS_KEY_ID S3_SECRET=$AWS_SECRET_ACCESS_KEY \
         JOB_USER=trainer timeout 300 sh -ex "$folder/guide.sh") >"$folder/out" 2>&1 </dev/null

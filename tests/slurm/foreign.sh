@@ -39,8 +39,8 @@ first=$(submit --snapshot --queue cluster chain.sh) && ends 0 "$first" && run 0 
     id=$(submit --snapshot --queue cluster chain.sh) && ends 0 "$id" && logged "$id" 'after first\.' && rm chain.pt
 ok 'a snapshot job that is submitted after a fetch has the files of the job before it'
 
-# The `setup` of docs/fallback.md, and more. Its activation exports PS1.
-setup=$(sed -n 's/^ *setup: //p' "$top_srcdir/docs/fallback.md")
+# The `setup` of docs/site/slurm-pool.md, and more. Its activation exports PS1.
+setup=$(sed -n 's/^ *setup: //p' "$top_srcdir/docs/site/slurm-pool.md")
 printf '%s\n' '#!/bin/bash' 'module load gcc; greet; echo "$LOADEDMODULES $(command -v python) $LINES_2"' >setup.sh &&
     foreign_up --set nodes=4 --setup "set -eu; $setup; greet() { echo hello; }; export LINES_2=\$'a b\\nc'" &&
     id=$(submit --snapshot --queue cluster setup.sh) && ends 0 "$id" && logged "$id" hello &&

@@ -1,15 +1,15 @@
 #!/bin/sh
-# The commands of docs/fallback.md and the runbook of docs/fault-tolerance.md, on a real Slurm.
+# The commands of docs/site/slurm-pool.md and the runbook of docs/evaluate/fault-tolerance.md, on a real Slurm.
 # shellcheck disable=SC1091,SC2154,SC2034,SC2016 # lib.sh has the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/slurm_lib.sh"
 
 block() { # NUMBER [PAGE]
     awk -v n="$1" -v language=sh '/^```/ { on = $0 == "```" language && ++seen == n; next } on' \
-        "$top_srcdir/docs/${2:-fault-tolerance}.md" >block.sh &&
+        "$top_srcdir/docs/${2:-evaluate/fault-tolerance}.md" >block.sh &&
         [ -s block.sh ] && HOME=$PWD PATH=$top_builddir:$top_builddir/examples/programs:$PATH timeout "$patience" sh -e block.sh >"$folder/out" 2>"$folder/err"
 }
 cp "$top_srcdir/LICENSE" .
-slurm_cluster && slurm_site && block 1 fallback && out_has "$(hostname)"
+slurm_cluster && slurm_site && block 1 site/slurm-pool && out_has "$(hostname)"
 ok 'the pool runs a job'
 # Block 5 of that page starts its own controller.
 block 6 && block 7 && out_has 'drill passed' && runs_attempt train 1

@@ -39,7 +39,7 @@ ok 'a return waits for the next save of a program that cannot save at a stop'
 touch down && count=1 && id=$(zoo --fallback gpu) && ends 1 "$id" && is "$id" ' | "\(.cause) \(.pool) \(.attempt)"' 'PROGRAM wafer 2' && rm down
 ok 'a job without that trigger fails as before'
 
-sed -n '/^    #!\/bin\/sh$/,/^$/s/^    //p' "$top_srcdir/docs/cerebras.md" >health && mkdir bin && cat >bin/csctl <<'END'
+sed -n '/^    #!\/bin\/sh$/,/^$/s/^    //p' "$top_srcdir/docs/jobs/cerebras.md" >health && mkdir bin && cat >bin/csctl <<'END'
 #!/bin/sh
 case "$*" in *--error-only*) cat broken ;; *) cat all ;; esac
 END

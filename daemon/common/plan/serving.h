@@ -1,7 +1,7 @@
 /* serving — the speed of inference with continuous batching.
  *
  * The devices of a replica share each layer (tensor parallelism), except that wafers form a
- * pipeline. docs/performance-model.md has the formulas and their error. */
+ * pipeline. docs/evaluate/performance-model.md has the formulas and their error. */
 #ifndef WAFERD_PLAN_SERVING_H
 #define WAFERD_PLAN_SERVING_H
 

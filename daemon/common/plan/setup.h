@@ -1,7 +1,7 @@
 /* setup — the input of the performance model: one job on some systems of one platform.
  *
  * Everything in plan/ is pure. A caller may change a copy of a setup to ask "what if".
- * docs/performance-model.md has the formulas and their sources. */
+ * docs/evaluate/performance-model.md has the formulas and their sources. */
 #ifndef WAFERD_PLAN_SETUP_H
 #define WAFERD_PLAN_SETUP_H
 

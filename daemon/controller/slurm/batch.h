@@ -23,7 +23,7 @@ struct slurm_agents {
     bool may_be_requeued; /* by Slurm; each run is then one attempt */
     uint64_t first_epoch;
     bool has_run_dir;    /* see services/pools/run_dirs.h */
-    bool is_native;      /* the pool is native; see docs/slurm.md */
+    bool is_native;      /* the pool is native; see docs/jobs/slurm.md */
     bool has_real_slurm; /* the job is a script that uses the cluster's own Slurm */
     bool has_one_agent;  /* it is such a script, or has only one node */
 };
