@@ -53,6 +53,10 @@ with() ( # ASSIGNMENTS COMMAND...: with more variables in ada's environment
 )
 is_on_cluster() { grep -rqsF -D skip "$1" "$far" "$folder"/cluster/n? "$folder/cluster/login" "$folder/cluster/site/slurm"; } # TEXT: in a file
 has_no_run_dir() { [ -z "$(find "$far/.cache/waferd/runs" -mindepth 2 -type d)" ]; }
+has_empty_boxes() {
+    [ -z "$(find "$far/.cache/waferd" -path '*/waferd/outbox/*' -o -path '*/waferd/inbox/*/*')" ]
+    checked 'the inbox and the outbox are empty' "find $far/.cache/waferd/inbox $far/.cache/waferd/outbox"
+}
 in_slurm() { [ "$(cluster_run squeue -h -j "$(slurm_id "$1")" -o %T)" = "$2" ]; } # JOB STATE
 have_left() { for job; do has_left "$job" || return; done; }
 partition() { cluster_run scontrol update PartitionName=main State="$1"; }

@@ -108,6 +108,6 @@ go_away && partition UP && within 120 has_left "$id" && come_back && ends 0 "$id
     same "$(tr '\n' , <"$far/again")" "$first 0 1,$first 1 2,$first 2 3,"
 ok 'a script on two nodes that requeues itself without the controller keeps its Slurm ID'
 
-within 60 has_no_run_dir && within 60 rmdir "$far"/.cache/waferd/inbox/* "$far/.cache/waferd/outbox" 2>/dev/null
+within 60 has_no_run_dir && within 60 has_empty_boxes
 ok 'nothing remains on the cluster'
 finish

@@ -48,13 +48,13 @@ foreign_start 2 MinJobAge=2 && foreign_up --set nodes=12 && printf '%s: 8s\n' le
 ok 'queued jobs start without the controller, those that cannot free their nodes, and a running job keeps its node'
 
 rmdir blocked && come_back && touch "$far/go" && lost_nothing "$restoring" "$secret" "$leased" "$pair" && is "$secret" .attempt 1 &&
-    has_event "$restoring" 'could not start without the controller' &&    ends 0 "$running" && is "$running" .attempt 1
+    has_event "$restoring" 'could not start without the controller' && ends 0 "$running" && is "$running" .attempt 1
 ok 'the others run when the controller is back, and use no retry'
 
 ends 0 "$single" && logged "$single" alone && same "$(wc -l <"$far/began")" 1 && ends 0 "$array" && same "$(wc -l <"$far/tasks")" 2 &&
     attempts_are "$single" "length == 1 and (.[0].started_at | sub(\"[.][0-9]*\"; \"\") | $(cat "$far/began") - fromdate | . >= -1 and . < 10 * $slowness)" true &&
     is "$single" ".cost.system_s | . >= 3 and . < 20 * $slowness" true && ends 0 "$moved" && logged "$moved" "$(seq 3000000 | cksum)" &&
-    within 60 rmdir "$far/.cache/waferd/outbox" "$far"/.cache/waferd/inbox/* 2>/dev/null
+    within 60 has_empty_boxes
 ok 'a job that ran alone has its log, times and cost, and has continued from its save'
 
 partition DOWN && cancelled=$(on_cluster sh -c 'touch ~/ran') && returned=$(start --snapshot --gpus 1 --fallback cluster sh -c '. ./helpers; await ~/go') &&
