@@ -241,8 +241,8 @@ static void read_settings(const char *entry, Wafer__Container *container)
 
     container->workdir = text_copy(json_string_value(json_object_get(config, "WorkingDir")) ?: "");
     for (size_t i = 0; i < json_array_size(entrypoint); i++)
-        container->entrypoint = text_format("%s%s%s", container->entrypoint ?: "", i ? " " : "",
-                                            json_string_value(json_array_get(entrypoint, i)) ?: "");
+        MESSAGE_APPEND(container, entrypoint,
+                       text_copy(json_string_value(json_array_get(entrypoint, i)) ?: ""));
     for (size_t i = 0; i < json_array_size(variables); i++)
         MESSAGE_APPEND(container, env,
                        text_copy(json_string_value(json_array_get(variables, i)) ?: ""));

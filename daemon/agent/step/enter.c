@@ -276,8 +276,9 @@ const char *enter_unused_settings(void)
     int error = errno;
     struct buffer text = BUFFER_EMPTY;
 
-    if (joined && joined->entrypoint)
-        buffer_format(&text, "; the image's unused ENTRYPOINT is %s", joined->entrypoint);
+    for (size_t i = 0; joined && i < joined->n_entrypoint; i++)
+        buffer_format(&text, "%s %s", i ? "" : "; the image's unused ENTRYPOINT is",
+                      joined->entrypoint[i]);
     if (joined && *joined->workdir && strcmp(joined->workdir, variable_text("PWD")) != 0)
         buffer_format(&text, "; the image's unused WORKDIR is %s", joined->workdir);
     const char *result = buffer_text(&text);
