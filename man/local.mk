@@ -5,6 +5,7 @@ dist_man_MANS += man/wafer.1 man/wafer-submit.1 man/wafer-ls.1 man/wafer-explain
   man/wafer-run.1 man/wafer-run.8 man/wafer-enroll.8 man/wafer-key.8 man/wafer-data.1 man/wafer-audit.1 \
   man/wafer-token.1 man/wafer-up.1 man/wafer-batch.7 man/wafer-http.7 man/wafer-slurm.1 man/wafer-exec.1 \
   man/wafer-model.1 man/wafer-serve.1 man/wafer-pilot.1 man/wafer-plan.1 man/wafer-framework.5 \
+  man/wafer-saves.7 man/wafer-adapter.7 man/wafer-loop.7 man/wafer-snapshot.7 man/wafer-image.7 \
   man/wafer-slurm-pool.7
 
 # Each verb is found under its own name: `man wafer-logs` shows the page that tells of it.

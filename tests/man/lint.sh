@@ -23,7 +23,7 @@ lint() {
     fi
     # Links are here too where the build is in the tree of its source.
     # shellcheck disable=SC2046 # names of ours, without blanks
-    result "$1" "$(mandoc -T lint -W warning $(grep -L '^\.so ' "$pages"/*.[158]) 2>&1)"
+    result "$1" "$(mandoc -T lint -W warning $(grep -L '^\.so ' "$pages"/*.[1578]) 2>&1)"
 }
 
 # Which words of standard input, one a line, the page lacks: PATTERN is a regular expression for a

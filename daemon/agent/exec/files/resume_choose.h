@@ -1,6 +1,6 @@
 /* resume_choose — chooses a restart's resume point, and says which files must change for it.
  *
- * docs/jobs/checkpoints.md states the rules, and tests/exec/scenarios has examples.
+ * wafer-saves(7) states the rules, and tests/exec/scenarios has examples.
  * Pure: the result is a list of actions, which resume.c carries out. Times are those of the files.
  */
 #ifndef WAFERD_EXEC_FILES_RESUME_CHOOSE_H
