@@ -1,42 +1,20 @@
 #!/bin/sh
 # Run the commands in the guides, and check that each example job fits the pool that it names.
-#
-# The blocks of a guide that are fenced as "sh" run in order in one `bash -e`, with a new home directory,
-# in what looks like the source tree after ./quickstart. Other code blocks are not run.
 # shellcheck disable=SC1091,SC2154 # from lib.sh
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/e2e/lib.sh"
 top_builddir=$(realpath "$top_builddir") top_srcdir=$(realpath "$top_srcdir")
+. "$top_srcdir/tests/man/guide_lib.sh"
 
-# script_of PAGE: after a block that starts a controller, the script waits for its systems.
-script_of() {
-    cat <<'END'
-trap 'status=$?; set +ex; wafer -q down --yes; kill $(jobs -pr) 2>/dev/null; wait; exit $status' EXIT
-trap 'exit 143' TERM
-await_systems() { until wafer ${1:+--socket "$1"} -o name system ls | grep -q .; do kill -0 $!; sleep 0.05; done; }
-END
-    awk '/^```sh$/ { on = 1; blocks++; next }
-        /^```$/ { if (started) print "await_systems " socket; on = started = 0 }
-        on && /^waferd --dev [^&]*$/ { $0 = $0 " &"; socket = $3 "/waferd.sock" } # in a second terminal
-        on { print; if (/^waferd .*&$/) started = 1 }
-        END { exit !blocks }' "$top_srcdir/$1"
+# compares SHOWN PRINTED: a guide shows the first text for a command that prints the second.
+compares() {
+    printf '%s\n' '```console' "\$ printf '$2'" "$1" '```' >"$folder/page.md" && follows "$folder/page.md" bash -c >/dev/null
 }
-
-guide() { # PAGE
-    home=$(mktemp -d "$folder/home.XXX")
-    mkdir -p "$home/src/quickstart.d"
-    ln -s "$top_srcdir/examples" "$top_srcdir/policies" "$top_srcdir/LICENSE" "$home/src"
-    ln -s "$top_builddir" "$home/src/quickstart.d/build"
-    socket=$home/none.sock
-    if grep -qx 'wafer up' "$top_srcdir/$1"; then
-        socket=
-        [ ! -e /run/waferd/waferd.sock ] || { true; ok "$1 # SKIP this host has a controller" && return; }
-    fi
-    script_of "$1" >"$home/script" &&
-        env -C "$home/src" -u XDG_CONFIG_HOME -u XDG_STATE_HOME -u XDG_RUNTIME_DIR \
-            HOME="$home" PATH="$top_builddir:$PATH" WAFER_SOCKET="$socket" \
-            ASAN_OPTIONS="$quick_asan" timeout "$patience" bash -ex "$home/script" >"$folder/out" 2>&1 </dev/null
-    ok "the commands in $1 succeed"
-}
+compares 'job 1 wrote /a at 10:00:00' 'job 27  wrote /b/c at 11:30:00' && compares 'a
+...
+d ...' 'a\nb\nc\nd e' && ! compares 'step 1' 'step 2' && ! compares a 'a\nb' && ! compares 'b
+...
+a' 'a\nb'
+ok 'output may differ in IDs, times and paths, and in nothing else'
 
 guide README.md
 guide docs/start/getting-started.md
