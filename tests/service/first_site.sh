@@ -6,10 +6,10 @@
 box_boot
 run "$install"
 ok 'step 1: the controller starts'
-run 'sh -ex /guide.sh'
-ok 'the other steps succeed'
-out_has 'projects +nlp \(default\)' && out_has 'used by +anna: job' && ! out_has 'can avoid this quota'
-ok 'the user has a default project, and the dataset names the user'
+run 'bash /guide.sh' && python3 "$top_srcdir/tests/man/console.py" compare "$folder/first-site.md" "$folder/out"
+ok 'the other steps succeed, and print what the guide shows'
+! out_has 'can avoid this quota'
+ok 'no job can avoid the quota'
 run 'wafer -o json ls --all --user anna' && job=$(jq '.items[] | select(.owner == "nlp-team" and .project == "nlp" and .state == "SUCCEEDED").id' "$folder/out") &&
     run "wafer show $job" && out_has 'anna.*for nlp-team'
 ok 'the production job has run in the project, and shows who is responsible'

@@ -48,7 +48,7 @@ start_gateway() {
 start_institute() {
     sed -n '/^cat >~.trial-policy.scheduling.yaml/,/^END/{/^cat \|^END/!p}' "$docs/site/scheduling.md" >"$root/scheduling.yaml"
     box_boot
-    run "$install; sed -i '/^groupadd wafer-data/,\$d; /--probe/d' /guide.sh; sh -e /guide.sh; cd $site
+    run "$install; sed -i '/^groupadd wafer-data/,\$d; /--probe/d' /guide.sh; bash /guide.sh; cd $site
         for user in researcher colleague; do useradd -m -G wafer,nlp,researchers \$user; done
         for user in steward officer; do useradd -m -G wafer,data-protection \$user; done
         sed -i '/^  - {name: /s/confidential]/confidential, restricted], hardware: true/; \$a http: 127.0.0.1:9470' waferd.yaml
@@ -69,7 +69,7 @@ docs=$top_srcdir/docs site=/etc/waferd examples=/usr/share/doc/wafer/examples
 path=$(configured sbindir):$(configured bindir):/usr/sbin:/usr/bin:/sbin:/bin
 box_make
 box_has_own_network=1 # a confined job cannot set up its loopback otherwise
-blocks "$docs/site/first-site.md" >"$root/guide.sh"
+cp "$docs/site/first-site.md" "$folder/first-site.md"
 if [ -n "${WAFERD_PACKAGES_DIR-}" ]; then
     mkdir "$root/packages" && cp "$WAFERD_PACKAGES_DIR"/waferd_*.deb "$WAFERD_PACKAGES_DIR"/wafer_*.deb "$root/packages" || exit 99
     rm -f "$root/usr/sbin/policy-rc.d" # in a container image, it keeps packages from starting services
@@ -77,10 +77,11 @@ if [ -n "${WAFERD_PACKAGES_DIR-}" ]; then
 else
     box_install
     site=$(configured sysconfdir)/waferd examples=$(configured docdir)/examples
-    sed -i "s|/etc/waferd|$site|; s|/usr/share/waferd|$(configured pkgdatadir)|g" "$root/guide.sh"
+    sed -i "s|/etc/waferd|$site|; s|/usr/share/waferd|$(configured pkgdatadir)|g" "$folder/first-site.md"
     install="systemd-sysusers && systemd-tmpfiles --create waferd.conf && wafer-key init && chown waferd: $site/vault.key &&
         systemctl enable --now waferd"
 fi
+python3 "$top_srcdir/tests/man/console.py" script "$folder/first-site.md" >"$root/guide.sh"
 if [ -n "${WAFERD_TORCH_PYTHON-}" ]; then
     share "$("$WAFERD_TORCH_PYTHON" -c 'import sys; print(sys.prefix)')"
     path=${WAFERD_TORCH_PYTHON%/*}:$path

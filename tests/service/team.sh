@@ -154,10 +154,10 @@ ok 'an administrator scales the service, and a colleague can only start another'
 
 first=$(get 'pilot status finetune' '.item.runs[1].job')
 refused colleague "wafer ckpt ls $first" permission &&
-    run "cd $site/policies; sed -i 's/^serial: 4/serial: 5/; s/^bindings:/  $(line site/first-site.md '- {name: successor')\n&\n  $(line site/first-site.md '- {role: successor' | sed s/ben/colleague/)/; s/successor, clearance: confidential/successor, clearance: restricted/' roles.yaml
+    run "cd $site/policies; sed -i 's/^serial: 4/serial: 5/; s/^bindings:/  $(line site/operations.md '- {name: successor')\n&\n  $(line site/operations.md '- {role: successor' | sed s/ben/colleague/)/; s/successor, clearance: confidential/successor, clearance: restricted/' roles.yaml
         wafer policy reload" && by colleague "wafer run --plan --snapshot --init-from $first true || test \$? = 2" &&
     by colleague "wafer run -d --hold --snapshot --set resume.from=$first@1 true"
-ok "with the role of first-site.md, a colleague can continue a leaver's job"
+ok "with the role of operations.md, a colleague can continue a leaver's job"
 run "$(blocks "$docs/site/first-site.md" | sed -n '/^cd \/$/,/^userdel/p' | sed 's/anna/researcher/')" &&
     run 'wafer -q serve ls' && same "$(cat "$folder/out")" chat2
 ok "the guide's steps remove a leaver who has a service"
