@@ -15,7 +15,7 @@ AM_LDFLAGS = $(SAN_CFLAGS)
 BUILT_SOURCES =
 CLEANFILES =
 EXTRA_DIST = .clang-format .clang-tidy .ruff.toml .shellcheckrc .ci/run .github/workflows docs scripts \
-  CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md quickstart
+  CHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md mkdocs.yml quickstart
 # Not among the others: to make, `check` is what runs the tests.
 dist-hook:
 	cp -p $(srcdir)/check $(distdir)/check

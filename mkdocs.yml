@@ -1,0 +1,63 @@
+# The manual as a web site. Build it with scripts/build-manual, which gathers the pages and converts the manual pages.
+site_name: Waferd
+docs_dir: pages
+use_directory_urls: false
+theme:
+  name: readthedocs
+  highlightjs: false  # it would come from another host
+  navigation_depth: 2
+extra_css: [docs/manual.css]
+markdown_extensions: [attr_list]
+nav:
+  - Waferd: README.md
+  - Contents: docs/README.md
+  - Start:
+      - Install: docs/start/install.md
+      - Getting started: docs/start/getting-started.md
+      - How Waferd works: docs/start/concepts.md
+      - Alternatives: docs/start/alternatives.md
+  - Run jobs:
+      - Transformers and Lightning: docs/jobs/frameworks.md
+      - Plain PyTorch loops: docs/jobs/loops.md
+      - Any other program: docs/jobs/programs.md
+      - Checkpoints: docs/jobs/checkpoints.md
+      - Sweeps: docs/jobs/sweeps.md
+      - Snapshots of your code: docs/jobs/snapshots.md
+      - Container images: docs/jobs/images.md
+      - More machines: docs/jobs/machines.md
+      - Your account on a cluster: docs/jobs/cluster.md
+      - Coming from Slurm: docs/jobs/slurm.md
+      - Falling back to another pool: docs/jobs/fallback.md
+      - Cerebras ModelZoo: docs/jobs/cerebras.md
+      - The Python module: docs/jobs/python.md
+      - Serving a model: docs/jobs/serving.md
+      - MLflow: docs/jobs/mlflow.md
+      - Troubleshooting: docs/jobs/troubleshooting.md
+  - Run a site:
+      - A first site: docs/site/first-site.md
+      - Operating a site: docs/site/operations.md
+      - Shared hosts and GPUs: docs/site/shared-hosts.md
+      - Several hosts: docs/site/hosts.md
+      - Scheduling: docs/site/scheduling.md
+      - A Slurm pool: docs/site/slurm-pool.md
+      - Data governance: docs/site/governance.md
+      - Checkpoints in S3: docs/site/storage.md
+      - Monitoring and the API: docs/site/monitoring.md
+      - Outages and a standby: docs/site/standby.md
+      - Two heads: docs/site/two-heads.md
+  - Evaluate:
+      - Fault tolerance: docs/evaluate/fault-tolerance.md
+      - Pilots: docs/evaluate/pilot.md
+      - Performance model: docs/evaluate/performance-model.md
+      - Performance: docs/evaluate/performance.md
+  - Develop:
+      - Architecture: docs/develop/architecture.md
+      - Extending Waferd: docs/develop/extending.md
+      - Compatibility: docs/develop/compatibility.md
+      - Contributing: CONTRIBUTING.md
+  - Reference:
+      - Manual pages: man/README.md
+      - What has run where: docs/status.md
+      - Upgrading: docs/upgrading.md
+      - Changelog: CHANGELOG.md
+      - Security: SECURITY.md
