@@ -19,7 +19,7 @@ VARYING = {
     "URL": r"https?://\S+",
     "PATH": r"(?<![\w.*>])~?/[^\s,;:')]+",
     "TIME": r"(\d{4}-\d\d-\d\d[T ])?\d+:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?|\b\d+(\.\d+)? ?(ms|s|min)\b",
-    "ID": r"(?:^|(?<=job )|(?<=array )|(?<=process ))\d+(?=[ _:,]|$)|\b\d+(?=@)|\b[0-9a-f]{12,}\b",
+    "ID": r"(?:^|(?<=job )|(?<=array )|(?<=process )|(?<=fetch ))\d+(?=[ _:,]|$)|\b\d+@[\d.]*\d|\b[0-9a-f]{12,}\b",
     "SIZE": r"\b\d+(\.\d+)? ([KMGT]i)?B\b",
     "LOSS": r"\b\d+\.\d{3,}\b",
 }
@@ -61,7 +61,7 @@ def code_of(step):
         return f"{{ {step.code}\n}} 2>&1" + (f" && exit 1 || test $? = {status[1]}" if status else "")
     if second_terminal := re.search(r"^waferd --dev (\S+)[^&\n]*$", step.code, re.MULTILINE):
         command, directory = second_terminal.group(0, 1)
-        return step.code.replace(command, command + " &") + f"await_systems {directory}/waferd.sock"
+        return step.code.replace(command, command + " 2>/dev/null &") + f"await_systems {directory}/waferd.sock"
     if re.search(r"^waferd .*&$", step.code, re.MULTILINE):
         return step.code + "await_systems"
     return step.code

@@ -20,7 +20,7 @@ newcomer() (
     export HOME="$home" PATH="$top_builddir:$PATH" WAFER_SOCKET="$home/none.sock" WAFER_RUN_NVIDIA_SMI="$home/none" \
         ASAN_OPTIONS="$quick_asan"
     while [ $# -gt 1 ]; do export "${1?}" && shift; done
-    exec timeout "$patience" bash -c "trap 'status=\$?; set +e; wafer -q down --yes; kill \$(jobs -pr) 2>/dev/null; wait; exit \$status' EXIT
+    exec timeout "$patience" bash -c "trap 'status=\$?; set +e; trap - ERR; wafer -q down --yes; kill \$(jobs -pr) 2>/dev/null; wait; exit \$status' EXIT
         trap 'exit 143' TERM
         $1"
 )
@@ -28,7 +28,7 @@ newcomer() (
 # guide PAGE [NAME=VALUE...]: one case. Only a page that says `wafer up` looks for a controller.
 guide() {
     name=$1 && shift
-    if grep -qE '^(\$ )?wafer up$' "$top_srcdir/$name"; then
+    if grep -qE '^(\$ )?wafer up( -q)?$' "$top_srcdir/$name"; then
         [ ! -e /run/waferd/waferd.sock ] || { true; ok "$name # SKIP this host has a controller" && return; }
         set -- WAFER_SOCKET= "$@"
     fi

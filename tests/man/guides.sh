@@ -18,6 +18,8 @@ ok 'output may differ in IDs, times and paths, and in nothing else'
 
 guide README.md
 guide docs/start/getting-started.md
+guide docs/jobs/sweeps.md
+guide docs/jobs/fallback.md
 guide docs/site/scheduling.md
 guide docs/evaluate/fault-tolerance.md
 guide docs/site/operations.md

@@ -45,14 +45,14 @@ if has_peer PyTorch test -n "${WAFERD_TORCH_PYTHON-}"; then
         $(line jobs/programs.md 'wafer run --output-dir' | sed 's/run/run --detach/; s/20000/30/; s/1000/10/')" &&
         within 90 as_ben 'wafer ckpt ls train_ddp | grep VERIFIED' && by olga "$(line jobs/programs.md 'wafer system fault')" &&
         as_ben "$(for command in ls wait ckpt; do line jobs/programs.md "wafer $command"; done)
-            cmp out/model.pt result/model.pt; wafer logs train_ddp" &&
+            cmp out2/model.pt result/model.pt; wafer logs train_ddp" &&
         out_has 'attempt 2: starting' && same "$(grep -c 'step 10/30' "$folder/out")" 1 && by olga 'wafer system heal s1'
     ok 'programs.md: a PyTorch script resumes after a crash, and its result is exported'
 fi
 
 # runbook FROM TO: these lines of the runbook's commands.
-runbook() { sed -n '/^## Runbook/,$p' "$docs/evaluate/fault-tolerance.md" | blocks - | sed -n "/$1/,\$p" | sed "/${2-$1}/q" | grep . || echo false; }
-as_ben "$(line evaluate/fault-tolerance.md 'cc ')
+runbook() { sed -n '/^## Runbook/,$p' "$docs/jobs/fallback.md" | blocks - | sed -n "/$1/,\$p" | sed "/${2-$1}/q" | grep . || echo false; }
+as_ben "$(line jobs/fallback.md 'cc ')
     $(runbook '^cat ' '^wafer show')" && by olga "$(runbook 'system fault')" && as_ben "$(runbook 'pool gpu, within')" &&
     by olga "$(runbook 'system heal')" && as_ben "$(runbook 'pool wafer, within' cancel)"
 ok 'the runbook: a job passes its drill, moves to the GPUs and returns'
