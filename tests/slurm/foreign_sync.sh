@@ -3,6 +3,7 @@
 # tests/cli/test_sync_choice.c has the rules for one file.
 # shellcheck disable=SC1091,SC2154,SC2016,SC2034 # the libraries have the variables; jobs expand their own
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/slurm/foreign_lib.sh"
+. "$top_srcdir/tests/man/guide_lib.sh"
 needs 'rsync (scripts/install-deps ssh)' test -x /usr/bin/rsync
 
 there=$far/work/proj settings=${site%/*}
@@ -97,4 +98,8 @@ ok "~ in the working directory is the cluster's home, and old answers are remove
 set -- run --queue cluster --gpus 1 --snapshot && run 0 "$@" touch left && ! err_has --sync && run 0 "$@" -d --hold touch left && err_has 'use --sync DIR' &&
     run 0 "$@" -d --hold touch other && ! err_has --sync
 ok 'a snapshot that repeats a command whose job left files names --sync'
+
+sed -i 's/^Host cluster$/& login.example.org/' "$ada/.ssh/config" && sh_here 'mkdir ../guide' && workdir=/home/ada/guide &&
+    follows docs/jobs/cluster.md as_ada one timeout "$patience" bash -c
+ok 'the commands in docs/jobs/cluster.md succeed, and print what it shows'
 finish
