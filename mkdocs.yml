@@ -3,15 +3,16 @@ site_name: Waferd
 docs_dir: pages
 use_directory_urls: false
 theme:
-  name: readthedocs
+  name: mkdocs
   highlightjs: false  # it would come from another host
-  navigation_depth: 2
+  nav_style: dark
+  navigation_depth: 3
 extra_css: [docs/manual.css]
 markdown_extensions: [attr_list]
 nav:
-  - Waferd: README.md
-  - Contents: docs/README.md
   - Start:
+      - Overview: README.md
+      - Contents: docs/README.md
       - Install: docs/start/install.md
       - Getting started: docs/start/getting-started.md
       - How Waferd works: docs/start/concepts.md
@@ -55,8 +56,8 @@ nav:
       - Extending Waferd: docs/develop/extending.md
       - Compatibility: docs/develop/compatibility.md
       - Contributing: CONTRIBUTING.md
-  - Reference:
-      - Manual pages: man/README.md
+  - Manual pages: man/README.md
+  - Project:
       - What has run where: docs/status.md
       - Upgrading: docs/upgrading.md
       - Changelog: CHANGELOG.md
