@@ -5,8 +5,11 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/memory.h"
+#include "io/clock.h"
 
 enum { BACKGROUND_NICE = 7 }; /* a fifth of the normal weight */
+enum { POLL_US = 200 };
 
 struct loop {
     size_t count;
@@ -86,4 +89,49 @@ int parallel_in_background(size_t count,
         return parallel_for_each(count, each, userdata, diag);
     pthread_join(thread, NULL);
     return loop.error;
+}
+
+struct timed_loop {
+    size_t count;
+    atomic_size_t next;
+    void (*each)(void *userdata, size_t i);
+    void *userdata;
+    struct timed_loop *earlier;
+};
+
+static void *run_timed_loop(void *userdata)
+{
+    struct timed_loop *loop = userdata;
+
+    for (size_t i; (i = loop->next++) < loop->count;)
+        loop->each(loop->userdata, i);
+    return NULL;
+}
+
+bool parallel_until(size_t count, void (*each)(void *userdata, size_t i), void *userdata,
+                    int64_t end_us)
+{
+    static struct timed_loop *_Atomic abandoned; /* so that a leak checker can reach them */
+    struct timed_loop *loop = NEW(struct timed_loop);
+    pthread_t threads[PARALLEL_STREAMS];
+    size_t running = 0;
+
+    *loop = (struct timed_loop){ .count = count, .each = each, .userdata = userdata };
+    while (running < PARALLEL_STREAMS && running < count &&
+           pthread_create(&threads[running], NULL, run_timed_loop, loop) == 0)
+        running++;
+    while (running > 0 && monotonic_us() < end_us)
+        if (pthread_tryjoin_np(threads[running - 1], NULL) == 0)
+            running--;
+        else
+            usleep(POLL_US);
+    if (!running) {
+        free(loop);
+        return true;
+    }
+    loop->next = count;
+    while (running > 0)
+        pthread_detach(threads[--running]);
+    loop->earlier = atomic_exchange(&abandoned, loop);
+    return false;
 }

@@ -1,8 +1,11 @@
 /* parallel — one loop on a few threads, for reading, hashing and sending pieces.
  *
- * The call returns when all threads have ended. An event loop uses async/workers.h instead. */
+ * The caller waits for the threads. An event loop uses async/workers.h instead. */
 #ifndef WAFERD_IO_PARALLEL_H
 #define WAFERD_IO_PARALLEL_H
+
+#include <stdbool.h>
+#include <stdint.h>
 
 #include "base/buffer.h"
 #include "base/diag.h"
@@ -28,5 +31,10 @@ int parallel_in_background(size_t count,
                            int (*each)(void *userdata, size_t i, struct buffer *room,
                                        struct diag *diag),
                            void *userdata, struct diag *diag);
+/* Call `each` for 0 to `count` - 1 on other threads, and wait until `end_us` of monotonic_us().
+ * Returns false if a call has not returned by then, as on a hung file system. The caller must then
+ * never free `userdata`. If no thread can be created, `each` is not called. */
+bool parallel_until(size_t count, void (*each)(void *userdata, size_t i), void *userdata,
+                    int64_t end_us);
 
 #endif
