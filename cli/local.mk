@@ -149,6 +149,7 @@ libcli_a_SOURCES = \
   cli/slurm/states.h \
   cli/spec/approved_code.c cli/spec/approved_code.h \
   cli/spec/link_targets.c cli/spec/link_targets.h \
+  cli/spec/linked_data.c cli/spec/linked_data.h \
   cli/spec/preflight.c cli/spec/preflight.h \
   cli/spec/batch_spec.c cli/spec/batch_spec.h \
   cli/spec/git_state.c cli/spec/git_state.h \

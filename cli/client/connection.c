@@ -479,7 +479,7 @@ int connection_try(const struct command *command, Wafer__Request *request, bit_s
         (exit = connection_send(connection, request)) ||
         (exit = connection_answer(connection, ret)))
         return exit;
-    if (!(bodies & BIT((*ret)->body_case)))
+    if (!(bodies & BODY_BIT((*ret)->body_case)))
         response_free(TAKE(*ret));
     return 0;
 }

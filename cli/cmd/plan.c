@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "cli/client/connection.h"
 #include "cli/cmd/plan_page.h"
+#include "cli/spec/linked_data.h"
 #include "cli/spec/preflight.h"
 #include "cli/spec/spec.h"
 #include "cli/options/message.h"
@@ -268,7 +269,9 @@ int run_plan(const struct command *command)
     spec_print_notes(command, &notes, false);
     request.body_case = WAFER__REQUEST__BODY_PLAN;
     request.plan = &body;
-    exit = preflight_link_targets(command, body.spec);
+    exit = linked_data_declare(command, body.spec);
+    if (!exit)
+        exit = preflight_link_targets(command, body.spec);
     if (!exit)
         exit = connection_ask(command, &request, BIT(WAFER__RESPONSE__BODY_PLAN), &response);
     if (exit == EXIT_UNREACHABLE && body.spec->workload && !command_is_json(command))

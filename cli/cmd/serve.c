@@ -18,6 +18,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/spec/gpu_request.h"
+#include "cli/spec/linked_data.h"
 #include "cli/spec/preflight.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/snapshot.h"
@@ -639,7 +640,7 @@ static int send_revision(const struct command *command, Wafer__ServiceUpRequest 
 {
     owned(buffer_done) struct buffer code = BUFFER_EMPTY;
     Wafer__Program *program = body->spec->program;
-    int exit = preflight_run(command, body->spec);
+    int exit = linked_data_declare(command, body->spec) ?: preflight_run(command, body->spec);
 
     if (exit || !program || !program->snapshot)
         return exit ? exit : send_up(command, body, NULL);

@@ -24,6 +24,7 @@
 #include "cli/personal/slurm_start.h"
 #include "cli/personal/session.h"
 #include "cli/spec/launcher.h"
+#include "cli/spec/linked_data.h"
 #include "cli/spec/needed_paths.h"
 #include "cli/spec/preflight.h"
 #include "cli/spec/private_env_cleanup.h"
@@ -171,8 +172,10 @@ static void warn_of_program(const struct command *command, struct connection *co
                          spec->program->env[i]->key);
 }
 
-int submit_send(const struct command *command, Wafer__JobSpec *spec, struct connection **connection,
-                Wafer__Response **response, Wafer__Job **ret_job)
+/* After a refusal with the code `expected`, which may be NULL, it returns 0 and sets no job. */
+static int send_spec(const struct command *command, Wafer__JobSpec *spec, const char *expected,
+                     struct connection **connection, Wafer__Response **response,
+                     Wafer__Job **ret_job)
 {
     char key[SUBMISSION_KEY_SIZE];
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -206,8 +209,10 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     bool knows_paths = !exit && spec->program && !command->ssh_host && !connection_is_legacy(*connection);
     Wafer__NeededPaths *paths = body.paths = knows_paths ? needed_paths_find(spec) : NULL;
     if (!exit)
-        exit = connection_call_again(connection, &request, RESPONSE_HAS_JOBS, response);
+        exit = connection_call_expecting(connection, &request, RESPONSE_HAS_JOBS, expected, response);
     wafer__needed_paths__free_unpacked(paths, NULL);
+    if (!exit && (*response)->body_case == WAFER__RESPONSE__BODY_ERROR)
+        return 0;
     if (!exit && has_snapshot)
         exit = snapshot_send(command, connection, &code, response);
     if (!exit && has_sync)
@@ -239,6 +244,30 @@ int submit_send(const struct command *command, Wafer__JobSpec *spec, struct conn
     *ret_job = jobs[0];
     private_env_clean(command, *connection);
     return 0;
+}
+
+/* A key may belong to a job that was submitted before its links and mounts declared datasets. */
+int submit_send(const struct command *command, Wafer__JobSpec *spec, struct connection **connection,
+                Wafer__Response **response, Wafer__Job **ret_job)
+{
+    Wafer__JobSpec *given = command_has(command, FLAG_KEY) ? MESSAGE_COPY(spec) : NULL;
+    int exit = linked_data_declare(command, spec);
+    const char *expected = given && !message_is_equal(&given->base, &spec->base) ? "E_KEY" : NULL;
+
+    if (!exit)
+        exit = send_spec(command, spec, expected, connection, response, ret_job);
+    if (!exit && (*response)->body_case == WAFER__RESPONSE__BODY_ERROR) {
+        response_free(TAKE(*response));
+        *connection = connection_close(*connection);
+        exit = send_spec(command, given, NULL, connection, response, ret_job);
+        if (!exit)
+            message_note(command,
+                         "warning: job %" PRIu64 " already has this key, and its links and mounts "
+                         "declare no dataset",
+                         (*ret_job)->id);
+    }
+    wafer__job_spec__free_unpacked(given, NULL);
+    return exit;
 }
 
 static int submit_spec(const struct command *command, Wafer__JobSpec *spec)

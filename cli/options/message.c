@@ -77,8 +77,20 @@ int message_fail(const struct command *command, int exit, const char *format, ..
     return exit;
 }
 
+static char *data_reasons;
+
+void message_explain_data_refusals(const char *reason)
+{
+    owned(free) char *before = data_reasons;
+
+    data_reasons = text_format("%s; %s", before ?: "", reason);
+}
+
 int message_refused(const struct command *command, const Wafer__Error *error)
 {
+    bool is_of_data = strcmp(error->code, "E_CLASS") == 0 || strcmp(error->code, "E_DENIED") == 0;
+    owned(free) char *reason =
+        text_format("%s%s", error->message, is_of_data && data_reasons ? data_reasons : "");
     int exit = error->exit >= 1 && error->exit <= 125 ? (int)error->exit : EXIT_INTERNAL;
     owned(free) char *event = error->has_event ? text_format("%" PRIu64, error->event) : NULL;
 
@@ -87,14 +99,14 @@ int message_refused(const struct command *command, const Wafer__Error *error)
         item.schema = (char *)"wafer.error/v1";
         item.code = error->code;
         item.exit = (uint32_t)exit;
-        item.message = error->message;
+        item.message = reason;
         item.field = error->field;
         item.hint = error->hint;
         item.request_id = event;
         print_json(&item, command->err.stream);
         return exit;
     }
-    owned(free) char *message = hint_join(error->message, error->hint);
+    owned(free) char *message = hint_join(reason, error->hint);
     /* "resume: resume: nothing to do" says it twice. */
     bool has_field = error->field && *error->field &&
                      !(command->verb && strcmp(error->field, command->verb->name) == 0);

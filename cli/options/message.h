@@ -15,6 +15,9 @@ int message_fail(const struct command *command, int exit, const char *format, ..
 /* What the controller answered; returns the exit code that came with it. */
 int message_refused(const struct command *command, const Wafer__Error *error);
 
+/* From now on, a refusal that a job's data may cause also has this reason. */
+void message_explain_data_refusals(const char *reason);
+
 /* Each error of a job file on a line of its own; returns 65. */
 int message_bind(const struct command *command, const char *file, const struct bind_errors *errors);
 

@@ -5,6 +5,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/pilot/pilot.h"
+#include "cli/spec/linked_data.h"
 #include "cli/spec/preflight.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/spec.h"
@@ -223,6 +224,8 @@ static int complete(const struct command *command, struct pilot_file *file)
         program->snapshot = message_create(&wafer__code_snapshot__descriptor);
     if (!spec->job_file)
         exit = program_spec_complete(command, spec->job);
+    if (!exit && pilot_runs_jobs(spec))
+        exit = linked_data_declare(command, spec->job);
     if (!exit && pilot_runs_jobs(spec)) { /* the code is recorded at the first run */
         Wafer__CodeSpec *code = spec->job->code ? MESSAGE_COPY(spec->job->code) : NULL;
         exit = pilot_preflight(command, spec);

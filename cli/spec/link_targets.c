@@ -33,9 +33,14 @@ static char *resolve(const char *path, int *links_left) /* NOLINT(misc-no-recurs
     return resolve(next, links_left);
 }
 
-static bool is_declared(const Wafer__DataSpec *data, const char *name)
+char *link_targets_resolve(const char *path)
 {
-    for (size_t i = 0; i < data->n_inputs; i++)
+    return resolve(path, &(int){ LINKS_MAX });
+}
+
+bool link_targets_is_declared(const Wafer__DataSpec *data, const char *name)
+{
+    for (size_t i = 0; data && i < data->n_inputs; i++)
         if (strcmp(data->inputs[i]->id, name) == 0)
             return true;
     return false;
@@ -45,13 +50,13 @@ static bool is_declared(const Wafer__DataSpec *data, const char *name)
 static char *find_target(const Wafer__DatasetList *list, const Wafer__DataSpec *data,
                          const char *path)
 {
-    owned(free) char *real = resolve(path, &(int){ LINKS_MAX });
+    owned(free) char *real = link_targets_resolve(path);
 
     for (size_t i = 0; i < list->n_items; i++) {
         const char *registered = list->items[i]->path;
-        if (!registered || !is_declared(data, list->items[i]->name))
+        if (!registered || !link_targets_is_declared(data, list->items[i]->name))
             continue;
-        owned(free) char *root = resolve(registered, &(int){ LINKS_MAX });
+        owned(free) char *root = link_targets_resolve(registered);
         size_t length = strlen(registered);
         while (length > 1 && registered[length - 1] == '/')
             length--;

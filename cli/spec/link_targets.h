@@ -9,4 +9,9 @@
  * snapshot. Returns an exit status. */
 int link_targets_set(const struct command *command, Wafer__JobSpec *spec);
 
+/* As realpath(), also below a directory that only jobs can search. The caller frees it. */
+char *link_targets_resolve(const char *path);
+bool link_targets_is_declared(const Wafer__DataSpec *data,
+                              const char *name); /* `data` may be NULL */
+
 #endif

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "model/message.h"
@@ -38,6 +39,17 @@ void program_set_variable(Wafer__Program *program, const char *name, char *value
         return;
     protobuf_c_message_free_unpacked(&program->env[i]->base, NULL);
     memmove(program->env + i, program->env + i + 1, (--program->n_env - i) * sizeof(void *));
+}
+
+bool program_is_above_dataset(const Wafer__Program *program, const char *dataset)
+{
+    owned(free) char *names =
+        program ? text_copy(program_variable(program, CONTAINED_DATA_VARIABLE)) : NULL;
+
+    for (char *rest = names, *name; (name = strsep(&rest, ","));)
+        if (strcmp(name, dataset) == 0)
+            return true;
+    return false;
 }
 
 uint32_t program_batch_number(const Wafer__Program *program, const char *name)

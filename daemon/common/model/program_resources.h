@@ -15,6 +15,8 @@
 #define ENVIRONMENT_NAMES_VARIABLE "WAFER_ENV_NAMES"
 /* In that file: where PATH led the command at submission. */
 #define COMMAND_PATH_VARIABLE "WAFER_COMMAND_PATH"
+/* The undeclared datasets below the job's links and mounts, separated by commas. */
+#define CONTAINED_DATA_VARIABLE "WAFER_CONTAINED_DATA"
 /* In the environment of an agent in Slurm, with a number from 1: NAME=VALUE for the program. */
 #define SETUP_ENTRY_PREFIX "W_SET_"
 
@@ -22,6 +24,8 @@
 const char *program_variable(const Wafer__Program *program, const char *name);
 /* Takes `value`. NULL removes the entry. */
 void program_set_variable(Wafer__Program *program, const char *name, char *value);
+/* Whether CONTAINED_DATA_VARIABLE names the dataset. `program` may be NULL. */
+bool program_is_above_dataset(const Wafer__Program *program, const char *dataset);
 
 /* The number of an #SBATCH option, by its variable and without a GPU type. 0 if it is not set, or
  * this is no batch script. */

@@ -19,6 +19,7 @@
 #include "core/core.h"
 #include "log/log.h"
 #include "model/message.h"
+#include "model/program_resources.h"
 #include "model/view.h"
 #include "runtime/daemon.h"
 #include "services/pools/agents.h"
@@ -85,6 +86,24 @@ static void add_job(struct daemon *daemon, struct survey *survey, uint64_t job, 
         sweeper_add(daemon->sweeper, job);
 }
 
+/* Takes `text`. */
+static void add_once(struct survey *survey, char *text)
+{
+    uint64_t key = hash64(text, strlen(text)) & INT64_MAX;
+
+    if (!map_get(&survey->named, key))
+        add_copy(survey->result, text);
+    map_put(&survey->named, key, survey);
+    free(text);
+}
+
+static void add_job_above(void *survey, uint64_t job)
+{
+    add_once(survey, text_format("data of job %" PRIu64 ", which linked or mounted a directory "
+                                 "above the dataset and did not declare it",
+                                 job));
+}
+
 /* `effect` is the client's request, or NULL. */
 static void begin(struct erasures *erasures, const Wafer__DatasetState *dataset,
                   const struct effect *effect)
@@ -113,6 +132,7 @@ static void begin(struct erasures *erasures, const Wafer__DatasetState *dataset,
     survey->result = (Wafer__Erasure *)message_copy(&plan.base);
     survey->mark = pipeline_mark(&daemon->pipeline);
     add_copy(survey->result, source);
+    core_each_job_above(daemon->core, dataset->name, add_job_above, survey);
     for (size_t i = 0; i < count; i++) {
         map_put(&survey->active, active[i], survey);
         add_id(&survey->result->active, &survey->result->n_active, active[i]);
@@ -131,17 +151,6 @@ static void survey_free(struct survey *survey)
     map_done(&survey->named);
     wafer__erasure__free_unpacked(survey->result, NULL);
     free(survey);
-}
-
-/* Takes `text`. */
-static void add_once(struct survey *survey, char *text)
-{
-    uint64_t key = hash64(text, strlen(text)) & INT64_MAX;
-
-    if (!map_get(&survey->named, key))
-        add_copy(survey->result, text);
-    map_put(&survey->named, key, survey);
-    free(text);
 }
 
 struct visit {
@@ -247,6 +256,17 @@ static int visit_active(struct daemon *daemon, struct survey *survey, struct dia
     return r < 0 ? r : 1;
 }
 
+static bool ran_above(const struct facts *facts, const char *dataset)
+{
+    Wafer__JobSpec *spec = facts->state && facts->state->epoch
+                               ? wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data)
+                               : NULL;
+    bool is_above = spec && program_is_above_dataset(spec->program, dataset);
+
+    wafer__job_spec__free_unpacked(spec, NULL);
+    return is_above;
+}
+
 /* 1: there may be more jobs; 0: that was all. */
 static int visit_next(struct daemon *daemon, struct survey *survey, struct diag *diag)
 {
@@ -264,6 +284,8 @@ static int visit_next(struct daemon *daemon, struct survey *survey, struct diag 
         if (held.facts.deleted != DATA_ALL && core_is_held(daemon->core, &held.facts))
             add_id(&result->held, &result->n_held, job);
         r = add_places(daemon, survey, &held.facts, diag);
+    } else if (ran_above(&held.facts, result->dataset)) {
+        add_job_above(survey, job);
     }
     facts_done(&held);
     return r < 0 ? r : 1;
