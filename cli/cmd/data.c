@@ -16,6 +16,7 @@
 #include "cli/view/output.h"
 #include "cli/view/page.h"
 #include "model/data_label.h"
+#include "model/data_state.h"
 #include "model/label.h"
 
 /* ---- output ---- */
@@ -103,6 +104,27 @@ static void print_uses(const struct command *command, const Wafer__Dataset *data
         page_field(command, i ? "" : "copies", dataset->copies[i]);
 }
 
+static void print_states(const struct command *command, const Wafer__Dataset *dataset)
+{
+    for (size_t i = 0; i < dataset->n_states; i++) {
+        const Wafer__Dataset__State *item = dataset->states[i];
+        const Wafer__DataState *state = item->state;
+        owned(buffer_done) struct buffer line = BUFFER_EMPTY;
+        data_state_describe(state, &line);
+        buffer_format(&line, "%s%s, in pool %s, from %s to %s: job%s",
+                      state->version ? ", version " : "", state->version ?: "",
+                      state->pool ?: "n/a", units_time(state->first_at->us, command->utc).text,
+                      units_time(state->last_at->us, command->utc).text,
+                      item->job_count == 1 ? "" : "s");
+        for (size_t n = 0; n < item->n_jobs && n < JOBS_SHOWN; n++)
+            buffer_format(&line, "%s %" PRIu64, n ? "," : "", item->jobs[n]);
+        if (item->job_count > JOBS_SHOWN)
+            buffer_format(&line, " and %" PRIu64 " more", item->job_count - JOBS_SHOWN);
+        owned(free) char *text = buffer_text(&line);
+        page_field(command, i ? "" : "states", text);
+    }
+}
+
 static void print_page(const struct command *command, const Wafer__Dataset *dataset)
 {
     owned(free) char *label = label_of(dataset);
@@ -121,6 +143,7 @@ static void print_page(const struct command *command, const Wafer__Dataset *data
                     units_time(revision->at ? revision->at->us : 0, command->utc).text, then, where,
                     user_name(revision->uid));
     }
+    print_states(command, dataset);
     print_uses(command, dataset);
 }
 

@@ -12,8 +12,10 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/spec/stored_code.h"
+#include "cli/text/units.h"
 #include "cli/view/output.h"
 #include "model/bind/bind.h"
+#include "model/data_state.h"
 
 #define SECTIONS (WAFER__DIFFERENCE__SECTION__cost + 1)
 
@@ -292,6 +294,86 @@ static void collect_code(const struct command *command, struct leaves *a, struct
         stored_code_compare(&archive_a, &archive_b, add_of_code, (struct leaves *[]){ a, b });
 }
 
+static Wafer__Response *ask_report(const struct command *command, const struct leaves *leaves)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ReportRequest body = WAFER__REPORT_REQUEST__INIT;
+    Wafer__Target target = target_of_job(leaves->shown->show->job);
+    Wafer__Response *response = NULL;
+
+    body.target = &target;
+    request.body_case = WAFER__REQUEST__BODY_REPORT;
+    request.report = &body;
+    connection_try(command, &request, BODY_BIT(WAFER__RESPONSE__BODY_REPORT), &response);
+    return response;
+}
+
+static void add_of_state(struct leaves *leaves, const Wafer__DataState *state, bool with_fingerprint)
+{
+    const Wafer__Difference__Section section = WAFER__DIFFERENCE__SECTION__data;
+
+    if (with_fingerprint)
+        add(leaves, section, text_format("datasets.%s.fingerprint", state->dataset),
+            state->fingerprint);
+    add(leaves, section, text_format("datasets.%s.files", state->dataset),
+        units_digits(state->files).text);
+    add(leaves, section, text_format("datasets.%s.bytes", state->dataset),
+        units_digits(state->bytes).text);
+}
+
+/* The states are those of each job's latest attempt. */
+static void compare_dataset(const struct command *command, struct leaves *both[2],
+                            const Wafer__Provenance__Dataset *datasets[2])
+{
+    const Wafer__DataState *last[2];
+
+    for (size_t i = 0; i < 2; i++) {
+        size_t count = datasets[i]->n_states;
+        last[i] = count ? datasets[i]->states[count - 1] : NULL;
+        bool has_several = false;
+        for (size_t n = 0; n < count; n++)
+            has_several |= data_states_compare(datasets[i]->states[n], last[i]) == DATA_CHANGED;
+        if (has_several)
+            message_note(command,
+                         "job %" PRIu64 " has seen several states of dataset %s, and only the last "
+                         "is compared",
+                         both[i]->shown->show->job->id, datasets[i]->name);
+    }
+    enum data_relation relation = data_states_compare(last[0], last[1]);
+    if (relation == DATA_UNKNOWN && (last[0] || last[1]))
+        message_note(command, "dataset %s is not compared, because a job has no complete fingerprint",
+                     datasets[0]->name);
+    if (relation == DATA_UNKNOWN)
+        return;
+    bool has_one_place =
+        relation == DATA_SAME || strcmp(last[0]->pool ?: "", last[1]->pool ?: "") == 0;
+    if (!has_one_place)
+        message_note(command,
+                     "dataset %s was read in two pools, so only its numbers of files and bytes are "
+                     "compared",
+                     datasets[0]->name);
+    for (size_t i = 0; i < 2; i++)
+        add_of_state(both[i], last[i], has_one_place);
+}
+
+/* Add the states of the datasets that both jobs derive from. */
+static void collect_data(const struct command *command, struct leaves *a, struct leaves *b)
+{
+    if (!a->shown->show->job->n_datasets || !b->shown->show->job->n_datasets)
+        return;
+    owned(response_free) Wafer__Response *of_a = ask_report(command, a);
+    owned(response_free) Wafer__Response *of_b = ask_report(command, b);
+    const Wafer__Provenance *one = of_a ? of_a->report->provenance : NULL;
+    const Wafer__Provenance *other = of_b ? of_b->report->provenance : NULL;
+
+    for (size_t i = 0; one && other && i < one->n_datasets; i++)
+        for (size_t j = 0; j < other->n_datasets; j++)
+            if (strcmp(one->datasets[i]->name, other->datasets[j]->name) == 0)
+                compare_dataset(command, (struct leaves *[]){ a, b },
+                                (const Wafer__Provenance__Dataset *[]){ one->datasets[i],
+                                                                        other->datasets[j] });
+}
+
 static int print(const struct command *command, const Wafer__DifferenceList *list)
 {
     if (command->format == FORMAT_PLAIN)
@@ -335,6 +417,8 @@ int run_diff(const struct command *command)
     }
     if (!exit && (only < 0 || only == WAFER__DIFFERENCE__SECTION__spec))
         collect_code(command, &a, &b);
+    if (!exit && (only < 0 || only == WAFER__DIFFERENCE__SECTION__data))
+        collect_data(command, &a, &b);
     if (!exit) {
         compare_all(&a, &b, only, command_has(command, FLAG_EQUAL), list);
         exit = print(command, list);

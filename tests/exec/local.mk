@@ -18,3 +18,7 @@ EXTRA_DIST += tests/exec/scenarios
 check_PROGRAMS += tests/exec/test_training
 TESTS += tests/exec/test_training
 tests_exec_test_training_LDADD = libexec.a $(SIM_LIBS) $(CHECK_LIBS)
+
+check_PROGRAMS += tests/exec/test_data_check
+TESTS += tests/exec/test_data_check
+tests_exec_test_data_check_LDADD = libexec.a $(SIM_LIBS) $(CHECK_LIBS)

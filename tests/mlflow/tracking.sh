@@ -17,7 +17,7 @@ mkdir "$folder/policies"
 echo '{apiVersion: wafer/v1, kind: Labels, serial: 1, export_zone: site,
   zones: [{name: site, pools: [wafer, gpu]}, {name: saas, outside: true, max_class: internal}]}' >"$folder/policies/labels.yaml"
 mlflow_start && site_with "mlflow: {url: '$mlflow_url', zone: saas}" &&
-    run 0 data register texts --class internal && run 0 data register notes --class internal --category personal
+    run 0 data register texts --class internal --path "$PWD/helpers" && run 0 data register notes --class internal --category personal
 ok 'the server and the site start'
 
 children() { # children JOB FILTER: that part of each attempt's run, on one line
@@ -60,7 +60,7 @@ version = client.get_model_version(name, "1")
 assert len(client.search_runs(["1"], "tags.waferd.id != ''")) == len(client.search_model_versions()) == 1
 assert version.run_id == run and version.status == "READY", version
 assert version.tags["waferd.checkpoint_digest"] == digest, version
-assert version.tags["waferd.datasets"] == "texts version v3", version
+assert version.tags["waferd.datasets"].startswith("texts version v3\ntexts in job 1, attempts 1 to 2: fingerprint "), version
 assert version.tags["mlflow.source.git.commit"] == "abc123", version
 assert "attempt 3 in pool gpu" in version.tags["waferd.placements"], version
 assert client.get_run(run).data.metrics["eval_loss"] == 1.5

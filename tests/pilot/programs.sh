@@ -8,6 +8,7 @@ sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$top_srcdir/docs/evaluate/pilot.md" >"$e
 
 program train <<'END'
 first=1
+[ -z "$GROWS" ] || echo row >>"$GROWS/rows"
 [ -z "$WAFER_RESUME_FROM" ] || [ -n "$FORGETS" ] || first=31
 echo "seed $2 on ${DEVICE:-wafer}"
 for step in $(seq "$first" 40); do
@@ -56,6 +57,11 @@ ok 'a rate of zero needs a note'
 run 0 data delete -y 2 && within 20 reports real '.verdict == "EXTEND" and .runs[1].outcome == "UNMEASURED"' &&
     reports real '.reasons[-1] | test("The metrics of 1 of .* jobs have been deleted")'
 ok "deleting a run's metrics does not drop it"
+
+mkdir corpus && run 0 data register corpus --class internal --path "$PWD/corpus" &&
+    new growing runs=1 'job.data={inputs: [{id: corpus}]}' "job.program.env.GROWS=$PWD/corpus" && run 0 pilot run -d growing &&
+    within 60 reports growing 'any(.warnings[]; test("^Dataset corpus differs between attempt"))' && run 0 pilot close -y growing
+ok 'the report names a dataset that has changed between runs'
 
 new forgets runs=1 job.program.env.FORGETS=1 && run 0 pilot run -d forgets &&
     within 30 has_event "$(job_of forgets 2)" JOB_WARNING && touch go && completes forgets &&

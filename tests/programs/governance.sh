@@ -100,6 +100,11 @@ echo 'wafer-data-open:x:5101:' >>/etc/group
 as steward 0 'wafer data register open --class public --group wafer-data-open' &&
     as engineer 0 'wafer run --data open id -G' && out_has '5000 5101' && ! out_has 5100
 ok 'a program gets only the groups of its own datasets'
+install -d -g 5101 -m 750 /srv/open && echo row >/srv/open/rows && as steward 0 'wafer data classify open --path /srv/open' &&
+    as engineer 0 'wafer run --data open true' && install -d -m 700 /srv/open/closed && touch /srv/open/closed/rows &&
+    as engineer 0 'wafer run --data open true' && as engineer 0 'wafer data show open' && out_has '1 file, 4 bytes, in pool' &&
+    out_has '1 file, 4 bytes (incomplete' && as researcher 0 'wafer data show open' && ! out_has fingerprint
+ok "a fingerprint has the job's rights, and is shown to those who may see the job"
 for group in root disk steward missing; do
     as steward 0 "wafer data register $group --class public --group $group" &&
         as engineer 1 "wafer run --data $group touch ran" && out_has "dataset group $group" && [ ! -e "/srv/engineer/ran" ]

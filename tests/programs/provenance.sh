@@ -23,4 +23,77 @@ echo true >>train && run 0 data register texts --class internal --category ip &&
 ok 'a changed file, the data, the placement and the output are recorded'
 run 0 run --set "resume.init_from=3@$(field 3 .checkpoint.last_good_step)" ./train && same "$(fact '.datasets | map([.name, .inherited])')" '[["texts",true]]'
 ok 'a job inherits the datasets of the checkpoint that it starts from'
+
+# ---- the state of the data ----
+
+states() { wafer -o json report "$1" | jq -c "[.items[0].provenance.datasets[].states[] | $2]"; }
+has_no_warning() { same "$(wafer -o json events "$1" | jq -c '[.items[].kind | select(test("WARNING|DATA_SEEN"))] | unique')" '["DATA_SEEN"]'; }
+rows=$folder/sets/survey/respondent-names
+mkdir -p "$folder/sets/survey" && echo one >"$rows"
+v1='data.inputs=[{id: survey, version: v1}]'
+run 0 data register survey --class internal --path "$folder/sets/survey" &&
+    old=$(start --set "$v1" ./train) && ends 0 "$old" && again=$(start --set "$v1" ./train) && ends 0 "$again" &&
+    echo two >>"$rows" && new=$(start --set "$v1" ./train) && ends 0 "$new" &&
+    run 0 run --init-from "$new" ./train && tuned=$(last_job) && run 0 audit export audit.log && run 0 audit verify audit.log &&
+    same "$(jq -cs 'map(select(.data_states) | [.job, .data_states[0].bytes])' audit.log)" "[[$old,4],[$again,4],[$new,8],[$tuned,8]]" &&
+    same "$(jq -cs '[.[].data_states[]?.fingerprint] | [.[0] == .[1], .[1] == .[2], .[2] == .[3]]' audit.log)" '[true,false,true]' &&
+    same "$(jq -cs "map(select(.kind == \"CHECKPOINT_VERIFIED\" and .job == $new)) | length" audit.log)" 1 &&
+    ! grep -rqa respondent audit.log "$folder/state"
+ok 'the signed audit export tells which models saw an appended row, and names no file'
+has_no_warning "$again" && has_event "$new" 'dataset survey has changed since a job declared version v1'
+ok 'a declared version gets a warning if its files have changed'
+run 0 diff --only data "$old" "$again" && run 1 diff --only data "$old" "$new" && out_has datasets.survey.fingerprint &&
+    run 0 report "$tuned" && out_has 'survey version v1 (inherited)' && out_has "survey in job $new, attempt 1: fingerprint" &&
+    run 0 data show survey && out_has '1 file, 4 bytes, version v1, in pool wafer' && out_has "jobs $old, $again" &&
+    same "$(wafer -o json data show survey | jq -c '.item.states | map(.jobs)')" "[[$old,$again],[$new]]"
+ok 'diff, the report of a derived job and data show have the states'
+
+program waits <<'END'
+echo "attempt $WAFER_ATTEMPT runs" && await "go-$WAFER_JOB_ID" && echo weights >"$D/weights"
+END
+restart() { run 0 requeue "$id" && within 30 logged "$id" "attempt $1 runs"; }
+has_states() { same "$(states "$1" '[.first_attempt, .last_attempt, .bytes]')" "$2"; }
+id=$(start --data survey ./waits) && within 30 logged "$id" 'attempt 1 runs' && restart 2 && within 30 has_states "$id" '[[1,2,8]]' &&
+    has_no_warning "$id" && child=$(start --init-from "$id" ./train) && echo three >>"$rows" && restart 3 && touch "go-$id" &&
+    ends 0 "$id" && has_event "$id" "dataset survey has changed since attempt 2 of job $id" && ends 0 "$child" &&
+    has_states "$child" '[[1,2,8],[3,3,14]]'
+ok 'a change between two attempts gets a warning, and a waiting job inherits both states'
+
+v2='data.inputs=[{id: survey, version: v2}]'
+here=$(start --set "$v2" ./train) && ends 0 "$here" && touch -d @1 "$rows" && there=$(start --queue gpu --set "$v2" ./train) &&
+    ends 0 "$there" && has_no_warning "$there" && run 0 diff --only data "$here" "$there" && err_has 'only its numbers of files and bytes'
+ok 'files with other times in another pool are no change'
+mv "$folder/sets/survey" "$folder/away" && run 0 run --set "$v2" ./train && run 0 report "$(last_job)" && out_has 'not checked' &&
+    run 0 diff --only data "$here" "$(last_job)" && err_has 'not compared' && mv "$folder/away" "$folder/sets/survey"
+ok 'a missing path fails no job, and is not compared'
+
+program unheard <<'END'
+kill -STOP "$1" && echo $PPID >supervisor.new && mv supervisor.new supervisor
+END
+id=$(start --data survey ./unheard "$daemon") && within 30 test -e supervisor && within 30 is_gone "$(cat supervisor)" && kill_daemon &&
+    site_begin && ends 0 "$id" && has_states "$id" '[[1,1,14]]'
+ok 'the state is recorded if the controller hears only of the end'
+
+# ---- links and mounts ----
+
+mkdir -p "$folder/sets/panel/2024" "$folder/sets/panel-other" && ln -s sets/panel "$folder/alias" && ln -s "$folder/sets/panel/2024" data &&
+    ln -s "$folder/sets/panel-other" other && ln -s "$folder/sets" all && ln -s /bin/true docker && printf 'audit.log\ndata\nother\nall\n' >.gitignore
+run 0 run --snapshot --link data --key first ./train && early=$(last_job) &&
+    run 0 data register panel --class internal --category personal --path "$folder/alias" &&
+    run 0 run --snapshot --link data --key first ./train && err_has "job $early already has this key" && same "$(last_job)" "$early" &&
+    run 65 run --snapshot --link data --key first ./train other
+ok 'a key still finds the job whose link declared no dataset'
+run 0 run --snapshot --link data ./train && err_has 'the job uses dataset panel, because the link data leads into it' && linked=$(last_job) &&
+    same "$(fact '[.label, .datasets[].name]')" '["internal+personal","panel"]' &&
+    run 0 run -- ./docker run -v "$PWD/data:/data:ro" image && err_has "because the mount $PWD/data leads" && mounted=$(last_job) &&
+    run 0 run --snapshot --link other ./train && same "$(fact .datasets)" '[]'
+ok 'a link or mount into a registered path uses that dataset'
+run 0 data classify panel --class restricted && run 65 -q run --snapshot --link data ./train && err_has 'because the link data leads into it' &&
+    run 65 run --plan --image /none.sif --mount "$folder/sets/panel:/data" true && err_has "because the mount $folder/sets/panel leads"
+ok 'a refusal names the link or mount'
+run 0 run --snapshot --link all ./train && err_has 'the link all contains dataset panel' && above=$(last_job) && same "$(fact .datasets)" '[]' &&
+    held=$(start --hold -- ./docker run -v "$folder:/all" image) && run 0 -o json data erase panel --yes &&
+    same "$(jq -c .jobs "$folder/out")" "[$linked,$mounted]" && out_has "data of job $above, which linked or mounted" &&
+    out_has "data of job $held," && run 0 run --snapshot --link data ./train && err_has 'the erased dataset panel'
+ok 'an erasure finds those jobs, and its certificate names the jobs with a parent directory'
 finish

@@ -25,11 +25,13 @@ struct job_log {
     struct buffer unwritten, tail;
     uint64_t bytes, dropped_bytes;
     bool is_capped;
-    int64_t printed_us;       /* when a rank last printed */
-    struct strings warnings;  /* for Progress.warnings */
-    bool raised[ALERTS];      /* see alerts.h */
-    Wafer__AttemptCode *code; /* that the ranks run; NULL: unknown */
-    size_t observed_bytes;    /* that code_report_reads() has reported */
+    int64_t printed_us;             /* when a rank last printed */
+    struct strings warnings;        /* for Progress.warnings */
+    bool raised[ALERTS];            /* see alerts.h */
+    Wafer__AttemptCode *code;       /* that the ranks run; NULL: unknown */
+    Wafer__DataState **data_states; /* that they found; see data_check.h */
+    size_t data_state_count;
+    size_t observed_bytes; /* that code_report_reads() has reported */
 };
 
 struct stream { /* stdout or stderr of one rank */
@@ -52,7 +54,7 @@ void job_log_note(struct job_log *job_log, const char *format, ...)
  * must not contain file names or output. After 16 warnings, further ones are only logged. */
 void job_log_warn(struct job_log *job_log, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Add the warnings and the code to `ret`, which borrows them. */
+/* Add the warnings, the code and the states of the data to `ret`, which borrows them. */
 void job_log_report(const struct job_log *job_log, Wafer__Progress *ret);
 
 /* Read what is available, up to the size of a pipe. Returns false if there was nothing. */

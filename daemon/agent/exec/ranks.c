@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "exec/code.h"
 #include "exec/command.h"
+#include "exec/data_check.h"
 #include "exec/gpu_variables.h"
 #include "exec/strays.h"
 #include "io/files.h"
@@ -241,6 +242,9 @@ int ranks_start(struct ranks *ranks, const struct attempt *attempt, const struct
     gpu_variables_warn(attempt, &exported, job_log);
     if (attempt->first_rank == 0 && !job_log->code)
         code_record(attempt, job_log);
+    if (attempt->first_rank == 0 && !job_log->data_states)
+        job_log->data_states =
+            data_check(attempt->launch->start, DATA_CHECK_US, &job_log->data_state_count);
     strays_link(attempt);
     ranks->items = memory_new(count * sizeof(*ranks->items));
     for (uint32_t rank = 0; r == 0 && rank < count; rank++) {

@@ -203,6 +203,8 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
         resumption_note_result(self, NULL);
     describe(self, &ret->progress, &ret->times);
     end->step = ret->progress.step;
+    end->data_states = ret->progress.data_states;
+    end->n_data_states = ret->progress.n_data_states;
     end->times = &ret->times;
     ret->times.checkpoint_us -= self->lease.waited_us; /* a job does not pay for an outage */
     end->time_us -= self->lease.waited_us;

@@ -91,6 +91,24 @@ static void advance(struct audit_chain *chain, const char *line, size_t length)
     chain->is_sealed = chain->is_complete = false;
 }
 
+static json_t *data_state_json(const Wafer__DataState *state)
+{
+    const ProtobufCEnumValue *check = protobuf_c_enum_descriptor_get_value(
+        &wafer__data_state__check__descriptor, (int)state->check);
+    json_t *object = json_object();
+
+    set_text(object, "dataset", state->dataset);
+    set_text(object, "version", state->version);
+    set_text(object, "check", check ? check->name : NULL);
+    set_text(object, "fingerprint", state->fingerprint);
+    set_number(object, "files", state->has_files, state->files);
+    set_number(object, "bytes", state->has_bytes, state->bytes);
+    set_text(object, "pool", state->pool);
+    set_number(object, "job", true, state->job);
+    set_number(object, "attempt", true, state->first_attempt);
+    return object;
+}
+
 void audit_append(struct audit_chain *chain, const Wafer__Record *record, const Wafer__Event *event,
                   struct buffer *out)
 {
@@ -110,6 +128,11 @@ void audit_append(struct audit_chain *chain, const Wafer__Record *record, const 
         json_object_set_new(entry, "datasets", json_array());
     for (size_t i = 0; i < record->n_datasets; i++)
         json_array_append_new(json_object_get(entry, "datasets"), json_string(record->datasets[i]));
+    if (record->n_data_states)
+        json_object_set_new(entry, "data_states", json_array());
+    for (size_t i = 0; i < record->n_data_states; i++)
+        json_array_append_new(json_object_get(entry, "data_states"),
+                              data_state_json(record->data_states[i]));
     set_text(entry, "role", event->role);
     set_number(entry, "job", event->has_job, event->job);
     set_text(entry, "system", event->system);

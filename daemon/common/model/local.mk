@@ -61,6 +61,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/program.c daemon/common/model/program.h \
   daemon/common/model/program_resources.c daemon/common/model/program_resources.h \
   daemon/common/model/provenance.c daemon/common/model/provenance.h \
+  daemon/common/model/data_state.c daemon/common/model/data_state.h \
   daemon/common/model/relative_time.h \
   daemon/common/model/request.c daemon/common/model/request.h \
   daemon/common/model/shape.c daemon/common/model/shape.h \

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "model/data_label.h"
+#include "model/data_state.h"
 
 static bool is_same(const char *a, const char *b)
 {
@@ -46,6 +47,24 @@ static void describe_images(const Wafer__Provenance *provenance, struct buffer *
         buffer_format(text, "\n%s", provenance->images[i]);
 }
 
+static void describe_state(const Wafer__Provenance__Dataset *dataset, size_t n, struct buffer *text)
+{
+    const Wafer__DataState *state = dataset->states[n], *before = n ? dataset->states[n - 1] : NULL;
+
+    buffer_format(text, "\n%s in job %" PRIu64 ", attempt", dataset->name, state->job);
+    if (state->last_attempt != state->first_attempt)
+        buffer_format(text, "s %" PRIu32 " to", state->first_attempt);
+    buffer_format(text, " %" PRIu32 ": ", state->last_attempt);
+    data_state_describe(state, text);
+    if (data_state_changed_from(state, dataset->states, n))
+        buffer_append_text(text, " (changed)");
+    else if (data_states_compare(before, state) == DATA_SAME_SIZE)
+        buffer_format(text,
+                      " (as many files and bytes as in pool %s; names and times are not compared "
+                      "between pools)",
+                      before->pool ?: "n/a");
+}
+
 static void describe_datasets(const Wafer__Provenance *provenance, struct buffer *text)
 {
     for (size_t i = 0; i < provenance->n_datasets; i++) {
@@ -53,7 +72,12 @@ static void describe_datasets(const Wafer__Provenance *provenance, struct buffer
         buffer_format(text, "\n%s version %s%s", dataset->name,
                       dataset->version ? dataset->version : "n/a",
                       dataset->inherited ? " (inherited)" : "");
+        for (size_t n = 0; n < dataset->n_states; n++)
+            describe_state(dataset, n, text);
     }
+    if (provenance->omitted_states)
+        buffer_format(text, "\nearlier states, which only the audit log has: %" PRIu32,
+                      provenance->omitted_states);
 }
 
 static void describe_label(const Wafer__Provenance *provenance, struct buffer *text)

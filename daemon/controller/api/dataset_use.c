@@ -11,12 +11,13 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "model/data_state.h"
 #include "model/message.h"
 #include "model/view.h"
 #include "runtime/daemon.h"
 #include "store/evidence.h"
 
-enum { JOBS_MAX = 100, COPIES_MAX = 1000 };
+enum { JOBS_MAX = 100, COPIES_MAX = 1000, STATES_MAX = 100 };
 
 struct search {
     struct daemon *daemon;
@@ -73,8 +74,60 @@ static int add_use(struct search *search, const struct rights *rights, const Waf
                          add_copy, dataset, &search->error);
 }
 
+static int by_last_time(const void *a, const void *b)
+{
+    int64_t one = (*(Wafer__Dataset__State *const *)a)->state->last_at->us;
+    int64_t other = (*(Wafer__Dataset__State *const *)b)->state->last_at->us;
+
+    return (one > other) - (one < other);
+}
+
+static Wafer__Dataset__State *state_of(Wafer__Dataset *dataset, const Wafer__DataState *seen)
+{
+    for (size_t i = 0; i < dataset->n_states; i++)
+        if (data_state_repeats(dataset->states[i]->state, seen))
+            return dataset->states[i];
+    Wafer__Dataset__State *item = message_create(&wafer__dataset__state__descriptor);
+    item->state = MESSAGE_COPY(seen);
+    item->state->has_job = item->state->has_epoch = false;
+    item->state->has_first_attempt = item->state->has_last_attempt = false;
+    item->jobs = memory_new(JOBS_MAX * sizeof(*item->jobs));
+    return MESSAGE_APPEND(dataset, states, item);
+}
+
+static bool has_seen_before(const Wafer__UsedState *used, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (used->data_states[i]->job == used->data_states[n]->job &&
+            data_state_repeats(used->data_states[i], used->data_states[n]))
+            return true;
+    return false;
+}
+
+/* The states that the job has seen itself. Those that it inherits may be of a hidden job. */
+static void add_states(Wafer__Dataset *dataset, const Wafer__JobState *job)
+{
+    for (size_t i = 0; job->used && i < job->used->n_data_states; i++) {
+        const Wafer__DataState *seen = job->used->data_states[i];
+        if (seen->job != job->id || strcmp(seen->dataset, dataset->name) != 0)
+            continue;
+        Wafer__Dataset__State *item = state_of(dataset, seen);
+        if (!has_seen_before(job->used, i) && item->job_count++ < JOBS_MAX)
+            item->jobs[item->n_jobs++] = job->id;
+        if (item->state->first_at->us > seen->first_at->us)
+            item->state->first_at->us = seen->first_at->us;
+        if (item->state->last_at->us < seen->last_at->us)
+            item->state->last_at->us = seen->last_at->us;
+        qsort(dataset->states, dataset->n_states, sizeof(void *), by_last_time);
+        if (dataset->n_states <= STATES_MAX)
+            continue;
+        protobuf_c_message_free_unpacked(&dataset->states[0]->base, NULL);
+        memmove(dataset->states, dataset->states + 1, --dataset->n_states * sizeof(void *));
+    }
+}
+
 /* False: the search is over, because the client has gone or the history cannot be read. */
-static bool add_job(struct search *search, const Wafer__Job *job)
+static bool add_job(struct search *search, const Wafer__Job *job, const Wafer__JobState *state)
 {
     struct rights rights;
 
@@ -83,6 +136,8 @@ static bool add_job(struct search *search, const Wafer__Job *job)
     if (map_get(&search->seen, job->id))
         return true;
     map_put(&search->seen, job->id, search);
+    if (!search->events && sight_job(&rights, WAFER__ROLE__ACTION__show, job))
+        add_states(search->response->datasets->items[0], state);
     return (search->events ? history_events_add(search->events, search->message->events, job->id,
                                                 &search->error)
                            : add_use(search, &rights, job)) >= 0;
@@ -98,7 +153,7 @@ static bool visit(void *userdata, const struct facts *facts)
     if (pin && !search->events && sight_rights(daemon, search->client, &rights) &&
         sight_job(&rights, WAFER__ROLE__ACTION__show, facts->view))
         add_copy(search->response->datasets->items[0], pin);
-    return add_job(search, facts->view);
+    return add_job(search, facts->view, facts->state);
 }
 
 static void finish(void *userdata, const char *error)
@@ -135,7 +190,7 @@ static void begin(struct search begun, const char *dataset)
 
     for (size_t i = 0; i < count; i++) {
         Wafer__Job *view = core_view(search->daemon->core, active[i]);
-        add_job(search, view);
+        add_job(search, view, core_live_facts(search->daemon->core, active[i]).state);
         wafer__job__free_unpacked(view, NULL);
     }
     history_walk(search->daemon, dataset, &ops, search);

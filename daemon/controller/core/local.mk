@@ -29,6 +29,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/governance/disposal.c daemon/controller/core/governance/disposal.h \
   daemon/controller/core/governance/governance.h \
   daemon/controller/core/governance/lineage.c daemon/controller/core/governance/lineage.h \
+  daemon/controller/core/governance/data_states.c daemon/controller/core/governance/data_states.h \
   daemon/controller/core/governance/reclaim.c daemon/controller/core/governance/reclaim.h \
   daemon/controller/core/governance/stored_policy.c daemon/controller/core/governance/stored_policy.h \
   daemon/controller/core/governance/tokens.c daemon/controller/core/governance/tokens.h \

@@ -110,6 +110,8 @@ static int on_record(void *userdata, Wafer__Record *record, struct diag *diag)
         thin.author = record->author;
         thin.datasets = record->datasets;
         thin.n_datasets = record->n_datasets;
+        thin.data_states = record->data_states;
+        thin.n_data_states = record->n_data_states;
         if (record->checkpoint) {
             checkpoint = *record->checkpoint;
             checkpoint.n_shards = 0;

@@ -33,6 +33,32 @@ static void add_datasets(const Wafer__Job *job, const Wafer__DataSpec *data, Waf
     }
 }
 
+static void add_data_states(const Wafer__UsedState *used, Wafer__Provenance *ret)
+{
+    for (size_t i = 0; i < ret->n_datasets; i++) {
+        Wafer__Provenance__Dataset *dataset = ret->datasets[i];
+        for (size_t j = 0; j < used->n_data_states; j++)
+            if (strcmp(used->data_states[j]->dataset, dataset->name) == 0)
+                MESSAGE_APPEND(dataset, states, MESSAGE_COPY(used->data_states[j]));
+        if (dataset->inherited && dataset->n_states)
+            dataset->version = text_copy(dataset->states[dataset->n_states - 1]->version);
+    }
+    ret->has_omitted_states = (ret->omitted_states = used->omitted_states) > 0;
+}
+
+static int add_data(struct store *store, const struct core *core, uint64_t job,
+                    Wafer__Provenance *ret, struct diag *diag)
+{
+    owned(store_job_done) struct store_job ended = { .view = NULL };
+    bool is_active = core_object(core, job, &(struct object){ 0 });
+    int r = is_active || !ret->n_datasets ? 0 : store_history_job(store, job, &ended, diag);
+    const Wafer__JobState *state = is_active ? core_live_facts(core, job).state : ended.state;
+
+    if (state && state->used)
+        add_data_states(state->used, ret);
+    return r == -ENOENT ? 0 : r;
+}
+
 static int add_spec(struct store *store, const Wafer__Job *job, Wafer__Provenance *ret,
                     Wafer__JobSpec **ret_spec, struct diag *diag)
 {
@@ -182,6 +208,8 @@ int store_provenance(struct store *store, const struct core *core, const Wafer__
     provenance->has_resumed_from = job->has_resumed_from;
     provenance->resumed_from = job->resumed_from;
     int r = add_spec(store, job, provenance, &spec, diag);
+    if (r >= 0)
+        r = add_data(store, core, job->id, provenance, diag);
     if (r >= 0)
         r = add_approvals(store, approved_job(store, core, job), provenance, diag);
     for (size_t i = 0; r >= 0 && i < ELEMENTS(parts); i++)

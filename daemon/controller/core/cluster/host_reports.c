@@ -8,6 +8,7 @@
 #include "core/cluster/host_checks.h"
 #include "core/cluster/host_identity.h"
 #include "core/cluster/hosts_inside.h"
+#include "core/governance/data_states.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/divergence.h"
@@ -251,6 +252,10 @@ static void attempt_reported_end(struct core *core, struct host *host, const Waf
         host_checks_spool_failed(core, host, end->spool_error);
     if (job && end->hook_failure)
         host_checks_hook_failed(core, host, job, end->hook_failure);
+    if (job && end->n_data_states && host == gang_leader(core, job)) {
+        attempt_started(core, job, end->started_us);
+        data_states_reported(core, job, end->data_states, end->n_data_states);
+    }
     if (job && gang_has_several(core, job)) {
         host_member_ended(core, job, host, end);
         return;

@@ -14,6 +14,7 @@
 #include "core/cluster/hosts.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
+#include "core/governance/data_states.h"
 #include "core/governance/lineage.h"
 #include "core/job/attempts_inside.h"
 #include "core/job/checkpoints.h"
@@ -283,8 +284,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     start.previous_code = used->code;
     owned(free) char **groups = job_data_groups(core, job, &start.n_data_groups);
     start.data_groups = groups;
-    owned(free) char **paths = images_data_paths(core, job, &start.n_data_paths);
-    start.data_paths = paths;
+    owned(free) char **paths = data_states_describe_start(core, job, &start);
     start.images = used->images;
     start.n_images = used->n_images;
     /* What the client saw says nothing about the nodes of a Slurm cluster. */

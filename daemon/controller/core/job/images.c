@@ -1,7 +1,6 @@
 #include "core/job/images.h"
 
 #include "base/hint.h"
-#include "core/governance/datasets.h"
 #include "model/image/image.h"
 
 /* The controller contacts no registry, so a client must resolve each tag. */
@@ -72,18 +71,4 @@ void images_reported(struct core *core, struct job *job, const Wafer__Progress *
                 add_pin(core, task, text);
         }
     }
-}
-
-char **images_data_paths(const struct core *core, const struct job *job, size_t *ret_count)
-{
-    const Wafer__DataSpec *data = job->spec->message->program ? job->spec->message->data : NULL;
-    char **paths = data ? memory_new((data->n_inputs + 1) * sizeof(*paths)) : NULL;
-
-    *ret_count = 0;
-    for (size_t i = 0; data && i < data->n_inputs; i++) {
-        const Wafer__DatasetState *dataset = dataset_find(core, data->inputs[i]->id);
-        if (dataset && dataset->path)
-            paths[(*ret_count)++] = dataset->path;
-    }
-    return paths;
 }

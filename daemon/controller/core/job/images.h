@@ -8,7 +8,5 @@
 char *images_refusal(const Wafer__JobSpec *spec, bool is_confined, bool needs_approval);
 /* Record the images that an attempt has pinned, also for the other tasks of its array. */
 void images_reported(struct core *core, struct job *job, const Wafer__Progress *report);
-/* The paths of the job's datasets. The caller frees the array only. */
-char **images_data_paths(const struct core *core, const struct job *job, size_t *ret_count);
 
 #endif

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "core/governance/data_states.h"
 #include "core/job/attempts.h"
 #include "core/job/checkpoints.h"
 #include "core/job/dependencies.h"
@@ -49,15 +50,22 @@ char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *j
                        exit && exit->output_host ? exit->output_host : "its host");
 }
 
-static void give_origin(struct core *core, struct job *job, const Wafer__CheckpointState *origin)
+static void give_origin(struct core *core, struct job *job, const Wafer__JobState *parent,
+                        const Wafer__CheckpointState *origin)
 {
     Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__JobState next = job->state;
+    Wafer__UsedState used = *job_used(&next);
     owned(free) char *text = text_format("resume.init_from is checkpoint %" PRIu64 "@%" PRIu64,
                                          origin->job, origin->step);
 
     next.origin = (Wafer__CheckpointState *)origin;
     SET(&next, weights_only, true);
+    data_states_inherit(&used, parent, origin);
+    if (used.n_data_states)
+        next.used = &used;
+    record.data_states = used.data_states;
+    record.n_data_states = used.n_data_states;
     SET(&next, version, next.version + 1);
     record.kind = WAFER__RECORD_KIND__DEPENDENCY_SETTLED;
     record.job_state = &next;
@@ -85,7 +93,7 @@ void init_from_hand_over(struct core *core, const struct job *job, const Wafer__
         if (warning)
             program_warn(core, waiting[i], warning);
         else if (final)
-            give_origin(core, waiting[i], final);
+            give_origin(core, waiting[i], next, final);
     }
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "core/governance/data_states.h"
 #include "core/job/deliveries.h"
 #include "core/job/images.h"
 #include "core/job/restarts.h"
@@ -107,6 +108,7 @@ void program_reported(struct core *core, struct job *job, const Wafer__Progress 
     record_warnings(core, job, report);
     record_restart(core, job, report);
     images_reported(core, job, report);
+    data_states_reported(core, job, report->data_states, report->n_data_states);
 
     Wafer__JobState next = job->state;
     Wafer__UsedState used = *job_used(&next);

@@ -245,6 +245,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     if (spec->program && !submission.weights_only)
         submission.initial = origin_inherited_base(request->core, ended);
     submission.earlier = ended->used;
+    submission.parent = ended;
     submission.paths = job_used(ended)->paths;
     /* The job may be older than require_project. */
     bool lacks_project = !spec->project && rights_submit_level(request->rights, NULL) < 0;

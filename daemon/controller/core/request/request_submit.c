@@ -10,6 +10,7 @@
 #include "core/cluster/fencing.h"
 #include "core/governance/approvals.h"
 #include "core/governance/clearance.h"
+#include "core/governance/data_states.h"
 #include "core/job/compatibility.h"
 #include "core/job/dependencies.h"
 #include "core/job/fallback.h"
@@ -172,6 +173,14 @@ void submission_make(struct request *request, const struct submission *submissio
         used.n_images = submission->earlier->n_images;
         state.used = &used;
     }
+    /* A job that `wafer resume` continues keeps its directory, with files of all its attempts. */
+    if (submission->parent && !submission->awaited_job)
+        data_states_inherit(&used, submission->parent,
+                            submission->earlier ? NULL : submission->origin);
+    if (used.n_data_states)
+        state.used = &used;
+    record.data_states = used.data_states;
+    record.n_data_states = used.n_data_states;
     state.spec_digest = (ProtobufCBinaryData){ sizeof(digest), digest };
     record.kind = WAFER__RECORD_KIND__JOB_SUBMITTED;
     record.text = submission->held ? (char *)"held" : NULL;
@@ -474,6 +483,7 @@ static const Wafer__CheckpointState *named_checkpoint(struct request *request, c
     if (!may_derive(request, spec, parent) || !is_compatible(request, field, spec, parent.spec))
         return NULL;
     submission->data = submission_data(request, spec, &parent);
+    submission->parent = job ? &job->state : facts->state;
     if (is_final)
         return final_checkpoint(request, job, parent.spec, submission);
     found = job ? checkpoint_verified(job, step, epoch)

@@ -22,6 +22,7 @@ struct submission {
     size_t older_origin_count;
     const Wafer__CheckpointState *initial; /* as in UsedState */
     const Wafer__UsedState *earlier;       /* of the job that it resumes, for its images */
+    const Wafer__JobState *parent;         /* whose results it starts from, or NULL */
     Wafer__NeededPaths *paths;             /* as in UsedState; may be NULL */
     bool weights_only, resumes_newest; /* the second as in UsedState */
     uint64_t awaited_job; /* whose final checkpoint will be the origin; 0: none */
