@@ -1,5 +1,6 @@
 # tests/bench — how fast it is, beside what the machine can do; `make bench`, never `make check`
 tests_bench_programs = \
+  tests/bench/data_check \
   tests/bench/encrypt \
   tests/bench/hosts \
   tests/bench/limits \
@@ -37,7 +38,8 @@ tests_bench_steps_SOURCES = tests/bench/steps.c $(tests_bench_shared) $(tests_be
 tests_bench_steps_CPPFLAGS = $(tests_bench_cppflags)
 tests_bench_steps_LDADD = $(ENGINE_LIBS)
 tests_bench_sampling_LDADD = $(EXEC_LIBS)
-EXTRA_DIST += tests/bench/idle.sh tests/bench/isolation.sh
+tests_bench_data_check_LDADD = $(EXEC_LIBS)
+EXTRA_DIST += tests/bench/fingerprint.sh tests/bench/idle.sh tests/bench/isolation.sh
 
 # Preloaded into waferd, so a shared object; it is the only one here.
 tests/bench/loop_watch.so: tests/bench/loop_watch.c tests/bench/loop_watch.h

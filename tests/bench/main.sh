@@ -70,7 +70,7 @@ cpu_us() { # cpu_us NAME PID: of its main thread and of all others
 }
 
 # Each part is a script of that name, which prints its own figures.
-parts='catalog growth plan pilot http programs sweep direct personal steps images idle slurm_commands mixed_host'
+parts='catalog fingerprint growth plan pilot http programs sweep direct personal steps images idle slurm_commands mixed_host'
 parts="$parts gpu_cluster preempted loop isolation serving fallback move sync standby hosts"
 run_parts() {
     for part; do
