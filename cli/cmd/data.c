@@ -16,7 +16,7 @@
 #include "cli/view/output.h"
 #include "cli/view/page.h"
 #include "model/data_label.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 #include "model/label.h"
 
 /* ---- output ---- */

@@ -15,7 +15,7 @@
 #include "cli/text/units.h"
 #include "cli/view/output.h"
 #include "model/bind/bind.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 
 #define SECTIONS (WAFER__DIFFERENCE__SECTION__cost + 1)
 

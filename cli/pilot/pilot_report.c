@@ -11,7 +11,7 @@
 #include "cli/view/pilot_page.h"
 #include "evaluation/measure.h"
 #include "evaluation/verdict.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 #include "model/message.h"
 
 static void seen_freep(Wafer__Provenance__Dataset **seen)

@@ -1,6 +1,6 @@
 /* data_check DIRECTORY: print the seconds that a fingerprint takes, and its number of files. The
  * limit of an attempt does not apply. */
-#include "exec/data_check.h"
+#include "exec/files/data_check.h"
 
 #include <inttypes.h>
 #include <stdio.h>

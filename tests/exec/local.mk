@@ -21,4 +21,4 @@ tests_exec_test_training_LDADD = libexec.a $(SIM_LIBS) $(CHECK_LIBS)
 
 check_PROGRAMS += tests/exec/test_data_check
 TESTS += tests/exec/test_data_check
-tests_exec_test_data_check_LDADD = libexec.a $(SIM_LIBS) $(CHECK_LIBS)
+tests_exec_test_data_check_LDADD = libfiles.a $(SIM_LIBS) $(CHECK_LIBS)

@@ -5,10 +5,10 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "exec/data_check.h"
+#include "exec/files/data_check.h"
 #include "io/clock.h"
 #include "io/parallel.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 #include "scratch.h"
 #include "tap.h"
 

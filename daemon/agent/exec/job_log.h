@@ -29,7 +29,7 @@ struct job_log {
     struct strings warnings;        /* for Progress.warnings */
     bool raised[ALERTS];            /* see alerts.h */
     Wafer__AttemptCode *code;       /* that the ranks run; NULL: unknown */
-    Wafer__DataState **data_states; /* that they found; see data_check.h */
+    Wafer__DataState **data_states; /* that they found; see files/data_check.h */
     size_t data_state_count;
     size_t observed_bytes; /* that code_report_reads() has reported */
 };

@@ -5,7 +5,6 @@ libexec_a_SOURCES = \
   daemon/agent/exec/advance.c daemon/agent/exec/advance.h \
   daemon/agent/exec/framework_watch.c daemon/agent/exec/framework_watch.h \
   daemon/agent/exec/code.c daemon/agent/exec/code.h \
-  daemon/agent/exec/data_check.c daemon/agent/exec/data_check.h \
   daemon/agent/exec/command.c daemon/agent/exec/command.h \
   daemon/agent/exec/containers.c daemon/agent/exec/containers.h \
   daemon/agent/exec/environment.c daemon/agent/exec/environment.h \

@@ -16,7 +16,7 @@
 #include "base/memory.h"
 #include "exec/code.h"
 #include "exec/command.h"
-#include "exec/data_check.h"
+#include "exec/files/data_check.h"
 #include "exec/gpu_variables.h"
 #include "exec/strays.h"
 #include "io/files.h"

@@ -41,6 +41,7 @@ libmodel_a_SOURCES = \
   daemon/common/model/given_up.c daemon/common/model/given_up.h \
   daemon/common/model/files/attempt_files.c \
   daemon/common/model/files/attempt_files.h \
+  daemon/common/model/files/data_state.c daemon/common/model/files/data_state.h \
   daemon/common/model/files/inbox.h \
   daemon/common/model/files/originals.h \
   daemon/common/model/job.c daemon/common/model/job.h \
@@ -61,7 +62,6 @@ libmodel_a_SOURCES = \
   daemon/common/model/program.c daemon/common/model/program.h \
   daemon/common/model/program_resources.c daemon/common/model/program_resources.h \
   daemon/common/model/provenance.c daemon/common/model/provenance.h \
-  daemon/common/model/data_state.c daemon/common/model/data_state.h \
   daemon/common/model/relative_time.h \
   daemon/common/model/request.c daemon/common/model/request.h \
   daemon/common/model/shape.c daemon/common/model/shape.h \

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "model/data_label.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 
 static bool is_same(const char *a, const char *b)
 {
@@ -58,7 +58,7 @@ static void describe_state(const Wafer__Provenance__Dataset *dataset, size_t n, 
     data_state_describe(state, text);
     if (data_state_changed_from(state, dataset->states, n))
         buffer_append_text(text, " (changed)");
-    else if (data_states_compare(before, state) == DATA_SAME_SIZE)
+    else if (before && data_states_compare(before, state) == DATA_SAME_SIZE)
         buffer_format(text,
                       " (as many files and bytes as in pool %s; names and times are not compared "
                       "between pools)",

@@ -11,7 +11,7 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 #include "model/message.h"
 #include "model/view.h"
 #include "runtime/daemon.h"

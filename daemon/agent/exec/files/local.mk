@@ -7,6 +7,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/checkpoint.c daemon/agent/exec/files/checkpoint.h \
   daemon/agent/exec/files/checkpoint_upload.c \
   daemon/agent/exec/files/conversion.c daemon/agent/exec/files/conversion.h \
+  daemon/agent/exec/files/data_check.c daemon/agent/exec/files/data_check.h \
   daemon/agent/exec/files/format.c daemon/agent/exec/files/format.h \
   daemon/agent/exec/files/format_check.c \
   daemon/agent/exec/files/initial.c daemon/agent/exec/files/initial.h \

@@ -8,7 +8,7 @@
 #include "base/utf8.h"
 #include "core/governance/datasets.h"
 #include "core/job/program_reports.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 #include "model/view.h"
 
 enum { STATES_MAX = 2 * LIMIT_CHECKED_DATASETS, VERSIONS_MAX = 64, VERSION_BYTES = 128 };

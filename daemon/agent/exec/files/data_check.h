@@ -1,8 +1,8 @@
 /* data_check — takes the fingerprints of an attempt's datasets, with the rights of the caller.
  *
  * It follows symbolic links, as the program will, and reads no file. */
-#ifndef WAFERD_EXEC_DATA_CHECK_H
-#define WAFERD_EXEC_DATA_CHECK_H
+#ifndef WAFERD_EXEC_FILES_DATA_CHECK_H
+#define WAFERD_EXEC_FILES_DATA_CHECK_H
 
 #include "agent.pb-c.h"
 

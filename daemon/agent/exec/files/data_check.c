@@ -1,4 +1,4 @@
-#include "exec/data_check.h"
+#include "exec/files/data_check.h"
 
 #include <dirent.h>
 #include <endian.h>
@@ -15,7 +15,7 @@
 #include "base/memory.h"
 #include "io/clock.h"
 #include "io/parallel.h"
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 #include "model/message.h"
 
 #define CHECK(name) WAFER__DATA_STATE__CHECK__##name

@@ -1,4 +1,4 @@
-#include "model/data_state.h"
+#include "model/files/data_state.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -2,8 +2,8 @@
  *
  * A fingerprint covers names, sizes and modification times. A copy has other times, so between two
  * pools only the numbers of files and bytes can show a change. */
-#ifndef WAFERD_MODEL_DATA_STATE_H
-#define WAFERD_MODEL_DATA_STATE_H
+#ifndef WAFERD_MODEL_FILES_DATA_STATE_H
+#define WAFERD_MODEL_FILES_DATA_STATE_H
 
 #include <stdbool.h>
 
