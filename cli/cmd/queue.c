@@ -121,6 +121,8 @@ static void print_page(const struct command *command, const Wafer__Queue *queue)
         page_format(command, "arrays", "at most %" PRIu32 " tasks", queue->array_max);
     if (queue->has_limit_max_s)
         page_format(command, "limit", "at most %s", units_seconds(queue->limit_max_s).text);
+    if (queue->priority_max)
+        page_format(command, "priority", "at most %s", queue->priority_max);
     if (queue->has_limit_default_s)
         page_format(command, "default", "time limit of %s",
                     units_seconds(queue->limit_default_s).text);

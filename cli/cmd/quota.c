@@ -133,6 +133,9 @@ static void print_notes(const struct command *command, const Wafer__Quota *quota
         output_line(command, "%s %s: SYSTEMS and HOURS count only the pool%s %.*s",
                     kind_name(quota), quota->name, quota->n_pools == 1 ? "" : "s",
                     (int)pools.length, buffer_data(&pools));
+    if (quota->priority_max)
+        output_line(command, "%s %s: the maximum priority is %s", kind_name(quota), quota->name,
+                    quota->priority_max);
     if (quota->by_hand)
         output_line(command, "%s %s: overridden until the serial in scheduling.yaml changes",
                     kind_name(quota), quota->name);

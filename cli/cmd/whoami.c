@@ -73,6 +73,8 @@ static void print_page(const struct command *command, const Wafer__Whoami *who)
     if (limits && limits->has_limit_max_s)
         page_format(command, "limit", "at most %s per job",
                     units_seconds(limits->limit_max_s).text);
+    if (limits && limits->priority_max)
+        page_format(command, "priority", "at most %s", limits->priority_max);
     if (limits && limits->has_limit_default_s)
         page_format(command, "default", "time limit of %s",
                     units_seconds(limits->limit_default_s).text);

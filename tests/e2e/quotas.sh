@@ -158,6 +158,10 @@ rules 7 'every: user, systems: 4' && kill_daemon && site_begin && most_is '[3,tr
 ok 'also after a kill, with the same file'
 rules 9 'every: user, systems: 4' && kill -HUP "$daemon" && within 10 most_is '[4,false]' && wafer events | grep -q 'override cleared'
 ok 'until the file has another serial'
+id=$(submit --hold "$folder/job.yaml") && urgent=$(submit --hold --priority p1 "$folder/job.yaml") && run 0 cancel -y "$id" "$urgent" &&
+    run 0 queue set wafer --set max_priority=p3 && run 0 quota show queue:wafer && out_has 'maximum priority is p3' &&
+    run 65 resume "$urgent" && err_has 'maximum priority for queue wafer is p3' && run 0 -o json resume "$id" && err_has 'resumes as p3'
+ok 'a maximum priority applies to resumed jobs'
 run 0 queue set wafer --set max_limit=2h && run 65 submit --limit 3h "$folder/job.yaml" && err_has 'time limit for queue wafer is 2h' &&
     run 0 queue set wafer --reset && run 0 submit -q --limit 3h "$folder/job.yaml"
 ok 'a queue has limits by hand too, and loses them again'
@@ -172,7 +176,7 @@ ok 'what makes no sense is refused, and changes nothing'
 
 # Each reload changes one value of the rule.
 limits() { wafer -o json quota show project:each | jq -c '.items[0]'; }
-serial=10 values='systems: 1, pending: 1, array: 1, max_limit: 8h, default_limit: 1h, storage: 1G, system_hours: {max: 1, window: 1d},
+serial=10 values='systems: 1, pending: 1, array: 1, max_limit: 8h, default_limit: 1h, max_priority: p1, storage: 1G, system_hours: {max: 1, window: 1d},
     budget: {soft: "1.00 EUR", hard: "8.00 EUR", window: 3d}'
 reloads() { # OLD/NEW...
     for change; do
@@ -180,6 +184,6 @@ reloads() { # OLD/NEW...
         rules $((serial += 1)) "project: each, $values" && run 0 policy reload && [ "$(limits)" != "$before" ] || return
     done
 }
-reloads x/x 'systems: 1/systems: 2' 'pending: 1/pending: 2' 'array: 1/array: 2' 8h/9h 1h/2h 1G/2G 'max: 1/max: 2' 1d/2d 1.00/2.00 8.00/9.00 3d/4d
+reloads x/x 'systems: 1/systems: 2' 'pending: 1/pending: 2' 'array: 1/array: 2' 8h/9h 1h/2h p1/p2 1G/2G 'max: 1/max: 2' 1d/2d 1.00/2.00 8.00/9.00 3d/4d
 ok 'a reload applies each key of a quota'
 finish

@@ -50,6 +50,7 @@ enum {
     USES_SPEC = 1 << 7,  /* the job file as a whole */
     USES_START = 1 << 8, /* the request starts the job, or starts it again */
     USES_PROJECT = 1 << 9,
+    USES_PRIORITY = 1 << 10,
 };
 
 /* An admission with its names and defaults resolved. */
@@ -521,6 +522,7 @@ static struct quota_demand demand_of(const struct candidate *job, unsigned chang
         .systems = changed & (USES_POOL | USES_SYSTEMS) ? systems : 0,
         .limit_us =
             changed & (USES_POOL | USES_LIMIT) && !job->is_replica ? quota_limit_us(job->terms) : 0,
+        .priority = changed & (USES_POOL | USES_PROJECT | USES_PRIORITY) ? job->terms->priority : 0,
     };
 }
 
@@ -750,9 +752,9 @@ static const struct {
     { check_fallback_zone, USES_FIXED },
     { check_approval, USES_SPEC },
     { check_fallback_size, USES_SYSTEMS_MIN },
-    { check_fallback_quota, USES_SYSTEMS | USES_LIMIT },
+    { check_fallback_quota, USES_SYSTEMS | USES_LIMIT | USES_PRIORITY },
     { check_webhooks, USES_PROJECT },
-    { check_quota, USES_PROJECT | USES_POOL | USES_SYSTEMS | USES_LIMIT },
+    { check_quota, USES_PROJECT | USES_POOL | USES_SYSTEMS | USES_LIMIT | USES_PRIORITY },
     { check_snapshot_size, USES_FIXED },
     { check_spec_size, USES_SPEC },
     { check_deadline, USES_TIMES | USES_LIMIT },
@@ -800,6 +802,8 @@ static unsigned changed_inputs(const struct core *core, const struct job *previo
         changed |= USES_SYSTEMS_MIN;
     if (after->limit_us != before->limit_us)
         changed |= USES_LIMIT;
+    if (after->priority != before->priority)
+        changed |= USES_PRIORITY;
     if (job->asked->is_released || after->begin_us != before->begin_us ||
         after->deadline_us != before->deadline_us)
         changed |= USES_TIMES;

@@ -121,6 +121,7 @@ bool deadline_is_ahead(struct request *request, uint64_t job, const struct job_t
 struct quota_demand {
     uint32_t systems;
     int64_t limit_us;
+    uint32_t priority;
     uint64_t elements; /* that come */
     uint64_t movers;   /* that come from another queue: to this one alone they are new */
 };
@@ -131,6 +132,10 @@ bool quotas_allow(struct request *request, uint64_t job, const struct quota_part
                   const struct quota_demand *demand);
 /* Of a job that names none; 0: none. */
 int64_t quotas_default_limit_us(const struct core *core, const struct quota_party *party);
+/* The highest priority that the job may have, also in its fallback pool; 0: any. */
+uint32_t quotas_max_priority(const struct core *core, const struct quota_party *party,
+                             const Wafer__JobSpec *spec);
+char *quota_priority_text(const struct quota_limits *limits); /* NULL: no limit; the caller frees */
 Wafer__Quota *view_quota(const struct core *core, const struct quota *quota);
 /* What a quota and a queue show alike, those that there are. */
 #define VIEW_LIMITS(view, limits)                                                                  \
@@ -145,6 +150,7 @@ Wafer__Quota *view_quota(const struct core *core, const struct quota *quota);
             SET(view, limit_max_s, (limits)->limit_max_us / SECOND_US);                            \
         if ((limits)->limit_default_us)                                                            \
             SET(view, limit_default_s, (limits)->limit_default_us / SECOND_US);                    \
+        (view)->priority_max = quota_priority_text(limits);                                        \
     } while (0)
 void quotas_set_limit(Wafer__JobSpec *spec, int64_t limit_us); /* which has none */
 struct quota_party job_party(const struct core *core, const struct job *job);

@@ -437,6 +437,7 @@ static void add_quota(const struct request *request, Wafer__Whoami__Limits *ret)
         SET(ret, limit_max_s, own->limit_max_us / SECOND_US);
     if (own->limit_default_us)
         SET(ret, limit_default_s, own->limit_default_us / SECOND_US);
+    ret->priority_max = quota_priority_text(own);
 }
 
 /* For those who could also send SIGHUP. Roles do not decide: a reload is how they are repaired. */

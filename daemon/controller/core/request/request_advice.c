@@ -185,10 +185,14 @@ static void advise_avoided(struct advising *advising)
 static void advise_priority(struct advising *advising)
 {
     uint32_t priority = advising->job->spec->terms.priority;
+    const struct core *core = advising->request->core;
+    const struct quota_party party = job_party(core, advising->job);
+    uint32_t most = quotas_max_priority(core, &party, advising->job->spec->message);
 
-    if (priority > 199 && can(advising, WAFER__ROLE__ACTION__update))
+    most = most > 199 ? most : 199;
+    if (priority > most && can(advising, WAFER__ROLE__ACTION__update))
         add(advising, text_copy("raise its priority"),
-            text_format("wafer update %s --set priority=p1", label_of(advising).text));
+            text_format("wafer update %s --set priority=p%u", label_of(advising).text, most / 100));
 }
 
 static void advise_requeue(struct advising *advising)

@@ -16,6 +16,7 @@
 #include "core/usage/storage.h"
 #include "model/bind/bind.h"
 #include "model/job_name.h"
+#include "model/priority.h"
 
 /* ---- what may come or change ---- */
 
@@ -79,6 +80,28 @@ static bool limit_fits(const struct trial *trial, int64_t limit_us)
     return false;
 }
 
+char *quota_priority_text(const struct quota_limits *limits)
+{
+    char text[PRIORITY_TEXT_SIZE];
+
+    priority_format(limits->priority_max, text);
+    return limits->priority_max ? text_copy(text) : NULL;
+}
+
+static bool priority_fits(const struct trial *trial, uint32_t priority)
+{
+    char asked[PRIORITY_TEXT_SIZE];
+
+    if (!priority || priority >= trial->limits.priority_max)
+        return true;
+    owned(free) char *whose = quota_subject(trial->kind, trial->party);
+    owned(free) char *most = quota_priority_text(&trial->limits);
+    priority_format(priority, asked);
+    refuse_terms(trial, "priority",
+                 text_format("%s is too high: the maximum priority for %s is %s", asked, whose, most));
+    return false;
+}
+
 /* So many come to a quota of that kind. */
 static uint64_t arrivals(const struct quota_demand *demand, enum quota_kind kind)
 {
@@ -130,6 +153,7 @@ bool quotas_allow(struct request *request, uint64_t job, const struct quota_part
             (struct trial){ request, job, party, (enum quota_kind)i, limits[i], pending[i] };
         if (!systems_fit(&trials[i], demand->systems) ||
             !limit_fits(&trials[i], demand->limit_us) ||
+            !priority_fits(&trials[i], demand->priority) ||
             !array_fits(&trials[i], arrivals(demand, trials[i].kind)))
             return false;
     }
@@ -154,6 +178,20 @@ int64_t quotas_default_limit_us(const struct core *core, const struct quota_part
     }
     int64_t limit_us = otherwise_us < most_us ? otherwise_us : most_us;
     return limit_us < INT64_MAX ? limit_us : 0;
+}
+
+uint32_t quotas_max_priority(const struct core *core, const struct quota_party *party,
+                             const Wafer__JobSpec *spec)
+{
+    const struct pool *fallback = spec->fallback ? core_pool(core, spec->fallback->pool) : NULL;
+    uint32_t most = fallback ? fallback->quota.limits.priority_max : 0;
+    struct quota_limits limits[QUOTA_KINDS];
+
+    quotas_limits(core, party, limits);
+    for (int i = 0; i < QUOTA_KINDS; i++)
+        if (limits[i].priority_max > most)
+            most = limits[i].priority_max;
+    return most;
 }
 
 void quotas_set_limit(Wafer__JobSpec *spec, int64_t limit_us)
@@ -538,6 +576,11 @@ static void add_limits(struct buffer *text, const Wafer__QuotaRule *rule)
     add_count(text, "array", rule->has_array, rule->array);
     add_duration(text, "max_limit", rule->max_limit);
     add_duration(text, "default_limit", rule->default_limit);
+    if (rule->max_priority) {
+        char priority[PRIORITY_TEXT_SIZE];
+        priority_format(rule->max_priority->value, priority);
+        buffer_format(text, ", max_priority %s", priority);
+    }
     if (rule->storage) {
         char size[SIZE_TEXT_SIZE];
         size_format(rule->storage->bytes, size);

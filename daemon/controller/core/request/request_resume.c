@@ -169,20 +169,32 @@ static char *deadline_drop(const struct core *core, Wafer__JobSpec *spec, struct
 }
 
 /* An operator may have raised it to p0, which whoever goes on may not give: it has the next
- * priority then. What to tell him; NULL: nothing. */
-static char *priority_drop(const struct request *request, Wafer__JobSpec *spec,
-                           struct job_terms *terms)
+ * priority that its quotas allow then. A job that names none gets today's default. Returns what to
+ * tell the caller, or NULL. */
+static char *priority_drop(const struct request *request, const struct quota_party *party,
+                           Wafer__JobSpec *spec, struct job_terms *terms)
 {
+    uint32_t most = quotas_max_priority(request->core, party, spec);
+    char text[PRIORITY_TEXT_SIZE];
     const struct object object = { .owner = request->uid,
                                    .project = spec->project,
                                    .level = terms->level };
 
+    if (!spec->priority && most > PRIORITY_DEFAULT) {
+        spec->priority = message_create(&wafer__priority__descriptor);
+        terms->priority = spec->priority->value = most;
+        priority_format(most, text);
+        return text_format("the job resumes as %s, which is now its maximum priority", text);
+    }
     if (terms->priority > PRIORITY_OPERATOR ||
         rights_permit(request->rights, WAFER__ROLE__ACTION__urgent, &object))
         return NULL;
     priority_parse("p1", &spec->priority->value, NULL);
+    if (spec->priority->value < most)
+        spec->priority->value = most;
     job_terms(spec, terms);
-    return text_copy("p0 is reserved for operators, so the job resumes as p1");
+    priority_format(terms->priority, text);
+    return text_format("p0 is reserved for operators, so the job resumes as %s", text);
 }
 
 /* False: answered. */
@@ -257,7 +269,7 @@ static void resume_ended(struct request *request, const Wafer__JobState *ended,
     if (asked->has_systems)
         *systems = asked->systems;
     const struct quota_party party = submission_party(request, spec, queue);
-    owned(free) char *lowered = priority_drop(request, spec, &terms);
+    owned(free) char *lowered = priority_drop(request, &party, spec, &terms);
     if (!submission_is_permitted(request, spec, &terms))
         return;
     bool lacks_limit = !spec->limit && quotas_default_limit_us(request->core, &party);

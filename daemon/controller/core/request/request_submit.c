@@ -543,6 +543,7 @@ struct completed {
     Wafer__Program program;
     Wafer__CodeSnapshot snapshot;
     Wafer__Limit limit;
+    Wafer__Priority priority;
 };
 
 /* The update of a service keeps its project. Other jobs get the caller's only project, if that
@@ -588,6 +589,10 @@ static void complete(const struct request *request, const Wafer__JobSpec *spec,
     ret->limit.us = quotas_default_limit_us(request->core, &party);
     if (!spec->limit && ret->limit.us && !request_makes_replica(request))
         ret->spec.limit = &ret->limit;
+    wafer__priority__init(&ret->priority);
+    ret->priority.value = quotas_max_priority(request->core, &party, spec);
+    if (!spec->priority && ret->priority.value > PRIORITY_DEFAULT)
+        ret->spec.priority = &ret->priority;
 }
 
 static bool is_slurm_pool(const struct core *core, const char *name)

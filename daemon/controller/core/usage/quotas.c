@@ -62,6 +62,8 @@ void quota_limits_take(struct quota_limits *limits, const Wafer__QuotaRule *rule
         limits->limit_max_us = rule->max_limit->us;
     if (rule->default_limit)
         limits->limit_default_us = rule->default_limit->us;
+    if (rule->max_priority)
+        limits->priority_max = rule->max_priority->value;
     if (rule->storage)
         limits->storage_bytes = rule->storage->bytes;
     if (rule->system_hours) {
@@ -731,6 +733,7 @@ static bool is_same_limits(const struct quota_limits *a, const struct quota_limi
             return false;
     return a->systems == b->systems && a->pending == b->pending && a->array == b->array &&
            a->limit_max_us == b->limit_max_us && a->limit_default_us == b->limit_default_us &&
+           a->priority_max == b->priority_max &&
            a->system_us == b->system_us && a->system_days == b->system_days &&
            a->warn_micro == b->warn_micro && a->budget_micro == b->budget_micro &&
            a->storage_bytes == b->storage_bytes && a->budget_days == b->budget_days &&

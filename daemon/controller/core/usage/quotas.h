@@ -53,6 +53,7 @@ struct quota_limits {
     uint32_t array;           /* elements of one array */
     int64_t limit_max_us;     /* of each job; INT64_MAX: none */
     int64_t limit_default_us; /* of a job that names none; 0: none */
+    uint32_t priority_max;    /* of each job, which is the lowest number; 0: none */
     int64_t system_us;        /* that are used in `system_days`; INT64_MAX: no limit */
     uint32_t system_days;
     int64_t warn_micro, budget_micro; /* of `currency`, in `budget_days`; INT64_MAX: no limit */
