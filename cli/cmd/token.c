@@ -57,8 +57,9 @@ static const struct noun token_noun = {
 static void print_table(const struct command *command, const ProtobufCMessage *message)
 {
     static const struct column columns[] = {
-        { "ID", 0, 0, true },     { "NAME", 8, 0, false }, { "USER", 8, 0, false },
-        { "SCOPE", 0, 0, false }, { "ROLE", 8, 0, false }, { "EXPIRES", 0, 0, false },
+        { "ID", 0, 0, true },       { "NAME", 8, 0, false },      { "USER", 8, 0, false },
+        { "SCOPE", 0, 0, false },   { "SERVICE", 8, 0, false },   { "ROLE", 8, 0, false },
+        { "EXPIRES", 0, 0, false }, { "LAST USED", 0, 0, false },
     };
     const Wafer__TokenList *list = (const Wafer__TokenList *)message;
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
@@ -70,8 +71,12 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
         table_cell(table, STYLE_NONE, token->name ? token->name : "-");
         table_cell(table, STYLE_NONE, user_name(token->uid));
         table_cell(table, STYLE_NONE, scope_of(token));
+        table_cell(table, STYLE_NONE, token->service ? token->service : "-");
         table_cell(table, STYLE_NONE, token->role ? token->role : "all");
         table_cell(table, STYLE_NONE, units_time(token->expires_at->us, command->utc).text);
+        table_cell(table, STYLE_NONE,
+                   token->last_used_at ? units_time(token->last_used_at->us, command->utc).text
+                                       : "-");
     }
     table_print(table, !command_has(command, FLAG_NO_HEADER));
     output_line(command, "%s", count);

@@ -21,6 +21,7 @@ def test_tokens_are_stored_hashed_and_survive_a_snapshot(site):
     same(site.get("/whoami")["item"]["uid"], os.getuid())
     site.call(401, "/whoami", token=revoked["token"])
     same([item["token"] for item in site.json("token", "ls")["items"]], [None])
+    assert site.json("token", "ls")["items"][0]["last_used_at"] and not revoked["last_used_at"]
     stored = b"".join(path.read_bytes() for path in site.dir.glob("state/**/*") if path.is_file())
     assert site.token[6:].encode() not in stored and bytes.fromhex(site.token[6:]) not in stored
 

@@ -69,6 +69,10 @@ run 2 data delete --yes "$first" && err_has 'service chat needs' && kill "$daemo
     run 0 serve rollback chat -d && is_ready && says one && approvals 'APPROVED APPROVED'
 ok 'the previous revision keeps its snapshot and approval, also across a restart'
 
+last_use() { wafer -o json token ls | jq -r '.items[0].last_used_at'; }
+[ "$(last_use)" != null ] && run 0 token ls && grep -q 'inference  *chat ' "$folder/out"
+ok 'the list of tokens has the service and the last use, also after a restart'
+
 up --replicas 2 && decide revoke 1 --reason mistake && within 60 has '[.replicas[].state] == ["HELD", "HELD"]' &&
     run 0 serve down chat && approvals 'REVOKED USED' && run 0 data delete --yes "$first"
 ok 'a revocation stops every replica, and the approvals end with the service'

@@ -444,6 +444,7 @@ void core_step(struct core *core, const struct input *input, struct records *rec
     case INPUT_CLOCK: cluster_time_set(core, input->clock); break;
     case INPUT_DISPOSAL: disposal_input(core, input); break;
     case INPUT_TRACKING: tracking_input(core, input->tracking); break;
+    case INPUT_TOKEN_USED: token_record_use(core, input->token_use.token, input->token_use.real_us); break;
     case INPUT_CALENDAR: reserved_renewed(core, input); break;
     case INPUT_TRACE: trace_event(core, input); break;
     case INPUT_RELOADED: on_reloaded(core, input); break;

@@ -123,6 +123,7 @@ enum input_type {
     INPUT_CALENDAR,      /* answer to EFFECT_CALENDAR */
     INPUT_DISPOSAL,      /* a step in deleting the data of ended jobs */
     INPUT_TRACKING,      /* a step in delivering a job to MLflow */
+    INPUT_TOKEN_USED,    /* a request came with a token, and core_token_use_is_due() */
     INPUT_RELOADED,      /* the shell read the site's files again; what holds now was set before */
 };
 
@@ -295,6 +296,10 @@ struct input {
             const char *text; /* the copies that remain; without parts, an overdue pin */
         } disposal;
         const struct tracking_news *tracking;
+        struct {
+            const Wafer__TokenState *token; /* the core's own */
+            int64_t real_us;
+        } token_use;
         const char *settings; /* INPUT_SETTINGS */
         const struct login *login;
         const Wafer__PolicyName *policy_name;
@@ -581,6 +586,10 @@ bool core_object(const struct core *core, uint64_t job, struct object *ret);
 /* The token with this digest, unless it has expired; borrowed until the next step. */
 const Wafer__TokenState *core_token(const struct core *core, const uint8_t digest[static 32],
                                     int64_t real_us);
+/* The token for a service that has this SHA-256, in hexadecimal; or NULL. Borrowed likewise. */
+const Wafer__TokenState *core_service_token(const struct core *core, const char *sha256);
+/* A token's use is recorded at most once a minute. */
+bool core_token_use_is_due(const struct core *core, const Wafer__TokenState *token, int64_t real_us);
 
 /* From the next step on, these rules decide. Takes `access`. */
 void core_set_access(struct core *core, struct access *access);

@@ -12,6 +12,7 @@
 #include "config/http_settings.h"
 #include "gateway/haproxy.h"
 #include "log/log.h"
+#include "runtime/clock_watch.h"
 
 #define INTERVAL_US (SECOND_US / 5)
 #define RETRY_US    (2 * SECOND_US)
@@ -30,13 +31,17 @@ struct gateway {
     sd_event_source *timer, *log;
 };
 
-/* BACKEND STATUS TOTAL_MS TERMINATION QUEUE_MS. The fourth starts with S if the server failed. */
+/* BACKEND STATUS TOTAL_MS TERMINATION QUEUE_MS key=SHA256. The fourth starts with S if the server
+ * failed. An HAProxy that still has the configuration of release 0.8.0 omits the last. */
 static void count_request(struct gateway *self, char *line)
 {
     const char *backend = strsep(&line, " ");
 
     if (!line || strncmp(backend, "s_", 2) != 0)
         return;
+    char *key = strstr(line, " key=");
+    if (key)
+        *key = '\0';
     long status = strtol(line, &line, 10), total_ms = strtol(line, &line, 10);
     long queue_ms = strrchr(line, ' ') ? strtol(strrchr(line, ' '), NULL, 10) : 0;
     int side = line[0] ? line[1] : '-';
@@ -47,6 +52,10 @@ static void count_request(struct gateway *self, char *line)
                                                                                  : RESULT_OK;
     core_count_request(self->daemon->core, backend + 2, result, queue_ms * 1000, total_ms * 1000,
                        daemon_mono_us());
+    if (key && status != 401)
+        daemon_note_token_use(self->daemon,
+                              core_service_token(self->daemon->core, key + strlen(" key=")),
+                              clock_watch_date_us(self->daemon));
 }
 
 static int on_log(sd_event_source *source, int fd, uint32_t events, void *userdata)

@@ -100,12 +100,13 @@ void haproxy_add_frontend(const struct haproxy *self, const struct gateway_route
                   self->own_dir, self->own_dir, self->own_dir, self->listen);
     if (self->tls_pem)
         buffer_format(text, " ssl crt '%s'", self->tls_pem);
-    buffer_append_text(text, "\n  maxconn 4000\n"
-                             "  log global\n"
-                             "  log-format '%b %ST %Ta %ts %[var(txn.queue_ms)]'\n"
-                             "  acl inference path_reg '^/[^/]+/v1/(" POST_PATHS "|models)$'\n"
-                             "  acl model path_reg '^/[^/]+/v1/" MODEL_PATH "$'\n"
-                             "  default_backend unknown\n");
+    buffer_append_text(text,
+                       "\n  maxconn 4000\n"
+                       "  log global\n"
+                       "  log-format '%b %ST %Ta %ts %[var(txn.queue_ms)] key=%[var(txn.key)]'\n"
+                       "  acl inference path_reg '^/[^/]+/v1/(" POST_PATHS "|models)$'\n"
+                       "  acl model path_reg '^/[^/]+/v1/" MODEL_PATH "$'\n"
+                       "  default_backend unknown\n");
     add_cors(text);
     for (size_t i = 0; i < routes->count; i++) {
         const char *name = routes->items[i].name;

@@ -367,6 +367,7 @@ void calls_begin(struct calls *calls, struct exchange *exchange, const struct ro
                            .uid = token->uid };
     list_push_tail(&calls->all, &call->link);
     exchange_set_owner(exchange, call);
+    daemon_note_token_use(calls->daemon, state, clock_watch_date_us(calls->daemon));
     call_continue(call);
 }
 

@@ -87,6 +87,13 @@ void daemon_step(struct daemon *daemon, struct input *input)
         pipeline_seal(&daemon->pipeline);
 }
 
+void daemon_note_token_use(struct daemon *daemon, const Wafer__TokenState *token, int64_t real_us)
+{
+    if (token && !daemon->stopping && core_token_use_is_due(daemon->core, token, real_us))
+        daemon_step(daemon, &(struct input){ .type = INPUT_TOKEN_USED,
+                                             .token_use = { token, real_us } });
+}
+
 void daemon_set_watched(struct daemon *daemon, bool watched)
 {
     if (daemon->watched == watched)

@@ -102,6 +102,9 @@ void daemon_step(struct daemon *daemon, struct input *input);
 /* The disk is so full that not even the reserve helped: no answer can leave until there is room. */
 bool daemon_is_stuck(const struct daemon *daemon);
 
+/* Record the use of a token, if that is due. `token` may be NULL, and is invalid afterwards. */
+void daemon_note_token_use(struct daemon *daemon, const Wafer__TokenState *token, int64_t real_us);
+
 void daemon_set_watched(struct daemon *daemon, bool watched);
 
 /* The cluster clock was changed: journal it and tell everybody. */

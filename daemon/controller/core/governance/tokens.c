@@ -1,5 +1,6 @@
 #include "core/governance/tokens.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -41,6 +42,44 @@ const Wafer__TokenState *core_token(const struct core *core, const uint8_t diges
     if (state->token->created_at->us - DAY_US > real_us)
         return NULL;
     return real_us < state->token->expires_at->us ? state : NULL;
+}
+
+const Wafer__TokenState *core_service_token(const struct core *core, const char *sha256)
+{
+    char hex[DIGEST_HEX_SIZE];
+    size_t cursor = 0;
+
+    for (const Wafer__TokenState *state; (state = map_next(&core->tokens, &cursor));) {
+        if (state->sha256.len != DIGEST_BYTES)
+            continue;
+        digest_hex((const struct digest *)state->sha256.data, hex);
+        if (strncmp(hex, sha256, sizeof(hex) - 1) == 0)
+            return state;
+    }
+    return NULL;
+}
+
+bool core_token_use_is_due(const struct core *core, const Wafer__TokenState *token, int64_t real_us)
+{
+    const Wafer__Time *last = token->token->last_used_at;
+
+    /* The clock may have been set back. */
+    return !core->journal_full && (!last || llabs(real_us - last->us) >= MINUTE_US);
+}
+
+void token_record_use(struct core *core, const Wafer__TokenState *state, int64_t real_us)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__TokenState next = *state;
+    Wafer__Token token = *state->token;
+    Wafer__Time now = WAFER__TIME__INIT;
+
+    now.us = real_us;
+    token.last_used_at = &now;
+    next.token = &token;
+    record.kind = WAFER__RECORD_KIND__TOKEN_USED;
+    record.token = &next;
+    core_record(core, &record);
 }
 
 void tokens_revoke_all(struct core *core)

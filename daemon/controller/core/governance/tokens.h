@@ -13,6 +13,8 @@ uint64_t token_key(const uint8_t *digest);
 void token_add(struct core *core, const Wafer__TokenState *state);
 void token_remove(struct core *core, uint64_t key);
 
+void token_record_use(struct core *core, const Wafer__TokenState *state, int64_t real_us);
+
 /* After a restore: the backup may hold tokens that were revoked later. */
 void tokens_revoke_all(struct core *core);
 void tokens_free(struct core *core);

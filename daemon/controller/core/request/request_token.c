@@ -6,6 +6,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "base/timestamp.h"
 #include "core/cluster/cluster_time.h"
 #include "core/governance/tokens.h"
 #include "core/governance/users.h"
@@ -232,7 +233,11 @@ void on_token_revoke(struct request *request)
     Wafer__Response *response = list_new(request, &state->token, 1);
     uint64_t key = token_key(state->digest.data);
     owned(free) char *user = user_text(request->core, state->token->uid);
-    owned(free) char *text = text_format("token %" PRIu64 " of %s", state->token->id, user);
+    char last_use[TIMESTAMP_TEXT_SIZE] = "";
+    if (state->token->last_used_at)
+        timestamp_format(state->token->last_used_at->us / SECOND_US * SECOND_US, last_use);
+    owned(free) char *text = text_format("token %" PRIu64 " of %s%s%s", state->token->id, user,
+                                         *last_use ? ", last used at " : "", last_use);
     record.kind = WAFER__RECORD_KIND__TOKEN_REVOKED;
     SET(&record, uid, request->uid);
     record.removed_tokens = &key;
