@@ -127,6 +127,10 @@ int run_policy_diff(const struct command *command)
     owned(free) char *due = before->due ? due_data_text(before->due) : NULL;
     for (size_t i = 0; i < after->n_warnings; i++)
         message_note(command, "warning: %s", after->warnings[i]);
+    for (size_t i = 0; i < before->n_quota_overrides; i++)
+        if (before->scheduling_serial != after->scheduling_serial)
+            message_note(command, "warning: the new scheduling.yaml ends the quota override of %s",
+                         before->quota_overrides[i]);
     if (due)
         policy_report_add(report, "%s", due);
     return finish(command, report, EXIT_DIFFERENT);

@@ -156,7 +156,11 @@ run 0 quota set "user:$me" --set systems=3 --set pending=7 --reason 'a course' &
 ok 'a quota that an operator changes holds at once, takes nothing away, and is on record'
 rules 7 'every: user, systems: 4' && kill_daemon && site_begin && most_is '[3,true]'
 ok 'also after a kill, with the same file'
-rules 9 'every: user, systems: 4' && kill -HUP "$daemon" && within 10 most_is '[4,false]' && wafer events | grep -q 'override cleared'
+run 0 policy diff "$folder/policies" && ! err_has override && rules 9 'every: user, systems: 4' && run 0 policy diff "$folder/policies" &&
+    err_has "ends the quota override of user $me, systems 3"
+ok 'a comparison names the overrides that a new file would end'
+kill -HUP "$daemon" && within 10 most_is '[4,false]' && wafer events | grep -q 'override cleared' &&
+    within 10 grep -q "ended the quota override of user $me" "$folder/waferd.log"
 ok 'until the file has another serial'
 id=$(submit --hold "$folder/job.yaml") && urgent=$(submit --hold --priority p1 "$folder/job.yaml") && run 0 cancel -y "$id" "$urgent" &&
     run 0 queue set wafer --set max_priority=p3 && run 0 quota show queue:wafer && out_has 'maximum priority is p3' &&

@@ -657,6 +657,8 @@ Wafer__Job *core_view(struct core *core, uint64_t id); /* NULL: not in memory; t
 
 /* What the journal has of the site's files, or NULL. */
 const Wafer__SettingsState *core_stored_settings(const struct core *core);
+/* One line for each `wafer quota set` that is in force. The caller frees the lines and the array. */
+char **core_quota_overrides(const struct core *core, size_t *ret_count);
 /* The files that have been missing since start-up. The jobs that their rules cover do not start.
  * Rules with serial 0 are unknown, and cover all sensitive data. */
 enum { POLICY_LABELS = 1, POLICY_APPROVALS = 2, POLICY_RETENTION = 4 };

@@ -516,8 +516,17 @@ static void apply(struct reading *reading)
         buffer_format(&report.applied, "%s\n", missing ? missing : "no policy file is missing any more");
         report.applied_count++;
     }
+    size_t override_count = 0;
+    owned(free) char **overrides = running->quotas.serial != fresh->quotas.serial
+                                       ? core_quota_overrides(daemon->core, &override_count)
+                                       : NULL;
     settings_apply(running, fresh, &report);
     daemon_set_policies(daemon);
+    for (size_t i = 0; i < override_count; i++) {
+        buffer_format(&report.applied, "scheduling.yaml: ended the quota override of %s\n", overrides[i]);
+        report.applied_count++;
+        free(overrides[i]);
+    }
     if (report.applied_count > 0)
         record(daemon, reading->uid, false, &report.applied);
     reply(reading, &report);

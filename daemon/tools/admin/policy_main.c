@@ -100,6 +100,7 @@ int main(int argc, char **argv)
     set->labels = TAKE(settings->labels);
     set->approvals = TAKE(settings->approvals);
     set->retention = TAKE(settings->retention);
+    SET(set, scheduling_serial, settings->scheduling ? settings->scheduling->serial : 0);
     read_tests(argv[1], set, &errors);
     owned(free) char *text = buffer_text(&errors);
     set->errors = split_lines(text, &set->n_errors);

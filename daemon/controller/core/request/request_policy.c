@@ -189,6 +189,9 @@ void on_policy_show(struct request *request)
 
     response->policy = MESSAGE_COPY(&set);
     separate_newer_actions(response->policy, set.roles);
+    SET(response->policy, scheduling_serial, request->core->quota_serial);
+    response->policy->quota_overrides =
+        core_quota_overrides(request->core, &response->policy->n_quota_overrides);
     if (request->message->policy_show->retention)
         hand_on(request, EFFECT_HISTORY, 0)->response = response;
     else

@@ -592,6 +592,34 @@ static void add_limits(struct buffer *text, const Wafer__QuotaRule *rule)
     }
 }
 
+static void add_party(struct buffer *text, const struct core *core, const Wafer__QuotaState *state)
+{
+    if (state->kind == WAFER__QUOTA__KIND__USER) {
+        owned(free) char *user = user_text(core, state->uid);
+        buffer_append_text(text, user);
+    } else {
+        buffer_format(text, "%s %s", state->kind == WAFER__QUOTA__KIND__QUEUE ? "queue" : "project",
+                      state->name);
+    }
+}
+
+char **core_quota_overrides(const struct core *core, size_t *ret_count)
+{
+    char **lines = memory_new((core->level_count + 1) * sizeof(*lines));
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    *ret_count = 0;
+    for (size_t i = 0; i < core->level_count; i++) {
+        const Wafer__QuotaState *state = &core->levels[i].state;
+        if (!state->set || state->set_serial != core->quota_serial)
+            continue;
+        add_party(&text, core, state);
+        add_limits(&text, state->set);
+        lines[(*ret_count)++] = buffer_text(&text);
+    }
+    return lines;
+}
+
 static void record_rule(struct request *request, Wafer__QuotaState *next, bool limits)
 {
     const Wafer__QuotaSetRequest *asked = request->message->quota_set;
@@ -601,13 +629,7 @@ static void record_rule(struct request *request, Wafer__QuotaState *next, bool l
     next->set = limits ? asked->rule : NULL;
     next->has_set_serial = limits;
     next->set_serial = limits ? request->core->quota_serial : 0;
-    if (next->kind == WAFER__QUOTA__KIND__USER) {
-        owned(free) char *user = user_text(request->core, next->uid);
-        buffer_append_text(&words, user);
-    } else {
-        buffer_format(&words, "%s %s",
-                      next->kind == WAFER__QUOTA__KIND__QUEUE ? "queue" : "project", next->name);
-    }
+    add_party(&words, request->core, next);
     buffer_append_text(&words, limits ? ": overridden manually" : ": reset to scheduling.yaml");
     add_limits(&words, asked->rule);
     if (asked->reason)
