@@ -57,6 +57,10 @@ static void print_erasure(const struct command *command, const Wafer__Erasure *e
                 erasure->job_count - erasure->remaining, erasure->job_count);
     print_jobs(command, "to cancel", erasure->active, erasure->n_active);
     print_jobs(command, "legal hold", erasure->held, erasure->n_held);
+    if (erasure->n_held && erasure->state == WAFER__ERASURE__STATE__PLANNED)
+        page_field(command, "",
+                   "export their checkpoints first: an erasure blocks exports, and deletes them "
+                   "when the hold is released");
     for (size_t i = 0; i < erasure->n_not_erased; i++)
         page_field(command, i ? "" : "not erased", erasure->not_erased[i]);
     if (erasure->not_erased_count > erasure->n_not_erased)

@@ -30,6 +30,7 @@ static const struct flag_alias flag_aliases[] = {
     { "--sort-by", FLAG_SORT, NULL },
     { "--noheader --no-headers", FLAG_NO_HEADER, NULL },
 
+    { "--detach", FLAG_ALL_TASKS, "omit it: without --wait or --follow, the command only submits" },
     { "--mem", FLAG_NAME, "use --set program.memory=SIZE" },
     { "--nodelist -w", FLAG_ON_HOST, "use --host" },
     { "--nodelist -w", FLAG_NAME, "use --systems N --set 'systems.names=[NAME, ...]'" },

@@ -251,6 +251,10 @@ static int check_targets(const struct command *command)
 {
     const struct verb *verb = command->verb;
 
+    if (verb && command->target_count && command_has(command, FLAG_VERSION))
+        return message_fail(command, EXIT_USAGE,
+                            "--version prints the version of wafer, and cannot be combined with "
+                            "arguments" HINT "omit it, or run 'wafer --version'");
     if (!verb || command_has(command, FLAG_HELP) || command_has(command, FLAG_VERSION))
         return 0;
     if (command->target_count < verb->targets_min)

@@ -90,6 +90,9 @@ alone hold --help; exits 0 && out_has "wafer hold ID"; ok "--help needs no targe
 alone help ckpt pin; exits 0 && out_has "wafer ckpt pin CKPT..."; ok "help GROUP VERB"
 alone help exit; exits 0 && out_has "76  protocol version mismatch"; ok "help TOPIC"
 alone --version; exits 0 && grep -q "^wafer [0-9]" "$folder/out"; ok "--version"
+alone data classify notes --version 2
+exits 64 && err_has "prints the version of wafer"
+ok "--version does not hide a command with arguments"
 
 alone events -f --sort kind
 exits 64 && err_has "cannot be combined with --follow"

@@ -68,7 +68,7 @@ train --data notes && parent=$id && run 0 ckpt pin "$id@600" && run 0 ckpt expor
 ok 'the plan lists all derived jobs and changes nothing'
 run 0 data hold notes && run 2 data erase -y notes && run 2 data delete -y "$child" && run 0 data release notes
 ok 'a hold on the dataset blocks the erasure and covers its descendants'
-run 0 data hold "$child" && run 75 data erase -y notes && within 20 is_deleted "$parent" && is_kept "$child" &&
+run 0 data hold "$child" && run 0 data erase --plan notes && out_has 'export their checkpoints first' && run 75 data erase -y notes && within 20 is_deleted "$parent" && is_kept "$child" &&
     within 20 is "$running" .state CANCELLED && is "$waiting" .state CANCELLED
 ok 'an erasure cancels jobs and overrides pins, but waits for a held job'
 run 65 submit --data notes "$short" && err_has erased && run 65 submit --set "resume.init_from=$child@600" "$short" && err_has erased &&

@@ -616,14 +616,24 @@ bool rights_reach_all(const struct rights *rights, Wafer__Role__Action action)
     return false;
 }
 
+/* Whether its clearance serves only to call services. */
+static bool only_calls(const struct role *role)
+{
+    return has_action(role, WAFER__ROLE__ACTION__call) && !has_action(role, WAFER__ROLE__ACTION__read) &&
+           !has_action(role, WAFER__ROLE__ACTION__submit) &&
+           !has_action(role, WAFER__ROLE__ACTION__classify) &&
+           !has_action(role, WAFER__ROLE__ACTION__approve);
+}
+
 Wafer__Label__Level rights_clearance(const struct rights *rights)
 {
     Wafer__Label__Level highest = WAFER__LABEL__LEVEL__public;
 
     for (size_t i = 0; i < rights->count; i++) {
         const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
-        if (rights->access->roles[binding->role].clearance > highest)
-            highest = rights->access->roles[binding->role].clearance;
+        const struct role *role = &rights->access->roles[binding->role];
+        if (role->clearance > highest && !only_calls(role))
+            highest = role->clearance;
     }
     return highest;
 }

@@ -80,7 +80,7 @@ bool rights_permit(const struct rights *rights, Wafer__Role__Action action,
 /* Whether the action reaches the jobs of everybody, those of no class above the clearance. */
 bool rights_reach_all(const struct rights *rights, Wafer__Role__Action action);
 
-/* The highest class that the rights may handle. */
+/* The highest class that the rights may handle, other than by calling a service. */
 Wafer__Label__Level rights_clearance(const struct rights *rights);
 
 /* The projects that the user is a member of, by name: the first if `previous` is NULL, and NULL

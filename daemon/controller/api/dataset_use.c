@@ -52,6 +52,7 @@ static Wafer__Dataset__Use *use_of(Wafer__Dataset *dataset, const Wafer__Job *jo
     Wafer__Dataset__Use *use = message_create(&wafer__dataset__use__descriptor);
     use->uid = job->uid;
     use->jobs = memory_new(JOBS_MAX * sizeof(*use->jobs));
+    use->unstarted_jobs = memory_new(JOBS_MAX * sizeof(*use->unstarted_jobs));
     use->first_at = view_time(job->submitted_at->us);
     use->last_at = view_time(job->submitted_at->us);
     return MESSAGE_APPEND(dataset, uses, use);
@@ -64,6 +65,9 @@ static int add_use(struct search *search, const struct rights *rights, const Waf
     if (!sight_job(rights, WAFER__ROLE__ACTION__show, job))
         return 0;
     Wafer__Dataset__Use *use = use_of(dataset, job);
+    SET(use, unstarted_count, use->unstarted_count + !job->attempt);
+    if (use->job_count < JOBS_MAX && !job->attempt)
+        use->unstarted_jobs[use->n_unstarted_jobs++] = job->id;
     if (use->job_count++ < JOBS_MAX)
         use->jobs[use->n_jobs++] = job->id;
     if (use->first_at->us > job->submitted_at->us)
