@@ -76,6 +76,11 @@ ok 'the list of tokens has the service and the last use, also after a restart'
 up --replicas 2 && decide revoke 1 --reason mistake && within 60 has '[.replicas[].state] == ["HELD", "HELD"]' &&
     run 0 serve down chat && approvals 'REVOKED USED' && run 0 data delete --yes "$first"
 ok 'a revocation stops every replica, and the approvals end with the service'
+run 0 run -q --detach --name tuned --snapshot --data notes sh -c 'echo weights >$WAFER_CKPT_DIR/model.pt' && decide grant 3 && run 0 wait tuned &&
+    up -d --model tuned --snapshot -- ./serve && decide grant 4 && is_ready && decide revoke 3 && out_has 'service chat still serves' &&
+    decide show 3 && grep -q 'served by  *service chat' "$folder/out" && decide show 1 && ! out_has 'served by' && has '.state == "READY"' &&
+    run 0 serve down chat
+ok "revoking a training names the service that has its model, and does not stop it"
 policy labels Labels 'confine: [{class: restricted, allow: [127.0.0.1]}]' && run 0 policy reload &&
     run 0 run --detach --snapshot --data notes true && err_has network-filter
 ok 'the submission says that no host could run the job after its approval'

@@ -124,6 +124,8 @@ static void on_attempt(void *userdata, const Wafer__AttemptState *attempt)
     Wafer__Provenance__Placement placement = WAFER__PROVENANCE__PLACEMENT__INIT;
 
     placement.attempt = attempt->attempt;
+    placement.has_approval = attempt->has_approval;
+    placement.approval = attempt->approval;
     placement.code = attempt->code;
     placement.pool = attempt->pool;
     placement.systems = attempt->systems;
@@ -150,6 +152,34 @@ static int add_placements(struct store *store, const Wafer__Job *job, Wafer__Pro
                                                 .systems = job->systems->allocated,
                                                 .n_systems = job->systems->n_allocated });
     return r;
+}
+
+/* Keep the grants of the approvals that the attempts ran under. All stay if the job has not
+ * started, or if an attempt has no such record. */
+static void select_approvals(const struct core *core, const Wafer__Job *job, Wafer__Provenance *ret)
+{
+    Wafer__Provenance__Placement *last =
+        ret->n_placements ? ret->placements[ret->n_placements - 1] : NULL;
+    const Wafer__UsedState *live = core_object(core, job->id, &(struct object){ 0 })
+                                       ? core_live_facts(core, job->id).state->used
+                                       : NULL;
+    size_t count = ret->n_approvals;
+
+    if (last && !last->has_approval && live && live->has_approval && job->systems &&
+        job->systems->n_allocated)
+        SET(last, approval, live->approval); /* it is not in the history yet */
+    ret->n_approvals = 0;
+    for (size_t i = 0; i < count; i++) {
+        Wafer__Provenance__Grant *grant = ret->approvals[i];
+        bool is_kept = !last;
+        for (size_t n = 0; n < ret->n_placements; n++)
+            is_kept |= !ret->placements[n]->has_approval ||
+                       ret->placements[n]->approval == grant->approval;
+        if (is_kept)
+            ret->approvals[ret->n_approvals++] = grant;
+        else
+            protobuf_c_message_free_unpacked(&grant->base, NULL);
+    }
 }
 
 static int add_outputs(struct store *store, const Wafer__Job *job, Wafer__Provenance *ret,
@@ -214,6 +244,7 @@ int store_provenance(struct store *store, const struct core *core, const Wafer__
         r = add_approvals(store, approved_job(store, core, job), provenance, diag);
     for (size_t i = 0; r >= 0 && i < ELEMENTS(parts); i++)
         r = parts[i](store, job, provenance, diag);
+    select_approvals(core, job, provenance);
     if (r >= 0)
         *ret = TAKE(provenance);
     if (r >= 0 && ret_spec)

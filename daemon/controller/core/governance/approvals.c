@@ -185,6 +185,50 @@ bool job_lacks_approval(const struct core *core, const struct job *job)
     return !approval || approval->state != APPROVAL(APPROVED);
 }
 
+uint64_t *approval_note_attempt(const struct core *core, const struct job *job,
+                                Wafer__UsedState *used)
+{
+    const Wafer__Approval *approval = job_approval(core, job);
+    size_t count = used->n_approvals;
+
+    /* Slurm may requeue a job whose approval has since been closed. */
+    if (!approval || approval->state != APPROVAL(APPROVED)) {
+        if (!used->slurm_requeues)
+            SET(used, approval, 0);
+        return NULL;
+    }
+    SET(used, approval, approval->id);
+    if (count && used->approvals[count - 1] == approval->id)
+        return NULL;
+    uint64_t *ids = memory_new((count + 1) * sizeof(*ids));
+    for (size_t i = 0; i < count; i++)
+        ids[i] = used->approvals[i];
+    ids[used->n_approvals++] = approval->id;
+    return used->approvals = ids;
+}
+
+static bool is_revoked(const Wafer__Approval *approval, uint64_t only)
+{
+    return approval && approval->state == APPROVAL(REVOKED) && (!only || approval->id == only);
+}
+
+uint64_t core_revoked_approval(const struct core *core, const Wafer__JobState *job, uint64_t only)
+{
+    const Wafer__UsedState *used = job_used(job);
+    const Wafer__Approval *approval = NULL;
+
+    for (size_t i = used->n_approvals; i-- > 0;)
+        if (is_revoked(approval_find(core, used->approvals[i]), only))
+            return used->approvals[i];
+    /* Without a record of its attempts, the newest decision under the job's subject counts. */
+    while (!used->has_approval &&
+           (approval = approval_before(core, approval_subject(job), approval)) &&
+           !approval_was_granted(approval))
+        if (is_revoked(approval, only))
+            return approval->id;
+    return 0;
+}
+
 char *job_approval_text(const struct core *core, const struct job *job)
 {
     const Wafer__Approval *approval = job_approval(core, job);
@@ -298,10 +342,12 @@ static uint64_t oldest_closed(const struct core *core)
 static void record_approval(struct core *core, Wafer__Record *record, Wafer__Approval *next,
                             const char *reason)
 {
-    owned(free) char *text = text_format(
-        "approval %" PRIu64 " is %s%s%s%s%s", next->id, approval_state_name(next->state),
-        next->change ? " for dataset " : "", next->change ? next->change->name : "",
-        reason ? ": " : "", reason ? reason : "");
+    owned(free) char *subject = next->change    ? text_format(" for dataset %s", next->change->name)
+                                : next->has_run ? text_format(" for job %" PRIu64, next->run)
+                                                : text_copy("");
+    owned(free) char *text =
+        text_format("approval %" PRIu64 " is %s%s%s%s", next->id, approval_state_name(next->state),
+                    subject, reason ? ": " : "", reason ? reason : "");
 
     if (next->has_job)
         SET(record, job, next->job);
@@ -343,6 +389,8 @@ void approval_request_job(struct core *core, const struct job *job)
     draft->label = data_label_message(job_data_label(core, job));
     draft->needed = job_approvers_needed(core, job);
     approval_describe(core, job, draft);
+    if (job_used(&job->state)->first_run && !draft->pilot)
+        SET(draft, run, job->state.id);
     approval_request(core, draft);
     wafer__approval__free_unpacked(draft, NULL);
     deliveries_owe_event(core, job, WAFER__NOTIFY_SPEC__EVENT__APPROVAL_NEEDED);

@@ -51,6 +51,10 @@ uint32_t job_approvers_needed(const struct core *core, const struct job *job);
 /* The open approval that covers the job, or NULL. */
 const Wafer__Approval *job_approval(const struct core *core, const struct job *job);
 bool job_lacks_approval(const struct core *core, const struct job *job);
+/* Note in `used` the approval of the job's next attempt. The caller frees the result, which `used`
+ * may point to. */
+uint64_t *approval_note_attempt(const struct core *core, const struct job *job,
+                                Wafer__UsedState *used);
 char *job_approval_text(const struct core *core, const struct job *job); /* what it lacks */
 /* The first active job that the approval covers, or the one after `previous`. */
 struct job *approval_job(const struct core *core, const Wafer__Approval *approval,

@@ -231,6 +231,29 @@ static void hold(struct core *core, struct job *job, char *why)
     effect_changed(core, job);
 }
 
+/* The job has a new grant, so earlier revocations no longer block its results. */
+static void lift_revocations(struct core *core, const struct job *job)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState next = job->state;
+    const Wafer__UsedState *before = job_used(&job->state);
+    Wafer__UsedState used = *before;
+    owned(free) uint64_t *kept = memory_new((before->n_approvals + 1) * sizeof(*kept));
+
+    used.approvals = kept;
+    used.n_approvals = 0;
+    for (size_t i = 0; i < before->n_approvals; i++)
+        if (!core_revoked_approval(core, &job->state, before->approvals[i]))
+            kept[used.n_approvals++] = before->approvals[i];
+    if (used.n_approvals == before->n_approvals)
+        return;
+    next.used = &used;
+    record.kind = WAFER__RECORD_KIND__JOB_PROGRESS;
+    SET(&record, job, next.id);
+    record.job_state = &next;
+    core_record(core, &record);
+}
+
 void compliance_decide(struct core *core, const Wafer__Approval *approval,
                        Wafer__Approval__State state, Wafer__Approval__Decision *decision)
 {
@@ -240,6 +263,8 @@ void compliance_decide(struct core *core, const Wafer__Approval *approval,
 
     approval_set(core, before, state, decision);
     for (struct job *job = NULL; (job = approval_job(core, before, job));) {
+        if (state == APPROVAL(APPROVED))
+            lift_revocations(core, job);
         if (state == APPROVAL(PENDING) || state == APPROVAL(APPROVED))
             note(core, job, true);
         else if (decision || job_approvers_needed(core, job))
@@ -389,7 +414,8 @@ char *compliance_describe_change(const struct core *core, const char *dataset)
         if (job_state_is_terminal(job->state.state) || !lineage_has(job_lineage(job), dataset))
             continue;
         owned(free) char *why = job_has_systems(job) ? stop_reason(core, job) : NULL;
-        if (!why && !has_run_unprotected(core, job))
+        bool is_held = job->state.state != WAFER__JOB__STATE__HELD && clearance_is_lost(core, job);
+        if (!why && !is_held && !has_run_unprotected(core, job))
             continue;
         ARRAY_RESERVE(ids, count, capacity);
         ids[count++] = job->state.id;

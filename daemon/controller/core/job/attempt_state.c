@@ -87,6 +87,8 @@ void attempt_describe(const struct core *core, const struct job *job, int64_t un
         SET(state, started_us, job->state.started_us);
     state->ended_us = until_us;
     state->code = job->state.has_started_us ? job_used(&job->state)->code : NULL;
+    if (job_used(&job->state)->has_approval)
+        SET(state, approval, job->state.used->approval);
     state->pool = pool ? pool->name : NULL;
     state->currency = core->pools[0].currency; /* the same in all pools */
     if (job_used(&job->state)->has_weight_micro)

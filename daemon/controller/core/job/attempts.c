@@ -13,6 +13,7 @@
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/governance/approvals.h"
+#include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
 #include "core/governance/data_states.h"
 #include "core/governance/lineage.h"
@@ -133,6 +134,7 @@ static void grant(struct core *core, struct job *job, struct system *const *syst
     UNSET(&used, awaits_elapsed);
     used.has_continues = used.continues = fencing_is_needed(core, job, systems[0]->agent);
     used.has_classified = used.classified = job_needs_private_files(core, job);
+    owned(free) uint64_t *approvals = approval_note_attempt(core, job, &used);
     UNSET(&used, confinement);
     if (job_confinement(core, job)) {
         SET(&used, confinement, confinement_hash(job_confinement(core, job)));

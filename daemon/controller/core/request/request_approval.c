@@ -8,6 +8,7 @@
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
 #include "core/request/request_data.h"
+#include "core/serving/service.h"
 #include "model/code_snapshot.h"
 #include "model/message.h"
 #include "policy/data_rules.h"
@@ -17,7 +18,9 @@
 static bool has_right(const struct request *request, Wafer__Role__Action action,
                       const Wafer__Approval *approval)
 {
-    const struct object object = { approval->uid, approval->project, approval->label->level };
+    const struct object object = { .owner = approval->uid,
+                                   .project = approval->project,
+                                   .level = approval->label->level };
 
     return rights_permit(request->rights, action, &object);
 }
@@ -113,6 +116,39 @@ void on_snapshot_read(struct request *request)
         hand_on(request, EFFECT_HISTORY, snapshot->job);
 }
 
+static bool has_replicas(const Wafer__ServiceState *service, const Wafer__ServiceRevision *revision)
+{
+    for (size_t i = 0; i < service->n_replicas; i++)
+        if (service->replicas[i]->revision == revision->number)
+            return true;
+    return false;
+}
+
+/* Add each service that has a job's checkpoint as its model. That job may have left memory, so the
+ * shell removes those that the approval did not cover. */
+static void add_services(const struct request *request, Wafer__Approval *item)
+{
+    for (size_t i = 0; i < request->core->services.count; i++) {
+        const struct service *service = request->core->services.items[i];
+        const Wafer__ServiceState *state = service->state;
+        const Wafer__ServiceRevision *revisions[] = { state->current, state->previous,
+                                                      state->earlier };
+        const struct object object = service_object(request->core, service);
+        Wafer__Approval__Service entry = WAFER__APPROVAL__SERVICE__INIT;
+        if (!item->may_decide &&
+            !rights_permit(request->rights, WAFER__ROLE__ACTION__show, &object))
+            continue;
+        entry.name = state->name;
+        for (size_t n = 0; n < ELEMENTS(revisions); n++) {
+            const Wafer__CheckpointState *model = revisions[n] ? revisions[n]->job->origin : NULL;
+            if (!model || model->job == entry.job || (n && !has_replicas(state, revisions[n])))
+                continue;
+            entry.job = model->job;
+            MESSAGE_APPEND(item, served_by, MESSAGE_COPY(&entry));
+        }
+    }
+}
+
 void answer_approval(struct request *request, uint64_t id)
 {
     const Wafer__Approval *approval = approval_target(request, id);
@@ -135,7 +171,12 @@ void answer_approval(struct request *request, uint64_t id)
                        text_format("the same users through service %s; the approval covers every "
                                    "replica of this revision",
                                    service));
-    effect_reply(request->core, request->input, response);
+    if (approval->has_job && approval->state == APPROVAL(REVOKED))
+        add_services(request, response->approvals->items[0]);
+    if (response->approvals->items[0]->n_served_by)
+        hand_on(request, EFFECT_HISTORY, 0)->response = response;
+    else
+        effect_reply(request->core, request->input, response);
 }
 
 static int by_id(const void *a, const void *b)

@@ -21,20 +21,17 @@
 
 /* ---- exports ---- */
 
-/* A revocation blocks exports until a later request for the job is granted. */
 char *core_export_refusal(const struct core *core, const Wafer__JobState *job,
                           const Wafer__JobSpec *spec)
 {
     const struct lineage lineage = { job->data, spec };
     const char *erased = lineage_erased(core, lineage);
-    const Wafer__Approval *approval = NULL;
+    uint64_t revoked = core_revoked_approval(core, job, 0);
 
     if (erased)
         return text_format("dataset %s has been erased", erased);
-    while ((approval = approval_before(core, approval_subject(job), approval)) &&
-           !approval_was_granted(approval))
-        if (approval->state == APPROVAL(REVOKED))
-            return text_format("approval %" PRIu64 " was revoked", approval->id);
+    if (revoked)
+        return text_format("approval %" PRIu64 " was revoked", revoked);
     return lineage_zone_refusal(core, lineage, zone_of_exports(core->governance.labels));
 }
 
