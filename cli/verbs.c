@@ -287,6 +287,9 @@ const struct flag flags[FLAGS] = {
                         .repeats = REPEATS_WITH_COMMAS },
     [FLAG_DATA_ZONE] = { "zone", 0, "LIST", .summary = "allow only these zones; or any",
                          .repeats = REPEATS_WITH_COMMAS },
+    [FLAG_DATA_PROJECT] = { "project", 0, "LIST",
+                            .summary = "allow only members of these projects; or any",
+                            .repeats = REPEATS_WITH_COMMAS },
     [FLAG_DATA_PATH] = { "path", 0, "PATH", .summary = "where the files are" },
     [FLAG_DATA_GROUP] = { "group", 0, "GROUP", .summary = "Unix group that can read the files" },
     [FLAG_CLOSED] = { "all", 0, NULL, .summary = "include closed approvals" },
@@ -349,7 +352,8 @@ const struct flag flags[FLAGS] = {
     FLAG_MINE, FLAG_ALL_USERS, FLAG_OF_USERS, FLAG_STATE, FLAG_IN_QUEUE, FLAG_LABEL, FLAG_SINCE
 
 #define DATASET_FLAGS                                                                              \
-    FLAG_CLASS, FLAG_CATEGORY, FLAG_DATA_ZONE, FLAG_DATA_PATH, FLAG_DATA_GROUP, FLAG_REASON
+    FLAG_CLASS, FLAG_CATEGORY, FLAG_DATA_ZONE, FLAG_DATA_PROJECT, FLAG_DATA_PATH, FLAG_DATA_GROUP, \
+        FLAG_REASON
 
 #define IMAGE_FLAGS FLAG_IMAGE, FLAG_MOUNT, FLAG_FALLBACK_IMAGE
 

@@ -64,17 +64,20 @@ static char *datasets_of(const Wafer__Approval *approval)
 static char *request_of(const Wafer__Approval *approval)
 {
     owned(free) char *pools = joined(approval->pools, approval->n_pools, " and ");
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
     if (approval->change)
         return dataset_change_text(approval->change);
     if (approval->pilot)
-        return text_format("run pilot %s in pool%s %s", approval->pilot,
-                           approval->n_pools == 1 ? "" : "s", pools);
+        buffer_format(&text, "run pilot %s in pool%s %s", approval->pilot,
+                      approval->n_pools == 1 ? "" : "s", pools);
+    else
+        buffer_format(&text, "run job %" PRIu64 " in pool %s",
+                      approval->has_run ? approval->run : approval->job,
+                      approval->pool ? approval->pool : "-");
     if (approval->service)
-        return text_format("run job %" PRIu64 " in pool %s, as service %s", approval->job,
-                           approval->pool ? approval->pool : "-", approval->service);
-    return text_format("run job %" PRIu64 " in pool %s", approval->job,
-                       approval->pool ? approval->pool : "-");
+        buffer_format(&text, ", as service %s", approval->service);
+    return buffer_text(&text);
 }
 
 static char *name_of(const ProtobufCMessage *item)
@@ -112,9 +115,9 @@ const struct noun approval_noun = {
 static void print_table(const struct command *command, const ProtobufCMessage *message)
 {
     static const struct column columns[] = {
-        { "ID", 0, 0, true },        { "STATE", 0, 0, false },  { "GRANTS", 0, 0, false },
-        { "USER", 8, 0, false },     { "LABEL", 12, 0, false }, { "DATASETS", 8, 0, false },
-        { "REQUEST", 16, 0, false },
+        { "ID", 0, 0, true },        { "STATE", 0, 0, false },    { "GRANTS", 0, 0, false },
+        { "USER", 8, 0, false },     { "PROJECT", 8, 0, false },  { "LABEL", 12, 0, false },
+        { "DATASETS", 8, 0, false }, { "REQUEST", 16, 0, false },
     };
     const Wafer__ApprovalList *list = (const Wafer__ApprovalList *)message;
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
@@ -129,6 +132,7 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
         table_cell(table, STYLE_NONE, state_of(approval));
         table_format(table, STYLE_NONE, "%u of %u", grants_of(approval), approval->needed);
         table_cell(table, STYLE_NONE, user_name(approval->uid));
+        table_cell(table, STYLE_NONE, approval->project);
         table_cell(table, STYLE_NONE, label);
         table_cell(table, STYLE_NONE, datasets);
         table_cell(table, STYLE_NONE, request);
@@ -218,6 +222,7 @@ static void print_subject(const struct command *command, const Wafer__Approval *
     owned(free) char *datasets = datasets_of(approval);
 
     page_field(command, "datasets", datasets);
+    page_field(command, "project", approval->project);
     if (!program)
         return;
     for (size_t i = 0; program->snapshot && i < program->snapshot->n_link_targets; i++)
@@ -260,6 +265,9 @@ static void print_page(const struct command *command, const Wafer__Approval *app
                     units_time(decision->at->us, command->utc).text, user_name(decision->uid),
                     decision->reason ? ": " : "", decision->reason ? decision->reason : "");
     }
+    for (size_t i = 0; i < approval->n_served_by; i++)
+        page_format(command, i ? "" : "served by", "service %s, from job %" PRIu64,
+                    approval->served_by[i]->name, approval->served_by[i]->job);
     page_time(command, "expires", approval->expires_at);
     for (char *rest = spec, *line; (line = strsep(&rest, "\n"));)
         if (*line)
@@ -273,8 +281,9 @@ static void print_decision(const struct command *command, const Wafer__Approval 
     owned(free) char *request = request_of(approval);
 
     if (!command_has(command, FLAG_QUIET))
-        output_line(command, "approval %" PRIu64 " (%s): %s, %u of %u grants", approval->id,
-                    request, state_of(approval), grants_of(approval), approval->needed);
+        output_line(command, "approval %" PRIu64 " (%s%s%s): %s, %u of %u grants", approval->id,
+                    request, approval->project ? ", for project " : "", approval->project ?: "",
+                    state_of(approval), grants_of(approval), approval->needed);
 }
 
 static void warn_of_missing_code(const struct command *command, const Wafer__Approval *approval)
@@ -388,5 +397,11 @@ int run_approval_decide(const struct command *command)
         print_decision(command, approval);
     if (body.kind == WAFER__APPROVAL__DECISION__KIND__grant)
         warn_of_missing_code(command, approval);
+    for (size_t i = 0; i < approval->n_served_by; i++)
+        message_note(command,
+                     "warning: service %s still serves the result of job %" PRIu64
+                     "; its owner or an operator can stop it with 'wafer serve down %s'",
+                     approval->served_by[i]->name, approval->served_by[i]->job,
+                     approval->served_by[i]->name);
     return 0;
 }

@@ -26,6 +26,14 @@ static char *label_of(const Wafer__Dataset *dataset)
     return classification_text(dataset->class_, dataset->categories, dataset->n_categories);
 }
 
+/* ", projects nlp,vision", or nothing. */
+static char *projects_suffix(char *const *projects, size_t count)
+{
+    owned(free) char *names = zones_text(projects, count);
+
+    return count ? text_format(", projects %s", names) : text_copy("");
+}
+
 static const char *state_of(const Wafer__Dataset *dataset)
 {
     return dataset->erased ? "erased" : "active";
@@ -62,8 +70,9 @@ const struct noun dataset_noun = {
 static void print_table(const struct command *command, const ProtobufCMessage *message)
 {
     static const struct column columns[] = {
-        { "DATASET", 0, 0, false }, { "STATE", 0, 0, false }, { "LABEL", 0, 0, false },
-        { "ZONES", 8, 0, false },   { "GROUP", 8, 2, false }, { "PATH", 12, 3, false },
+        { "DATASET", 0, 0, false }, { "STATE", 0, 0, false },    { "LABEL", 0, 0, false },
+        { "ZONES", 8, 0, false },   { "PROJECTS", 8, 0, false }, { "GROUP", 8, 2, false },
+        { "PATH", 12, 3, false },
     };
     const Wafer__DatasetList *list = (const Wafer__DatasetList *)message;
     owned(table_free) struct table *table = table_new(columns, ELEMENTS(columns), &command->out);
@@ -73,8 +82,9 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
         const Wafer__Dataset *dataset = list->items[i];
         owned(free) char *label = label_of(dataset);
         owned(free) char *zones = zones_text(dataset->zones, dataset->n_zones);
-        const char *const cells[] = { dataset->name, state_of(dataset), label,
-                                      zones,         dataset->group,    dataset->path };
+        owned(free) char *projects = zones_text(dataset->projects, dataset->n_projects);
+        const char *const cells[] = { dataset->name, state_of(dataset), label,        zones,
+                                      projects,      dataset->group,    dataset->path };
         for (size_t n = 0; n < ELEMENTS(cells); n++)
             table_cell(table, STYLE_NONE, cells[n]);
     }
@@ -84,20 +94,43 @@ static void print_table(const struct command *command, const ProtobufCMessage *m
 
 enum { JOBS_SHOWN = 10 };
 
-static void print_uses(const struct command *command, const Wafer__Dataset *dataset)
+static bool has_started(const Wafer__Dataset__Use *use, uint64_t job)
 {
+    for (size_t i = 0; i < use->n_unstarted_jobs; i++)
+        if (use->unstarted_jobs[i] == job)
+            return false;
+    return true;
+}
+
+/* One line for each user, with the jobs that have started or with the others. */
+static void print_jobs(const struct command *command, const Wafer__Dataset *dataset, bool started)
+{
+    const char *name = started ? "used by" : "not started";
+
     for (size_t i = 0; i < dataset->n_uses; i++) {
         const Wafer__Dataset__Use *use = dataset->uses[i];
-        owned(buffer_done) struct buffer ids = BUFFER_EMPTY;
-        for (size_t n = 0; n < use->n_jobs && n < JOBS_SHOWN; n++)
-            buffer_format(&ids, "%s%" PRIu64, n ? ", " : "", use->jobs[n]);
-        if (use->job_count > JOBS_SHOWN)
-            buffer_format(&ids, " and %" PRIu64 " more", use->job_count - JOBS_SHOWN);
-        owned(free) char *jobs = buffer_text(&ids);
-        page_format(command, i ? "" : "used by", "%s: job%s %s, last at %s", use->user,
-                    use->job_count == 1 ? "" : "s", jobs,
-                    units_time(use->last_at->us, command->utc).text);
+        uint64_t count = started ? use->job_count - use->unstarted_count : use->unstarted_count;
+        owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+        uint64_t shown = 0;
+        if (!count)
+            continue;
+        for (size_t n = 0; n < use->n_jobs && shown < JOBS_SHOWN; n++)
+            if (has_started(use, use->jobs[n]) == started)
+                buffer_format(&text, "%s%" PRIu64, shown++ ? ", " : "", use->jobs[n]);
+        if (count > shown)
+            buffer_format(&text, shown ? " and %" PRIu64 " more" : "(%" PRIu64 ")", count - shown);
+        if (started)
+            buffer_format(&text, ", last at %s", units_time(use->last_at->us, command->utc).text);
+        owned(free) char *jobs = buffer_text(&text);
+        page_format(command, name, "%s: job%s %s", use->user, count == 1 ? "" : "s", jobs);
+        name = "";
     }
+}
+
+static void print_uses(const struct command *command, const Wafer__Dataset *dataset)
+{
+    print_jobs(command, dataset, true);
+    print_jobs(command, dataset, false);
     for (size_t i = 0; i < dataset->n_readers; i++)
         page_field(command, i ? "" : "readers", dataset->readers[i]);
     for (size_t i = 0; i < dataset->n_copies; i++)
@@ -129,19 +162,22 @@ static void print_page(const struct command *command, const Wafer__Dataset *data
 {
     owned(free) char *label = label_of(dataset);
     owned(free) char *zones = zones_text(dataset->zones, dataset->n_zones);
+    owned(free) char *projects = zones_text(dataset->projects, dataset->n_projects);
 
     page_heading(command, STYLE_NONE, "dataset %s  %s", dataset->name, state_of(dataset));
     page_field(command, "label", label);
     page_field(command, "zones", zones);
+    page_field(command, "projects", projects);
     page_field(command, "group", dataset->group);
     page_field(command, "path", dataset->path);
     for (size_t i = 0; i < dataset->n_history; i++) {
         const Wafer__Classification *revision = dataset->history[i];
         owned(free) char *then = label_text(revision->label);
         owned(free) char *where = zones_text(revision->zones, revision->n_zones);
-        page_format(command, i ? "" : "history", "%s  %s, zones %s, by %s",
+        owned(free) char *whose = projects_suffix(revision->projects, revision->n_projects);
+        page_format(command, i ? "" : "history", "%s  %s, zones %s%s, by %s",
                     units_time(revision->at ? revision->at->us : 0, command->utc).text, then, where,
-                    user_name(revision->uid));
+                    whose, user_name(revision->uid));
     }
     print_states(command, dataset);
     print_uses(command, dataset);
@@ -151,9 +187,10 @@ static void print_change(const struct command *command, const Wafer__Dataset *da
 {
     owned(free) char *label = label_of(dataset);
     owned(free) char *zones = zones_text(dataset->zones, dataset->n_zones);
+    owned(free) char *projects = projects_suffix(dataset->projects, dataset->n_projects);
 
     if (!command_has(command, FLAG_QUIET))
-        output_line(command, "dataset %s: %s, zones %s", dataset->name, label, zones);
+        output_line(command, "dataset %s: %s, zones %s%s", dataset->name, label, zones, projects);
 }
 
 static void print_request(const struct command *command, const Wafer__Approval *approval)
@@ -250,26 +287,35 @@ static int read_label(const struct command *command, Wafer__DatasetChange *chang
     return exit;
 }
 
+/* The names of a list flag; `any` is the empty list. Returns whether the flag was given. */
+static bool read_names(const struct command *command, enum flag_id flag, char ***ret_names,
+                       size_t *ret_count)
+{
+    struct flag_values names = command_values(command, flag);
+
+    *ret_names = names.items;
+    *ret_count = names.count == 1 && strcmp(names.items[0], "any") == 0 ? 0 : names.count;
+    return names.count > 0;
+}
+
 static int send_change(const struct command *command, Wafer__Request *request,
                        Wafer__DatasetChange *change)
 {
-    struct flag_values zones = command_values(command, FLAG_DATA_ZONE);
     int exit = read_label(command, change);
 
     change->name = (char *)command->targets[0];
-    change->zones = zones.items;
-    change->n_zones = zones.count;
-    change->has_sets_zones = change->sets_zones = change->n_zones > 0;
-    if (change->n_zones == 1 && strcmp(zones.items[0], "any") == 0)
-        change->n_zones = 0;
+    change->has_sets_zones = change->sets_zones =
+        read_names(command, FLAG_DATA_ZONE, &change->zones, &change->n_zones);
+    change->has_sets_projects = change->sets_projects =
+        read_names(command, FLAG_DATA_PROJECT, &change->projects, &change->n_projects);
     change->path = (char *)command->values[FLAG_DATA_PATH];
     change->group = (char *)command->values[FLAG_DATA_GROUP];
     change->reason = (char *)command->values[FLAG_REASON];
     if (!exit && !change->has_class_ && !change->sets_categories && !change->sets_zones &&
-        !change->path && !change->group)
+        !change->sets_projects && !change->path && !change->group)
         exit = message_fail(command, EXIT_USAGE,
                             "nothing to change" HINT
-                            "use --class, --category, --zone, --path or --group");
+                            "use --class, --category, --zone, --project, --path or --group");
     if (!exit)
         exit = call(command, request, print_change);
     free(change->categories);

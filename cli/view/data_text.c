@@ -40,6 +40,7 @@ char *dataset_change_text(const Wafer__DatasetChange *change)
     owned(free) char *label =
         classification_text(change->class_, change->categories, change->n_categories);
     owned(free) char *zones = zones_text(change->zones, change->n_zones);
+    owned(free) char *projects = zones_text(change->projects, change->n_projects);
     const char *categories = strchr(label, '+');
 
     buffer_format(&text, "classify %s", change->name);
@@ -49,6 +50,8 @@ char *dataset_change_text(const Wafer__DatasetChange *change)
         buffer_format(&text, " --category %s", categories ? categories + 1 : "none");
     if (change->sets_zones)
         buffer_format(&text, " --zone %s", zones);
+    if (change->sets_projects)
+        buffer_format(&text, " --project %s", projects);
     if (change->group)
         buffer_format(&text, " --group '%s'", change->group);
     if (change->path)

@@ -8,7 +8,7 @@
 char *classification_text(Wafer__Label__Level level, const Wafer__Label__Category *categories,
                           size_t count);
 char *label_text(const Wafer__Label *label);
-char *zones_text(char *const *zones, size_t count); /* "any" if there are none */
+char *zones_text(char *const *zones, size_t count); /* or of projects; "any" if there are none */
 char *dataset_change_text(const Wafer__DatasetChange *change);
 
 void data_plan_print(const struct command *command, const Wafer__DataPlan *plan);

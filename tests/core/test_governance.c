@@ -27,7 +27,7 @@ static const char roles[] =
     "  {name: admin, clearance: restricted,"
     "   all: [submit, show, read, hold, release, cancel, requeue, resume, update, classify, "
     "approve, "
-    "erase]}],"
+    "erase, queues]}],"
     "bindings: [{role: engineer, uids: [7]}, {role: admin, uids: [10, 11, 12, 1000]}]";
 
 static struct scenario *scenario;
@@ -482,6 +482,12 @@ START_TEST(a_token_needs_its_whole_digest_and_expires)
     ck_assert_ptr_null(core_token(core, digest, state.token->created_at->us - 2 * DAY_US));
     const Wafer__TokenState *stored = core_token(core, digest, state.token->created_at->us);
     ck_assert_ptr_nonnull(stored);
+    ck_assert(core_token_use_is_due(core, stored, 0));
+    allow_records();
+    token_record_use(core, stored, HOUR_US);
+    stored = core_token(core, digest, state.token->created_at->us);
+    ck_assert(!core_token_use_is_due(core, stored, HOUR_US + MINUTE_US - 1));
+    ck_assert(core_token_use_is_due(core, stored, HOUR_US + MINUTE_US));
     stored->digest.data[DIGEST_BYTES - 1] ^= 1; /* as another token with the same key */
     ck_assert_ptr_null(core_token(core, digest, state.token->created_at->us));
 }
@@ -561,6 +567,265 @@ START_TEST(a_task_of_an_array_is_extended_alone)
 }
 END_TEST
 
+/* ---- project limits ---- */
+
+#define NOTES      "data.inputs=[{id:+notes}]"
+#define LIMIT(set) "0s ask dataset_classify name=notes sets_projects=true projects=[" set "]"
+#define TEAMS                                                                                      \
+    "{role: member, uids: [7, 8], projects: [nlp]}, {role: member, uids: [8, 9], projects: "       \
+    "[vision]}, "
+
+/* Everyone may submit to a project that no binding names. User 6 calls the services of nlp. */
+static void set_teams(const char *bindings)
+{
+    owned(free) char *keys = text_format(
+        "roles: [{name: engineer, clearance: internal, own: [submit, show, read, update, release, "
+        "resume],"
+        "   all: [systems]},"
+        "  {name: member, clearance: internal, own: [submit], project: [show, read]},"
+        "  {name: client, clearance: restricted, project: [call]},"
+        "  {name: admin, clearance: restricted, all: [submit, show, read, resume, systems, "
+        "classify, audit]}],"
+        "bindings: [{role: engineer, everyone: true}, %s{role: admin, uids: [10, 1000]},"
+        "  {role: client, uids: [6], projects: [nlp]}]",
+        bindings);
+
+    core_set_access(core, access_new(parse(&wafer__roles__descriptor, HEADER("Roles"), keys)));
+    run("0s timer");
+}
+
+static void assert_answer(const char *line, const char *part)
+{
+    const char *answer = scenario_run(scenario, line);
+
+    ck_assert_msg(strstr(answer, part), "%s: %s", line, answer);
+}
+
+START_TEST(only_members_of_a_listed_project_use_a_dataset)
+{
+    set_teams(TEAMS);
+    refuses(LIMIT("nlp,+nobody"), "project 'nobody' has no members");
+    run(LIMIT("nlp"));
+    run("0s ask dataset_classify name=notes categories=[ip] sets_categories=true");
+    refuses("0s submit uid=9 " NOTES, "limited to project nlp, and the job is in project vision");
+    refuses("0s submit uid=8 " NOTES, "in no project");
+    refuses("0s submit uid=10 project=nlp " NOTES, "you are not a member of nlp");
+    run("0s submit uid=8 project=nlp systems.count=3 " NOTES);
+    refuses("0s update job=1 uid=8 project=vision", "limited to project nlp");
+    run("0s submit uid=7 " NOTES);
+    refuses("0s submit uid=8 project=vision resume.init_from=2", "limited to project nlp");
+    run("0s submit uid=8 project=nlp resume.init_from=2");
+    scenario_check_snapshot(scenario);
+}
+END_TEST
+
+START_TEST(widening_needs_a_second_person_and_reaches_no_earlier_job)
+{
+    static const char *const changes[] = { LIMIT("nlp,+vision"), LIMIT("vision"), LIMIT("") };
+
+    set_teams(TEAMS);
+    run(LIMIT("nlp"));
+    run("0s submit uid=7 " NOTES);
+    run(changes[_i]);
+    refuses("0s submit uid=9 " NOTES, "is limited to project nlp");
+    refuses("0s ask approval_decide id=1 kind=grant", "your own request");
+    run("0s ask approval_decide id=1 kind=grant uid=10");
+    run("0s submit uid=9 " NOTES);
+    refuses("0s submit uid=8 project=vision resume.init_from=1",
+            _i == 1 ? "lack permission" : "was limited to project nlp");
+}
+END_TEST
+
+START_TEST(a_new_limit_holds_the_jobs_of_other_projects)
+{
+    set_teams(TEAMS);
+    run("0s submit uid=8 project=vision " NOTES);
+    run("0s started");
+    run("0s submit uid=10 project=nlp systems.count=3 " NOTES);
+    assert_answer(LIMIT("nlp"), "job 1 is stopped and held; job 2 is held");
+    run("0s ended cause=REQUEUED");
+    ck_assert(
+        strstr(job(1)->state.detail, "limited to project nlp, and the job is in project vision"));
+    ck_assert(strstr(job(2)->state.detail, "owner is not a member of nlp"));
+    refuses("0s resume job=1 uid=10", "limited to project nlp");
+    run("0s release job=1 uid=8");
+    ASSERT_STATE(1, HELD);
+    run("0s update job=1 uid=8 project=nlp");
+    run("0s release job=1 uid=8");
+    ASSERT_STATE(1, STARTING);
+}
+END_TEST
+
+/* Without its binding, the project is open to all, but its data is not. */
+START_TEST(a_job_is_held_when_its_project_loses_its_members)
+{
+    set_teams(TEAMS);
+    run(LIMIT("vision"));
+    run("0s submit uid=9 " NOTES);
+    run("0s started");
+    set_teams("");
+    ck_assert(strstr(job_stop(job(1))->held_reason, "not a member of vision"));
+    refuses("0s submit uid=9 project=vision " NOTES, "not a member of vision");
+    refuses("0s ask checkpoint_list target.job=1 uid=9", "lack permission");
+}
+END_TEST
+
+/* Job 1 is user 7's in nlp. Job 2 is user 9's in vision, and is older than the limit. */
+static const struct {
+    uid_t uid;
+    Wafer__Role__Action action;
+    uint64_t job;
+    bool is_permitted;
+} limited_results[] = {
+    { 7, WAFER__ROLE__ACTION__read, 1, true },     { 8, WAFER__ROLE__ACTION__read, 1, true },
+    { 6, WAFER__ROLE__ACTION__call, 1, true },     { 9, WAFER__ROLE__ACTION__call, 1, false },
+    { 9, WAFER__ROLE__ACTION__read, 2, false },    { 8, WAFER__ROLE__ACTION__read, 2, false },
+    { 9, WAFER__ROLE__ACTION__call, 2, false },    { 9, WAFER__ROLE__ACTION__resume, 2, false },
+    { 9, WAFER__ROLE__ACTION__show, 2, true },     { 10, WAFER__ROLE__ACTION__read, 2, true },
+    { 10, WAFER__ROLE__ACTION__submit, 1, false },
+};
+
+START_TEST(results_follow_the_limit_of_their_data)
+{
+    struct rights rights;
+
+    set_teams(TEAMS);
+    run("0s submit uid=7 " NOTES);
+    run("0s submit uid=9 " NOTES);
+    Wafer__Job *view = core_view(core, limited_results[_i].job);
+    run(LIMIT("nlp"));
+    const struct facts ended = { .view = view, .state = &job(view->id)->state };
+    const struct object object = job_object(core, job(view->id));
+    access_rights(core->access, &(struct subject){ .uid = limited_results[_i].uid }, 0, &rights);
+    ck_assert_int_eq(rights_permit(&rights, limited_results[_i].action, &object),
+                     limited_results[_i].is_permitted);
+    ck_assert_int_eq(ended_object(core, &ended).limit, object.limit);
+    ck_assert_int_eq(core_project_limit(core, view), object.limit);
+    wafer__job__free_unpacked(view, NULL);
+}
+END_TEST
+
+/* Takes the lines. */
+static void assert_lines(char **lines, const size_t *count, const char *expected)
+{
+    owned(buffer_done) struct buffer all = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < *count; i++) {
+        buffer_format(&all, "%s%s", i ? "; " : "", lines[i]);
+        free(lines[i]);
+    }
+    free(lines);
+    owned(free) char *text = buffer_text(&all);
+    ck_assert_str_eq(text, expected);
+}
+
+START_TEST(lists_of_readers_respect_the_limit)
+{
+    struct object object = { 9, "vision", WAFER__LABEL__LEVEL__internal, PROJECT_UNLISTED };
+    size_t count;
+
+    set_teams(TEAMS);
+    assert_lines(
+        access_dataset_readers(core->access, object.level, (char *[]){ "vision" }, 1, 0, &count),
+        &count,
+        "uid 8, uid 9 (member) may run jobs and read all results in project vision; "
+        "uid 10, uid 1000 (admin) may run jobs as a member of project vision and read all results");
+    assert_lines(access_readers(core->access, &object, 0, &count), &count,
+                 "not the submitter, because the data is limited to other projects; uid 10, uid "
+                 "1000 (admin)");
+    object.limit = PROJECT_LISTED;
+    assert_lines(access_readers(core->access, &object, 0, &count), &count,
+                 "the submitter, while a member of project vision; uid 8, uid 9 (member); "
+                 "uid 10, uid 1000 (admin)");
+    run(LIMIT("nlp"));
+    assert_answer("0s ask policy_explain action=submit dataset=notes uid=9",
+                  "limited to other projects");
+    assert_answer("0s ask policy_explain action=submit dataset=notes uid=7", "ok=true");
+}
+END_TEST
+
+START_TEST(a_role_that_only_calls_gives_no_clearance)
+{
+    set_teams(TEAMS);
+    assert_answer("0s ask whoami uid=6", "clearance=internal");
+}
+END_TEST
+
+/* ---- priorities ---- */
+
+START_TEST(a_quota_limits_the_priority)
+{
+    run("0s ask quota_set rule={project:+guests,+max_priority:+p3}");
+    run("0s ask quota_set rule={queue:+gpu,+max_priority:+p2}");
+    refuses("0s submit project=guests priority=p2",
+            "the maximum priority for project guests is p3");
+    refuses("0s submit priority=p1 fallback.pool=gpu", "for queue gpu is p2");
+    run("0s submit project=guests systems.count=3");
+    ck_assert_uint_eq(job(1)->spec->terms.priority, 399);
+    refuses("0s update job=1 priority=p1", "p1 is too high");
+    run("0s submit priority=p1 systems.count=3");
+    refuses("0s update job=2 project=guests", "p1 is too high");
+    refuses("0s resume job=2 pool=gpu", "p1 is too high");
+    run("0s submit fallback.pool=gpu systems.count=3");
+    ck_assert_ptr_null(job(3)->spec->message->priority);
+    refuses("0s update job=3 priority=p1", "for queue gpu is p2");
+    run("0s ask quota_set rule={uid:+1000,+max_priority:+p3}");
+    run("0s update job=2 limit=3h");
+    assert_answer("0s ask whoami", "priority_max=p3");
+    scenario_check_snapshot(scenario);
+}
+END_TEST
+
+/* ---- the approvals of attempts ---- */
+
+static uint64_t revoked_for(uint64_t id)
+{
+    return core_revoked_approval(core, &job(id)->state, 0);
+}
+
+/* Task 1 runs under the array's approval, and task 2 under its own. */
+START_TEST(a_revocation_blocks_exactly_the_jobs_that_ran_under_it)
+{
+    require_approvers(1);
+    run("0s submit array=0-1");
+    run("0s update job=2 limit=3h");
+    run("0s ask approval_decide id=1 kind=grant uid=10");
+    run("0s ask approval_decide id=2 kind=grant uid=10");
+    run(_i ? "0s ask approval_decide id=2 kind=revoke uid=10"
+           : "0s ask approval_decide id=1 kind=revoke uid=10");
+    ck_assert_uint_eq(revoked_for(1), _i ? 0 : 1);
+    ck_assert_uint_eq(revoked_for(2), _i ? 2 : 0);
+    scenario_check_snapshot(scenario);
+
+    Wafer__JobState older = job(1)->state; /* as release 0.8.0 stored it */
+    older.used = NULL;
+    ck_assert_uint_eq(core_revoked_approval(core, &older, 0), _i ? 2 : 0);
+}
+END_TEST
+
+START_TEST(only_a_grant_after_the_revocation_lifts_it)
+{
+    start_approved_job();
+    run("0s requeue job=1");
+    run("0s hold job=1");
+    run("0s ended cause=REQUEUED");
+    run("0s update job=1 title=other");
+    run("0s release job=1");
+    run("0s ask approval_decide id=2 kind=grant uid=10");
+    run("0s started epoch=2");
+    run("0s ask approval_decide id=1 kind=revoke uid=10");
+    ck_assert_uint_eq(revoked_for(1), 1);
+    run("0s ask approval_decide id=2 kind=revoke uid=10");
+    run("0s ended epoch=2 cause=REQUEUED");
+    run("0s release job=1");
+    ck_assert_uint_eq(revoked_for(1), 2);
+    run("0s ask approval_decide id=3 kind=grant uid=10");
+    ck_assert_uint_eq(revoked_for(1), 0);
+    ck_assert_uint_eq(job_used(&job(1)->state)->approval, 3);
+    scenario_check_snapshot(scenario);
+}
+END_TEST
+
 /* ---- pilots ---- */
 
 #define SNAPSHOT "snapshot={digest:+abc,+bytes:+9}"
@@ -625,6 +890,7 @@ START_TEST(the_approval_of_a_pilot_covers_no_other_job)
     run(changes[_i]);
     ck_assert(job_lacks_approval(core, job(1)) && !job_lacks_approval(core, job(2)));
     ck_assert_ptr_null(approval_find(core, 2)->pilot);
+    ck_assert(!approval_find(core, 1)->has_run && approval_find(core, 2)->run == 1);
 
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SubmitRequest copy = WAFER__SUBMIT_REQUEST__INIT;
@@ -741,6 +1007,17 @@ int main(void)
     tcase_add_test(tcase, another_user_extends_an_approved_job_until_the_same_expiry);
     tcase_add_loop_test(tcase, no_other_change_keeps_the_approval, 0, 6);
     tcase_add_test(tcase, a_task_of_an_array_is_extended_alone);
+    tcase_add_test(tcase, only_members_of_a_listed_project_use_a_dataset);
+    tcase_add_loop_test(tcase, widening_needs_a_second_person_and_reaches_no_earlier_job, 0, 3);
+    tcase_add_test(tcase, a_new_limit_holds_the_jobs_of_other_projects);
+    tcase_add_test(tcase, a_job_is_held_when_its_project_loses_its_members);
+    tcase_add_loop_test(tcase, results_follow_the_limit_of_their_data, 0,
+                        ELEMENTS(limited_results));
+    tcase_add_test(tcase, lists_of_readers_respect_the_limit);
+    tcase_add_test(tcase, a_role_that_only_calls_gives_no_clearance);
+    tcase_add_test(tcase, a_quota_limits_the_priority);
+    tcase_add_loop_test(tcase, a_revocation_blocks_exactly_the_jobs_that_ran_under_it, 0, 2);
+    tcase_add_test(tcase, only_a_grant_after_the_revocation_lifts_it);
     tcase_add_test(tcase, one_approval_and_one_snapshot_serve_all_runs_of_a_pilot);
     tcase_add_loop_test(tcase, the_approval_of_a_pilot_covers_no_other_job, 0, 3);
     tcase_add_test(tcase, the_end_of_a_pilot_frees_its_snapshot_and_closes_its_approval);

@@ -153,10 +153,35 @@ id=$(submit --data health --array 1-3 "$short") && request=$(approval_of "$id") 
     approval_is "$request" USED && as $first 0 approval revoke "$request" &&
     refused 0 65 ckpt export "$id@600" "$folder/again" && err_has revoked
 ok 'an array needs one approval, and revoking it later blocks exports'
+is_revoked() { run 65 ckpt export "$(field "$1" .id)@600" "$folder/again" && err_has revoked; }
+approvals_of() { wafer -o json report "$1" | jq -c '.items[0].provenance | [(.approvals | map(.approval) | unique), .placements[0].approval]'; }
+id=$(submit --data health --array 1-2 "$short") && request=$(approval_of "$id") && run 0 update "${id}_2" --set limit=9h &&
+    own=$(approval_of "${id}_2") && approve "${id}_1" && approve "${id}_2" && run 0 wait "$id" &&
+    same "$(approvals_of "${id}_1") $(approvals_of "${id}_2")" "[[$request],$request] [[$own],$own]" &&
+    as $first 0 approval revoke "$request" && is_revoked "${id}_1" && ! is_revoked "${id}_2" && err_has 'zone workstations'
+ok "a changed task has its own approval, which the array's revocation does not touch"
 edit approvals.yaml 's/valid_for: .*/valid_for: 1h/' && run 0 policy reload && id=$(submit --data health "$long") &&
     request=$(approval_of "$id") && approve "$id" && within 20 is "$id" .state HELD && approval_is "$request" EXPIRED &&
     has_event "$id" JOB_STOPPING && drop "$id"
 ok 'expiry stops and holds a running job'
+
+# ---- project limits ----
+
+edit roles.yaml "/^bindings:/a\\  - {role: member, uids: [$engineer], projects: [nlp]}\\n  - {role: member, uids: [$second], projects: [vision]}" &&
+    run 0 policy reload && run 0 data register rows --class internal && as $second 0 submit -q --data rows "$short" && id=$(cat "$folder/out") &&
+    run 0 wait "$id" && as $second 0 submit -q --hold --data rows "$short" && idle=$(cat "$folder/out") &&
+    as $steward 0 data classify rows --project nlp && out_has 'projects nlp' && as $second 77 logs "$id" && as $second 77 ckpt export "$id" "$folder/again" &&
+    as $second 77 rerun "$id" && err_has 'may not read' && as $second 1 policy explain read "$id" && out_has 'limited to other projects' && run 0 logs "$id"
+ok 'a limit closes the results that another project already has'
+run 0 data show rows && grep -q "used by .*: job $id," "$folder/out" && grep -q "not started .*: job $idle\$" "$folder/out" && ! out_has vision &&
+    as $steward 0 -q data classify rows --project nlp,vision && run 0 approval show "$(cat "$folder/out")" &&
+    out_has 'classify rows --project nlp,vision' && drop "$idle"
+ok 'the catalog lists neither that project as a reader nor a waiting job as a use, and widening is only a request'
+is_limited() { as $second 77 submit --data rows "$short" && err_has 'limited to project nlp' && as $second 77 logs "$id"; }
+run 0 doctor --config "$folder/site.yaml" --backup "$folder/backup" && kill_daemon && site_begin && is_limited &&
+    kill "$daemon" && wait "$daemon" && run 0 doctor --config "$folder/site.yaml" --restore "$folder/backup" && site_begin && within 60 is_limited &&
+    as $engineer 0 submit --wait --data rows "$short"
+ok 'the limit survives a crash and a restored backup'
 
 # ---- site requirements ----
 

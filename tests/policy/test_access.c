@@ -56,6 +56,7 @@ static struct access *make(const char *from)
 
 #define MAY(action) WAFER__ROLE__ACTION__##action
 #define IS(level)   WAFER__LABEL__LEVEL__##level
+#define OF(level)   IS(level), PROJECT_ANY /* the end of a struct object */
 
 static const struct {
     uid_t uid;
@@ -65,32 +66,32 @@ static const struct {
     bool permitted;
 } asked[] = {
     /* one's own, within the clearance */
-    { ANNA, false, MAY(submit), { ANNA, NULL, IS(internal) }, true },
-    { ANNA, false, MAY(submit), { ANNA, NULL, IS(confidential) }, false },
-    { ANNA, false, MAY(show), { ANNA, NULL, IS(restricted) }, true }, /* that it exists */
-    { ANNA, false, MAY(read), { ANNA, NULL, IS(restricted) }, false },
-    { ANNA, false, MAY(hold), { ANNA, NULL, IS(public) }, false }, /* no role has it */
+    { ANNA, false, MAY(submit), { ANNA, NULL, OF(internal) }, true },
+    { ANNA, false, MAY(submit), { ANNA, NULL, OF(confidential) }, false },
+    { ANNA, false, MAY(show), { ANNA, NULL, OF(restricted) }, true }, /* that it exists */
+    { ANNA, false, MAY(read), { ANNA, NULL, OF(restricted) }, false },
+    { ANNA, false, MAY(hold), { ANNA, NULL, OF(public) }, false }, /* no role has it */
     /* others' */
-    { BERT, false, MAY(show), { ANNA, NULL, IS(public) }, false },
-    { BERT, false, MAY(show), { ANNA, "nlp", IS(public) }, false },
-    { BERT, true, MAY(show), { ANNA, "nlp", IS(restricted) }, true },
-    { BERT, true, MAY(show), { ANNA, "nlp2", IS(public) }, false },
-    { BERT, true, MAY(show), { ANNA, NULL, IS(public) }, false },
-    { BERT, true, MAY(read), { ANNA, "nlp", IS(public) }, false },
-    { BERT, true, MAY(cancel), { ANNA, "nlp", IS(public) }, false },
+    { BERT, false, MAY(show), { ANNA, NULL, OF(public) }, false },
+    { BERT, false, MAY(show), { ANNA, "nlp", OF(public) }, false },
+    { BERT, true, MAY(show), { ANNA, "nlp", OF(restricted) }, true },
+    { BERT, true, MAY(show), { ANNA, "nlp2", OF(public) }, false },
+    { BERT, true, MAY(show), { ANNA, NULL, OF(public) }, false },
+    { BERT, true, MAY(read), { ANNA, "nlp", OF(public) }, false },
+    { BERT, true, MAY(cancel), { ANNA, "nlp", OF(public) }, false },
     /* the clearance of a member is for jobs of his project alone */
-    { BERT, true, MAY(submit), { BERT, "nlp", IS(confidential) }, true },
-    { BERT, true, MAY(submit), { BERT, "vision", IS(confidential) }, false },
-    { BERT, true, MAY(submit), { BERT, "nlp", IS(restricted) }, false },
+    { BERT, true, MAY(submit), { BERT, "nlp", OF(confidential) }, true },
+    { BERT, true, MAY(submit), { BERT, "vision", OF(confidential) }, false },
+    { BERT, true, MAY(submit), { BERT, "nlp", OF(restricted) }, false },
     /* a project that has members is theirs to submit to; what is there stays its owner's */
-    { BERT, false, MAY(submit), { BERT, "nlp", IS(public) }, false },
-    { BERT, false, MAY(submit), { BERT, "vision", IS(public) }, true },
-    { BERT, false, MAY(cancel), { BERT, "nlp", IS(public) }, true },
+    { BERT, false, MAY(submit), { BERT, "nlp", OF(public) }, false },
+    { BERT, false, MAY(submit), { BERT, "vision", OF(public) }, true },
+    { BERT, false, MAY(cancel), { BERT, "nlp", OF(public) }, true },
     /* for all, without content */
-    { OPERATOR, false, MAY(cancel), { ANNA, "nlp", IS(restricted) }, true },
-    { OPERATOR, false, MAY(read), { ANNA, NULL, IS(public) }, false },
-    { AUDITOR, false, MAY(show), { ANNA, NULL, IS(restricted) }, true },
-    { AUDITOR, false, MAY(cancel), { ANNA, NULL, IS(public) }, false },
+    { OPERATOR, false, MAY(cancel), { ANNA, "nlp", OF(restricted) }, true },
+    { OPERATOR, false, MAY(read), { ANNA, NULL, OF(public) }, false },
+    { AUDITOR, false, MAY(show), { ANNA, NULL, OF(restricted) }, true },
+    { AUDITOR, false, MAY(cancel), { ANNA, NULL, OF(public) }, false },
 };
 
 static struct rights rights_of(const struct access *access, uid_t uid, bool in_nlp, int64_t now_us)

@@ -82,4 +82,41 @@ if has_peer HAProxy haproxy -v; then
         wafer serve bench chat --rate 5 --duration 1s; wafer serve down chat"
     ok 'a pilot without training is accepted, and the service is measured'
 fi
+
+# Two teams of one clearance, each with a dataset. Ben is in nlp, and vera in vision.
+as_vera() { by vera "$1"; }
+grant() { by dora 'wafer approval ls; wafer approval grant "$(wafer -o name approval ls | tail -n 1)"'; }
+run "usermod -aG researchers ben; groupadd vision; useradd -m -G wafer,vision,researchers vera
+    sed -i 's/^serial: 3/serial: 4/; /^bindings:/a\\  - {role: member, groups: [vision], projects: [vision]}' $site/policies/roles.yaml
+    wafer policy reload; wafer data classify survey --project nlp
+    groupadd wafer-data-scans; install -d -m 750 -g wafer-data-scans /srv/scans
+    wafer data register scans --class confidential --project vision --path /srv/scans --group wafer-data-scans
+    for name in survey scans; do echo row-of-\$name >/srv/\$name/rows; done
+    runuser -u dora -- wafer data show scans" && out_has 'projects +vision' && ! out_has 'project nlp'
+ok 'each team has a dataset, whose readers omit the other team'
+# trains USER DATASET PROJECT: sets `job`.
+trains() {
+    by "$1" "wafer run -q --detach --data $2 sh -c 'tee \$WAFER_CKPT_DIR/model.pt </srv/$2/rows' 2>/dev/null" && job=$(cat "$folder/out") &&
+        grant && out_has "for project $3" && by "$1" "wafer wait $job; wafer logs $job" && out_has "row-of-$2"
+}
+# is_closed USER DATASET JOB
+is_closed() {
+    by "$1" "! cat /srv/$2/rows" && by "$1" "! wafer run --set retry.max=0 cat /srv/$2/rows" && out_has 'Permission denied' &&
+        by "$1" "! wafer run --detach --data $2 cat /srv/$2/rows" && out_has "dataset $2 is limited to project" &&
+        for command in "logs $3" "ckpt export $3 copy" "run --detach --init-from $3 true" "serve up copy -d --model $3 -- true"; do
+            by "$1" "! wafer $command" && out_has 'lack permission' || return
+        done
+}
+trains ben survey nlp && of_nlp=$job && trains vera scans vision && of_vision=$job
+ok 'each team trains on its own rows, and the approver sees the project'
+is_closed vera survey "$of_nlp" && is_closed ben scans "$of_vision"
+ok "neither team can read the other's rows or results"
+if haproxy -v >/dev/null 2>&1; then
+    as_ben "wafer serve up chat -d --model $of_nlp -- python3 /server.py private" && grant && within 60 says private &&
+        as_vera "wafer serve up eyes -d --model $of_vision -- python3 /server.py seen" && grant &&
+        as_vera '! wafer token create --service chat' && out_has 'lack permission' && as_ben '! wafer token create --service eyes' &&
+        as_vera 'curl -s -w "%{http_code}" -H "Authorization: Bearer $(wafer -q token create --service eyes)" -d {} http://127.0.0.1:8443/chat/v1/chat/completions' &&
+        out_has '401$'
+    ok "nor call the other's service"
+fi
 finish

@@ -210,7 +210,8 @@ START_TEST(call_admits_a_cleared_user_and_opens_nothing_else)
     assert_has(run("show job=1 uid=13"), DENIED);
     assert_has(run("ask service_scale uid=13 name=chat replicas=2"), DENIED);
     size_t count;
-    char **lines = access_class_readers(core->access, WAFER__LABEL__LEVEL__internal, 0, &count);
+    char **lines =
+        access_dataset_readers(core->access, WAFER__LABEL__LEVEL__internal, NULL, 0, 0, &count);
     ck_assert_uint_eq(count, 3);
     ck_assert_str_eq(lines[2], "uid 13 (client) may call all services");
     while (count)
@@ -277,7 +278,8 @@ START_TEST(the_readers_of_a_job_include_those_who_could_call_it)
 {
     size_t count;
     char **lines = access_readers(
-        core->access, &(struct object){ OWNER, NULL, WAFER__LABEL__LEVEL__internal }, 0, &count);
+        core->access, &(struct object){ .owner = OWNER, .level = WAFER__LABEL__LEVEL__internal }, 0,
+        &count);
 
     ck_assert_uint_eq(count, 3);
     ck_assert_str_eq(lines[1], "uid 8 (caller)");

@@ -35,7 +35,8 @@ struct data_label data_label_join(struct data_label a, struct data_label b)
 {
     return (struct data_label){ .level = a.level > b.level ? a.level : b.level,
                                 .categories = a.categories | b.categories,
-                                .barred_zones = a.barred_zones | b.barred_zones };
+                                .barred_zones = a.barred_zones | b.barred_zones,
+                                .limits_projects = a.limits_projects || b.limits_projects };
 }
 
 Wafer__Label *data_label_message(struct data_label label)

@@ -522,7 +522,7 @@ static bool has_project(const struct binding *binding, const char *project)
 }
 
 /* Whether the file has members for the project: its budget is theirs. */
-static bool has_members(const struct access *access, const char *project)
+bool access_has_project(const struct access *access, const char *project)
 {
     return project && access->projects &&
            bsearch(&project, access->projects, access->project_count, sizeof(char *), by_text);
@@ -541,7 +541,7 @@ static bool makes_member(const struct rights *rights, const struct binding *bind
     return has_action(&rights->access->roles[binding->role], WAFER__ROLE__ACTION__submit);
 }
 
-static bool is_member(const struct rights *rights, const char *project)
+bool rights_include_member(const struct rights *rights, const char *project)
 {
     for (size_t i = 0; i < rights->count; i++) {
         const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
@@ -556,8 +556,9 @@ static bool is_member(const struct rights *rights, const char *project)
 static bool may_submit_unbound(const struct rights *rights, const struct role *role,
                                const char *project)
 {
-    return has_members(rights->access, project) ? role->in_projects && is_member(rights, project)
-                                                : !rights->access->file->require_project;
+    return access_has_project(rights->access, project)
+               ? role->in_projects && rights_include_member(rights, project)
+               : !rights->access->file->require_project;
 }
 
 /* A binding for some projects is about jobs of these alone, whatever the scope. */
@@ -594,13 +595,31 @@ static bool is_cleared(const struct role *role, Wafer__Role__Action action,
     return !object || !action_needs_clearance(action) || object->level <= role->clearance;
 }
 
+/* Only members submit jobs on data that is limited to projects. Its results also reach a binding
+ * for the job's project, and a role that has the action under `all` for every project. */
+static bool is_within_limit(const struct rights *rights, const struct binding *binding,
+                            Wafer__Role__Action action, const struct object *object)
+{
+    bool submits = action == WAFER__ROLE__ACTION__submit;
+    bool reads = action == WAFER__ROLE__ACTION__read || action == WAFER__ROLE__ACTION__call ||
+                 action == WAFER__ROLE__ACTION__resume;
+
+    if (!object || object->limit == PROJECT_ANY || !(submits || reads))
+        return true;
+    if (reads && !binding->project_count && rights->access->roles[binding->role].may[action][SCOPE_ALL])
+        return true;
+    return object->limit == PROJECT_LISTED && ((reads && has_project(binding, object->project)) ||
+                                               rights_include_member(rights, object->project));
+}
+
 bool rights_permit(const struct rights *rights, Wafer__Role__Action action,
                    const struct object *object)
 {
     for (size_t i = 0; i < rights->count; i++) {
         const struct binding *binding = &rights->access->bindings[rights->bindings[i]];
         if (reaches(rights, binding, action, object) &&
-            is_cleared(&rights->access->roles[binding->role], action, object))
+            is_cleared(&rights->access->roles[binding->role], action, object) &&
+            is_within_limit(rights, binding, action, object))
             return true;
     }
     return has_by_default(rights, action);
@@ -701,6 +720,11 @@ static char *binding_verdict(const struct rights *rights, const struct binding *
     if (!is_cleared(role, action, object))
         return text_format("has %s, but its clearance is only %s", action_name(action),
                            level_name(role->clearance));
+    if (!is_within_limit(rights, binding, action, object))
+        return object->limit == PROJECT_LISTED
+                   ? text_format("has %s, but the data is limited to the members of project %s",
+                                 action_name(action), object->project)
+                   : text_format("has %s, but the data is limited to other projects", action_name(action));
     return text_copy("permits it");
 }
 
@@ -751,8 +775,24 @@ static bool covers_others(const struct role *role, const Wafer__Binding *from,
     return role->may[action][SCOPE_ALL] || (role->may[action][SCOPE_PROJECT] && from->n_projects);
 }
 
-char **access_class_readers(const struct access *access, Wafer__Label__Level level, int64_t now_us,
-                            size_t *ret_count)
+/* Append the projects in which a binding gives access to a dataset that is limited to `limit`.
+ * False if there is none. */
+static bool add_projects(struct buffer *text, const struct binding *binding, char *const *limit,
+                         size_t limit_count)
+{
+    size_t before = text->length;
+
+    for (size_t i = 0; i < (limit_count ?: binding->project_count); i++) {
+        const char *project = limit_count ? limit[i] : binding->projects[i];
+        if (!binding->project_count || has_project(binding, project))
+            buffer_format(text, "%s%s", text->length > before ? ", " : "", project);
+    }
+    return text->length > before;
+}
+
+char **access_dataset_readers(const struct access *access, Wafer__Label__Level level,
+                              char *const *projects, size_t project_count, int64_t now_us,
+                              size_t *ret_count)
 {
     char **lines = memory_new((access->binding_count + 1) * sizeof(*lines));
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
@@ -761,17 +801,26 @@ char **access_class_readers(const struct access *access, Wafer__Label__Level lev
     for (size_t i = 0; i < access->binding_count; i++) {
         const Wafer__Binding *from = access->file->bindings[i];
         const struct role *role = &access->roles[access->bindings[i].role];
-        bool runs = has_action(role, WAFER__ROLE__ACTION__submit);
+        owned(buffer_done) struct buffer list = BUFFER_EMPTY;
+        bool has_projects = add_projects(&list, &access->bindings[i], projects, project_count);
+        owned(free) char *names = buffer_text(&list);
+        bool needs_membership = project_count && !from->n_projects;
+        bool runs = has_action(role, WAFER__ROLE__ACTION__submit) &&
+                    (!needs_membership || role->in_projects ||
+                     role->may[WAFER__ROLE__ACTION__submit][SCOPE_ALL]);
         const char *gets = covers_others(role, from, WAFER__ROLE__ACTION__read)   ? "read all results"
                            : covers_others(role, from, WAFER__ROLE__ACTION__call) ? "call all services"
                                                                                   : NULL;
-        if (access->bindings[i].not_after_us <= now_us || role->clearance < level || !(runs || gets))
+        if (access->bindings[i].not_after_us <= now_us || role->clearance < level || !(runs || gets) ||
+            (project_count && !has_projects))
             continue;
         add_holders(&text, from);
-        buffer_format(&text, " may %s%s%s", runs ? "run jobs" : "", runs && gets ? " and " : "",
-                      gets ? gets : "");
-        for (size_t n = 0; n < from->n_projects; n++)
-            buffer_format(&text, "%s%s", n ? ", " : " in project ", from->projects[n]);
+        buffer_format(&text, " may %s", runs ? "run jobs" : "");
+        if (runs && needs_membership)
+            buffer_format(&text, " as a member of project %s", names);
+        buffer_format(&text, "%s%s", runs && gets ? " and " : "", gets ? gets : "");
+        if (from->n_projects)
+            buffer_format(&text, " in project %s", names);
         lines[(*ret_count)++] = buffer_text(&text);
     }
     return lines;
@@ -785,13 +834,18 @@ char **access_readers(const struct access *access, const struct object *object, 
     owned(buffer_done) struct buffer text = BUFFER_EMPTY;
 
     *ret_count = 0;
-    lines[(*ret_count)++] = text_copy("the submitter");
+    lines[(*ret_count)++] =
+        object->limit == PROJECT_ANY ? text_copy("the submitter")
+        : object->limit == PROJECT_LISTED
+            ? text_format("the submitter, while a member of project %s", object->project)
+            : text_copy("not the submitter, because the data is limited to other projects");
     for (size_t i = 0; i < access->binding_count; i++) {
         const struct binding *binding = &access->bindings[i];
         const Wafer__Binding *from = access->file->bindings[i];
         if (binding->not_after_us <= now_us ||
             !reaches(&stranger, binding, WAFER__ROLE__ACTION__call, object) ||
-            !is_cleared(&access->roles[binding->role], WAFER__ROLE__ACTION__call, object))
+            !is_cleared(&access->roles[binding->role], WAFER__ROLE__ACTION__call, object) ||
+            !is_within_limit(&stranger, binding, WAFER__ROLE__ACTION__call, object))
             continue;
         add_holders(&text, from);
         if (!reaches(&stranger, binding, WAFER__ROLE__ACTION__read, object))

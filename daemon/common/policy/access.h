@@ -3,6 +3,7 @@
  * Default deny: an action is permitted if one binding that holds now names the caller, and its role
  * has the action with a scope that reaches the object, and the object's class is within the role's
  * clearance where the action touches content. Order never matters: there are only permits.
+ * If a job's data is limited to projects, its content also needs a tie to the job's project.
  *
  * Pure. The caller's identity comes from the kernel, never from a message; names of users and
  * groups are resolved before access_new(), which reads numbers alone.
@@ -34,11 +35,15 @@ struct subject {
     const char *role; /* NULL: acts with all roles that he has; else with this one alone */
 };
 
+/* Whether a job's datasets are limited to projects, and whether each lists the job's project. */
+enum project_limit { PROJECT_ANY, PROJECT_LISTED, PROJECT_UNLISTED };
+
 /* What is acted on: a job, or the job that a submission would make. */
 struct object {
     uid_t owner;
     const char *project; /* NULL: of none */
     Wafer__Label__Level level;
+    enum project_limit limit;
 };
 
 /* Say in `errors` what is wrong with a file that was read; places are those of bind_yaml().
@@ -83,6 +88,10 @@ bool rights_reach_all(const struct rights *rights, Wafer__Role__Action action);
 /* The highest class that the rights may handle, other than by calling a service. */
 Wafer__Label__Level rights_clearance(const struct rights *rights);
 
+/* Whether a binding names the project. */
+bool access_has_project(const struct access *access, const char *project);
+/* A member has a binding for the project whose role may submit. `project` may be NULL. */
+bool rights_include_member(const struct rights *rights, const char *project);
 /* The projects that the user is a member of, by name: the first if `previous` is NULL, and NULL
  * after the last. */
 const char *rights_project(const struct rights *rights, const char *previous);
@@ -105,8 +114,10 @@ char **rights_explain(const struct rights *rights, Wafer__Role__Action action,
                       const struct object *object, size_t *ret_count);
 char **access_readers(const struct access *access, const struct object *object, int64_t now_us,
                       size_t *ret_count);
-/* Likewise: who may run jobs on data of this class, or read the results of other users' jobs. */
-char **access_class_readers(const struct access *access, Wafer__Label__Level level, int64_t now_us,
-                            size_t *ret_count);
+/* Likewise: who may run jobs on a dataset of this class, or read the results of other users' jobs.
+ * `projects` are those that the dataset is limited to, if any. */
+char **access_dataset_readers(const struct access *access, Wafer__Label__Level level,
+                              char *const *projects, size_t project_count, int64_t now_us,
+                              size_t *ret_count);
 
 #endif

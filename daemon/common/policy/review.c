@@ -36,7 +36,9 @@ static const char *denial(const Wafer__PolicySet *set, const struct access *acce
                                      .groups = test->gids,
                                      .group_count = test->n_gids };
     bool is_own = test->has_own ? test->own : test->action == WAFER__ROLE__ACTION__submit;
-    const struct object object = { is_own ? subject.uid : (uid_t)-1, test->project, label.level };
+    const struct object object = { .owner = is_own ? subject.uid : (uid_t)-1,
+                                   .project = test->project,
+                                   .level = label.level };
     bool has_object = !action_is_site_wide(test->action) || action_needs_clearance(test->action);
     struct rights rights;
 

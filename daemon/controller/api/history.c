@@ -462,7 +462,7 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
     show.job = job.view;
     /* What a job is made of is content. */
     if (sight_rights(daemon, effect->client, &rights) &&
-        sight_job(&rights, WAFER__ROLE__ACTION__read, job.view))
+        sight_reads(daemon, &rights, job.view))
         show.spec = wafer__job_spec__unpack(NULL, job.spec.len, job.spec.data);
     owned(free) char *refusal =
         show.spec ? core_export_refusal(daemon->core, job.state, show.spec) : NULL;
@@ -539,7 +539,7 @@ static void add_provenance(struct daemon *daemon, uint64_t client, Wafer__JobRep
         log_error("history: %s", diag.text);
     else if (report->provenance->code &&
              !(sight_rights(daemon, client, &rights) &&
-               sight_job(&rights, WAFER__ROLE__ACTION__read, report->job)))
+               sight_reads(daemon, &rights, report->job)))
         free(TAKE(report->provenance->code->repo));
 }
 

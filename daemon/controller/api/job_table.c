@@ -55,8 +55,7 @@ static bool add_job(void *userdata, int64_t recorded_us, const Wafer__JobState *
         job_table_selects(page->asked, page->rights.uid, page->target, state) &&
         sight_job(&page->rights, WAFER__ROLE__ACTION__show, view)) {
         const struct job_source source = { state, view, spec_of(page, state),
-                                           sight_job(&page->rights, WAFER__ROLE__ACTION__read,
-                                                     view) };
+                                           sight_reads(page->daemon, &page->rights, view) };
         row = core_job_row(page->daemon->core, page->asked, &source);
     }
     if (row) {

@@ -23,7 +23,7 @@ static bool visit_job(struct search *search, Wafer__Job *job)
         access_rights(core_access(search->daemon->core), search->reader,
                       daemon_time_us(search->daemon), &search->rights);
     search->has_rights = true;
-    if (sight_job(&search->rights, WAFER__ROLE__ACTION__read, job))
+    if (sight_reads(search->daemon, &search->rights, job))
         return false;
     if (search->removes)
         view_withhold(job, job->class_);

@@ -82,6 +82,14 @@ bool sight_job(const struct rights *rights, Wafer__Role__Action action, const Wa
     return rights_permit(rights, action, &object);
 }
 
+bool sight_reads(const struct daemon *daemon, const struct rights *rights, const Wafer__Job *view)
+{
+    struct object object = object_of_view(view);
+
+    object.limit = core_project_limit(daemon->core, view);
+    return rights_permit(rights, WAFER__ROLE__ACTION__read, &object);
+}
+
 struct reader {
     struct daemon *daemon;
     uint64_t client;

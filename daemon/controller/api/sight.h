@@ -36,6 +36,8 @@ bool sight_rights(struct daemon *daemon, uint64_t client, struct rights *ret);
 
 /* Whether the rules let him do this to the job. */
 bool sight_job(const struct rights *rights, Wafer__Role__Action action, const Wafer__Job *view);
+/* The same for `read`, which also depends on the projects of the job's datasets. */
+bool sight_reads(const struct daemon *daemon, const struct rights *rights, const Wafer__Job *view);
 /* `object` is that of the event's job, where it has one. */
 bool sight_event(const struct rights *rights, const Wafer__Event *event,
                  const struct sight_object *object);

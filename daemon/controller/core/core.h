@@ -635,6 +635,7 @@ void core_set_labels(struct core *core, const Wafer__Labels *file);
 void core_set_approvals(struct core *core, const Wafer__Approvals *file);
 /* Raise the label in a stored view to what the job's datasets require now. */
 void core_relabel(const struct core *core, Wafer__Job *view);
+enum project_limit core_project_limit(const struct core *core, const Wafer__Job *view);
 
 /* Whether an active job's data may be in the zone of the checkpoint store. */
 bool core_may_use_store(const struct core *core, uint64_t id);

@@ -98,6 +98,9 @@ static const char *const steps[] = {
     /* No table changes. Release 0.7.0 must refuse this journal: it would ignore a fallback's size
      * and the kind of a hold, and send a job back to a pool that has an outage. */
     "",
+    /* No table changes. Release 0.8.0 must refuse this journal: it would open a dataset that is
+     * limited to projects to every project. */
+    "",
 };
 
 #define VERSION ((int64_t)ELEMENTS(steps))

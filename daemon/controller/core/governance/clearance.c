@@ -1,5 +1,6 @@
 #include "core/governance/clearance.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/ids.h"
@@ -72,15 +73,32 @@ bool clearance_applies(const struct core *core, const struct job *job)
             (data && lineage_is_registered(core, job_lineage(job))));
 }
 
-bool clearance_is_lost(const struct core *core, const struct job *job)
+static char *unlisted_text(const struct core *core, const struct job *job, const char *project)
+{
+    owned(free) char *limit = lineage_project_refusal(core, job_lineage(job), project);
+
+    return text_format(
+        "%s, and the job is in %s%s; a member can change that with 'wafer update %" PRIu64
+        " --set project=NAME', and release the job",
+        limit, project ? "project " : "no project", project ?: "", job->state.id);
+}
+
+char *clearance_loss(const struct core *core, const struct job *job)
 {
     const struct job_owner *owner = map_get(&core->governance.owners, job->state.uid);
     struct rights rights;
 
     if (user_is_replaced(core, job->state.uid))
-        return !job_state_is_terminal(job->state.state);
-    if (!owner || !owner->groups.count || !clearance_applies(core, job))
-        return false;
+        return job_state_is_terminal(job->state.state)
+                   ? NULL
+                   : text_copy("its owner's uid now belongs to another account");
+    if (!clearance_applies(core, job))
+        return NULL;
+    struct object object = job_object(core, job);
+    if (object.limit == PROJECT_UNLISTED)
+        return unlisted_text(core, job, object.project);
+    if (!owner || !owner->groups.count)
+        return NULL;
     owned(gids_done) struct gids groups = { 0 };
     add_groups(&groups, owner->groups.items, owner->groups.count);
     add_groups(&groups, owner->doubted.items, owner->doubted.count);
@@ -89,13 +107,26 @@ bool clearance_is_lost(const struct core *core, const struct job *job)
                                      .gid = groups.items[0],
                                      .groups = groups.items,
                                      .group_count = groups.count };
-    struct object object = job_object(core, job);
     /* Data that was raised above the clearance at submission has its own pending reason. */
     if (job->state.data && job->state.data->clearance < object.level)
         object.level = job->state.data->clearance;
     access_rights(core->access, &subject, core->now_us, &rights);
-    return owner->is_deleted || !(rights_permit(&rights, WAFER__ROLE__ACTION__submit, &object) ||
-                                  rights_permit(&rights, WAFER__ROLE__ACTION__resume, &object));
+    if (object.limit && !rights_include_member(&rights, object.project)) {
+        owned(free) char *limit = lineage_project_refusal(core, job_lineage(job), NULL);
+        return text_format("%s, and the job's owner is not a member of %s", limit, object.project);
+    }
+    bool is_cleared = rights_permit(&rights, WAFER__ROLE__ACTION__submit, &object) ||
+                      rights_permit(&rights, WAFER__ROLE__ACTION__resume, &object);
+    return is_cleared && !owner->is_deleted
+               ? NULL
+               : text_copy("its owner is no longer cleared for its data");
+}
+
+bool clearance_is_lost(const struct core *core, const struct job *job)
+{
+    owned(free) char *why = clearance_loss(core, job);
+
+    return why != NULL;
 }
 
 static bool may_submit(const struct core *core, uid_t uid, const struct gids *groups,

@@ -8,8 +8,11 @@
 #include "core/state/state.h"
 
 bool clearance_applies(const struct core *core, const struct job *job);
-/* False while the owner's groups are unknown. True for any job of an account that was replaced. */
+/* True for any job of an account that was replaced, and if a dataset excludes the job's project.
+ * Otherwise false while the owner's groups are unknown. */
 bool clearance_is_lost(const struct core *core, const struct job *job);
+/* Why it is lost, or NULL. The caller frees. */
+char *clearance_loss(const struct core *core, const struct job *job);
 /* Whether the job is pending, and its owner has lost the right to submit it. A login can have
  * groups that the user database lacks, so only a right that the core has once seen can be lost. */
 bool membership_is_lost(const struct core *core, struct job *job);

@@ -348,17 +348,15 @@ static void review_job(struct core *core, struct job *job, bool requeue)
 {
     const struct pool *pool = job_pool(core, job);
     const char *obstacle = job_has_systems(job) ? restart_obstacle(core, job) : NULL;
+    owned(free) char *loss = clearance_loss(core, job);
 
     if (obstacle) {
         owned(free) char *why = text_format("the data is now %s, and %s",
                                             level_name(job_data_label(core, job).level), obstacle);
         if (is_running(job) || attempt_stops_to_wait(core, job))
             attempt_stop(core, job, WAFER__CAUSE__CANCELLED, false, job_grace_us(job), why, NULL);
-    } else if (clearance_is_lost(core, job)) {
-        hold(core, job,
-             user_is_replaced(core, job->state.uid)
-                 ? (char *)"its owner's uid now belongs to another account"
-                 : (char *)"its owner is no longer cleared for its data");
+    } else if (loss) {
+        hold(core, job, loss);
     } else if (membership_is_lost(core, job)) {
         const char *project = job->spec->message->project;
         owned(free) char *why =
@@ -386,13 +384,13 @@ static void describe_job(const struct core *core, const struct job *job, struct 
     const Wafer__JobSpec *spec = job->spec->message;
     const char *output_dir =
         program_output_dir_is_exposed(spec) ? spec->checkpoint->output_dir : NULL;
-    bool is_active = job_has_systems(job);
+    bool is_active = job_has_systems(job), is_held = clearance_is_lost(core, job);
 
     buffer_format(text, "job %" PRIu64 " %s", job->state.id,
-                  !is_active                     ? "is waiting"
-                  : restart_obstacle(core, job)  ? "is cancelled, because it cannot restart"
-                  : clearance_is_lost(core, job) ? "is stopped and held"
-                                                 : "is requeued");
+                  !is_active                    ? (is_held ? "is held" : "is waiting")
+                  : restart_obstacle(core, job) ? "is cancelled, because it cannot restart"
+                  : is_held                     ? "is stopped and held"
+                                                : "is requeued");
     if (!has_run_unprotected(core, job))
         return;
     if (spec->program->snapshot && !output_dir)

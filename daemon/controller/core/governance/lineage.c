@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/governance/datasets.h"
@@ -68,6 +69,7 @@ static struct data_label source_label(const struct core *core, struct lineage li
         label = data_label_join(label, data_label_of(revision->label));
         label.barred_zones |=
             zones_other_than(core->governance.labels, revision->zones, revision->n_zones);
+        label.limits_projects |= revision->n_projects > 0;
     }
     return label;
 }
@@ -129,6 +131,84 @@ char *lineage_zone_refusal(const struct core *core, struct lineage lineage, int 
                                place->name, where);
     owned(free) char *text = data_label_text(label);
     return text_format("%s data is not allowed in zone %s%s", text, place->name, where);
+}
+
+/* ---- projects ---- */
+
+bool classification_lists(const Wafer__Classification *classification, const char *project)
+{
+    for (size_t i = 0; project && i < classification->n_projects; i++)
+        if (strcmp(classification->projects[i], project) == 0)
+            return true;
+    return !classification->n_projects;
+}
+
+/* The newest classification of a source that excludes the project, or NULL. */
+static const Wafer__Classification *find_exclusion(const struct core *core, struct lineage lineage,
+                                                   const char *project,
+                                                   const Wafer__DatasetState **ret_dataset)
+{
+    for (size_t n = 0; n < source_count(lineage); n++) {
+        const Wafer__DatasetState *dataset = dataset_find(core, source_name(lineage, n));
+        for (size_t i = dataset ? dataset->n_revisions : 0; i-- > source_revision(lineage, n);)
+            if (!classification_lists(dataset->revisions[i], project)) {
+                *ret_dataset = dataset;
+                return dataset->revisions[i];
+            }
+    }
+    return NULL;
+}
+
+enum project_limit lineage_project_limit(const struct core *core, struct lineage lineage,
+                                         const char *project)
+{
+    const Wafer__DatasetState *dataset;
+
+    if (!find_exclusion(core, lineage, NULL, &dataset))
+        return PROJECT_ANY;
+    return find_exclusion(core, lineage, project, &dataset) ? PROJECT_UNLISTED : PROJECT_LISTED;
+}
+
+char *lineage_project_refusal(const struct core *core, struct lineage lineage, const char *project)
+{
+    const Wafer__DatasetState *dataset;
+    const Wafer__Classification *limit = find_exclusion(core, lineage, project, &dataset);
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+
+    if (!limit)
+        return NULL;
+    bool is_current = limit == dataset_classification(dataset);
+    buffer_format(&text, "dataset %s %s limited to project%s", dataset->name,
+                  is_current ? "is" : "was", limit->n_projects == 1 ? "" : "s");
+    for (size_t i = 0; i < limit->n_projects; i++)
+        buffer_format(&text, "%s %s", i ? "," : "", limit->projects[i]);
+    if (!is_current)
+        buffer_append_text(&text, " (earlier jobs and their results keep that limit)");
+    return buffer_text(&text);
+}
+
+struct object ended_object(const struct core *core, const struct facts *facts)
+{
+    const struct data_label label = ended_data_label(core, facts);
+    const Wafer__JobData *data = facts->state->data;
+    struct object object = { .owner = facts->state->uid,
+                             .project = facts->view->project,
+                             .level = label.level };
+
+    if (!label.limits_projects)
+        return object;
+    Wafer__JobSpec *spec =
+        data ? NULL : wafer__job_spec__unpack(NULL, facts->spec.len, facts->spec.data);
+    object.limit = lineage_project_limit(core, (struct lineage){ data, spec }, object.project);
+    wafer__job_spec__free_unpacked(spec, NULL);
+    return object;
+}
+
+enum project_limit core_project_limit(const struct core *core, const Wafer__Job *view)
+{
+    const Wafer__JobData data = { .sources = view->datasets, .n_sources = view->n_datasets };
+
+    return lineage_project_limit(core, (struct lineage){ .data = &data }, view->project);
 }
 
 /* ---- jobs ---- */

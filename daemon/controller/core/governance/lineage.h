@@ -3,7 +3,7 @@
  * A job's sources are its own inputs and the sources of the checkpoint that it starts from. Its
  * label joins the declared classes with every classification that a source has had since it entered
  * the lineage. The label is computed on each use, so raising a class also reaches ended jobs, and
- * lowering one reaches none. */
+ * lowering one reaches none. The same holds for the projects that a dataset is limited to. */
 #ifndef WAFERD_CORE_LINEAGE_H
 #define WAFERD_CORE_LINEAGE_H
 
@@ -36,6 +36,15 @@ struct data_label ended_data_label(const struct core *core, const struct facts *
 
 /* Why the data may not be in the zone, or NULL if it may. The caller frees. */
 char *lineage_zone_refusal(const struct core *core, struct lineage lineage, int zone);
+
+/* Whether a job of the project, or of none, may use the data of this classification. */
+bool classification_lists(const Wafer__Classification *classification, const char *project);
+enum project_limit lineage_project_limit(const struct core *core, struct lineage lineage,
+                                         const char *project);
+/* "dataset survey is limited to project nlp", for a limit that excludes `project`; or NULL. No
+ * limit lists the project NULL. The caller frees. */
+char *lineage_project_refusal(const struct core *core, struct lineage lineage, const char *project);
+struct object ended_object(const struct core *core, const struct facts *facts);
 
 /* For a new job, without its clearance. `parent` may be NULL. Returns NULL if the job has neither
  * inputs nor a parent. */

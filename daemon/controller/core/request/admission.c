@@ -169,6 +169,30 @@ static bool check_inputs(struct request *request, const struct candidate *job)
     return allow_unless(request, job, "data.inputs", why);
 }
 
+/* Only the owner can change a job's project, so the caller is the owner if membership is checked.
+ */
+static bool check_data_projects(struct request *request, const struct candidate *job)
+{
+    const char *project = job->spec->project;
+
+    if (!job->label.limits_projects)
+        return true;
+    owned(free) char *unlisted = lineage_project_refusal(request->core, job->lineage, project);
+    if (!unlisted &&
+        (!(job->changed & USES_PROJECT) || rights_include_member(request->rights, project)))
+        return true;
+    owned(free) char *limit = lineage_project_refusal(request->core, job->lineage, NULL);
+    refuse(request, job->id, "E_DENIED", EXIT_DENIED, "project",
+           unlisted ? text_format("%s, and the job is in %s%s" HINT
+                                  "choose a listed project that you are a member of, or ask a "
+                                  "steward to add yours; 'wafer whoami' shows your projects",
+                                  unlisted, project ? "project " : "no project", project ?: "")
+                    : text_format("%s, and you are not a member of %s" HINT
+                                  "ask an administrator for a binding that names the project",
+                                  limit, project));
+    return false;
+}
+
 static bool check_clearance(struct request *request, const struct candidate *job)
 {
     if (!job->lineage.data || job->label.level <= job->lineage.data->clearance)
@@ -740,6 +764,7 @@ static const struct {
     { check_fraction, USES_POOL | USES_SYSTEMS },
     { check_gpu_count, USES_POOL | USES_SYSTEMS_MIN },
     { check_inputs, USES_FIXED },
+    { check_data_projects, USES_PROJECT | USES_START },
     { check_clearance, USES_FIXED },
     { check_class, USES_POOL },
     { check_output_dir, USES_FIXED },

@@ -192,9 +192,7 @@ bool may(const struct request *request, Wafer__Role__Action action, const struct
 
 bool may_ended(const struct request *request, Wafer__Role__Action action, const struct facts *facts)
 {
-    const struct object object = { .owner = facts->state->uid,
-                                   .project = facts->view->project,
-                                   .level = ended_data_label(request->core, facts).level };
+    const struct object object = ended_object(request->core, facts);
 
     return rights_permit(request->rights, action, &object);
 }

@@ -30,6 +30,8 @@ static Wafer__Dataset *dataset_view(const Wafer__DatasetState *dataset, bool wit
     view.n_categories = current->label->n_categories;
     view.zones = current->zones;
     view.n_zones = current->n_zones;
+    view.projects = current->projects;
+    view.n_projects = current->n_projects;
     view.path = dataset->path;
     view.group = dataset->group;
     view.erased = dataset->erased;
@@ -54,10 +56,12 @@ static void answer_datasets(struct request *request, const Wafer__DatasetState *
         list->items[i] = dataset_view(datasets[i], with_history);
     bool sees_roles = rights_permit(request->rights, WAFER__ROLE__ACTION__audit, NULL) ||
                       rights_permit(request->rights, WAFER__ROLE__ACTION__classify, NULL);
-    if (with_history && count && sees_roles)
-        list->items[0]->readers =
-            access_class_readers(request->core->access, list->items[0]->class_,
-                                 request->core->now_us, &list->items[0]->n_readers);
+    if (with_history && count && sees_roles) {
+        Wafer__Dataset *item = list->items[0];
+        item->readers =
+            access_dataset_readers(request->core->access, item->class_, item->projects,
+                                   item->n_projects, request->core->now_us, &item->n_readers);
+    }
     if (with_history && count && request->message->body_case == WAFER__REQUEST__BODY_DATASET_LIST)
         hand_on(request, EFFECT_HISTORY, 0)->response = response; /* which adds its users */
     else
@@ -153,20 +157,26 @@ char *dataset_change_refusal(const struct core *core, const Wafer__DatasetChange
         return text_format("dataset %s has been erased", dataset->name);
     if (change->path && (change->path[0] != '/' || strlen(change->path) > PATH_BYTES))
         return text_format("the path must be absolute and have at most %d bytes", PATH_BYTES);
-    if (change->n_zones > ZONES_MAX || change->n_categories > ZONES_MAX)
+    if (change->n_zones > ZONES_MAX || change->n_categories > ZONES_MAX ||
+        change->n_projects > ZONES_MAX)
         return text_format("a list may have at most %d entries", ZONES_MAX);
     for (size_t i = 0; i < change->n_zones; i++)
         if (zone_named(core->governance.labels, change->zones[i]) == ZONE_NONE)
             return unknown_zone(core->governance.labels, change->zones[i]);
+    for (size_t i = 0; i < change->n_projects; i++)
+        if (!access_has_project(core->access, change->projects[i]))
+            return text_format("project '%.80s' has no members, because no binding names it" HINT
+                               "add a binding for it to roles.yaml",
+                               change->projects[i]);
     return change->group && *change->group ? group_refusal(core, change) : NULL;
 }
 
-/* Whether the first list of zones allows one that the second does not. An empty list allows all. */
-static bool zones_exceed(char *const *zones, size_t count, char *const *others, size_t other_count)
+/* Whether the first list allows a name that the second does not. An empty list allows all. */
+static bool names_exceed(char *const *names, size_t count, char *const *others, size_t other_count)
 {
     for (size_t i = 0; other_count && i < count; i++) {
         size_t n = 0;
-        while (n < other_count && strcmp(zones[i], others[n]) != 0)
+        while (n < other_count && strcmp(names[i], others[n]) != 0)
             n++;
         if (n == other_count)
             return true;
@@ -180,7 +190,8 @@ static bool is_looser(const Wafer__Classification *next, const Wafer__Classifica
     const struct data_label a = data_label_of(next->label), b = data_label_of(before->label);
 
     return a.level < b.level || b.categories & ~a.categories ||
-           zones_exceed(next->zones, next->n_zones, before->zones, before->n_zones);
+           names_exceed(next->zones, next->n_zones, before->zones, before->n_zones) ||
+           names_exceed(next->projects, next->n_projects, before->projects, before->n_projects);
 }
 
 /* ---- making a change ---- */
@@ -198,6 +209,7 @@ static void add_revision(Wafer__DatasetState *dataset, const Wafer__DatasetChang
     Wafer__Classification next = WAFER__CLASSIFICATION__INIT;
     struct data_label label = before ? data_label_of(before->label) : (struct data_label){ 0 };
     bool keeps_zones = before && !change->sets_zones;
+    bool keeps_projects = before && !change->sets_projects;
 
     if (change->has_class_)
         label.level = change->class_;
@@ -206,6 +218,8 @@ static void add_revision(Wafer__DatasetState *dataset, const Wafer__DatasetChang
     next.label = data_label_message(label);
     next.zones = keeps_zones ? before->zones : change->zones;
     next.n_zones = keeps_zones ? before->n_zones : change->n_zones;
+    next.projects = keeps_projects ? before->projects : change->projects;
+    next.n_projects = keeps_projects ? before->n_projects : change->n_projects;
     next.at = view_time(now_us);
     SET(&next, uid, uid);
     if (!before || is_looser(&next, before) || is_looser(before, &next)) {
@@ -257,6 +271,8 @@ void dataset_record(struct core *core, const Wafer__DatasetChange *change, uid_t
     buffer_format(&line, "dataset %s is %s", next->name, label);
     for (size_t i = 0; i < current->n_zones; i++)
         buffer_format(&line, "%s%s", i ? "," : ", zones ", current->zones[i]);
+    for (size_t i = 0; i < current->n_projects; i++)
+        buffer_format(&line, "%s%s", i ? "," : ", projects ", current->projects[i]);
     if (next->group)
         buffer_format(&line, ", group %s", next->group);
     if (change->reason)

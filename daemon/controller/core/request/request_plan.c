@@ -199,7 +199,8 @@ static void answer(struct request *request, Wafer__Plan *plan, Wafer__Plan__Resu
             free(TAKE(plan->explanation->advice[i]->command));
     }
     const Wafer__Job *job = plan->explanation->job;
-    const struct object object = { job->uid, job->project, job->class_ };
+    const struct object object = { job->uid, job->project, job->class_,
+                                   core_project_limit(request->core, job) };
     if (resumption && !rights_permit(request->rights, WAFER__ROLE__ACTION__read, &object)) {
         wafer__job_spec__free_unpacked(plan->spec, NULL);
         plan->spec = spec_from_view(job);

@@ -53,8 +53,7 @@ bool export_is_allowed(struct request *request, const struct job *job)
 
 char **core_readers(const struct core *core, const struct facts *facts, size_t *ret_count)
 {
-    const struct object object = { facts->state->uid, facts->view->project,
-                                   ended_data_label(core, facts).level };
+    const struct object object = ended_object(core, facts);
 
     return access_readers(core->access, &object, core->now_us, ret_count);
 }
@@ -208,8 +207,7 @@ static bool find_object(struct request *request, uid_t uid, struct object *ret,
         const struct job *job = seen_target(request, asked->target, &facts);
         if (!job && !facts)
             return false;
-        *ret = job ? job_object(request->core, job)
-                   : (struct object){ .owner = facts->state->uid, .project = facts->view->project };
+        *ret = seen_object(request, job, facts);
         *ret_label =
             job ? job_data_label(request->core, job) : ended_data_label(request->core, facts);
     } else if (asked->dataset) {
@@ -255,6 +253,13 @@ void on_policy_explain(struct request *request)
     if (has_default && !asked->target && !asked->project &&
         rights_submit_level(&rights, project) >= (int)object.level)
         object.project = project; /* as in a submission */
+    const Wafer__Classification *limit =
+        asked->dataset && !asked->target
+            ? dataset_classification(dataset_find(core, asked->dataset))
+            : NULL;
+    if (limit && limit->n_projects)
+        object.limit =
+            classification_lists(limit, object.project) ? PROJECT_LISTED : PROJECT_UNLISTED;
     wafer__policy_report__init(report);
     report->schema = text_copy("wafer.policy/v1");
     report->ok = rights_permit(&rights, asked->action, about);

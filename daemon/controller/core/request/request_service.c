@@ -340,11 +340,13 @@ bool service_token_is_allowed(struct request *request)
         is_for_service ? service_named(request->core, asked->service) : NULL;
     if (service && permits_service(request, service, WAFER__ROLE__ACTION__show) &&
         !permits_service(request, service, WAFER__ROLE__ACTION__call)) {
+        const struct object object = service_object(request->core, service);
         refuse(request, 0, "E_DENIED", EXIT_DENIED, NULL,
-               text_format("you lack permission to call service %s" HINT
+               text_format("you lack permission to call service %s%s" HINT
                            "ask an administrator for a role with 'call' and the clearance %s",
                            asked->service,
-                           level_name(service_label(request->core, service).level)));
+                           object.limit ? ", whose data is limited to projects" : "",
+                           level_name(object.level)));
         return false;
     }
     return !is_for_service || target(request, asked->service, WAFER__ROLE__ACTION__call);

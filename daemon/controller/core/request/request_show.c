@@ -267,9 +267,7 @@ void on_list(struct request *request)
 struct object seen_object(const struct request *request, const struct job *job,
                           const struct facts *facts)
 {
-    return job ? job_object(request->core, job)
-               : (struct object){ facts->state->uid, facts->view->project,
-                                  ended_data_label(request->core, facts).level };
+    return job ? job_object(request->core, job) : ended_object(request->core, facts);
 }
 
 /* Only this series has a warning. A pilot's report relies on that. */

@@ -213,6 +213,7 @@ static bool project_may_change(struct request *request, const struct job *job, c
     if (strcmp(project ? project : "", object.project ? object.project : "") == 0)
         return true;
     object.project = project;
+    object.limit = PROJECT_ANY; /* admit() checks the limit for the new project */
     if (job->state.uid == request->uid &&
         rights_permit(request->rights, WAFER__ROLE__ACTION__submit, &object))
         return true;

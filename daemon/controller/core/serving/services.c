@@ -50,8 +50,21 @@ struct data_label service_label(const struct core *core, const struct service *s
 
 struct object service_object(const struct core *core, const struct service *service)
 {
-    return (struct object){ service->state->uid, service->state->current->spec->project,
-                            service_label(core, service).level };
+    const Wafer__ServiceState *state = service->state;
+    const struct lineage current = { state->current->job->data, state->current->spec };
+    struct object object = { .owner = state->uid,
+                             .project = current.spec->project,
+                             .level = service_label(core, service).level,
+                             .limit = lineage_project_limit(core, current, current.spec->project) };
+
+    for (size_t i = 0; i < state->n_replicas; i++) { /* some may be of an earlier revision */
+        const struct job *job = core_job(core, state->replicas[i]->job);
+        enum project_limit limit =
+            job ? lineage_project_limit(core, job_lineage(job), object.project) : PROJECT_ANY;
+        if (limit > object.limit)
+            object.limit = limit;
+    }
+    return object;
 }
 
 /* ---- durable state ---- */

@@ -600,9 +600,14 @@ void spec_release(struct core *core, struct spec *spec)
 
 struct object job_object(const struct core *core, const struct job *job)
 {
-    return (struct object){ .owner = job->state.uid,
-                            .project = job->spec->message ? job->spec->message->project : NULL,
-                            .level = job_data_label(core, job).level };
+    const struct data_label label = job_data_label(core, job);
+    struct object object = { .owner = job->state.uid,
+                             .project = job->spec->message ? job->spec->message->project : NULL,
+                             .level = label.level };
+
+    if (label.limits_projects)
+        object.limit = lineage_project_limit(core, job_lineage(job), object.project);
+    return object;
 }
 
 bool core_object(const struct core *core, uint64_t id, struct object *ret)
