@@ -124,6 +124,10 @@ int linked_data_declare(const struct command *command, Wafer__JobSpec *spec)
     int exit =
         connection_try(command, &request, BODY_BIT(WAFER__RESPONSE__BODY_DATASETS), &response);
     const Wafer__DatasetList *list = !exit && response ? response->datasets : NULL;
+    if (!exit && !list)
+        message_note(command,
+                     "warning: the controller does not list its datasets for you; if a link "
+                     "or mount leads into one, add --data");
     if (!list || !list->n_items)
         return exit;
     if (list->truncated)

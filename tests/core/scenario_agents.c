@@ -239,6 +239,11 @@ static void on_progress(struct scenario *scenario)
         cadence.lag_us = parse_time(word(scenario, "lag", NULL));
         progress.cadence = &cadence;
     }
+    Wafer__DataState data = WAFER__DATA_STATE__INIT, *states[] = { &data, &data };
+    data.dataset = (char *)word(scenario, "dataset", NULL);
+    data.fingerprint = (char *)word(scenario, "fingerprint", NULL);
+    progress.data_states = states;
+    progress.n_data_states = data.dataset ? ELEMENTS(states) : 0; /* as a job that names it twice */
     message.progress = &progress;
     say(scenario, &message);
 }

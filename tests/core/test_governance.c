@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
+#include "core/governance/data_states.h"
 #include "core/governance/disposal.h"
 #include "core/governance/tokens.h"
 #include "core/governance/tracking.h"
@@ -362,6 +363,56 @@ START_TEST(a_program_gets_no_group_of_an_inherited_dataset)
     child.state.data = job(1)->state.data;
     free(job_data_groups(core, &child, &count));
     ck_assert_uint_eq(count, 0);
+}
+END_TEST
+
+#define FINGERPRINT " fingerprint=0123456789abcdef"
+
+static const char *const invalid_states[] = {
+    "dataset=other" FINGERPRINT,
+    "dataset=unregistered" FINGERPRINT,
+    "dataset=notes",
+    "dataset=notes" FINGERPRINT "-a-name",
+    "dataset=notes fingerprint=the-name-of-file",
+};
+
+START_TEST(only_a_fingerprint_of_an_input_is_recorded_and_only_once)
+{
+    owned(free) char *line = text_format("0s progress %s", invalid_states[_i]);
+
+    run("0s ask dataset_register name=other class=internal");
+    run("0s submit " PROGRAM " data.inputs=[{id:+notes},{id:+unregistered}]");
+    run(line);
+    ck_assert_uint_eq(job_used(&job(1)->state)->n_data_states, 0);
+    run("0s progress dataset=notes" FINGERPRINT);
+    run("0s progress dataset=notes fingerprint=ffffffffffffffff");
+    ck_assert_uint_eq(job_used(&job(1)->state)->n_data_states, 1);
+}
+END_TEST
+
+static void restart_with_data(unsigned fingerprint)
+{
+    owned(free) char *line =
+        text_format("0s progress epoch=now dataset=notes fingerprint=%016x", fingerprint);
+
+    run("0s requeue job=1");
+    run("0s ended cause=REQUEUED epoch=now");
+    run(line);
+}
+
+START_TEST(a_job_keeps_its_latest_states_and_passes_on_those_before_a_checkpoint)
+{
+    Wafer__UsedState child = WAFER__USED_STATE__INIT;
+    const Wafer__CheckpointState origin = { .job = 1, .fence = &(Wafer__Fence){ .epoch = 10 } };
+
+    run("0s submit " PROGRAM " data.inputs=[{id:+notes}]");
+    run("0s progress dataset=notes" FINGERPRINT);
+    for (unsigned i = 0; i < 65; i++)
+        restart_with_data(i);
+    ck_assert_uint_eq(job_used(&job(1)->state)->n_data_states, 64);
+    data_states_inherit(&child, &job(1)->state, &origin);
+    ck_assert_uint_eq(child.omitted_states, 2);
+    ck_assert_uint_eq(child.n_data_states, 8);
 }
 END_TEST
 
@@ -996,6 +1047,9 @@ int main(void)
     tcase_add_test(tcase, a_job_inherits_the_label_and_the_datasets_of_its_origin);
     tcase_add_test(tcase, a_label_rises_with_its_dataset_and_never_falls);
     tcase_add_test(tcase, a_program_gets_no_group_of_an_inherited_dataset);
+    tcase_add_loop_test(tcase, only_a_fingerprint_of_an_input_is_recorded_and_only_once, 0,
+                        ELEMENTS(invalid_states));
+    tcase_add_test(tcase, a_job_keeps_its_latest_states_and_passes_on_those_before_a_checkpoint);
     tcase_add_test(tcase, nothing_is_deleted_early_or_by_a_rule_for_other_data);
     tcase_add_test(tcase, retention_counts_no_untrusted_jump_after_the_job);
     tcase_add_test(tcase, an_approval_expires_by_a_jump_only_once_the_clock_is_trusted);

@@ -77,6 +77,16 @@ START_TEST(a_fingerprint_follows_names_sizes_and_times)
 }
 END_TEST
 
+START_TEST(the_formula_is_a_stored_format)
+{
+    shell(
+        "mkdir -p set/sub && echo 1 >set/a && echo 22 >set/sub/b && touch -d @1.5 set/a set/sub/b");
+    owned(state_free) Wafer__DataState *state = check(MINUTE_US);
+
+    ck_assert_str_eq(state->fingerprint, "9893470a266a194a");
+}
+END_TEST
+
 START_TEST(a_listing_beyond_its_limit_has_no_fingerprint)
 {
     shell("mkdir set && touch set/a");
@@ -138,6 +148,7 @@ int main(void)
     tcase_set_timeout(tests, 120);
     tcase_add_checked_fixture(tests, scratch_make, scratch_remove);
     tcase_add_loop_test(tests, a_fingerprint_follows_names_sizes_and_times, 0, ELEMENTS(edits));
+    tcase_add_test(tests, the_formula_is_a_stored_format);
     tcase_add_test(tests, a_listing_beyond_its_limit_has_no_fingerprint);
     tcase_add_test(tests, a_call_that_never_returns_is_left_behind);
     tcase_add_loop_test(tests, a_copy_in_another_pool_is_no_change, 0, ELEMENTS(histories));

@@ -252,7 +252,7 @@ static void attempt_reported_end(struct core *core, struct host *host, const Waf
         host_checks_spool_failed(core, host, end->spool_error);
     if (job && end->hook_failure)
         host_checks_hook_failed(core, host, job, end->hook_failure);
-    if (job && end->n_data_states && host == gang_leader(core, job)) {
+    if (job && end->started && end->n_data_states && host == gang_leader(core, job)) {
         attempt_started(core, job, end->started_us);
         data_states_reported(core, job, end->data_states, end->n_data_states);
     }
