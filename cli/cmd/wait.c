@@ -26,7 +26,7 @@ static bool on_job(void *userdata, const Wafer__Job *before, const Wafer__Job *j
         waiter->first = MESSAGE_COPY(job);
     if (!job_state_is_terminal(job->state))
         return true;
-    waiter->has_program |= job->n_command || job->use;
+    waiter->has_program |= job->n_command || job->n_images || job->use;
     if (!noun_print_item(command, &job_noun, &job->base, true) && !command_has(command, FLAG_QUIET))
         output_line(command, "job %s: %s", job_id_text(job).text, job_state_name(job->state));
     return output_flush();

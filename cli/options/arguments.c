@@ -257,7 +257,8 @@ static int check_targets(const struct command *command)
                             "arguments" HINT "omit it, or run 'wafer --version'");
     if (!verb || command_has(command, FLAG_HELP) || command_has(command, FLAG_VERSION))
         return 0;
-    if (command->target_count < verb->targets_min)
+    bool may_use_cmd = command_runs_program(command) && command_has(command, FLAG_IMAGE);
+    if (command->target_count < verb->targets_min && !may_use_cmd)
         return message_fail(command, EXIT_USAGE, "%s is missing" HINT "usage: 'wafer %s%s%s %s'",
                             verb->targets_max == 1 ? "the argument" : "an argument",
                             verb->group ? verb->group : "", verb->group ? " " : "", verb->name,

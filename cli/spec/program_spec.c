@@ -92,7 +92,7 @@ static char *default_name(const struct command *command)
     owned(strings_done) struct strings words = { NULL, 0 };
 
     typed_command_words(command, &words);
-    const char *word = words.items[0];
+    const char *word = words.count ? words.items[0] : "run";
     for (size_t i = words.count; i-- > 0;)
         if (fnmatch("*.py", words.items[i], 0) == 0 && !strchr(words.items[i], ' '))
             word = words.items[i];
@@ -306,7 +306,7 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         for (size_t i = 0; i < words.count; i++)
             append(&program->command, &program->n_command, text_copy(words.items[i]));
     }
-    if (command_runs_program(command) && strcmp(command->targets[0], "-") == 0)
+    if (command_runs_program(command) && strcmp(command->targets[0] ?: "", "-") == 0)
         return message_fail(command, EXIT_USAGE,
                             "'-' is not a program" HINT "to submit each line of a file, run "
                             "xargs -d '\\n' -n 1 wafer run -d <FILE");
@@ -327,7 +327,8 @@ int program_spec_complete(const struct command *command, Wafer__JobSpec *spec)
         exit = image_spec_complete(command, spec, !is_rerun);
     if (!exit && !has_output_dir)
         image_spec_translate_output(command, spec);
-    if (!exit && !command->ssh_host && command_runs_program(command) && !image_of_job(spec, false))
+    if (!exit && !command->ssh_host && command_runs_program(command) && program->n_command &&
+        !image_of_job(spec, false))
         exit = typed_command_locate(command, program_variable(program, "PATH"), program->workdir,
                                     &program->command[0]);
     if (!exit && (!command->ssh_host || program->snapshot) && !spec->code)

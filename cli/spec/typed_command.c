@@ -32,7 +32,7 @@ static bool is_command_line(const char *word)
 
 void typed_command_words(const struct command *command, struct strings *ret)
 {
-    const char *first = command->targets[0];
+    const char *first = command->targets[0] ?: ""; /* an image needs no command */
     bool is_line = command->target_count == 1 && is_command_line(first);
     owned(free) char *line = text_copy(first);
 

@@ -120,10 +120,50 @@ def test_a_framework_finds_its_output_directory_through_a_mount():
 def test_messages_name_the_entrypoint_the_workdir_and_mpi():
     shell("cp -a /srv/root /srv/entry; echo 'import mpi4py' >/srv/entry/work/train.py")
     name, _ = push("entry:1", "--config.entrypoint=/init", "--config.entrypoint=-v", root="/srv/entry")
-    has(site.wafer("run", "--image", name, "train", check=False).stderr, "ENTRYPOINT is /init -v", "WORKDIR is /work")
+    has(site.wafer("run", "--image", name, "train", check=False).stderr, "cannot execute /init", "WORKDIR is /work")
+    has(site.wafer("run", "--image", name, "/work/train.py", check=False).stderr, "unused ENTRYPOINT is /init -v")
     has(site.wafer("run", "--image", name, "sh", "train.py", check=False).stderr, "write /work/train.py")
     has(site.sbatch(f"srun --container-image={name} train").ends("FAILED"), "ENTRYPOINT is /init -v")
     has(site.wafer("run", "--gpus", "2", "--image", name, "env", "true", "/work/train.py").stderr, "uses MPI")
+
+
+def test_an_image_runs_through_its_entrypoint():
+    Path("/srv/entry/work/train.sh").write_text('#!/bin/sh\nprintf "<%s>" "$@"; echo\n')
+    shell("chmod +x /srv/entry/work/train.sh")
+    name, _ = push("entry:2", "--config.entrypoint=./train.sh", "--config.cmd=a $HOME", root="/srv/entry")
+    done = site.wafer("run", "--image", name, "--", "--lr", "1 2")
+    has(done.stdout, "<--lr><1 2>")
+    has(done.stderr, "warning: the image has no command '--lr'")
+    same(site.wafer("run", "--image", name, "echo", "own").stdout, "own\n")
+    done = site.wafer("run", "--gpus", "2", "--image", name)
+    has(done.stdout + done.stderr, "<a $HOME>", "2 processes of the image's command")
+    name, _ = push("entry:sif", "--config.entrypoint=/work/train.sh", "--config.cmd=a $HOME", root="/srv/entry")
+    site.call("apptainer", "build", "--no-https", "--disable-cache", "entry.sif", f"docker://{name}")
+    has(site.wafer("run", "--image", "entry.sif").stdout, "<a $HOME>")
+    has(site.wafer("run", "--image", BASE, check=False).stderr, "no ENTRYPOINT or CMD")
+    same(site.wafer("run", "--image", "none", check=False).returncode, 65)
+    words = (f"--config.entrypoint={word}" for word in ("/bin/sh", "-c", "echo ignores its arguments"))
+    has(site.wafer("run", "--image", push("entry:3", *words)[0], "typo", check=False).stderr, "cannot execute typo")
+
+
+def test_a_virtual_environment_whose_interpreter_the_image_lacks_is_covered():
+    top = Path("/srv/environments")
+    shell(f"""mkdir -p {top}/.venv/bin {top}/other/bin {top}/own/bin; cd {top}; touch python3.12
+        echo 'version = 3.11.2' | tee .venv/pyvenv.cfg >other/pyvenv.cfg; echo 'version = 3.12.1' >own/pyvenv.cfg
+        ln -s /absent/python .venv/bin; for each in other own; do ln -s ../../python3.12 $each/bin/python; done
+        chmod -R a+w .""")
+    flags = "--set", f"program.workdir={top}", "--mount", f"{top}:/code"
+    job = site.run(BASE, "echo sees */pyvenv.cfg; rm -rf .venv/* /code/.venv/*; touch .venv/new", *flags)
+    has(job.ends(), "sees own/pyvenv.cfg\n")
+    has(job.events(), "interpreter of .venv", "interpreter of other")
+    same(sorted(each.name for each in (top / ".venv").iterdir()), ["bin", "pyvenv.cfg"])
+    site.run(BASE, "test -s .venv/pyvenv.cfg", *flags, "--mount", f"{top}/.venv").ends()
+
+
+def test_a_failure_names_the_read_only_root():
+    job = site.run(BASE, "mkdir /output")
+    has(job.ends("FAILED"), "root is read-only", "--mount DIR:/output")
+    has(site.wafer("explain", job.id, check=False).stdout, "root is read-only")
 
 
 def test_a_new_tag_downloads_only_its_new_layer():

@@ -136,8 +136,10 @@ int command_build(const struct command_request *request, struct command *ret, st
         r = add_wrappers(request, ret, diag);
     if (r < 0)
         return r;
+    bool uses_cmd = request->purpose == COMMAND_RANK && !spec->program->n_command &&
+                    !spec->program->script && !command_is_left_to_first_host(request->attempt);
     if (image_of_job(spec, false))
-        tasks_wrap_image(&ret->arguments);
+        tasks_wrap_image(&ret->arguments, uses_cmd);
     ret->wrapper_count = ret->arguments.count;
     environment_make(request->attempt, request->facts, request->exported, role, &words,
                      &ret->variables);

@@ -209,11 +209,18 @@ static void warn_of_separate_hosts(const struct attempt *attempt, struct job_log
         job_log_warn(job_log, "%s", warning);
 }
 
+static const char *program_name(const Wafer__Program *program, const struct command *command)
+{
+    if (!program->n_command && !program->script)
+        return "the image's command";
+    return command->wrapper_count ? command->arguments.items[command->wrapper_count]
+                                  : command->path;
+}
+
 static void report_start(const struct attempt *attempt, const struct command *command,
                          uint32_t count, struct job_log *job_log)
 {
-    const char *name =
-        command->wrapper_count ? command->arguments.items[command->wrapper_count] : command->path;
+    const char *name = program_name(attempt->spec->program, command);
 
     job_log_note(job_log, "attempt %" PRIu32 ": starting %" PRIu32 " process%s of %s in pool %s",
                  attempt->launch->start->attempt, count, count == 1 ? "" : "es",

@@ -262,6 +262,8 @@ void status_record_end(struct supervisor *self)
     Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
     struct outcome outcome;
 
+    if (verdict.cause == WAFER__CAUSE__PROGRAM && image_of_job(attempt->spec, false))
+        job_log_note(&self->job_log, IMAGE_READ_ONLY_HINT);
     job_log_note(&self->job_log, "attempt %" PRIu32 " ended: %s", attempt->launch->start->attempt,
                  detail  ? detail
                  : cause ? cause->name

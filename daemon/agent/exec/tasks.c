@@ -31,9 +31,9 @@ static void add_step_command(struct strings *arguments, const char *mode)
     strings_add(arguments, text_copy(mode));
 }
 
-void tasks_wrap_image(struct strings *arguments)
+void tasks_wrap_image(struct strings *arguments, bool uses_cmd)
 {
-    add_step_command(arguments, "enter");
+    add_step_command(arguments, uses_cmd ? "enter-cmd" : "enter");
 }
 
 void tasks_add_server(struct strings *arguments)

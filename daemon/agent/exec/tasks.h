@@ -28,7 +28,9 @@ void tasks_signal(const struct ranks *ranks, Wafer__SignalJob *signal);
 /* How many steps the batch script has started with srun on this host. */
 uint32_t tasks_step_count(void);
 
-/* The command that follows runs in the job's image. Without one, this serves a `wafer exec`. */
-void tasks_wrap_image(struct strings *arguments);
+/* The command that follows runs in the job's image. Without one, this serves a `wafer exec`.
+ * With `uses_cmd`, the image's ENTRYPOINT and CMD run instead, and any words that follow are added.
+ */
+void tasks_wrap_image(struct strings *arguments, bool uses_cmd);
 
 #endif

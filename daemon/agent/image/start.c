@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
+#include <wordexp.h>
 
 #include "base/cleanup.h"
 #include "base/digest.h"
@@ -229,20 +230,43 @@ static char **command_line(const Wafer__ImageHost *host, const Wafer__ContainerS
     return words.items;
 }
 
+/* The image's ENTRYPOINT or CMD. A .sif file has no `config`. If it was made from a registry's
+ * image, its runscript has a line such as OCI_CMD='"python" "train.py"'. */
+static struct strings read_words(const char *entry, const json_t *config, const char *key,
+                                 const char *assignment)
+{
+    const json_t *list = json_object_get(config, key);
+    char *line = strstr(text_of_file("%s/root/.singularity.d/runscript", entry), assignment);
+    struct strings words = { NULL, 0 };
+    wordexp_t value, split;
+
+    for (size_t i = 0; i < json_array_size(list); i++)
+        strings_add_all(&words, json_string_value(json_array_get(list, i)) ?: "", NULL);
+    if (config || !line)
+        return words;
+    line += strlen(assignment);
+    if (wordexp(strsep(&line, "\n"), &value, WRDE_NOCMD) == 0 && value.we_wordc == 1 &&
+        wordexp(value.we_wordv[0], &split, WRDE_NOCMD) == 0)
+        return (struct strings){ split.we_wordv, split.we_wordc };
+    return words;
+}
+
 /* Apptainer loses WORKDIR, expands $ in a registry's variables, and ignores those of Enroot's
  * files. Later entries of `env` take precedence. */
 static void read_settings(const char *entry, Wafer__Container *container)
 {
     const json_t *config =
         json_object_get(json_load_file(text_format("%s/config", entry), 0, NULL), "config");
-    const json_t *variables = json_object_get(config, "Env"),
-                 *entrypoint = json_object_get(config, "Entrypoint");
+    const json_t *variables = json_object_get(config, "Env");
+    const struct strings entrypoint = read_words(entry, config, "Entrypoint", "\nOCI_ENTRYPOINT="),
+                         cmd = read_words(entry, config, "Cmd", "\nOCI_CMD=");
     const char *cd = strstr(text_of_file("%s/root/etc/rc", entry), "\ncd \"");
 
     container->workdir = text_copy(json_string_value(json_object_get(config, "WorkingDir")) ?: "");
-    for (size_t i = 0; i < json_array_size(entrypoint); i++)
-        MESSAGE_APPEND(container, entrypoint,
-                       text_copy(json_string_value(json_array_get(entrypoint, i)) ?: ""));
+    container->entrypoint = entrypoint.items;
+    container->n_entrypoint = entrypoint.count;
+    container->cmd = cmd.items;
+    container->n_cmd = cmd.count;
     for (size_t i = 0; i < json_array_size(variables); i++)
         MESSAGE_APPEND(container, env,
                        text_copy(json_string_value(json_array_get(variables, i)) ?: ""));

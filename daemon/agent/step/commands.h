@@ -6,6 +6,8 @@
 #ifndef WAFERD_STEP_COMMANDS_H
 #define WAFERD_STEP_COMMANDS_H
 
+enum { CANNOT_EXECUTE = 127 };
+
 /* Serve this host's tasks. The first host also runs `command`, which is the batch script. */
 int batch_main(const char *directory, char **command);
 /* Give this process the variables and commands that the script has, for `wafer exec`. */

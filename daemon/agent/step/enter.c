@@ -25,6 +25,7 @@
 #include "model/message.h"
 #include "spool/mpi.h"
 #include "step/allocation.h"
+#include "step/environments.h"
 #include "step/variables.h"
 
 #define HOST_SOFTWARE                                                                              \
@@ -204,7 +205,9 @@ static void join(const Wafer__Container *container, const Wafer__ContainerSpec *
     const Wafer__ImageHost *host = CONTAINER_CALL(NULL, .find = NULL)->host;
     const char *own = text_copy(variable_text("PYTHONPATH")), *hook = variables_import_hook();
     bool is_kept = image_list_has(spec->kept, spec->n_kept, "PYTHONPATH");
+    struct stat outside = { .st_ino = 0 };
 
+    stat(".", &outside);
     if (!host)
         errx(EXIT_FAILURE, "cannot reach the job's supervisor");
     const char *source = host->is_approved || is_kept ? "" : project_source(host, own);
@@ -216,6 +219,7 @@ static void join(const Wafer__Container *container, const Wafer__ContainerSpec *
         err(EXIT_FAILURE, "cannot join the container");
     if (chdir(directory) < 0)
         err(EXIT_FAILURE, "cannot enter %s in the container", directory);
+    environments_cover(host, container->spec, &outside);
     merge_variables(container, spec);
     if (*variable_text("PYTHONPATH") && strcmp(variable_text("PYTHONPATH"), own) != 0)
         unsetenv(OWNS_PYTHON_PATH); /* the image has set it too */
@@ -235,7 +239,7 @@ static Wafer__StepReply *checked(Wafer__StepReply *reply)
     return reply;
 }
 
-void enter_job(void)
+const Wafer__Container *enter_job(void)
 {
     int fds[CONTAINER_FDS];
     const Wafer__Container *container =
@@ -251,9 +255,10 @@ void enter_job(void)
     }
     join(container, container->spec, fds, directory, text_copy(variable_text("PYTHONPATH")));
     variables_add_import_hook(hook);
+    return container;
 }
 
-void enter_warn(char *const *command, size_t word_count)
+void enter_warn(char *const *command, size_t word_count, bool uses_entrypoint)
 {
     const char *rank = getenv("RANK") ?: variable_text("WAFER_HOST_RANK");
     char *warning = mpi_warning(command, word_count, variable_text("PATH"),
@@ -268,15 +273,15 @@ void enter_warn(char *const *command, size_t word_count)
             access(command[i], F_OK) < 0 &&
             access(text_format("%s/%s", joined->workdir, command[i]), F_OK) == 0)
             warnx("warning: %s is not in the job's directory; for the image's file, write %s/%s%s",
-                  command[i], joined->workdir, command[i], enter_unused_settings());
+                  command[i], joined->workdir, command[i], enter_unused_settings(uses_entrypoint));
 }
 
-const char *enter_unused_settings(void)
+const char *enter_unused_settings(bool uses_entrypoint)
 {
     int error = errno;
     struct buffer text = BUFFER_EMPTY;
 
-    for (size_t i = 0; joined && i < joined->n_entrypoint; i++)
+    for (size_t i = 0; joined && !uses_entrypoint && i < joined->n_entrypoint; i++)
         buffer_format(&text, "%s %s", i ? "" : "; the image's unused ENTRYPOINT is",
                       joined->entrypoint[i]);
     if (joined && *joined->workdir && strcmp(joined->workdir, variable_text("PWD")) != 0)

@@ -7,14 +7,15 @@
 #include "spool/container.h"
 
 /* Join the container of program.image, and stay in the same directory. */
-void enter_job(void);
+const Wafer__Container *enter_job(void);
 /* Join the container of a step. The step's first task on this host starts it.
  * `submitted_path` is the job's PYTHONPATH, before its script has changed it. */
 void enter_step(Wafer__ContainerSpec *spec, const char *submitted_path);
 /* After enter_job(): warn if the command uses MPI, or names a file of the image's WORKDIR. */
-void enter_warn(char *const *command, size_t word_count);
-/* For an error: "", or the image's ENTRYPOINT and WORKDIR after a semicolon. It keeps errno. */
-const char *enter_unused_settings(void);
+void enter_warn(char *const *command, size_t word_count, bool uses_entrypoint);
+/* For an error: "", or the image's unused ENTRYPOINT and WORKDIR after a semicolon. It keeps
+ * errno. */
+const char *enter_unused_settings(bool uses_entrypoint);
 /* The image with the digest that the job uses for it. */
 char *enter_pin(char *image);
 /* Whether a variable of the submitter selects software of the host, and must stay outside.

@@ -5,6 +5,8 @@ wafer_step_SOURCES = \
   daemon/agent/step/batch.c \
   daemon/agent/step/commands.h \
   daemon/agent/step/enter.c daemon/agent/step/enter.h \
+  daemon/agent/step/entrypoint.c daemon/agent/step/entrypoint.h \
+  daemon/agent/step/environments.c daemon/agent/step/environments.h \
   daemon/agent/step/join.c \
   daemon/agent/step/main.c \
   daemon/agent/step/native.c daemon/agent/step/native.h \

@@ -10,10 +10,11 @@
 #include "net/channel.h"
 #include "step/commands.h"
 #include "step/enter.h"
+#include "step/entrypoint.h"
 #include "step/signals.h"
 #include "step/task.h"
 
-enum { ATTACH_S = 60, CANNOT_EXECUTE = 127 };
+enum { ATTACH_S = 60 };
 
 /* NOLINTBEGIN: the name is LeakSanitizer's */
 int __lsan_is_turned_off(void);
@@ -37,6 +38,17 @@ static int attach(char **command)
     return signals_exit_like(task_serve(&wire, command, NULL));
 }
 
+static _Noreturn void execute_in_image(char **words, bool uses_cmd)
+{
+    const struct strings command = entrypoint_command(enter_job(), words, uses_cmd);
+    bool uses_entrypoint = command.items[0] != words[0];
+
+    enter_warn(command.items, command.count, uses_entrypoint);
+    execvp(command.items[0], command.items);
+    err(CANNOT_EXECUTE, "cannot execute %s in the image (PATH is %s%s)", command.items[0],
+        getenv("PATH"), enter_unused_settings(uses_entrypoint));
+}
+
 int main(int argc, char **argv)
 {
     const char *name = basename(argv[0]);
@@ -49,15 +61,12 @@ int main(int argc, char **argv)
         return batch_main(argv[2], argv + 3);
     if (argc > 2 && strcmp(argv[1], "attach") == 0)
         return attach(argv + 2);
-    if (argc >= 2 && strcmp(argv[1], "enter") == 0) {
+    if (argc == 2 && strcmp(argv[1], "enter") == 0) {
         enter_job();
-        if (argc == 2)
-            return task_serve(&(struct wire){ .fd = STDIN_FILENO }, NULL, NULL) != 0;
-        enter_warn(argv + 2, (size_t)argc - 2);
-        execvp(argv[2], argv + 2);
-        err(CANNOT_EXECUTE, "cannot execute %s in the image (PATH is %s%s)", argv[2],
-            getenv("PATH"), enter_unused_settings());
+        return task_serve(&(struct wire){ .fd = STDIN_FILENO }, NULL, NULL) != 0;
     }
+    if (argc >= 2 && keyword_in(argv[1], "enter enter-cmd"))
+        execute_in_image(argv + 2, strcmp(argv[1], "enter-cmd") == 0);
     if (argc >= 2 && strcmp(argv[1], "exec") == 0) {
         if (argc > 2)
             batch_enter(argv[2]);

@@ -47,7 +47,7 @@ void signals_execute(char **command)
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     execvp(command[0], command);
-    err(errno, "cannot execute %s%s", command[0], enter_unused_settings());
+    err(errno, "cannot execute %s%s", command[0], enter_unused_settings(false));
 }
 
 void delivery_begin(struct delivery *delivery, int signal, bool is_direct)

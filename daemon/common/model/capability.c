@@ -207,6 +207,15 @@ static bool has_image(const struct capability_job *job)
            strstr(script, "PYXIS_CONTAINER_IMAGE");
 }
 
+/* No command, or one that begins with an option, can only be meant for the image's ENTRYPOINT. */
+static bool needs_entrypoint(const struct capability_job *job)
+{
+    const Wafer__Program *program = job->spec->program;
+
+    return image_of_job(job->spec, false) && !program->script &&
+           (!program->n_command || *program->command[0] == '-');
+}
+
 static const struct {
     const char *name;
     bool (*is_needed)(const struct capability_job *job);
@@ -239,6 +248,7 @@ static const struct {
     [CAPABILITY_PATH_CHECKS] = { "path-checks", needs_path_checks },
     [CAPABILITY_ADAPTERS] = { "adapters", never },
     [CAPABILITY_LOOPS] = { "loops", has_max_interval },
+    [CAPABILITY_ENTRYPOINTS] = { "entrypoints", needs_entrypoint },
     [CAPABILITY_JOB_LIMITS] = { "job-limits", never },
     [CAPABILITY_OWNER_EXCLUSION] = { "owner-exclusion", never },
 };

@@ -221,6 +221,16 @@ static void check_images(const struct bind_report *report, const Wafer__JobSpec 
         bind_refuse(report, "program.mounts", "a job may have at most %d mounts", IMAGE_MOUNTS_MAX);
 }
 
+/* A job without a command runs the CMD of its image, which a host does not have. */
+static void check_fallback_has_cmd(const struct bind_report *report, const Wafer__JobSpec *spec)
+{
+    const Wafer__FallbackProgram *other = spec->fallback ? spec->fallback->program : NULL;
+
+    if (other && other->image && !image_of_job(spec, true) && !other->n_command)
+        bind_refuse(report, "fallback.program.command",
+                    "is needed, because the job has no command and its fallback has no image");
+}
+
 void program_check(const struct bind_report *report, const Wafer__JobSpec *spec)
 {
     const Wafer__Program *program = spec->program;
@@ -231,7 +241,9 @@ void program_check(const struct bind_report *report, const Wafer__JobSpec *spec)
         check_fallback(report, spec);
     if (!program)
         return;
-    if ((program->n_command > 0) == (program->script != NULL))
+    if (!program->n_command && !program->script && image_of_job(spec, false))
+        check_fallback_has_cmd(report, spec);
+    else if ((program->n_command > 0) == (program->script != NULL))
         bind_refuse(report, "program", "set exactly one of command and script");
     else if (program->n_command > 0 && !*program->command[0])
         bind_refuse(report, "program.command", "the name of the executable is empty");

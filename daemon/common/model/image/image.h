@@ -14,6 +14,9 @@
 #define IMAGE_NONE        "none" /* the program runs on the host */
 #define IMAGE_HUB         "docker.io"
 #define IMAGE_CREDENTIALS ".docker/config.json" /* in the owner's home directory */
+#define IMAGE_READ_ONLY_HINT                                                                       \
+    "the image's root is read-only; if the program writes to a directory such as /output, add "    \
+    "--mount DIR:/output"
 enum { IMAGE_NAME_BYTES = 512, IMAGE_PINS_MAX = 32, IMAGE_MOUNTS_MAX = 64 };
 
 struct image {

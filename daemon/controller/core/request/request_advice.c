@@ -11,6 +11,7 @@
 #include "core/placement/schedule.h"
 #include "core/request/request.h"
 #include "model/code_snapshot.h"
+#include "model/image/image.h"
 #include "model/program_resources.h"
 
 typedef Wafer__Explanation__Advice Advice;
@@ -443,8 +444,9 @@ static void advise_waiting(struct advising *advising)
     }
 }
 
-/* The program may have failed for want of a file that its snapshot leaves out. */
-static void advise_omitted(struct advising *advising)
+/* The program may have failed for want of a file that its snapshot leaves out, or of a directory
+ * that it can write to in its image. */
+static void advise_files(struct advising *advising)
 {
     const Wafer__Job *view = advising->ret->job;
     const struct facts *facts = advising->facts;
@@ -466,6 +468,8 @@ static void advise_omitted(struct advising *advising)
                         "data, and name an environment by its absolute path",
                         omitted),
             NULL);
+    if (spec && image_of_job(spec, false) && (advising->job || view->cause == WAFER__CAUSE__PROGRAM))
+        add(advising, text_copy(IMAGE_READ_ONLY_HINT), NULL);
     wafer__job_spec__free_unpacked(stored, NULL);
 }
 
@@ -511,7 +515,7 @@ void advise(const struct request *request, const struct job *job, const struct f
         .request = request, .core = request->core, .job = job, .facts = facts, .ret = ret
     };
 
-    advise_omitted(&advising);
+    advise_files(&advising);
     if (job_state_is_terminal(ret->job->state))
         advise_ended(&advising);
     else if (ret->job->reason) /* or it runs */

@@ -1,0 +1,111 @@
+#include "step/environments.h"
+
+#include <err.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "base/digest.h"
+#include "base/memory.h"
+#include "io/system.h"
+#include "model/file_index.h"
+#include "model/image/image.h"
+
+/* The value of the first line of pyvenv.cfg that begins with `key`, or "". */
+static const char *setting(const char *environment, const char *key)
+{
+    const char *text = text_format("\n%s", text_of_file("%s/pyvenv.cfg", environment));
+    const char *line = strstr(text, text_format("\n%s", key));
+    const char *value = line ? line + 1 + strcspn(line + 1, "=\n") : "";
+
+    value += strspn(value, "= ");
+    return text_copy_length(value, strcspn(value, "\r\n"));
+}
+
+/* The link bin/python often leads to /usr/bin/python3, which may be another version here. */
+static bool has_interpreter(const char *environment)
+{
+    char *python = realpath(text_format("%s/bin/python", environment), NULL);
+    const char *version = setting(environment, "version"), *home = setting(environment, "home");
+
+    if (!python || (*home && access(home, F_OK) < 0))
+        return false;
+    const char *name = basename(python);
+    return !*version || fnmatch("python3.+([0-9])", name, FNM_EXTMATCH) != 0 ||
+           fnmatch(text_format("%s?(.*)", name + strlen("python")), version, FNM_EXTMATCH) == 0;
+}
+
+static bool is_same_file(const char *path, const struct stat *other)
+{
+    struct stat status;
+
+    return stat(path, &status) == 0 && status.st_dev == other->st_dev &&
+           status.st_ino == other->st_ino;
+}
+
+static const char *mount_target(const Wafer__ContainerSpec *spec, size_t index)
+{
+    struct image_mount mount;
+
+    return image_mount_parse(spec->mounts[index], NULL, &mount, NULL) < 0 ? "" : mount.target;
+}
+
+/* Whether the job has mounted the environment, here or elsewhere, or has a mount within it. */
+static bool is_mounted(const Wafer__ContainerSpec *spec, const char *environment)
+{
+    struct stat status;
+
+    for (size_t i = 0; stat(environment, &status) == 0 && i < spec->n_mounts; i++)
+        if (is_same_file(mount_target(spec, i), &status) ||
+            path_is_within(mount_target(spec, i), environment))
+            return true;
+    return false;
+}
+
+/* Ranks that join together may each mount the same directory, which does no harm. */
+static void cover(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec, char *environment)
+{
+    char *name = basename(text_copy(environment)), *key = text_format("%s/%s", spec->name, name);
+    char *empty = text_format("%s/cover-%" PRIx64, host->attempt_dir, hash64(key, strlen(key)));
+
+    if ((mkdir(empty, 0700) < 0 && errno != EEXIST) ||
+        mount(empty, environment, NULL, MS_BIND, NULL) < 0)
+        err(EXIT_FAILURE, "cannot protect %s, whose interpreter the image lacks", environment);
+    CONTAINER_CALL(NULL, .warning = text_format(
+                             "the image lacks the interpreter of %s, so the job sees an empty "
+                             "directory there; to use that environment anyway, add --mount %s",
+                             name, name));
+}
+
+static void cover_in(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec,
+                     const char *directory)
+{
+    glob_t found = { .gl_pathc = 0 };
+
+    if (chdir(directory) < 0)
+        return;
+    glob("{*,.[!.]*}/pyvenv.cfg", GLOB_BRACE, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        char *environment = text_format("%s/%s", directory, dirname(found.gl_pathv[i]));
+        if (!has_interpreter(environment) && !is_mounted(spec, environment))
+            cover(host, spec, environment);
+    }
+    globfree(&found);
+}
+
+void environments_cover(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec,
+                        const struct stat *outside)
+{
+    const char *current = getcwd(NULL, 0) ?: "/";
+
+    for (size_t i = 0; i < spec->n_mounts; i++)
+        if (is_same_file(mount_target(spec, i), outside))
+            cover_in(host, spec, mount_target(spec, i));
+    cover_in(host, spec, current); /* this comes last, because it changes the directory back */
+}
