@@ -2,7 +2,7 @@
 import { get } from './api.js';
 import { lineChart } from './chart.js';
 import { h, update } from './dom.js';
-import { number, tick, time, words } from './format.js';
+import { count, number, tick, time, words } from './format.js';
 import { hostCards, realSystems } from './hosts.js';
 import { busyText, systemGrid } from './systems.js';
 import { TIMELINE_LEGEND, timeline } from './timeline.js';
@@ -13,14 +13,26 @@ import { card, empty, legend, meter, stat } from './widgets.js';
 const POOL_STATS_MAX = 4;
 
 /**
- * Systems of different pools do not add up, so each pool has its own utilisation.
- * @param {Item[]} queues
+ * How hard the GPUs of a pool work, whether or not jobs hold them.
+ * @param {Item} queue @param {Item[]} systems
  */
-function summary(queues) {
+function gpuLoad(queue, systems) {
+  const loads = systems.filter((system) => system.pool === queue.pool).flatMap((system) => system.gpus)
+    .map((gpu) => gpu.load_percent).filter((percent) => percent !== null);
+  return loads.length > 0 && stat(`Load of ${queue.name}`,
+    `${number(loads.reduce((sum, percent) => sum + percent) / loads.length)}%`, `mean of ${count(loads.length, 'GPU')}`);
+}
+
+/**
+ * Systems of different pools do not add up, so each pool has its own figures.
+ * @param {Item[]} queues @param {Item[]} systems
+ */
+function summary(queues, systems) {
   const sum = (/** @type {string} */ key) => queues.reduce((total, queue) => total + queue[key], 0);
   return [
-    queues.slice(0, POOL_STATS_MAX).map((queue) => stat(`Utilisation of ${queue.name}`,
-      `${number((100 * queue.busy) / (queue.systems || 1))}%`, `${busyText(queue)}, ${number(queue.free)} free`)),
+    queues.slice(0, POOL_STATS_MAX).map((queue) => [stat(`Allocation of ${queue.name}`,
+      `${number((100 * queue.busy) / (queue.systems || 1))}%`, `${busyText(queue)}, ${number(queue.free)} free`),
+    gpuLoad(queue, systems)]),
     stat('Running jobs', number(sum('running')), null),
     stat('Waiting jobs', number(sum('pending') + sum('held')), `${number(sum('pending'))} pending, ${number(sum('held'))} held`),
     stat('Unavailable systems', number(sum('down') + sum('drained')), `${number(sum('down'))} down, ${number(sum('drained'))} drained`),
@@ -77,7 +89,7 @@ export function clusterPage(url, signal, user) {
     const gridQueues = queues.filter((queue) =>
       queue.stopped || queue.backend_error || others.some((system) => system.pool === queue.pool));
     update(clock, !user.personal && `Cluster time ${time(now)}`);
-    update(stats, summary(queues));
+    update(stats, summary(queues, systems.items));
     update(hosts, hostCards([...real], systems.hosts, running.items));
     grid.node.hidden = real.size > 0 && !gridQueues.length;
     update(waiting, reasons(cluster.pending));
@@ -94,7 +106,7 @@ export function clusterPage(url, signal, user) {
     stats,
     hosts,
     grid.node,
-    h('div.columns', {}, card(user.personal ? 'Utilisation of the default pool' : 'Utilisation', history.node),
+    h('div.columns', {}, card(user.personal ? 'Allocation of the default pool' : 'Allocation', history.node),
       card('Queue by pending reason', waiting)),
     card('Timeline', schedule, legend(TIMELINE_LEGEND)),
   ];

@@ -3,6 +3,7 @@ import { get, optional } from './api.js';
 import { curves, hasFailed } from './curves.js';
 import { h, update } from './dom.js';
 import { bytes, commandLine, count, duration, jobId, metric, names, NONE, number, reasonText, requestText, time, words } from './format.js';
+import { loadCharts } from './load.js';
 import { errorTail, liveLog } from './log.js';
 import { arrayUrl, metricOf } from './sweep.js';
 import { actionButton, badge, card, empty, facts, meter, redirect, stat, table } from './widgets.js';
@@ -31,7 +32,7 @@ function heading({ job, actions: permitted }, isPersonal) {
     job.state === 'RUNNING' && job.phase && `phase: ${job.phase.toLowerCase()}`];
   return [
     h('div', {}, h('h1', {}, job.name, badge(job.state)), h('p.muted', {}, about.filter(Boolean).join(' · '))),
-    !job.ended_at && actions(job, permitted, !isPersonal || !job.command.length),
+    !job.ended_at && actions(job, permitted, !isPersonal || !(job.command.length || job.images.length)),
   ];
 }
 
@@ -129,9 +130,10 @@ export function jobPage(url, signal, { personal }) {
   const id = url.pathname.split('/')[2];
   const path = `/jobs/${id}`;
   const [top, stats, reason, attempts, events] = [h('div.heading'), h('div.stats'), h('div'), h('div'), h('div')];
-  const [getSeries, getCheckpoints] = [optional(`${path}/metrics`), optional(`${path}/checkpoints`)];
+  const [getSeries, getLoad, getCheckpoints] = ['metrics', 'load', 'checkpoints'].map((part) => optional(`${path}/${part}`));
   const about = h('div');
   const charts = curves(signal);
+  const usage = loadCharts(signal);
   const log = liveLog(path, signal);
   /** @type {string | null} */
   let errors = null;
@@ -146,7 +148,8 @@ export function jobPage(url, signal, { personal }) {
       return;
     }
     const { readable } = explanation; // a request for anything else would be audited as a denial
-    const [series, checkpoints, recent] = await Promise.all([readable.includes('metrics') ? getSeries() : null,
+    const [series, load, checkpoints, recent] = await Promise.all([readable.includes('metrics') ? getSeries() : null,
+      readable.includes('metrics') ? getLoad() : null,
       readable.includes('checkpoints') ? getCheckpoints() : null, get(`${path}/events`, { limit: 10 })]);
     if (errors === null && job.state === 'FAILED' && readable.includes('logs')) errors = await errorTail(path);
     update(top, heading(explanation, personal));
@@ -158,9 +161,10 @@ export function jobPage(url, signal, { personal }) {
     log.node.hidden = !explanation.attempts.length;
     charts.node.hidden = log.node.hidden || Boolean((job.ended_at || personal) && series && !series.points.length);
     charts.draw(series, explanation.attempts, checkpoints ? checkpoints.items : []);
+    usage.draw(load ? load.points : [], explanation.attempts);
     if (explanation.attempts.length) log.follow(readable.includes('logs'));
   }
-  const content = [top, reason, stats, charts.node, card('Details', about), card('Attempts', attempts), log.node,
-    card('Recent events', events)];
+  const content = [top, reason, stats, charts.node, usage.node, card('Details', about), card('Attempts', attempts),
+    log.node, card('Recent events', events)];
   return { title: `Job ${id}`, content, refresh };
 }

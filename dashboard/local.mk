@@ -14,6 +14,7 @@ dist_dashboard_DATA = \
   dashboard/job.js \
   dashboard/jobs.js \
   dashboard/keys.js \
+  dashboard/load.js \
   dashboard/log.js \
   dashboard/main.js \
   dashboard/sweep.js \

@@ -44,6 +44,7 @@ static const struct {
     { "wafer.job/v1", &wafer__job_item__descriptor, NULL },
     { "wafer.job.list/v1", &wafer__job_list__descriptor, NULL },
     { "wafer.series/v1", &wafer__series__descriptor, NULL },
+    { "wafer.load/v1", &wafer__load_series__descriptor, NULL },
     { "wafer.model/v1", &wafer__model_version__descriptor, NULL },
     { "wafer.event/v1", &wafer__event_item__descriptor, NULL },
     { "wafer.event.list/v1", &wafer__event_list__descriptor, NULL },

@@ -235,6 +235,7 @@ enum flag_id {
     FLAG_FP8,
     FLAG_SERVICE,
     FLAG_UPLOAD,
+    FLAG_LOAD,
     FLAG_FOR_PILOT,
     FLAG_CONFIRM_CLOCK,
     FLAG_ADD_HOST,

@@ -34,6 +34,7 @@ def test_documents_equal_those_of_the_command_line(site):
         "/jobs/1/explain": "explain 1",
         "/jobs/1/report": "report 1",
         "/jobs/1/metrics": "metrics 1",
+        "/jobs/1/load": "metrics --load 1",
         "/jobs/1/checkpoints": "ckpt ls 1",
         "/jobs/1/events": "events 1",
         "/systems": "system ls",
@@ -122,6 +123,7 @@ def test_another_users_job_looks_like_a_missing_one(site):
     requests = [
         (part, None) for part in ("", "/explain", "/report", "/logs", "/metrics", "/checkpoints", "/events?follow")
     ]
+    requests += [("/load", None)]
     requests += [(part, {}) for part in ("/cancel", "/hold", "/release", "/fallback")]
 
     def answers():

@@ -134,6 +134,12 @@ def test_a_personal_dashboard_shows_each_gpu_and_hides_what_is_empty(site):
     assert "GPU 0" in foreign and "70 GiB of 80 GiB" in foreign and "<img" in foreign, foreign
     assert "GPU 1" in browser.sees("train", ".gpu").text
     same(browser.value("[...document.querySelectorAll('nav a')].map((link) => link.text)"), ["Overview", "Jobs"])
+    browser.sees("Allocation of gpu", ".stat")
+    browser.sees("Load of gpu", ".stat")
+    browser.sees("train", ".gpu a").click()
+    browser.has_mark("GPU memory over time; Attempt 1")
+    plotted = "Chart.getChart(document.querySelector('[aria-label=\"GPU memory\"] canvas')).data.datasets[0].data"
+    same(browser.value(plotted)[-1]["y"], 2)  # GiB
     browser.check_console()
     site.wafer("cancel", "1")
     until(lambda: site.job(1)["state"] == "CANCELLED")

@@ -1,4 +1,4 @@
-#include "model/curve.h"
+#include "model/series/curve.h"
 
 #include "base/cleanup.h"
 #include "tap.h"
@@ -56,6 +56,73 @@ START_TEST(the_limit_holds_for_any_times)
 }
 END_TEST
 
+static Wafer__Samples__Load load_at(int64_t second, uint32_t host, uint32_t percent)
+{
+    Wafer__Samples__Load point = WAFER__SAMPLES__LOAD__INIT;
+
+    point.time_us = second * 1000000;
+    point.host = host;
+    point.period_ms = 10000;
+    point.cpu_percent = point.gpu_percent = point.memory_mib = point.gpu_memory_mib = percent;
+    point.has_gpu_percent = point.has_gpu_memory_mib = true;
+    return point;
+}
+
+static bool add_load(struct curve *curve, int64_t second, uint32_t host, uint32_t percent)
+{
+    const Wafer__Samples__Load point = load_at(second, host, percent);
+
+    return curve_add_load(curve, &point);
+}
+
+START_TEST(a_long_load_keeps_the_mean_and_the_peak_of_each_host)
+{
+    owned(curve_done) struct curve curve = { .count = 0 };
+    uint64_t period_ms = 0, busy = 0;
+
+    for (uint32_t i = 1; i <= 20000; i++) {
+        add_load(&curve, (int64_t)i * 10, 0, i % 2 * 100);
+        add_load(&curve, (int64_t)i * 10 - 3, 1, 1 + i % 2);
+    }
+    ck_assert_uint_le(curve.loads.count, CURVE_POINTS);
+    ck_assert_uint_ge(curve.loads.count, CURVE_POINTS / 3);
+    for (size_t i = 0; i < curve.loads.count; i++) {
+        const Wafer__Samples__Load *point = &curve.loads.items[i];
+        if (point->period_ms > 10000)
+            ck_assert_uint_eq(point->gpu_memory_mib + point->memory_mib, point->host ? 4 : 200);
+        period_ms += point->host ? 0 : point->period_ms;
+        busy += point->host ? 0 : (uint64_t)point->period_ms * point->gpu_percent;
+    }
+    ck_assert_uint_eq(period_ms, 200000000);
+    ck_assert_double_eq_tol((double)busy / (double)period_ms, 50, 1);
+}
+END_TEST
+
+START_TEST(a_steady_or_repeated_load_adds_no_point)
+{
+    owned(curve_done) struct curve curve = { .count = 0 };
+
+    for (int64_t second = 10; second <= 1000; second += 10)
+        ck_assert(add_load(&curve, second, 0, 5) == (second <= 20));
+    ck_assert(!add_load(&curve, 500, 0, 7));
+    ck_assert_uint_eq(curve.loads.count, 2);
+    ck_assert_int_eq(curve.loads.items[1].time_us, 1000000000);
+    ck_assert(add_load(&curve, 1010, 0, 6));
+}
+END_TEST
+
+START_TEST(the_limit_of_the_load_holds_for_any_number_of_hosts)
+{
+    owned(curve_done) struct curve curve = { .limit = 32 };
+
+    for (uint32_t host = 0; host < 100; host++) {
+        add_load(&curve, 10, host, 0);
+        ck_assert_uint_le(curve.loads.count, 2);
+        ck_assert_uint_eq(curve.loads.items[curve.loads.count - 1].host, host);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("curve");
@@ -64,6 +131,9 @@ int main(void)
     tcase_add_test(tcase, thinning_is_even_and_keeps_the_ends_and_rare_evaluations);
     tcase_add_test(tcase, repeated_samples_change_nothing_and_a_new_attempt_may_go_back);
     tcase_add_test(tcase, the_limit_holds_for_any_times);
+    tcase_add_test(tcase, a_long_load_keeps_the_mean_and_the_peak_of_each_host);
+    tcase_add_test(tcase, a_steady_or_repeated_load_adds_no_point);
+    tcase_add_test(tcase, the_limit_of_the_load_holds_for_any_number_of_hosts);
     suite_add_tcase(suite, tcase);
     return tap_run(suite);
 }

@@ -26,8 +26,8 @@ static void attach(struct samples *samples, uint64_t job, size_t share,
 
     if (!curve)
         return;
-    for (size_t i = 0; i < curve->count && share >= 32; i++)
-        curve_add(&sent, curve->items[i]);
+    if (share >= 32)
+        curve_add_curve(&sent, curve);
     MESSAGE_APPEND(message, samples, curve_samples(&sent, job));
     curve_donep(&sent);
     curve_donep(curve);

@@ -6,7 +6,7 @@
 
 #include "agent.pb-c.h"
 #include "base/map.h"
-#include "model/curve.h"
+#include "model/series/curve.h"
 
 struct samples {
     struct map jobs;

@@ -19,7 +19,7 @@
 #include "engine/metrics.h"
 #include "exec/latest.h"
 #include "exec/step_counter.h"
-#include "model/curve.h"
+#include "model/series/curve.h"
 #include "run.pb-c.h"
 
 enum {

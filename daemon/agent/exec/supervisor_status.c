@@ -104,8 +104,19 @@ void status_add_sample(struct supervisor *self)
 
 static Wafer__Samples *unsent_samples(const struct supervisor *self)
 {
-    return self->samples.count ? curve_samples(&self->samples, self->attempt->launch->start->job)
-                               : NULL;
+    return curve_is_empty(&self->samples)
+               ? NULL
+               : curve_samples(&self->samples, self->attempt->launch->start->job);
+}
+
+/* A new point of the load travels with the next status, and causes none. */
+static void add_load(struct supervisor *self)
+{
+    Wafer__Samples__Load point;
+
+    self->samples.limit = SAMPLES_MAX;
+    if (usage_take_load(&self->usage, &point))
+        curve_add_load(&self->samples, &point);
 }
 
 void status_send(struct supervisor *self)
@@ -116,6 +127,7 @@ void status_send(struct supervisor *self)
     Wafer__Progress progress;
     Wafer__PhaseTimes times;
 
+    add_load(self);
     if (self->agent < 0 ||
         (!self->is_urgent && now_us - self->sent_us < (self->has_news ? NEWS_US : REPEAT_US)))
         return;

@@ -35,6 +35,7 @@ enum {
     SCRATCH_REPORTS = 32,     /* walks while all jobs fill their scratch space */
     CPU_PERIOD_MS = 3000,     /* a shorter burst, as while modules load, is harmless */
     CPU_EXCESS_PERCENT = 175, /* of the reserved CPUs */
+    LOAD_PERIOD_MS = 3000,    /* the shortest of a point */
 };
 
 /* ---- processes ---- */
@@ -136,6 +137,7 @@ static void sample(struct usage *usage, int64_t now_us, bool has_processes)
     if (tasks_step_count() > use->srun_steps)
         SET(use, srun_steps, tasks_step_count());
     use->cpu_ms = max_u64(use->cpu_ms, cpu_ms);
+    usage->load.next.memory_mib = (uint32_t)(memory_bytes >> 20);
     use->peak_memory_bytes =
         max_u64(use->peak_memory_bytes, max_u64(memory_bytes, (uint64_t)reaped.ru_maxrss << 10));
     if (cgroup && !usage->excess)
@@ -317,6 +319,7 @@ void usage_start(struct usage *usage, const struct attempt *attempt, struct job_
                              .job_log = job_log,
                              .use = WAFER__RESOURCE_USE__INIT,
                              .started_us = now_us,
+                             .load.next = WAFER__SAMPLES__LOAD__INIT,
                              .disk.others_bytes = usage->disk.others_bytes,
                              .sample_us = now_us + SECOND_US / 2 };
     if (attempt->limits.memory_bytes)
@@ -339,6 +342,30 @@ void usage_tick(struct usage *usage, int64_t now_us)
         check_scratch(usage, now_us);
 }
 
+bool usage_take_load(struct usage *usage, Wafer__Samples__Load *ret)
+{
+    uint64_t period_ms = usage->use.run_ms - usage->load.run_ms;
+
+    if (period_ms < LOAD_PERIOD_MS)
+        return false;
+    const Wafer__RunLaunch *launch = usage->attempt->launch;
+    uint64_t cpu_ms = max_u64(program_cpu_ms(usage), usage->load.cpu_ms);
+    *ret = usage->load.next;
+    ret->time_us = launch_time_us(launch);
+    ret->attempt = launch->start->attempt;
+    ret->host = launch->start->gang ? launch->start->gang->member : 0;
+    ret->period_ms = (uint32_t)period_ms;
+    ret->cpu_percent =
+        (uint32_t)(((cpu_ms - usage->load.cpu_ms) * 100 + period_ms / 2) / period_ms);
+    if (boottime_us() - usage->load.gpu_us > 3 * SAMPLE_US) { /* the GPUs no longer answer */
+        UNSET(ret, gpu_percent);
+        UNSET(ret, gpu_memory_mib);
+    }
+    usage->load.run_ms = usage->use.run_ms;
+    usage->load.cpu_ms = cpu_ms;
+    return true;
+}
+
 int64_t usage_due_us(const struct usage *usage)
 {
     bool checks_first =
@@ -351,23 +378,34 @@ void usage_finish(struct usage *usage)
 {
     if (usage->started_us)
         sample(usage, boottime_us(), false);
+    usage->load.run_ms = usage->use.run_ms; /* that sample has no memory, so it gives no point */
 }
 
 void usage_add_gpus(struct usage *usage, Wafer__Gpu *const *gpus, size_t count,
                     struct job_log *job_log)
 {
     Wafer__ResourceUse *use = &usage->use;
+    Wafer__Samples__Load *load = &usage->load.next;
+    uint64_t measured = 0, percent_sum = 0;
     size_t idle = 0;
 
+    UNSET(load, gpu_percent);
+    UNSET(load, gpu_memory_mib);
     for (size_t i = 0; i < count; i++) {
-        usage->gpu_samples += gpus[i]->has_percent != 0;
-        usage->gpu_percent_sum += gpus[i]->percent;
+        measured += gpus[i]->has_percent != 0;
+        percent_sum += gpus[i]->percent;
         if (!gpus[i]->has_memory_mib)
             continue;
+        SET(load, gpu_memory_mib, (uint32_t)max_u64(load->gpu_memory_mib, gpus[i]->memory_mib));
         SET(use, peak_gpu_memory_bytes,
             max_u64(use->peak_gpu_memory_bytes, gpus[i]->memory_mib << 20));
         idle += gpus[i]->memory_mib < IDLE_GPU_MIB;
     }
+    if (measured)
+        SET(load, gpu_percent, (uint32_t)(percent_sum / measured));
+    usage->load.gpu_us = boottime_us();
+    usage->gpu_samples += measured;
+    usage->gpu_percent_sum += percent_sum;
     if (usage->gpu_samples)
         SET(use, gpu_percent, (uint32_t)(usage->gpu_percent_sum / usage->gpu_samples));
     usage->idle_samples = idle ? usage->idle_samples + 1 : 0;

@@ -3,6 +3,7 @@
 #define WAFERD_EXEC_USAGE_H
 
 #include "exec/job_log.h"
+#include "series.pb-c.h"
 
 struct usage {
     const struct attempt *attempt;
@@ -14,6 +15,11 @@ struct usage {
         uint64_t run_ms, cpu_ms; /* of the program, when the current period began */
         bool has_warned;
     } cpus;
+    struct {
+        Wafer__Samples__Load next; /* has the latest sample of the GPUs and of the memory */
+        uint64_t run_ms, cpu_ms;   /* of the program, when the period of `next` began */
+        int64_t gpu_us;            /* when the GPUs were sampled */
+    } load;
     struct {
         int64_t check_us, walk_us, rest_us; /* the next check; the latest and earliest next walk */
         uint64_t free_bytes, room_bytes;    /* of the file system; at least left to the job */
@@ -32,6 +38,9 @@ void usage_tick(struct usage *usage, int64_t now_us);
 /* Give `cpu_ms`, the program's CPU time as of `use.run_ms`. Returns a warning, once, if it has
  * lately used far more CPUs than the job has reserved; otherwise NULL. The caller frees it. */
 char *usage_judge_cpus(struct usage *usage, uint64_t cpu_ms);
+/* Give the load since the last point, if usage_tick() has taken a sample since then. A program has
+ * none in its first 3 s, so a short job stores nothing. */
+bool usage_take_load(struct usage *usage, Wafer__Samples__Load *ret);
 /* When usage_tick() next has something to do: in at most 10 s. */
 int64_t usage_due_us(const struct usage *usage);
 /* After the last process was reaped. */

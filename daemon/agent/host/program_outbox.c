@@ -186,7 +186,7 @@ static int write_status(const char *directory, const char *name, Wafer__RunStatu
                         const struct curve *curve, uint64_t job)
 {
     owned(free) char *path = text_format("%s/%s", directory, name);
-    owned(free) Wafer__Samples *samples = curve->count ? curve_samples(curve, job) : NULL;
+    owned(free) Wafer__Samples *samples = curve_is_empty(curve) ? NULL : curve_samples(curve, job);
 
     status.samples = samples;
     return write_record(path, &status.base);

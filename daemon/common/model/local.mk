@@ -31,7 +31,8 @@ libmodel_a_SOURCES = \
   daemon/common/model/capability.c daemon/common/model/capability.h \
   daemon/common/model/code_snapshot.h \
   daemon/common/model/confinement.c daemon/common/model/confinement.h \
-  daemon/common/model/curve.c daemon/common/model/curve.h \
+  daemon/common/model/series/curve.c daemon/common/model/series/curve.h \
+  daemon/common/model/series/load.c daemon/common/model/series/load.h \
   daemon/common/model/data_label.c daemon/common/model/data_label.h \
   daemon/common/model/fault.c daemon/common/model/fault.h \
   daemon/common/model/trainer/resuming.c daemon/common/model/trainer/resuming.h \

@@ -572,10 +572,9 @@ static void answer_series(struct daemon *daemon, const struct effect *effect)
         return;
     }
     response.id = effect->request;
-    response.body_case = WAFER__RESPONSE__BODY_SERIES;
-    response.series = curve_view(&curve, effect->job);
+    ProtobufCMessage *body = curve_answer(&curve, effect->job, effect->message->series, &response);
     sessions_reply(daemon->sessions, effect->client, &response);
-    wafer__series__free_unpacked(response.series, NULL);
+    protobuf_c_message_free_unpacked(body, NULL);
 }
 
 /* The core has listed every service that has a model. Keep those whose model the revocation covers. */

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "mlflow/client.h"
-#include "model/curve.h"
+#include "model/series/curve.h"
 #include "vault/vault.h"
 #include "view.pb-c.h"
 

@@ -2,11 +2,13 @@
  *
  * A program's series is durable before the core learns that its attempt has ended. A modelled job's
  * is written just afterwards. Each is also written at least once a minute, and at shutdown. If the
- * file is unusable, jobs still run and only active jobs have a series. */
+ * file is unusable, jobs still run and only active jobs have a series.
+ *
+ * The load alone is written without a sync. While it does not change, it is not written at all. */
 #ifndef WAFERD_SERVICES_SERIES_H
 #define WAFERD_SERVICES_SERIES_H
 
-#include "model/curve.h"
+#include "model/series/curve.h"
 #include "runtime/daemon.h"
 
 int series_new(struct daemon *daemon, struct series **ret, struct diag *diag);

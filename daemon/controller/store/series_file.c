@@ -77,10 +77,13 @@ int series_file_read(struct series_file *file, uint64_t job, struct curve *ret, 
 }
 
 int series_file_write(struct series_file *file, Wafer__Samples *const *series,
-                      const _Atomic bool *skips, size_t count, struct diag *diag)
+                      const _Atomic bool *skips, size_t count, bool syncs, struct diag *diag)
 {
     owned(buffer_done) struct buffer packed = BUFFER_EMPTY;
-    int r = database_run(file->database, "BEGIN IMMEDIATE", diag);
+    int r = database_run(file->database,
+                         syncs ? "PRAGMA synchronous=FULL; BEGIN IMMEDIATE"
+                               : "PRAGMA synchronous=NORMAL; BEGIN IMMEDIATE",
+                         diag);
 
     for (size_t i = 0; r >= 0 && i < count; i++) {
         if (skips && skips[i])

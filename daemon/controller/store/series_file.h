@@ -11,7 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/diag.h"
-#include "model/curve.h"
+#include "model/series/curve.h"
 
 #define SERIES_FILE_NAME "metrics.db"
 
@@ -23,11 +23,12 @@ OWNED_DEFINE(series_file_close, struct series_file *);
 
 /* Adds nothing to `ret` if the job has no series. */
 int series_file_read(struct series_file *file, uint64_t job, struct curve *ret, struct diag *diag);
-/* Replace these series in one durable transaction. A deleted series stays deleted.
+/* Replace these series in one transaction. Without `syncs`, a power failure may undo it, but does
+ * not damage the file. A deleted series stays deleted.
  * `skips` may be NULL. It is read under the write lock, so another thread can set an entry and then
  * write a later version of that series. */
 int series_file_write(struct series_file *file, Wafer__Samples *const *series,
-                      const _Atomic bool *skips, size_t count, struct diag *diag);
+                      const _Atomic bool *skips, size_t count, bool syncs, struct diag *diag);
 
 int series_file_delete(const char *dir, uint64_t job, struct diag *diag);
 

@@ -10,7 +10,7 @@
 #include "core/job/attempts.h"
 #include "core/request/request.h"
 #include "core/request/request_data.h"
-#include "model/curve.h"
+#include "model/series/curve.h"
 #include "model/job.h"
 #include "model/list_filter.h"
 #include "model/view.h"
@@ -275,7 +275,7 @@ static void answer_deleted_series(struct request *request, const Wafer__JobState
 {
     Wafer__Response *response = response_new(WAFER__RESPONSE__BODY_SERIES);
 
-    response->series = curve_view(&(struct curve){ .count = 0 }, state->id);
+    curve_answer(&(struct curve){ .count = 0 }, state->id, request->message->series, response);
     response->warning =
         text_format("the metrics of job %s have been deleted", job_label(state).text);
     effect_reply(request->core, request->input, response);

@@ -1,4 +1,4 @@
-#include "model/curve.h"
+#include "model/series/curve.h"
 
 #include <math.h>
 #include <stdbool.h>
@@ -87,8 +87,17 @@ void curve_add(struct curve *curve, struct sample sample)
     curve->items[curve->count++] = sample;
 }
 
-void curve_add_all(struct curve *curve, const Wafer__Samples *samples)
+bool curve_add_load(struct curve *curve, const Wafer__Samples__Load *point)
 {
+    return loads_add(&curve->loads, point, curve->limit ? curve->limit / 16 : CURVE_POINTS);
+}
+
+bool curve_add_all(struct curve *curve, const Wafer__Samples *samples)
+{
+    bool has_new_load = false;
+
+    for (size_t i = 0; i < samples->n_loads; i++)
+        has_new_load |= curve_add_load(curve, samples->loads[i]);
     for (size_t i = 0; i < samples->n_items; i++) {
         const Wafer__Samples__Sample *item = samples->items[i];
         curve_add(curve, (struct sample){ item->time_us, item->attempt, item->step,
@@ -97,18 +106,34 @@ void curve_add_all(struct curve *curve, const Wafer__Samples *samples)
                                           isfinite(item->loss) ? item->loss : 0,
                                           isfinite(item->eval) ? item->eval : 0 });
     }
+    return has_new_load;
+}
+
+void curve_add_curve(struct curve *curve, const struct curve *other)
+{
+    for (size_t i = 0; i < other->count; i++)
+        curve_add(curve, other->items[i]);
+    for (size_t i = 0; i < other->loads.count; i++)
+        curve_add_load(curve, &other->loads.items[i]);
+}
+
+bool curve_is_empty(const struct curve *curve)
+{
+    return !curve->count && !curve->loads.count;
 }
 
 void curve_donep(struct curve *curve)
 {
     free(curve->items);
+    free(curve->loads.items);
     *curve = (struct curve){ .limit = curve->limit };
 }
 
 Wafer__Samples *curve_samples(const struct curve *curve, uint64_t job)
 {
     Wafer__Samples *samples = memory_new(
-        sizeof(*samples) + curve->count * (sizeof(Wafer__Samples__Sample) + sizeof(void *)));
+        sizeof(*samples) + curve->count * (sizeof(Wafer__Samples__Sample) + sizeof(void *)) +
+        curve->loads.count * (sizeof(Wafer__Samples__Load) + sizeof(void *)));
     Wafer__Samples__Sample *items = (void *)(samples + 1);
 
     wafer__samples__init(samples);
@@ -130,6 +155,13 @@ Wafer__Samples *curve_samples(const struct curve *curve, uint64_t job)
         item->eval_micro = sample->eval_micro;
         item->has_eval = sample->exact_eval != 0;
         item->eval = sample->exact_eval;
+    }
+    Wafer__Samples__Load *loads = (void *)(samples->items + curve->count);
+    samples->loads = (void *)(loads + curve->loads.count);
+    samples->n_loads = curve->loads.count;
+    for (size_t i = 0; i < curve->loads.count; i++) {
+        loads[i] = curve->loads.items[i];
+        samples->loads[i] = &loads[i];
     }
     return samples;
 }
@@ -176,4 +208,17 @@ Wafer__Series *curve_view(const struct curve *curve, uint64_t job)
         series->points[series->n_points++] = point;
     }
     return series;
+}
+
+ProtobufCMessage *curve_answer(const struct curve *curve, uint64_t job,
+                               const Wafer__SeriesRequest *asked, Wafer__Response *response)
+{
+    if (asked->load) {
+        response->body_case = WAFER__RESPONSE__BODY_LOAD;
+        response->load = loads_view(&curve->loads, job);
+        return &response->load->base;
+    }
+    response->body_case = WAFER__RESPONSE__BODY_SERIES;
+    response->series = curve_view(curve, job);
+    return &response->series->base;
 }
