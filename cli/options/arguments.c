@@ -226,6 +226,13 @@ static int take_letters(struct command *command, struct words *words, const char
             continue;
         }
         const char *value = letters[1] ? letters + 1 : NULL;
+        const char *next = words->next < words->argc ? words->argv[words->next] : "";
+        /* For `wafer run`, -d detaches. `rerun -d 7` would repeat the latest job after job 7. */
+        if (id == FLAG_AFTER && verb_has(command->verb, FLAG_ALL_TASKS) &&
+            !strchr(value ?: next, ':') && strcmp(value ?: next, "singleton") != 0)
+            return message_fail(command, EXIT_USAGE,
+                                "-d means --after here, and needs KIND:ID" HINT
+                                "omit it: without --wait or --follow, the command only submits");
         return take_flag(command, words, id, value);
     }
     return 0;

@@ -93,6 +93,9 @@ alone --version; exits 0 && grep -q "^wafer [0-9]" "$folder/out"; ok "--version"
 alone data classify notes --version 2
 exits 64 && err_has "prints the version of wafer"
 ok "--version does not hide a command with arguments"
+alone rerun -d 7
+exits 64 && err_has "means --after" && { alone rerun --detach 7; exits 64; } && err_has "only submits"
+ok "rerun explains -d and --detach"
 
 alone events -f --sort kind
 exits 64 && err_has "cannot be combined with --follow"
