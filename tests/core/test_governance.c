@@ -658,6 +658,7 @@ START_TEST(only_members_of_a_listed_project_use_a_dataset)
     refuses(LIMIT("nlp,+nobody"), "project 'nobody' has no members");
     run(LIMIT("nlp"));
     run("0s ask dataset_classify name=notes categories=[ip] sets_categories=true");
+    ck_assert_ptr_null(approval_find(core, 1)); /* the change keeps the projects */
     refuses("0s submit uid=9 " NOTES, "limited to project nlp, and the job is in project vision");
     refuses("0s submit uid=8 " NOTES, "in no project");
     refuses("0s submit uid=10 project=nlp " NOTES, "you are not a member of nlp");
@@ -824,6 +825,16 @@ START_TEST(a_quota_limits_the_priority)
     run("0s update job=2 limit=3h");
     assert_answer("0s ask whoami", "priority_max=p3");
     scenario_check_snapshot(scenario);
+}
+END_TEST
+
+START_TEST(advice_names_no_priority_above_the_maximum)
+{
+    run("0s ask quota_set rule={uid:+1000,+max_priority:+p2}");
+    run("0s submit systems.count=2");
+    run("0s submit systems.count=2");
+    run("0s submit systems.count=2 priority=p3");
+    assert_answer("0s ask explain target.job=3", "priority=p2");
 }
 END_TEST
 
@@ -1070,6 +1081,7 @@ int main(void)
     tcase_add_test(tcase, lists_of_readers_respect_the_limit);
     tcase_add_test(tcase, a_role_that_only_calls_gives_no_clearance);
     tcase_add_test(tcase, a_quota_limits_the_priority);
+    tcase_add_test(tcase, advice_names_no_priority_above_the_maximum);
     tcase_add_loop_test(tcase, a_revocation_blocks_exactly_the_jobs_that_ran_under_it, 0, 2);
     tcase_add_test(tcase, only_a_grant_after_the_revocation_lifts_it);
     tcase_add_test(tcase, one_approval_and_one_snapshot_serve_all_runs_of_a_pilot);

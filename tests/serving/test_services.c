@@ -14,21 +14,22 @@
 enum { OWNER = 7, CALLER = 8, VIEWER = 9, UNCLEARED = 10, OUTSIDER = 11, RIVAL = 12 };
 enum { CLIENT = 13, PUBLIC_CLIENT = 14, MANAGER = 15 };
 
-static const char roles[] = "{apiVersion: wafer/v1, kind: Roles, serial: 1, roles: ["
-                            "  {name: engineer, clearance: internal, own: [submit, show, read, "
-                            "cancel, update], all: [classify]},"
-                            "  {name: caller, clearance: internal, all: [show, read]},"
-                            "  {name: client, clearance: internal, all: [call]},"
-                            "  {name: guest, clearance: public, all: [show, call]},"
-                            "  {name: manager, all: [show, update, reserve]},"
-                            "  {name: viewer, clearance: internal, all: [show]},"
-                            "  {name: uncleared, clearance: public, all: [show, read]},"
-                            "  {name: outsider, clearance: internal, own: [show, read]}],"
-                            "bindings: [{role: engineer, uids: [7, 12]}, {role: caller, uids: "
-                            "[8]}, {role: viewer, uids: [9]},"
-                            "  {role: client, uids: [13]}, {role: guest, uids: [14]},"
-                            "  {role: manager, uids: [15]},"
-                            "  {role: uncleared, uids: [10]}, {role: outsider, uids: [11]}]}";
+static const char roles[] =
+    "{apiVersion: wafer/v1, kind: Roles, serial: 1, roles: ["
+    "  {name: engineer, clearance: internal, own: [submit, show, read, "
+    "cancel, update], all: [classify]},"
+    "  {name: caller, clearance: internal, all: [show, read]},"
+    "  {name: client, clearance: internal, all: [call]},"
+    "  {name: guest, clearance: public, all: [show, call]},"
+    "  {name: manager, all: [show, update, reserve]},"
+    "  {name: viewer, clearance: internal, all: [show]},"
+    "  {name: uncleared, clearance: public, all: [show, read]},"
+    "  {name: outsider, clearance: internal, own: [show, read]}],"
+    "bindings: [{role: engineer, uids: [7, 12]}, {role: caller, uids: "
+    "[8]}, {role: viewer, uids: [9]},"
+    "  {role: client, uids: [13]}, {role: guest, uids: [14]},"
+    "  {role: manager, uids: [15]}, {role: viewer, uids: [16], projects: [nlp]},"
+    "  {role: uncleared, uids: [10]}, {role: outsider, uids: [11]}]}";
 
 static struct scenario *scenario;
 static struct core *core;
@@ -219,6 +220,20 @@ START_TEST(call_admits_a_cleared_user_and_opens_nothing_else)
     free(lines);
     assert_accepted(run("ask dataset_classify uid=7 name=notes class=confidential reason=names"));
     ck_assert(!is_admitted("chat"));
+}
+END_TEST
+
+/* The service has no project. Its second revision has no data, but a replica of the first remains.
+ */
+START_TEST(a_limit_on_the_data_of_a_replica_closes_its_service)
+{
+    up(INTERNAL);
+    if (_i)
+        up("spec.program.command=[b]");
+    ck_assert(create_token(OWNER, "chat", DIGEST_BYTES) && is_admitted("chat"));
+    assert_accepted(run("ask dataset_classify uid=7 name=notes sets_projects=true projects=[nlp]"));
+    ck_assert(!is_admitted("chat"));
+    ck_assert(create_token(CALLER, "chat", DIGEST_BYTES) && is_admitted("chat"));
 }
 END_TEST
 
@@ -650,6 +665,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_token_needs_a_service_that_its_owner_may_read);
     tcase_add_test(tcase, call_admits_a_cleared_user_and_opens_nothing_else);
+    tcase_add_loop_test(tcase, a_limit_on_the_data_of_a_replica_closes_its_service, 0, 2);
     tcase_add_test(tcase, each_replica_records_the_users_who_have_a_token);
     tcase_add_test(tcase, a_file_without_read_or_call_has_no_callers);
     tcase_add_test(tcase, the_readers_of_a_job_include_those_who_could_call_it);
