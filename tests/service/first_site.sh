@@ -88,7 +88,7 @@ as_vera() { by vera "$1"; }
 grant() { by dora 'wafer approval ls; wafer approval grant "$(wafer -o name approval ls | tail -n 1)"'; }
 run "usermod -aG researchers ben; groupadd vision; useradd -m -G wafer,vision,researchers vera
     sed -i 's/^serial: 3/serial: 4/; /^bindings:/a\\  - {role: member, groups: [vision], projects: [vision]}' $site/policies/roles.yaml
-    wafer policy reload; wafer data classify survey --project nlp
+    wafer policy reload
     groupadd wafer-data-scans; install -d -m 750 -g wafer-data-scans /srv/scans
     wafer data register scans --class confidential --project vision --path /srv/scans --group wafer-data-scans
     for name in survey scans; do echo row-of-\$name >/srv/\$name/rows; done
