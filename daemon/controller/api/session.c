@@ -73,6 +73,7 @@ struct user {
 struct parked {
     struct list link; /* sessions->parked, oldest first */
     uint64_t client, mark;
+    uint64_t named_job; /* the job in memory that its target meant on arrival, or 0 */
     Wafer__Request *message;
 };
 
@@ -430,12 +431,14 @@ static void step_with_facts(struct session *session, const Wafer__Request *messa
     facts_done(&held);
 }
 
-static void park(struct session *session, Wafer__Request *message)
+static void park(struct session *session, Wafer__Request *message, const struct facts_wish *wish)
 {
     struct parked *parked = NEW(struct parked);
 
     parked->client = session->client;
     parked->mark = pipeline_mark(&session->sessions->daemon->pipeline);
+    if (wish->has_target)
+        parked->named_job = core_named_job(session->sessions->daemon->core, &wish->target, wish->uid);
     parked->message = message;
     list_push_tail(&session->sessions->parked, &parked->link);
 }
@@ -469,7 +472,7 @@ static void on_request(struct session *session, Wafer__Request *message)
     } else if (pipeline_is_empty(&daemon->pipeline) && !daemon->pipeline.resting) {
         step_with_facts(session, message);
     } else {
-        park(session, message);
+        park(session, message, &wish);
         return;
     }
     wafer__request__free_unpacked(message, NULL);
@@ -630,12 +633,17 @@ void sessions_detach(struct sessions *sessions, uint64_t client)
  * verdict, is not in history either before it is durable. Waiting for all that is decided would
  * never end on a busy day. */
 static uint64_t mark_of_facts(const struct sessions *sessions, const struct session *session,
-                              const Wafer__Request *message)
+                              const struct parked *parked)
 {
     const struct daemon *daemon = sessions->daemon;
     struct facts_wish wish;
+    struct object object;
 
-    if (!facts_wanted(daemon->core, message, session->subject.uid, &wish))
+    /* Until history has the job that has just left memory, its name would mean an older job. */
+    uint64_t mark = pipeline_mark_of(&daemon->pipeline, parked->named_job);
+    if (parked->named_job && mark && !core_object(daemon->core, parked->named_job, &object))
+        return mark;
+    if (!facts_wanted(daemon->core, parked->message, session->subject.uid, &wish))
         return 0;
     return facts_mark(daemon->core, daemon->store, &daemon->pipeline, &wish);
 }
@@ -650,7 +658,7 @@ static bool unpark_next(struct sessions *sessions)
     if (!pipeline_is_released(pipeline, parked->mark))
         return false;
     if (session && !session->closing) {
-        parked->mark = mark_of_facts(sessions, session, parked->message);
+        parked->mark = mark_of_facts(sessions, session, parked);
         if (!pipeline_is_released(pipeline, parked->mark))
             return false;
         step_with_facts(session, parked->message);

@@ -576,6 +576,8 @@ int core_load_end(struct core *core, struct diag *diag);
 
 /* True while the job is in memory: the shell then needs no facts. `target` by id or name. */
 bool core_knows(const struct core *core, const Wafer__Target *target, uid_t uid);
+/* The ID of that job, or 0. */
+uint64_t core_named_job(const struct core *core, const Wafer__Target *target, uid_t uid);
 
 /* True while an element of the array is in memory; others of it may have left. */
 bool core_knows_array(const struct core *core, uint64_t array);

@@ -250,6 +250,13 @@ bool core_knows(const struct core *core, const Wafer__Target *target, uid_t uid)
     return job_named(core, target, uid) != NULL;
 }
 
+uint64_t core_named_job(const struct core *core, const Wafer__Target *target, uid_t uid)
+{
+    const struct job *job = job_named(core, target, uid);
+
+    return job ? job->state.id : 0;
+}
+
 bool core_knows_array(const struct core *core, uint64_t array)
 {
     return map_get(&core->arrays, array) != NULL;
