@@ -11,11 +11,6 @@
 #include "cli/options/run.h"
 #include "model/message.h"
 
-static void jobs_freep(Wafer__JobList **jobs)
-{
-    wafer__job_list__free_unpacked(*jobs, NULL);
-}
-
 bool job_names_is_pattern(const char *text)
 {
     return strchr(text, '*');
@@ -58,7 +53,7 @@ static char *advice(const struct command *command, const char *name)
 
 int job_names_warn(const struct command *command, const char *name)
 {
-    owned(jobs_free) Wafer__JobList *active = message_create(&wafer__job_list__descriptor);
+    owned(job_items_free) Wafer__JobList *active = job_items_new();
     owned(connection_close) struct connection *connection = NULL;
     owned(response_free) Wafer__Response *response = NULL;
     Wafer__Target target = WAFER__TARGET__INIT;

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "cli/text/user.h"
 #include "model/job.h"
+#include "model/message.h"
 
 static void keep_first(const struct job_filter *filter, uint64_t limit, Wafer__JobList *list)
 {
@@ -71,4 +72,43 @@ int list_pages_complete(struct connection *connection, Wafer__Request *request,
         list->total = list->n_items;
     list->truncated = list->n_items < list->total;
     return exit;
+}
+
+int list_pages_range(struct connection *connection, const Wafer__ListRequest *filter,
+                     uint64_t first, uint64_t before, Wafer__JobList *ret)
+{
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ListRequest body = *filter;
+
+    request.body_case = WAFER__REQUEST__BODY_LIST;
+    request.list = &body;
+    SET(&body, ended, true);
+    while (before > first) {
+        owned(response_free) Wafer__Response *response = NULL;
+        SET(&body, before, before);
+        SET(&body, limit,
+            before - first < LIST_PAGE_JOBS ? (uint32_t)(before - first) : LIST_PAGE_JOBS);
+        int exit =
+            connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_JOBS), &response);
+        if (exit)
+            return exit;
+        const Wafer__JobList *page = response->jobs;
+        before = page->truncated && page->n_items && page->items[0]->id < before
+                     ? page->items[0]->id
+                     : 0;
+        for (size_t i = page->n_items; i-- > 0;)
+            if (page->items[i]->id >= first)
+                MESSAGE_APPEND(ret, items, MESSAGE_COPY(page->items[i]));
+    }
+    return 0;
+}
+
+Wafer__JobList *job_items_new(void)
+{
+    return message_create(&wafer__job_list__descriptor);
+}
+
+void job_items_free(Wafer__JobList *list)
+{
+    wafer__job_list__free_unpacked(list, NULL);
 }

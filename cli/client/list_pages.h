@@ -2,6 +2,7 @@
 #ifndef WAFERD_CLI_LIST_PAGES_H
 #define WAFERD_CLI_LIST_PAGES_H
 
+#include "base/cleanup.h"
 #include "cli/client/connection.h"
 #include "cli/view/job_filter.h"
 
@@ -11,5 +12,14 @@
  * the order of `filter`. Sorting reads every matching job. Returns 0 or an exit code. */
 int list_pages_complete(struct connection *connection, Wafer__Request *request,
                         const struct job_filter *filter, uint64_t limit, Wafer__JobList *list);
+
+/* Append the active and ended jobs that match `filter` and have IDs from `first` to below `before`,
+ * newest first. Returns 0 or an exit code. */
+int list_pages_range(struct connection *connection, const Wafer__ListRequest *filter,
+                     uint64_t first, uint64_t before, Wafer__JobList *ret);
+
+Wafer__JobList *job_items_new(void);
+void job_items_free(Wafer__JobList *list);
+OWNED_DEFINE(job_items_free, Wafer__JobList *);
 
 #endif

@@ -36,48 +36,24 @@ static uint64_t rerun_of(const Wafer__Job *job)
 static int list_range(struct connection *connection, uint64_t first, uint64_t before,
                       const char *name, Wafer__JobList *ret)
 {
-    Wafer__Request request = WAFER__REQUEST__INIT;
-    Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
+    Wafer__ListRequest filter = WAFER__LIST_REQUEST__INIT;
+    size_t count = 0;
 
-    request.body_case = WAFER__REQUEST__BODY_LIST;
-    request.list = &body;
-    SET(&body, ended, true);
-    SET(&body, all_users, !name);
-    while (before > first) {
-        owned(response_free) Wafer__Response *response = NULL;
-        SET(&body, before, before);
-        SET(&body, limit,
-            before - first < LIST_PAGE_JOBS ? (uint32_t)(before - first) : LIST_PAGE_JOBS);
-        int exit =
-            connection_call(connection, &request, BIT(WAFER__RESPONSE__BODY_JOBS), &response);
-        if (exit)
-            return exit;
-        const Wafer__JobList *page = response->jobs;
-        before = page->truncated && page->n_items && page->items[0]->id < before
-                     ? page->items[0]->id
-                     : 0;
-        for (size_t i = page->n_items; i-- > 0;)
-            if (page->items[i]->id >= first && (!name || strcmp(page->items[i]->name, name) == 0))
-                MESSAGE_APPEND(ret, items, MESSAGE_COPY(page->items[i]));
-    }
-    return 0;
+    SET(&filter, all_users, !name);
+    int exit = list_pages_range(connection, &filter, first, before, ret);
+    for (size_t i = 0; i < ret->n_items; i++)
+        if (!name || strcmp(ret->items[i]->name, name) == 0)
+            ret->items[count++] = ret->items[i];
+        else
+            wafer__job__free_unpacked(ret->items[i], NULL);
+    ret->n_items = count;
+    return exit;
 }
-
-static Wafer__JobList *list_new(void)
-{
-    return message_create(&wafer__job_list__descriptor);
-}
-
-static void list_free(Wafer__JobList *list)
-{
-    wafer__job_list__free_unpacked(list, NULL);
-}
-OWNED_DEFINE(list_free, Wafer__JobList *);
 
 /* The ID of the array from which a rerun or a resumed job descends; 0 if there is none. */
 static int find_origin(struct connection *connection, const Wafer__Job *job, uint64_t *ret)
 {
-    owned(list_free) Wafer__JobList *list = list_new();
+    owned(job_items_free) Wafer__JobList *list = job_items_new();
     int exit = 0;
 
     *ret = rerun_of(job);
@@ -117,7 +93,7 @@ static void take_tasks(struct sweep *sweep, Wafer__JobList *jobs)
 int sweep_read(struct connection *connection, const Wafer__Target *target, const Wafer__Job *job,
                struct sweep *ret)
 {
-    owned(list_free) Wafer__JobList *jobs = list_new();
+    owned(job_items_free) Wafer__JobList *jobs = job_items_new();
     uint64_t origin = 0;
     int exit = target->name ? find_origin(connection, job, &origin) : 0;
 
@@ -126,7 +102,7 @@ int sweep_read(struct connection *connection, const Wafer__Target *target, const
     exit = origin
                ? list_range(connection, origin, INT64_MAX, job->name, jobs)
                : list_range(connection, job->array_id, job->array_id + job->array_size, NULL, jobs);
-    *ret = (struct sweep){ .id = origin ? origin : job->array_id, .tasks = list_new() };
+    *ret = (struct sweep){ .id = origin ? origin : job->array_id, .tasks = job_items_new() };
     take_tasks(ret, jobs);
     if (exit || !ret->tasks->n_items)
         sweep_done(ret);
@@ -143,7 +119,7 @@ static bool replaces(const Wafer__Job *later, const Wafer__Job *task)
 
 int sweep_read_unresumed(struct connection *connection, const Wafer__Job *job, struct sweep *ret)
 {
-    owned(list_free) Wafer__JobList *jobs = list_new(), *later = list_new();
+    owned(job_items_free) Wafer__JobList *jobs = job_items_new(), *later = job_items_new();
 
     if (!job->has_array_id || connection_is_legacy(connection))
         return 0;
@@ -155,7 +131,7 @@ int sweep_read_unresumed(struct connection *connection, const Wafer__Job *job, s
         if (each->array_id != job->array_id && (each->has_resumed_from || rerun_of(each)))
             MESSAGE_APPEND(later, items, TAKE(jobs->items[i]));
     }
-    *ret = (struct sweep){ .id = job->array_id, .tasks = list_new() };
+    *ret = (struct sweep){ .id = job->array_id, .tasks = job_items_new() };
     for (size_t i = jobs->n_items; i-- > 0;) {
         const Wafer__Job *task = jobs->items[i];
         bool is_wanted = task && task->array_id == ret->id && sweep_task_has_failed(task);
@@ -169,7 +145,7 @@ int sweep_read_unresumed(struct connection *connection, const Wafer__Job *job, s
 
 void sweep_done(struct sweep *sweep)
 {
-    list_free(TAKE(sweep->tasks));
+    job_items_free(TAKE(sweep->tasks));
     strings_done(&sweep->warnings);
 }
 

@@ -4,6 +4,8 @@
 
 #include "base/hint.h"
 #include "cli/client/job_names.h"
+#include "cli/client/list_pages.h"
+#include "cli/client/reruns.h"
 #include "cli/client/sweep.h"
 #include "cli/client/targets.h"
 #include "cli/options/message.h"
@@ -14,12 +16,33 @@
 #include "model/program.h"
 #include "model/program_resources.h"
 
+/* A job or an array that the command repeats. */
+struct repeated {
+    Wafer__Response *response; /* of the job, or of the newest task that is repeated */
+    char *indices;             /* the tasks to repeat; NULL for a job that is in no array */
+    uint64_t array;
+    struct prerequisites prerequisites;
+    bool is_visited;
+};
+
+struct rerun {
+    const struct command *command;
+    struct connection *connection;
+    struct repeated *jobs;
+    size_t count;
+    Wafer__JobList *failed; /* the repeated jobs and tasks that did not succeed */
+};
+
+/* A request with --key must be the same each time, also after an upgrade. It therefore has no
+ * dependency on a rerun, and no label that release 0.8.0 did not send. */
+static bool follows_reruns(const struct rerun *self)
+{
+    return !command_has(self->command, FLAG_KEY) && !connection_is_legacy(self->connection);
+}
+
 /* Remove what belonged to the earlier submission. */
 static void forget_submission(const struct command *command, Wafer__JobSpec *spec)
 {
-    if (spec->n_after && !command_has(command, FLAG_AFTER))
-        message_note(command, "warning: the new job does not wait for the dependencies of the "
-                              "earlier one; name them again with --after");
     while (spec->n_after > 0)
         wafer__dependency__free_unpacked(spec->after[--spec->n_after], NULL);
     wafer__zoned_time__free_unpacked(TAKE(spec->begin), NULL);
@@ -36,21 +59,48 @@ static void forget_submission(const struct command *command, Wafer__JobSpec *spe
     }
 }
 
-static void label_rerun(Wafer__JobSpec *spec, uint64_t array)
+static void label_rerun(Wafer__JobSpec *spec, const char *key, uint64_t origin)
 {
     for (size_t i = 0; i < spec->n_labels; i++)
-        if (strcmp(spec->labels[i]->key, RERUN_LABEL) == 0)
+        if (strcmp(spec->labels[i]->key, key) == 0)
             return;
     Wafer__KeyValue *label = message_create(&wafer__key_value__descriptor);
-    label->key = text_copy(RERUN_LABEL);
-    label->value = text_format("%" PRIu64, array);
+    label->key = text_copy(key);
+    label->value = text_format("%" PRIu64, origin);
     MESSAGE_APPEND(spec, labels, label);
 }
 
-/* `indices`: the tasks to repeat, or NULL for a job that is in no array. */
-static int submit_again(const struct command *command, const Wafer__ShowResponse *earlier,
-                        const char *indices, uint64_t array)
+static bool has_origin(const struct repeated *job, uint64_t origin)
 {
+    return reruns_origin(job->response->show->job) == origin;
+}
+
+/* Let the new job wait for the reruns of the jobs that the earlier one waited for. */
+static int keep_dependencies(const struct rerun *self, const struct repeated *job,
+                             Wafer__JobSpec *spec, bool had_dependencies)
+{
+    bool is_lost = had_dependencies && !job->prerequisites.count;
+    int exit = 0;
+
+    for (size_t i = 0; !exit && i < job->prerequisites.count; i++) {
+        const struct prerequisite *prerequisite = &job->prerequisites.items[i];
+        bool is_fresh = false;
+        for (size_t j = 0; j < self->count; j++)
+            is_fresh |= &self->jobs[j] != job && has_origin(&self->jobs[j], prerequisite->origin);
+        exit = prerequisite_renew(self->connection, prerequisite, is_fresh, spec, &is_lost);
+    }
+    if (!exit && is_lost)
+        message_note(self->command,
+                     "warning: the new job does not wait for the dependencies of job %s that have "
+                     "no active rerun; name them again with --after",
+                     job_id_text(job->response->show->job).text);
+    return exit;
+}
+
+static int submit_again(const struct rerun *self, const struct repeated *job)
+{
+    const struct command *command = self->command;
+    const Wafer__ShowResponse *earlier = job->response->show;
     Wafer__JobSpec *spec = earlier->spec;
     size_t first_word = command->target_count - command->after_dashes;
     const char *name = "rerun";
@@ -63,17 +113,23 @@ static int submit_again(const struct command *command, const Wafer__ShowResponse
         return message_fail(command, EXIT_USAGE, "job %s %s", job_id_text(earlier->job).text,
                             spec->program ? "is interactive" HINT "use 'wafer run'"
                                           : "has no program that could take arguments");
+    bool had_dependencies = spec->n_after && !command_has(command, FLAG_AFTER);
     forget_submission(command, spec);
+    int exit = keep_dependencies(self, job, spec, had_dependencies);
+    if (exit)
+        return exit;
     if (earlier->job->has_resumed_from && spec->resume)
         free(TAKE(spec->resume->from));
     if (spec->program)
         program_change_arguments(spec, command->targets + first_word, command->after_dashes);
-    if (indices) {
+    if (job->indices) {
         const char *limit = spec->array ? strchr(spec->array, '%') : NULL;
-        char *tasks = text_format("%s%s", indices, limit ? limit : "");
+        char *tasks = text_format("%s%s", job->indices, limit ? limit : "");
         free(spec->array);
         spec->array = tasks;
-        label_rerun(spec, array);
+        label_rerun(spec, RERUN_LABEL, job->array);
+    } else if (follows_reruns(self)) {
+        label_rerun(spec, RERUN_JOB_LABEL, reruns_origin(earlier->job));
     }
     owned(free) char *text = bind_yaml_text(&spec->base);
     again.job_text = text;
@@ -82,17 +138,37 @@ static int submit_again(const struct command *command, const Wafer__ShowResponse
     return run_submit(&again);
 }
 
+/* Submit the job after those of its prerequisites that the command also repeats. */
+static int submit_in_order(const struct rerun *self, struct repeated *job)
+{
+    int exit = 0;
+
+    if (job->is_visited)
+        return 0;
+    job->is_visited = true;
+    for (size_t i = 0; i < job->prerequisites.count; i++)
+        for (size_t j = 0; !exit && j < self->count; j++)
+            if (has_origin(&self->jobs[j], job->prerequisites.items[i].origin))
+                exit = submit_in_order(self, &self->jobs[j]);
+    return exit ? exit : submit_again(self, job);
+}
+
+static void note_failure(struct rerun *self, const Wafer__Job *job)
+{
+    if (sweep_task_has_failed(job))
+        MESSAGE_APPEND(self->failed, items, MESSAGE_COPY(job));
+}
+
 static bool is_repeated(const struct command *command, const Wafer__Job *task)
 {
     return command_has(command, FLAG_ALL_TASKS) || sweep_task_has_failed(task);
 }
 
 /* One new array, from the job file of the newest task that is repeated. */
-static int rerun_array(const struct command *command, struct connection *connection,
-                       const struct sweep *sweep)
+static int read_array(struct rerun *self, const struct sweep *sweep, struct repeated *ret)
 {
+    const struct command *command = self->command;
     owned(buffer_done) struct buffer list = BUFFER_EMPTY;
-    owned(response_free) Wafer__Response *response = NULL;
     Wafer__Job *const *tasks = sweep->tasks->items;
     const Wafer__Job *newest = NULL;
 
@@ -107,32 +183,66 @@ static int rerun_array(const struct command *command, struct connection *connect
         if (!continues || !goes_on)
             buffer_format(&list, "%s%" PRIu32, continues ? "-" : list.length ? "," : "", index);
         newest = !newest || tasks[i]->id > newest->id ? tasks[i] : newest;
+        note_failure(self, tasks[i]);
     }
     if (!newest)
         return message_fail(command, EXIT_NOTHING_MATCHED,
                             "array %" PRIu64 " has no failed task" HINT "--all repeats every task",
                             sweep->id);
     Wafer__Target target = target_of_job(newest);
-    owned(free) char *indices = buffer_text(&list);
-    int exit = connection_show(connection, &target, &response);
-    return exit ? exit : submit_again(command, response->show, indices, sweep->id);
+    ret->indices = buffer_text(&list);
+    ret->array = sweep->id;
+    response_free(TAKE(ret->response));
+    return connection_show(self->connection, &target, &ret->response);
 }
 
-static int rerun_target(const struct command *command, Wafer__Target *target)
+static int read_target(struct rerun *self, Wafer__Target *target, struct repeated *ret)
+{
+    owned(sweep_done) struct sweep sweep = { .tasks = NULL };
+    int exit = connection_show(self->connection, target, &ret->response);
+
+    if (exit || (exit = sweep_read(self->connection, target, ret->response->show->job, &sweep)))
+        return exit;
+    if (sweep.tasks) {
+        exit = read_array(self, &sweep, ret);
+    } else {
+        const Wafer__Job *job = ret->response->show->job;
+        ret->indices = job->has_array_id ? text_format("%" PRIu32, job->array_index) : NULL;
+        ret->array = job->array_id;
+        note_failure(self, job);
+    }
+    if (exit || !follows_reruns(self) || command_has(self->command, FLAG_AFTER))
+        return exit;
+    return prerequisites_read(self->connection, ret->response->show, &ret->prerequisites);
+}
+
+/* As in release 0.8.0, the targets before one that cannot be read are still repeated. */
+static int rerun_targets(const struct command *command, const struct targets *targets)
 {
     owned(connection_close) struct connection *connection = NULL;
-    owned(response_free) Wafer__Response *response = NULL;
-    owned(sweep_done) struct sweep sweep = { .tasks = NULL };
-    int exit = connection_open(command, &connection);
+    owned(job_items_free) Wafer__JobList *failed = job_items_new();
+    owned(free) struct repeated *jobs = memory_new((targets->count + 1) * sizeof(*jobs));
+    int unread = connection_open(command, &connection), exit = 0;
+    struct rerun self = { command, connection, jobs, 0, failed };
 
-    if (exit || (exit = connection_show(connection, target, &response)) ||
-        (exit = sweep_read(connection, target, response->show->job, &sweep)))
-        return exit;
-    if (sweep.tasks)
-        return rerun_array(command, connection, &sweep);
-    const Wafer__Job *job = response->show->job;
-    owned(free) char *index = job->has_array_id ? text_format("%" PRIu32, job->array_index) : NULL;
-    return submit_again(command, response->show, index, job->array_id);
+    while (!unread && self.count < targets->count &&
+           !(unread = read_target(&self, &targets->items[self.count], &jobs[self.count])))
+        self.count++;
+    /* --wait and --follow return only when the one job has ended. */
+    bool has_note = !unread && failed->n_items && follows_reruns(&self);
+    bool waits = command_has(command, FLAG_WAIT) || command_has(command, FLAG_FOLLOW_JOB);
+    if (has_note && waits)
+        reruns_note_cancelled(command, connection, failed);
+    for (size_t i = 0; !exit && i < self.count; i++)
+        exit = submit_in_order(&self, &jobs[i]);
+    if (has_note && !waits && !exit && !command_has(command, FLAG_PLAN))
+        reruns_note_cancelled(command, connection, failed);
+    for (size_t i = 0; i < targets->count; i++) {
+        response_free(jobs[i].response);
+        free(jobs[i].indices);
+        prerequisites_done(&jobs[i].prerequisites);
+    }
+    return exit ? exit : unread;
 }
 
 /* The matching jobs and arrays that have failed, or all with --all, oldest first. */
@@ -170,7 +280,5 @@ int run_rerun(const struct command *command)
         (command_has(command, FLAG_WAIT) || command_has(command, FLAG_FOLLOW_JOB) ||
          command_has(command, FLAG_KEY)))
         return message_fail(command, EXIT_USAGE, "--wait, --follow and --key take only one job");
-    for (size_t i = 0; !exit && i < targets.count; i++)
-        exit = rerun_target(command, &targets.items[i]);
-    return exit;
+    return exit ? exit : rerun_targets(command, &targets);
 }

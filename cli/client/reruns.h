@@ -1,0 +1,45 @@
+/* reruns — relates jobs to their reruns, so that a repeated pipeline keeps its order.
+ *
+ * The origin of a job is the ID of the job or array that was submitted first. A rerun records it in
+ * a label, and so does a rerun of that rerun. Any other job is its own origin. */
+#ifndef WAFERD_CLI_RERUNS_H
+#define WAFERD_CLI_RERUNS_H
+
+#include "cli/client/connection.h"
+
+#define RERUN_JOB_LABEL "rerun-of-job" /* a rerun of an array's tasks has RERUN_LABEL instead */
+
+uint64_t reruns_origin(const Wafer__Job *job);
+
+/* A dependency that a rerun may have to keep. */
+struct prerequisite {
+    Wafer__Dependency *dependency;
+    uint64_t origin; /* of the job that it names; 0 if there is none, or that job is unknown */
+    uint32_t uid;    /* of that job */
+    bool is_task;    /* it names only the task `index` of an array */
+    uint32_t index;
+};
+
+struct prerequisites {
+    struct prerequisite *items;
+    size_t count, capacity;
+};
+
+/* Read the dependencies of a job, and those of its origin: an earlier rerun may have dropped them.
+ * Each function here returns 0, or an exit status after a message. */
+int prerequisites_read(struct connection *connection, const Wafer__ShowResponse *job,
+                       struct prerequisites *ret);
+void prerequisites_done(struct prerequisites *prerequisites);
+
+/* Append to `spec` a dependency on the latest rerun of the prerequisite, if that rerun is active.
+ * With `is_fresh`, this command has submitted it, so it counts even if it has already ended.
+ * `*ret_is_lost` is set if the new job may start although the prerequisite has not succeeded. */
+int prerequisite_renew(struct connection *connection, const struct prerequisite *prerequisite,
+                       bool is_fresh, Wafer__JobSpec *spec, bool *ret_is_lost);
+
+/* Name the caller's jobs that were cancelled because `failed` did not succeed, directly or through
+ * other jobs, and that have no rerun. Print the command that repeats them. */
+int reruns_note_cancelled(const struct command *command, struct connection *connection,
+                          const Wafer__JobList *failed);
+
+#endif
