@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <unistd.h>
 
 #include "base/duration.h"
 #include "base/memory.h"
@@ -178,7 +180,7 @@ static int forward_input(struct attachment *self)
     _exit(task_run(self->command, self->logs.target, NULL, 0));
 }
 
-/* Until both the log and the watch of one job have ended. */
+/* Until both the log and the watch of one job have ended, or a hold ends the wait for it. */
 static int copy_output(struct attachment *self, struct connection **connection)
 {
     int exit = open_streams(self, *connection);
@@ -210,8 +212,10 @@ static int copy_output(struct attachment *self, struct connection **connection)
         if (!output_flush())
             return EXIT_BROKEN_PIPE;
         if (response->body_case == WAFER__RESPONSE__BODY_JOB &&
-            watch_check_hold(self->command, response->job))
-            return EXIT_FAILURE;
+            watch_ends_at_hold(self->command, response->job)) {
+            *connection = connection_close(*connection); /* this ends both streams */
+            return connection_open(self->command, connection);
+        }
         streams -= !response->more;
         if (self->is_running && command_has(self->command, FLAG_PTY)) {
             /* The terminal replaces the log. Without it, the program gets SIGHUP. */
@@ -253,6 +257,17 @@ static int name_task(const struct command *command, struct connection *connectio
     return exit;
 }
 
+/* The input is not forwarded by default, because that would empty a `while read` loop. */
+static void warn_of_unread_input(const struct command *command)
+{
+    int count = 0;
+
+    if (!command_has(command, FLAG_STDIN) && !command_has(command, FLAG_PTY) &&
+        !isatty(STDIN_FILENO) && ioctl(STDIN_FILENO, FIONREAD, &count) == 0 && count > 0)
+        message_note(command, "warning: the program did not get this command's standard input; "
+                              "add --stdin to forward it");
+}
+
 static void on_interrupt(int signal)
 {
     interrupted = 1;
@@ -291,6 +306,8 @@ int attach_jobs(const struct command *command, struct connection **connection,
         end_ranked_line(&self);
     }
     buffer_done(&self.text);
+    if (!exit && !command->slurm_name)
+        warn_of_unread_input(command);
     return exit ? exit : watch_jobs(&outcome, connection);
 }
 

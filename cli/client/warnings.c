@@ -114,7 +114,7 @@ void warnings_print(struct warnings *self, const Wafer__Job *job)
     if (doubt) /* an attempt's warnings are limited, and 0.7.0 did not count them */
         print_once(self, named, doubt);
     if (is_held_for_person(self, job) && !job->reason->path &&
-        !command_has(self->command, FLAG_FAIL_ON_HOLD)) /* watch_check_hold() reports those */
+        !command_has(self->command, FLAG_FAIL_ON_HOLD)) /* watch_jobs() reports those */
         print_once(self, job,
                    "it is held until a person acts; 'wafer explain' gives the reason. This command "
                    "waits until then, unlike 'wafer wait --fail-on-hold'");

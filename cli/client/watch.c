@@ -1,10 +1,12 @@
 #include "cli/client/watch.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "base/map.h"
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/text/user.h"
@@ -28,6 +30,7 @@ struct watching {
     struct watched *open[WATCH_STREAMS]; /* those whose stream is open */
     size_t open_count, ended_count;
     size_t next; /* of jobs: before it each has been asked for */
+    struct map abandoned, abandoned_arrays; /* by ID: the jobs that check_hold() has ended */
     bool stopped;
 };
 
@@ -161,19 +164,79 @@ static int outcome_of(const struct watch *watch, const Wafer__Job *job)
     return job->exit->has_code && job->exit->code ? job->exit->code & 0xff : outcome;
 }
 
-int watch_check_hold(const struct command *command, const Wafer__Job *job)
+bool watch_ends_at_hold(const struct command *command, const Wafer__Job *job)
 {
-    if (job->state != WAFER__JOB__STATE__HELD || !job->reason || !job->reason->has_needs)
+    return job->state == WAFER__JOB__STATE__HELD && job->reason && job->reason->has_needs &&
+           (job->reason->path || command_has(command, FLAG_FAIL_ON_HOLD));
+}
+
+/* The stream of such a job stays open. */
+static void abandon(struct watching *watching, struct watched *job)
+{
+    end_job(watching, job, EXIT_FAILURE);
+    map_put(&watching->abandoned, job->last->id, job);
+    if (job->last->has_array_id)
+        map_put(&watching->abandoned_arrays, job->last->array_id, job);
+}
+
+/* The job cannot start until a job whose wait has been abandoned runs. */
+static bool abandon_if_blocked(struct watching *watching, struct watched *watched)
+{
+    const Wafer__Job *job = watched->ended ? NULL : watched->last;
+
+    for (size_t i = 0; job && job->reason && i < job->n_after; i++) {
+        const Wafer__Job__After *after = job->after[i];
+        if (after->status != WAFER__JOB__AFTER__STATUS__WAITING ||
+            !map_get(after->array ? &watching->abandoned_arrays : &watching->abandoned, after->job))
+            continue;
+        message_fail(watching->watch->command, EXIT_FAILURE,
+                     "job %s depends on job %" PRIu64 ", which cannot start", job_id_text(job).text,
+                     after->job);
+        abandon(watching, watched);
+        return true;
+    }
+    return false;
+}
+
+/* A hold is the outcome of that job and of those that depend on it. The others are still awaited. */
+static void check_hold(struct watching *watching, struct watched *watched)
+{
+    const struct command *command = watching->watch->command;
+    const Wafer__Job *job = watched->last;
+    bool is_held = watch_ends_at_hold(command, job);
+
+    if (is_held && job->reason->path)
+        message_fail(command, EXIT_FAILURE,
+                     "job %s is held, because a file that it needs is missing or has changed; "
+                     "see 'wafer explain %s'",
+                     job_id_text(job).text, job_id_text(job).text);
+    else if (is_held)
+        message_fail(command, EXIT_FAILURE, "job %s is held: %s", job_id_text(job).text,
+                     job->reason->detail ?: "see 'wafer explain'");
+    if (is_held)
+        abandon(watching, watched);
+    for (bool has_spread = is_held || abandon_if_blocked(watching, watched); has_spread;) {
+        has_spread = false;
+        for (size_t i = 0; i < watching->open_count; i++)
+            has_spread |= abandon_if_blocked(watching, watching->open[i]);
+    }
+}
+
+/* Only a new connection ends the streams of abandoned jobs. They would take the place of other
+ * jobs' streams, and their responses would be mistaken for those of later requests. */
+static int close_abandoned(struct watching *watching, bool is_over)
+{
+    bool is_crowded = watching->open_count == WATCH_STREAMS && watching->next < watching->count;
+    bool has_abandoned = false;
+
+    for (size_t i = 0; i < watching->open_count; i++)
+        has_abandoned |= watching->open[i]->last &&
+                         map_get(&watching->abandoned, watching->open[i]->last->id);
+    if (!has_abandoned || !(is_over || is_crowded))
         return 0;
-    if (!job->reason->path && command_has(command, FLAG_FAIL_ON_HOLD))
-        return message_fail(command, EXIT_FAILURE, "job %s is held: %s", job_id_text(job).text,
-                            job->reason->detail ?: "see 'wafer explain'");
-    if (!job->reason->path)
-        return 0;
-    return message_fail(command, EXIT_FAILURE,
-                        "job %s is held, because a file that it needs is missing or has changed; "
-                        "see 'wafer explain %s'",
-                        job_id_text(job).text, job_id_text(job).text);
+    watching->open_count = watching->next = 0;
+    *watching->connection = connection_close(*watching->connection);
+    return connection_open(watching->watch->command, watching->connection);
 }
 
 /* 0, or the exit code that ends the whole watch. */
@@ -194,8 +257,8 @@ static int take_response(struct watching *watching, Wafer__Response *response)
         return 0;
     if (response->body_case == WAFER__RESPONSE__BODY_JOB && !job->ended)
         take_view(watching, job, response);
-    if (job->last && watch_check_hold(command, job->last))
-        return EXIT_FAILURE;
+    if (job->last && !job->ended)
+        check_hold(watching, job);
     /* The stream may go on for what is still open after the end: a checkpoint to verify. */
     int outcome = job->last ? outcome_of(watching->watch, job->last) : -1;
     if (outcome >= 0)
@@ -203,7 +266,7 @@ static int take_response(struct watching *watching, Wafer__Response *response)
     if (response->has_more && response->more)
         return 0;
     end_stream(watching, job);
-    if (outcome < 0)
+    if (!job->ended)
         end_job(watching, job,
                 message_fail(command, EXIT_INTERNAL,
                              "the controller stopped sending updates before the job ended"));
@@ -232,8 +295,8 @@ static int watch_to_the_end(struct watching *watching)
 
     while (watching->ended_count < (watch->any ? 1 : watching->count) && !watching->stopped) {
         owned(response_free) Wafer__Response *response = NULL;
-        int exit = open_streams(watching);
-        if (exit)
+        int exit = close_abandoned(watching, false);
+        if (exit || (exit = open_streams(watching)))
             return exit;
 
         enum next next = connection_next(*watching->connection, watch->deadline_us, &response);
@@ -251,7 +314,7 @@ static int watch_to_the_end(struct watching *watching)
                                 "interrupted: %s; use 'wafer wait' to wait again",
                                 still_running(watching));
     }
-    return 0;
+    return close_abandoned(watching, true);
 }
 
 int watch_jobs(const struct watch *watch, struct connection **connection)
@@ -274,6 +337,8 @@ int watch_jobs(const struct watch *watch, struct connection **connection)
         free(job);
     }
     free(watching.jobs);
+    map_done(&watching.abandoned);
+    map_done(&watching.abandoned_arrays);
     return exit;
 }
 

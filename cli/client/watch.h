@@ -39,10 +39,10 @@ int watch_settle(struct connection *connection, Wafer__Target *target);
 int watch_outcome(const struct command *command, struct connection **connection,
                   Wafer__Target *target);
 
-/* Returns 0, or prints an error and returns 1 if the job is held for a missing or changed file.
- * Under release 0.7.0 that job failed, and scripts rely on the end of the wait. With --fail-on-hold,
+/* Whether the wait for this job fails because it is held for a missing or changed file. Under
+ * release 0.7.0 that job failed, and scripts rely on the end of the wait. With --fail-on-hold,
  * every hold that Waferd has set counts. */
-int watch_check_hold(const struct command *command, const Wafer__Job *job);
+bool watch_ends_at_hold(const struct command *command, const Wafer__Job *job);
 
 /* What --timeout means for a wait that starts now. */
 int64_t watch_deadline_us(const struct command *command);

@@ -1,4 +1,5 @@
 #include "base/cleanup.h"
+#include "base/map.h"
 #include "cli/client/sweep.h"
 #include "cli/client/vault_outputs.h"
 #include "cli/client/watch.h"
@@ -15,6 +16,8 @@ struct waiter {
     const struct command *command;
     Wafer__Job *first; /* the first view */
     bool has_program;  /* one of the ended jobs ran a program */
+    struct map ids;    /* of the awaited jobs */
+    int64_t oldest_us; /* the first submission among them */
 };
 
 static bool on_job(void *userdata, const Wafer__Job *before, const Wafer__Job *job)
@@ -24,12 +27,41 @@ static bool on_job(void *userdata, const Wafer__Job *before, const Wafer__Job *j
 
     if (!waiter->first)
         waiter->first = MESSAGE_COPY(job);
+    map_put(&waiter->ids, job->id, waiter);
+    if (job->submitted_at && job->submitted_at->us < waiter->oldest_us)
+        waiter->oldest_us = job->submitted_at->us;
     if (!job_state_is_terminal(job->state))
         return true;
     waiter->has_program |= job->n_command || job->n_images || job->use;
     if (!noun_print_item(command, &job_noun, &job->base, true) && !command_has(command, FLAG_QUIET))
         output_line(command, "job %s: %s", job_id_text(job).text, job_state_name(job->state));
     return output_flush();
+}
+
+/* --mine selects active jobs, so its exit status ignores a job that failed a moment earlier. */
+static void note_earlier_failures(const struct waiter *waiter)
+{
+    enum { NAMED_MAX = 10 };
+    Wafer__Job__State states[] = { WAFER__JOB__STATE__FAILED, WAFER__JOB__STATE__TIMEOUT,
+                                   WAFER__JOB__STATE__LOST };
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ListRequest body = WAFER__LIST_REQUEST__INIT;
+
+    SET(&body, ended, true);
+    body.states = states;
+    body.n_states = ELEMENTS(states);
+    request.body_case = WAFER__REQUEST__BODY_LIST;
+    request.list = &body;
+    connection_try(waiter->command, &request, BIT(WAFER__RESPONSE__BODY_JOBS), &response);
+    for (size_t i = 0, count = 0; response && i < response->jobs->n_items && count < NAMED_MAX; i++) {
+        const Wafer__Job *job = response->jobs->items[i];
+        if (map_get(&waiter->ids, job->id) || !job->ended_at || job->ended_at->us < waiter->oldest_us)
+            continue;
+        message_note(waiter->command, "warning: job %s (%s) is %s, but was not among the awaited jobs",
+                     job_id_text(job).text, job->name, job_state_name(job->state));
+        count++;
+    }
 }
 
 int run_wait(const struct command *command)
@@ -49,7 +81,7 @@ int run_wait(const struct command *command)
         message_note(command, "no job was given; waiting for your newest job, %s",
                      targets.words.items[0]);
 
-    struct waiter waiter = { .command = command };
+    struct waiter waiter = { .command = command, .oldest_us = INT64_MAX };
     struct watch watch = {
         .command = command,
         .targets = &targets,
@@ -70,6 +102,9 @@ int run_wait(const struct command *command)
         vault_outputs_note(command, connection, waiter.first,
                            targets.count == 1 && target_is_array(&targets.items[0], waiter.first),
                            targets.count > 1);
+    if (exit < EXIT_WAIT_TIMEOUT && command_has(command, FLAG_MINE) && !watch.any)
+        note_earlier_failures(&waiter);
+    map_done(&waiter.ids);
     wafer__job__free_unpacked(waiter.first, NULL);
     return exit;
 }
