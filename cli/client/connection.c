@@ -662,19 +662,35 @@ static void on_interrupt(int signal)
     interrupted = 1;
 }
 
-void connection_catch_interrupt(void)
+/* The signal is blocked except during a wait, so it cannot arrive between a test of `interrupted`
+ * and that wait. */
+static void catch_signal(int signal)
 {
     struct sigaction action = { .sa_handler = on_interrupt };
-    sigset_t interrupt;
+    sigset_t blocked;
 
-    /* Blocked but while waiting: none can come between the look at the flag and the wait. */
-    sigemptyset(&interrupt);
-    sigaddset(&interrupt, SIGINT);
-    sigprocmask(SIG_BLOCK, &interrupt, &mask_while_waiting);
-    sigdelset(&mask_while_waiting, SIGINT);
+    sigemptyset(&blocked);
+    sigaddset(&blocked, signal);
+    sigprocmask(SIG_BLOCK, &blocked, catches_interrupt ? NULL : &mask_while_waiting);
+    sigdelset(&mask_while_waiting, signal);
     client_greet_with(&mask_while_waiting);
-    sigaction(SIGINT, &action, NULL);
+    sigaction(signal, &action, NULL);
     catches_interrupt = true;
+}
+
+void connection_catch_interrupt(void)
+{
+    catch_signal(SIGINT);
+}
+
+void connection_catch_termination(void)
+{
+    struct sigaction hangup;
+
+    catch_signal(SIGINT);
+    catch_signal(SIGTERM);
+    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN) /* as under nohup */
+        catch_signal(SIGHUP);
 }
 
 int64_t connection_now_us(void)

@@ -106,6 +106,8 @@ void connection_pause(struct connection *connection, int64_t us);
 
 /* From now on Ctrl-C ends only a wait for the controller: what was begun can be cleaned up. */
 void connection_catch_interrupt(void);
+/* The same, also for SIGTERM and for a SIGHUP that is not ignored. */
+void connection_catch_termination(void);
 
 /* Tell how the connection ended, unless that was told; returns 69, or 76 when what came was no
  * response. */

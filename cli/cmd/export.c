@@ -397,7 +397,7 @@ static int update_directory(struct export *export)
 
 static int write_directory(struct export *export)
 {
-    connection_catch_interrupt(); /* it would leave half a checkpoint */
+    connection_catch_termination(); /* a signal would leave half a checkpoint */
     int error = mkdir(export->dir, 0700) < 0 ? errno : 0;
 
     if (error == EEXIST && command_has(export->command, FLAG_UPDATE))

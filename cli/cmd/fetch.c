@@ -550,7 +550,7 @@ int run_fetch(const struct command *command)
 
     if (exit || (exit = connection_open(command, &connection)))
         return exit;
-    connection_catch_interrupt(); /* so that the staging directory is removed */
+    connection_catch_termination(); /* so that the staging directory is removed */
     if (!here || !mkdtemp(staging))
         return message_fail(command, EXIT_CANNOT_CREATE,
                             "cannot write to the current directory: %s", strerror(errno));

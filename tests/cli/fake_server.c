@@ -10,6 +10,7 @@
  *     --- more [N]            answer the text to the Nth request, or to the last one
  *     --- close               close the connection
  *     --- interrupt           send SIGINT to the command
+ *     --- terminate           send SIGTERM to the command
  *     --- garbage             send bytes that are no frame
  *
  * User lookups need no step: the only user is root.
@@ -190,6 +191,8 @@ static void take_steps(struct server *server)
             hang_up(server);
         } else if (is_step(step, "interrupt")) {
             kill(server->child, SIGINT);
+        } else if (is_step(step, "terminate")) {
+            kill(server->child, SIGTERM);
         } else if (is_step(step, "garbage")) {
             buffer_append(&server->out, "\x05\x00\x00\x00\xff\xff\xff\xff\xff", 9);
             flush_out(server);

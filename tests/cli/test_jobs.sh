@@ -414,6 +414,10 @@ END
 run export ckpt export 7@30 "$folder/exported"
 exits 130 && echo "wafer: ckpt export: interrupted" | err_is && [ ! -e "$folder/exported" ]
 ok "Ctrl-C leaves no half of a checkpoint"
+sed -i 's/^--- interrupt/--- terminate/' "$folder/export"
+run export ckpt export 7@30 "$folder/exported"
+exits 130 && [ ! -e "$folder/exported" ]
+ok "neither does SIGTERM"
 
 # ---- logs, events ----
 
