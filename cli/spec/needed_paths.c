@@ -220,7 +220,7 @@ static void add_fingerprint(Wafer__NeededPaths *paths, const Wafer__JobSpec *spe
     if (changes)
         paths->code_fingerprint =
             text_format("%016" PRIx64, code_fingerprint(program->workdir, changes, program->command,
-                                                        program->n_command));
+                                                        program->n_command, true));
 }
 
 Wafer__NeededPaths *needed_paths_find(const Wafer__JobSpec *spec)

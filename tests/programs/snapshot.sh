@@ -101,7 +101,8 @@ changes() { # changes COUNT FILE COMMAND...: a waiting job gets COUNT warnings i
     count=$1 file=$2 && shift 2 && id=$(start --hold "$@") && echo 3 >>"$file" && run 0 release "$id" && ends 0 "$id" &&
         same "$(grep -c 'changed since the job was submitted' "$folder/err")" "$count"
 }
-echo 1 >untracked.yaml && changes 1 c.yaml true && changes 1 untracked.yaml true --config=untracked.yaml && changes 0 same cat c.yaml
+echo 1 >untracked.yaml && changes 1 c.yaml true && changes 1 untracked.yaml true --config=untracked.yaml && changes 0 same cat c.yaml &&
+    echo 1 >c.json && changes 1 c.json true c.json && changes 0 same true c.json
 ok 'without a snapshot, a waiting job in a dirty repository is warned of edited sources'
 run 0 run --init-from "$next" sh -c 'if [ -n "$WAFER_INIT_FROM" ]; then true; fi' && err_has 'test $WAFER_RESUME_FROM instead' &&
     run 0 run --init-from "$next" sh -c '[ -n "$WAFER_RESUME_FROM" ] || ls $WAFER_INIT_FROM' && ! err_has 'WAFER_RESUME_FROM instead'

@@ -23,7 +23,7 @@ static Wafer__AttemptCode *identify(const Wafer__Program *program)
     static const char *const head[] = { "rev-parse", "--verify", "HEAD", NULL };
     char *commit = git_may_track(".") ? git_output(".", head, GIT_TIMEOUT_MS) : NULL;
     owned(free) char *changes = commit ? code_changes(".") : NULL;
-    uint64_t hash = code_fingerprint(".", changes, program->command, program->n_command);
+    uint64_t hash = code_fingerprint(".", changes, program->command, program->n_command, false);
 
     if (!commit && !hash)
         return NULL;
@@ -41,6 +41,18 @@ static Wafer__AttemptCode *identify(const Wafer__Program *program)
 static bool differ(const char *a, const char *b)
 {
     return a && b && strcmp(a, b) != 0;
+}
+
+/* The fingerprint of a submission also covers its settings files, unless a client of 0.8.0 took it. */
+static bool differs_from_submission(const Wafer__AttemptCode *code, const Wafer__Program *program,
+                                    const char *fingerprint)
+{
+    if (!differ(code->digest, fingerprint))
+        return false;
+    owned(free) char *changes = code->dirty ? code_changes(".") : text_copy("");
+    owned(free) char *now = text_format(
+        "%016" PRIx64, code_fingerprint(".", changes, program->command, program->n_command, true));
+    return differ(now, fingerprint);
 }
 
 /* As in `sh -c 'if [ -n "$WAFER_INIT_FROM" ]; ...'`, which release 0.6.0 left to the shell. */
@@ -74,7 +86,7 @@ void code_record(const struct attempt *attempt, struct job_log *job_log)
     /* A client of 0.7.0 sends no fingerprint. */
     if (code && code->commit && !before && submitted &&
         (differ(code->commit, submitted->commit) || (code->dirty && !submitted->dirty) ||
-         (code->has_dirty && differ(code->digest, fingerprint))))
+         (code->has_dirty && differs_from_submission(code, spec->program, fingerprint))))
         since = "the job was submitted";
     if (since)
         job_log_warn(job_log,
