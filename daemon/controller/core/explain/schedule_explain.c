@@ -298,6 +298,13 @@ bool schedule_is_short(const struct core *core, const struct job *job, enum grou
 uint64_t schedule_position(const struct core *core, const struct job *job)
 {
     const struct pool *pool = job_pool(core, job);
+    struct quota *quota = quotas_obstacle(job);
+    uint64_t position = 1 + scheduler_ahead(pool->scheduler, &job->entry, SIZE_MAX);
 
-    return 1 + scheduler_ahead(pool->scheduler, &job->entry, SIZE_MAX);
+    if (quota) /* the scheduler does not know the jobs that wait for a quota */
+        list_foreach (&quota->parked, link) {
+            const struct job *other = CONTAINER_OF(link, struct job, parked_link);
+            position += job_pool(core, other) == pool && job_comes_before(other, job);
+        }
+    return position;
 }

@@ -215,7 +215,7 @@ static void advise_fallback(struct advising *advising)
 
 static void advise_logs(struct advising *advising)
 {
-    if (can(advising, WAFER__ROLE__ACTION__read))
+    if (advising->ret->job->attempt && can(advising, WAFER__ROLE__ACTION__read))
         add(advising, text_copy("read the log of its last attempt"),
             text_format("wafer logs %s --tail 50", label_of(advising).text));
 }
@@ -473,6 +473,33 @@ static void advise_files(struct advising *advising)
     wafer__job_spec__free_unpacked(stored, NULL);
 }
 
+/* A rerun of this job alone would start without the result that it waited for. */
+static void advise_prerequisites(struct advising *advising)
+{
+    const Wafer__Job *view = advising->ret->job;
+
+    for (size_t i = 0; i < view->n_after; i++)
+        if (view->after[i]->status == WAFER__JOB__AFTER__STATUS__NEVER)
+            add(advising, text_copy("see how the job that it depends on ended"),
+                text_format("wafer explain %llu", (unsigned long long)view->after[i]->job));
+    add(advising, text_copy("name the failed job and the cancelled ones in one 'wafer rerun'"), NULL);
+}
+
+static void advise_stopping(struct advising *advising)
+{
+    const Wafer__StopState *stop = advising->job->state.stop;
+    int64_t left_us = stop->deadline_us - advising->core->now_us;
+    char left[DURATION_TEXT_SIZE];
+
+    if (stop->now || left_us < SECOND_US || stop->deadline_us == INT64_MAX)
+        return;
+    duration_format(left_us / SECOND_US * SECOND_US, left);
+    add(advising, text_format("wait for the job to save and exit; it is killed in %s", left), NULL);
+    if (can(advising, WAFER__ROLE__ACTION__cancel))
+        add(advising, text_copy("cancel it at once, without a last save"),
+            text_format("wafer cancel --now %s", label_of(advising).text));
+}
+
 /* Of a job that has ended: how to go on from where it was. */
 static void advise_ended(struct advising *advising)
 {
@@ -485,7 +512,9 @@ static void advise_ended(struct advising *advising)
     advise_logs(advising);
     if (!can(advising, WAFER__ROLE__ACTION__resume))
         return;
-    if (view->detail && strstr(view->detail, "MLFLOW_RUN_ID"))
+    if (view->cause == WAFER__CAUSE__DEPENDENCY_NEVER_SATISFIED)
+        advise_prerequisites(advising);
+    else if (view->detail && strstr(view->detail, "MLFLOW_RUN_ID"))
         add(advising, text_copy("let the program choose its own MLflow server, experiment and run"),
             text_format("wafer rerun %s --set program.mlflow_run=false", label_of(advising).text));
     else if (view->cause == WAFER__CAUSE__CONFIG && view->detail &&
@@ -518,6 +547,8 @@ void advise(const struct request *request, const struct job *job, const struct f
     advise_files(&advising);
     if (job_state_is_terminal(ret->job->state))
         advise_ended(&advising);
+    else if (job && job->state.state == WAFER__JOB__STATE__STOPPING && job->state.stop)
+        advise_stopping(&advising);
     else if (ret->job->reason) /* or it runs */
         advise_waiting(&advising);
 }

@@ -26,6 +26,7 @@
 #include "model/priority.h"
 #include "model/program.h"
 #include "model/program_resources.h"
+#include "model/trainer/older_spec.h"
 
 ProtobufCBinaryData submission_pack(const Wafer__JobSpec *spec, uint8_t **ret_bytes)
 {
@@ -717,6 +718,21 @@ static uint64_t hash_of(const Wafer__JobSpec *spec)
     return hash64(packed.data, packed.len);
 }
 
+/* A client of 0.7.0 sent the same job without the keys that --framework now implies. */
+static uint64_t body_hash_of(const struct request *request, const Wafer__SubmitRequest *asked)
+{
+    const struct key *key = core_key(request->core, key_hash(request->uid, asked->key));
+    uint64_t hash = hash_of(asked->spec);
+
+    if (!key || key->body_hash == hash)
+        return hash;
+    Wafer__JobSpec *older = MESSAGE_COPY(asked->spec);
+    spec_drop_implied_keys(older);
+    hash = hash_of(older);
+    wafer__job_spec__free_unpacked(older, NULL);
+    return hash;
+}
+
 void on_submit(struct request *request)
 {
     submission_handle(request, request->message->submit, NULL);
@@ -761,7 +777,7 @@ void submission_handle(struct request *request, const Wafer__SubmitRequest *aske
     job_terms(&completed.spec, &terms);
     if (!submission_is_permitted(request, &completed.spec, &terms))
         return;
-    if (asked->key && request_is_known(request, asked->key, hash_of(asked->spec), &key))
+    if (asked->key && request_is_known(request, asked->key, body_hash_of(request, asked), &key))
         return;
     /* A retried submit has returned its job above, even if it would not be admitted now. */
     if (read_submission(request, &completed.spec, &submission)) {
