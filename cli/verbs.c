@@ -37,8 +37,9 @@ const struct flag flags[FLAGS] = {
     [FLAG_BEGIN] = { "begin", 0, "TIME", .summary = "do not start before TIME", .key = "begin" },
     [FLAG_DEADLINE] = { "deadline", 0, "TIME", .summary = "the job must finish by TIME",
                         .key = "deadline" },
-    [FLAG_AFTER] = { "after", 0, "KIND:ID[,...]",
-                     .summary = "dependencies: afterok:7, afterany, afternotok, afterstart",
+    [FLAG_AFTER] = { "after", 0, "[KIND:]ID[,...]",
+                     .summary = "start after that job succeeds; KIND is afterok, afterany, afternotok "
+                                "or afterstart",
                      .repeats = REPEATS },
     [FLAG_KEY] = { "key", 0, "KEY",
                    .summary = "idempotency key: repeating the request returns the same job" },

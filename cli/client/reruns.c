@@ -199,7 +199,7 @@ int reruns_note_cancelled(const struct command *command, struct connection *conn
         add_cause(&causes, job);
         if (id == previous || job_names_id(map_get(&latest, reruns_origin(job))) != id)
             continue;
-        buffer_format(&ids, " %" PRIu64, id);
+        buffer_format(&ids, "%s%" PRIu64, previous ? " " : "", id);
         buffer_format(&names, "%s%" PRIu64 " (%s)", previous ? ", " : "", id, job->name);
         previous = id;
     }
@@ -208,7 +208,7 @@ int reruns_note_cancelled(const struct command *command, struct connection *conn
     owned(free) char *arguments = buffer_text(&ids), *list = buffer_text(&names);
     if (!exit && previous)
         message_note(command,
-                     "the earlier failure cancelled %s; to repeat %s in order, run: wafer rerun%s",
-                     list, strchr(arguments + 1, ' ') ? "them" : "it", arguments);
+                     "the earlier failure cancelled %s; to repeat %s in order, run: wafer rerun %s",
+                     list, strchr(arguments, ' ') ? "them" : "it", arguments);
     return exit;
 }

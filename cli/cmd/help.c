@@ -69,8 +69,7 @@ static const struct {
     const enum flag_id *flags;
 } sections[] = {
     { "common flags", FLAG_LIST(FLAG_GPUS, FLAG_DETACH, FLAG_NAME, FLAG_FRAMEWORK, FLAG_OUTPUT_DIR,
-                                FLAG_SNAPSHOT, FLAG_SYNC, FLAG_LINK, FLAG_ARRAY, FLAG_AFTER,
-                                FLAG_LIMIT) },
+                                FLAG_SNAPSHOT, FLAG_SYNC, FLAG_ARRAY, FLAG_AFTER, FLAG_LIMIT) },
     { "resources", FLAG_LIST(FLAG_QUEUE, FLAG_SYSTEMS, FLAG_MEM, FLAG_CPUS_PER_TASK,
                              FLAG_RANKS_PER_SYSTEM, FLAG_LAUNCH, FLAG_FALLBACK,
                              FLAG_FALLBACK_GPUS) },
@@ -78,7 +77,7 @@ static const struct {
                                FLAG_CHECKPOINT_FORMAT, FLAG_INIT_FROM) },
     { "environment and input",
       FLAG_LIST(FLAG_IMAGE, FLAG_MOUNT, FLAG_FALLBACK_IMAGE, FLAG_ENV, FLAG_SECRET, FLAG_EXPORT,
-                FLAG_DATA, FLAG_STDIN, FLAG_PTY) },
+                FLAG_LINK, FLAG_DATA, FLAG_STDIN, FLAG_PTY) },
     { "scheduling", FLAG_LIST(FLAG_PRIORITY, FLAG_BEGIN, FLAG_DEADLINE, FLAG_HOLD, FLAG_RESERVATION,
                               FLAG_IN_PROJECT) },
 };
@@ -155,6 +154,19 @@ static void print_sections(const struct command *command, const struct verb *ver
     for (enum flag_id i = 0; i < FLAGS; i++)
         if (verb_has(verb, i) && !is_printed[i])
             print_flag(command, &flags[i]);
+}
+
+/* `wafer run -h`: what a first job needs. */
+static void print_first_steps(const struct command *command)
+{
+    printf("wafer run [flags] PROGRAM [ARG...]\n%s\n\n%s\n", command->verb->summary, sections[0].title);
+    for (const enum flag_id *id = sections[0].flags; *id != FLAGS; id++)
+        print_flag(command, &flags[*id]);
+    printf("\nexamples\n"
+           "  wafer run python train.py\n"
+           "  wafer run -d --gpus 2 --name tune python train.py\n"
+           "  wafer run --framework transformers --output-dir out python train.py\n"
+           "\n'wafer run --help' lists all flags.\n");
 }
 
 static void print_verb_line(const struct command *command, const struct verb *verb)
@@ -241,7 +253,7 @@ static void print_everything(const struct command *command)
     }
     printf("\nglobal flags\n");
     print_flags(command, NULL);
-    printf("\n'wafer COMMAND -h' lists the flags of a command.\nTopics for 'wafer help':");
+    printf("\n'wafer COMMAND --help' lists the flags of a command.\nTopics for 'wafer help':");
     for (size_t i = 0; i < ELEMENTS(topics); i++)
         printf(" %s", topics[i].name);
     printf("\n");
@@ -249,7 +261,12 @@ static void print_everything(const struct command *command)
 
 int help_print(const struct command *command)
 {
-    if (command->verb)
+    bool is_brief = command_has(command, FLAG_HELP) &&
+                    strcmp(command->values[FLAG_HELP], HELP_IS_BRIEF) == 0;
+
+    if (is_brief && command_runs_program(command))
+        print_first_steps(command);
+    else if (command->verb)
         print_verb(command, command->verb);
     else if (command->group)
         print_group(command, command->group);

@@ -95,8 +95,11 @@ static char *describe_gpus(const Wafer__Attempt *attempt, const Wafer__SystemLis
             at++;
         if (at == attempt->n_systems || !system->host || !system->n_gpus || !system->gpus[0]->model)
             continue;
+        const char *model = gpu_vendor.short_model(system->gpus[0]->model);
         owned(free) char *place =
-            text_format("%s on %s", gpu_vendor.short_model(system->gpus[0]->model), system->host);
+            attempt->n_systems == 1 && system->n_gpus == 1
+                ? text_format("%s on %s, GPU %u", model, system->host, system->gpus[0]->index)
+                : text_format("%s on %s", model, system->host);
         while (seen < places.count && strcmp(places.items[seen], place) != 0)
             seen++;
         if (seen == places.count)

@@ -136,8 +136,8 @@ static int unknown_flag(const struct command *command, const char *word, size_t 
                             name);
     char room[64];
     const char *verb = command_name(command, room, sizeof(room));
-    return message_fail(command, EXIT_USAGE, "unknown flag '--%s'" HINT "'wafer %s%s-h' lists them",
-                        name, verb, *verb ? " " : "");
+    return message_fail(command, EXIT_USAGE, "unknown flag '--%s'" HINT "'wafer %s%s%s' lists them",
+                        name, verb, *verb ? " " : "", command_runs_program(command) ? "--help" : "-h");
 }
 
 static void store_values(struct flag_values *values, const char *text, bool splits)
@@ -222,7 +222,7 @@ static int take_letters(struct command *command, struct words *words, const char
                                 "long flags start with two dashes; see 'wafer help --all'",
                                 *letters);
         if (!flags[id].argument) {
-            store_flag(command, id, "");
+            store_flag(command, id, id == FLAG_HELP ? HELP_IS_BRIEF : "");
             continue;
         }
         const char *value = letters[1] ? letters + 1 : NULL;

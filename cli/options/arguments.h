@@ -16,4 +16,6 @@ const struct group *group_find(const char *name);
 /* "did you mean 'submit'?" or where to look; for a word that is no verb. The caller frees. */
 char *verb_suggest(const struct group *group, const char *name);
 
+#define HELP_IS_BRIEF "brief" /* the value of FLAG_HELP if it was written as -h */
+
 #endif

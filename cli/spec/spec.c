@@ -170,7 +170,12 @@ static int add_after(const struct command *command, const char *text, struct buf
         size_t length = strcspn(p, ","), kind = strcspn(p, ":,");
         if (length == strlen("singleton") && strncmp(p, "singleton", length) == 0)
             buffer_append_text(list, "{singleton: true},");
-        else if (kind == 0 || kind + 1 >= length)
+        else if (kind == length && kind && strncmp(p, "after", strlen("after")) != 0) {
+            owned(free) char *job = text_copy_length(p, length);
+            int exit = add_dependency(command, "afterok", job, list);
+            if (exit)
+                return exit;
+        } else if (kind == 0 || kind + 1 >= length)
             return message_fail(
                 command, EXIT_USAGE,
                 "--after: invalid dependency '%.*s'; use KIND:ID, such as afterok:7", (int)length,

@@ -285,8 +285,9 @@ struct job_list *job_list_new(const struct command *command)
                          list->column_count - 1);
     else
         table_omit_empty(list->table, 0, list->column_count);
-    if (command_has(command, FLAG_SORT)) /* its column stays empty if that is no metric */
-        add_metric_column(list, list_order_metric(command->values[FLAG_SORT]));
+    const char *sort = command->values[FLAG_SORT];
+    if (sort && strcmp(list_order_metric(sort), "loss") != 0) /* which has its own column */
+        add_metric_column(list, list_order_metric(sort));     /* it stays empty for no metric */
     return list;
 }
 

@@ -74,7 +74,7 @@ static void print_owner(const struct command *command, const Wafer__Job *job)
         add_part(&value, "priority %s", priority);
     }
     owned(free) char *label = classification_text(job->class_, job->categories, job->n_categories);
-    if (job->has_class_)
+    if (job->has_class_ && (job->class_ != WAFER__LABEL__LEVEL__internal || job->n_categories))
         add_part(&value, "class %s", label);
     print_parts(command, "owner", &value);
     for (size_t i = 0; i < job->n_datasets; i++)
@@ -83,7 +83,7 @@ static void print_owner(const struct command *command, const Wafer__Job *job)
         page_field(command, "approval", job->approvals[i]);
 }
 
-static void print_reason(const struct command *command, const Wafer__Job *job)
+static void print_reason(const struct command *command, const Wafer__Job *job, bool has_ranks)
 {
     const Wafer__Job__WaitReason *reason = job->reason;
     owned(buffer_done) struct buffer blockers = BUFFER_EMPTY;
@@ -94,7 +94,11 @@ static void print_reason(const struct command *command, const Wafer__Job *job)
             page_field(command, "detail", job->detail);
         return;
     }
-    page_field(command, reason ? "reason" : "cause", why);
+    const char *rank = has_ranks ? NULL : strstr(why, ": rank 0 "), *name = reason ? "reason" : "cause";
+    if (rank) /* JSON keeps the released text */
+        page_format(command, name, "%.*s: the program %s", (int)(rank - why), why, rank + strlen(": rank 0 "));
+    else
+        page_field(command, name, why);
     if (!reason)
         return;
     if (job_needs_text(job))
@@ -264,6 +268,8 @@ static void print_attempts(const struct command *command, const Wafer__Job *job)
 {
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
 
+    if (job->attempt <= 1 && !job->steps_lost && !job->has_resumed_from)
+        return;
     if (job->has_attempt)
         add_part(&value, "%" PRIu32, job->attempt);
     if (job->has_steps_lost && job->steps_lost)
@@ -331,7 +337,7 @@ void job_page_stderr(const struct command *command, const Wafer__Job *job)
         page_field(command, i ? "" : "stderr", job->exit->stderr_tail[i]);
 }
 
-static void print_result(const struct command *command, const Wafer__Job *job)
+static void print_result(const struct command *command, const Wafer__Job *job, bool has_ranks)
 {
     owned(buffer_done) struct buffer value = BUFFER_EMPTY;
 
@@ -341,7 +347,7 @@ static void print_result(const struct command *command, const Wafer__Job *job)
         add_part(&value, "signal %" PRId32, job->exit->signal);
     if (job->exit && job->exit->out_of_memory)
         add_part(&value, "out of memory");
-    if (job->exit && job->exit->has_first_failure)
+    if (job->exit && job->exit->has_first_failure && has_ranks)
         add_part(&value, "first failure on rank %" PRIu32, job->exit->first_failure);
     if (job->result && job->result->has_final_step && !job->result->no_steps)
         add_part(&value, "final step %s", units_grouped(job->result->final_step).text);
@@ -380,6 +386,35 @@ static void add_word(struct buffer *line, const char *word)
     buffer_append_text(line, quote);
 }
 
+/* The variables of --env and program.env. This omits Waferd's own, and those that nearly every job
+ * inherits from the submitter's shell. */
+static void print_variables(const struct command *command, const Wafer__Program *program)
+{
+    static const char *const from_shell[] = { "PATH", "LD_LIBRARY_PATH", "LANG", "LC_ALL", "TZ" };
+    owned(buffer_done) struct buffer words = BUFFER_EMPTY;
+
+    for (size_t i = 0; i < program->n_env; i++) {
+        const char *name = program->env[i]->key;
+        bool is_shown = strncmp(name, "WAFER_", strlen("WAFER_")) != 0;
+        for (size_t j = 0; j < ELEMENTS(from_shell); j++)
+            is_shown &= strcmp(name, from_shell[j]) != 0;
+        owned(free) char *word =
+            text_format("%s=%s", name, env_name_suggests_secret(name) ? "..." : program->env[i]->value);
+        if (is_shown)
+            add_word(&words, word);
+    }
+    if (words.length)
+        print_parts(command, "env", &words);
+}
+
+static bool is_one_process(const Wafer__ShowResponse *show)
+{
+    const Wafer__Program *program = show->spec ? show->spec->program : NULL;
+    const Wafer__Job__Systems *systems = show->job->systems;
+
+    return program && program->ranks_per_system <= 1 && systems && systems->requested == 1;
+}
+
 static void print_program(const struct command *command, const Wafer__ShowResponse *show)
 {
     const Wafer__JobSpec *spec = show->spec;
@@ -392,6 +427,7 @@ static void print_program(const struct command *command, const Wafer__ShowRespon
         add_word(&words, program->command[i]);
     owned(free) char *line = buffer_text(&words);
     page_field(command, "command", program->script ? "a script; --spec prints it" : line);
+    print_variables(command, program);
     for (size_t i = 0; i < job->n_images; i++)
         page_field(command, "image", job->images[i]);
     for (size_t i = 0; i < program->n_mounts; i++)
@@ -428,9 +464,12 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     const char *doubt = result_of_view(job).doubt;
     if (doubt && strcmp(doubt, job->detail ? job->detail : "") != 0)
         page_field(command, "warning", doubt);
-    print_reason(command, job);
+    print_reason(command, job, !is_one_process(show));
     print_conditions(command, job);
-    print_systems(command, job, gpus);
+    if (is_one_process(show) && gpus && job->pool)
+        page_format(command, "device", "%s, pool %s", gpus, job->pool);
+    else
+        print_systems(command, job, gpus);
     print_progress(command, job);
     print_checkpoint(command, job);
     print_saves(command, job);
@@ -441,7 +480,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     if (use)
         page_field(command, "used", use);
     fault_cost_page(command, job->faults);
-    print_result(command, job);
+    print_result(command, job, !is_one_process(show));
     job_page_stderr(command, job);
     print_labels(command, job);
     if (show->n_events)

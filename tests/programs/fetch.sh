@@ -58,7 +58,7 @@ printf '#!/bin/sh\ntrue\n' >one.sh && mkdir hollow && run 0 submit --snapshot --
 ok 'so does a singleton, and the note on an empty directory has a remedy that works on any host'
 
 first=$(start --name first --hold true) && second=$(start --after "afterok:$first" true) && run 0 update "$second" --after afterany:first &&
-    is "$second" '.after[0].kind' afterany && run 64 update "$second" --after 7 && run 0 update "$second" --after none && ends 0 "$second"
+    is "$second" '.after[0].kind' afterany && run 64 update "$second" --after afterok && run 0 update "$second" --after none && ends 0 "$second"
 ok 'update replaces and removes a dependency'
 
 run 0 run --name csv sh -c 'echo "step=3 loss=0.5 delta=-2"' - --lr -1e-3 --tag '=a,"b' wd=0.1 --fast && run 0 ls --all --name csv -o csv &&
@@ -76,7 +76,7 @@ run 0 run --name steps sh -c 'echo "$*"; echo s >$WAFER_CKPT_DIR/m; wafer ckpt a
     run 64 resume "$first" -- --steps 9
 ok 'resume changes the arguments of an ended job'
 
-run 0 run -h && ! grep '.\{81\}' "$folder/out" && out_has --propagate-exit &&
+run 0 run --help && ! grep '.\{81\}' "$folder/out" && out_has --propagate-exit &&
     sed -n '/^common/,/^$/p' "$folder/out" | grep -q -e --gpus && run 64 cp a b && err_has 'wafer fetch'
 ok 'the help of run fits 80 columns, with the common flags first'
 run 1 run --set retry.max=0 --snapshot --name folds --array 1-2 --output-dir "folds" sh -c "echo 1 >folds/model; [ \$WAFER_ARRAY_INDEX = 1 ] || [ -e $folder/fixed ]" &&

@@ -276,10 +276,11 @@ void status_record_end(struct supervisor *self)
 
     if (verdict.cause == WAFER__CAUSE__PROGRAM && image_of_job(attempt->spec, false))
         job_log_note(&self->job_log, IMAGE_READ_ONLY_HINT);
-    job_log_note(&self->job_log, "attempt %" PRIu32 " ended: %s", attempt->launch->start->attempt,
-                 detail  ? detail
-                 : cause ? cause->name
-                         : "stopped");
+    if (attempt->launch->start->attempt > 1 || verdict.cause != WAFER__CAUSE__FINISHED)
+        job_log_note(&self->job_log, "attempt %" PRIu32 " ended: %s",
+                     attempt->launch->start->attempt, detail ?: cause ? cause->name : "stopped");
+    else if (detail)
+        job_log_note(&self->job_log, "%s", detail);
     owned(buffer_done) struct buffer unwritten = BUFFER_EMPTY;
     job_log_finish(&self->job_log, &unwritten);
     status_describe_outcome(self, &outcome);

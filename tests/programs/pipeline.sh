@@ -1,0 +1,94 @@
+#!/bin/sh
+# A pipeline that fails, is repaired and runs again, and the wait for it.
+# shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; jobs expand their own
+. "${top_srcdir:=$(dirname "$0")/../..}/tests/programs/lib.sh"
+
+# A stage fails while NAME.broken exists, and waits while NAME.slow does.
+program stage <<'END'
+name=$1$WAFER_ARRAY_INDEX
+while [ -e "$name.slow" ]; do sleep 0.05; done
+[ ! -e "$name.broken" ] && echo "$name" >>order
+END
+stage() { name=$1 && shift && start --name "$name" --set retry.max=0 "$@" ./stage "$name"; } # NAME FLAG...
+waits_for() { is "$1" '.after // [] | map(.job) | join(" ")' "$2"; }                         # JOB IDS
+ran() { same "$(tr '\n' ' ' <order)" "$1 " && rm order; }
+position_of() { wafer -o json explain "$1" | jq .item.position; }
+id_of() { field "$1" .id; }
+
+site_with '' && touch prep.broken prep.slow && prep=$(stage prep) && fit=$(stage fit --after prep) && score=$(stage score --after afterok:fit) &&
+    rm prep.slow && ends 3 "$score" && run 0 explain "$score" && out_has "wafer explain $fit" && ! out_has 'wafer logs' && ! out_has "rerun $score"
+ok 'a failure cancels the later stages, and explain leads to its cause'
+
+rm prep.broken && touch prep.slow && run 0 rerun prep && err_has "cancelled $fit (fit), $score (score); to repeat them in order, run: wafer rerun $fit $score" &&
+    run 0 rerun "$fit" "$score" && ! err_has warning && ! err_has cancelled && waits_for fit "$(id_of prep)" && waits_for score "$(id_of fit)" &&
+    rm prep.slow && ends 0 score && ran 'prep fit score'
+ok 'the rerun of the failed job prints the command that repeats the others after it'
+
+run 0 rerun --wait score && waits_for score '' && ! err_has warning && ran score &&
+    touch prep.slow && run 0 rerun score fit prep && waits_for score "$(id_of fit)" && rm prep.slow && ends 0 score && ran 'prep fit score'
+ok 'several jobs run in the order of their dependencies, also after a rerun has dropped one'
+
+touch prep.broken && run 0 rerun prep fit && ends 3 fit && [ ! -e order ] && run 0 rerun --hold fit && err_has 'no active rerun' && waits_for fit '' &&
+    run 0 cancel fit && rm prep.broken
+ok 'a stage never starts after a failure in the same rerun, and a later one warns'
+
+run 0 rerun --hold prep && run 0 rerun --hold --key again "$fit" && err_has 'does not wait' && keyed=$(last_job) && run 0 cancel prep &&
+    run 0 rerun -q --hold --key again "$fit" && same "$(cat "$folder/out")" "$keyed" && is "$keyed" '.labels["rerun-of-job"]' null && run 0 cancel "$keyed"
+ok 'a rerun with --key is the same request each time'
+
+touch part2.broken part2.slow && parts=$(stage part --array 1-2) && stage all --after "$parts" >/dev/null && stage one --after "${parts}_2" >/dev/null &&
+    rm part2.slow && ends 3 all && ends 3 one && ends 1 "$parts" && rm part2.broken order && touch part2.slow && run 0 rerun one all part &&
+    again=$(id_of part) && waits_for all "$again" && waits_for one "$again" && rm part2.slow && run 0 wait all one && same "$(head -n 1 order)" part2
+ok "a dependency on an array or a task moves to the rerun of the failed tasks"
+
+# More tasks are held than a connection has streams.
+in_gone() { start --set "program.workdir=$PWD/gone" --hold "$@" true; }
+are_held() { # COUNT: each resume skips one wait for the missing directory
+    wafer -o json ls >jobs.json && jq '.items[] | select(.state == "PENDING" and .reason.code == "LaunchFailed") |
+        if .array_id then "\(.array_id)_\(.array_index)" else .id end' -r jobs.json | xargs -r -n 1 "$top_builddir/wafer" resume -q >/dev/null
+    [ "$(jq '[.items[] | select(.state == "HELD")] | length' jobs.json)" = "$1" ]
+}
+mkdir gone && held=$(in_gone --array 1-17) && single=$(in_gone) && blocked=$(stage blocked --after "$single") && rmdir gone &&
+    run 0 release --yes "$held" "$single" && within 120 are_held 18 &&
+    touch long.slow && long=$(stage long) && { wafer wait --timeout "$patience" "$blocked" "$single" "$held" "$long" >waited 2>&1 & } && waiting=$! &&
+    within 60 sh -c '[ "$(grep -c "is held, because" waited)" = 18 ]' && grep -q "job $blocked depends on job $single" waited && kill -0 "$waiting" &&
+    rm long.slow && { wait "$waiting"; same $? 1; } && grep -q "job $long: SUCCEEDED" waited &&
+    run 1 wait "$held" && ! err_has unexpected && err_has "array $held" && run 0 cancel --yes "$held" "$single"
+ok 'wait fails for a held job and its dependents, and still waits for the others'
+
+is_watching() { grep -q '^SigCgt:.*[2367abef]$' "/proc/$1/status" && [ "$(cat "/proc/$1/comm")" = wafer ]; } # PID: it catches SIGINT
+touch long.slow quick.broken && long=$(stage long) && quick=$(stage quick) && ends 1 "$quick" &&
+    { "$top_builddir/wafer" wait --mine >waited 2>&1 & } && waiting=$! && within 60 is_watching "$waiting" && rm long.slow && wait "$waiting" && grep -q "job $quick (quick) is FAILED" waited && ! grep -q '(prep)' waited
+ok 'wait --mine names a job that failed just before it, and keeps its status'
+
+set -- --hold --key older --fallback gpu --set fallback.systems=1 && id=$(start "$@" true) && same "$(start "$@" --set fallback.keep=same_gpus true)" "$id" &&
+    run 65 run -d "$@" false && run 0 cancel "$id"
+ok 'a --key still matches if the client adds keys that release 0.7.0 did not send'
+
+program saver <<'END'
+trap 'echo saved; exit' TERM
+[ -z "$1" ] || trap '' TERM
+echo $$ >pid.new && mv pid.new pid && await never
+END
+id=$(start --set checkpoint.grace=1h ./saver) && within 60 test -e pid && kill -STOP "$(cat pid)" && within 20 grep -q '^State:.T' "/proc/$(cat pid)/status" &&
+    run 0 cancel "$id" && ends 3 "$id" && logged "$id" saved
+ok 'a paused program gets its stop signal'
+rm pid && id=$(start --set checkpoint.grace=1h ./saver deaf) && within 60 test -e pid && run 0 cancel "$id" && run 0 explain "$id" &&
+    out_has 'it is killed in ' && out_has "wafer cancel --now $id" && run 0 cancel --now "$id" && ends 3 "$id"
+ok 'explain gives the time that a stopping job has left'
+
+with_input() { echo line >input && "$top_builddir/wafer" run "$@" <input >"$folder/out" 2>"$folder/err"; } # ARGUMENT...
+with_input cat && err_has 'add --stdin' && with_input -d true && ! grep stdin "$folder/err" &&
+    with_input --stdin cat && out_has line && ! err_has 'add --stdin' && run 0 run true && ! err_has stdin
+ok 'an attached run warns of input that nothing reads'
+
+run 0 run --env LR=0.1 echo hello && ! err_has attempt && id=$(last_job) && run 0 logs "$id" && ! out_has attempt &&
+    run 0 show "$id" && out_has ' LR=0.1' && ! grep -q '^ *attempt ' "$folder/out" && ! out_has 'class ' &&
+    run 1 run --set retry.max=0 false && run 0 show && out_has 'the program exited with code 1' && ! grep -q '^ *\(cause\|result\) .*rank' "$folder/out" &&
+    run 0 run -h && same "$(grep -c '^  \(-., \|    \)--' "$folder/out")" 10 && same "$(grep -c '^  wafer run' "$folder/out")" 3
+ok 'a first job shows no attempts, ranks or class, and -h shows ten flags'
+
+run 0 queue set gpu --set systems=1 && touch long.slow && stage long --queue gpu >/dev/null && second=$(stage a --queue gpu) && third=$(stage b --queue gpu) &&
+    same "$(position_of "$second") $(position_of "$third")" '1 2' && rm long.slow && ends 0 "$third"
+ok "jobs that wait for a queue's limit have their own positions"
+finish
