@@ -51,7 +51,7 @@ options() {
 
 # Those that are of this verb alone.
 own_options() { # VERB [VERB]
-    wafer "$@" -h | sed '$d' | options
+    wafer "$@" --help | sed '$d' | options
 }
 
 # The page that `man wafer-VERB` shows, of the verb or of its group: links are made by the build.

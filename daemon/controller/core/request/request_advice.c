@@ -215,7 +215,7 @@ static void advise_fallback(struct advising *advising)
 
 static void advise_logs(struct advising *advising)
 {
-    if (advising->ret->job->attempt && can(advising, WAFER__ROLE__ACTION__read))
+    if (can(advising, WAFER__ROLE__ACTION__read))
         add(advising, text_copy("read the log of its last attempt"),
             text_format("wafer logs %s --tail 50", label_of(advising).text));
 }
@@ -509,7 +509,8 @@ static void advise_ended(struct advising *advising)
 
     if (view->state == WAFER__JOB__STATE__SUCCEEDED)
         return;
-    advise_logs(advising);
+    if (view->cause != WAFER__CAUSE__DEPENDENCY_NEVER_SATISFIED) /* it has not run */
+        advise_logs(advising);
     if (!can(advising, WAFER__ROLE__ACTION__resume))
         return;
     if (view->cause == WAFER__CAUSE__DEPENDENCY_NEVER_SATISFIED)
