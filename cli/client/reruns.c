@@ -158,7 +158,8 @@ int prerequisite_renew(struct connection *connection, const struct prerequisite 
 /* `causes` has the IDs of jobs and of their arrays. */
 static bool was_cancelled_by(const Wafer__Job *job, const struct map *causes)
 {
-    for (size_t i = 0; job->cause == WAFER__CAUSE__DEPENDENCY_NEVER_SATISFIED && i < job->n_after; i++)
+    for (size_t i = 0; job->cause == WAFER__CAUSE__DEPENDENCY_NEVER_SATISFIED && i < job->n_after;
+         i++)
         if (job->after[i]->status == WAFER__JOB__AFTER__STATUS__NEVER &&
             map_get(causes, job->after[i]->job))
             return true;
