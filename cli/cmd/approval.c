@@ -222,7 +222,6 @@ static void print_subject(const struct command *command, const Wafer__Approval *
     owned(free) char *datasets = datasets_of(approval);
 
     page_field(command, "datasets", datasets);
-    page_field(command, "project", approval->project);
     if (!program)
         return;
     for (size_t i = 0; program->snapshot && i < program->snapshot->n_link_targets; i++)
@@ -249,6 +248,8 @@ static void print_page(const struct command *command, const Wafer__Approval *app
     if (!approval->change)
         print_subject(command, approval);
     page_field(command, "request", request);
+    if (!approval->change)
+        page_field(command, "project", approval->project);
     if (approval->change && approval->change->reason)
         page_field(command, "reason", approval->change->reason);
     if (approval->plan)
