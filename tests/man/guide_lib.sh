@@ -28,7 +28,7 @@ newcomer() (
 # guide PAGE [NAME=VALUE...]: one case. Only a page that says `wafer up` looks for a controller.
 guide() {
     name=$1 && shift
-    if grep -qE '^(\$ )?wafer up( -q)?$' "$top_srcdir/$name"; then
+    if grep -qE '^(\$ )?wafer up$' "$top_srcdir/$name"; then
         [ ! -e /run/waferd/waferd.sock ] || { true; ok "$name # SKIP this host has a controller" && return; }
         set -- WAFER_SOCKET= "$@"
     fi
