@@ -52,43 +52,49 @@ enum variable_fate variable_fate(const char *name, const char *value)
                : VARIABLE_KEPT;
 }
 
+/* Walks an environment file. An empty entry precedes the variables that the user has named. */
+struct cursor {
+    size_t at;
+    bool is_named;
+    char *name; /* owned; `value` follows it */
+    char *value;
+};
+
+static bool next_variable(const struct buffer *file, struct cursor *cursor)
+{
+    free(TAKE(cursor->name));
+    while (cursor->at < file->length) {
+        const char *entry = (const char *)buffer_data(file) + cursor->at;
+        size_t length = strnlen(entry, file->length - cursor->at);
+        cursor->at += length + 1;
+        cursor->is_named |= length == 0;
+        if (!memchr(entry, '=', length))
+            continue;
+        cursor->value = cursor->name = text_copy_length(entry, length);
+        strsep(&cursor->value, "=");
+        return true;
+    }
+    return false;
+}
+
 void variables_divide(const struct buffer *file, bool only_named, struct buffer *ret_sent,
                       struct strings *ret_kept)
 {
-    const char *entries = (const char *)buffer_data(file);
-    bool is_named = false;
-
-    for (size_t at = 0, length; at < file->length; at += length + 1) {
-        length = strnlen(entries + at, file->length - at);
-        owned(free) char *name = text_copy_length(entries + at, length);
-        char *value = name;
-        strsep(&value, "=");
-        is_named |= length == 0;
-        if (!value)
-            continue;
-        enum variable_fate fate = is_named ? VARIABLE_SENT : variable_fate(name, value);
-        if (fate == VARIABLE_SENT && (is_named || !only_named)) {
-            buffer_append(ret_sent, entries + at, length);
+    for (struct cursor at = { .name = NULL }; next_variable(file, &at);) {
+        enum variable_fate fate = at.is_named ? VARIABLE_SENT : variable_fate(at.name, at.value);
+        if (fate == VARIABLE_SENT && (at.is_named || !only_named)) {
+            buffer_format(ret_sent, "%s=%s", at.name, at.value);
             buffer_append(ret_sent, "", 1);
         } else if (fate != VARIABLE_LOCAL) {
-            strings_add(ret_kept, TAKE(name));
+            strings_add(ret_kept, TAKE(at.name));
         }
     }
 }
 
 char *variables_find_private(const struct buffer *file)
 {
-    const char *entries = (const char *)buffer_data(file);
-    bool is_named = false;
-
-    for (size_t at = 0, length; at < file->length; at += length + 1) {
-        length = strnlen(entries + at, file->length - at);
-        owned(free) char *name = text_copy_length(entries + at, length);
-        char *value = name;
-        strsep(&value, "=");
-        is_named |= length == 0;
-        if (value && is_named && variable_fate(name, value) != VARIABLE_SENT)
-            return TAKE(name);
-    }
+    for (struct cursor at = { .name = NULL }; next_variable(file, &at);)
+        if (at.is_named && variable_fate(at.name, at.value) != VARIABLE_SENT)
+            return at.name;
     return NULL;
 }
