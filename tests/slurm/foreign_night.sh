@@ -73,7 +73,7 @@ ok 'the job crosses a time limit and a preemption in one Slurm job, and frees it
 sed -i /max_time/d "$site" && come_back && ends 0 "$night" && attempts_are "$night" 'map(.cause) | join(" ")' 'PREEMPTED PREEMPTED FINISHED' &&
     has_event "$night" 'time limit was reached; the job is requeued' && is_dated "$night" 1 && is_dated "$night" 2 && is_dated "$night" 3 &&
     attempts_are "$night" "map(.cost.system_s) | add - $(field "$night" .cost.system_s) | fabs < 3" true && attempts_are "$night" '.[0].cost.system_s > 30' true &&
-    attempts_are "$night" '.[0].last_step > 0 and .[2].first_step >= .[0].last_step' true && same "$(wafer logs "$night" | grep -c ' a step$')" "$(wc -l <"$far/steps")"
+    attempts_are "$night" '.[1].first_step > 0 and .[0].steps_lost == 0 and .[2].first_step >= .[1].first_step' true && same "$(wafer logs "$night" | grep -c ' a step$')" "$(wc -l <"$far/steps")"
 ok 'the controller then has each attempt with its times, cost and log'
 
 run 0 fetch "$night" && mv out fetched && with "$settings" as_ada one python train.py >/dev/null 2>&1 &&

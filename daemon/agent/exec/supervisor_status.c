@@ -214,6 +214,9 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
     if (verdict.has_succeeded)
         resumption_note_result(self, NULL);
     describe(self, &ret->progress, &ret->times);
+    /* The adapter's start is final now, even if no step has followed it. */
+    if (!self->result.recalled && self->progress.has_facts && !self->progress.has_status_lines)
+        ret->progress.has_start_step = true;
     end->step = ret->progress.step;
     end->data_states = ret->progress.data_states;
     end->n_data_states = ret->progress.n_data_states;
