@@ -20,10 +20,11 @@ id=$(start --systems 2 --framework modelzoo ./client --model_dir zoo) && within 
     same "$(cat clients)" started
 ok 'a client that drives all systems starts only on the first host'
 
+has_two_loads() { [ "$(wafer -o plain metrics --load "$1" | cut -f3 | sort -u | xargs)" = '0 1' ]; }
 mkdir -p ../queue/todo && touch ../queue/todo/0 ../queue/todo/1 ../queue/todo/2
 id=$(cd ../queue && start --snapshot --systems 2 sh -c '[ $WAFER_ATTEMPT = 1 ] || exec echo rank $RANK has $(ls todo).
     mv todo/$RANK done$RANK && echo rank $RANK has consumed && sleep 999') && within 30 logged "$id" 'rank 0 has consumed' &&
-    within 30 logged "$id" 'rank 1 has consumed' && run 0 requeue --hold "$id" && within 30 is "$id" .state HELD &&
+    within 30 logged "$id" 'rank 1 has consumed' && within 60 has_two_loads "$id" && run 0 requeue --hold "$id" && within 30 is "$id" .state HELD &&
     rm -r "$folder"/h*.spool/work/*/"$id" && run 0 release "$id" && ends 0 "$id" &&
     within 30 logged "$id" 'rank 0 has 1 2\.' && within 30 logged "$id" 'rank 1 has 0 2\.'
 ok "a restart does not bring back what the hosts have deleted from the job's snapshot"

@@ -79,6 +79,7 @@ def set_up():
     registry.start()
     site.start()
     (PROJECT / "train.py").write_text(TRAINER)
+    site.call("sh", "-c", "mkdir .venv; touch .venv/pyvenv.cfg")
 
 
 def test_the_job_ends_on_slurm_with_the_weights_of_a_plain_run():
@@ -94,6 +95,7 @@ def test_the_job_ends_on_slurm_with_the_weights_of_a_plain_run():
     log = job.ends()
     has(log, "rank 1 starts at 10 as 5001 under slurm")
     same(log.count(f"pulling the image {pinned}"), 2)
+    same(log.count("lacks the interpreter of .venv"), 2)
     same((PROJECT / "out/weights").read_text(), (PROJECT / "weights").read_text())
 
 

@@ -140,6 +140,10 @@ def test_an_image_runs_through_its_entrypoint():
     name, _ = push("entry:sif", "--config.entrypoint=/work/train.sh", "--config.cmd=a $HOME", root="/srv/entry")
     site.call("apptainer", "build", "--no-https", "--disable-cache", "entry.sif", f"docker://{name}")
     has(site.wafer("run", "--image", "entry.sif").stdout, "<a $HOME>")
+    script = 'echo "<$*>"; date >$WAFER_CKPT_DIR/step-1.pkl; [ $WAFER_ATTEMPT = 2 ] || kill -9 $$'
+    name, _ = push("entry:resumes", *(f"--config.cmd={word}" for word in ("sh", "-c", script, "-", "own")))
+    flags = "--set", "program.resume_args=[--resume]", "--set", "retry.backoff={first: 0.1s, max: 0.1s}"
+    has(site.wafer("run", "--image", name, *flags).stdout, "<own>", "<own --resume>")
     has(site.wafer("run", "--image", BASE, check=False).stderr, "no ENTRYPOINT or CMD")
     same(site.wafer("run", "--image", "none", check=False).returncode, 65)
     words = (f"--config.entrypoint={word}" for word in ("/bin/sh", "-c", "echo ignores its arguments"))

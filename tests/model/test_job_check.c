@@ -215,6 +215,11 @@ static const struct {
     { { "program={command: [true]}" }, NULL },
     { { "program={command: [true]}", "workload=null" }, NULL },
     { { "program={workdir: /}" }, "program: set exactly one of command and script\n" },
+    { { "program={image: /a.sif}" }, NULL },
+    { { "program={image: none}" }, "program: set exactly one of command and script\n" },
+    { { "program={image: /a.sif}", "fallback={pool: gpu, program: {image: none}}" },
+      "fallback.program.command: is needed, because the job has no command and its fallback has no "
+      "image\n" },
     { { "program={command: [true], secrets: [TOKEN=hunter2]}" },
       "program.secrets: entry 1 is not a variable name; list names only, never values\n" },
     { { "program={command: [true], ranks_per_system: 0}" },

@@ -43,6 +43,7 @@ static void add_mounts(const struct supervisor *self, Wafer__ImageHost *host)
         current,
         start->has_snapshot_job ? NULL : attempt->spec->program->workdir,
         attempt->scratch_dir,
+        attempt->node_dir, /* it has ImageHost.attempt_dir */
         attempt->temporary_dir,
         attempt->output_dir,
         attempt->read_only_dir,
