@@ -161,6 +161,8 @@ def test_a_virtual_environment_whose_interpreter_the_image_lacks_is_covered():
     has(job.ends(), "sees own/pyvenv.cfg\n")
     has(job.events(), "interpreter of .venv", "interpreter of other")
     same(sorted(each.name for each in (top / ".venv").iterdir()), ["bin", "pyvenv.cfg"])
+    step = site.sbatch(f"cd {top}; srun --container-image={BASE} --container-mounts=.:/code test ! -e /code/.venv/bin")
+    has(step.ends(), "srun --container-mounts")
     site.run(BASE, "test -s .venv/pyvenv.cfg", *flags, "--mount", f"{top}/.venv").ends()
 
 
