@@ -13,7 +13,8 @@ int site_file_read(const struct command *command, const struct personal *persona
 /* Write the site file, if the controller accepts it. The previous one gets the suffix .old. */
 int site_file_write(const struct command *command, const struct personal *personal,
                     const Wafer__Site *site);
-/* Ask the controller's executable whether it would start with the file at `path`. */
+/* Ask the controller's executable whether it would start with the file at `path`, and whether it
+ * can read the format of the state that the file names. */
 int site_file_check(const struct command *command, const char *path);
 
 char *site_file_socket_directory(const char *state_dir); /* the caller frees it */

@@ -83,6 +83,20 @@ mkdir "$disk/opt/other" && for file in "$top_builddir"/wafer?* "$top_builddir/po
     as_ada one /opt/other/wafer up >"$folder/out" 2>"$folder/err" && err_has restarting && run 0 up && err_has restarting
 ok 'up restarts the controller for another release, whatever its age'
 
+# state_format [NUMBER]: print or set the format of the state.
+state_format() {
+    as_ada one python3 -c 'import sqlite3, sys
+print(*sqlite3.connect(sys.argv[1], 60).execute(" = ".join(["PRAGMA user_version", *sys.argv[2:]])).fetchone() or ())' \
+        "${state#"$disk"}/state.db" "$@"
+}
+refuses_newer() { as_ada one /opt/other/wafer up >"$folder/out" 2>"$folder/err"; same $? 78 && err_has 'install the newer version again'; }
+# Without the pool cpu and its marker, up would add that pool to the site file.
+format=$(state_format) && state_format $((format + 1)) >/dev/null && run 0 up && pid=$(sed -n 's/.*as process //p' "$folder/out") &&
+    refuses_newer && ! err_has restarting && cp "$site" good && rm "${site%/*}/.cpu-pool" &&
+    sed -i '/--pool=cpu=/d; /name: "\{0,1\}cpu/d; /platform: "\{0,1\}cpu/d' "$site" && cp "$site" without && refuses_newer &&
+    cmp without "$site" && cp good "$site" && run 0 up && out_has "as process $pid" && state_format "$format" >/dev/null
+ok 'an older release leaves a controller with a newer state running, and keeps its site file'
+
 run 0 run --name saved sh -c 'echo weights >$WAFER_CKPT_DIR/model; wafer ckpt announce $WAFER_CKPT_DIR/model --step 5; echo done' &&
     run 0 down && mv "$disk/home/ada" "$disk/home/moved" && home=/home/moved && run 0 up && err_has 'moved from /home/ada' &&
     ! grep -q /home/ada "$disk/home/moved/.config/waferd/a/waferd.yaml" && logged saved 'done' && run 0 ckpt export saved got &&

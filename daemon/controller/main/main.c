@@ -14,6 +14,7 @@
 #include "main/reload.h"
 #include "main/self_check.h"
 #include "runtime/daemon.h"
+#include "store/store.h"
 
 enum { ANSWER_MS = 5000 };
 
@@ -50,6 +51,9 @@ static int run_with(int r, struct settings *settings, const struct buffer *error
         fprintf(stderr, "waferd: %.*s", (int)errors->length, buffer_data(errors));
     else if (check_http(settings->site, options->http, &diag) < 0)
         fprintf(stderr, "waferd: --http: %s\n", diag.text);
+    else if (options->action == OPTIONS_CHECK_START &&
+             store_check_format(settings->state_dir, &diag) < 0)
+        fprintf(stderr, "waferd: %s\n", diag.text);
     else if (options->action != OPTIONS_RUN)
         status = EX_OK;
     else

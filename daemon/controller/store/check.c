@@ -230,6 +230,18 @@ int store_check_not_lost(const char *dir, struct diag *diag)
                      path);
 }
 
+int store_check_format(const char *dir, struct diag *diag)
+{
+    owned(free) char *path = text_format("%s/state.db", dir);
+    owned(database_close) sqlite3 *database = NULL;
+    int64_t version;
+
+    if (open_state(path, lock_holder(dir) > 0, &database, diag) < 0 ||
+        database_integer(database, "PRAGMA user_version", &version, diag) < 0)
+        return 0;
+    return schema_check_version(database, version, diag);
+}
+
 int store_check(const char *dir,
                 void (*checkpoint)(void *userdata, const Wafer__CheckpointState *checkpoint),
                 void *userdata, struct store_check *ret, struct diag *diag)

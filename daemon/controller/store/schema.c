@@ -142,6 +142,17 @@ static int check_owner(sqlite3 *database, int64_t version, struct diag *diag)
     return 0;
 }
 
+int schema_check_version(sqlite3 *database, int64_t version, struct diag *diag)
+{
+    if (version < 0 || version > VERSION)
+        return diag_fail(diag, -EBADMSG,
+                         "%s has format %lld, written by a newer version; this one reads up to "
+                         "%lld: install the newer version again",
+                         sqlite3_db_filename(database, "main"), (long long)version,
+                         (long long)VERSION);
+    return 0;
+}
+
 int schema_upgrade(sqlite3 *database, struct diag *diag)
 {
     int64_t version;
@@ -149,15 +160,9 @@ int schema_upgrade(sqlite3 *database, struct diag *diag)
 
     if (r < 0)
         return r;
-    r = check_owner(database, version, diag);
+    r = check_owner(database, version, diag) ?: schema_check_version(database, version, diag);
     if (r < 0)
         return r;
-    if (version < 0 || version > VERSION)
-        return diag_fail(diag, -EBADMSG,
-                         "%s has format %lld, written by a newer version; this one reads up to "
-                         "%lld: install the newer version again",
-                         sqlite3_db_filename(database, "main"), (long long)version,
-                         (long long)VERSION);
     storage_add_functions(database);
     for (; version < VERSION; version++) {
         r = run_step(database, version, diag);

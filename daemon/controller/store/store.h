@@ -95,6 +95,8 @@ struct store_check {
 };
 /* -EBADMSG  state.db is missing, although the watermark or a snapshot shows that it had records */
 int store_check_not_lost(const char *dir, struct diag *diag);
+/* -EBADMSG  a newer version has written the state. A missing or unreadable state is no error. */
+int store_check_format(const char *dir, struct diag *diag);
 /* Read everything and change nothing. `checkpoint` is told of each checkpoint that the state points
  * at; it may be NULL. What is damaged is counted, not an error.
  * -ENOENT  there is no state here; -EBADMSG  it is lost, or SQLite cannot read all of it */
