@@ -115,11 +115,21 @@ ok 'a job on two hosts waits if one lacks the disk, and smaller jobs use the oth
 on_b mount --bind "$folder/disk" "$data" && ends 0 "$pair"
 ok 'it runs once both have the disk'
 
+# The supervisor updates the directory's mark some time after a save, and the disk may be gone by then.
+forget_save() {
+    python3 - "$1" <<'END'
+import os, pathlib, sys
+file, name = pathlib.Path(sys.argv[1], ".waferd-job"), "user.waferd.job"
+fields = (file.read_bytes() if file.exists() else os.getxattr(file.parent, name)).split(b" ")
+mark = b" ".join(fields[:4] + [b"0", b"0"] + fields[6:])
+file.write_bytes(mark) if file.exists() else os.setxattr(file.parent, name, mark)
+END
+}
 is_full() { [ "$(wafer -o json quota show | jq .personal_vault.is_full)" = true ]; }
 ballast=$(start sh -c 'head -c 2M /dev/urandom >$WAFER_CKPT_DIR/ballast') && ends 0 "$ballast" &&
     run 0 quota set "user:$(id -u)" --set storage=1M && within 30 is_full && run 0 system drain a1 &&
     saver=$(start --output-dir "$data/unstored" ./saver "$data/unstored") && within 30 is "$saver" '.checkpoint.in_place | .resume_step // .step' 5 &&
     run 0 system undrain a1 && on_b umount -l "$data" && run 0 requeue "$saver" && within 30 waits_for "$saver" "$data" &&
-    on_b mount --bind "$folder/disk" "$data" && run 0 resume "$saver" && ends 0 "$saver" && logged "$saver" 'the save'
-ok 'a job whose save has no backup waits for its own host'
+    forget_save "$data/unstored" && on_b mount --bind "$folder/disk" "$data" && run 0 resume "$saver" && ends 0 "$saver" && logged "$saver" 'the save'
+ok 'a job whose save has no backup waits for its own host, and resumes although the mark lacks that save'
 finish

@@ -169,6 +169,11 @@ int later_describe(struct resumption *self, const struct later *later, struct re
     restart->is_rollback |= later->order->rolled_back || !later->is_here;
     restart->in_place = find_save(later, restart->files, listing);
     restart->in_place_step = save ? save->step : 0;
+    /* The mark is written after the record, so a host that has lost its disk may have missed it. */
+    if (restart->in_place && later->is_here && save->modified_ns > restart->complete_ns) {
+        restart->complete_ns = save->modified_ns;
+        restart->complete_step = save->step;
+    }
     if (later->is_adopted && listing->count) {
         describe_adopted(self, later->order->checkpoint, restart);
         return 0;
