@@ -22,6 +22,7 @@ from image import APPTAINER
 SLOWNESS = int(os.environ.get("CK_TIMEOUT_MULTIPLIER", 1))
 PATIENCE_S = min(30 * SLOWNESS, 180)
 HOME, PROJECT, BIN, CONTROL = Path("/mnt"), Path("/mnt/project"), Path("/srv/install"), Path("/srv/control")
+CHECKOUT = Path("/srv/checkout")  # enter_machine() may hide its own path
 ACCOUNTS = {"root": (0, HOME), "ada": (5001, HOME), "bob": (5002, Path("/srv/bob"))}
 CLASSES = "classes: [public, internal, confidential, restricted]"
 
@@ -86,9 +87,10 @@ def enter_machine(folder, install):
         shell(f"""cd '{folder}'; mkdir apptainer; mount --bind '{APPTAINER}' apptainer
             conf=apptainer/etc/apptainer/apptainer.conf
             sed '/^root default capabilities/s/full/no/' $conf >apptainer.conf; mount --bind apptainer.conf $conf""")
-    shell(f"""cd '{folder}'; mkdir home install; mkdir -m 1777 tmp; mkdir -m 777 control; install -d -o 5002 bob
+    shell(f"""cd '{folder}'; mkdir home install checkout; mkdir -m 1777 tmp; mkdir -m 777 control; install -d -o 5002 bob
         hostname desk; ip link set lo up; ip address add 192.0.2.1/32 dev lo
-        mount --bind '{install}' install; mount --rbind . /srv; cd /srv
+        mount --bind '{install}' install; mount -o bind,ro '{Path(__file__).resolve().parents[2]}' checkout
+        mount --rbind . /srv; cd /srv
         mount --bind passwd /etc/passwd; mount --bind hosts /etc/hosts; mount --bind home /mnt
         mount --bind tmp /tmp; mount -t tmpfs -o mode=755 none /run""")
     os.chdir("/srv")

@@ -85,7 +85,7 @@ c = s.socket(s.AF_UNIX); c.connect(sys.argv[1]); os.kill(c.getsockopt(s.SOL_SOCK
 enter_home() {
     unset WAFER_SOCKET XDG_CONFIG_HOME XDG_STATE_HOME XDG_RUNTIME_DIR
     HOME=/mnt
-    mkdir -p "$folder/home/driver" && ip link set lo up && hostname desk && mount --bind "$folder/home" /mnt && cd /mnt &&
+    mkdir -p "$folder/home/driver" && ip link set lo up && hostname desk && cover /mnt --bind "$folder/home" && cd /mnt &&
         sed 's/in 0 1 2 3 4 5 6 7/in 0 1/' "$top_srcdir/tests/peers/nvidia-smi" >driver/nvidia-smi && chmod +x driver/nvidia-smi &&
         export WAFER_RUN_NVIDIA_SMI=/mnt/driver/nvidia-smi
 }

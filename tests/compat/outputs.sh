@@ -28,7 +28,7 @@ if [ "${1-}" != inside ]; then
     finish
     exit
 fi
-mount --bind "$folder/work" /mnt && touch /mnt/go && start_systems --spool "$folder/spool" &&
+cover /mnt --bind "$folder/work" && touch /mnt/go && start_systems --spool "$folder/spool" &&
     resumes 1 && keeps_aside /mnt/out-1
 ok 'the job that was running resumes, and the file that was moved aside is kept'
 run 0 release 2 && resumes 2 && keeps_aside /mnt/out-2

@@ -17,7 +17,7 @@ family_of() { # PID: that process and its ancestors, up to the guard
 
 cd "$folder" || exit 1
 mkdir state vault released work work/code
-must mount --bind work /mnt
+must cover /mnt --bind work
 cp -R "$top_srcdir/policies" .
 find policies -type f ! -name '*.yaml' -delete
 port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')

@@ -15,7 +15,7 @@ WAFER_SOCKET=$folder/none.sock && export WAFER_SOCKET # never the controller of 
 patience=$((60 * slowness))s
 # Add this to a lease whose expiry the test waits for, so that a busy machine does not make it expire too early.
 slack_s=$((slowness - 1))
-dir= daemon= simulators= logs=0
+dir= daemon= simulators= trees= logs=0
 evidence= after_failure=end_report
 
 if ! command -v jq >/dev/null 2>&1; then
@@ -27,10 +27,24 @@ clean() {
     stop_all
     for simulator in $simulators; do kill "$simulator" 2>/dev/null && wait "$simulator" 2>/dev/null; done
     rm -rf "$folder"
+    [ -z "$trees" ] || { umount -l "$trees" && rmdir "$trees"; }
 }
 trap clean EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
+
+# cover DIRECTORY MOUNT_ARGUMENT...: mount over a directory of the machine, in the test's own mount namespace.
+# The checkout or the build may be below it, so $top_srcdir and $top_builddir first move to read-only mounts elsewhere.
+cover() {
+    if [ -z "$trees" ]; then
+        trees=$(mktemp -d /tmp/wafer-trees.XXXXXX) && mount -t tmpfs -o mode=755 none "$trees" &&
+            mkdir "$trees/source" "$trees/build" && mount -o bind,ro "$top_srcdir" "$trees/source" &&
+            mount -o bind,ro "$top_builddir" "$trees/build" || return
+        top_srcdir=$trees/source top_builddir=$trees/build
+        mount -o bind,ro "$top_srcdir/policies" "$top_builddir/policies" || return # the build has links to the old path
+    fi
+    covered=$1 && shift && mount "$@" "$covered"
+}
 
 # What a process of a moment leaks is for tests/cli to find: here the search would take as long as all else that
 # these do, and a job does not wait for who looks at it.

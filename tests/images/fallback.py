@@ -7,7 +7,7 @@ from pathlib import Path
 
 import image
 import registry
-from sites import BIN, PROJECT, Personal, shell, wait_for
+from sites import BIN, CHECKOUT, PROJECT, Personal, shell, wait_for
 from user import Job, User, has, same
 
 
@@ -101,7 +101,7 @@ def test_the_job_ends_on_slurm_with_the_weights_of_a_plain_run():
 
 def test_a_wrapped_loop_resumes_in_an_image_without_the_package():
     (PROJECT / "loop.py").write_text(LOOP)
-    shell(f"cp {Path(__file__).resolve().parents[2]}/policies/frameworks/pytorch.yaml {PROJECT}")
+    shell(f"cp {CHECKOUT}/policies/frameworks/pytorch.yaml {PROJECT}")
     name, _ = push(0.01)
     script = "! python -Ic 'import waferd' || exit 1; exec python loop.py"
     job = site.run(name, script, *FLAGS, "--framework", "./pytorch.yaml")

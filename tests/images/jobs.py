@@ -9,7 +9,7 @@ from pathlib import Path
 import image
 import registry
 from registry import FRONT, SECURE, Front, push
-from sites import BIN, HOME, PATIENCE_S, PROJECT, Personal, shell, wait_for
+from sites import BIN, CHECKOUT, HOME, PATIENCE_S, PROJECT, Personal, shell, wait_for
 from user import Job, User, files_with, has, same, until
 
 site = type("Site", (User, Personal), {})()
@@ -63,10 +63,9 @@ def test_a_snapshot_has_its_links_and_its_import_hook():
 
 
 def test_an_adapter_resumes_a_trainer_in_an_image_and_in_a_step():
-    source = Path(__file__).resolve().parents[2]
     image.make_root(Path("/srv/python"), "/usr/bin/python3")
     name, _ = push("python:1", root="/srv/python", PYTHONPATH="/own")
-    shell(f"cp {source}/tests/adapters/toy.py {source}/policies/frameworks/transformers.yaml {PROJECT}")
+    shell(f"cp {CHECKOUT}/tests/adapters/toy.py {CHECKOUT}/policies/frameworks/transformers.yaml {PROJECT}")
     flags, script = ["--framework", "./transformers.yaml", "--output-dir"], "/usr/bin/python3 toy.py"
     has(site.run(name, script, "--mount", "/usr:/usr:ro", *flags, "adapted").ends(), "trained from 10")
     options = f"--container-image={name} --container-mounts=/usr:/usr:ro --container-workdir={PROJECT}"

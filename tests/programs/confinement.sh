@@ -13,7 +13,7 @@ fi
 
 umask 022
 chmod 711 "$folder"
-ip link set lo up && cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && mount -t tmpfs -o mode=755 none /srv || exit 99
+ip link set lo up && cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && cover /srv -t tmpfs -o mode=755 none || exit 99
 sed -i '1i user1:x:5001:5001::/srv/user1:/bin/sh\nuser2:x:5002:5002::/srv/user2:/bin/sh' /etc/passwd
 sed -i '1i user1:x:5001:\nuser2:x:5002:\ncleared:x:5100:user1\nwafer-confined:x:5101:' /etc/group
 mkdir /srv/bin "$folder/policies" && install -d -o user1 /srv/user1 && cp helpers /srv/user1 && cd /srv/user1 || exit 99

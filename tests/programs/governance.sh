@@ -17,7 +17,7 @@ umask 022
 chmod 711 "$folder"
 mkdir "$folder/bin"
 cp "$top_builddir/wafer" "$top_builddir"/waferd-doctor "$top_builddir"/waferd-policy "$folder/bin"
-cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && mount -t tmpfs -o mode=755 none /srv || exit 99
+cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && cover /srv -t tmpfs -o mode=755 none || exit 99
 
 # The group ids are those of examples/institute/roles.yaml.
 id=5000

@@ -11,7 +11,7 @@ fi
 
 umask 022
 chmod 711 "$folder"
-cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && mount -t tmpfs -o mode=755 none /srv || exit 99
+cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && cover /srv -t tmpfs -o mode=755 none || exit 99
 sed -i '1i user1:x:5001:5001::/srv/user1:/bin/sh\nuser2:x:5002:5002::/srv/user2:/bin/sh' /etc/passwd
 mkdir /srv/bin "$folder/policies" && install -d -o user1 /srv/user1 && install -d -o user2 /srv/user2 && cp helpers /srv && cd /srv || exit 99
 for name in wafer waferd wafersim wafer-run wafer-step; do cp "$top_builddir/$name" /srv/bin; done

@@ -13,10 +13,10 @@ fi
 
 umask 022
 chmod 711 "$folder"
-cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && mount -t tmpfs -o mode=755 none /srv && mount --make-shared /srv &&
-    mount -t tmpfs -o mode=755 none /run && mkdir /srv/bin /srv/dev /srv/late /run/resolver "$folder/policies" &&
+cp -a /etc "$folder/etc" && mount --bind "$folder/etc" /etc && cover /srv -t tmpfs -o mode=755 none && mount --make-shared /srv &&
+    cover /run -t tmpfs -o mode=755 none && mkdir /srv/bin /srv/dev /srv/late /run/resolver "$folder/policies" &&
     cp -a /dev/null /dev/zero /dev/random /dev/urandom /dev/fd /dev/stdin /dev/stdout /dev/stderr /srv/dev &&
-    mkdir -m 1777 /srv/dev/shm /srv/dev/mqueue /srv/dev/hugepages && mount --bind /srv/dev /dev || exit 99
+    mkdir -m 1777 /srv/dev/shm /srv/dev/mqueue /srv/dev/hugepages && cover /dev --bind /srv/dev || exit 99
 sed -i '1i user1:x:5001:5001::/srv/user1:/bin/sh' /etc/passwd
 sed -i '1i user1:x:5001:\nwafer-confined:x:5101:' /etc/group
 echo '# resolver' >/run/resolver/resolv.conf && ln -sf /run/resolver/resolv.conf /etc/resolv.conf && : >/run/socket &&

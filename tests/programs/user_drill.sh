@@ -12,7 +12,7 @@ fi
 umask 022
 chmod 711 "$folder"
 { echo 'user1:x:5001:5001::/srv/user1:/bin/sh' && cat /etc/passwd; } >passwd &&
-    mount --bind passwd /etc/passwd && mount -t tmpfs -o mode=755,nosuid,nodev none /srv &&
+    mount --bind passwd /etc/passwd && cover /srv -t tmpfs -o mode=755,nosuid,nodev none &&
     mkdir /srv/bin && install -d -o user1 /srv/user1 && cp helpers /srv/user1 && cd /srv/user1 || exit 99
 for name in wafer waferd wafersim wafer-run wafer-step; do cp "$top_builddir/$name" /srv/bin; done
 top_builddir=/srv/bin
