@@ -708,6 +708,22 @@ START_TEST(a_new_limit_holds_the_jobs_of_other_projects)
 }
 END_TEST
 
+START_TEST(a_mistaken_limit_can_be_undone)
+{
+    set_teams(TEAMS);
+    run(LIMIT("nlp,+vision"));
+    run("0s submit uid=9 " NOTES);
+    run("0s started");
+    run(LIMIT("nlp"));
+    run("0s ended cause=REQUEUED");
+    ASSERT_STATE(1, HELD);
+    run(LIMIT("nlp,+vision"));
+    run("0s ask approval_decide id=1 kind=grant uid=10");
+    run("0s release job=1 uid=9");
+    ASSERT_STATE(1, STARTING);
+}
+END_TEST
+
 /* Without its binding, the project is open to all, but its data is not. */
 START_TEST(a_job_is_held_when_its_project_loses_its_members)
 {
@@ -1075,6 +1091,7 @@ int main(void)
     tcase_add_test(tcase, only_members_of_a_listed_project_use_a_dataset);
     tcase_add_loop_test(tcase, widening_needs_a_second_person_and_reaches_no_earlier_job, 0, 3);
     tcase_add_test(tcase, a_new_limit_holds_the_jobs_of_other_projects);
+    tcase_add_test(tcase, a_mistaken_limit_can_be_undone);
     tcase_add_test(tcase, a_job_is_held_when_its_project_loses_its_members);
     tcase_add_loop_test(tcase, results_follow_the_limit_of_their_data, 0,
                         ELEMENTS(limited_results));

@@ -143,17 +143,22 @@ bool classification_lists(const Wafer__Classification *classification, const cha
     return !classification->n_projects;
 }
 
-/* The newest classification of a source that excludes the project, or NULL. */
+/* A classification of a source that excludes the project, or NULL. Only the current one and that of
+ * the submission count, so that a steward can undo a mistaken limit. */
 static const Wafer__Classification *find_exclusion(const struct core *core, struct lineage lineage,
                                                    const char *project,
                                                    const Wafer__DatasetState **ret_dataset)
 {
     for (size_t n = 0; n < source_count(lineage); n++) {
         const Wafer__DatasetState *dataset = dataset_find(core, source_name(lineage, n));
-        for (size_t i = dataset ? dataset->n_revisions : 0; i-- > source_revision(lineage, n);)
-            if (!classification_lists(dataset->revisions[i], project)) {
+        if (!dataset || source_revision(lineage, n) >= dataset->n_revisions)
+            continue;
+        const Wafer__Classification *limits[] = { dataset_classification(dataset),
+                                                  dataset->revisions[source_revision(lineage, n)] };
+        for (size_t i = 0; i < ELEMENTS(limits); i++)
+            if (!classification_lists(limits[i], project)) {
                 *ret_dataset = dataset;
-                return dataset->revisions[i];
+                return limits[i];
             }
     }
     return NULL;
