@@ -113,15 +113,15 @@ static int list_runs(struct connection *connection, const struct prerequisite *p
     return exit;
 }
 
-static void add_dependency(Wafer__JobSpec *spec, const struct prerequisite *prerequisite,
-                           const Wafer__Job *rerun)
+/* Append a dependency like `earlier` on the run's array, or with `is_task` on that task alone. */
+static void add_dependency(Wafer__JobSpec *spec, const Wafer__Dependency *earlier,
+                           const Wafer__Job *run, bool is_task)
 {
-    Wafer__Dependency *after = MESSAGE_COPY(prerequisite->dependency);
+    Wafer__Dependency *after = MESSAGE_COPY((Wafer__Dependency *)earlier);
     char **text = named_job(after);
 
     free(*text);
-    *text = prerequisite->is_task ? text_copy(job_id_text(rerun).text)
-                                  : text_format("%" PRIu64, job_names_id(rerun));
+    *text = is_task ? text_copy(job_id_text(run).text) : text_format("%" PRIu64, job_names_id(run));
     for (size_t i = 0; i < spec->n_after; i++)
         if (message_is_equal(&spec->after[i]->base, &after->base)) {
             wafer__dependency__free_unpacked(after, NULL);
@@ -130,14 +130,24 @@ static void add_dependency(Wafer__JobSpec *spec, const struct prerequisite *prer
     MESSAGE_APPEND(spec, after, after);
 }
 
+/* Whether this run has ended in the way that the dependency asks for. */
+static bool is_met(const Wafer__Dependency *after, const Wafer__Job *run)
+{
+    if (after->afternotok)
+        return sweep_task_has_failed(run);
+    return after->afterany ? job_state_is_terminal(run->state)
+                           : run->state == WAFER__JOB__STATE__SUCCEEDED;
+}
+
 int prerequisite_renew(struct connection *connection, const struct prerequisite *prerequisite,
                        bool is_fresh, Wafer__JobSpec *spec, bool *ret_is_lost)
 {
-    owned(job_items_free) Wafer__JobList *runs = job_items_new();
+    owned(job_items_free) Wafer__JobList *runs = job_items_new(), *unmet = job_items_new();
+    const Wafer__Dependency *after = prerequisite->dependency;
     struct map indices = MAP_EMPTY;
+    bool is_kept = false;
     int exit = prerequisite->origin ? list_runs(connection, prerequisite, runs) : 0;
 
-    *ret_is_lost |= !runs->n_items;
     for (size_t i = 0; !exit && i < runs->n_items; i++) {
         Wafer__Job *run = runs->items[i];
         uint64_t key = (uint64_t)run->array_index + 1;
@@ -146,12 +156,19 @@ int prerequisite_renew(struct connection *connection, const struct prerequisite 
         map_put(&indices, key, run);
         bool is_rerun = job_names_id(run) != prerequisite->origin;
         bool is_new = is_fresh && job_names_id(run) == job_names_id(runs->items[0]);
-        if (is_rerun && (is_new || !job_state_is_terminal(run->state)))
-            add_dependency(spec, prerequisite, run);
-        else
-            *ret_is_lost |= run->state != WAFER__JOB__STATE__SUCCEEDED;
+        if (is_rerun && (is_new || !job_state_is_terminal(run->state))) {
+            add_dependency(spec, after, run, prerequisite->is_task);
+            is_kept = true;
+        } else if (!is_met(after, run)) {
+            MESSAGE_APPEND(unmet, items, MESSAGE_COPY(run));
+        }
     }
     map_done(&indices);
+    /* A dependency on a whole array also covers the tasks that were not repeated. */
+    bool needs_all = is_kept && (after->afterok || after->afterany);
+    for (size_t i = 0; needs_all && i < unmet->n_items; i++)
+        add_dependency(spec, after, unmet->items[i], true);
+    *ret_is_lost |= !runs->n_items || (!is_kept && unmet->n_items);
     return exit;
 }
 

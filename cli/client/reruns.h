@@ -33,7 +33,7 @@ void prerequisites_done(struct prerequisites *prerequisites);
 
 /* Append to `spec` a dependency on the latest rerun of the prerequisite, if that rerun is active.
  * With `is_fresh`, this command has submitted it, so it counts even if it has already ended.
- * `*ret_is_lost` is set if the new job may start although the prerequisite has not succeeded. */
+ * `*ret_is_lost` is set if the new job may start although the dependency is not met. */
 int prerequisite_renew(struct connection *connection, const struct prerequisite *prerequisite,
                        bool is_fresh, Wafer__JobSpec *spec, bool *ret_is_lost);
 

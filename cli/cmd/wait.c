@@ -1,5 +1,6 @@
 #include "base/cleanup.h"
 #include "base/map.h"
+#include "cli/client/reruns.h"
 #include "cli/client/sweep.h"
 #include "cli/client/vault_outputs.h"
 #include "cli/client/watch.h"
@@ -16,6 +17,7 @@ struct waiter {
     const struct command *command;
     Wafer__Job *first; /* the first view */
     bool has_program;  /* one of the ended jobs ran a program */
+    bool has_rerun;    /* one of the jobs repeats a task of an array */
     struct map ids;    /* of the awaited jobs */
     int64_t oldest_us; /* the first submission among them */
 };
@@ -27,6 +29,7 @@ static bool on_job(void *userdata, const Wafer__Job *before, const Wafer__Job *j
 
     if (!waiter->first)
         waiter->first = MESSAGE_COPY(job);
+    waiter->has_rerun |= job->has_array_id && reruns_origin(job) != job->array_id;
     map_put(&waiter->ids, job->id, waiter);
     if (job->submitted_at && job->submitted_at->us < waiter->oldest_us)
         waiter->oldest_us = job->submitted_at->us;
@@ -36,6 +39,32 @@ static bool on_job(void *userdata, const Wafer__Job *before, const Wafer__Job *j
     if (!noun_print_item(command, &job_noun, &job->base, true) && !command_has(command, FLAG_QUIET))
         output_line(command, "job %s: %s", job_id_text(job).text, job_state_name(job->state));
     return output_flush();
+}
+
+/* A name also stands for the tasks of the first array that are still active beside its rerun. */
+static int wait_for_earlier_tasks(struct watch watch, struct connection **connection,
+                                  Wafer__Target *name)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    owned(sweep_done) struct sweep sweep = { .tasks = NULL };
+    const struct waiter *waiter = watch.userdata;
+    int exit = connection_try_show(*connection, name, &response);
+
+    if (exit || !response || (exit = sweep_read(*connection, name, response->show->job, &sweep)) ||
+        !sweep.tasks)
+        return exit;
+    owned(targets_done) struct targets tasks = { .count = 0 };
+    tasks.items = memory_new(sweep.tasks->n_items * sizeof(*tasks.items));
+    for (size_t i = 0; i < sweep.tasks->n_items; i++) {
+        const Wafer__Job *task = sweep.tasks->items[i];
+        if (!job_state_is_terminal(task->state) && !map_get(&waiter->ids, task->id))
+            tasks.items[tasks.count++] = target_of_job(task);
+        else if (!exit && sweep_task_has_failed(task))
+            exit = job_state_exit(task->state);
+    }
+    watch.targets = &tasks;
+    int outcome = watch_jobs(&watch, connection);
+    return exit && outcome < EXIT_WAIT_TIMEOUT ? exit : outcome;
 }
 
 /* --mine selects active jobs, so its exit status ignores a job that failed a moment earlier. */
@@ -93,6 +122,10 @@ int run_wait(const struct command *command)
         .userdata = &waiter,
     };
     exit = watch_jobs(&watch, &connection);
+    for (size_t i = 0; waiter.has_rerun && !watch.any && exit < EXIT_WAIT_TIMEOUT && i < targets.count; i++) {
+        int outcome = targets.items[i].name ? wait_for_earlier_tasks(watch, &connection, &targets.items[i]) : 0;
+        exit = exit && outcome < EXIT_WAIT_TIMEOUT ? exit : outcome;
+    }
     if (exit < EXIT_WAIT_TIMEOUT && targets.count == 1 && waiter.first && !watch.any) {
         /* A name can stand for tasks that were not waited for, because only others ran again. */
         int failed = sweep_note(command, connection, &targets.items[0], waiter.first);
