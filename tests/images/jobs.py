@@ -163,6 +163,10 @@ def test_a_virtual_environment_whose_interpreter_the_image_lacks_is_covered():
     step = site.sbatch(f"cd {top}; srun --container-image={BASE} --container-mounts=.:/code test ! -e /code/.venv/bin")
     has(step.ends(), "srun --container-mounts")
     site.run(BASE, "test -s .venv/pyvenv.cfg", *flags, "--mount", f"{top}/.venv").ends()
+    shell(f"cd {top}; mkdir -m 777 sub; touch pyproject.toml")
+    for workdir, path in (top / "sub", ".."), (top.parent, top.name), (PROJECT.parent, "/code"):
+        flags = "--set", f"program.workdir={workdir}", "--mount", f"{top}:/code", "--mount", str(top)
+        site.run(BASE, f"test -e {path}/pyproject.toml -a ! -e {path}/.venv/pyvenv.cfg", *flags).ends()
 
 
 def test_a_failure_names_the_read_only_root():

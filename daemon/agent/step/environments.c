@@ -69,9 +69,10 @@ static bool is_mounted(const Wafer__ContainerSpec *spec, const char *environment
 }
 
 /* Ranks that join together may each mount the same directory, which does no harm. */
-static void cover(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec, char *environment)
+static void cover(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec,
+                  const char *environment, const char *name)
 {
-    char *name = basename(text_copy(environment)), *key = text_format("%s/%s", spec->name, name);
+    char *key = text_format("%s/%s", spec->name, name);
     char *empty = text_format("%s/cover-%" PRIx64, host->attempt_dir, hash64(key, strlen(key)));
 
     if ((mkdir(empty, 0700) < 0 && errno != EEXIST) ||
@@ -80,7 +81,7 @@ static void cover(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec
     bool is_step = strcmp(spec->name, CONTAINER_OF_JOB) != 0;
     CONTAINER_CALL(NULL, .warning = text_format(
                              "the image lacks the interpreter of %s, so the job sees an empty "
-                             "directory there; to use that environment anyway, name it in %s",
+                             "directory there; naming it in %s shows it, but uv would then replace it",
                              name, is_step ? "'srun --container-mounts'" : "'wafer run --mount'"));
 }
 
@@ -93,20 +94,42 @@ static void cover_in(const Wafer__ImageHost *host, const Wafer__ContainerSpec *s
         return;
     glob("{*,.[!.]*}/pyvenv.cfg", GLOB_BRACE, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
-        char *environment = text_format("%s/%s", directory, dirname(found.gl_pathv[i]));
+        char *name = dirname(found.gl_pathv[i]);
+        char *environment = text_format("%s/%s", directory, name);
         if (!has_interpreter(environment) && !is_mounted(spec, environment))
-            cover(host, spec, environment);
+            cover(host, spec, environment, name);
     }
     globfree(&found);
+}
+
+/* uv also finds a project above the current directory, and takes one with --project or after cd. */
+static void cover_project(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec,
+                          const char *directory)
+{
+    char *environment = text_format("%s/.venv", directory);
+
+    if (access(text_format("%s/pyvenv.cfg", environment), F_OK) == 0 &&
+        access(text_format("%s/pyproject.toml", directory), F_OK) == 0 &&
+        !has_interpreter(environment) && !is_mounted(spec, environment))
+        cover(host, spec, environment, environment);
 }
 
 void environments_cover(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec,
                         const struct stat *outside)
 {
     const char *current = getcwd(NULL, 0) ?: "/";
+    glob_t below = { .gl_pathc = 0 };
 
     for (size_t i = 0; i < spec->n_mounts; i++)
         if (is_same_file(mount_target(spec, i), outside))
             cover_in(host, spec, mount_target(spec, i));
-    cover_in(host, spec, current); /* this comes last, because it changes the directory back */
+        else
+            cover_project(host, spec, mount_target(spec, i));
+    cover_in(host, spec, current); /* this changes the directory back */
+    for (char *above = text_copy(current); strcmp(above = dirname(above), "/") != 0;)
+        cover_project(host, spec, above);
+    glob("*/.venv", 0, NULL, &below);
+    for (size_t i = 0; i < below.gl_pathc; i++)
+        cover_project(host, spec, text_format("%s/%s", current, dirname(below.gl_pathv[i])));
+    globfree(&below);
 }
