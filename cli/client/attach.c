@@ -61,15 +61,16 @@ static void end_ranked_line(struct attachment *self)
     self->is_in_line = false;
 }
 
-/* A line of Waferd's own. A warning also comes as an event, and is printed only once. */
+/* A line of Waferd's own. A warning also comes as an event, and is printed only once. The first
+ * start of a single process tells the user nothing new; a later one begins with "attempt". */
 static void print_note(struct attachment *self, const uint8_t *line, size_t length)
 {
-    static const char prefix[] = "warning: ";
+    static const char prefix[] = "warning: ", first_start[] = "starting 1 process of ";
     owned(free) char *text = text_format("%.*s", (int)length, line);
 
     if (strncmp(text, prefix, strlen(prefix)) == 0)
         warnings_print_logged(self->warnings, text + strlen(prefix));
-    else
+    else if (strncmp(text, first_start, strlen(first_start)) != 0)
         message_note(self->command, "%s", text);
 }
 

@@ -41,6 +41,11 @@ touch part2.broken part2.slow && parts=$(stage part --array 1-2) && stage all --
     again=$(id_of part) && waits_for all "$again" && waits_for one "$again" && rm part2.slow && run 0 wait all one && same "$(head -n 1 order)" part2
 ok "a dependency on an array or a task moves to the rerun of the failed tasks"
 
+touch half1.broken half2.slow && halves=$(stage half --array 1-2) && stage sum --after "$halves" >/dev/null && ends 1 "${halves}_1" && rm half1.broken &&
+    run 0 rerun half sum && ! err_has 'does not wait' && again=$(($(last_job) - 1)) && ends 0 "$again" && is sum .state PENDING && run 6 wait --timeout 1s half &&
+    rm half2.slow && ends 0 half && ends 0 sum && same "$(tail -n 1 order)" sum
+ok 'a rerun and a wait for its name also await the task that is still running'
+
 # More tasks are held than a connection has streams.
 in_gone() { start --set "program.workdir=$PWD/gone" --hold "$@" true; }
 are_held() { # COUNT: each resume skips one wait for the missing directory
@@ -82,7 +87,7 @@ with_input cat && err_has 'add --stdin' && with_input -d true && ! grep stdin "$
     with_input --stdin cat && out_has line && ! err_has 'add --stdin' && run 0 run true && ! err_has stdin
 ok 'an attached run warns of input that nothing reads'
 
-run 0 run --env LR=0.1 echo hello && ! err_has attempt && id=$(last_job) && run 0 logs "$id" && ! out_has attempt &&
+run 0 run --env LR=0.1 echo hello && ! err_has attempt && ! err_has starting && id=$(last_job) && run 0 logs "$id" && ! out_has attempt &&
     run 0 show "$id" && out_has ' LR=0.1' && ! grep -q '^ *attempt ' "$folder/out" && ! out_has 'class ' &&
     run 1 run --set retry.max=0 false && run 0 show && out_has 'the program exited with code 1' && ! grep -q '^ *\(cause\|result\) .*rank' "$folder/out" &&
     run 0 run -h && same "$(grep -c '^  \(-., \|    \)--' "$folder/out")" 10 && same "$(grep -c '^  wafer run' "$folder/out")" 3

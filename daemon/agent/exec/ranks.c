@@ -224,11 +224,9 @@ static void report_start(const struct attempt *attempt, const struct command *co
     uint32_t number = attempt->launch->start->attempt;
     owned(free) char *prefix = number > 1 ? text_format("attempt %" PRIu32 ": ", number) : NULL;
 
-    if (prefix || count > 1)
-        job_log_note(job_log, "%sstarting %" PRIu32 " process%s of %s in pool %s", prefix ?: "",
-                     count, count == 1 ? "" : "es",
-                     attempt->spec->program->batch ? "the batch script" : name,
-                     attempt->launch->pool);
+    job_log_note(job_log, "%sstarting %" PRIu32 " process%s of %s in pool %s", prefix ?: "", count,
+                 count == 1 ? "" : "es", attempt->spec->program->batch ? "the batch script" : name,
+                 attempt->launch->pool);
     warn_of_separate_hosts(attempt, job_log);
     if (image_of_job(attempt->spec, false)) /* the host's programs do not matter */
         return;
