@@ -49,7 +49,7 @@ run 0 ls --all --sort -size --limit 1 && out_has SIZE && grep -q "^$largest .*3.
 ok 'ls shows and sorts by size'
 
 run 64 ckpt prune --all && run 64 data delete --yes && run 64 ckpt prune --all --name '*e*' && err_has 'add --yes' &&
-    run 0 ckpt prune --all --name touched && within 30 checkpoints 10 0 && logged 10 attempt && checkpoints 4 1 &&
+    run 0 ckpt prune --all --name touched && within 30 checkpoints 10 0 && logged 10 starting && checkpoints 4 1 &&
     run 0 ckpt prune --all --yes --name '[cd]*ed' && out_has '2 checkpoints' && wanted="[2,5,6,7,8,$largest]" && within 30 ids --sort id
 ok 'ckpt prune takes the filters of ls'
 ! wafer data delete --yes --mine >/dev/null 2>&1 && wanted='[2,5,6]' && within 30 ids --sort id && is "$waiting" .state HELD
