@@ -2,7 +2,7 @@
 # `make bench`: how fast the controller is, each figure beside what this machine can do in the same
 # run. Prints a table and writes bench.json. BENCH_DIR is where the state goes (default /var/tmp): it
 # must be on a real disk. `nice -n -5 make bench` helps on a machine where others work too.
-# `make bench BENCH='move catalog'` runs only those parts.
+# `make bench BENCH='move catalog'` runs only those parts. A part that fails is named after the table, and the status is then 1.
 set -u
 : "${top_builddir:=.}" "${top_srcdir:=$(cd "$(dirname "$0")/../.." && pwd)}"
 . "$top_srcdir/tests/tap.sh"
@@ -14,7 +14,7 @@ jobs=$top_srcdir/tests/bench
 json=bench.json
 dir=$(mktemp -d "${BENCH_DIR:-/var/tmp}/waferd-bench.XXXXXX") || exit 1
 results=$dir/results
-daemon="" systems=""
+daemon="" systems="" failed_parts=""
 
 clean() {
     [ -z "$daemon" ] || kill -9 "$daemon" 2>/dev/null
@@ -26,13 +26,17 @@ trap clean EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+# die TEXT: the measurements of this script have failed. The other parts still run.
 die() {
     echo "$*" >&2
-    if [ -s "$dir/figures" ] && jq -s . "$dir/figures" >"$json"; then echo "$json has the figures so far" >&2; fi
     [ ! -s "$dir/waferd.log" ] || tail -n 5 "$dir/waferd.log" >&2
+    for process in $daemon $systems; do kill -9 "$process" 2>/dev/null; done
+    daemon="" systems="" failed_parts=' main.sh'
+    # shellcheck disable=SC2086 # several words
+    finish $parts
     exit 1
 }
-command -v jq >/dev/null || die 'jq is needed'
+command -v jq >/dev/null || { echo 'jq is needed' >&2 && exit 1; }
 
 began=$(date +%s)
 say() { echo "# $(($(date +%s) - began)) s: $*" >&2; }
@@ -72,11 +76,13 @@ cpu_us() { # cpu_us NAME PID: of its main thread and of all others
 # Each part is a script of that name, which prints its own figures.
 parts='catalog fingerprint growth plan pilot http programs sweep direct personal steps images idle slurm_commands mixed_host'
 parts="$parts gpu_cluster preempted loop isolation serving fallback move sync standby hosts"
-run_parts() {
-    for part; do
-        say "$part"
-        "$jobs/$part.sh" >>"$dir/figures" || die "failed: $part.sh"
-    done
+
+# run_part PROGRAM ARGUMENT...: keep its figures, even if it fails later.
+run_part() {
+    say "${1##*/}"
+    "$@" >"$dir/part"
+    status=$?
+    jq -c objects "$dir/part" >>"$dir/figures" && [ "$status" -eq 0 ] || failed_parts="$failed_parts ${1##*/}"
 }
 
 report() {
@@ -86,12 +92,19 @@ report() {
         { printf "%-29s %12s %-10s limit %10s  %s\n", $1, short($2), $3, short($4), $5 }'
 }
 
+# finish PART...: run these parts and print the table. False if any part has failed.
+finish() {
+    for part; do run_part "$jobs/$part.sh"; done
+    report
+    [ -z "$failed_parts" ] || { echo "failed:$failed_parts" >&2 && false; }
+}
+
 if [ -n "${BENCH-}" ]; then
     for part in $BENCH; do
-        case " $parts " in *" $part "*) ;; *) die "there is no part '$part'; the parts are: $parts" ;; esac
+        case " $parts " in *" $part "*) ;; *) echo "there is no part '$part'; the parts are: $parts" >&2 && exit 1 ;; esac
     done
     # shellcheck disable=SC2086 # several words
-    run_parts $BENCH && report
+    finish $BENCH
     exit
 fi
 
@@ -286,9 +299,7 @@ figure sqlite_rows_per_s "$rows" rows/s null "300 B, one index, batches of 256 o
 figure protobuf_unpack_per_s "$(best unpack_per_s)" messages/s null "a submission of $(value request_bytes) B"
 figure unix_round_trips_per_s "$(best round_trips_per_s)" trips/s null "300 B each way, one client; median $(value round_trip_median_ms) ms"
 
-say 'encryption'
-"$here/encrypt" "$dir/encrypt" >>"$dir/figures" || die 'failed: encrypt'
+run_part "$here/encrypt" "$dir/encrypt"
 
 # shellcheck disable=SC2086 # several words
-run_parts $parts
-report
+finish $parts
