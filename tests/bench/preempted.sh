@@ -2,6 +2,7 @@
 # preempted.sh: one Trainer script that resumes by itself, stopped three times under Waferd and under Slurm's requeue.
 # It trains 300 steps of 100 ms and saves every 100. Each stop comes at a seeded time of 2 to 9 s after an attempt's first
 # step. A time is the sum over the attempts, from the start of the script until the scheduler has freed its resources.
+# A warm-up precedes three rounds, in which each way goes first once. The figures are the medians of the rounds.
 # shellcheck disable=SC1091,SC2154,SC2034 # the libraries have the variables
 : "${top_srcdir:=$(dirname "$0")/../..}"
 . "$top_srcdir/tests/peers/slurm.sh"
@@ -24,7 +25,7 @@ class Model(torch.nn.Linear):
         return {"loss": super().forward(x).square().mean()}
 
 steps = open("steps", "a")
-args = TrainingArguments("out", max_steps=300, save_steps=100, use_cpu=True, report_to=[], enable_jit_checkpoint=sys.argv[1] == "jit")
+args = TrainingArguments("out", max_steps=int(os.getenv("MAX_STEPS", 300)), save_steps=100, use_cpu=True, report_to=[], enable_jit_checkpoint=sys.argv[1] == "jit")
 trainer = Trainer(Model(4, 1), args, train_dataset=[{"x": torch.ones(4)}] * 8000)
 trainer.train(resume_from_checkpoint=os.path.isdir("out") and get_last_checkpoint("out"))
 END
@@ -57,11 +58,26 @@ measure() {
         "$(awk '$1 == step + 1 && NR > 1 { print ($2 - cpu) * 1000 } { step = $1; cpu = $2 }' steps | sort -g | awk '{ v[NR] = $1 } END { print v[int(NR / 2)] }')"
 }
 
-waferd=$(measure waferd plain) && slurm=$(measure requeue plain) && jit=$(measure requeue jit) || exit
-jq -cn --argjson waferd "$waferd" --argjson slurm "$slurm" --argjson jit "$jit" '
+# The warm-up loads PyTorch and Transformers into the page cache.
+MAX_STEPS=2 ./job.sh jit >warm-up.log 2>&1 || { cat warm-up.log >&2 && exit 1; }
+for order in 'waferd slurm jit' 'jit waferd slurm' 'slurm jit waferd'; do
+    for way in $order; do
+        case $way in
+        waferd) measure waferd plain ;;
+        slurm) measure requeue plain ;;
+        jit) measure requeue jit ;;
+        esac >>"$way.json" || exit
+    done
+done
+jq -cn --slurpfile waferd waferd.json --slurpfile slurm slurm.json --slurpfile jit jit.json '
     def rounded: . * 100 | round / 100;
-    def summary: "\(.repeated) repeated steps in \(.seconds) s";
-    {name: "preempted_vs_slurm", value: ($slurm.seconds / $waferd.seconds | rounded), unit: "x", limit: null,
-     note: "Waferd: \($waferd | summary); Slurm: \($slurm | summary); Slurm with enable_jit_checkpoint: \($jit | summary)"},
-    {name: "adapter_step_percent", value: ($waferd.step_ms - $slurm.step_ms | rounded), unit: "%", limit: null,
-     note: "the CPU time of a step of 100 ms: \($waferd.step_ms | rounded) ms against \($slurm.step_ms | rounded) ms without the adapter"}'
+    def median(f): map(f) | sort | .[length / 2 | floor];
+    def summary: "\(median(.repeated)) repeated steps in \(median(.seconds)) s";
+    def figure($name; $other; $title): [$other, $waferd] | transpose | map(.[0].seconds / .[1].seconds | rounded) |
+        {$name, value: median(.), unit: "x", limit: null,
+         note: "\(min) to \(max) in \(length) rounds; Waferd: \($waferd | summary); \($title): \($other | summary)"};
+    figure("preempted_vs_slurm"; $slurm; "Slurm"),
+    figure("preempted_vs_slurm_jit"; $jit; "Slurm with enable_jit_checkpoint"),
+    ([$waferd, $slurm | median(.step_ms)] |
+        {name: "adapter_step_percent", value: (.[0] - .[1] | rounded), unit: "%", limit: null,
+         note: "the CPU time of a step of 100 ms: \(.[0] | rounded) ms against \(.[1] | rounded) ms without the adapter"})'
