@@ -87,8 +87,8 @@ def enter_machine(folder, install):
         shell(f"""cd '{folder}'; mkdir apptainer; mount --bind '{APPTAINER}' apptainer
             conf=apptainer/etc/apptainer/apptainer.conf
             sed '/^root default capabilities/s/full/no/' $conf >apptainer.conf; mount --bind apptainer.conf $conf""")
-    shell(f"""cd '{folder}'; mkdir home install checkout; mkdir -m 1777 tmp; mkdir -m 777 control; install -d -o 5002 bob
-        hostname desk; ip link set lo up; ip address add 192.0.2.1/32 dev lo
+    shell(f"""cd '{folder}'; mkdir home install checkout; mkdir -m 1777 tmp; mkdir -m 777 control
+        install -d -o 5002 bob; hostname desk; ip link set lo up; ip address add 192.0.2.1/32 dev lo
         mount --bind '{install}' install; mount -o bind,ro '{Path(__file__).resolve().parents[2]}' checkout
         mount --rbind . /srv; cd /srv
         mount --bind passwd /etc/passwd; mount --bind hosts /etc/hosts; mount --bind home /mnt

@@ -170,7 +170,7 @@ int later_describe(struct resumption *self, const struct later *later, struct re
     restart->in_place = find_save(later, restart->files, listing);
     restart->in_place_step = save ? save->step : 0;
     /* The mark is written after the record, so a host that has lost its disk may have missed it. */
-    if (restart->in_place && later->is_here && save->modified_ns > restart->complete_ns) {
+    if (save && restart->in_place && later->is_here && save->modified_ns > restart->complete_ns) {
         restart->complete_ns = save->modified_ns;
         restart->complete_step = save->step;
     }
