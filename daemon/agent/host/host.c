@@ -37,6 +37,7 @@ enum {
     SHARD_THREADS = 8, /* that sync: they share the file system's commits */
     BACKOFF_FIRST_US = 20 * 1000,
     BACKOFF_MAX_US = 1000 * 1000,
+    IDLE_DELAY_US = 25 * 1000,    /* for each host of the site */
     WELCOME_US = 5 * 1000 * 1000, /* a controller that is there answers by then */
     PROGRESS_US = 500 * 1000,     /* between progress messages of a job, real time */
     PROGRESS_MIN_US = 100 * 1000, /* at most ten a second leave, whatever the job does */
@@ -79,6 +80,7 @@ struct host {
     bool ending;
     int connect_error;    /* logged already */
     int64_t backoff_us;
+    int64_t idle_delay_us; /* a host without jobs adds this to its back-off */
     struct random random;
     struct lease lease;
     int64_t program_lease_us;
@@ -148,10 +150,20 @@ static void arm_heartbeat(struct host *host)
 
 /* --- the link --- */
 
+/* The handshakes of a large site may take longer than a lease, so the hosts with jobs go first.
+ * The delay is generous, because the site may have grown since the welcome. */
+static int64_t idle_delay_us(const Wafer__Welcome *welcome)
+{
+    int64_t all_us = (int64_t)welcome->host_count * IDLE_DELAY_US, most_us = welcome->lease_us / 3;
+
+    return all_us < most_us ? all_us : most_us;
+}
+
 /* The delay is random, so that agents which lost the controller together do not return together. */
 static void link_schedule(struct host *host)
 {
-    uint64_t half_us = (uint64_t)host->backoff_us / 2;
+    int64_t extra_us = agent_running(host->agent) ? 0 : host->idle_delay_us;
+    uint64_t half_us = (uint64_t)(host->backoff_us + extra_us) / 2;
 
     timer_in(host->on_connect, (int64_t)(half_us + random_below(&host->random, half_us)));
     host->backoff_us *= 2;
@@ -466,6 +478,8 @@ static void on_welcome(struct host *host, const Wafer__Welcome *welcome)
         welcome->has_program_lease_us ? welcome->program_lease_us : host->lease.span_us;
     renew_lease(host, welcome->has_echo_us ? &welcome->echo_us : NULL);
     host->backoff_us = BACKOFF_FIRST_US;
+    if (host->config->remote && welcome->lease_us > 0)
+        host->idle_delay_us = idle_delay_us(welcome);
     host->connect_error = 0;
     take_anchor(host, welcome->clock);
     timer_off(host->on_welcome);

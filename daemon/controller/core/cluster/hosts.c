@@ -163,6 +163,7 @@ static void welcome(struct core *core, struct host *host, const Wafer__Report *r
     if (core->config.program_lease_us)
         SET(&body, program_lease_us, program_lease_us(core));
     body.term = core->term;
+    SET(&body, host_count, (uint32_t)core->host_count);
     body.has_echo_us = report->has_sent_us;
     body.echo_us = report->sent_us;
     message.welcome = &body;
