@@ -467,7 +467,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
     print_reason(command, job, !is_one_process(show));
     print_conditions(command, job);
     if (is_one_process(show) && gpus && job->pool)
-        page_format(command, "device", "%s, pool %s", gpus, job->pool);
+        page_format(command, "placement", "pool %s, %s", job->pool, gpus);
     else
         print_systems(command, job, gpus);
     print_progress(command, job);
