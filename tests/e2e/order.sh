@@ -48,7 +48,7 @@ array=$(submit --name sweep --array 1-3 --hold "$folder/short.yaml") && run 0 ca
 ok 'an array is meant as a whole by its id and by its name, also once its first element has ended'
 run 77 submit --after "afterany:$again,afterok:9999" "$folder/short.yaml" && err_has 'after[1]: job 9999 does not exist, or you lack permission' &&
     run 65 submit --after "afterok:${array}_9" "$folder/short.yaml" && err_has "job $array has no array task 9" &&
-    run 64 submit --after 7 "$folder/short.yaml" && run 65 submit --after soon:7 "$folder/short.yaml" &&
+    run 64 submit --after afterok "$folder/short.yaml" && run 65 submit --after soon:7 "$folder/short.yaml" &&
     err_has 'after[0]'
 ok 'jobs that are not there and kinds that do not exist are refused'
 
