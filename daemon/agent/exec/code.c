@@ -43,7 +43,8 @@ static bool differ(const char *a, const char *b)
     return a && b && strcmp(a, b) != 0;
 }
 
-/* The fingerprint of a submission also covers its settings files, unless a client of 0.8.0 took it. */
+/* The fingerprint of a submission also covers its settings files, unless a client of 0.8.0 took it.
+ */
 static bool differs_from_submission(const Wafer__AttemptCode *code, const Wafer__Program *program,
                                     const char *fingerprint)
 {

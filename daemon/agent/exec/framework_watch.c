@@ -113,8 +113,8 @@ static void check_later_phase(struct framework_watch *watch, const char *line)
     if (path)
         watch->has_reloaded = !is_other_save(&watch->expected, path);
     else if (watch->has_reloaded && regexec(&watch->optimizer_step, line, 0, NULL, 0) == 0)
-        watch->wrong_start = text_copy(
-            "a later phase or command loaded it again (see Phases in wafer-adapter(7))");
+        watch->wrong_start =
+            text_copy("a later phase or command loaded it again (see Phases in wafer-adapter(7))");
 }
 
 void framework_watch_line(struct framework_watch *watch, const struct progress *progress,

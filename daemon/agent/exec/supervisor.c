@@ -207,7 +207,8 @@ static bool send_stop_signal(struct supervisor *self, bool may_finish)
     }
     self->kill_us = 0;
     stop_begin(&self->stop, &self->ranks, signal, program->signal_all && !tasks_has_batch());
-    if (!self->is_frozen && !self->are_stopped) /* the user may have paused it, as with kill -STOP */
+    if (!self->is_frozen &&
+        !self->are_stopped) /* the user may have paused it, as with kill -STOP */
         processes_signal_descendants(SIGCONT);
     supervisor_pause(self);
     return true;

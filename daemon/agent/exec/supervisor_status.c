@@ -281,7 +281,10 @@ void status_record_end(struct supervisor *self)
         job_log_note(&self->job_log, IMAGE_READ_ONLY_HINT);
     if (attempt->launch->start->attempt > 1 || verdict.cause != WAFER__CAUSE__FINISHED)
         job_log_note(&self->job_log, "attempt %" PRIu32 " ended: %s",
-                     attempt->launch->start->attempt, detail ?: cause ? cause->name : "stopped");
+                     attempt->launch->start->attempt,
+                     detail
+                         ?: cause ? cause->name
+                                  : "stopped");
     else if (detail)
         job_log_note(&self->job_log, "%s", detail);
     owned(buffer_done) struct buffer unwritten = BUFFER_EMPTY;

@@ -79,10 +79,11 @@ static void cover(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec
         mount(empty, environment, NULL, MS_BIND, NULL) < 0)
         err(EXIT_FAILURE, "cannot protect %s, whose interpreter the image lacks", environment);
     bool is_step = strcmp(spec->name, CONTAINER_OF_JOB) != 0;
-    CONTAINER_CALL(NULL, .warning = text_format(
-                             "the image lacks the interpreter of %s, so the job sees an empty "
-                             "directory there; naming it in %s shows it, but uv would then replace it",
-                             name, is_step ? "'srun --container-mounts'" : "'wafer run --mount'"));
+    CONTAINER_CALL(NULL,
+                   .warning = text_format(
+                       "the image lacks the interpreter of %s, so the job sees an empty "
+                       "directory there; naming it in %s shows it, but uv would then replace it",
+                       name, is_step ? "'srun --container-mounts'" : "'wafer run --mount'"));
 }
 
 static void cover_in(const Wafer__ImageHost *host, const Wafer__ContainerSpec *spec,

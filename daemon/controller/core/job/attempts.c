@@ -134,7 +134,7 @@ static void grant(struct core *core, struct job *job, struct system *const *syst
     UNSET(&used, awaits_elapsed);
     used.has_continues = used.continues = fencing_is_needed(core, job, systems[0]->agent);
     used.has_classified = used.classified = job_needs_private_files(core, job);
-    owned(free) uint64_t *approvals = approval_note_attempt(core, job, &used);
+    __attribute__((unused)) owned(free) uint64_t *approvals = approval_note_attempt(core, job, &used);
     UNSET(&used, confinement);
     if (job_confinement(core, job)) {
         SET(&used, confinement, confinement_hash(job_confinement(core, job)));
@@ -286,7 +286,7 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
     start.previous_code = used->code;
     owned(free) char **groups = job_data_groups(core, job, &start.n_data_groups);
     start.data_groups = groups;
-    owned(free) char **paths = data_states_describe_start(core, job, &start);
+    __attribute__((unused)) owned(free) char **paths = data_states_describe_start(core, job, &start);
     start.images = used->images;
     start.n_images = used->n_images;
     /* What the client saw says nothing about the nodes of a Slurm cluster. */
