@@ -286,7 +286,7 @@ static void fit_older_controller(const struct connection *connection, Wafer__Req
 {
     const char *peer = client_peer_program(connection->client);
 
-    if (strverscmp(peer, "waferd 0.8.0") >= 0)
+    if (connection_is_at_least(connection, "0.8.0"))
         return;
     if (request->body_case == WAFER__REQUEST__BODY_SUBMIT)
         request->submit->paths = NULL;
@@ -419,9 +419,11 @@ bool connection_is_legacy(const struct connection *connection)
     return client_peer_minor(connection->client) < NET_MINOR_STRICT;
 }
 
-bool connection_is_current(const struct connection *connection)
+bool connection_is_at_least(const struct connection *connection, const char *release)
 {
-    return strverscmp(client_peer_program(connection->client), "waferd " PACKAGE_VERSION) >= 0;
+    owned(free) char *program = text_format("waferd %s", release);
+
+    return strverscmp(client_peer_program(connection->client), program) >= 0;
 }
 
 bool connection_is_broken(const struct connection *connection)

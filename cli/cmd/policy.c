@@ -60,8 +60,9 @@ static int ask_to_reload(const struct command *command, bool ask_first, Wafer__R
 
     request.body_case = WAFER__REQUEST__BODY_RELOAD;
     request.reload = &body;
-    /* A controller of an earlier release would reject the field. */
-    body.has_ask_first = body.ask_first = !exit && ask_first && connection_is_current(connection);
+    /* An earlier controller would reject the field. */
+    body.has_ask_first = body.ask_first =
+        !exit && ask_first && connection_is_at_least(connection, "0.5.0");
     return exit
                ? exit
                : connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_RELOAD), ret);

@@ -98,7 +98,7 @@ static int fetch_set(const struct command *command, Wafer__Retention *draft, Waf
 
     request.body_case = WAFER__REQUEST__BODY_POLICY_SHOW;
     request.policy_show = &body;
-    body.retention = !exit && connection_is_current(connection) ? draft : NULL;
+    body.retention = !exit && connection_is_at_least(connection, "0.5.0") ? draft : NULL;
     if (!exit)
         exit = connection_call(connection, &request, BODY_BIT(WAFER__RESPONSE__BODY_POLICY),
                                &response);

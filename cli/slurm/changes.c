@@ -33,7 +33,7 @@ static int change_job(struct selection *jobs, const char *verb, Wafer__Target *t
     hold.target = release.target = requeue.target = target;
     hold.has_requeue = hold.requeue = keyword_equal(verb, "requeuehold");
     /* A controller of 0.4.0 always terminates the script, and rejects the field. */
-    requeue.has_terminate = requeue.terminate = connection_is_current(jobs->connection);
+    requeue.has_terminate = requeue.terminate = connection_is_at_least(jobs->connection, "0.5.0");
     hold.has_terminate = hold.terminate = hold.requeue && requeue.terminate;
     if (keyword_equal(verb, "release")) {
         request.body_case = WAFER__REQUEST__BODY_RELEASE;

@@ -43,6 +43,12 @@ ok "two programs run under $release"
 (client_works "$current" "$secret" && exports_state "$secret@5" && run 0 run --timeout "$patience" true && run 0 whoami &&
     run 0 policy diff "$folder/policies" && run 0 policy reload) && slurm_commands_work "$current" && frameworks_work
 ok 'the client of this release works with that controller'
+if [ "$release" != 0.4.0 ]; then
+    cp -R "$folder/policies" "$folder/draft" &&
+        echo '{apiVersion: wafer/v1, kind: Retention, serial: 2, rules: [{class: public, checkpoints: 720d}]}' >"$folder/draft/retention.yaml" &&
+        (top_builddir=$current && run 1 policy diff "$folder/draft") && out_has 'of 0 ended jobs'
+    ok 'it sends the fields that the controller knows, such as a draft of the retention policy'
+fi
 
 install_release "$current" && stop_all && old_schema=$(schema) && start_controller && within 20 agent_is_old &&
     id=$(train --set "resume.from=$secret@5") && exports_model "$id" && slurm_commands_work "$current" &&
