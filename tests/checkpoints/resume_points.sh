@@ -114,6 +114,16 @@ END
 run 0 run --output-dir tidy ./tidies 5 && exported "$(last_job)" copy && same "$(cat copy/model.pt)" announced &&
     run 0 run --output-dir tidy ./tidies 6 && is "$(last_job)" .result_state.lacks DIRECTORY
 ok 'a program may delete its directory after it has announced the save of its last step'
+program hands_over <<'END'
+echo notes >"$WAFER_CKPT_DIR/notes" && touch -d '-1 minute' "$WAFER_CKPT_DIR/notes"
+echo wafer: step=1 && echo early >"$1/step-1.pt" && await "$1-done"
+[ "$1" = loses ] || echo final >"$WAFER_CKPT_DIR/model.pt"
+rm -r "$1"
+END
+hands_over() { id=$(start --output-dir "$1" ./hands_over "$1") && within 20 has_verified "$id" 1 && touch "$1-done" && ends 0 "$id"; }
+hands_over keeps && exported "$id" copy && same "$(cat copy/.waferd/private/model.pt)" final &&
+    run 0 run --init-from "$id" cat '${WAFER_INIT_FROM}' && out_has final && hands_over loses && is "$id" .result_state.lacks DIRECTORY
+ok 'or after it has written its model to WAFER_CKPT_DIR'
 
 program mixes <<'END'
 cd mixed || exit

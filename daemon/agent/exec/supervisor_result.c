@@ -19,9 +19,22 @@ enum { RECORD_BYTES_MAX = 48 << 20 }; /* spool_read() has a limit */
 
 /* ---- doubts ---- */
 
-/* A script may delete its directory before it trains, and then create it again. At the end, the
- * last checkpoint repeats the files of the one before. Those count as the final ones only if the
- * program has announced them, and has reported no later step. */
+/* Without the output directory, the last checkpoint repeats that directory's files from the one
+ * before. It has final files only if the program has announced the save of its last step, or has
+ * written to WAFER_CKPT_DIR since its last save. */
+static bool has_final_files_elsewhere(const struct supervisor *self)
+{
+    const struct job_files *job_files = &self->job_files;
+    const Wafer__IndexedSave *point = job_files->latest.header->save;
+
+    index_foreach (&job_files->tree.files, file)
+        if (file_is_regular(file) && format_is_private_output(file->path) &&
+            (!point || file->modified_ns >= point->modified_ns))
+            return true;
+    return job_files_announced(job_files) && point->step >= self->progress.own_step;
+}
+
+/* A script may delete its directory before it trains, and then create it again. */
 void result_check_directory(struct supervisor *self)
 {
     const struct job_files *job_files = &self->job_files;
@@ -36,8 +49,7 @@ void result_check_directory(struct supervisor *self)
     if (self->stage == STAGE_RUN || !supervisor_has_succeeded(self) || !has_had_files ||
         self->backup.is_complete)
         return;
-    if (!job_files_announced(job_files) ||
-        job_files->latest.header->save->step < self->progress.own_step)
+    if (!has_final_files_elsewhere(self))
         SET(state, lacks, WAFER__RESULT_STATE__LACK__DIRECTORY);
     free(state->doubt);
     state->doubt = text_copy(RESULT_IN_DOUBT ", because its output directory was moved, deleted or "
