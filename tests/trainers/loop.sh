@@ -148,6 +148,12 @@ END
 run 0 quota set "user:$(id -u)" --set storage=2M && rm -r out && id=$(start --output-dir out "$python" large.py) &&
     { { within 300 has_verified "$id" 1 && touch stored && ends 0 "$id" && logged "$id" 'backups are skipped'; } || print_log; }
 ok 'a job with an output directory succeeds although the backups of its loop do not fit'
+run 0 ckpt export "$id" result && cmp out/model.pt result/model.pt && run 0 fetch "$id" && run 0 quota set "user:$(id -u)" --reset &&
+    run 0 run --init-from "$id" cmp out/model.pt '${WAFER_INIT_FROM}'
+ok 'its result can be exported, fetched and used by another job'
+mv out moved && cp -r moved out && cp -p moved/model.pt out && rm -r moved && run 0 resume "$id" && id=$(last_job) &&
+    { { ends 0 "$id" && logged "$id" 'the loop continues after step 1'; } || print_log; }
+ok 'without the mark of its directory, a resume continues from the last backup'
 # The quota is spent once the job runs, because no job starts at the limit.
 over_quota() { # FLAG...
     run 0 quota set "user:$(id -u)" --reset && rm -rf stored out && id=$(start "$@" "$python" large.py) && within 300 has_verified "$id" 1 &&

@@ -69,8 +69,9 @@ static uint32_t depth_of(const Wafer__Originals *originals)
 
 bool in_place_lists(const struct file_index *index, const struct indexed_file *file)
 {
+    /* The saves of a loop are in the job's private directory, and are no part of its result. */
     if (index->header->succeeded)
-        return file->flags & IN_TREE;
+        return file->flags & IN_TREE && !path_is_within(file->path, PRIVATE_PREFIX);
     return file->flags & PART_OF_SAVE ||
            (file->flags & IN_TREE && !index_find(index, file->path, PART_OF_SAVE));
 }

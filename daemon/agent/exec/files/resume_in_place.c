@@ -59,6 +59,18 @@ static bool is_here(const struct job_files *job_files, const Wafer__CheckpointSt
                                         : checkpoint->job != job_files->tree.job;
 }
 
+/* A result can be whole without its save, which a loop keeps in the private directory. */
+static bool has_resumable_files(const Wafer__Originals *originals, struct in_place *found,
+                                struct diag *why)
+{
+    if (in_place_scan(originals, found, why) < 0)
+        return false;
+    if (!originals->save || in_place_path(&found->files, originals->save_path))
+        return true;
+    diag_fail(why, -ESTALE, "the job's last save is not in %s", originals->directory);
+    return false;
+}
+
 /* The directory has lost its mark, as after `cp -r` or a later job, and no longer matches. Without
  * a backup, the saves that it has are better than step 0: a plain restart would load them too. */
 static bool may_adopt(const struct job_files *job_files, const Wafer__StartJob *start)
@@ -82,7 +94,7 @@ int later_find(struct resumption *self, struct later *later, struct diag *diag)
     if (!start->in_place || job_files->tree.member > 0 || !job_files->tree.is_users)
         return 0;
     const Wafer__Originals *originals = start->in_place->checkpoint->originals;
-    bool matches = in_place_scan(originals, &later->found, &why) == 0;
+    bool matches = has_resumable_files(originals, &later->found, &why);
     later->is_here = is_here(job_files, start->in_place->checkpoint);
     later->is_adopted = !matches && may_adopt(job_files, start);
     if (later->is_adopted) {
