@@ -51,12 +51,14 @@ cmp -s "$folder/out" "$folder/followed" && cmp -s "$folder/out" "$folder/far"
 ok 'and has printed each line once'
 stop_all
 
-# A copy of the directory, made while it is in use.
+# A copy of the directory, made while it is in use. A record that is written during the copy would be reported as lost.
+every_thread_is_stopped() { ! grep -q '^State:.[^T]' "/proc/$daemon"/task/*/status; }
 begin original
 run 0 submit "$folder/long.yaml" && within 10 runs 1
 ok 'a job runs'
 sim=$(systems_pid)
-cp -R "$dir" "$folder/copy" 2>/dev/null
+kill -STOP "$daemon" && within 5 every_thread_is_stopped && cp -R "$dir" "$folder/copy" 2>/dev/null
+kill -CONT "$daemon"
 rm -f "$folder/copy/"*.sock
 original=$dir first_daemon=$daemon
 begin copy

@@ -3,7 +3,9 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2015,SC2181 # lib.sh has what is missing here, and uses the rest
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/e2e/lib.sh"
 
-begin diverge
+# On a busy machine, catch_new can stop the agent for longer than the default lease.
+{ site_places && printf 'lease: 10m\npools: [{name: wafer, platform: cs3}]\n'; } >"$folder/site.yaml"
+site_begin && site_systems --pool wafer=cs3:4:s && dir=$folder && echo $! >"$dir/wafersim.pid" && within 10 are_up 4
 ok 'the controller is ready'
 job "$folder/plain.yaml" 5000
 
