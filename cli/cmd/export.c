@@ -264,9 +264,8 @@ static int check_newest(struct export *export, const char *name, Wafer__Target *
     const Wafer__Job *job = response ? response->show->job : NULL;
     if (newest && job && result_of_view(job).has_lacks)
         return message_fail(export->command, EXIT_NOTHING_MATCHED,
-                            "job %s " LACKS_DIRECTORY_TEXT HINT
-                            "to export its older checkpoint, name %s",
-                            name, newest->id);
+                            "job %s %s" HINT "to export its older checkpoint, name %s", name,
+                            result_lack_text(result_of_view(job).lacks), newest->id);
     if (newest && job && result_of_view(job).behind_link)
         message_note(export->command, "warning: the export lacks the files in " BEHIND_LINK_TEXT);
     const Wafer__Checkpoint *in_place = job && job->checkpoint ? job->checkpoint->in_place : NULL;

@@ -28,6 +28,7 @@
 #include "cli/view/output.h"
 #include "io/files.h"
 #include "model/code_snapshot.h"
+#include "model/files/attempt_files.h"
 #include "model/job.h"
 #include "model/message.h"
 #include "model/program.h"
@@ -372,7 +373,9 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
         message_note(self->command, "warning: job %s ended as %s, so its files may be incomplete",
                      id, job_state_name(job->state));
     }
-    if (is_synced && !(has_export && (has_backup || job->has_last_backup))) {
+    bool has_only_loop_saves = result_of_view(job).lacks == WAFER__RESULT_STATE__LACK__LAST_SAVE;
+    if (has_only_loop_saves ||
+        (is_synced && !(has_export && (has_backup || job->has_last_backup)))) {
         self->job_count++;
         return 0;
     }

@@ -163,6 +163,9 @@ for flag in '' --snapshot; do
     { over_quota ${flag:+"$flag"} && touch stored && ends 0 "$id" && is "$id" ' | "\(.attempt) \(.unstored_files)"' '1 null' &&
         has_event "$id" "backups are skipped.*loop's newest saves" && ! wafer logs "$id" | grep 'output directory'; } || print_log
     ok "so does a job whose only files are its loop's saves, and it leaves none on its host${flag:+ ($flag)}"
+    is "$id" .result_state.lacks LAST_SAVE && run 2 ckpt export "$id" early && err_has 'backup was skipped' &&
+        run 65 run --init-from "$id" true && run 0 ckpt export "$id@1" "early$flag" && { [ -z "$flag" ] || run 0 fetch "$id"; }
+    ok "its early save does not pass for the last one${flag:+ ($flag)}"
 done
 sed -i 's/^    while step/    torch.save(1, os.environ["WAFER_CKPT_DIR"] + "\/own.pt")\n    while step/' large.py &&
     over_quota && within 60 has_event "$id" BUDGET && run 0 cancel "$id"

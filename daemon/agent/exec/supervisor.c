@@ -706,6 +706,8 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
         state->scratch = scratch_describe_unstored(attempt);
         job_log_warn(&self->job_log, "files that were not stored remain in %s", state->scratch);
     }
+    if (has_no_result && self->backup.skipped_round && !self->backup.is_complete)
+        SET(state, lacks, WAFER__RESULT_STATE__LACK__LAST_SAVE);
     state->behind_link = self->backup.has_linked_saves;
     state->only_in_place = self->exit.output_host && !self->backup.is_complete && has_finished;
 }

@@ -66,6 +66,14 @@ void result_merge(Wafer__ResultState *result, const Wafer__ResultState *other)
         SET(result, lacks, other->lacks);
 }
 
+const char *result_lack_text(Wafer__ResultState__Lack lack)
+{
+    return lack == WAFER__RESULT_STATE__LACK__LAST_SAVE
+               ? "has no checkpoint of its loop's last save, because that backup was skipped"
+               : "has no checkpoint of its final files, because its output directory was gone "
+                 "when it ended";
+}
+
 bool result_is_in_place(const Wafer__JobState *job, const Wafer__CheckpointState *newest)
 {
     const Wafer__ProgramExit *exit = job->outcome ? job->outcome->exit : NULL;
@@ -93,7 +101,8 @@ void result_set_in_view(Wafer__Job *view, Wafer__ResultState result)
     char *unstored = result_unstored_text(&result);
 
     result.has_only_in_place = result.has_behind_link = true;
-    Wafer__ResultState *copy = unstored || result.doubt ? MESSAGE_COPY(&result) : NULL;
+    bool is_notable = unstored || result.doubt || result.has_lacks;
+    Wafer__ResultState *copy = is_notable ? MESSAGE_COPY(&result) : NULL;
     wafer__result_state__free_unpacked(view->result_state, NULL);
     free(view->unstored_files);
     view->result_state = copy;

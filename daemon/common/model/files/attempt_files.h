@@ -12,11 +12,11 @@
 #include "agent.pb-c.h"
 
 /* ResultState.doubt begins with this. */
-#define RESULT_IN_DOUBT "the job's files may be incomplete"
-/* Follows "job N", for ResultState.lacks. */
-#define LACKS_DIRECTORY_TEXT                                                                       \
-    "has no checkpoint of its final files, because its output directory was gone when it ended"
+#define RESULT_IN_DOUBT  "the job's files may be incomplete"
 #define BEHIND_LINK_TEXT "a directory behind a link in the job's output directory"
+
+/* The words that follow "job N" in a refusal. */
+const char *result_lack_text(Wafer__ResultState__Lack lack);
 
 Wafer__ResultState result_of_job(const Wafer__JobState *job);
 Wafer__ResultState result_of_view(const Wafer__Job *view);

@@ -143,7 +143,7 @@ static Wafer__ResultState result_after(const struct job *job, const Wafer__JobSt
 static char *set_result(Wafer__UsedState *used, Wafer__ResultState *result)
 {
     used->unstored = result_unstored_text(result);
-    used->result = used->unstored || result->doubt ? result : NULL;
+    used->result = used->unstored || result->doubt || result->has_lacks ? result : NULL;
     return used->unstored;
 }
 
@@ -159,7 +159,7 @@ static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State
     owned(free) char *unstored = set_result(&used, &result);
 
     checkpoint_begun_lost(core, job);
-    if (given || unstored || result.doubt)
+    if (given || used.result)
         next->used = &used;
     if (succeeds)
         init_from_hand_over(core, job, next);

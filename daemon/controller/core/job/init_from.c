@@ -41,9 +41,8 @@ char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *j
     owned(free) char *directory = job_output_dir(spec, job);
 
     if (result_of_job(job).has_lacks)
-        return text_format("job %" PRIu64 " " LACKS_DIRECTORY_TEXT
-                           "; name an earlier checkpoint as JOB@STEP",
-                           job->id);
+        return text_format("job %" PRIu64 " %s; name an earlier checkpoint as JOB@STEP", job->id,
+                           result_lack_text(result_of_job(job).lacks));
     return text_format("job %" PRIu64 " has its final files only in its output directory; read "
                        "them in %s on %s",
                        job->id, directory ? directory : "that directory",

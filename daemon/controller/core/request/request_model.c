@@ -157,7 +157,8 @@ void on_model_register(struct request *request)
         return;
     if (result_of_view(view).has_lacks) {
         refuse(request, view->id, "E_CHECKPOINT", EX_DATAERR, NULL,
-               text_format("job %llu " LACKS_DIRECTORY_TEXT, (unsigned long long)view->id));
+               text_format("job %llu %s", (unsigned long long)view->id,
+                           result_lack_text(result_of_view(view).lacks)));
         return;
     }
     if (checkpoint->in_place) {
