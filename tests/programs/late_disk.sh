@@ -45,9 +45,7 @@ within 60 all_have_tried && within 30 waits_for "$sweep" "$data/p" && is "$repor
 ok '30 tasks wait for their working directory, and so do their dependent job and a resumed job'
 within 30 waits_for "$top" "$data" && within 30 waits_for "$link" "$folder/work/set" && within 30 waits_for "$input" "$data/set"
 ok 'a job waits for a working directory that is the mount point, for a link and for an input file'
-for job in "$by_path" "$script" "$searched" "$by_env"; do
-    within 30 waits_for "$job" "$data/bin/python3" || break
-done && waits_for "$job" "$data/bin/python3"
+(for job in "$by_path" "$script" "$searched" "$by_env"; do within 30 waits_for "$job" "$data/bin/python3" || exit; done)
 ok 'a job waits for its interpreter, although PATH has another'
 within 30 waits_for "$operand" "$data/train"
 ok 'a job waits for the script that its interpreter runs'
