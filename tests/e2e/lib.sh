@@ -186,6 +186,7 @@ catch() {
     for _ in $(seq 200); do
         within 20 "$@" || return 1
         kill -STOP "$(systems_pid)"
+        read_uptime && caught_s=$uptime_s
         within 5 agent_is_stopped && within 5 is_quiet && "$@" 2>/dev/null && return 0
         go_on
     done
@@ -194,12 +195,14 @@ catch() {
 
 # catch_new CONDITION STEP SUBMIT_ARGUMENT...: submit a job, catch it when "CONDITION JOB STEP" holds and a quarter
 # of its steps are left, and print its id. If the job has got further by then, try again with another.
+# Do so too if the agent has been stopped for a third of its lease, because the job could then lose its attempt.
 catch_new() (
     condition=$1 step=$2
     shift 2
     for _ in $(seq 20); do
         id=$(submit "$@") && catch holds_or_succeeded "$condition" "$id" "$step" >&2 || return 1
-        is "$id" ' | .state == "RUNNING" and .progress.step < 0.75 * .progress.max_steps' true && echo "$id" && return
+        is "$id" ' | .state == "RUNNING" and .progress.step < 0.75 * .progress.max_steps' true &&
+            read_uptime && [ $((uptime_s - caught_s)) -le 5 ] && echo "$id" && return
         go_on
         run 0 wait --timeout "$patience" "$id" >&2 || return 1
     done

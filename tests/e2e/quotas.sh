@@ -3,7 +3,7 @@
 # shellcheck disable=SC1091,SC2154,SC2034,SC2015,SC2181 # lib.sh has what is missing here, and uses the rest
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/e2e/lib.sh"
 
-speed=1000 # nine hours are half a minute
+speed=1000 # 90 hours are five minutes
 mkdir "$folder/state" "$folder/vault" "$folder/policies"
 cp "$top_srcdir/policies/roles.yaml" "$folder/policies"
 me=$(id -u)
@@ -41,15 +41,15 @@ rules 1 'every: user, systems: 2' 'project: a, pools: [wafer, gpu], systems: 2' 
     out_has "unknown pool 'gpus'" && out_has 'one queue cannot have pools'
 ok 'a rule that adds CPUs to accelerators gets a warning, and its pools must exist'
 
-rules 1 "every: user, systems: 3, pending: 2" 'project: nlp, systems: 1, max_limit: 10h, default_limit: 9h' \
+rules 1 "every: user, systems: 3, pending: 2" 'project: nlp, systems: 1, max_limit: 100h, default_limit: 90h' \
     'queue: wafer, array: 4'
 site_begin
 site_systems --pool wafer=cs3:4
 within 20 are_up 4
 ok 'the controller starts, with four systems'
 
-job "$folder/job.yaml" 3000000 && sed -i /^limit:/d "$folder/job.yaml"
-first=$(submit --set project=nlp "$folder/job.yaml") && within 20 runs "$first" && same "$(field "$first" .limit_s)" 32400
+job "$folder/job.yaml" 30000000 && sed -i /^limit:/d "$folder/job.yaml"
+first=$(submit --set project=nlp "$folder/job.yaml") && within 20 runs "$first" && same "$(field "$first" .limit_s)" 324000
 ok 'a job without a limit has that of its project'
 second=$(submit --set project=nlp "$folder/job.yaml") && reason_is "$second" QuotaProject &&
     run 0 explain "$second" && out_has '1 of 1 systems allowed for project nlp are in use; the job needs 1' &&
@@ -62,10 +62,10 @@ fourth=$(submit "$folder/job.yaml") && reason_is "$fourth" QuotaUser && run 0 ex
 ok 'a user has so many systems, and no more'
 run 75 submit "$folder/job.yaml" && err_has '2 pending jobs; the maximum is 2'
 ok 'more than may wait is refused for now'
-run 65 submit --set project=nlp --limit 11h "$folder/job.yaml" && err_has 'time limit for project nlp is 10h' &&
-    run 65 submit --array 0-9 "$folder/job.yaml" && run 65 update "$second" --set limit=20h
+run 65 submit --set project=nlp --limit 110h "$folder/job.yaml" && err_has 'time limit for project nlp is 4-04:00:00' &&
+    run 65 submit --array 0-9 "$folder/job.yaml" && run 65 update "$second" --set limit=200h
 ok 'what may never be is refused for good'
-run 0 quota show && out_like 'user .* 3 of 3 .* 2 of 2' && out_like 'project *nlp *1 of 1' && out_has '10:00:00' &&
+run 0 quota show && out_like 'user .* 3 of 3 .* 2 of 2' && out_like 'project *nlp *1 of 1' && out_has '4-04:00:00' &&
     run 0 quota show nlp && run 0 quota show "$me" &&
     out_like 'user .* 3 of 3'
 ok 'quota show tells what is used of what'

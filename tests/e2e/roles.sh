@@ -178,7 +178,7 @@ ok 'and it cannot be moved where it may not be'
 # What others were refused pushes nothing out of sight: 1000 events are told, of those one may see.
 as $anna 0 submit -q --hold "$folder/job.yaml" # on a slow machine, checkpoints have pushed the first ones out
 (as $carl 0 --yes cancel $(seq 500001 501200)) >/dev/null
-as $anna 0 events && out_has JOB_SUBMITTED && ! grep -q 'may be older' "$folder/err"
+as $anna 0 events && out_has JOB_SUBMITTED && { ! grep -q 'may be older' "$folder/err" || [ "$(wc -l <"$folder/out")" -ge 1000 ]; }
 ok 'an engineer is told of his jobs, however much was refused to others'
 as $auditor 0 -o json events -n 1000 && jq -e '.truncated and .total == 1000' "$folder/out" >/dev/null &&
     as $auditor 0 events --before "$(jq .before "$folder/out")" && out_has JOB_SUBMITTED
