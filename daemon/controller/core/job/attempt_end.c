@@ -139,12 +139,11 @@ static Wafer__ResultState result_after(const struct job *job, const Wafer__JobSt
     return result;
 }
 
-/* `used` borrows `result` and the returned text, which the caller frees. */
-static char *set_result(Wafer__UsedState *used, Wafer__ResultState *result)
+/* `used` borrows `result` and `unstored`, which is the text of result_unstored_text(). */
+static void set_result(Wafer__UsedState *used, Wafer__ResultState *result, char *unstored)
 {
-    used->unstored = result_unstored_text(result);
-    used->result = used->unstored || result->doubt || result->has_lacks ? result : NULL;
-    return used->unstored;
+    used->unstored = unstored;
+    used->result = unstored || result->doubt || result->has_lacks ? result : NULL;
 }
 
 /* `attempt`: what ends with it, or NULL. */
@@ -156,8 +155,9 @@ static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State
     Wafer__UsedState used = *job_used(next), *given = next->used;
     bool succeeds = state == WAFER__JOB__STATE__SUCCEEDED;
     Wafer__ResultState result = result_after(job, next, succeeds);
-    owned(free) char *unstored = set_result(&used, &result);
+    owned(free) char *unstored = result_unstored_text(&result);
 
+    set_result(&used, &result, unstored);
     checkpoint_begun_lost(core, job);
     if (given || used.result)
         next->used = &used;
@@ -724,7 +724,8 @@ void attempt_ended(struct core *core, struct job *job, const struct ending *endi
     next = job->state;
     close_attempt(core, job, &decided, &over.state, &next, &outcome, &used);
     Wafer__ResultState result = result_after(job, &next, false);
-    owned(free) __attribute__((unused)) char *unstored = set_result(&used, &result);
+    owned(free) char *unstored = result_unstored_text(&result);
+    set_result(&used, &result, unstored);
     Wafer__ResourceUse use = WAFER__RESOURCE_USE__INIT;
     resource_use_add_attempt(&use, used.use);
     resource_use_add_attempt(&use, ending->exit && ending->exit->use ? ending->exit->use
