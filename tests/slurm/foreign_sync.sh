@@ -69,9 +69,10 @@ printf '#!/bin/sh\n#SBATCH --partition=main\ntrue\n' >part.sh && run 0 submit --
     run 64 submit --parsable --json part.sh
 ok '--parsable prints only the ID and keeps the warnings, and a fetch by name lists the earlier jobs'
 
-synced --output-dir resumed sh -c 'echo save >resumed/step-1.pt' && ends 0 "$id" && within 30 has_verified "$id" 1 && run 0 resume "$id" &&
-    err_has 'stay connected' && id=$(last_job) && [ -n "$(slurm_id "$id")" ] && ends 0 "$id"
-ok 'a resume returns once Slurm has the job, and says that the checkpoint follows'
+synced --output-dir resumed sh -c 'echo save >resumed/step-1.pt' && ends 0 "$id" && within 30 has_verified "$id" 1 && run 0 up --native &&
+    run 0 resume "$id" && err_has 'stay connected' && id=$(last_job) && err_has "Slurm job $(slurm_id "$id"):" && ends 0 "$id" &&
+    foreign_up --set native=false --set nodes=4
+ok 'in a native pool, a resume returns once Slurm has the job, and says that the checkpoint follows'
 
 # This rsync fails, or waits for its end.
 printf '#!/bin/sh\n[ -e ~/stall ] || exit 12\necho $PPID $$ >~/stalled\nexec sleep 600\n' >"$ada/venv/bin/rsync" && chmod +x "$ada/venv/bin/rsync" &&
