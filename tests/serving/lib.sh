@@ -7,11 +7,14 @@ cp "$top_srcdir"/tests/serving/*.py .
 port=$(free_port) clients=
 gateway="gateway: {listen: '127.0.0.1:$port', start: true}" url=http://127.0.0.1:$port/chat/v1
 
-stop_gateway() {
-    python3 -c 'import os, socket as s, sys
-c = s.socket(s.AF_UNIX); c.connect(sys.argv[1]); os.kill(c.getsockopt(s.SOL_SOCKET, s.SO_PEERCRED), 15)' \
-        "$folder/state/gateway/master" 2>/dev/null
+# gateway_pid [SOCKET]: the process that created this socket of HAProxy. It fails if nothing listens there.
+gateway_pid() {
+    python3 -c 'import socket as s, sys
+c = s.socket(s.AF_UNIX); c.connect(sys.argv[1]); print(c.getsockopt(s.SOL_SOCKET, s.SO_PEERCRED))' \
+        "$folder/state/gateway/${1:-master}" 2>/dev/null
 }
+# The master socket is gone during a reload, but the API's socket stays.
+stop_gateway() { haproxy=$(gateway_pid api) && kill "$haproxy"; }
 stop_serving() {
     [ -z "$clients" ] || kill "$clients" 2>/dev/null
     for name in $(wafer -o name serve ls 2>/dev/null); do wafer -q serve down "$name" && within 5 all_free; done

@@ -17,7 +17,7 @@
 #include "io/process.h"
 #include "io/system.h"
 
-enum { FILE_BYTES = 16 << 20, TIMEOUT_S = 10, RELOAD_WAITS = 25 };
+enum { FILE_BYTES = 16 << 20, TIMEOUT_S = 10, RELOAD_WAITS = 25, QUIET_FAILURES = 5 };
 
 /* ---- files ---- */
 
@@ -204,21 +204,34 @@ static int start(struct haproxy *self, struct diag *diag)
     return -EAGAIN;
 }
 
-/* The master socket is gone for a moment in each reload, so only a lasting absence is an error. */
+/* The socket of the runtime API stays open through a reload, and closes when HAProxy exits. */
+static bool has_worker(const struct haproxy *self)
+{
+    owned(fd_close) int fd = connect_to(self, "api");
+
+    return fd >= 0;
+}
+
+/* Reload or start HAProxy. The master socket is gone for a moment in each reload, so only a lasting
+ * absence is an error, and it does not show that HAProxy must be started. */
 static int load_config(struct haproxy *self, struct diag *diag)
 {
-    free(TAKE(self->loaded_map));
-    bool is_running = signal_master(self, self->reload_waits++ % RELOAD_WAITS ? 0 : SIGUSR2);
-    self->absent_waits = is_running ? 0 : self->absent_waits + 1;
-    if (is_running)
+    bool has_master = signal_master(self, self->reload_waits++ % RELOAD_WAITS ? 0 : SIGUSR2);
+
+    self->absent_waits = has_master ? 0 : self->absent_waits + 1;
+    if (has_master)
         return self->reload_waits <= 2 * RELOAD_WAITS
                    ? -EAGAIN
                    : diag_fail(diag, -EIO, "HAProxy does not load %s/haproxy.cfg", self->dir);
-    if (self->starts)
+    bool is_running = has_worker(self);
+    if (self->starts && !is_running)
         return start(self, diag);
-    return self->absent_waits <= RELOAD_WAITS
-               ? -EAGAIN
-               : diag_fail(diag, -EIO, "HAProxy is not running; start waferd-gateway.service");
+    if (self->absent_waits <= RELOAD_WAITS)
+        return -EAGAIN;
+    if (is_running)
+        return diag_fail(diag, -EIO, "HAProxy's master process does not listen on %s/master",
+                         self->dir);
+    return diag_fail(diag, -EIO, "HAProxy is not running; start waferd-gateway.service");
 }
 
 /* ---- the runtime API ---- */
@@ -343,12 +356,29 @@ uint64_t haproxy_finished(const char *counters, const char *service)
                                                       : 0;
 }
 
+/* Give the current tokens and replicas to a worker that has the current services. */
+static int update_worker(struct haproxy *self, struct gateway_routes *routes, const char *config,
+                         struct diag *diag)
+{
+    /* Tokens come first: a new replica may have a stricter label. */
+    int r = load_map(self, routes->map, diag);
+    if (r < 0)
+        return r;
+    owned(free) char *states = ask(self, "show servers state\n");
+    remove_servers(self, config, states);
+    for (size_t i = 0; i < routes->count; i++)
+        if (add_servers(self, &routes->items[i], config, states, diag) < 0)
+            r = -EIO;
+    return r;
+}
+
 int haproxy_sync(struct haproxy *self, struct gateway_routes *routes, struct diag *diag)
 {
     owned(free) char *outline = make_config(self, routes, false);
     owned(free) char *version = text_format("waferd-%" PRIx64, hash64(outline, strlen(outline)));
     owned(free) char *body = make_config(self, routes, true);
     owned(free) char *config = text_format("%sglobal\n  description %s\n", body, version);
+    long last_worker = self->worker;
 
     self->worker = 0;
     if (write_file(self, "access", ".map", routes->map, diag) < 0 ||
@@ -360,14 +390,11 @@ int haproxy_sync(struct haproxy *self, struct gateway_routes *routes, struct dia
         return *info || routes->count ? load_config(self, diag) : 0;
     self->reload_waits = self->absent_waits = 0;
     self->worker = pid_in(info);
-    /* Tokens come first: a new replica may have a stricter label. */
-    int r = load_map(self, routes->map, diag);
-    if (r < 0)
-        return r;
-    owned(free) char *states = ask(self, "show servers state\n");
-    remove_servers(self, config, states);
-    for (size_t i = 0; i < routes->count; i++)
-        if (add_servers(self, &routes->items[i], config, states, diag) < 0)
-            r = -EIO;
-    return r;
+    if (self->worker != last_worker) /* it may have read access.map before the last change */
+        free(TAKE(self->loaded_map));
+
+    /* A reload can replace the worker between two commands, so only a lasting failure counts. */
+    int r = update_worker(self, routes, config, diag);
+    self->failed_updates = r < 0 ? self->failed_updates + 1 : 0;
+    return r < 0 && self->failed_updates <= QUIET_FAILURES ? -EAGAIN : r;
 }

@@ -19,7 +19,8 @@ struct haproxy {
     char *loaded_map;
     long worker; /* the process that had the current configuration at the last sync, or 0 */
     unsigned reload_waits,
-        absent_waits; /* successive tries with an old configuration, or no master */
+        absent_waits;        /* successive tries with an old configuration, or no master */
+    unsigned failed_updates; /* successive syncs in which the runtime API rejected a change */
 };
 
 /* Set `dir`, which is taken over, and `own_dir`. `starts` must be set first. */
