@@ -732,7 +732,7 @@ static Wafer__PhaseTimes times_with_delay(const char *system, int64_t delay_us, 
 {
     world_done(&world);
     world_init(&world);
-    world.is_fast = world.hold_io = true;
+    world.is_fast = world.hold_io = world.acks = true;
     world.sent_us = world.now_us;
     world_jump(&world, delay_us);
     world_start(&world, 7, 1, spec, system);
@@ -759,6 +759,25 @@ START_TEST(a_slow_host_changes_no_modelled_time)
     ck_assert_int_eq(slow.checkpoint_us, quick.checkpoint_us);
     ck_assert_int_eq(slow.execute_us, quick.execute_us);
     ck_assert_int_eq(slow_end_us, quick_end_us);
+}
+END_TEST
+
+START_TEST(a_run_that_lags_logs_its_times_in_order)
+{
+    int64_t end_us;
+
+    spec_checkpoint(spec, 100, 0);
+    times_with_delay(_i ? "g1" : "s1", 600 * SECOND_US, &end_us);
+    ck_assert_uint_gt(count_in_log(" committed"), 0);
+    char *text = log_text(), *rest = text;
+    const char *before = "";
+    while (*rest) {
+        const char *time = strsep(&rest, " ");
+        ck_assert_str_le(before, time);
+        before = time;
+        strsep(&rest, "\n");
+    }
+    free(text);
 }
 END_TEST
 
@@ -1181,6 +1200,7 @@ int main(void)
     tcase_add_test(tcase, checkpoints_come_at_the_first_step_after_a_time);
     tcase_add_test(tcase, steps_wait_for_the_write_of_a_checkpoint);
     tcase_add_loop_test(tcase, a_slow_host_changes_no_modelled_time, 0, 4);
+    tcase_add_loop_test(tcase, a_run_that_lags_logs_its_times_in_order, 0, 2);
     tcase_add_test(tcase, a_run_that_lags_does_not_end_before_its_stop);
     tcase_add_test(tcase, a_save_takes_the_platforms_time_however_quick_the_write);
     tcase_add_test(tcase, it_waits_with_its_systems_until_a_save_works);

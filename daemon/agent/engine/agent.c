@@ -600,11 +600,13 @@ static void on_checkpoint_ack(struct agent *agent, const Wafer__CheckpointAck *a
         bool is_written = job->written[i]->kind == WAFER__CHECKPOINT_REPORT__KIND__WRITTEN;
         forget_written(job, i);
         if (job->run && is_written) {
-            trainer_log_line(&job->run->log, TRAINER_CTL, agent->now_us, "Checkpoint: step %llu %s",
+            /* A run that waits for its next write may lag the agent's clock. */
+            int64_t run_us = run_io_end_us(job->run, agent->now_us);
+            trainer_log_line(&job->run->log, TRAINER_CTL, run_us, "Checkpoint: step %llu %s",
                              (unsigned long long)ack->step,
                              ack->committed ? "committed" : "dropped by the controller");
             if (ack->cadence)
-                run_on_cadence(job->run, agent->now_us, ack->cadence);
+                run_on_cadence(job->run, run_us, ack->cadence);
             run_flush_log(job->run, effects);
         }
         agent_file(agent, job);
