@@ -120,7 +120,9 @@ script 'echo "$PWD $SLURM_SUBMIT_DIR"; srun ls job.sh' --nodes=2 --output=synced
 ok 'with --sync, a script runs as after cd and sbatch'
 
 # Slurm looks for due signals every 30 s, so the next cases run in the meantime.
-script 'trap "echo warned with \$(squeue -h -j $SLURM_JOB_ID -o %T)" USR1; while :; do sleep 0.1; done' --time=1 --signal=B:USR1@55 && submits && warned=$id
+# The limit is shortened only when the script has its trap, because the signal is then due at once.
+script 'trap "echo warned with \$(squeue -h -j $SLURM_JOB_ID -o %T)" USR1; echo ready; while :; do sleep 0.1; done' --time=30 --signal=B:USR1@55 &&
+    submits && warned=$id && within 60 logged "$id" ready && cluster_run scontrol update JobId="$(slurm_id "$id")" TimeLimit=1
 # This one must not be stopped for its grace period in the last case.
 script 'until [ -e ~/go-late ]; do sleep 0.1; done' --time=30 && submits --output-dir early --set checkpoint.grace=1h && timed=$id
 
