@@ -4,6 +4,8 @@ An attempt is a function that runs in a forked child, so that a test file import
 """
 
 import atexit
+import compileall
+import functools
 import importlib
 import json
 import os
@@ -22,6 +24,16 @@ PACKAGE = Path(__file__).resolve().parents[2] / "daemon/agent/adapters"
 RECORD_BYTES = 256 * 1024
 DEVICE = os.environ.get("WAFERD_TEST_DEVICE", "cpu")  # see tests/cuda/lib.sh
 sys.dont_write_bytecode = True
+
+
+@functools.lru_cache(maxsize=None)
+def compiled_package():
+    """A copy of the adapters with their bytecode. Compiling them would take a third of each attempt's time."""
+    directory = tempfile.mkdtemp()
+    atexit.register(shutil.rmtree, directory)
+    package = shutil.copytree(PACKAGE, Path(directory, "waferd_adapters"))
+    compileall.compile_dir(package, quiet=1)
+    return package
 
 
 def crash():
@@ -105,7 +117,7 @@ class Job:
         for host in range(hosts):
             scratch = self.home.parent / f"scratch-{self.home.name}-{self.count}-{host}"
             scratch.mkdir()
-            (scratch / "waferd_adapters").symlink_to(PACKAGE)
+            (scratch / "waferd_adapters").symlink_to(compiled_package())
             (scratch / "record").write_text("".join(self.record))
             (scratch / "facts").touch()
             environment = {

@@ -12,6 +12,7 @@
 # The CPU times are medians too. They cover the command, and all of the cluster's processes while it runs.
 # shellcheck disable=SC1091,SC2154,SC2016,SC2015
 : "${top_srcdir:=$(dirname "$0")/../..}"
+export cluster_kex='' # a login costs what it does on a real cluster
 pairs=${1:-11}
 exec 3>&1 >&2
 [ -x /usr/bin/rsync ] || { echo '# rsync is missing: sync_vs_rsync is skipped' && exit; }

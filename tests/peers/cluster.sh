@@ -15,10 +15,12 @@
 #   cluster_python   ~/venv gets the packages of this interpreter, whose directories must be shared; default: none
 #   cluster_gpus     the GPUs in each node, 4 or 0
 #   cluster_gres     another resource of each node with GPUs, such as nvme:100; default: none
+#   cluster_kex      sshd's key exchange; default: a fast one. If it is empty, sshd has its own default, which is slower
 #   slurm_gpu_types  the GPU type of each node, separated by commas; default: none
 #   slurm_accounting, slurm_policies   as in slurm.sh
 # shellcheck shell=sh disable=SC1091,SC2154,SC2034,SC2016 # the cluster's shells expand their own variables
 cluster_dir='' cluster_home=/u/grace
+export cluster_kex="${cluster_kex-curve25519-sha256}"
 
 cluster_is_installed() (
     . "$cluster_peers/slurm.sh" && . "$cluster_peers/sshd.sh" && slurm_is_installed && sshd_is_installed
@@ -95,6 +97,7 @@ cluster_write_files() ( # NODES
     tr -d - </proc/sys/kernel/random/uuid >machine-id
     for key in key host_key; do ssh-keygen -q -t ed25519 -N '' -f $key || exit; done
     printf '%s\n' 'ListenAddress 127.0.0.1' 'HostKey /site/host_key' 'AuthorizedKeysFile /site/key.pub' 'StrictModes no' >sshd_config
+    [ -z "$cluster_kex" ] || echo "KexAlgorithms $cluster_kex" >>sshd_config
     [ "${cluster_gpus:-4}" = 0 ] || sed 's/in 0 1 2 3 4 5 6 7/in 0 1 2 3/' "$cluster_peers/nvidia-smi" >bin/nvidia-smi
     cat >enter-node <<'END'
 #!/bin/sh

@@ -61,6 +61,7 @@ box_settle() {
     echo box >"$root/etc/hostname"
     : >"$root/etc/fstab"
     rm -rf "$root/var/log/journal"
+    rm -f "$root/var/lib/man-db/auto-update" # otherwise each run of dpkg indexes all manual pages
     mkdir -p "$root/etc/systemd/system" "$root/etc/systemd/journald.conf.d" "$root/etc/tmpfiles.d"
     : >"$root/etc/tmpfiles.d/tmp.conf" # what is below /tmp stays
     printf '[Journal]\nStorage=volatile\nRateLimitIntervalSec=0\n' >"$root/etc/systemd/journald.conf.d/box.conf"
