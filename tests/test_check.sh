@@ -27,7 +27,7 @@ xskip) echo "1..0 # SKIP no peer" ;;
 xexit) exit 3 ;;
 *) printf "ok 1 - first\nnot ok 2 - second\n# %s\n1..2\n" "${plan#x}" && exit 1 ;;
 esac'
-for test in e2e/main.sh e2e/cli.sh e2e/verbs.sh e2e/slow.sh combinations/peers.sh base/test_unit; do program "tests/$test" "exec act $(basename "${test%.*}")"; done
+for test in e2e/main.sh e2e/cli.sh e2e/kills.sh e2e/slow.sh combinations/peers.sh base/test_unit; do program "tests/$test" "exec act $(basename "${test%.*}")"; done
 program scripts/install-deps '[ "$1" != --cache ] || exec echo "$HOME/cache"; act dependencies >/dev/null'
 program scripts/lint 'act lint'
 program tests/compat/build_releases.sh 'case $1 in
@@ -42,7 +42,7 @@ printf '%s\n' 'AC_INIT([waferd],[1])' 'AM_INIT_AUTOMAKE([foreign no-dependencies
 {
     command grep -E '^(TEST_EXTENSIONS|[A-Z_]*LOG_(DRIVER|COMPILER)) =' -h "$top_srcdir/Makefile.am" "$top_srcdir/tests/local.mk" | sed 's|build-aux/||'
     echo 'pkgdata_DATA = tests/flaky'
-    echo 'TESTS = tests/e2e/main.sh tests/e2e/cli.sh tests/e2e/verbs.sh tests/e2e/slow.sh tests/combinations/peers.sh tests/base/test_unit'
+    echo 'TESTS = tests/e2e/main.sh tests/e2e/cli.sh tests/e2e/kills.sh tests/e2e/slow.sh tests/combinations/peers.sh tests/base/test_unit'
     printf '%s:\n\t%s\n' all-local '@act build >/dev/null' extra-programs @: list-tests "@printf '%s\\n' \$(TESTS)" \
         deb 'mkdir -p packages/waferd-1 && cd packages/waferd-1 && $(abs_top_srcdir)/configure' \
         fuzzers 'mkdir -p tests/fuzz && echo "act fuzzer" >tests/fuzz/fuzz_one && chmod +x tests/fuzz/fuzz_one'
@@ -81,9 +81,9 @@ plan main 'gcc 1' && plan slow 'gcc 1 exit' && plan cli 'sanitizers 1' && check 
     'FLAKY sanitizers-tests: tests/e2e/cli.sh: case 2 - second (seed 1)' '18 passed, 0 failed, 0 skipped' && kept gcc-tests-tests-e2e-main.sh.log
 ok 'three scripts that then pass twice are only flaky, and their first logs are kept'
 
-echo 0123456789 >"$folder/commit" && plan main 'gcc 1' && plan slow 'gcc 1' && plan cli 'sanitizers 1' && plan verbs 'sanitizers 1' &&
+echo 0123456789 >"$folder/commit" && plan main 'gcc 1' && plan slow 'gcc 1' && plan cli 'sanitizers 1' && plan kills 'sanitizers 1' &&
     plan lint 'gcc 1' && check 1 --all && ran 1 'cli sanitizers' && out_has 'FAILED lint: 1..2' && ends_with \
-    'FAILED sanitizers-tests: tests/e2e/verbs.sh: case 2 - second (seed 1)' '16 passed, 5 failed, 0 skipped'
+    'FAILED sanitizers-tests: tests/e2e/kills.sh: case 2 - second (seed 1)' '16 passed, 5 failed, 0 skipped'
 ok 'four scripts in a run are too many, and the tests still run after a failure of the lint'
 out_has 'An earlier run failed' && out_has '    FLAKY gcc-tests: tests/e2e/main.sh' && out_has 'SKIP: the previous release'
 ok 'a run mentions the failures of the last one, and a release that it cannot build'
