@@ -372,6 +372,9 @@ static int gather_job(struct fetch *self, const Wafer__Job *job)
     } else if (!has_result) {
         message_note(self->command, "warning: job %s ended as %s, so its files may be incomplete",
                      id, job_state_name(job->state));
+        if (result_of_view(job).scratch)
+            message_note(self->command, "files of job %s without a backup remain in %s", id,
+                         result_of_view(job).scratch);
     }
     bool has_only_loop_saves = result_of_view(job).lacks == WAFER__RESULT_STATE__LACK__LAST_SAVE;
     if (has_only_loop_saves ||

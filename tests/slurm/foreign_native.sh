@@ -188,6 +188,16 @@ script "$await; srun hostname | sort | xargs >result" --nodes=2 && run 0 submit 
     ends 0 "$copied" && run 0 fetch "$copied" && same "$(cat result)" 'n1 n2' && within 60 has_no_run_dir
 ok "scripts end without the controller, and a snapshot's files come home"
 
+names_run_dir() { wafer show "$id" | grep -q "files remain in /u/grace/.*/$id on "; }
+script 'trap "" TERM; echo unsaved >result; echo ready; while :; do sleep 0.1; done' --time=60 &&
+    run 0 submit --snapshot --queue cluster job.sh && id=$(last_job) && within 60 logged "$id" ready &&
+    cluster_run scancel "$(slurm_id "$id")" && within 120 names_run_dir &&
+    run 0 show "$id" && out_has 'the vault has no verified backup' &&
+    kept=$(wafer fetch "$id" 2>&1 | sed -n 's/.*remain in \(.*\) on .*/\1/p') &&
+    same "$(cluster_run find "$kept/snapshot" -name result -exec cat {} +)" unsaved &&
+    cluster_run rm -r "$kept" && within 60 is "$id" .unstored_files null
+ok 'if Slurm kills a job before its backup, show and fetch name the run directory for as long as it exists'
+
 echo 'export SBATCH_EXPORT=NONE' >>"$far/.profile" && go_away && come_back &&
     script 'srun /usr/bin/printenv WAFER_JOB_ID >result' --nodes=1 && submits && ends 0 "$id" && result_has "^$id$"
 ok "under a profile with SBATCH_EXPORT=NONE, srun still passes on the job's variables"

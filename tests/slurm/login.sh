@@ -85,8 +85,8 @@ AccountingStorageEnforce = limits"' && call 0 w_partitions '' &&
     ok "$shell: a courier works on a copy, and gives way to the next run"
 
     call 0 w_list_run_dirs runs && mkdir -p runs/1 runs/2/save && touch runs/1/unstored runs/2.lock runs/2/save/a && chmod a-w runs/2/save &&
-        call 0 w_list_run_dirs runs && has out 'waferd-run=1;waferd-run=2' && call 0 w_remove_stored_run_dir runs 1 &&
-        call 0 w_remove_stored_run_dir runs 2 && [ "$(ls runs)" = 1 ] && call 0 w_remove_run_dir runs 1 && is_empty runs
+        call 0 w_list_run_dirs runs && has out 'waferd-run=1;waferd-run=2' && call 0 w_remove_stored_run_dir runs 1 && has out waferd-run=1 &&
+        call 0 w_remove_stored_run_dir runs 2 && [ ! -s out ] && [ "$(ls runs)" = 1 ] && call 0 w_remove_run_dir runs 1 && is_empty runs
     ok "$shell: a run directory with the only copy of a file stays until it is deleted"
 
     touch cache/relay-a-pool && call 0 w_claim_ids "$agent" a 0 && has out waferd-block=0 && call 0 w_claim_ids "$agent" b 0 && has out waferd-block=1 &&

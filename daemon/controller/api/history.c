@@ -15,10 +15,12 @@
 #include "base/sort.h"
 #include "base/utf8.h"
 #include "log/log.h"
+#include "model/files/attempt_files.h"
 #include "model/list_filter.h"
 #include "model/message.h"
 #include "model/view.h"
 #include "runtime/daemon.h"
+#include "services/pools/agents.h"
 #include "services/series.h"
 #include "store/evidence.h"
 #include "store/provenance.h"
@@ -442,6 +444,18 @@ static void answer_table(struct daemon *daemon, const struct effect *effect)
         sessions_reply(daemon->sessions, effect->client, effect->response);
 }
 
+/* An agent that Slurm has killed reports no files, so only the login node knows of them. */
+static void add_kept_run_dir(const struct daemon *daemon, Wafer__Job *view)
+{
+    owned(free) char *directory = agents_kept_dir(daemon->agents, view->id);
+    Wafer__ResultState result = result_of_view(view);
+
+    if (!directory || result.scratch)
+        return;
+    result.scratch = directory;
+    result_set_in_view(view, result);
+}
+
 static void answer_show(struct daemon *daemon, const struct effect *effect)
 {
     Wafer__Response response = WAFER__RESPONSE__INIT;
@@ -471,6 +485,8 @@ static void answer_show(struct daemon *daemon, const struct effect *effect)
     owned(free) char *refusal =
         show.spec ? core_export_refusal(daemon->core, job.state, show.spec, may_lift) : NULL;
     show.export_refusal = refusal;
+    if (show.spec)
+        add_kept_run_dir(daemon, job.view);
     if (show.spec && show.spec->program && show.spec->program->snapshot) {
         const struct result_copies copies = store_result_copies(daemon->store, effect->job);
         SET(&show, was_exported, copies.was_exported);

@@ -247,9 +247,10 @@ w_remove_run_dir() (
 )
 
 # w_remove_stored_run_dir PARENT JOB: remove the run directory, unless it has the only copy of some files.
+# Print the ID of the job if its directory stays.
 w_remove_stored_run_dir() (
     cd && cd -- "$1" || exit
-    [ -e "$2/unstored" ] || w_remove_run_dir "$@"
+    if [ -e "$2/unstored" ]; then echo "waferd-run=$2"; else w_remove_run_dir "$@"; fi
 )
 
 # ---- job IDs; see services/pools/job_ids.c ----

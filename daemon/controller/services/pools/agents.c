@@ -535,6 +535,11 @@ char *agents_remaining_dir(const struct agents *agents, const char *pool, uint64
     return slurm_pools_remaining_dir(agents->slurm, pool, job);
 }
 
+char *agents_kept_dir(const struct agents *agents, uint64_t job)
+{
+    return slurm_pools_kept_dir(agents->slurm, job);
+}
+
 size_t agents_registered(const struct agents *agents)
 {
     return agents->registered;

@@ -39,5 +39,7 @@ bool agents_is_connected(const struct agents *agents, const char *host);
 bool agents_confirm_removal(const struct agents *agents, const char *host, uint64_t job);
 /* As slurm_pools_remaining_dir(). */
 char *agents_remaining_dir(const struct agents *agents, const char *pool, uint64_t job);
+/* As slurm_pools_kept_dir(). */
+char *agents_kept_dir(const struct agents *agents, uint64_t job);
 
 #endif

@@ -19,6 +19,15 @@ static char *parent_of(const struct slurm_pool *pool)
     return slurm_run_parent(pool->transport, key);
 }
 
+static void on_removed(void *userdata, int status, char *output)
+{
+    struct slurm_pool *pool = userdata;
+    const char *kept = status == 0 ? strstr(output, LABEL) : NULL;
+
+    if (kept)
+        map_put(&pool->run_dirs.kept, strtoull(kept + strlen(LABEL), NULL, 10) & INT64_MAX, pool);
+}
+
 static void on_listed(void *userdata, int status, char *output)
 {
     struct slurm_pool *pool = userdata;
@@ -38,7 +47,7 @@ static void on_listed(void *userdata, int status, char *output)
         uint64_t job = question.jobs[0] = strtoull(output + strlen(LABEL), &output, 10) & INT64_MAX;
         Wafer__KeptFiles *answer = kept_files_answer(pool->all->daemon, &question);
         if (answer->n_deleted || answer->n_ended)
-            login_call(pool->transport, NULL, NULL,
+            login_call(pool->transport, on_removed, pool,
                        answer->n_deleted ? "w_remove_run_dir" : "w_remove_stored_run_dir", parent,
                        shell_number(job).text, NULL);
         wafer__kept_files__free_unpacked(answer, NULL);
@@ -65,6 +74,25 @@ void run_dirs_changed(struct run_dirs *dirs)
 {
     dirs->is_known = false;
     dirs->has_changed = true;
+    dirs->due_us = 0;
+}
+
+static char *describe_dir(const struct slurm_pool *pool, uint64_t job)
+{
+    owned(free) char *parent = pool->transport->agent_dir ? parent_of(pool) : NULL;
+
+    return text_format("%s/%" PRIu64 " on %s", parent ?: "RUN_DIR/*", job,
+                       pool->config->slurm->ssh ?: "this host");
+}
+
+char *slurm_pools_kept_dir(const struct slurm_pools *pools, uint64_t job)
+{
+    for (size_t i = 0; pools && i < pools->pool_count; i++) {
+        const struct run_dirs *dirs = &pools->pools[i].run_dirs;
+        if (map_get(&dirs->kept, job) && map_get(&dirs->jobs, job))
+            return describe_dir(&pools->pools[i], job);
+    }
+    return NULL;
 }
 
 char *slurm_pools_remaining_dir(struct slurm_pools *pools, const char *name, uint64_t job)
@@ -75,9 +103,7 @@ char *slurm_pools_remaining_dir(struct slurm_pools *pools, const char *name, uin
         if (strcmp(pool->config->name, name) != 0 || !pool->traits.has_run_dirs || is_gone)
             continue;
         pool->run_dirs.due_us = 0;
-        owned(free) char *parent = pool->transport->agent_dir ? parent_of(pool) : NULL;
-        return text_format("%s/%" PRIu64 " on %s", parent ?: "RUN_DIR/*", job,
-                           pool->config->slurm->ssh ?: "this host");
+        return describe_dir(pool, job);
     }
     return NULL;
 }

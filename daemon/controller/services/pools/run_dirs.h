@@ -16,6 +16,7 @@ struct slurm_pool;
 
 struct run_dirs {
     struct map jobs; /* that had one at the last listing */
+    struct map kept; /* the ended jobs whose directory had files that the vault may lack */
     bool is_known;   /* no attempt has ended since that listing began */
     bool is_listing, has_changed;
     int64_t due_us;
@@ -23,7 +24,7 @@ struct run_dirs {
 
 /* List the directories if that is due, and remove those that are no longer needed. */
 void run_dirs_tick(struct slurm_pool *pool, int64_t now_us);
-/* An attempt that may have left a directory has ended. */
+/* An attempt that may have left a directory has ended, so a listing is due. */
 void run_dirs_changed(struct run_dirs *dirs);
 
 #endif

@@ -387,6 +387,7 @@ struct slurm_pools *slurm_pools_free(struct slurm_pools *pools)
             pools->pools[i].transport->ops->free(pools->pools[i].transport);
         wafer__pool__free_unpacked(pools->pools[i].config, NULL);
         map_done(&pools->pools[i].run_dirs.jobs);
+        map_done(&pools->pools[i].run_dirs.kept);
     }
     list_foreach_safe (&pools->allocations, link)
         allocation_free(CONTAINER_OF(link, struct allocation, link));

@@ -26,6 +26,9 @@ bool slurm_pools_are_cancelling(const struct slurm_pools *pools);
 /* The job's run directory in the pool `name`, unless it is known to be gone; see run_dirs.h. The
  * caller frees it. `pools` may be NULL. */
 char *slurm_pools_remaining_dir(struct slurm_pools *pools, const char *name, uint64_t job);
+/* The run directory of an ended job, if the login node has kept it because the vault may lack some
+ * of its files. Otherwise NULL. The caller frees it. `pools` may be NULL. */
+char *slurm_pools_kept_dir(const struct slurm_pools *pools, uint64_t job);
 
 /* Give the agent of a job that was submitted in advance the name of its slot. Returns false if it
  * has none yet, and must connect again. `pools` may be NULL. */
