@@ -329,6 +329,24 @@ static void print_best(const struct command *command, const Wafer__JobList *task
         page_field(command, "", line);
 }
 
+static void print_vault_outputs(const struct command *command, const struct sweep *sweep)
+{
+    const Wafer__JobList *tasks = sweep->tasks;
+    const Wafer__Job *first_missing = NULL;
+    size_t missing = 0;
+
+    for (size_t i = 0; i < tasks->n_items; i++)
+        if (job_ended_without_backup(tasks->items[i]) && ++missing == 1)
+            first_missing = tasks->items[i];
+    if (first_missing)
+        page_format(command, "outputs",
+                    "%zu of %zu tasks ended without a verified backup; see: wafer show %s", missing,
+                    tasks->n_items, job_id_text(first_missing).text);
+    if (missing < tasks->n_items)
+        page_format(command, missing ? "" : "outputs",
+                    "to copy those that the vault has, run: wafer fetch %" PRIu64, sweep->id);
+}
+
 static void print_tasks(const struct command *command, const struct sweep *sweep)
 {
     owned(job_list_free) struct job_list *list = job_list_new(command);
@@ -361,8 +379,7 @@ int sweep_print(const struct command *command, const struct sweep *sweep,
         list_order_sort(&order, (ProtobufCMessage **)tasks->items, tasks->n_items);
         print_best(command, tasks, &order, spec ? spec->quality : NULL);
         if (program_outputs_are_private(spec))
-            page_format(command, "outputs",
-                        "in the vault; to copy them here, run: wafer fetch %" PRIu64, sweep->id);
+            print_vault_outputs(command, sweep);
         for (size_t i = 0; i < sweep->warnings.count; i++)
             page_field(command, "warning", sweep->warnings.items[i]);
         sweep_failures_print(command, &sweep->failures);

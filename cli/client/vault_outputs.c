@@ -59,7 +59,7 @@ void vault_outputs_note(const struct command *command, struct connection *connec
         return;
     owned(free) char *id =
         of_array ? text_format("%" PRIu64, job_names_id(job)) : text_copy(job_id_text(job).text);
-    message_note(command, "the outputs are in the vault; to copy them here, run: wafer fetch %s",
+    message_note(command, "to copy the outputs that the vault has, run: wafer fetch %s",
                  of_several ? "JOB..." : id);
 }
 

@@ -438,10 +438,9 @@ static void print_program(const struct command *command, const Wafer__ShowRespon
         page_field(command, "directory", program->workdir);
     bool has_backup = job->checkpoint && job->checkpoint->has_last_good_step;
     bool is_only_copy = show->has_was_exported && !show->was_exported && has_backup;
-    bool ended_without_backup = show->has_was_exported && !has_backup && job->state != WAFER__JOB__STATE__SUCCEEDED;
     if (program_outputs_are_private(spec) && show->was_deleted)
         page_field(command, "outputs", "deleted from the vault; only copies that were fetched remain");
-    else if (program_outputs_are_private(spec) && ended_without_backup)
+    else if (program_outputs_are_private(spec) && job_ended_without_backup(job))
         page_field(command, "outputs", "the vault has no verified backup of them");
     else if (program_outputs_are_private(spec) && show->export_refusal)
         page_format(command, "outputs", "in the vault; they cannot be exported: %s",

@@ -98,4 +98,22 @@ run 1 run --set retry.max=0 --snapshot --name single sh -c "$repairable" - --try
     run 0 fetch single &&
     err_has "1 earlier job has that name; for its results, run: wafer fetch $succeeded"
 ok 'a fetch of a repeated job lists its successful run, but not the failed one'
+
+run 0 run -d --hold --snapshot --name partial --array 1-2 sh -c 'echo r >partial' &&
+    array=$(field partial .array_id) &&
+    run 0 show partial && ! out_has 'without a verified backup' &&
+    run 0 cancel --yes "${array}_2" &&
+    run 0 release "${array}_1" && run 0 wait "${array}_1" &&
+    run 0 show partial &&
+    out_has "1 of 2 tasks ended without a verified backup; see: wafer show ${array}_2" &&
+    out_has "wafer fetch $array" &&
+    run 0 show "${array}_2" && out_has 'no verified backup'
+ok "an array's page counts the tasks whose outputs are not in the vault"
+run 0 run -d --hold --snapshot --name none --array 1-2 true &&
+    run 0 cancel --yes none &&
+    run 0 show none && out_has '2 of 2 tasks ended without' && ! out_has 'wafer fetch' &&
+    run 0 show folds && ! out_has 'without a verified backup' &&
+    run 1 run --set retry.max=0 --snapshot --name saved --array 1-2 sh -c 'echo half >half; exit 3' &&
+    run 0 show saved && ! out_has 'without a verified backup' && out_has 'wafer fetch'
+ok 'it advises a fetch for failed tasks only if they have a backup'
 finish
