@@ -23,7 +23,6 @@ guide docs/jobs/sweeps.md
 guide docs/jobs/fallback.md
 guide docs/site/scheduling.md
 guide docs/site/classes.md
-guide docs/evaluate/simulation.md
 guide docs/evaluate/fault-tolerance.md
 guide docs/site/operations.md
 guide docs/evaluate/pilot.md
