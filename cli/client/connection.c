@@ -457,7 +457,13 @@ static int call(struct connection *connection, Wafer__Request *request, bit_set 
 int connection_call(struct connection *connection, Wafer__Request *request, bit_set bodies,
                     Wafer__Response **ret)
 {
-    int r = call(connection, request, bodies, NULL, ret);
+    return connection_call_once_expecting(connection, request, bodies, NULL, ret);
+}
+
+int connection_call_once_expecting(struct connection *connection, Wafer__Request *request,
+                                   bit_set bodies, const char *code, Wafer__Response **ret)
+{
+    int r = call(connection, request, bodies, code, ret);
 
     return r < 0 ? connection_gone(connection) : r;
 }

@@ -67,6 +67,9 @@ int connection_call_again(struct connection **connection, Wafer__Request *reques
 /* The same, but a refusal with this code prints no message: it becomes *ret. `code` may be NULL. */
 int connection_call_expecting(struct connection **connection, Wafer__Request *request,
                               bit_set bodies, const char *code, Wafer__Response **ret);
+/* The same for a request that must not arrive twice: it is never resent. */
+int connection_call_once_expecting(struct connection *connection, Wafer__Request *request,
+                                   bit_set bodies, const char *code, Wafer__Response **ret);
 
 /* Ask for a job and its job file. */
 int connection_show(struct connection *connection, Wafer__Target *target, Wafer__Response **ret);

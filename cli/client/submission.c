@@ -24,7 +24,8 @@ bool submission_is_held(Wafer__Response *response, Wafer__Target *ret)
 }
 
 int submission_release(const struct command *command, struct connection *connection,
-                       Wafer__Target *target, const char *reason, Wafer__Response **response)
+                       Wafer__Target *target, const char *reason, const char *expected,
+                       Wafer__Response **response)
 {
     owned(response_free) Wafer__Response *released = NULL;
     Wafer__Request request = WAFER__REQUEST__INIT;
@@ -36,8 +37,9 @@ int submission_release(const struct command *command, struct connection *connect
     body.reason = (char *)reason;
     request.body_case = WAFER__REQUEST__BODY_RELEASE;
     request.release = &body;
-    int exit = connection_call(connection, &request, RESPONSE_HAS_JOBS, &released);
-    if (exit)
+    int exit = connection_call_once_expecting(connection, &request, RESPONSE_HAS_JOBS, expected,
+                                              &released);
+    if (exit || released->body_case == WAFER__RESPONSE__BODY_ERROR)
         return exit;
     free(released->warning);
     released->warning = TAKE((*response)->warning);

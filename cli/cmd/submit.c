@@ -274,7 +274,7 @@ static int send_spec(const struct command *command, Wafer__JobSpec *spec, const 
     if (!exit)
         batch_spec_note_mail(command, spec, (*response)->mail_note);
     if (!exit && has_snapshot)
-        exit = snapshot_send(command, connection, &code, response);
+        exit = snapshot_send(command, connection, &code, SUBMISSION_ENDED, response);
     if (!exit && has_sync)
         exit = sync_send(&sync, command, connection, spec, count_jobs(spec), response);
     if (exit)

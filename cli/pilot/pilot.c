@@ -319,7 +319,7 @@ static int store_snapshot(const struct command *command, struct connection **con
     owned(response_free) Wafer__Response *held = message_create(&wafer__response__descriptor);
     held->body_case = WAFER__RESPONSE__BODY_JOB;
     held->job = TAKE(response->show->job);
-    return snapshot_send(&repeatable, connection, archive, &held);
+    return snapshot_send(&repeatable, connection, archive, NULL, &held);
 }
 
 static int launch(const struct command *command, struct connection **connection,

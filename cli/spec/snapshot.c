@@ -244,8 +244,9 @@ int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct bu
     return 0;
 }
 
-static int upload(struct connection **connection, Wafer__Target *target,
-                  const struct buffer *archive)
+/* A refusal with the code `expected` ends the upload with a warning, and returns 0. */
+static int upload(const struct command *command, struct connection **connection,
+                  Wafer__Target *target, const struct buffer *archive, const char *expected)
 {
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SnapshotWriteRequest body = WAFER__SNAPSHOT_WRITE_REQUEST__INIT;
@@ -258,23 +259,30 @@ static int upload(struct connection **connection, Wafer__Target *target,
          body.number++) {
         owned(response_free) Wafer__Response *response = NULL;
         body.data.data = buffer_data(archive) + (size_t)body.number * CODE_PIECE_BYTES;
-        exit = connection_call_again(connection, &request,
-                                     BIT(WAFER__RESPONSE__BODY_CHECKPOINT_PART), &response);
+        exit = connection_call_expecting(
+            connection, &request, BIT(WAFER__RESPONSE__BODY_CHECKPOINT_PART), expected, &response);
+        if (!exit && response->body_case == WAFER__RESPONSE__BODY_ERROR) {
+            message_note(command,
+                         "warning: job %" PRIu64 " ended before its snapshot was stored, so it "
+                         "cannot be resumed; 'wafer explain %" PRIu64 "' gives the cause",
+                         target->job, target->job);
+            break;
+        }
     }
     return exit;
 }
 
 int snapshot_send(const struct command *command, struct connection **connection,
-                  const struct buffer *archive, Wafer__Response **response)
+                  const struct buffer *archive, const char *expected, Wafer__Response **response)
 {
     Wafer__Target target = WAFER__TARGET__INIT;
 
     if (!submission_is_held(*response, &target))
         return 0;
-    int exit = upload(connection, &target, archive);
+    int exit = upload(command, connection, &target, archive, expected);
     if (exit && !command_has(command, FLAG_KEY))
         submission_cancel(command, &target, "its snapshot could not be stored");
     return exit ? exit
                 : submission_release(command, *connection, &target, "its snapshot is stored",
-                                     response);
+                                     expected, response);
 }

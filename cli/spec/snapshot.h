@@ -29,8 +29,9 @@ int snapshot_walk(const struct project_walk *walk);
  * is left out. */
 int snapshot_pack(const struct command *command, Wafer__JobSpec *spec, struct buffer *ret);
 /* Store it for a job that was submitted as held. Then release the job, unless --hold was given, and
- * replace `*response`, which has the job. A failure cancels the job. */
+ * replace `*response`, which has the job. A failure cancels the job. `expected` is
+ * SUBMISSION_ENDED, or NULL if other jobs need this snapshot too. */
 int snapshot_send(const struct command *command, struct connection **connection,
-                  const struct buffer *archive, Wafer__Response **response);
+                  const struct buffer *archive, const char *expected, Wafer__Response **response);
 
 #endif

@@ -107,4 +107,48 @@ ok 'without a snapshot, a waiting job in a dirty repository is warned of edited 
 run 0 run --init-from "$next" sh -c 'if [ -n "$WAFER_INIT_FROM" ]; then true; fi' && err_has 'test $WAFER_RESUME_FROM instead' &&
     run 0 run --init-from "$next" sh -c '[ -n "$WAFER_RESUME_FROM" ] || ls $WAFER_INIT_FROM' && ! err_has 'WAFER_RESUME_FROM instead'
 ok 'an inline script that tests WAFER_INIT_FROM gets a warning'
+
+run 1 run --set retry.max=0 false && parent=$(last_job) &&
+    run 0 run --detach --snapshot --after "$parent" true && id=$(last_job) && out_has "submitted job $id" &&
+    err_has "job $id ended before its snapshot was stored" && is "$id" .cause DEPENDENCY_NEVER_SATISFIED &&
+    run 0 run --detach --snapshot --array 1-2 --after "$parent" true &&
+    run 3 run --snapshot --after "$parent" true && err_has "job $parent has not succeeded"
+ok 'after a failed dependency, a submission gives the ID and the exit code of a job without a snapshot'
+array=$(start --hold --array 1-3 true) && run 0 cancel "${array}_2" &&
+    set -- run --detach --snapshot --set "after=[{aftercorr: '$array'}]" &&
+    run 2 "$@" --array 2-3 true && err_has 'first task ended before the snapshot was stored' && is "$(last_job)" .state CANCELLED &&
+    run 0 "$@" --array 1-3 cat c.yaml && run 0 release "$array" && ends 0 "$(last_job)"
+ok "an array stores its snapshot unless its first task has ended, and the error names that cause"
+# While the journal is locked, the write of a piece waits for an earlier record, and another client cancels the job.
+write_and_cancel() { # JOB BYTES OTHER_JOB: prints the code of the refusal, if there is one
+    python3 - "$WAFER_SOCKET" "$folder/state/state.db" "$@" <<'END'
+import fcntl, re, socket, sqlite3, sys, termios, time
+def varint(n): return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
+def number(field, n): return varint(field << 3) + varint(n)
+def block(field, data): return varint(field << 3 | 2) + varint(len(data)) + data
+def target(job): return block(1, number(1, job))
+def send(client, message):
+    client.sendall(len(message).to_bytes(4, "little") + message)
+    while any(fcntl.ioctl(client, termios.TIOCOUTQ, bytes(4))):  # until the controller has read it
+        time.sleep(0.001)
+
+job, size, other = map(int, sys.argv[3:])
+writer, canceller = socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)
+for client in writer, canceller:
+    client.connect(sys.argv[1])
+    send(client, number(1, 0x57464452) + number(2, 1) + number(3, 0) + block(4, b"test"))
+database = sqlite3.connect(sys.argv[2], timeout=60)
+database.execute("BEGIN IMMEDIATE")
+send(canceller, number(1, 1) + block(8, target(other)))
+send(writer, number(1, 1) + block(842, target(job) + number(2, 0) + block(3, bytes(size))))
+send(canceller, number(1, 2) + block(8, target(job)))
+database.rollback()
+stream = writer.makefile("rb")
+hello, reply = (stream.read(int.from_bytes(stream.read(4), "little")) for _ in range(2))
+print(*re.findall("E_[A-Z]+", reply.decode("latin-1")))
+END
+}
+id=$(start --snapshot --hold true) && bytes=$(wafer show --spec "$id" | sed -n 's/^ *bytes: //p') &&
+    same "$(write_and_cancel "$id" "$bytes" "$(start --hold true)")" E_ENDED
+ok 'the end of a job during the write of a piece is not reported as a fault of the vault'
 finish

@@ -225,6 +225,9 @@ run 0 "$@" --array 3-4 touch member &&
     ! err_has 'ran the same command'
 ok 'that warning compares only the tasks that have the same index'
 
+copied && cancelled=$id && synced --after "$cancelled" true && out_has "submitted job $id" && is "$id" .cause DEPENDENCY_NEVER_SATISFIED
+ok 'after a failed dependency, a submission gives the ID of its cancelled job'
+
 sed -i 's/^Host cluster$/& login.example.org/' "$ada/.ssh/config" && sh_here 'mkdir ../guide' && workdir=/home/ada/guide &&
     follows docs/jobs/cluster.md as_ada one timeout "$patience" bash -c
 ok 'the commands in docs/jobs/cluster.md succeed, and print what it shows'

@@ -643,7 +643,7 @@ static int send_up(const struct command *command, Wafer__ServiceUpRequest *body,
         exit = connection_call(connection, &request, SERVICES | BIT(WAFER__RESPONSE__BODY_JOB),
                                &response);
     if (!exit && code)
-        exit = snapshot_send(command, &connection, code, &response);
+        exit = snapshot_send(command, &connection, code, NULL, &response);
     if (!exit && response->warning)
         message_note(command, "warning: %s", response->warning);
     return exit ? exit : await_rollout(command);

@@ -272,7 +272,7 @@ int sync_send(struct sync *self, const struct command *command, struct connectio
                      target.job);
     return exit ? exit
                 : submission_release(command, *connection, &target, "its files are synced",
-                                     response);
+                                     SUBMISSION_ENDED, response);
 }
 
 int sync_check_resume(const struct command *command, struct connection *connection,

@@ -64,10 +64,14 @@ void snapshot_write(struct daemon *daemon, const struct effect *effect)
     struct object object;
 
     /* The label of a job that has just been cancelled is no longer known. */
-    if (!core_object(daemon->core, effect->job, &object) ||
-        !confidential_protect(daemon, effect->job)) {
+    if (!core_object(daemon->core, effect->job, &object)) {
+        sessions_reply_error(daemon->sessions, effect->client, effect->request, "E_ENDED",
+                             EXIT_STATE, "the job has already ended");
+        return;
+    }
+    if (!confidential_protect(daemon, effect->job)) {
         sessions_reply_error(daemon->sessions, effect->client, effect->request, "E_IO", EX_IOERR,
-                             "the job has ended, or the vault cannot encrypt its files");
+                             "the vault cannot encrypt the job's files");
         return;
     }
     struct write_task *work = NEW(struct write_task);

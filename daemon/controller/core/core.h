@@ -620,6 +620,8 @@ uint64_t core_named_job(const struct core *core, const Wafer__Target *target, ui
 /* True while an element of the array is in memory; others of it may have left. */
 bool core_knows_array(const struct core *core, uint64_t array);
 
+#define EXIT_STATE 2 /* of a refusal: the job's state does not permit the request */
+
 /* A live job as an object of policy; borrowed until the next step. False: it is not in memory. */
 bool core_object(const struct core *core, uint64_t job, struct object *ret);
 

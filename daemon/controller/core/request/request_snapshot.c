@@ -1,6 +1,7 @@
 /* The upload of a code snapshot, between the submission of a held job and its release. */
 #include <sysexits.h>
 
+#include "base/hint.h"
 #include "base/memory.h"
 #include "core/request/request.h"
 #include "model/code_snapshot.h"
@@ -14,9 +15,16 @@ void on_snapshot_write(struct request *request)
         return;
     const Wafer__Program *program = job->spec->message->program;
     const Wafer__CodeSnapshot *snapshot = program ? program->snapshot : NULL;
+    /* The vault stores an array's snapshot under the ID of its first task. */
+    bool lacks_first_task =
+        array_target(request, asked->target) && job->state.id != job->state.array_id;
     if (job->state.uid != request->uid)
         refuse(request, job->state.id, "E_DENIED", EXIT_DENIED, NULL,
                text_copy("only the job's owner may store its snapshot"));
+    else if (lacks_first_task)
+        refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,
+               text_copy("the array's first task ended before the snapshot was stored" HINT
+                         "submit the array again without that task"));
     else if (!snapshot || snapshot->job != job->state.id || job->state.attempt > 0 ||
              job->state.state != WAFER__JOB__STATE__HELD)
         refuse(request, job->state.id, "E_STATE", EXIT_STATE, NULL,

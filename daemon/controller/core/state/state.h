@@ -696,7 +696,6 @@ void core_record(struct core *core, Wafer__Record *draft);
 
 /* ---- effects.c ---- */
 
-#define EXIT_STATE  2 /* nothing matched: the job is not in a state for that */
 #define EXIT_DENIED 77
 
 /* Begin a list of `count` items, which the caller makes, of `total` that there are. All lists of
