@@ -82,4 +82,8 @@ row 'arrays' <<'END'
 #SBATCH --array=1,3,4 -o task-%a.out
 echo $SLURM_ARRAY_TASK_{ID,COUNT,MIN,MAX}
 END
+row 'an array in brackets' <<'END'
+#SBATCH --array=[1],[3-4]%2 -o task-%a.out
+echo $SLURM_ARRAY_TASK_{ID,COUNT,MIN,MAX}
+END
 finish

@@ -73,6 +73,22 @@ static bool as_text(struct script *script, const char *key, const char *value)
     return is_valid;
 }
 
+/* Slurm ignores brackets around the ranges, as in [1-4]%2. */
+static bool as_array(struct script *script, const char *key, const char *value)
+{
+    owned(free) char *plain = text_copy(value);
+    size_t length = 0;
+
+    for (const char *p = value; *p; p++) {
+        bool opens = *p == '[' && (p == value || p[-1] == ',');
+        bool closes = *p == ']' && (!p[1] || p[1] == ',' || p[1] == '%');
+        if (!opens && !closes)
+            plain[length++] = *p;
+    }
+    plain[length] = '\0';
+    return as_text(script, key, plain);
+}
+
 static bool as_variable(struct script *script, const char *name, const char *value)
 {
     owned(free) char *key = text_format("program.env.%s", name);
@@ -458,7 +474,7 @@ static const struct option {
     { "time", "t", as_time, "limit" },
     { "begin", "b", as_moment, "begin" },
     { "deadline", "", as_moment, "deadline" },
-    { "array", "a", as_text, "array" },
+    { "array", "a", as_array, "array" },
     { "chdir workdir", "D", as_text, "program.workdir" },
     { "nodes", "N", as_nodes, "systems.count" },
     { "nodelist", "w", as_node_names, "nodelist" },
