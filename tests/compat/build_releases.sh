@@ -14,7 +14,8 @@ releases='0.1.0 46680f0
 0.8.0 5509a715
 0.9.0 0a2f51dc
 0.10.0 70e173a4
-0.11.0 efba3f86'
+0.11.0 efba3f86
+0.12.0 60069ff9'
 
 commit_of() { echo "$releases" | sed -n "s/^$1 //p" | tail -n 1 | grep . || { echo "unknown release '$1'" >&2 && exit 64; }; }
 

@@ -40,3 +40,6 @@ dist_check_SCRIPTS += tests/compat/upgrade_0.11.0.sh tests/compat/programs_0.11.
 EXTRA_DIST += tests/compat/0.11.0.tar.gz tests/compat/0.11.0-programs.tar.gz tests/compat/0.11.0-loops.tar.gz \
   tests/compat/0.11.0-adapters.tar.gz tests/compat/0.11.0-rules.tar.gz tests/compat/0.11.0-dotenv.tar.gz \
   tests/compat/record_rules.sh tests/compat/record_dotenv.sh
+dist_check_SCRIPTS += tests/compat/upgrade_0.12.0.sh tests/compat/programs_0.12.0.sh tests/compat/loops_0.12.0.sh \
+  tests/compat/releases_0.12.0.sh
+EXTRA_DIST += tests/compat/0.12.0.tar.gz tests/compat/0.12.0-programs.tar.gz tests/compat/0.12.0-loops.tar.gz
