@@ -118,3 +118,40 @@ client_works() { # BUILD JOB_WITH_A_LOG
     done
     run 0 logs "$2" && out_has loss
 }
+
+# ---- the fixtures of a site whose programs run in /mnt ----
+
+# Jobs store their submitter's environment unless they have --export NONE.
+start() { wafer run -q --detach --export NONE "$@" 2>>"$folder/err"; } # prints the id
+succeeds() { run 0 wait --timeout "$patience" "$1"; }                  # JOB
+logged() { wafer logs "$1" | grep -q -e "$2"; checked "the log of job $1 has '$2'" "wafer logs $1"; }
+is_in() { is "$1" ' | .state + " " + .queue' "$2 $3"; } # JOB STATE POOL
+
+# As enter_home, but with a new boot ID and a fixed machine ID. The controller then knows on any machine that the
+# recorded programs have ended.
+boot_desk() {
+    enter_home &&
+        cat /proc/sys/kernel/random/uuid >"$folder/boot_id" &&
+        mount --bind "$folder/boot_id" /proc/sys/kernel/random/boot_id &&
+        echo 0123456789abcdef0123456789abcdef >"$folder/machine-id" &&
+        { [ ! -e /etc/machine-id ] || mount --bind "$folder/machine-id" /etc/machine-id; }
+}
+
+new_site() {
+    mkdir "$folder/state" "$folder/vault" &&
+        cp -R "$top_srcdir/policies" "$folder" &&
+        find "$folder/policies" -type f ! -name '*.yaml' -delete
+}
+
+pack() { # ARCHIVE PATH...: the paths are below $folder
+    rm -r "$folder/home/driver" &&
+        tar -C "$folder" --format=posix --xattrs --sparse --numeric-owner --sort=name --warning=no-file-ignored \
+            --exclude 'wafer*.log' -czf "$@"
+}
+
+# as_user UID STATUS ARGUMENT...: as `run`. It needs a copy of wafer in $folder.
+as_user() {
+    user=$1 wanted=$2 && shift 2
+    setpriv --reuid "$user" --regid "$user" --clear-groups "$folder/wafer" "$@" >"$folder/out" 2>"$folder/err" </dev/null
+    same $? "$wanted"
+}

@@ -43,3 +43,9 @@ EXTRA_DIST += tests/compat/0.11.0.tar.gz tests/compat/0.11.0-programs.tar.gz tes
 dist_check_SCRIPTS += tests/compat/upgrade_0.12.0.sh tests/compat/programs_0.12.0.sh tests/compat/loops_0.12.0.sh \
   tests/compat/releases_0.12.0.sh
 EXTRA_DIST += tests/compat/0.12.0.tar.gz tests/compat/0.12.0-programs.tar.gz tests/compat/0.12.0-loops.tar.gz
+dist_check_SCRIPTS += tests/compat/fallback.sh tests/compat/access.sh tests/compat/mail.sh tests/compat/restarts.sh \
+  tests/compat/slurm.sh
+EXTRA_DIST += tests/compat/0.12.0-fallback.tar.gz tests/compat/0.12.0-access.tar.gz tests/compat/0.12.0-mail.tar.gz \
+  tests/compat/0.12.0-restarts.tar.gz tests/compat/0.12.0-slurm.tar.gz tests/compat/namespace_lib.sh tests/compat/access_lib.sh \
+  tests/compat/record_fallback.sh tests/compat/record_access.sh tests/compat/record_mail.sh tests/compat/record_restarts.sh \
+  tests/compat/record_slurm.sh
