@@ -1,4 +1,4 @@
-// What tells the jobs of a sweep apart, and the summary of an array. cli/view/sweep_text.c has the same rules.
+// What tells the jobs of a sweep apart, and the summary of an array. cli/view/jobs/sweep_text.c has the same rules.
 import { h } from './dom.js';
 import { commandLine, jobId, metric, number, words as phrase } from './format.js';
 import { card, facts } from './widgets.js';

@@ -95,7 +95,7 @@ curl_(easy|global)_init[(]           io/http_client.c
 clock_gettime[(]|gettimeofday[(]     io/clock.c
 mko?stemps?[(]                       doctor/site_files.c
 [^_a-z]p?read[(].*buffer_reserve     io/files.c
-(while|for).[(](.*[^_a-z])?read[(]   step/signals.c files/scanner.c gateway/gateway.c store/wal.c
+(while|for).[(](.*[^_a-z])?read[(]   step/signals.c files/scanner.c gateway/gateway.c files/wal.c
 '
 
 pure='base gpu batch evaluation model plan import policy engine scheduler core virtual'
@@ -184,7 +184,7 @@ found=$(cd "$top" && find daemon cli -name '*.[ch]' | sed 's,/[^/]*$,,' | sort |
 ok 'no folder has more than 60 source files'
 [ -z "$found" ] || echo "$found" | sed 's/^/# /'
 
-found=$(cd "$top/daemon/agent" && grep -l supervisor_state.h engine/verdict.[ch] exec/prepare/* exec/containers.h
+found=$(cd "$top/daemon/agent" && grep -l supervisor/state.h engine/verdict.[ch] exec/prepare/* exec/process/containers.h
     grep -rnE '(end|self)(->|\.)cause = ' exec host spool | grep -v '^spool/spool.c:')
 [ -z "$found" ]
 ok "only the verdict changes an attempt's cause, and neither it nor a preparation step sees the supervisor"
@@ -207,15 +207,15 @@ planted daemon/controller/core/core.c '#include <sqlite3.h>' 'a library away fro
 planted daemon/controller/core/core.c '#include <time.h>' 'a clock in a pure folder is found'
 planted daemon/controller/core/core.c '#include "daemon.h"' 'an include without a folder is found'
 planted daemon/controller/api/session.c '#include "core/state/state.h"' 'a private header of the core is found'
-planted daemon/controller/core/job/attempts.c '#include "core/request/request.h"' 'a use of request/ outside core.c is found'
+planted daemon/controller/core/attempt/attempts.c '#include "core/request/request.h"' 'a use of request/ outside core.c is found'
 planted daemon/common/net/link.c '#include "spool/spool.h"' 'an include from common to agent is found'
 planted daemon/agent/host/host.c '#include "store/store.h"' 'an include from agent to controller is found'
 planted cli/view/page.c '#include "cli/client/connection.h"' 'an upward include in the CLI is found'
-planted daemon/agent/host/host.c '#include "exec/ranks.h"' 'an include from the agent to wafer-run is found'
-planted daemon/agent/spool/spool.c '#include "exec/ranks.h"' 'an include from spool to exec is found'
-planted daemon/agent/exec/files/tree.c '#include "exec/ranks.h"' 'an include from files to exec is found'
+planted daemon/agent/host/host.c '#include "exec/process/ranks.h"' 'an include from the agent to wafer-run is found'
+planted daemon/agent/spool/spool.c '#include "exec/process/ranks.h"' 'an include from spool to exec is found'
+planted daemon/agent/exec/files/tree.c '#include "exec/process/ranks.h"' 'an include from files to exec is found'
 planted daemon/agent/exec/isolation/unit.c '#include "exec/files/tree.h"' 'an include from isolation to files is found'
-planted cli/spec/spec.c '#include "cli/cmd/report.h"' 'an include from spec to cmd is found'
+planted cli/spec/spec.c '#include "cli/cmd/jobs/report.h"' 'an include from spec to cmd is found'
 planted cli/main.c 'posix_spawnp(&pid, "ssh", NULL, NULL, words, environ);' 'a second spawn is found'
 planted cli/main.c 'getenv("CREDENTIALS_DIRECTORY");' 'a second search for a credential is found'
 planted cli/main.c 'realpath("/proc/self/exe", NULL);' 'a second search for the executable is found'

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "cli/text/user.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 static void keep_first(const struct job_filter *filter, uint64_t limit, Wafer__JobList *list)

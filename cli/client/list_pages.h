@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "cli/client/connection.h"
-#include "cli/view/job_filter.h"
+#include "cli/view/jobs/job_filter.h"
 
 #define LIST_PAGE_JOBS 1000
 

@@ -5,7 +5,7 @@
 #include "base/cleanup.h"
 #include "cli/client/list_watch.h"
 #include "cli/options/message.h"
-#include "cli/view/list_order.h"
+#include "cli/view/jobs/list_order.h"
 #include "cli/view/output.h"
 #include "model/message.h"
 

@@ -7,11 +7,11 @@
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "cli/text/user.h"
-#include "cli/view/job_list.h"
-#include "cli/view/job_text.h"
+#include "cli/view/jobs/job_list.h"
+#include "cli/view/jobs/job_text.h"
 #include "cli/view/output.h"
-#include "cli/view/progress.h"
-#include "model/job.h"
+#include "cli/view/jobs/progress.h"
+#include "model/job/job.h"
 
 #define DEFAULT_INTERVAL_US (2 * SECOND_US)
 

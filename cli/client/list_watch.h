@@ -4,7 +4,7 @@
 #define WAFERD_CLI_LIST_WATCH_H
 
 #include "cli/client/connection.h"
-#include "cli/view/job_filter.h"
+#include "cli/view/jobs/job_filter.h"
 #include "cli/view/noun.h"
 
 /* How often to draw; 64 for a value that is no duration. */

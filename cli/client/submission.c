@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 #include "cli/options/message.h"
-#include "cli/view/job_text.h"
+#include "cli/view/jobs/job_text.h"
 #include "io/private_mount.h"
 #include "model/message.h"
 #include "model/trainer/command_line.h"

@@ -13,7 +13,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "model/fault.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 /* ---- the tables ----------------------------------------------------------------------------- */
 

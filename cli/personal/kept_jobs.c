@@ -7,7 +7,7 @@
 #include "batch/start_alone.h"
 #include "cli/client/list_pages.h"
 #include "cli/options/message.h"
-#include "cli/view/job_text.h"
+#include "cli/view/jobs/job_text.h"
 
 #define WAIT_US (30 * SECOND_US)
 #define POLL_US (SECOND_US / 4)

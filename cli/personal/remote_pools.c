@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "batch/sent_variables.h"
 #include "io/files.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 
 const Wafer__SlurmPool *remote_pool_named(const Wafer__Site *site, const char *name)

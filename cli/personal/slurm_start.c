@@ -12,13 +12,13 @@
 #include "batch/start_alone.h"
 #include "cli/client/listing.h"
 #include "cli/client/submission.h"
-#include "cli/client/targets.h"
+#include "cli/client/jobs/targets.h"
 #include "cli/options/message.h"
 #include "cli/personal/remote_pools.h"
 #include "io/files.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 
 #define WAIT_US (30 * SECOND_US)

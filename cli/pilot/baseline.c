@@ -10,7 +10,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/pilot/pilot.h"
-#include "cli/view/pilot_page.h"
+#include "cli/view/reports/pilot_page.h"
 #include "evaluation/verdict.h"
 #include "model/message.h"
 

@@ -9,18 +9,18 @@
 #include "base/memory.h"
 #include "cli/client/list_poll.h"
 #include "cli/client/submission.h"
-#include "cli/client/warnings.h"
+#include "cli/client/jobs/warnings.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
-#include "cli/spec/snapshot.h"
+#include "cli/spec/code/snapshot.h"
 #include "cli/text/table.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
 #include "cli/view/output.h"
 #include "cli/view/page.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 
 enum { POLL_US = 250000 };
 

@@ -5,7 +5,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/pilot/pilot.h"
-#include "cli/spec/linked_data.h"
+#include "cli/spec/code/linked_data.h"
 #include "cli/spec/preflight.h"
 #include "cli/spec/program_spec.h"
 #include "cli/spec/spec.h"
@@ -13,7 +13,7 @@
 #include "evaluation/statistics.h"
 #include "evaluation/verdict.h"
 #include "model/bind/bind_tree.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/job_name.h"
 #include "model/message.h"
 

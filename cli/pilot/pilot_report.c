@@ -8,7 +8,7 @@
 #include "cli/options/run.h"
 #include "cli/pilot/pilot.h"
 #include "cli/view/output.h"
-#include "cli/view/pilot_page.h"
+#include "cli/view/reports/pilot_page.h"
 #include "evaluation/measure.h"
 #include "evaluation/verdict.h"
 #include "model/files/data_state.h"

@@ -17,7 +17,7 @@
 #include "io/clock.h"
 #include "io/system.h"
 #include "model/bind/bind.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "model/view.h"
 

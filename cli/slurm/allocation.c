@@ -11,13 +11,13 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "cli/client/attach.h"
+#include "cli/client/jobs/attach.h"
 #include "cli/client/submission.h"
-#include "cli/cmd/submit.h"
+#include "cli/cmd/submit/submit.h"
 #include "cli/slurm/sbatch.h"
 #include "cli/slurm/slurm.h"
 #include "io/system.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/program_resources.h"
 
 enum { POLL_MS = 200 };

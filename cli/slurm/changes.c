@@ -10,14 +10,14 @@
 #include "batch/dependency_list.h"
 #include "batch/pool_options.h"
 #include "cli/client/supervisor.h"
-#include "cli/client/targets.h"
+#include "cli/client/jobs/targets.h"
 #include "cli/options/run.h"
 #include "cli/options/slurm_time.h"
-#include "cli/slurm/fields.h"
+#include "cli/slurm/format/fields.h"
 #include "cli/slurm/slurm.h"
-#include "cli/slurm/states.h"
+#include "cli/slurm/format/states.h"
 #include "model/bind/bind.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 /* ---- hold, release and requeue ---- */

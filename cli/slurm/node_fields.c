@@ -6,7 +6,7 @@
 #include "base/keyword.h"
 #include "base/memory.h"
 #include "batch/batch_script.h"
-#include "cli/slurm/fields.h"
+#include "cli/slurm/format/fields.h"
 
 enum { GRES_USED = 256, ALLOCATED_MEMORY, COMPLETE_STATE, NO_LETTER };
 

@@ -7,8 +7,8 @@
 #include "base/hostlist.h"
 #include "base/memory.h"
 #include "cli/client/listing.h"
-#include "cli/slurm/fields.h"
-#include "cli/slurm/layout.h"
+#include "cli/slurm/format/fields.h"
+#include "cli/slurm/format/layout.h"
 #include "cli/slurm/slurm.h"
 #include "gpu/vendor.h"
 

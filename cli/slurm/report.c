@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "cli/slurm/layout.h"
+#include "cli/slurm/format/layout.h"
 #include "model/message.h"
 
 void report_init(struct report *self, const struct command *command)

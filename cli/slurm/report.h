@@ -2,7 +2,7 @@
 #ifndef WAFERD_CLI_SLURM_REPORT_H
 #define WAFERD_CLI_SLURM_REPORT_H
 
-#include "cli/slurm/fields.h"
+#include "cli/slurm/format/fields.h"
 #include "cli/slurm/selection.h"
 #include "cli/slurm/slurm.h"
 

@@ -1,10 +1,10 @@
 /* seff: how much of its CPUs and memory a job has used. */
 #include <inttypes.h>
 
-#include "cli/slurm/fields.h"
+#include "cli/slurm/format/fields.h"
 #include "cli/slurm/selection.h"
 #include "cli/slurm/slurm.h"
-#include "cli/slurm/states.h"
+#include "cli/slurm/format/states.h"
 #include "model/message.h"
 
 static char *text_of(Wafer__JobRow *row, const char *field)

@@ -11,8 +11,8 @@
 #include "cli/client/listing.h"
 #include "cli/options/message.h"
 #include "cli/slurm/slurm.h"
-#include "cli/slurm/states.h"
-#include "model/job.h"
+#include "cli/slurm/format/states.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 void selection_init(struct selection *selection, const struct command *command)

@@ -6,7 +6,7 @@
 #include "base/keyword.h"
 #include "base/memory.h"
 #include "base/minmax.h"
-#include "cli/slurm/layout.h"
+#include "cli/slurm/format/layout.h"
 #include "cli/slurm/node_fields.h"
 #include "cli/slurm/slurm.h"
 

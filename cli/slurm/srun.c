@@ -9,7 +9,7 @@
 #include "cli/slurm/allocation.h"
 #include "cli/slurm/selection.h"
 #include "cli/slurm/slurm.h"
-#include "cli/slurm/states.h"
+#include "cli/slurm/format/states.h"
 #include "model/message.h"
 
 struct srun {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/slurm/report.h"
-#include "cli/slurm/states.h"
+#include "cli/slurm/format/states.h"
 #include "model/message.h"
 
 #define USUAL_FIELDS                                                                               \

@@ -13,7 +13,7 @@
 #include "base/strings.h"
 #include "cli/options/message.h"
 #include "cli/spec/launcher.h"
-#include "cli/spec/loop_search.h"
+#include "cli/spec/code/loop_search.h"
 #include "io/files.h"
 #include "io/system.h"
 #include "model/message.h"

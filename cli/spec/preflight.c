@@ -8,13 +8,13 @@
 #include "base/memory.h"
 #include "cli/client/connection.h"
 #include "cli/options/message.h"
-#include "cli/spec/approved_code.h"
-#include "cli/spec/link_targets.h"
+#include "cli/spec/code/approved_code.h"
+#include "cli/spec/code/link_targets.h"
 #include "cli/spec/model_files.h"
 #include "cli/spec/private_env.h"
-#include "model/confinement.h"
+#include "model/data/confinement.h"
 #include "model/message.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 
 /* As in `--model_name org/name`, `base_model: org/name` and `from_pretrained("org/name")`. */

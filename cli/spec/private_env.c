@@ -20,7 +20,7 @@
 #include "io/shell_state.h"
 #include "io/system.h"
 #include "model/limits.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 
 /* A file with this suffix keeps what --export names beside ALL, for private_env_restore(). */

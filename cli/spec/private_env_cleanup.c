@@ -13,7 +13,7 @@
 #include "base/memory.h"
 #include "base/strings.h"
 #include "io/files.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "model/program_resources.h"
 

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "cli/options/message.h"
 #include "io/system.h"
-#include "model/program.h"
+#include "model/job/program.h"
 
 static bool is_assignment(const char *word)
 {

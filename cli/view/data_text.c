@@ -10,8 +10,8 @@
 #include "base/memory.h"
 #include "cli/text/units.h"
 #include "cli/view/page.h"
-#include "model/data_label.h"
-#include "model/job.h"
+#include "model/data/data_label.h"
+#include "model/job/job.h"
 
 char *classification_text(Wafer__Label__Level level, const Wafer__Label__Category *categories,
                           size_t count)

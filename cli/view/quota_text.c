@@ -7,7 +7,7 @@
 #include "base/date.h"
 #include "base/memory.h"
 #include "model/limits.h"
-#include "model/priority.h"
+#include "model/bind/priority.h"
 
 char *quota_name_text(const Wafer__Quota *quota)
 {

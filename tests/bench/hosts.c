@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "host/host.h"
-#include "host/platforms.h"
+#include "host/setup/platforms.h"
 
 struct member {
     struct tls_target target;

@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "measure.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 #define FILE_BYTES 4096 /* of a job file of ours */
 

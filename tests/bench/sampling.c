@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "exec/usage.h"
+#include "exec/process/usage.h"
 
 enum { JOBS = 100, PROCESSES = 4, FILES = 100, TICK_US = 50000 };
 #define SPAN_US (10 * MINUTE_US)

@@ -18,7 +18,7 @@
 #include "base/random.h"
 #include "core/core.h"
 #include "measure.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "plan/cpu_platform.h"
 

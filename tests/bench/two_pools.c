@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "core/core.h"
 #include "measure.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 enum { SYSTEMS = 16, WIDTH = 4, USERS = 50, CHANGES = 10 };

@@ -1,7 +1,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
-#include "cli/view/log_lines.h"
+#include "cli/view/jobs/log_lines.h"
 #include "tap.h"
 
 #include <string.h>

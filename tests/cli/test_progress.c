@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "cli/view/progress.h"
+#include "cli/view/jobs/progress.h"
 #include "tap.h"
 
 struct view {

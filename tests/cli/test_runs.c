@@ -1,6 +1,6 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "cli/client/runs.h"
+#include "cli/client/jobs/runs.h"
 #include "model/message.h"
 #include "model/rerun_labels.h"
 #include "tap.h"

@@ -7,9 +7,9 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "batch/retry_terms.h"
-#include "core/job/attempts.h"
-#include "model/capability.h"
-#include "model/files/attempt_files.h"
+#include "core/attempt/attempts.h"
+#include "model/job/capability.h"
+#include "model/attempt_files.h"
 #include "scenario_inside.h"
 
 static void say(struct scenario *scenario, Wafer__ToController *message)

@@ -8,7 +8,7 @@
 #include "base/timestamp.h"
 #include "model/bind/bind.h"
 #include "model/calendar.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "scenario_inside.h"

@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "model/bind/bind.h"
 #include "model/limits.h"
-#include "model/priority.h"
+#include "model/bind/priority.h"
 #include "scenario_inside.h"
 
 static uint32_t priority_of(const char *text)

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "core/governance/clearance.h"
 #include "core/governance/users.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "model/bind/bind.h"
 #include "scenario_inside.h"
 #include "tap.h"

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "core/governance/disposal.h"
 #include "core/governance/reclaim.h"
-#include "core/job/restarts.h"
+#include "core/attempt/restarts.h"
 #include "model/bind/bind.h"
 #include "policy/data_rules.h"
 #include "scenario_inside.h"

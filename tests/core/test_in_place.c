@@ -8,9 +8,9 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "core/job/attempts.h"
-#include "core/job/checkpoints.h"
-#include "core/job/in_place.h"
+#include "core/attempt/attempts.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/checkpoint/in_place.h"
 #include "model/given_up.h"
 #include "scenario_inside.h"
 #include "tap.h"

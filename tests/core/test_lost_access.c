@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "core/job/holds.h"
-#include "core/job/start_failures.h"
+#include "core/attempt/start_failures.h"
 #include "model/bind/bind.h"
 #include "scenario_inside.h"
 #include "tap.h"

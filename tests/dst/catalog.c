@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "engine/effects.h"
-#include "model/job.h"
+#include "engine/report/effects.h"
+#include "model/job/job.h"
 
 #define DATASETS 6
 

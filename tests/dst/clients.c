@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "catalog.h"
-#include "engine/effects.h"
-#include "model/job.h"
+#include "engine/report/effects.h"
+#include "model/job/job.h"
 #include "teams.h"
 #include "world.h"
 

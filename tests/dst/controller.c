@@ -8,10 +8,10 @@
 #include "catalog.h"
 #include "controller.h"
 #include "core/check.h"
-#include "engine/effects.h"
-#include "model/job.h"
+#include "engine/report/effects.h"
+#include "model/job/job.h"
 #include "scheduling.h"
-#include "store/frame.h"
+#include "store/files/frame.h"
 #include "teams.h"
 
 #define ALL_EVERY 1000 /* steps: then everything is looked at, whether or not a step touched it */

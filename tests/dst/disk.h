@@ -8,7 +8,7 @@
 #include "base/buffer.h"
 #include "base/digest.h"
 #include "base/random.h"
-#include "store/row.h"
+#include "store/files/row.h"
 
 struct disk { /* zeroed: empty */
     struct buffer bytes;

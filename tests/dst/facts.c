@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "controller.h"
 #include "model/calendar.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "teams.h"
 
 /* What has become of a checkpoint that an ended job began from. */

@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "core/cluster/host_identity.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "core/job/dependencies.h"
-#include "core/job/retention.h"
+#include "core/checkpoint/retention.h"
 #include "core/placement/promises.h"
 #include "core/placement/schedule.h"
 #include "core/usage/quotas.h"
-#include "engine/metrics.h"
+#include "engine/report/metrics.h"
 #include "engine/modelled/training.h"
 #include "model/calendar.h"
 #include "policy/data_rules.h"

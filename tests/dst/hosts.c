@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "world.h"
 

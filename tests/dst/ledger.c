@@ -6,9 +6,9 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "engine/effects.h"
-#include "model/job.h"
-#include "model/priority.h"
+#include "engine/report/effects.h"
+#include "model/job/job.h"
+#include "model/bind/priority.h"
 
 struct ledger_job *ledger_job(const struct ledger *ledger, uint64_t id)
 {

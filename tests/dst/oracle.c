@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "engine/modelled/training.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "world.h"
 
 /* Whether the state has had batches that were left out: then nothing went on from there. */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "model/message.h"
 #include "world.h"
 

@@ -6,8 +6,8 @@
 
 #include "base/memory.h"
 #include "catalog.h"
-#include "engine/effects.h"
-#include "model/job.h"
+#include "engine/report/effects.h"
+#include "model/job/job.h"
 #include "world.h"
 
 static Wafer__Duration *duration(int64_t us)

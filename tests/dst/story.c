@@ -8,7 +8,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "model/bind/bind.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 #define JOB "<%llu>"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "world.h"
 
 static struct seen *seen_of(struct watcher *watcher, uint64_t job)

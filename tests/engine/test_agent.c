@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "one_world.h"
 
 /* ---- fences ---- */

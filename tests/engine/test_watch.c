@@ -1,7 +1,7 @@
 /* A training that goes wrong: what the detector sees, and what a run does about it. */
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "engine/modelled/detector.h"
 #include "engine/modelled/loss.h"
 #include "one_world.h"

@@ -22,7 +22,7 @@
 #include "engine/modelled/phases.h"
 #include "engine/modelled/rate.h"
 #include "engine/modelled/workload.h"
-#include "host/platforms.h"
+#include "host/setup/platforms.h"
 #include "ideal.h"
 #include "job_request.h"
 #include "measure.h"

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "core/core.h"
 #include "engine/agent.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "virtual/site.h"
 

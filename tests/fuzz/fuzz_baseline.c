@@ -3,7 +3,7 @@
 
 #include "baseline/sheet.h"
 #include "import/request_trace.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "model/bind/bind.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 #include "platform.pb-c.h"
 #include "site.pb-c.h"

@@ -7,9 +7,9 @@
 #include "base/cleanup.h"
 #include "import/dotenv.h"
 #include "import/import.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
-#include "model/transformer.h"
+#include "model/job/transformer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 

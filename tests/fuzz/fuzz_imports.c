@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "cli/spec/python_imports.h"
+#include "cli/spec/code/python_imports.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 

@@ -5,8 +5,8 @@
 
 #include "archive/archive.h"
 #include "base/memory.h"
-#include "exec/job_log.h"
-#include "exec/progress.h"
+#include "exec/output/job_log.h"
+#include "exec/output/progress.h"
 #include "exec/trainer/facts.h"
 #include "io/files.h"
 #include "model/file_index.h"

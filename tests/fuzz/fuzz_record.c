@@ -8,8 +8,8 @@
 
 #include "base/buffer.h"
 #include "base/digest.h"
-#include "store/frame.h"
-#include "store/row.h"
+#include "store/files/frame.h"
+#include "store/files/row.h"
 #include "store/store.h"
 
 #define FIRST_SEQUENCE 5

@@ -6,7 +6,7 @@
 #include "base/hostlist.h"
 #include "base/memory.h"
 #include "cli/options/slurm_time.h"
-#include "cli/slurm/layout.h"
+#include "cli/slurm/format/layout.h"
 #include "import/import.h"
 #include "slurm/listing.h"
 

@@ -39,7 +39,7 @@ EXTRA_DIST += \
 # The output of Slurm's commands.
 tests_fuzz_fuzz_slurm_LDFLAGS = $(fuzz_link)
 tests_fuzz_fuzz_slurm_SOURCES = tests/fuzz/fuzz_slurm.c daemon/controller/slurm/api.c daemon/controller/slurm/listing.c \
-  cli/options/slurm_time.c cli/slurm/layout.c
+  cli/options/slurm_time.c cli/slurm/format/layout.c
 tests_fuzz_fuzz_slurm_LDADD = libimport.a $(MODEL_LIBS)
 EXTRA_DIST += tests/fuzz/corpus/slurm/listing
 

@@ -14,7 +14,7 @@
 
 #include "agent.pb-c.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 #include "net/link.h"
 #include "net/listener.h"

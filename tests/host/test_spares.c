@@ -1,7 +1,7 @@
 /* When the agent reuses the directory of an attempt. */
 #include <fcntl.h>
 
-#include "host/programs_state.h"
+#include "host/programs/state.h"
 #include "io/files.h"
 #include "scratch.h"
 #include "tap.h"

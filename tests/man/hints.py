@@ -22,14 +22,14 @@ AGENT, SUBMIT = ["wafer-agent"], ["wafer run", "wafer submit", "sbatch"]
 
 # Every one of these commands prints the messages of the file, so a flag on its own must suit them all.
 SHARED = {
-    "daemon/controller/core/request/request_submit.c": [*SUBMIT, "wafer doctor"],
+    "daemon/controller/core/request/jobs/request_submit.c": [*SUBMIT, "wafer doctor"],
     "daemon/common/import/hugging_face.c": ["wafer import", "wafer submit", "wafer plan"],
     "daemon/common/import/modelzoo.c": ["wafer import", "wafer submit", "wafer plan"],
 }
 # One of these commands must have the flag. A file in cli/ that implements commands needs no row.
 # In other files without a row, any of our commands may have it.
 READERS = {
-    "cli/cmd/approval.c": SUBMIT,
+    "cli/cmd/governance/approval.c": SUBMIT,
     "cli/cmd/help.c": ["wafer ls", *SUBMIT],
     "cli/pilot/": ["wafer pilot import"],
     "cli/personal/": ["wafer up", "wafer down", *SUBMIT],
@@ -43,10 +43,10 @@ READERS = {
     "daemon/common/evaluation/": ["wafer pilot import", "wafer serve bench", "wafer serve up"],
     "daemon/common/import/": SUBMIT,
     "daemon/common/plan/": ["wafer plan"],
-    "daemon/controller/core/request/admission.c": [*SUBMIT, "waferd"],
-    "daemon/controller/core/request/request_pilot.c": ["wafer pilot new", "wafer pilot close", "wafer serve bench"],
-    "daemon/controller/core/request/request_service.c": ["wafer serve up"],
-    "daemon/controller/core/request/request_usage.c": ["wafer usage"],
+    "daemon/controller/core/request/jobs/admission.c": [*SUBMIT, "waferd"],
+    "daemon/controller/core/request/jobs/request_pilot.c": ["wafer pilot new", "wafer pilot close", "wafer serve bench"],
+    "daemon/controller/core/request/serving/request_service.c": ["wafer serve up"],
+    "daemon/controller/core/request/site/request_usage.c": ["wafer usage"],
     "daemon/tools/baseline/": ["wafer pilot import"],
     "daemon/tools/replay/": ["wafer replay"],
     "daemon/tools/simulate/": ["wafer simulate"],
@@ -269,12 +269,12 @@ def in_pages(paths, read):
 
 def in_examples():
     """The check itself must find these mistakes, and accept this prose."""
-    submit = "daemon/controller/core/request/request_submit.c"
+    submit = "daemon/controller/core/request/jobs/request_submit.c"
     for name, message, is_wrong in [
         ("daemon/common/import/modelzoo.c", "add it with --label", True),
         (submit, "use --project with one of: nlp", True),
         (submit, "use 'sbatch --project'", True),
-        ("cli/cmd/usage.c", "add --follow to wait", True),
+        ("cli/cmd/site/usage.c", "add --follow to wait", True),
         ("cli/view/page.c", "add --no-such-flag to it", True),
         ("cli/view/page.c", "run 'wafer ls --follow'", True),
         ("cli/view/page.c", "next: wafer pilot start %s", True),

@@ -1,4 +1,4 @@
-#include "model/files/attempt_files.h"
+#include "model/attempt_files.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 #include "errors.h"
 #include "job.pb-c.h"
-#include "model/label.h"
+#include "model/bind/label.h"
 #include "model/limits.h"
 #include "tap.h"
 #include "value.pb-c.h"

@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "errors.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "tap.h"
 
 static const struct {

@@ -1,4 +1,4 @@
-#include "model/job.h"
+#include "model/job/job.h"
 
 #include <errno.h>
 #include <string.h>

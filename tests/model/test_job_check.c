@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "errors.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "tap.h"
 
 #define TEXT                                                                                       \

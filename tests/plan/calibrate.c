@@ -10,7 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "cli/view/chart.h"
+#include "cli/view/reports/chart.h"
 #include "inputs.h"
 #include "plan/figure.h"
 #include "plan/layout.h"

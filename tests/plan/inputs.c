@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 
 static void require_none(const struct bind_errors *errors, const char *what)

@@ -6,7 +6,7 @@
 #include "import/import.h"
 #include "import/sbatch_size.h"
 #include "inputs.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "tap.h"
 
 static void add_leaf(void *result, const char *path, const char *text)

@@ -4,7 +4,7 @@
 #include "../core/scenario_inside.h"
 #include "base/memory.h"
 #include "core/governance/clearance.h"
-#include "core/job/fallback.h"
+#include "core/fallback/fallback.h"
 #include "core/serving/service.h"
 #include "model/bind/bind.h"
 #include "tap.h"

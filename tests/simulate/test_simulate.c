@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "simulate/trial.h"
 #include "tap.h"

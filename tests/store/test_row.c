@@ -1,11 +1,11 @@
-#include "store/row.h"
+#include "store/files/row.h"
 
 #include <errno.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "store/frame.h"
+#include "store/files/frame.h"
 #include "synthetic.h"
 #include "tap.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/memory.h"
 #include "base/random.h"
-#include "store/database.h"
-#include "store/wal.h"
+#include "store/files/database.h"
+#include "store/files/wal.h"
 #include "synthetic.h"
 #include "tap.h"
 

@@ -6,13 +6,13 @@
 #include "model/message.h"
 #include "scratch.h"
 #include "tap.h"
-#include "vault/checkpoint_store.h"
+#include "vault/store/checkpoint_store.h"
 #include "vault/inside.h"
-#include "vault/metadata.h"
+#include "vault/store/metadata.h"
 #include "vault/originals.h"
 #include "vault/pieces.h"
 #include "vault/reserve.h"
-#include "vault/s3.h"
+#include "vault/store/s3.h"
 
 static struct vault *vault;
 

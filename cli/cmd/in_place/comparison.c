@@ -5,7 +5,7 @@
 
 #include "archive/in_place.h"
 #include "base/memory.h"
-#include "cli/client/targets.h"
+#include "cli/client/jobs/targets.h"
 #include "model/files/originals.h"
 
 enum { COMPARISONS_MAX = 500 };

@@ -14,10 +14,10 @@
 #include "cli/options/run.h"
 #include "cli/pilot/pilot.h"
 #include "cli/text/table.h"
-#include "cli/view/bench_plot.h"
+#include "cli/view/reports/bench_plot.h"
 #include "cli/view/output.h"
 #include "model/message.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 
 enum { RATE_MAX = 100000 };
 

@@ -1,6 +1,6 @@
 /* `wafer serve up`, `ls`, `show`, `rollback` and `down`. */
 #include "cli/cmd/serve/serve.h"
-#include "cli/client/last_backup.h"
+#include "cli/client/jobs/last_backup.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,17 +11,17 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/size.h"
-#include "cli/client/attach.h"
+#include "cli/client/jobs/attach.h"
 #include "cli/client/helper.h"
 #include "cli/client/list_poll.h"
-#include "cli/client/targets.h"
+#include "cli/client/jobs/targets.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
-#include "cli/spec/gpu_request.h"
-#include "cli/spec/linked_data.h"
+#include "cli/spec/resources/gpu_request.h"
+#include "cli/spec/code/linked_data.h"
 #include "cli/spec/preflight.h"
 #include "cli/spec/program_spec.h"
-#include "cli/spec/snapshot.h"
+#include "cli/spec/code/snapshot.h"
 #include "cli/spec/spec.h"
 #include "cli/text/table.h"
 #include "cli/text/user.h"

@@ -12,7 +12,7 @@
 #include "cli/cmd/sync/versions.h"
 #include "cli/options/message.h"
 #include "cli/personal/remote_pools.h"
-#include "cli/view/job_text.h"
+#include "cli/view/jobs/job_text.h"
 #include "io/files.h"
 #include "model/file_index.h"
 

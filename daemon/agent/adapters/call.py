@@ -273,7 +273,7 @@ class Call:
             if save.get(key) and self.shape[key] and save[key] != self.shape[key]
         ]
         if changes and facts.KEEPS_SCHEDULE:
-            stop_for_hold(  # as in supervisor_move.c
+            stop_for_hold(  # as in supervisor/move.c
                 f"after the move, {', and '.join(changes)}; move the job back with 'wafer resume --pool "
                 f"{os.environ.get('WAFER_RESUME_POOL')}', or accept the change with 'wafer release'; "
                 "a job that is submitted with --gpus keeps its ranks, and --fallback-gpus or 'wafer up --native' "

@@ -6,7 +6,7 @@
     waferd-loop/LOOP/step-N/complete           All ranks have written this save.
     waferd-loop/LOOP/after-N.json              The first optimizer step after that save.
 
-These names are a stored format, and exec/files/format.c knows some of them.
+These names are a stored format, and exec/files/saves/format.c knows some of them.
 """
 
 from __future__ import annotations

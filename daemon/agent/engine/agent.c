@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "engine/chance.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "model/limits.h"
 
 /* Of one job: written or failed, and not yet acknowledged. Others are forgotten, and their shards

@@ -57,7 +57,7 @@ struct agent_config {
                              none, but in pools that say so */
     struct samples *samples; /* receives the losses of modelled workloads; may be NULL */
     const char *hostname;    /* of the machine; may be NULL */
-    uint64_t unsupported;    /* capabilities that this host lacks: model/capability.h */
+    uint64_t unsupported;    /* capabilities that this host lacks: model/job/capability.h */
     uint32_t cpus; /* that programs may use together; 0: neither this nor the next counts */
     uint64_t memory_bytes;
 };

@@ -12,7 +12,7 @@
 #include "base/minmax.h"
 #include "engine/agent_parts.h"
 #include "engine/chance.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 
 #define ONE               1000000ll
 #define FLAP_MIN_US       (2 * SECOND_US) /* up or down for so long ... */

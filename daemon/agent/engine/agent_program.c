@@ -2,7 +2,7 @@
  * to: its systems stay busy until the shell reports that its processes are gone. */
 #include "base/memory.h"
 #include "engine/agent_parts.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 
 static void order(const struct job *job, const Wafer__RunOrder *what, struct agent_effects *effects)
 {

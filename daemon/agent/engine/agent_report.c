@@ -1,7 +1,7 @@
 #include "base/memory.h"
 #include "engine/agent_parts.h"
-#include "engine/effects.h"
-#include "model/capability.h"
+#include "engine/report/effects.h"
+#include "model/job/capability.h"
 #include "model/limits.h"
 
 /* A report must fit its frame: what does not waits for a later one. */

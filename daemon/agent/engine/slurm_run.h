@@ -6,7 +6,7 @@
  * the controller. It *leaves* by ending its supervisor, after which only the outbox tells the
  * controller of the attempt.
  *
- * Pure. host/program_slurm.c notes the facts and acts. tests/engine/slurm_runs.txt has an example
+ * Pure. host/programs/slurm.c notes the facts and acts. tests/engine/slurm_runs.txt has an example
  * of each rule. Times are those of one monotonic clock, and 0 means none. */
 #ifndef WAFERD_ENGINE_SLURM_RUN_H
 #define WAFERD_ENGINE_SLURM_RUN_H

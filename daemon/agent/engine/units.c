@@ -6,7 +6,7 @@
 
 #include "base/digest.h"
 #include "base/memory.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 
 static uint64_t name_key(const char *name)
 {

@@ -1,7 +1,7 @@
 #include "engine/verdict.h"
 
 #include "base/memory.h"
-#include "model/files/attempt_files.h"
+#include "model/attempt_files.h"
 
 #define CAUSE(name)   WAFER__CAUSE__##name
 #define SETBACK(name) WAFER__PROGRAM_EXIT__SETBACK__##name

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "gpu/devices.h"
-#include "host/programs.h"
+#include "host/programs/programs.h"
 #include "io/files.h"
 #include "log/log.h"
 #include "model/message.h"

@@ -11,7 +11,7 @@
 #include "base/cleanup.h"
 #include "base/diag.h"
 #include "engine/agent.h"
-#include "host/programs.h"
+#include "host/programs/programs.h"
 #include "remote/tls.h"
 
 struct host;

@@ -5,30 +5,31 @@ libsim_a_SOURCES = \
   daemon/agent/host/clock.c daemon/agent/host/clock.h \
   daemon/agent/host/gpu_order.c daemon/agent/host/gpu_order.h \
   daemon/agent/host/host.c daemon/agent/host/host.h \
-  daemon/agent/host/identity.c daemon/agent/host/identity.h \
-  daemon/agent/host/kept_faults.c daemon/agent/host/kept_faults.h \
   daemon/agent/host/logs.c daemon/agent/host/logs.h \
-  daemon/agent/host/program_inbox.c \
-  daemon/agent/host/program_outbox.c \
-  daemon/agent/host/program_slurm.c \
   daemon/agent/host/notices.c daemon/agent/host/notices.h \
-  daemon/agent/host/options.c daemon/agent/host/options.h \
   daemon/agent/host/pace.c daemon/agent/host/pace.h \
-  daemon/agent/host/platforms.c daemon/agent/host/platforms.h \
-  daemon/agent/host/program_directory.c \
-  daemon/agent/host/program_gpus.c \
-  daemon/agent/host/program_launch.c \
-  daemon/agent/host/program_leftovers.c \
-  daemon/agent/host/program_limit.c daemon/agent/host/program_log.c \
-  daemon/agent/host/program_monitor.c \
-  daemon/agent/host/program_pause.c \
-  daemon/agent/host/program_store.c \
-  daemon/agent/host/program_tasks.c \
-  daemon/agent/host/program_transfer.c \
-  daemon/agent/host/programs.c daemon/agent/host/programs.h \
-  daemon/agent/host/programs_state.h \
-  daemon/agent/host/slurm_job.c daemon/agent/host/slurm_job.h \
-  daemon/agent/host/shards.c daemon/agent/host/shards.h
+  daemon/agent/host/shards.c daemon/agent/host/shards.h \
+  daemon/agent/host/programs/directory.c \
+  daemon/agent/host/programs/gpus.c \
+  daemon/agent/host/programs/inbox.c \
+  daemon/agent/host/programs/launch.c \
+  daemon/agent/host/programs/leftovers.c \
+  daemon/agent/host/programs/limit.c \
+  daemon/agent/host/programs/log.c \
+  daemon/agent/host/programs/monitor.c \
+  daemon/agent/host/programs/outbox.c \
+  daemon/agent/host/programs/pause.c \
+  daemon/agent/host/programs/programs.c daemon/agent/host/programs/programs.h \
+  daemon/agent/host/programs/slurm.c \
+  daemon/agent/host/programs/slurm_job.c daemon/agent/host/programs/slurm_job.h \
+  daemon/agent/host/programs/state.h \
+  daemon/agent/host/programs/store.c \
+  daemon/agent/host/programs/tasks.c \
+  daemon/agent/host/programs/transfer.c \
+  daemon/agent/host/setup/identity.c daemon/agent/host/setup/identity.h \
+  daemon/agent/host/setup/kept_faults.c daemon/agent/host/setup/kept_faults.h \
+  daemon/agent/host/setup/options.c daemon/agent/host/setup/options.h \
+  daemon/agent/host/setup/platforms.c daemon/agent/host/setup/platforms.h
 
 SIM_LIBS = libsim.a libasync.a libspool.a $(REMOTE_LIBS) liblog.a libnet.a libio.a $(ENGINE_LIBS) $(SYSTEMD_LIBS) -lpthread
 

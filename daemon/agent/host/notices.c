@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "model/fault.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 #define NAMES_BYTES 200 /* of systems; then it is enough */
 

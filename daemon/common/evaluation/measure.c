@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "evaluation/values.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 enum { PLOT_POINTS = 40 };

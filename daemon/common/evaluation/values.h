@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "model/message.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 #include "pilot_report.pb-c.h"
 
 #define VALUE(message, field) ((message)->has_##field ? (double)(message)->field : NAN)

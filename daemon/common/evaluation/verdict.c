@@ -9,7 +9,7 @@
 #include "evaluation/run_length.h"
 #include "evaluation/serving.h"
 #include "evaluation/tariff.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 /* A program's arguments are left out, because they may be private. */

@@ -7,10 +7,10 @@
 
 #include "base/utf8.h"
 #include "import/draft.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 #include "model/message.h"
-#include "model/transformer.h"
+#include "model/job/transformer.h"
 
 enum { TOKENS_PER_PARAMETER = 20 }; /* compute-optimal, arXiv 2203.15556 */
 

@@ -15,7 +15,7 @@
 #include "batch/mail_types.h"
 #include "batch/pool_options.h"
 #include "import/draft.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 enum { OPTIONS_MAX = 1000 };
 

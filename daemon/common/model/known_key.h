@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 /* Job `id` has the key. The caller frees the result. */
 static inline char *known_key_note(uint64_t id, bool is_array, Wafer__Job__State state)

@@ -1,13 +1,28 @@
 # daemon/common/model — the nouns: schema and text; protobuf-c, libyaml, jansson
 noinst_LIBRARIES += libmodel.a
 libmodel_a_SOURCES = \
-  daemon/common/model/image/credentials.c \
-  daemon/common/model/image/engine_command.c daemon/common/model/image/engine_command.h \
-  daemon/common/model/image/image.c daemon/common/model/image/image.h \
-  daemon/common/model/trainer/adapt.c daemon/common/model/trainer/adapt.h \
-  daemon/common/model/trainer/command_line.c daemon/common/model/trainer/command_line.h \
-  daemon/common/model/trainer/fallback_size.c daemon/common/model/trainer/fallback_size.h \
-  daemon/common/model/audit.c daemon/common/model/audit.h \
+  daemon/common/model/attempt_files.c daemon/common/model/attempt_files.h \
+  daemon/common/model/calendar.c daemon/common/model/calendar.h \
+  daemon/common/model/code_snapshot.h \
+  daemon/common/model/fault.c daemon/common/model/fault.h \
+  daemon/common/model/file_index.c daemon/common/model/file_index.h \
+  daemon/common/model/given_up.c daemon/common/model/given_up.h \
+  daemon/common/model/job_name.c daemon/common/model/job_name.h \
+  daemon/common/model/known_key.h \
+  daemon/common/model/limits.h \
+  daemon/common/model/message.c daemon/common/model/message.h \
+  daemon/common/model/message_pack.c \
+  daemon/common/model/percentiles.h \
+  daemon/common/model/personal.h \
+  daemon/common/model/program_resources.c daemon/common/model/program_resources.h \
+  daemon/common/model/relative_time.h \
+  daemon/common/model/request.c daemon/common/model/request.h \
+  daemon/common/model/rerun_labels.h \
+  daemon/common/model/save_rule.h \
+  daemon/common/model/shape.c daemon/common/model/shape.h \
+  daemon/common/model/token.h \
+  daemon/common/model/url.c daemon/common/model/url.h \
+  daemon/common/model/view.c daemon/common/model/view.h \
   daemon/common/model/bind/bind.h \
   daemon/common/model/bind/bind_anchors.c daemon/common/model/bind/bind_anchors.h \
   daemon/common/model/bind/bind_check.c \
@@ -27,51 +42,37 @@ libmodel_a_SOURCES = \
   daemon/common/model/bind/bind_text.c daemon/common/model/bind/bind_text.h \
   daemon/common/model/bind/bind_tree.c daemon/common/model/bind/bind_tree.h \
   daemon/common/model/bind/bind_yaml.c \
-  daemon/common/model/calendar.c daemon/common/model/calendar.h \
-  daemon/common/model/capability.c daemon/common/model/capability.h \
-  daemon/common/model/code_snapshot.h \
-  daemon/common/model/confinement.c daemon/common/model/confinement.h \
+  daemon/common/model/bind/label.c daemon/common/model/bind/label.h \
+  daemon/common/model/bind/priority.c daemon/common/model/bind/priority.h \
+  daemon/common/model/data/audit.c daemon/common/model/data/audit.h \
+  daemon/common/model/data/confinement.c daemon/common/model/data/confinement.h \
+  daemon/common/model/data/data_label.c daemon/common/model/data/data_label.h \
+  daemon/common/model/data/provenance.c daemon/common/model/data/provenance.h \
+  daemon/common/model/files/data_state.c daemon/common/model/files/data_state.h \
+  daemon/common/model/files/inbox.h \
+  daemon/common/model/files/originals.h \
+  daemon/common/model/files/torn.h \
+  daemon/common/model/image/credentials.c \
+  daemon/common/model/image/engine_command.c daemon/common/model/image/engine_command.h \
+  daemon/common/model/image/image.c daemon/common/model/image/image.h \
+  daemon/common/model/job/capability.c daemon/common/model/job/capability.h \
+  daemon/common/model/job/job.c daemon/common/model/job/job.h \
+  daemon/common/model/job/job_check.c \
+  daemon/common/model/job/job_target.c \
+  daemon/common/model/job/job_terms.c \
+  daemon/common/model/job/list_filter.c daemon/common/model/job/list_filter.h \
+  daemon/common/model/job/outputs.c daemon/common/model/job/outputs.h \
+  daemon/common/model/job/program.c daemon/common/model/job/program.h \
+  daemon/common/model/job/transformer.c daemon/common/model/job/transformer.h \
+  daemon/common/model/pilot/pilot.c daemon/common/model/pilot/pilot.h \
+  daemon/common/model/pilot/pilot_check.c \
   daemon/common/model/series/curve.c daemon/common/model/series/curve.h \
   daemon/common/model/series/gpu_peaks.c daemon/common/model/series/gpu_peaks.h \
   daemon/common/model/series/load.c daemon/common/model/series/load.h \
-  daemon/common/model/data_label.c daemon/common/model/data_label.h \
-  daemon/common/model/fault.c daemon/common/model/fault.h \
-  daemon/common/model/trainer/resuming.c daemon/common/model/trainer/resuming.h \
-  daemon/common/model/trainer/older_spec.c daemon/common/model/trainer/older_spec.h \
-  daemon/common/model/trainer/framework.c daemon/common/model/trainer/framework.h \
-  daemon/common/model/file_index.c daemon/common/model/file_index.h \
-  daemon/common/model/given_up.c daemon/common/model/given_up.h \
-  daemon/common/model/files/attempt_files.c \
-  daemon/common/model/files/attempt_files.h \
-  daemon/common/model/files/data_state.c daemon/common/model/files/data_state.h \
-  daemon/common/model/files/inbox.h \
-  daemon/common/model/files/outputs.c daemon/common/model/files/outputs.h \
-  daemon/common/model/files/originals.h daemon/common/model/files/torn.h \
-  daemon/common/model/job.c daemon/common/model/job.h \
-  daemon/common/model/job_check.c \
-  daemon/common/model/job_name.c daemon/common/model/job_name.h \
-  daemon/common/model/job_target.c \
-  daemon/common/model/job_terms.c \
-  daemon/common/model/label.c daemon/common/model/label.h \
-  daemon/common/model/known_key.h daemon/common/model/limits.h \
-  daemon/common/model/list_filter.c daemon/common/model/list_filter.h \
-  daemon/common/model/message.c daemon/common/model/message.h \
-  daemon/common/model/message_pack.c \
-  daemon/common/model/percentiles.h \
-  daemon/common/model/personal.h \
-  daemon/common/model/pilot.c daemon/common/model/pilot.h \
-  daemon/common/model/pilot_check.c \
-  daemon/common/model/priority.c daemon/common/model/priority.h \
-  daemon/common/model/program.c daemon/common/model/program.h \
-  daemon/common/model/program_resources.c daemon/common/model/program_resources.h \
-  daemon/common/model/provenance.c daemon/common/model/provenance.h \
-  daemon/common/model/relative_time.h \
-  daemon/common/model/rerun_labels.h \
-  daemon/common/model/request.c daemon/common/model/request.h \
-  daemon/common/model/save_rule.h \
-  daemon/common/model/shape.c daemon/common/model/shape.h \
   daemon/common/model/site/agent_options.c daemon/common/model/site/agent_options.h \
-  daemon/common/model/token.h \
-  daemon/common/model/transformer.c daemon/common/model/transformer.h \
-  daemon/common/model/url.c daemon/common/model/url.h \
-  daemon/common/model/view.c daemon/common/model/view.h
+  daemon/common/model/trainer/adapt.c daemon/common/model/trainer/adapt.h \
+  daemon/common/model/trainer/command_line.c daemon/common/model/trainer/command_line.h \
+  daemon/common/model/trainer/fallback_size.c daemon/common/model/trainer/fallback_size.h \
+  daemon/common/model/trainer/framework.c daemon/common/model/trainer/framework.h \
+  daemon/common/model/trainer/older_spec.c daemon/common/model/trainer/older_spec.h \
+  daemon/common/model/trainer/resuming.c daemon/common/model/trainer/resuming.h

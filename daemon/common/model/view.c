@@ -9,7 +9,7 @@
 #include "base/cleanup.h"
 #include "base/digest.h"
 #include "base/memory.h"
-#include "model/files/attempt_files.h"
+#include "model/attempt_files.h"
 #include "model/message.h"
 
 Wafer__Time *view_time(int64_t us)

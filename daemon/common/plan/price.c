@@ -5,7 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 #include "plan/machine.h"
 
 static const double LIFE_HOURS = 4 * 8760, EUR_PER_KWH = 0.2;

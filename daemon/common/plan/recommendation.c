@@ -5,7 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "plan/advice.h"
 #include "plan/alternatives.h"

@@ -2,7 +2,7 @@
 
 #include <math.h>
 
-#include "model/transformer.h"
+#include "model/job/transformer.h"
 #include "plan/machine.h"
 
 #define USABLE_BANDWIDTH 0.8

@@ -4,7 +4,7 @@
 
 #include "base/keyword.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 static const struct {
     const char *names;

@@ -6,7 +6,7 @@
 #define WAFERD_PLAN_SETUP_H
 
 #include "model/save_rule.h"
-#include "model/transformer.h"
+#include "model/job/transformer.h"
 #include "plan/machine.h"
 
 /* As Workload.Recompute and ParallelSpec.Shard. With ANY, the model chooses. */

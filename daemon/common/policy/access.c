@@ -6,7 +6,7 @@
 
 #include "base/map.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/job_name.h"
 #include "model/message.h"
 

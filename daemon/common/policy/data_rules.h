@@ -9,7 +9,7 @@
 #include <sys/types.h>
 
 #include "governance.pb-c.h"
-#include "model/data_label.h"
+#include "model/data/data_label.h"
 
 #define ZONES_MAX 64
 #define ZONE_NONE (-1) /* accepts nothing */

@@ -4,7 +4,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "policy/access.h"
 #include "policy/data_rules.h"

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "io/files.h"
 #include "vault/directory.h"
-#include "vault/folder.h"
+#include "vault/store/folder.h"
 #include "vault/inside.h"
 
 #define SOURCES   "sources"

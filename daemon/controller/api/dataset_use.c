@@ -4,7 +4,7 @@
 #include <sysexits.h>
 
 #include "api/dataset_readers.h"
-#include "api/disposal/history_walk.h"
+#include "api/history_walk.h"
 #include "api/history.h"
 #include "api/owners.h"
 #include "api/session.h"

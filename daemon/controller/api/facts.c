@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/hint.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "model/request.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "api/disposal/history_walk.h"
+#include "api/history_walk.h"
 #include "api/session.h"
 #include "api/sight.h"
 #include "base/map.h"

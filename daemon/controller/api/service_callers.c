@@ -9,7 +9,7 @@
 #include "model/message.h"
 #include "model/view.h"
 #include "runtime/clock_watch.h"
-#include "store/caller_totals.h"
+#include "store/history/caller_totals.h"
 
 enum { DEFAULT_DAYS = 30 };
 

@@ -5,7 +5,7 @@
 
 #include "api/session.h"
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "base/mentions.h"
 #include "runtime/daemon.h"
 

@@ -7,7 +7,7 @@
 #include "base/cleanup.h"
 #include "base/list.h"
 #include "base/memory.h"
-#include "model/list_filter.h"
+#include "model/job/list_filter.h"
 #include "model/message.h"
 
 enum stream_kind { STREAM_JOB, STREAM_LIST, STREAM_EVENTS };

@@ -9,7 +9,7 @@
 #include "config/recovery_file.h"
 #include "config/roles.h"
 #include "config/scheduling_file.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 
 #define SWAP(a, b)                                                                                 \
     do {                                                                                           \

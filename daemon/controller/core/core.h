@@ -241,7 +241,7 @@ struct login {
     const char *group; /* the name of the primary group, or NULL */
 };
 
-struct advance_report { /* see placement/advance.h */
+struct advance_report { /* see core/slurm/advance.h */
     uint64_t job;
     uint32_t number;
     Wafer__AdvanceState__Stage stage; /* the stage to record; 0: unchanged */
@@ -548,7 +548,7 @@ Wafer__JobRow *core_job_row(const struct core *core, const Wafer__JobTableReques
 struct hosted_attempt {
     bool continues; /* beyond its lease */
     uint64_t job, term, epoch;
-    uint64_t first_epoch; /* in its Slurm job; see job/slurm_requeue.h */
+    uint64_t first_epoch; /* in its Slurm job; see core/slurm/slurm_requeue.h */
     const Wafer__AdvanceState *advance; /* NULL: the Slurm job was not submitted before the grant */
     bool is_protected;    /* it is classified or confined, or needs an approval */
     uint32_t uid, systems;
@@ -572,7 +572,7 @@ struct hosted_attempt {
 };
 /* The attempt on the system `name`, if there is one. */
 bool core_attempt_on(const struct core *core, const char *name, struct hosted_attempt *ret);
-/* The jobs for which advance_is_open() holds (placement/advance.h), by rising id. Slurm may not
+/* The jobs for which advance_is_open() holds (core/slurm/advance.h), by rising id. Slurm may not
  * have such a job yet, or may have started it. The caller frees the array. */
 uint64_t *core_advances(const struct core *core, size_t *ret_count);
 /* Describe the attempt, future or current, whose Slurm job was submitted before its grant. */

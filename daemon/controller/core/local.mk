@@ -1,38 +1,69 @@
 # daemon/controller/core — the state machine; pure
 noinst_LIBRARIES += libcore.a
 libcore_a_SOURCES = \
+  daemon/controller/core/core.c daemon/controller/core/core.h \
+  daemon/controller/core/trace.c daemon/controller/core/trace.h \
+  daemon/controller/core/attempt/attempt_end.c \
+  daemon/controller/core/attempt/attempt_state.c \
+  daemon/controller/core/attempt/attempts.c daemon/controller/core/attempt/attempts.h \
+  daemon/controller/core/attempt/attempts_inside.h \
+  daemon/controller/core/attempt/divergence.c daemon/controller/core/attempt/divergence.h \
+  daemon/controller/core/attempt/gang.c daemon/controller/core/attempt/gang.h \
+  daemon/controller/core/attempt/growth.c \
+  daemon/controller/core/attempt/late.c daemon/controller/core/attempt/late.h \
+  daemon/controller/core/attempt/program_reports.c daemon/controller/core/attempt/program_reports.h \
+  daemon/controller/core/attempt/restarts.c daemon/controller/core/attempt/restarts.h \
+  daemon/controller/core/attempt/setbacks.c daemon/controller/core/attempt/setbacks.h \
+  daemon/controller/core/attempt/start_failures.c daemon/controller/core/attempt/start_failures.h \
+  daemon/controller/core/attempt/storing.c daemon/controller/core/attempt/storing.h \
+  daemon/controller/core/attempt/stragglers.c \
+  daemon/controller/core/attempt/suspects.c daemon/controller/core/attempt/suspects.h \
+  daemon/controller/core/checkpoint/checkpoints.c daemon/controller/core/checkpoint/checkpoints.h \
+  daemon/controller/core/checkpoint/compatibility.c daemon/controller/core/checkpoint/compatibility.h \
+  daemon/controller/core/checkpoint/in_place.c daemon/controller/core/checkpoint/in_place.h \
+  daemon/controller/core/checkpoint/init_from.c daemon/controller/core/checkpoint/init_from.h \
+  daemon/controller/core/checkpoint/origins.c daemon/controller/core/checkpoint/origins.h \
+  daemon/controller/core/checkpoint/retention.c daemon/controller/core/checkpoint/retention.h \
+  daemon/controller/core/checkpoint/verifications.c \
+  daemon/controller/core/cluster/capacity.c daemon/controller/core/cluster/capacity.h \
   daemon/controller/core/cluster/cluster_time.c daemon/controller/core/cluster/cluster_time.h \
   daemon/controller/core/cluster/failure_rate.c \
   daemon/controller/core/cluster/fencing.c daemon/controller/core/cluster/fencing.h \
-  daemon/controller/core/cluster/capacity.c daemon/controller/core/cluster/capacity.h \
   daemon/controller/core/cluster/groups.c daemon/controller/core/cluster/groups.h \
   daemon/controller/core/cluster/health.c daemon/controller/core/cluster/health.h \
   daemon/controller/core/cluster/host_checks.c daemon/controller/core/cluster/host_checks.h \
   daemon/controller/core/cluster/host_identity.c daemon/controller/core/cluster/host_identity.h \
   daemon/controller/core/cluster/host_reports.c \
   daemon/controller/core/cluster/host_systems.c \
-  daemon/controller/core/cluster/hosts.c daemon/controller/core/cluster/hosts.h daemon/controller/core/cluster/hosts_inside.h \
-  daemon/controller/core/core.c daemon/controller/core/core.h \
+  daemon/controller/core/cluster/hosts.c daemon/controller/core/cluster/hosts.h \
+  daemon/controller/core/cluster/hosts_inside.h \
   daemon/controller/core/explain/blockers.c daemon/controller/core/explain/blockers.h \
   daemon/controller/core/explain/forecast.c daemon/controller/core/explain/forecast.h \
-  daemon/controller/core/explain/job_rows.c \
   daemon/controller/core/explain/gpu_forecast.c daemon/controller/core/explain/gpu_forecast.h \
+  daemon/controller/core/explain/job_rows.c \
   daemon/controller/core/explain/rations.c daemon/controller/core/explain/rations.h \
   daemon/controller/core/explain/reasons.c daemon/controller/core/explain/reasons.h \
   daemon/controller/core/explain/schedule_explain.c \
-  daemon/controller/core/explain/view_program.c \
   daemon/controller/core/explain/view.c \
+  daemon/controller/core/explain/view_program.c \
+  daemon/controller/core/fallback/fallback.c daemon/controller/core/fallback/fallback.h \
+  daemon/controller/core/fallback/fallback_policy.c daemon/controller/core/fallback/fallback_policy.h \
+  daemon/controller/core/fallback/moves.c daemon/controller/core/fallback/moves.h \
+  daemon/controller/core/fallback/projection.c daemon/controller/core/fallback/projection.h \
+  daemon/controller/core/fallback/second_place.c daemon/controller/core/fallback/second_place.h \
+  daemon/controller/core/fallback/two_pools.c daemon/controller/core/fallback/two_pools.h \
+  daemon/controller/core/fallback/waiters.c daemon/controller/core/fallback/waiters.h \
   daemon/controller/core/governance/approvals.c daemon/controller/core/governance/approvals.h \
   daemon/controller/core/governance/clearance.c daemon/controller/core/governance/clearance.h \
   daemon/controller/core/governance/compliance.c daemon/controller/core/governance/compliance.h \
+  daemon/controller/core/governance/data_states.c daemon/controller/core/governance/data_states.h \
   daemon/controller/core/governance/datasets.c daemon/controller/core/governance/datasets.h \
   daemon/controller/core/governance/disposal.c daemon/controller/core/governance/disposal.h \
-  daemon/controller/core/governance/held_snapshots.c daemon/controller/core/governance/held_snapshots.h \
   daemon/controller/core/governance/governance.h \
+  daemon/controller/core/governance/held_snapshots.c daemon/controller/core/governance/held_snapshots.h \
   daemon/controller/core/governance/lineage.c daemon/controller/core/governance/lineage.h \
   daemon/controller/core/governance/lost_access.c daemon/controller/core/governance/lost_access.h \
   daemon/controller/core/governance/parents.c daemon/controller/core/governance/parents.h \
-  daemon/controller/core/governance/data_states.c daemon/controller/core/governance/data_states.h \
   daemon/controller/core/governance/reclaim.c daemon/controller/core/governance/reclaim.h \
   daemon/controller/core/governance/stored_policy.c daemon/controller/core/governance/stored_policy.h \
   daemon/controller/core/governance/tokens.c daemon/controller/core/governance/tokens.h \
@@ -41,46 +72,14 @@ libcore_a_SOURCES = \
   daemon/controller/core/governance/user_numbers.c \
   daemon/controller/core/governance/users.c daemon/controller/core/governance/users.h \
   daemon/controller/core/governance/violations.c daemon/controller/core/governance/violations.h \
-  daemon/controller/core/job/attempt_state.c \
-  daemon/controller/core/job/attempt_end.c \
-  daemon/controller/core/job/job_limits.c \
-  daemon/controller/core/job/attempts.c daemon/controller/core/job/attempts.h daemon/controller/core/job/attempts_inside.h \
-  daemon/controller/core/job/checkpoints.c daemon/controller/core/job/checkpoints.h \
-  daemon/controller/core/job/compatibility.c daemon/controller/core/job/compatibility.h \
-  daemon/controller/core/job/deliveries.c daemon/controller/core/job/deliveries.h daemon/controller/core/job/mail.c \
+  daemon/controller/core/job/array_limit.c daemon/controller/core/job/array_limit.h \
+  daemon/controller/core/job/deliveries.c daemon/controller/core/job/deliveries.h \
   daemon/controller/core/job/dependencies.c daemon/controller/core/job/dependencies.h \
-  daemon/controller/core/job/divergence.c daemon/controller/core/job/divergence.h \
-  daemon/controller/core/job/fallback.c daemon/controller/core/job/fallback.h \
-  daemon/controller/core/job/fallback_policy.c daemon/controller/core/job/fallback_policy.h \
-  daemon/controller/core/job/gang.c daemon/controller/core/job/gang.h \
-  daemon/controller/core/placement/array_limit.c daemon/controller/core/placement/array_limit.h \
-  daemon/controller/core/usage/idle_gpus.c daemon/controller/core/usage/idle_gpus.h \
   daemon/controller/core/job/holds.c daemon/controller/core/job/holds.h \
   daemon/controller/core/job/images.c daemon/controller/core/job/images.h \
-  daemon/controller/core/job/in_place.c daemon/controller/core/job/in_place.h \
-  daemon/controller/core/job/init_from.c daemon/controller/core/job/init_from.h \
-  daemon/controller/core/job/late.c daemon/controller/core/job/late.h \
-  daemon/controller/core/job/moves.c daemon/controller/core/job/moves.h \
-  daemon/controller/core/placement/two_pools.c daemon/controller/core/placement/two_pools.h \
-  daemon/controller/core/placement/withdrawal.c daemon/controller/core/placement/withdrawal.h \
-  daemon/controller/core/placement/second_place.c daemon/controller/core/placement/second_place.h \
-  daemon/controller/core/placement/waiters.c daemon/controller/core/placement/waiters.h \
-  daemon/controller/core/placement/advance.c daemon/controller/core/placement/advance.h \
-  daemon/controller/core/placement/advance_choose.c \
-  daemon/controller/core/job/slurm_requeue.c daemon/controller/core/job/slurm_requeue.h \
-  daemon/controller/core/job/storing.c daemon/controller/core/job/storing.h \
-  daemon/controller/core/job/origins.c daemon/controller/core/job/origins.h \
-  daemon/controller/core/job/program_reports.c daemon/controller/core/job/program_reports.h \
-  daemon/controller/core/job/projection.c daemon/controller/core/job/projection.h \
+  daemon/controller/core/job/job_limits.c \
+  daemon/controller/core/job/mail.c \
   daemon/controller/core/job/redate.c daemon/controller/core/job/redate.h \
-  daemon/controller/core/job/restarts.c daemon/controller/core/job/restarts.h \
-  daemon/controller/core/job/retention.c daemon/controller/core/job/retention.h \
-  daemon/controller/core/job/setbacks.c daemon/controller/core/job/setbacks.h \
-  daemon/controller/core/job/start_failures.c daemon/controller/core/job/start_failures.h \
-  daemon/controller/core/job/growth.c \
-  daemon/controller/core/job/stragglers.c \
-  daemon/controller/core/job/suspects.c daemon/controller/core/job/suspects.h \
-  daemon/controller/core/job/verifications.c \
   daemon/controller/core/pilot/pilots.c daemon/controller/core/pilot/pilots.h \
   daemon/controller/core/placement/capable.c daemon/controller/core/placement/capable.h \
   daemon/controller/core/placement/claims.c daemon/controller/core/placement/claims.h \
@@ -96,55 +95,59 @@ libcore_a_SOURCES = \
   daemon/controller/core/placement/schedule_inside.h \
   daemon/controller/core/placement/schedule_supply.c \
   daemon/controller/core/placement/sharing.c daemon/controller/core/placement/sharing.h \
-  daemon/controller/core/placement/turns.c daemon/controller/core/placement/turns.h \
   daemon/controller/core/placement/spares.c daemon/controller/core/placement/spares.h \
-  daemon/controller/core/request/admission.c \
+  daemon/controller/core/placement/turns.c daemon/controller/core/placement/turns.h \
+  daemon/controller/core/records/apply.c \
+  daemon/controller/core/records/changes.c daemon/controller/core/records/changes.h \
+  daemon/controller/core/records/snapshot.c \
   daemon/controller/core/request/batch.c daemon/controller/core/request/batch.h \
   daemon/controller/core/request/refusals.c \
   daemon/controller/core/request/request.c daemon/controller/core/request/request.h \
-  daemon/controller/core/request/request_admin.c \
-  daemon/controller/core/request/request_advice.c \
-  daemon/controller/core/request/request_after.c \
-  daemon/controller/core/request/request_approval.c \
-  daemon/controller/core/request/request_audit.c \
-  daemon/controller/core/request/request_change.c \
-  daemon/controller/core/request/request_checkpoint.c \
-  daemon/controller/core/request/request_data.c daemon/controller/core/request/request_data.h \
-  daemon/controller/core/request/request_erase.c \
-  daemon/controller/core/request/request_exec.c \
-  daemon/controller/core/request/request_explain.c \
-  daemon/controller/core/request/request_explain_system.c \
-  daemon/controller/core/request/request_model.c \
-  daemon/controller/core/request/request_pilot.c daemon/controller/core/request/request_pilot.h \
-  daemon/controller/core/request/request_plan.c \
-  daemon/controller/core/request/request_policy.c \
-  daemon/controller/core/request/request_quota.c \
-  daemon/controller/core/request/request_reserve.c \
-  daemon/controller/core/request/request_resume.c \
-  daemon/controller/core/request/request_service.c daemon/controller/core/request/request_service.h \
-  daemon/controller/core/request/request_show.c \
-  daemon/controller/core/request/request_signal.c \
-  daemon/controller/core/request/request_snapshot.c \
-  daemon/controller/core/request/request_submit.c \
-  daemon/controller/core/request/request_table.c \
-  daemon/controller/core/request/request_token.c daemon/controller/core/request/request_token.h \
-  daemon/controller/core/request/request_update.c \
-  daemon/controller/core/request/request_usage.c \
-  daemon/controller/core/request/submission.h \
+  daemon/controller/core/request/data/request_approval.c \
+  daemon/controller/core/request/data/request_audit.c \
+  daemon/controller/core/request/data/request_checkpoint.c \
+  daemon/controller/core/request/data/request_data.c daemon/controller/core/request/data/request_data.h \
+  daemon/controller/core/request/data/request_erase.c \
+  daemon/controller/core/request/data/request_model.c \
+  daemon/controller/core/request/data/request_policy.c \
+  daemon/controller/core/request/jobs/admission.c \
+  daemon/controller/core/request/jobs/request_advice.c \
+  daemon/controller/core/request/jobs/request_after.c \
+  daemon/controller/core/request/jobs/request_change.c \
+  daemon/controller/core/request/jobs/request_exec.c \
+  daemon/controller/core/request/jobs/request_explain.c \
+  daemon/controller/core/request/jobs/request_explain_system.c \
+  daemon/controller/core/request/jobs/request_pilot.c daemon/controller/core/request/jobs/request_pilot.h \
+  daemon/controller/core/request/jobs/request_plan.c \
+  daemon/controller/core/request/jobs/request_resume.c \
+  daemon/controller/core/request/jobs/request_show.c \
+  daemon/controller/core/request/jobs/request_signal.c \
+  daemon/controller/core/request/jobs/request_snapshot.c \
+  daemon/controller/core/request/jobs/request_submit.c \
+  daemon/controller/core/request/jobs/request_table.c \
+  daemon/controller/core/request/jobs/request_update.c \
+  daemon/controller/core/request/jobs/submission.h \
+  daemon/controller/core/request/serving/request_service.c daemon/controller/core/request/serving/request_service.h \
+  daemon/controller/core/request/serving/request_token.c daemon/controller/core/request/serving/request_token.h \
+  daemon/controller/core/request/site/request_admin.c \
+  daemon/controller/core/request/site/request_quota.c \
+  daemon/controller/core/request/site/request_reserve.c \
+  daemon/controller/core/request/site/request_usage.c \
   daemon/controller/core/serving/rollout.c \
   daemon/controller/core/serving/routes.c daemon/controller/core/serving/routes.h \
   daemon/controller/core/serving/service.h \
   daemon/controller/core/serving/service_view.c \
   daemon/controller/core/serving/services.c daemon/controller/core/serving/services.h \
-  daemon/controller/core/state/apply.c \
-  daemon/controller/core/state/changes.c daemon/controller/core/state/changes.h \
+  daemon/controller/core/slurm/advance.c daemon/controller/core/slurm/advance.h \
+  daemon/controller/core/slurm/advance_choose.c \
+  daemon/controller/core/slurm/slurm_requeue.c daemon/controller/core/slurm/slurm_requeue.h \
+  daemon/controller/core/slurm/withdrawal.c daemon/controller/core/slurm/withdrawal.h \
   daemon/controller/core/state/effects.c \
   daemon/controller/core/state/hash.c \
   daemon/controller/core/state/objects.c \
-  daemon/controller/core/state/snapshot.c \
   daemon/controller/core/state/state.h \
-  daemon/controller/core/trace.c daemon/controller/core/trace.h \
   daemon/controller/core/usage/accounts.c daemon/controller/core/usage/accounts.h \
+  daemon/controller/core/usage/idle_gpus.c daemon/controller/core/usage/idle_gpus.h \
   daemon/controller/core/usage/meters.c daemon/controller/core/usage/meters.h \
   daemon/controller/core/usage/qos.c daemon/controller/core/usage/qos.h \
   daemon/controller/core/usage/quota_moves.c daemon/controller/core/usage/quota_moves.h \

@@ -8,7 +8,7 @@
 #define WAFERD_GATEWAY_CALLERS_H
 
 #include "gateway/haproxy.h"
-#include "store/caller_totals.h"
+#include "store/history/caller_totals.h"
 
 struct callers;
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "standby/standby.h"
 
 #define MILLION     1e6

@@ -12,7 +12,7 @@
 #include "base/utf8.h"
 #include "model/bind/bind.h"
 #include "model/bind/bind_field.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 #include "model/relative_time.h"
 

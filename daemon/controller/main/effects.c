@@ -20,7 +20,7 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "main/reload.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "runtime/daemon.h"
 #include "services/calendars.h"

@@ -39,7 +39,7 @@
 #include "services/tracker.h"
 #include "services/webhooks.h"
 #include "standby/standby.h"
-#include "store/wal_index.h"
+#include "store/files/wal_index.h"
 
 #define STOP_US        UINT64_C(10000000) /* for the journal and the clients, when told to end */
 #define SCANCEL_US     (75 * SECOND_US)   /* two polls of a Slurm pool, at the default interval */

@@ -14,7 +14,7 @@
 #include "runtime/daemon.h"
 #include "services/piece_access.h"
 #include "store/evidence.h"
-#include "vault/metadata.h"
+#include "vault/store/metadata.h"
 #include "vault/pieces.h"
 #include "vault/sources.h"
 

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "mlflow/tags.h"
 #include "mlflow/upload.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 /* A batch may have 1,000 items, 100 tags or parameters, and 1 MB. Escapes can make a tag 30 kB. */
 enum { BATCH_METRICS = 999, BATCH_TAGS = 32, ID_BYTES = 256 };

@@ -5,7 +5,7 @@
 #ifndef WAFERD_NOTIFY_MAIL_TEXT_H
 #define WAFERD_NOTIFY_MAIL_TEXT_H
 
-#include "model/job.h"
+#include "model/job/job.h"
 #include "record.pb-c.h"
 
 /* The ended tasks of an array. */

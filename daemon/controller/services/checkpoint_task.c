@@ -11,7 +11,7 @@
 #include "log/log.h"
 #include "model/message.h"
 #include "runtime/daemon.h"
-#include "vault/metadata.h"
+#include "vault/store/metadata.h"
 #include "vault/pieces.h"
 
 struct checkpoint_task {

@@ -11,8 +11,8 @@
 #include "model/message.h"
 #include "net/channel.h"
 #include "store/evidence.h"
-#include "vault/checkpoint_store.h"
-#include "vault/direct.h"
+#include "vault/store/checkpoint_store.h"
+#include "vault/store/direct.h"
 
 struct question {
     struct task task; /* first */

@@ -9,7 +9,7 @@
 #include "base/minmax.h"
 #include "log/log.h"
 #include "services/tracker.h"
-#include "store/series_file.h"
+#include "store/history/series_file.h"
 
 #define TICK_US       100000
 #define POINT_WAIT_US 30000 /* a series is rewritten whole, so a long one is written less often */

@@ -9,12 +9,12 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "mlflow/delivery.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "model/view.h"
 #include "services/held_starts.h"
 #include "services/series.h"
-#include "store/provenance.h"
+#include "store/history/provenance.h"
 
 #define TICK_US      100000
 #define UPDATE_US    (2 * SECOND_US) /* a job's changes are collected for this long */

@@ -1,5 +1,5 @@
 /* outbox — where the agents of a Slurm job leave the log and the end of an attempt that ended
- * without the controller. agent/host/program_slurm.c writes it.
+ * without the controller. agent/host/programs/slurm.c writes it.
  *
  * A *courier* is an agent on the login node that reports one node's part of it, and runs no
  * program. It also backs up the files in the job's run directory, unless a later run of a

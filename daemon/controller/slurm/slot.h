@@ -11,7 +11,7 @@ struct slot_facts {
     struct slurm_ending ending; /* includes the Slurm job and the current time */
     bool is_obsolete;           /* the core no longer has this attempt */
     bool is_leader;
-    bool is_withdrawing;      /* the core wants the job back; see core/placement/withdrawal.h */
+    bool is_withdrawing;      /* the core wants the job back; see core/slurm/withdrawal.h */
     bool has_withdrawn_order; /* no agent has claimed its order file, and none can */
     bool has_leader_ended;
     bool is_started;        /* the agent reports that the attempt runs */

@@ -8,7 +8,7 @@
 #define WAFERD_STANDBY_ROWS_H
 
 #include "standby/etcd.h"
-#include "store/row.h"
+#include "store/files/row.h"
 
 struct head {
     char text[24 + DIGEST_HEX_SIZE];

@@ -37,7 +37,7 @@ struct ticker *ticker_new(int pause_ms, void (*tick)(void *userdata), void *user
         .stop = eventfd(0, EFD_CLOEXEC), .pause_ms = pause_ms, .tick = tick, .userdata = userdata
     };
     sigfillset(&all);
-    sigdelset(&all, SIGBUS); /* see store/wal_index.h */
+    sigdelset(&all, SIGBUS); /* see store/files/wal_index.h */
     pthread_sigmask(SIG_SETMASK, &all, &old);
     int r = pthread_create(&ticker->thread, NULL, run, ticker);
     pthread_sigmask(SIG_SETMASK, &old, NULL);

@@ -12,12 +12,12 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "store/copy.h"
-#include "store/database.h"
+#include "store/files/database.h"
 #include "store/evidence.h"
 #include "store/inside.h"
-#include "store/lock.h"
+#include "store/files/lock.h"
 #include "store/schema.h"
-#include "store/wal.h"
+#include "store/files/wal.h"
 
 static int copy_pages(sqlite3 *from, sqlite3 *to, struct diag *diag)
 {

@@ -7,13 +7,13 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "store/database.h"
+#include "store/files/database.h"
 #include "store/inside.h"
-#include "store/lock.h"
-#include "store/row.h"
+#include "store/files/lock.h"
+#include "store/files/row.h"
 #include "store/schema.h"
 #include "store/store.h"
-#include "store/wal.h"
+#include "store/files/wal.h"
 
 struct checking {
     sqlite3 *database;

@@ -11,9 +11,9 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "io/files.h"
-#include "store/database.h"
+#include "store/files/database.h"
 #include "store/inside.h"
-#include "store/row.h"
+#include "store/files/row.h"
 
 /* ---- the signing key ---- */
 

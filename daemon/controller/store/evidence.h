@@ -2,7 +2,7 @@
 #ifndef WAFERD_STORE_EVIDENCE_H
 #define WAFERD_STORE_EVIDENCE_H
 
-#include "model/audit.h"
+#include "model/data/audit.h"
 #include "store/store.h"
 
 /* Read DIR/audit.key, or create it if it is missing. */

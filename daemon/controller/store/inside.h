@@ -4,8 +4,8 @@
 
 #include <sqlite3.h>
 
-#include "store/reserve.h"
-#include "store/snapshot.h"
+#include "store/files/reserve.h"
+#include "store/files/snapshot.h"
 #include "store/store.h"
 #include "store/writer.h"
 

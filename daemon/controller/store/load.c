@@ -4,9 +4,9 @@
 
 #include "base/cleanup.h"
 #include "store/compaction.h"
-#include "store/database.h"
+#include "store/files/database.h"
 #include "store/inside.h"
-#include "store/row.h"
+#include "store/files/row.h"
 
 struct load {
     struct store *store;

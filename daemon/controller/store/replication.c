@@ -5,7 +5,7 @@
 #include <poll.h>
 
 #include "base/memory.h"
-#include "store/database.h"
+#include "store/files/database.h"
 #include "store/inside.h"
 
 struct replication_row {

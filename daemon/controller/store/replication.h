@@ -4,7 +4,7 @@
 #ifndef WAFERD_STORE_REPLICATION_H
 #define WAFERD_STORE_REPLICATION_H
 
-#include "store/row.h"
+#include "store/files/row.h"
 #include "store/store.h"
 
 struct replication_end {

@@ -8,9 +8,9 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "store/database.h"
+#include "store/files/database.h"
 #include "store/inside.h"
-#include "store/lock.h"
+#include "store/files/lock.h"
 
 OWNED_DEFINE(database_abandon, sqlite3 *);
 

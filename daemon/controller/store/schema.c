@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "store/database.h"
-#include "store/job_index.h"
-#include "store/storage.h"
+#include "store/files/database.h"
+#include "store/history/job_index.h"
+#include "store/history/storage.h"
 
 #define APPLICATION_ID 0x57464452 /* "WFDR" */
 

@@ -8,11 +8,11 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "store/database.h"
+#include "store/files/database.h"
 #include "store/inside.h"
-#include "store/lock.h"
+#include "store/files/lock.h"
 #include "store/schema.h"
-#include "store/wal.h"
+#include "store/files/wal.h"
 
 OWNED_DEFINE(store_close, struct store *);
 

@@ -13,10 +13,10 @@
 #include "base/memory.h"
 #include "io/clock.h"
 #include "store/compaction.h"
-#include "store/database.h"
-#include "store/frame.h"
-#include "store/history.h"
-#include "store/row.h"
+#include "store/files/database.h"
+#include "store/files/frame.h"
+#include "store/history/history.h"
+#include "store/files/row.h"
 
 /* More to a row gains nothing: the sync is no longer what costs, and a reader takes it whole. */
 #define ROW_BYTES (4 << 20)

@@ -10,9 +10,9 @@
 #include "base/cleanup.h"
 #include "base/digest.h"
 #include "store/replication.h"
-#include "store/reserve.h"
+#include "store/files/reserve.h"
 #include "store/store.h"
-#include "store/watermark.h"
+#include "store/files/watermark.h"
 
 struct writer;
 

@@ -10,10 +10,10 @@
 
 #include "base/memory.h"
 #include "config/settings.h"
-#include "vault/checkpoint_store.h"
+#include "vault/store/checkpoint_store.h"
 #include "vault/encryption.h"
 #include "vault/keyring.h"
-#include "vault/metadata.h"
+#include "vault/store/metadata.h"
 
 static const char USAGE[] =
     "Usage: wafer-key [--config FILE | --dev DIR] [--key-file FILE] [--force] COMMAND\n"

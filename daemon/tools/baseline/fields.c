@@ -8,7 +8,7 @@
 #include "import/cell.h"
 #include "import/csv_table.h"
 #include "model/message.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 
 enum { BEST_RANK = 100 };
 

@@ -13,7 +13,7 @@
 #include "import/cell.h"
 #include "import/csv_table.h"
 #include "model/message.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 
 enum { NO_COLUMN = CSV_COLUMNS_MAX, ROWS_MAX = 500000 };
 

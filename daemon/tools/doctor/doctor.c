@@ -22,7 +22,7 @@
 #include "doctor/site_files.h"
 #include "io/clock.h"
 #include "main/self_check.h"
-#include "model/capability.h"
+#include "model/job/capability.h"
 #include "model/view.h"
 #include "net/client.h"
 #include "remote/certificate.h"
@@ -31,7 +31,7 @@
 #include "standby/members.h"
 #include "store/evidence.h"
 #include "store/store.h"
-#include "vault/checkpoint_store.h"
+#include "vault/store/checkpoint_store.h"
 #include "vault/encryption.h"
 #include "vault/vault.h"
 

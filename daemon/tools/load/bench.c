@@ -14,7 +14,7 @@
 #include "io/files.h"
 #include "load/load.h"
 #include "model/percentiles.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 
 enum { OPEN_MAX = 4096, PEAK_ROUNDS = 24, MODEL_NAME_BYTES = 200 };
 enum measure { TTFT, TPOT, LATENCY, MEASURES };

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/svg.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "plan/figure.h"
 #include "policy/recovery.h"
 #include "replay/axis.h"

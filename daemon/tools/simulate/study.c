@@ -10,7 +10,7 @@
 #include "base/number.h"
 #include "base/sort.h"
 #include "base/timestamp.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/job_name.h"
 #include "model/relative_time.h"
 #include "plan/price.h"

@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "base/sort.h"
 #include "base/utf8.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "plan/estimate.h"
 #include "plan/figure.h"

@@ -10,7 +10,7 @@
 #include "api/report.h"
 #include "base/minmax.h"
 #include "config/policy_files.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 #include "virtual/site.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "plan/layout.h"
 
 void run_enter(struct run *run, enum run_state state, Wafer__Job__Phase phase, int64_t now_us,

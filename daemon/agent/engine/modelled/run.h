@@ -12,7 +12,7 @@
 #include "base/cleanup.h"
 #include "base/timers.h"
 #include "engine/agent.h"
-#include "engine/metrics.h"
+#include "engine/report/metrics.h"
 #include "plan/cadence.h"
 #include "engine/modelled/compile.h"
 #include "engine/modelled/detector.h"

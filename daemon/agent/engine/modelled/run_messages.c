@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "engine/modelled/run_parts.h"
 
 #define LOG_CHUNK_BYTES (16 << 10)

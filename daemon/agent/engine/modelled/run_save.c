@@ -8,7 +8,7 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "engine/effects.h"
+#include "engine/report/effects.h"
 #include "engine/modelled/run_parts.h"
 
 #define RETRY_US (30 * SECOND_US) /* between tries of a save that failed */

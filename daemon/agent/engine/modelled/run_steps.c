@@ -2,7 +2,7 @@
 #include <math.h>
 
 #include "engine/modelled/run_parts.h"
-#include "engine/samples.h"
+#include "engine/report/samples.h"
 #include "plan/total.h"
 
 int64_t run_time_of_step(const struct run *run, uint64_t step)

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/random.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 #define GOLDEN 0x9e3779b97f4a7c15u
 

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "engine/modelled/training.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
-#include "model/transformer.h"
+#include "model/job/transformer.h"
 
 #define LOG_LINES_MAX  200
 #define LOSS_STEPS_MAX 1000 /* between looks at a loss that is to end the run */

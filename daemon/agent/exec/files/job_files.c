@@ -7,7 +7,7 @@
 #include "exec/files/links.h"
 #include "exec/files/sharing.h"
 #include "model/message.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/trainer/framework.h"
 
 /* Whether only the job's framework writes its saves. Another trainer may have other names. */

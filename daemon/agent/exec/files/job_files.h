@@ -6,7 +6,7 @@
 #include "exec/files/aside.h"
 #include "exec/files/checkpoint.h"
 #include "exec/files/mark.h"
-#include "exec/files/saves.h"
+#include "exec/files/saves/saves.h"
 #include "spool/attempt.h"
 
 struct job_files {

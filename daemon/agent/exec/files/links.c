@@ -5,7 +5,7 @@
 #include "archive/hints.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "exec/files/resume_choose.h"
+#include "exec/files/saves/resume_choose.h"
 
 enum { ENTRIES_MAX = 20000 }; /* a link may lead to a large dataset */
 

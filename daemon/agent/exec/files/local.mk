@@ -6,31 +6,31 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/cache.c daemon/agent/exec/files/cache.h \
   daemon/agent/exec/files/checkpoint.c daemon/agent/exec/files/checkpoint.h \
   daemon/agent/exec/files/checkpoint_upload.c \
-  daemon/agent/exec/files/conversion.c daemon/agent/exec/files/conversion.h \
   daemon/agent/exec/files/data_check.c daemon/agent/exec/files/data_check.h \
-  daemon/agent/exec/files/format.c daemon/agent/exec/files/format.h \
-  daemon/agent/exec/files/format_check.c \
-  daemon/agent/exec/files/initial.c daemon/agent/exec/files/initial.h \
   daemon/agent/exec/files/job_files.c daemon/agent/exec/files/job_files.h \
-  daemon/agent/exec/files/last_move.c daemon/agent/exec/files/last_move.h \
   daemon/agent/exec/files/links.c daemon/agent/exec/files/links.h \
   daemon/agent/exec/files/mark.c daemon/agent/exec/files/mark.h \
-  daemon/agent/exec/files/restore.c daemon/agent/exec/files/restore.h \
-  daemon/agent/exec/files/resume.c daemon/agent/exec/files/resume.h \
-  daemon/agent/exec/files/resume_choose.c daemon/agent/exec/files/resume_choose.h \
-  daemon/agent/exec/files/resume_in_place.c daemon/agent/exec/files/resume_in_place.h \
-  daemon/agent/exec/files/rollback.c daemon/agent/exec/files/rollback.h \
-  daemon/agent/exec/files/save_name.c daemon/agent/exec/files/save_name.h \
-  daemon/agent/exec/files/saves.c daemon/agent/exec/files/saves.h \
   daemon/agent/exec/files/scanner.c daemon/agent/exec/files/scanner.h \
   daemon/agent/exec/files/sharing.c daemon/agent/exec/files/sharing.h \
-  daemon/agent/exec/files/stored.c daemon/agent/exec/files/stored.h \
   daemon/agent/exec/files/submitted.c daemon/agent/exec/files/submitted.h \
   daemon/agent/exec/files/survey.c daemon/agent/exec/files/survey.h \
   daemon/agent/exec/files/transfer.c daemon/agent/exec/files/transfer.h \
   daemon/agent/exec/files/tree.c daemon/agent/exec/files/tree.h \
-  daemon/agent/exec/files/workdir.c daemon/agent/exec/files/workdir.h \
-  daemon/agent/exec/files/worker.c daemon/agent/exec/files/worker.h
+  daemon/agent/exec/files/worker.c daemon/agent/exec/files/worker.h \
+  daemon/agent/exec/files/restore/conversion.c daemon/agent/exec/files/restore/conversion.h \
+  daemon/agent/exec/files/restore/initial.c daemon/agent/exec/files/restore/initial.h \
+  daemon/agent/exec/files/restore/last_move.c daemon/agent/exec/files/restore/last_move.h \
+  daemon/agent/exec/files/restore/restore.c daemon/agent/exec/files/restore/restore.h \
+  daemon/agent/exec/files/restore/resume.c daemon/agent/exec/files/restore/resume.h \
+  daemon/agent/exec/files/restore/resume_in_place.c daemon/agent/exec/files/restore/resume_in_place.h \
+  daemon/agent/exec/files/restore/rollback.c daemon/agent/exec/files/restore/rollback.h \
+  daemon/agent/exec/files/restore/stored.c daemon/agent/exec/files/restore/stored.h \
+  daemon/agent/exec/files/restore/workdir.c daemon/agent/exec/files/restore/workdir.h \
+  daemon/agent/exec/files/saves/format.c daemon/agent/exec/files/saves/format.h \
+  daemon/agent/exec/files/saves/format_check.c \
+  daemon/agent/exec/files/saves/resume_choose.c daemon/agent/exec/files/saves/resume_choose.h \
+  daemon/agent/exec/files/saves/save_name.c daemon/agent/exec/files/saves/save_name.h \
+  daemon/agent/exec/files/saves/saves.c daemon/agent/exec/files/saves/saves.h
 
 # The import hook and the adapters as C strings, so that a copied agent has them too.
 python_to_c = sed 's/[\\"?]/\\&/g; s/.*/"&\\n"/'

@@ -8,7 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "exec/files/restore.h"
+#include "exec/files/restore/restore.h"
 #include "exec/files/survey.h"
 #include "io/files.h"
 #include "model/message.h"

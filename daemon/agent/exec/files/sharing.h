@@ -12,8 +12,8 @@
 
 #include <stdlib.h>
 
-#include "exec/files/resume.h"
-#include "exec/files/resume_choose.h"
+#include "exec/files/restore/resume.h"
+#include "exec/files/saves/resume_choose.h"
 
 #define SCRATCH_SHARING ".waferd-sharing"
 

@@ -3,7 +3,7 @@
 #ifndef WAFERD_EXEC_FILES_SURVEY_H
 #define WAFERD_EXEC_FILES_SURVEY_H
 
-#include "exec/files/resume_choose.h"
+#include "exec/files/saves/resume_choose.h"
 #include "exec/files/tree.h"
 
 struct survey {

@@ -416,7 +416,7 @@ void tree_scan(struct tree *tree, bool is_full)
     struct file_index found = { .header = NULL };
     struct scan scan = { tree, &found, is_full, tree->is_users, "", 0, 0, 0 };
 
-    if (tree->is_leaders && !tree->is_users) { /* a run directory; see exec/scratch.h */
+    if (tree->is_leaders && !tree->is_users) { /* a run directory; see exec/environment/scratch.h */
         index_donep(&tree->files);
         tree->files = found;
         return;

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "exec/files/built.h"
-#include "exec/files/format.h"
+#include "exec/files/saves/format.h"
 #include "io/clock.h"
 #include "model/file_index.h"
 

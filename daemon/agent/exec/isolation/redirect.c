@@ -10,7 +10,7 @@
 #include "io/private_mount.h"
 #include "io/system.h"
 #include "model/file_index.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 #include "model/trainer/command_line.h"
 #include "spool/processes.h"
 

@@ -23,7 +23,7 @@
 #include "io/files.h"
 #include "io/system.h"
 #include "io/tcp_port.h"
-#include "model/confinement.h"
+#include "model/data/confinement.h"
 #include "spool/processes.h"
 #include "spool/spool.h"
 

@@ -18,7 +18,7 @@
 #include "gpu/vendor.h"
 #include "io/files.h"
 #include "io/system.h"
-#include "model/confinement.h"
+#include "model/data/confinement.h"
 
 enum { WEIGHT_PER_SYSTEM = 100, WEIGHT_MAX = 10000 };
 

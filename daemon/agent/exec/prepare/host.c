@@ -4,10 +4,10 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "exec/environment.h"
+#include "exec/environment/environment.h"
 #include "exec/prepare/steps.h"
-#include "exec/scratch.h"
-#include "exec/temporary.h"
+#include "exec/environment/scratch.h"
+#include "exec/environment/temporary.h"
 #include "io/shell_state.h"
 #include "model/limits.h"
 

@@ -5,7 +5,7 @@
 #include <sysexits.h>
 
 #include "base/cleanup.h"
-#include "exec/command.h"
+#include "exec/process/command.h"
 #include "exec/prepare/steps.h"
 #include "model/image/image.h"
 

@@ -17,7 +17,7 @@
 #include "base/minmax.h"
 #include "exec/files/survey.h"
 #include "exec/prepare/steps.h"
-#include "exec/scratch.h"
+#include "exec/environment/scratch.h"
 #include "io/files.h"
 #include "io/system.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "exec/files/initial.h"
+#include "exec/files/restore/initial.h"
 #include "exec/prepare/steps.h"
 #include "exec/trainer/adapter.h"
 

@@ -2,12 +2,12 @@
 #ifndef WAFERD_EXEC_PREPARE_STEPS_H
 #define WAFERD_EXEC_PREPARE_STEPS_H
 
-#include "exec/containers.h"
-#include "exec/files/conversion.h"
-#include "exec/files/resume.h"
+#include "exec/process/containers.h"
+#include "exec/files/restore/conversion.h"
+#include "exec/files/restore/resume.h"
 #include "exec/files/scanner.h"
-#include "exec/ranks.h"
-#include "exec/usage.h"
+#include "exec/process/ranks.h"
+#include "exec/process/usage.h"
 
 struct step_result {
     bool is_waiting;

@@ -7,7 +7,7 @@
 #define WAFERD_EXEC_TRAINER_ADAPTER_H
 
 #include "base/buffer.h"
-#include "exec/files/resume.h"
+#include "exec/files/restore/resume.h"
 #include "exec/trainer/facts.h"
 
 struct adapter {     /* zeroed: the job has none */

@@ -15,9 +15,9 @@
 #include "base/timestamp.h"
 #include "http.pb-c.h"
 #include "job.pb-c.h"
-#include "model/label.h"
+#include "model/bind/label.h"
 #include "model/limits.h"
-#include "model/priority.h"
+#include "model/bind/priority.h"
 #include "model/relative_time.h"
 #include "value.pb-c.h"
 

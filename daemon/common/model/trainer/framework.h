@@ -6,7 +6,7 @@
 
 #include "base/diag.h"
 #include "job.pb-c.h"
-#include "model/capability.h"
+#include "model/job/capability.h"
 
 enum { PATTERN_GROUPS_MAX = 9 };
 

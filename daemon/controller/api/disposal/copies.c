@@ -9,7 +9,7 @@
 #include "model/code_snapshot.h"
 #include "model/image/engine_command.h"
 #include "model/image/image.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 
 struct listing {

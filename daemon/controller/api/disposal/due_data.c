@@ -1,6 +1,6 @@
 #include "api/disposal/due_data.h"
 
-#include "api/disposal/history_walk.h"
+#include "api/history_walk.h"
 #include "api/session.h"
 #include "base/duration.h"
 #include "base/memory.h"

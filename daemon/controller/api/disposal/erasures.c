@@ -7,7 +7,7 @@
 #include <sysexits.h>
 
 #include "api/disposal/copies.h"
-#include "api/disposal/history_walk.h"
+#include "api/history_walk.h"
 #include "api/disposal/sweeper.h"
 #include "api/disposal/undeclared.h"
 #include "api/facts.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "api/disposal/history_walk.h"
+#include "api/history_walk.h"
 #include "base/memory.h"
 #include "log/log.h"
 #include "runtime/daemon.h"

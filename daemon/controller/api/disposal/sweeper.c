@@ -16,7 +16,7 @@
 #include "standby/standby.h"
 #include "store/copy.h"
 #include "store/evidence.h"
-#include "store/series_file.h"
+#include "store/history/series_file.h"
 #include "vault/purge.h"
 
 #define TURN_JOBS     64 /* examined before clients are served again */

@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "log/log.h"
 #include "store/compaction.h"
-#include "store/provenance.h"
-#include "store/trim.h"
+#include "store/history/provenance.h"
+#include "store/history/trim.h"
 
 #define TURN_JOBS   64
 #define RECORD_JOBS 512

@@ -8,7 +8,7 @@
 #include "model/file_index.h"
 #include "model/image/engine_command.h"
 #include "model/image/image.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/program_resources.h"
 
 static void add_mounts(struct strings *paths, char *const *mounts, size_t count,

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "base/size.h"
-#include "core/job/storing.h"
+#include "core/attempt/storing.h"
 #include "core/placement/schedule.h"
 #include "core/placement/sharing.h"
 #include "core/state/state.h"

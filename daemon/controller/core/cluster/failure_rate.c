@@ -3,8 +3,8 @@
  * The platform file is a first guess. Until jobs have seen a failure it counts as one after so
  * long, from then on as a twentieth: systems that fail a hundred times as often as it says are
  * known for that after a few failures, and not after hundreds. */
-#include "core/job/attempts.h"
-#include "core/job/checkpoints.h"
+#include "core/attempt/attempts.h"
+#include "core/checkpoint/checkpoints.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
 

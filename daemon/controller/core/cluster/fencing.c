@@ -3,13 +3,13 @@
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts_inside.h"
-#include "core/job/gang.h"
-#include "core/job/late.h"
-#include "core/job/program_reports.h"
-#include "core/job/storing.h"
+#include "core/attempt/gang.h"
+#include "core/attempt/late.h"
+#include "core/attempt/program_reports.h"
+#include "core/attempt/storing.h"
 #include "core/placement/named.h"
 #include "core/placement/schedule.h"
-#include "model/program.h"
+#include "model/job/program.h"
 
 static bool asks_to_continue(const Wafer__Program *program)
 {

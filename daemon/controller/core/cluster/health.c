@@ -5,7 +5,7 @@
 
 #include "base/later.h"
 #include "base/memory.h"
-#include "core/job/fallback.h"
+#include "core/fallback/fallback.h"
 #include "core/placement/schedule.h"
 #include "base/mentions.h"
 

@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "core/cluster/fencing.h"
 #include "core/cluster/hosts_inside.h"
-#include "core/job/gang.h"
-#include "core/job/storing.h"
+#include "core/attempt/gang.h"
+#include "core/attempt/storing.h"
 
 static const char *short_machine(const Wafer__HostIdentity *identity)
 {

@@ -6,9 +6,9 @@
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts_inside.h"
-#include "core/job/attempts.h"
-#include "core/job/gang.h"
-#include "core/job/storing.h"
+#include "core/attempt/attempts.h"
+#include "core/attempt/gang.h"
+#include "core/attempt/storing.h"
 #include "core/state/state.h"
 
 /* When it became what its host says; of a change that is older than what we hold of the system, the

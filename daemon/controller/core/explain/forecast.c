@@ -12,7 +12,7 @@
 #include "core/explain/reasons.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "core/placement/claims.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule.h"

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "core/explain/forecast.h"
-#include "core/job/storing.h"
+#include "core/attempt/storing.h"
 
 static struct ration *ration_new(struct ration **home, uint32_t much, struct ration **all)
 {

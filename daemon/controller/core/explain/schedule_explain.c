@@ -12,7 +12,7 @@
 #include "core/cluster/hosts.h"
 #include "core/explain/blockers.h"
 #include "core/explain/reasons.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "core/placement/named.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "core/governance/lineage.h"
 #include "core/job/deliveries.h"
-#include "model/pilot.h"
+#include "model/pilot/pilot.h"
 #include "policy/data_rules.h"
 
 struct approval {

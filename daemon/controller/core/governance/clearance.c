@@ -9,7 +9,7 @@
 #include "core/governance/parents.h"
 #include "core/governance/users.h"
 #include "core/job/holds.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "policy/access.h"
 
 struct job_owner {

@@ -7,7 +7,7 @@
 #include "base/timestamp.h"
 #include "base/utf8.h"
 #include "core/governance/datasets.h"
-#include "core/job/program_reports.h"
+#include "core/attempt/program_reports.h"
 #include "model/files/data_state.h"
 #include "model/view.h"
 

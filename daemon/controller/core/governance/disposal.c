@@ -11,8 +11,8 @@
 #include "core/governance/held_snapshots.h"
 #include "core/governance/reclaim.h"
 #include "core/governance/trimming.h"
-#include "core/job/checkpoints.h"
-#include "core/job/retention.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/checkpoint/retention.h"
 
 /* ---- legal holds ---- */
 

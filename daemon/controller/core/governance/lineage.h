@@ -8,7 +8,7 @@
 #define WAFERD_CORE_LINEAGE_H
 
 #include "core/state/state.h"
-#include "model/data_label.h"
+#include "model/data/data_label.h"
 
 #define LIMIT_SOURCES 1024 /* of one job */
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "core/governance/clearance.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/message.h"
 
 static const char *border_of(const struct core *core, struct lineage lineage, const char *project)

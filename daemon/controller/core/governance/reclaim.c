@@ -5,15 +5,15 @@
 
 #include "base/memory.h"
 #include "core/governance/disposal.h"
-#include "core/job/checkpoints.h"
-#include "core/job/in_place.h"
-#include "core/job/origins.h"
-#include "core/job/retention.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/checkpoint/in_place.h"
+#include "core/checkpoint/origins.h"
+#include "core/checkpoint/retention.h"
 #include "core/usage/storage.h"
 #include "model/given_up.h"
 #include "model/image/image.h"
 #include "model/message.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/view.h"
 
 typedef Wafer__CheckpointState State;

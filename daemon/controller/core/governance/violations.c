@@ -6,7 +6,7 @@
 #include "core/governance/clearance.h"
 #include "core/governance/parents.h"
 #include "core/governance/users.h"
-#include "core/job/storing.h"
+#include "core/attempt/storing.h"
 #include "core/usage/quota_moves.h"
 #include "model/program_resources.h"
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/job/attempts.h"
-#include "core/job/storing.h"
+#include "core/attempt/attempts.h"
+#include "core/attempt/storing.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 #include "batch/batch_script.h"

@@ -2,9 +2,9 @@
 
 #include "base/memory.h"
 #include "core/governance/approvals.h"
-#include "core/job/attempts.h"
-#include "core/job/checkpoints.h"
-#include "core/job/fallback.h"
+#include "core/attempt/attempts.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/fallback/fallback.h"
 #include "model/message.h"
 
 /* Release 0.7.0 and earlier did not record the kind of a hold. A person's hold had no cause. */

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "batch/batch_script.h"
 #include "batch/mail_types.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "core/job/deliveries.h"
 #include "model/program_resources.h"
 

@@ -9,7 +9,7 @@
 #ifndef WAFERD_CORE_JOB_REDATE_H
 #define WAFERD_CORE_JOB_REDATE_H
 
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 
 /* Cluster time has just moved by `step_us`. With 0, it may have missed some elapsed time. */
 void redate_jobs(struct core *core, int64_t step_us);

@@ -5,9 +5,9 @@
 
 #include "base/memory.h"
 #include "core/governance/compliance.h"
-#include "core/job/attempts.h"
-#include "core/job/checkpoints.h"
-#include "model/pilot.h"
+#include "core/attempt/attempts.h"
+#include "core/checkpoint/checkpoints.h"
+#include "model/pilot/pilot.h"
 
 /* ---- state ---- */
 

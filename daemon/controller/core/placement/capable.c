@@ -6,12 +6,12 @@
 #include "base/memory.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
-#include "core/job/checkpoints.h"
-#include "core/job/in_place.h"
-#include "core/job/init_from.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/checkpoint/in_place.h"
+#include "core/checkpoint/init_from.h"
 #include "core/placement/named.h"
-#include "core/placement/second_place.h"
-#include "model/capability.h"
+#include "core/fallback/second_place.h"
+#include "model/job/capability.h"
 #include "model/message.h"
 
 void capable_count(const struct system *system)

@@ -1,4 +1,4 @@
-/* capable — which agents can run a job (model/capability.h).
+/* capable — which agents can run a job (model/job/capability.h).
  *
  * Capabilities are not journaled. An agent announces them when it registers, and no job starts on
  * a host before that. named.h keeps a job away from the systems of agents that cannot run it. */

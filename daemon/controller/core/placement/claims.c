@@ -9,7 +9,7 @@
 #include "core/explain/forecast.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "core/placement/named.h"
 #include "core/placement/promises.h"
 #include "core/placement/reserved.h"

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/sort.h"
 #include "core/explain/forecast.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 

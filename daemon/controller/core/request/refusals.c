@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "core/governance/parents.h"
 #include "core/request/request.h"
-#include "model/priority.h"
+#include "model/bind/priority.h"
 
 char *unknown_pool_text(const struct request *request, const char *noun, const char *name)
 {

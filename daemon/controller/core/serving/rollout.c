@@ -4,12 +4,12 @@
 
 #include "base/memory.h"
 #include "core/governance/compliance.h"
-#include "core/job/attempts.h"
-#include "core/job/fallback_policy.h"
+#include "core/attempt/attempts.h"
+#include "core/fallback/fallback_policy.h"
 #include "core/placement/reserved.h"
 #include "core/serving/service.h"
 #include "core/usage/quotas.h"
-#include "model/confinement.h"
+#include "model/data/confinement.h"
 
 #define RESERVED_TEXT "a reservation needs its systems"
 

@@ -6,7 +6,7 @@
  *   - `hash` of an object is the BLAKE2b of its packed state; core->hash is the sum of all
  *   - a job's `state.systems` is the only truth about who holds a system; system->job follows it,
  *     and is one of several on a shared GPU (placement/sharing.h); a job whose program has
- *     finished may have given them up (job/storing.h)
+ *     finished may have given them up (attempt/storing.h)
  *   - a PENDING job of a pool that the site has waits with the pool's scheduler or is parked, in
  *     exactly one list; any other does neither
  *   - a job is counted by the quotas of its user, its project and its queue
@@ -34,7 +34,7 @@
 #include "core/usage/meters.h"
 #include "core/usage/qos.h"
 #include "core/usage/quotas.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "model/view.h"
@@ -94,7 +94,7 @@ struct array {
     struct list parked;        /* job->parked_link, by id: as many as may run do, or wait */
     struct list open_link;     /* core->open_arrays: there may be room again */
     struct ration *ration;     /* while starts are foretold: rations.h */
-    uint32_t failures;         /* counted only with max_fails or mail: placement/array_limit.h */
+    uint32_t failures;         /* counted only with max_fails or mail: job/array_limit.h */
     bool has_started;          /* likewise, only if it sends mail as a whole */
     uint32_t retrying;         /* tasks that wait after a failed attempt */
 };
@@ -211,16 +211,16 @@ struct wait {
 
 struct progress {                 /* live */
     struct list interrupted_link; /* core->interrupted, while spares are for it */
-    struct list storing_link;     /* core->storing; this and the next are for job/storing.c */
+    struct list storing_link;     /* core->storing; this and the next are for attempt/storing.c */
     uint64_t output_key;
     Wafer__Job__LastBackup last_backup; /* as in Progress; 0: none */
     struct job *job;
     uint64_t listed;    /* the last report that listed it, as core->report_count counts them */
     uint32_t slow_left; /* the last system that it left for being slow; 0: none */
-    uint64_t growth_warned_epoch; /* the latest in which job/growth.c has warned its owner */
+    uint64_t growth_warned_epoch; /* the latest in which attempt/growth.c has warned its owner */
     bool save_failed;   /* the newest checkpoint could not be written, and that was told */
     bool pulls_image;
-    bool has_left_queue; /* Slurm may have started the attempt: placement/withdrawal.h */
+    bool has_left_queue; /* Slurm may have started the attempt: core/slurm/withdrawal.h */
     int64_t stalled_us; /* no step of the attempt has ended since then; 0: they do */
     Wafer__Job__Phase phase;
     uint64_t step;
@@ -278,7 +278,7 @@ struct job {
     bool was_member : 1; /* live: see membership_is_lost() */
     bool was_reader : 1; /* live: see reading_is_lost() */
     bool awaits_lookup : 1; /* live: see lost_access.h */
-    bool is_second_place : 1; /* it is a copy of a job: placement/second_place.h */
+    bool is_second_place : 1; /* it is a copy of a job: fallback/second_place.h */
     bool unsure : 1; /* in a replay: a record of it could not be read, and it is not isolated yet */
 };
 /* A hundred thousand of them wait, and allocators have no size between this and 896 bytes. */
@@ -325,7 +325,7 @@ struct system {
     struct job *job; /* follows job->state.systems */
     struct job *sharers[LIMIT_SHARERS]; /* by id; `job` is one of them, if there are any */
     size_t sharer_count;
-    struct job *storing; /* it ran here, and its last backup goes on: job/storing.h */
+    struct job *storing; /* it ran here, and its last backup goes on: attempt/storing.h */
     struct list host_link, agent_link, group_link;
     struct timer timer; /* the end of its quarantine, or of the wait for it */
     /* live */
@@ -439,7 +439,7 @@ struct pool {
     bool reviewed_stopped;   /* ... and `stopped` */
     bool review_wanted;
     bool has_missed_system;   /* a failed system is no longer expected; its jobs need a review */
-    uint32_t resting_systems; /* the most that a resting job needs here; see job/fallback.h */
+    uint32_t resting_systems; /* the most that a resting job needs here; see fallback/fallback.h */
     int64_t unpark_us;                 /* no obstacle of a parked job ends before then */
     uint64_t lacks;                    /* live: capabilities that some agent here lacks */
     size_t named;                      /* jobs that wait and name systems, or avoid some */
@@ -503,8 +503,8 @@ struct core {
     struct governance governance;
     struct pilots pilots;
     struct services services;
-    bool has_resting_fallbacks; /* see job/fallback.h */
-    struct waiters *waiters;    /* live: see placement/waiters.h */
+    bool has_resting_fallbacks; /* see fallback/fallback.h */
+    struct waiters *waiters;    /* live: see fallback/waiters.h */
     struct preempt_rules preempt;
     struct qos_names qos;
     struct recovery_rules recovery;
@@ -545,7 +545,7 @@ struct core {
     struct map spec_bytes;    /* size_t, by user: of the `specs` that he owns */
     struct map arrays, links; /* links: number -> host */
     struct map lost;          /* id of an unsure job -> struct lost */
-    struct map advances;      /* id of a job -> struct advance; see placement/advance.h */
+    struct map advances;      /* id of a job -> struct advance; see core/slurm/advance.h */
     struct map dependents;    /* of dependencies.c, as the next */
     struct map dependencies;  /* id of a job -> of each in its state.after */
     struct news *news;        /* of this step, for them */

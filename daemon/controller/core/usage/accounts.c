@@ -6,9 +6,9 @@
 
 #include "base/duration.h"
 #include "base/memory.h"
-#include "core/job/attempts.h"
-#include "core/job/storing.h"
-#include "core/placement/waiters.h"
+#include "core/attempt/attempts.h"
+#include "core/attempt/storing.h"
+#include "core/fallback/waiters.h"
 #include "core/state/state.h"
 
 /* ---- accounts ---- */

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "core/governance/users.h"
-#include "core/job/attempts.h"
+#include "core/attempt/attempts.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
 #include "core/usage/quotas.h"

@@ -7,7 +7,7 @@
 #include <stddef.h>
 
 #include "model/limits.h"
-#include "model/priority.h"
+#include "model/bind/priority.h"
 
 struct qos_names {
     struct {

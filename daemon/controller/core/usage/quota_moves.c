@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 #include "core/governance/violations.h"
-#include "core/job/storing.h"
+#include "core/attempt/storing.h"
 #include "core/placement/claims.h"
 #include "core/state/state.h"
 

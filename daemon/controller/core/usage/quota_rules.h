@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "model/priority.h"
+#include "model/bind/priority.h"
 #include "policy.pb-c.h"
 
 enum quota_kind { QUOTA_USER, QUOTA_PROJECT, QUOTA_QUEUE, QUOTA_KINDS };

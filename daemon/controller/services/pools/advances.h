@@ -1,5 +1,5 @@
 /* advances — the Slurm jobs of pending jobs that wait for other Slurm jobs; see
- * core/placement/advance.h.
+ * core/slurm/advance.h.
  *
  * Such an allocation has no slot until the core grants the job. Its agent cannot connect before
  * then, so it starts from its order file, if the outcomes of its parents allow that. */

@@ -12,7 +12,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "log/log.h"
-#include "model/capability.h"
+#include "model/job/capability.h"
 #include "model/limits.h"
 #include "model/message.h"
 #include "net/link.h"

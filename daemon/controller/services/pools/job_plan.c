@@ -2,7 +2,7 @@
 
 #include "batch/batch_script.h"
 #include "model/personal.h"
-#include "model/program.h"
+#include "model/job/program.h"
 
 struct pool_traits pool_traits_of(const Wafer__Site *site, const Wafer__Pool *pool)
 {

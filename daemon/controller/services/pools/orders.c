@@ -11,7 +11,7 @@
 #include "io/files.h"
 #include "log/log.h"
 #include "model/message.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 #include "services/pools/advances.h"
 #include "services/pools/inbox_copy.h"

@@ -7,7 +7,7 @@
 #include "batch/sent_variables.h"
 #include "io/files.h"
 #include "model/message.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 
 enum {

@@ -14,7 +14,7 @@
 #include "log/log.h"
 #include "model/message.h"
 #include "model/personal.h"
-#include "model/program.h"
+#include "model/job/program.h"
 #include "model/program_resources.h"
 #include "model/trainer/fallback_size.h"
 #include "remote/enrolment.h"

@@ -11,7 +11,7 @@
 #include "batch/stop_margin.h"
 #include "batch/time_limit.h"
 #include "io/clock.h"
-#include "model/files/attempt_files.h"
+#include "model/attempt_files.h"
 #include "model/message.h"
 #include "services/pools/advances.h"
 #include "services/pools/agents.h"

@@ -77,7 +77,7 @@ struct slot {
         char *boot_id, *address;
         bool may_run;    /* an agent may have received the start */
         bool is_started; /* as the agent reports; until then, the start is repeated */
-        bool is_withdrawing, is_withdrawn; /* see core/placement/withdrawal.h */
+        bool is_withdrawing, is_withdrawn; /* see core/slurm/withdrawal.h */
         int64_t contact_us;
         int64_t cut_off_us;     /* when the relay was last seen to be down */
         Wafer__Cause stop;      /* as the core has ordered */

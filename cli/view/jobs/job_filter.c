@@ -1,0 +1,168 @@
+#include "cli/view/jobs/job_filter.h"
+
+#include <fnmatch.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "cli/options/message.h"
+
+#define LOOK_AT    10000 /* jobs at most: what the controller gives at once */
+#define LIMIT_ELSE 1000  /* where there is no --limit, as the controller has it */
+
+static int read_labels(const struct command *command, struct job_filter *ret)
+{
+    struct flag_values labels = command_values(command, FLAG_LABEL);
+
+    ret->labels = (const char *const *)labels.items;
+    ret->label_count = labels.count;
+    for (size_t i = 0; i < ret->label_count; i++)
+        if (!strchr(ret->labels[i], '=') || ret->labels[i][0] == '=')
+            return message_fail(command, EXIT_USAGE, "--label: invalid label '%s'; use KEY=VALUE",
+                                ret->labels[i]);
+    return 0;
+}
+
+bool job_filter_is_given(const struct job_filter *filter)
+{
+    return filter->name || filter->label_count || filter->since.is_given || filter->order.is_given;
+}
+
+int job_filter_read(const struct command *command, struct job_filter *ret,
+                    Wafer__ListRequest *request)
+{
+    uint64_t limit = LIMIT_ELSE;
+    int exit = read_labels(command, ret);
+
+    ret->name = command->values[FLAG_NAMED];
+    if (!exit)
+        exit = moment_read(command, &ret->since);
+    if (!exit)
+        exit = moment_read_flag(command, FLAG_OLDER_THAN, command->utc, &ret->ended_before);
+    if (ret->ended_before.is_given && !ret->name)
+        ret->name = "*"; /* so that the client reads and filters every page */
+    if (!exit)
+        exit = list_order_read(command, &wafer__job__descriptor, &ret->order);
+    if (!exit)
+        exit = command_number(command, FLAG_COUNT, UINT32_MAX, &limit);
+    /* Names are those of all: see list_once(). */
+    bool is_all = command->format == FORMAT_NAME && !command_has(command, FLAG_COUNT);
+    ret->limit = is_all ? UINT64_MAX : limit;
+    request->has_limit = command_has(command, FLAG_COUNT);
+    request->limit = (uint32_t)limit;
+    if (job_filter_is_given(ret)) {
+        request->has_limit = true;
+        request->limit = LOOK_AT;
+    }
+    return exit;
+}
+
+void job_filter_delegate(struct job_filter *filter, Wafer__ListRequest *request)
+{
+    request->labels = filter->pairs = memory_new(filter->label_count * sizeof(*filter->pairs));
+    request->n_labels = filter->label_count;
+    for (size_t i = 0; i < filter->label_count; i++) {
+        Wafer__KeyValue *pair = filter->pairs[i] = NEW(Wafer__KeyValue);
+        size_t length = strcspn(filter->labels[i], "=");
+        wafer__key_value__init(pair);
+        pair->key = text_copy_length(filter->labels[i], length);
+        pair->value = text_copy(filter->labels[i] + length + 1);
+    }
+    wafer__time__init(&filter->since_time);
+    wafer__duration__init(&filter->since_duration);
+    filter->since_time.us = filter->since_duration.us = filter->since.us;
+    if (filter->since.is_given && filter->since.is_ago)
+        request->submitted_within = &filter->since_duration;
+    else if (filter->since.is_given)
+        request->submitted_since = &filter->since_time;
+}
+
+void job_filter_done(struct job_filter *filter)
+{
+    for (size_t i = 0; filter->pairs && i < filter->label_count; i++)
+        wafer__key_value__free_unpacked(filter->pairs[i], NULL);
+    free(filter->pairs);
+    list_order_done(&filter->order);
+}
+
+static bool has_label(const Wafer__Job *job, const char *label)
+{
+    size_t length = strcspn(label, "=");
+
+    for (size_t i = 0; i < job->n_labels; i++)
+        if (strlen(job->labels[i]->key) == length &&
+            memcmp(job->labels[i]->key, label, length) == 0 &&
+            strcmp(job->labels[i]->value, label + length + 1) == 0)
+            return true;
+    return false;
+}
+
+bool job_filter_selects(const struct job_filter *filter, const Wafer__Job *job,
+                        const Wafer__Time *now)
+{
+    if (filter->ended_before.is_given &&
+        (!job->ended_at || moment_is_before(&filter->ended_before, job->ended_at, now)))
+        return false;
+    return !filter->name || (job->name && fnmatch(filter->name, job->name, 0) == 0);
+}
+
+bool job_filter_shows(const struct job_filter *filter, const Wafer__Job *job,
+                      const Wafer__Time *now)
+{
+    for (size_t i = 0; i < filter->label_count; i++)
+        if (!has_label(job, filter->labels[i]))
+            return false;
+    return job_filter_selects(filter, job, now) && moment_is_before(&filter->since, job->submitted_at, now);
+}
+
+static int compare(const void *a, const void *b, void *userdata)
+{
+    const struct job_filter *filter = userdata;
+    const Wafer__Job *one = *(Wafer__Job *const *)a, *other = *(Wafer__Job *const *)b;
+    int order = list_order_compare(&filter->order, &one->base, &other->base);
+
+    return order ? order : one->id < other->id ? -1 : one->id > other->id;
+}
+
+void job_filter_sort(const struct job_filter *filter, Wafer__Job **jobs, size_t count)
+{
+    if (filter->order.is_given && count > 1)
+        qsort_r(jobs, count, sizeof(*jobs), compare, (void *)filter);
+}
+
+/* Never hide that something may be missing. */
+static void warn(const struct command *command, Wafer__JobList *list)
+{
+    if (!list->has_total || list->total <= list->n_items)
+        return;
+    char *text = text_format("only %zu of %" PRIu64
+                             " jobs were searched; narrow the search with --state or --queue",
+                             list->n_items, list->total);
+    message_note(command, "%s", text);
+    list->warnings = memory_resize(list->warnings, list->n_warnings + 1, sizeof(*list->warnings));
+    list->warnings[list->n_warnings++] = text;
+}
+
+void job_filter_apply(const struct command *command, const struct job_filter *filter,
+                      Wafer__JobList *list)
+{
+    size_t kept = 0;
+
+    if (!job_filter_is_given(filter))
+        return;
+    warn(command, list);
+    for (size_t i = 0; i < list->n_items; i++) {
+        if (job_filter_shows(filter, list->items[i], list->generated_at))
+            list->items[kept++] = list->items[i];
+        else
+            wafer__job__free_unpacked(list->items[i], NULL);
+    }
+    list->n_items = kept;
+    list->has_total = list->has_truncated = true;
+    list->total = kept;
+    job_filter_sort(filter, list->items, kept);
+    while (list->n_items > filter->limit)
+        wafer__job__free_unpacked(list->items[--list->n_items], NULL);
+    list->truncated = list->n_items < list->total;
+}

@@ -1,0 +1,115 @@
+#include "cli/view/jobs/list_order.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/hint.h"
+#include "base/memory.h"
+#include "cli/options/message.h"
+#include "cli/view/jobs/sweep_text.h"
+
+const char *list_order_metric(const char *sort)
+{
+    sort += *sort == '-';
+    if (strcmp(sort, "progress.loss") == 0)
+        return "loss";
+    return strncmp(sort, "metrics.", strlen("metrics.")) == 0 ? sort + strlen("metrics.") : sort;
+}
+
+/* "size" is the SIZE column, unless the job reports a metric of that name. */
+static void sort_value(const Wafer__Job *job, const char *metric, double *ret)
+{
+    if (!job_metric(job, metric, ret) && strcmp(metric, "size") == 0)
+        *ret = (double)job->stored_bytes;
+}
+
+int list_order_check(const struct command *command, const struct list_order *order,
+                     const Wafer__JobList *jobs)
+{
+    const struct setting *sort = command_setting(command, SETTING_SORT);
+    double value;
+
+    if (!order->metric || order->metric != sort->value + order->descends ||
+        strcmp(order->metric, "loss") == 0 || strcmp(order->metric, "size") == 0)
+        return 0;
+    for (size_t i = 0; i < jobs->n_items; i++)
+        if (job_metric(jobs->items[i], order->metric, &value))
+            return 0;
+    return message_fail(command, setting_exit(sort),
+                        "%s: unknown key '%s'" HINT "use a key from -o json, or a metric of these jobs",
+                        sort->origin, order->metric);
+}
+
+int list_order_read(const struct command *command, const ProtobufCMessageDescriptor *type,
+                    struct list_order *ret)
+{
+    const struct setting *sort = command_setting(command, SETTING_SORT);
+    const char *nearest;
+
+    if (!sort->value || (type != &wafer__job__descriptor && !command_has(command, FLAG_SORT)))
+        return 0;
+    ret->descends = sort->value[0] == '-';
+    const char *name = sort->value + ret->descends, *metric = list_order_metric(sort->value);
+    int r = item_key_parse(type, name, &ret->key, &nearest);
+    /* A short name is near many keys, so only a longer one is taken for a mistyped key. */
+    bool may_be_metric = r < 0 && *name && !strchr(name, '.') && (!nearest || strlen(name) <= strlen("loss"));
+    if (type == &wafer__job__descriptor && (metric != name || may_be_metric))
+        ret->metric = metric;
+    else if (r < 0)
+        return message_fail(command, setting_exit(sort), "%s: unknown key '%s'" HINT "%s%s",
+                            sort->origin, sort->value + ret->descends,
+                            nearest ? "did you mean " : "use a key from -o json",
+                            nearest ? nearest : "");
+    ret->is_given = true;
+    return 0;
+}
+
+void list_order_done(struct list_order *order)
+{
+    item_key_done(&order->key);
+}
+
+int list_order_compare(const struct list_order *order, const ProtobufCMessage *a,
+                       const ProtobufCMessage *b)
+{
+    if (order->metric) {
+        double one = NAN, other = NAN;
+        sort_value((const Wafer__Job *)a, order->metric, &one);
+        sort_value((const Wafer__Job *)b, order->metric, &other);
+        if (isnan(one) || isnan(other))
+            return !isnan(other) - !isnan(one);
+        return order->descends ? (one < other) - (one > other) : (one > other) - (one < other);
+    }
+    int unset;
+    int result = item_key_compare(&order->key, a, b, &unset);
+
+    /* What has no value comes last either way. */
+    return order->descends && !unset ? -result : result;
+}
+
+struct place {
+    ProtobufCMessage *item;
+    size_t number;
+};
+
+static int compare_places(const void *a, const void *b, void *userdata)
+{
+    const struct place *one = a, *other = b;
+    int result = list_order_compare(userdata, one->item, other->item);
+
+    return result ? result : one->number < other->number ? -1 : 1;
+}
+
+void list_order_sort(const struct list_order *order, ProtobufCMessage **items, size_t count)
+{
+    if (!order->is_given || count < 2)
+        return;
+    owned(free) struct place *places = memory_new(count * sizeof(*places));
+    for (size_t i = 0; i < count; i++)
+        places[i] = (struct place){ items[i], i };
+    qsort_r(places, count, sizeof(*places), compare_places, (void *)order);
+    for (size_t i = 0; i < count; i++)
+        items[i] = places[i].item;
+}

@@ -1,0 +1,101 @@
+#include "exec/output/alerts.h"
+
+#include <inttypes.h>
+
+#include "base/duration.h"
+#include "base/minmax.h"
+#include "model/trainer/resuming.h"
+
+#define HANG_LEAST_US (10 * MINUTE_US)
+#define HANG_GAPS     10
+
+/* Whether the alert is raised for the first time. */
+static bool is_first(struct job_log *job_log, enum alert alert)
+{
+    bool was_raised = job_log->raised[alert];
+
+    job_log->raised[alert] = true;
+    return !was_raised;
+}
+
+static const char *restart_advice(const struct progress *progress, const Wafer__JobSpec *spec)
+{
+    if (progress->has_adapter) /* it needs no option to find a save */
+        return "its first training had no usable save";
+    if (!spec->checkpoint || !(spec->checkpoint->output_dir || spec->checkpoint->dir))
+        return "name the directory of its saves with --output-dir and its resume "
+               "option with --resume-args";
+    return spec->program->n_resume_args
+               ? "it had no complete save; if it wrote one, name it with --saves"
+               : "it had no complete save, or needs its resume option in --resume-args";
+}
+
+/* ModelZoo's loop.num_steps, for example, counts from the step that it has loaded. */
+static void check_overrun(const struct progress *progress, struct job_log *job_log)
+{
+    const Wafer__Count *steps = job_log->attempt->spec->program->steps;
+    bool plans_more = progress->first_step > progress->resume_step && progress->earlier_plan &&
+                      progress->planned_steps == progress->earlier_plan + progress->resume_step;
+
+    if (plans_more && progress->resume_step && is_first(job_log, ALERT_OVERRUN))
+        job_log_warn(job_log,
+                     "the program plans all its %" PRIu64
+                     " steps again after resuming at step %" PRIu64
+                     "; configure its last step instead of a number of steps",
+                     progress->earlier_plan, progress->resume_step);
+    if (steps && progress->own_step > steps->value && is_first(job_log, ALERT_OVERRUN))
+        job_log_warn(job_log, "the program has trained beyond step %" PRIu64 " (program.steps)",
+                     steps->value);
+}
+
+void alerts_on_progress(const struct progress *progress, struct job_log *job_log)
+{
+    check_overrun(progress, job_log);
+    if (progress->guessed_nan && is_first(job_log, ALERT_NAN))
+        job_log_warn(job_log,
+                     "the output seems to show a loss that is not finite at step %" PRIu64
+                     "; the job continues",
+                     progress->step);
+    if (!progress_has_restarted(progress) || !is_first(job_log, ALERT_RESTART))
+        return;
+    const Wafer__JobSpec *spec = job_log->attempt->spec;
+    if (progress->resume_step) /* the controller raises this one from Progress.restarted_step */
+        job_log_note(job_log,
+                     "warning: the program counts from the beginning, as if it did not load "
+                     "its checkpoint; %spass ${WAFER_RESUME_FROM} to it with --resume-args",
+                     resuming_framework_advice(spec->program));
+    else
+        job_log_warn(job_log,
+                     "the program started again from the beginning after reaching step %" PRIu64
+                     "; %s%s",
+                     progress->previous_step, resuming_framework_advice(spec->program),
+                     restart_advice(progress, spec));
+}
+
+/* The default is cautious, because an evaluation or the final save may take many steps' time: it
+ * needs two certain steps and total silence. */
+int64_t alerts_check_hang(const struct progress *progress, struct job_log *job_log,
+                          int64_t blocked_us, int64_t now_us)
+{
+    const Wafer__Limit *timeout = job_log->attempt->spec->program->hang_timeout;
+    int64_t idle_us = now_us - max_i64(progress->reported_us, blocked_us);
+    int64_t silent_us = now_us - max_i64(job_log->printed_us, blocked_us);
+    int64_t limit_us = max_i64(HANG_LEAST_US, HANG_GAPS * progress->longest_gap_us);
+
+    if (job_log->attempt->first_rank > 0)
+        return 0;
+    if (timeout)
+        return timeout->us && idle_us > timeout->us ? idle_us : 0;
+    bool has_trained = progress->is_outside_training || progress->step == progress->total;
+    if (!progress->longest_gap_us || has_trained || idle_us <= limit_us)
+        return 0;
+    if (silent_us > limit_us && progress_is_certain(progress))
+        return idle_us;
+    if (is_first(job_log, ALERT_STALL))
+        job_log_warn(job_log,
+                     "the program has reported no progress for %" PRId64
+                     " minutes since step %" PRIu64
+                     " and may be hung; set program.hang_timeout to restart such a job",
+                     idle_us / MINUTE_US, progress->step);
+    return 0;
+}

@@ -1,0 +1,17 @@
+/* alerts — decides from a program's progress whether it hangs, and raises the related warnings.
+ *
+ * `blocked_us` is the last time at which the supervisor itself kept the program from running. */
+#ifndef WAFERD_EXEC_OUTPUT_ALERTS_H
+#define WAFERD_EXEC_OUTPUT_ALERTS_H
+
+#include "exec/output/job_log.h"
+#include "exec/output/progress.h"
+
+/* Call after each line that reported progress. Warns of a restart from zero and a guessed NaN. */
+void alerts_on_progress(const struct progress *progress, struct job_log *job_log);
+
+/* For how long the program has hung, or 0. A stall that is not certain only raises a warning. */
+int64_t alerts_check_hang(const struct progress *progress, struct job_log *job_log,
+                          int64_t blocked_us, int64_t now_us);
+
+#endif

@@ -1,0 +1,173 @@
+#include "exec/process/code.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <regex.h>
+#include <string.h>
+
+#include "base/cleanup.h"
+#include "base/diag.h"
+#include "base/digest.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "io/code_file.h"
+#include "io/files.h"
+#include "io/git.h"
+#include "io/python.h"
+
+enum { GIT_TIMEOUT_MS = 2000, OBSERVED_BYTES = 16 << 10 };
+
+static Wafer__AttemptCode *identify(const Wafer__Program *program)
+{
+    static const char *const head[] = { "rev-parse", "--verify", "HEAD", NULL };
+    char *commit = git_may_track(".") ? git_output(".", head, GIT_TIMEOUT_MS) : NULL;
+    owned(free) char *changes = commit ? code_changes(".") : NULL;
+    uint64_t hash = code_fingerprint(".", changes, program->command, program->n_command, false);
+
+    if (!commit && !hash)
+        return NULL;
+    Wafer__AttemptCode *code = NEW(Wafer__AttemptCode);
+    wafer__attempt_code__init(code);
+    if (commit)
+        commit[strspn(commit, "0123456789abcdef")] = '\0';
+    code->commit = commit;
+    code->has_dirty = changes != NULL;
+    code->dirty = changes && *changes;
+    code->digest = text_format("%016" PRIx64, hash);
+    return code;
+}
+
+static bool differ(const char *a, const char *b)
+{
+    return a && b && strcmp(a, b) != 0;
+}
+
+/* The fingerprint of a submission also covers its settings files, unless a client of 0.8.0 took it.
+ */
+static bool differs_from_submission(const Wafer__AttemptCode *code, const Wafer__Program *program,
+                                    const char *fingerprint)
+{
+    if (!differ(code->digest, fingerprint))
+        return false;
+    owned(free) char *changes = code->dirty ? code_changes(".") : text_copy("");
+    owned(free) char *now = text_format(
+        "%016" PRIx64, code_fingerprint(".", changes, program->command, program->n_command, true));
+    return differ(now, fingerprint);
+}
+
+/* As in `sh -c 'if [ -n "$WAFER_INIT_FROM" ]; ...'`, which release 0.6.0 left to the shell. */
+static bool tests_base_model(const Wafer__Program *program)
+{
+    bool is_found = false;
+    regex_t test;
+
+    if (regcomp(&test, "(\\[|test) [^];&|]*[$](WAFER_INIT_FROM|[{]WAFER_INIT_FROM[}])",
+                REG_EXTENDED | REG_NOSUB) != 0)
+        return false;
+    for (size_t i = 1; i < program->n_command; i++)
+        is_found |= regexec(&test, program->command[i], 0, NULL, 0) == 0;
+    regfree(&test);
+    return is_found;
+}
+
+void code_record(const struct attempt *attempt, struct job_log *job_log)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+    /* As submitted: a fallback's own command is not a change of code. */
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
+    const Wafer__AttemptCode *before = start->previous_code,
+                             *code = job_log->code = identify(spec->program);
+    const Wafer__CodeSpec *submitted = spec->code && spec->code->has_dirty ? spec->code : NULL;
+    const char *fingerprint = start->paths ? start->paths->code_fingerprint : NULL, *since = NULL;
+
+    if (code && before &&
+        (differ(code->commit, before->commit) || differ(code->digest, before->digest)))
+        since = "the previous attempt";
+    /* A client of 0.7.0 sends no fingerprint. */
+    if (code && code->commit && !before && submitted &&
+        (differ(code->commit, submitted->commit) || (code->dirty && !submitted->dirty) ||
+         (code->has_dirty && differs_from_submission(code, spec->program, fingerprint))))
+        since = "the job was submitted";
+    if (since)
+        job_log_warn(job_log,
+                     "the code has changed since %s; `wafer report %" PRIu64
+                     "` lists the code of each attempt",
+                     since, start->job);
+    if (spec->resume && spec->resume->init_from && tests_base_model(attempt->spec->program))
+        job_log_warn(job_log,
+                     "$WAFER_INIT_FROM in a command has a value in every attempt, so a test "
+                     "of it cannot tell a first start from a restart; test "
+                     "$WAFER_RESUME_FROM instead");
+    wafer__job_spec__free_unpacked(spec, NULL);
+}
+
+static void report_finding(struct job_log *job_log, char kind, const char *path)
+{
+    if (kind == 'D') {
+        job_log_note(
+            job_log,
+            "warning: the job read the original %s, which differs from the snapshot's copy", path);
+        job_log_warn(job_log, "the job read a file that was edited after the submission, which its "
+                              "log names; for the snapshot's copy, use a relative path");
+        return;
+    }
+    if (kind == 'S') {
+        job_log_warn(job_log,
+                     "MLflow's local store records paths in this job's temporary copy of the code, "
+                     "so its models will not load after a fetch; set MLFLOW_TRACKING_URI to a "
+                     "tracking server, or submit without --snapshot");
+        return;
+    }
+    if (kind == 'M')
+        job_log_note(job_log, "warning: the job misses files of %s; add --link %s", path, path);
+    else
+        job_log_note(job_log,
+                     "warning: the job misses %s, which is outside the snapshot; give the program "
+                     "that absolute path",
+                     path);
+    job_log_warn(job_log, "the job looked for a path that a run without --snapshot would find; its "
+                          "log has the path and the remedy");
+}
+
+void code_report_reads(const struct attempt *attempt, struct job_log *job_log)
+{
+    if (!attempt->spec->program->snapshot)
+        return;
+    owned(free) char *path =
+        text_format("%s/" IMPORT_HOOK_DIRECTORY "/observed", attempt->scratch_dir);
+    owned(fd_close) int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+    char text[OBSERVED_BYTES] = "\n"; /* so that a newline precedes each line */
+
+    if (fd < 0 || read(fd, text + 1, sizeof(text) - 2) <= 0)
+        return;
+    for (char *line = text + job_log->observed_bytes, *end; (end = strchr(line + 1, '\n'));
+         line = end) {
+        size_t length = (size_t)(end - line);
+        job_log->observed_bytes += length;
+        if (length < 3 || memmem(text, (size_t)(end - text), line, length + 1))
+            continue; /* another process has reported it */
+        owned(free) char *name = utf8_escape(line + 2, length - 2);
+        report_finding(job_log, line[1], name);
+    }
+}
+
+int code_verify(const struct attempt *attempt, struct diag *diag)
+{
+    const Wafer__CodeSpec *code = attempt->spec->code;
+    char digest[DIGEST_HEX_SIZE];
+
+    for (size_t i = 0; code && i < code->n_files; i++) {
+        const Wafer__CodeFile *file = code->files[i];
+        int r = code_file_digest(AT_FDCWD, file->path, digest);
+        if (r < 0)
+            return diag_fail(diag, -ESTALE, "cannot read %s of code.files: %s", file->path,
+                             strerror(-r));
+        if (!file->digest || strcmp(digest, file->digest) != 0)
+            return diag_fail(diag, -ESTALE,
+                             "%s differs from the code that was submitted for approval; submit the "
+                             "job again, or restore the file and resume it",
+                             file->path);
+    }
+    return 0;
+}

@@ -1,0 +1,316 @@
+/* Collects the facts about the end of a program's ranks, for the verdict. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "exec/environment/full_disk.h"
+#include "exec/supervisor/state.h"
+#include "io/clock.h"
+#include "model/image/image.h"
+#include "model/message.h"
+#include "model/trainer/command_line.h"
+#include "model/trainer/framework.h"
+#include "spool/processes.h"
+
+#define PLAIN_LAUNCH_HINT                                                                          \
+    "if this command works in your shell, try --launch plain, which does not set RANK and "        \
+    "WORLD_SIZE"
+
+/* The signal that has ended a rank or a command of its shell, which reports it as a code above 128.
+ * 0: none has. */
+static int fatal_signal(int status)
+{
+    int signal = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - 128;
+
+    return signal > 0 && signal < NSIG ? signal : 0;
+}
+
+static enum writers writers_after(const struct rank *failure)
+{
+    if (!failure)
+        return WRITERS_EXITED;
+    return WIFEXITED(failure->status) && WEXITSTATUS(failure->status) <= 128 ? WRITERS_FAILED
+                                                                             : WRITERS_KILLED;
+}
+
+/* Some libraries take RANK=0 for a distributed run. */
+static bool has_unrequested_rank(const struct attempt *attempt)
+{
+    const Wafer__Program *program = attempt->spec->program;
+
+    return attempt->world_size == 1 && !program->has_launch && !program->interactive &&
+           !attempt->launch->start->replica && !attempt_omits_rank(attempt);
+}
+
+/* What the rank that failed first has printed. */
+static struct rank_errors rank_errors_of(const struct supervisor *self)
+{
+    const struct rank *failure = self->ranks.first_failure;
+
+    return failure ? failure->streams[1].rank_errors : (struct rank_errors){ 0 };
+}
+
+/* An adapter knows where its trainer has failed. Before the training, only a traceback tells. */
+static bool has_distributed_error(const struct supervisor *self)
+{
+    return self->trainer.training.is_distributed_error || rank_errors_of(self).saw_group_frame;
+}
+
+static bool may_have_trained(const struct supervisor *self)
+{
+    return self->progress.second_step || self->progress.loss_count ||
+           self->job_files.saves.listing.count;
+}
+
+/* With an adapter, only its steps count, because a bar of the set-up looks like training too.
+ * Without one, the program must have had no time to do much that a second attempt would repeat. */
+static bool has_failed_with_rank(const struct supervisor *self)
+{
+    const Wafer__Program *program = self->attempt->spec->program;
+    struct rank_errors errors = rank_errors_of(self);
+
+    if (!has_unrequested_rank(self->attempt) || self->backup.has_saved)
+        return false;
+    if (framework_adapter(program))
+        return has_distributed_error(self) && !self->trainer.training.has_trained;
+    bool is_early = boottime_us() - self->started_us <= MINUTE_US && !may_have_trained(self);
+    return is_early && errors.final.names_rank &&
+           command_line_is_direct_python(program, errors.final.main_script);
+}
+
+/* For advice, an early failure with a message about ranks is enough. */
+static bool may_need_plain_launch(const struct supervisor *self, struct program_exit exit)
+{
+    const struct attempt *attempt = self->attempt;
+    struct rank_errors errors = rank_errors_of(self);
+    struct ending ending = self->ending;
+
+    ending_note_exit(&ending, exit);
+    struct verdict verdict = verdict_decide(&ending);
+    if (!has_unrequested_rank(attempt) ||
+        verdict.setback == WAFER__PROGRAM_EXIT__SETBACK__DISTRIBUTED_FAILED)
+        return false;
+    bool has_failed_early = attempt->launch->start->attempt == 1 &&
+                            self->writers == WRITERS_FAILED && !may_have_trained(self);
+    bool is_suspect = has_failed_early && (errors.mentions_ranks || errors.final.names_rank) &&
+                      !verdict.explanation;
+    return has_distributed_error(self) || is_suspect;
+}
+
+/* The soft limit whose signal has ended a rank, or a command of its shell. NULL if there is none.
+ */
+static const char *exceeded_limit(int status)
+{
+    int signal = fatal_signal(status);
+
+    return signal == SIGXCPU   ? "SIGXCPU, the limit on CPU time (ulimit -t)"
+           : signal == SIGXFSZ ? "SIGXFSZ, the limit on file size (ulimit -f)"
+                               : NULL;
+}
+
+/* The limit or resource that the failed rank ran into, or NULL. */
+static const char *find_shortage(struct supervisor *self, const struct rank *rank,
+                                 bool looks_killed)
+{
+    /* Without a cgroup the count is the whole host's, so the rank must also look killed. */
+    bool was_oom_killed = (self->attempt->cgroup || looks_killed) &&
+                          processes_oom_kills(self->attempt->cgroup) > self->oom_kills;
+
+    SET(&self->exit, out_of_memory, rank->streams[1].saw_out_of_memory || was_oom_killed);
+    if (self->usage.excess)
+        return self->usage.excess;
+    if (self->exit.out_of_memory)
+        return "out of memory";
+    if (exceeded_limit(rank->status))
+        return exceeded_limit(rank->status);
+    owned(free) char *full = full_disk_find(self->attempt, self->job_files.room_bytes / 2,
+                                            rank->streams[1].saw_quota_error, &self->full_device);
+    if (full)
+        full_disk_free_images(self->attempt, self->full_device);
+    return supervisor_keep(full);
+}
+
+static void note_exit(struct supervisor *self, struct program_exit exit)
+{
+    exit.has_failed_with_rank = has_failed_with_rank(self);
+    bool advises_plain_launch = may_need_plain_launch(self, exit);
+    if (advises_plain_launch && !exit.hint && exit.failure)
+        exit.hint = PLAIN_LAUNCH_HINT;
+    ending_note_exit(&self->ending, exit);
+    owned(free) char *warning = verdict_warning(&self->ending);
+    if (warning)
+        job_log_warn(&self->job_log, "%s", warning);
+    if (verdict_decide(&self->ending).doubt) { /* its files count as after any exit with 0 */
+        self->result.state.doubt = TAKE(warning);
+        if (self->writers != WRITERS_LEFT_BEHIND)
+            self->writers = WRITERS_EXITED;
+    }
+    const char *explanation = verdict_decide(&self->ending).explanation;
+    if (advises_plain_launch && (!explanation || strcmp(explanation, PLAIN_LAUNCH_HINT) != 0))
+        job_log_note(&self->job_log, PLAIN_LAUNCH_HINT);
+}
+
+void exit_on_failure(struct supervisor *self)
+{
+    const struct rank *rank = self->ranks.first_failure;
+    owned(free) char *failure = ranks_describe_failure(&self->ranks, self->attempt);
+
+    self->ending.is_disturbed = true;
+    supervisor_end_processes(self,
+                             self->attempt->world_size > 1 ? WRITERS_KILLED : writers_after(rank));
+    self->signal = WIFSIGNALED(rank->status) ? WTERMSIG(rank->status) : 0;
+    self->exit.has_code = WIFEXITED(rank->status);
+    self->exit.code = WEXITSTATUS(rank->status);
+    SET(&self->exit, rank, rank->number);
+    struct program_exit exit = {
+        .failure = supervisor_keep(failure),
+        .was_killed = fatal_signal(rank->status),
+        .shortage = find_shortage(self, rank, fatal_signal(rank->status) == SIGKILL),
+        .error = framework_error(self),
+    };
+    bool saw_read_only = rank->streams[0].saw_read_only || rank->streams[1].saw_read_only;
+    if (saw_read_only && image_of_job(self->attempt->spec, false))
+        exit.hint = IMAGE_READ_ONLY_HINT;
+    if (rank->streams[1].saw_mlflow_run_error && self->attempt->launch->start->mlflow_run)
+        exit.hint = "MLflow rejected a run, possibly the one that Waferd passed in MLFLOW_RUN_ID";
+    trainer_describe_exit(self, &exit);
+    note_exit(self, exit);
+}
+
+/* Says that the program has stopped before program.steps, or NULL. A guessed step only warns. */
+static const char *find_unfinished(struct supervisor *self)
+{
+    const Wafer__Count *steps = self->attempt->spec->program->steps;
+    const struct progress *progress = &self->progress;
+    const Wafer__IndexedSave *save = self->job_files.latest.header->save;
+    uint64_t step = progress->has_step ? progress->step : save ? save->step : 0;
+
+    if (!steps || self->attempt->first_rank > 0 || step >= steps->value ||
+        supervisor_cause(self) != WAFER__CAUSE__NO_CAUSE)
+        return NULL;
+    owned(free) char *detail = text_format("the program exited with code 0 at step %" PRIu64
+                                           " of %" PRIu64 " (program.steps)",
+                                           step, steps->value);
+    if (progress_is_certain(progress) || !progress->has_step)
+        return supervisor_keep(detail);
+    job_log_warn(&self->job_log, "%s", detail);
+    return NULL;
+}
+
+/* Whether a program that was given its save has ended by itself, with no step and no changed file.
+ * An adapter knows more: it reports whether the training has finished. */
+static bool is_idle_restart(struct supervisor *self)
+{
+    if (!self->resumption.path || self->attempt->first_rank > 0 ||
+        self->attempt->launch->start->attempt == 1 || progress_has_stepped(&self->progress) ||
+        self->trainer.adapter.has_history || supervisor_cause(self) != WAFER__CAUSE__NO_CAUSE)
+        return false;
+    scanner_wait(&self->backup.scanner);
+    job_files_scan(&self->job_files, true);
+    index_foreach (&self->job_files.tree.files, file)
+        if (file_is_regular(file) && file->modified_ns >= self->backup.began_ns)
+            return false;
+    return true;
+}
+
+/* Some scripts print a usage error and exit with 0. Only the total of a status line proves that
+ * work was left. Without one, the save may be the last, so the result is only in doubt. */
+static void judge_idle_restart(struct supervisor *self, struct program_exit *exit)
+{
+    const Wafer__ResumeState *state = self->backup.save_state;
+    uint64_t total = state ? state->total_steps : 0;
+    uint64_t step = max_u64(self->progress.previous_step, self->progress.resume_step);
+
+    if (step < total && !exit->unfinished) {
+        owned(free) char *detail =
+            text_format("the restarted program exited with code 0 at step %" PRIu64 " of %" PRIu64
+                        ", without a step or a changed file",
+                        self->progress.resume_step, total);
+        exit->unfinished = supervisor_keep(detail);
+    }
+    if (exit->unfinished || (!total && self->attempt->spec->program->n_resume_args)) {
+        exit->idleness = "the restarted program showed no step and changed no file; check in its "
+                         "log that it accepts its --resume-args";
+    }
+    self->progress.first_result = RESULT_IS_NONE;
+}
+
+/* A failure that a wrapper has hidden gets the status that Python would have given. */
+static void note_zero_exit(struct supervisor *self)
+{
+    struct program_exit exit = { .error = framework_error(self) };
+    bool was_stopped = supervisor_cause(self) != WAFER__CAUSE__NO_CAUSE;
+
+    trainer_describe_exit(self, &exit);
+    if (!was_stopped && verdict_overrides_status(&exit)) {
+        self->exit.has_code = !exit.was_in_call;
+        self->exit.code = EXIT_FAILURE;
+        exit.shortage = find_shortage(self, self->ranks.items, exit.was_in_call);
+    } else {
+        exit.unfinished = find_unfinished(self);
+        if (is_idle_restart(self))
+            judge_idle_restart(self, &exit);
+    }
+    note_exit(self, exit);
+    if (exit.error.cause != WAFER__CAUSE__NO_CAUSE && supervisor_has_succeeded(self) &&
+        self->trainer.training.state != TRAINING_RETURNED)
+        job_log_warn(&self->job_log,
+                     "the program exited with code 0, but no step followed an error of its "
+                     "framework%s%s",
+                     exit.error.detail ? ": " : "", exit.error.detail ?: "");
+}
+
+/* Whether a background process may be writing the newest save. A monitor such as `nvidia-smi -l`
+ * has none of its files open, and has written less than its largest file. */
+static bool may_save_in_background(struct supervisor *self)
+{
+    const struct saves *saves = &self->job_files.saves;
+    uint64_t largest_bytes = 0;
+
+    checkpoints_scan(self, true);
+    if (!saves->listing.count || saves->watched.is_open)
+        return true;
+    const struct save *newest = saves->listing.items;
+    for (size_t i = 0; i < newest->count; i++)
+        largest_bytes = max_u64(largest_bytes, newest->files[i]->bytes);
+    return background_written_bytes(&self->ranks.background) >= largest_bytes;
+}
+
+void exit_on_all_ended(struct supervisor *self)
+{
+    const struct rank *failure = self->ranks.first_failure;
+    int signal = failure ? fatal_signal(failure->status) : 0;
+    bool may_have_leftovers = self->ranks.has_descendants && !self->is_signalled;
+    owned(free) char *leftover =
+        may_have_leftovers ? background_name(&self->ranks.background) : NULL;
+    enum writers writers =
+        leftover && may_save_in_background(self) ? WRITERS_LEFT_BEHIND : writers_after(failure);
+
+    trainer_read(self);
+    if (!self->is_signalled && self->trainer.training.state == TRAINING_DIED)
+        writers = WRITERS_FAILED;
+    if (!self->is_signalled && self->trainer.training.state == TRAINING_IN_CALL)
+        writers = WRITERS_KILLED;
+    if (writers == WRITERS_KILLED && self->stop.has_handler) /* only its wrapper was killed */
+        writers = WRITERS_FAILED;
+    if (writers == WRITERS_EXITED && self->stop.has_victim) /* only its wrapper has exited */
+        writers = WRITERS_FAILED;
+    /* A victim may have got the signal some seconds after its shell. */
+    self->has_obeyed_signal =
+        self->is_signalled && !self->stop.has_victim && (!signal || signal == self->stop.signal);
+    self->exit.has_code = !failure;
+    supervisor_end_processes(self, writers);
+    if (leftover)
+        job_log_warn(&self->job_log,
+                     "the program exited while '%s' was still running in the background, so "
+                     "Waferd killed that process; to let it finish, add --wait-background; if it "
+                     "is a monitor that never ends, stop it with 'kill' in the script",
+                     leftover);
+    if (self->usage.excess) /* its main process has survived that */
+        job_log_warn(&self->job_log, "%s", self->usage.excess);
+    note_zero_exit(self);
+}

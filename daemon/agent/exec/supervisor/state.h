@@ -1,0 +1,327 @@
+/* state — shared by the files of the supervisor. Times are CLOCK_BOOTTIME. */
+#ifndef WAFERD_EXEC_SUPERVISOR_STATE_H
+#define WAFERD_EXEC_SUPERVISOR_STATE_H
+
+#include "base/cleanup.h"
+#include "base/map.h"
+#include "engine/verdict.h"
+#include "exec/files/restore/deleted.h"
+#include "exec/files/restore/resume.h"
+#include "exec/files/scanner.h"
+#include "exec/output/framework_watch.h"
+#include "exec/prepare/prepare.h"
+#include "exec/output/progress.h"
+#include "exec/process/ranks.h"
+#include "exec/process/stop.h"
+#include "exec/supervisor/supervisor.h"
+#include "exec/trainer/adapter.h"
+#include "exec/process/usage.h"
+#include "model/limits.h"
+
+#define CANNOT_STORE "a checkpoint could not be stored; the job's log has the reason"
+enum { BACKUP_QUEUE = 3, FINAL_TRIES = 3 };
+
+enum stage {
+    STAGE_PREPARE, /* see prepare/prepare.h */
+    STAGE_RUN,
+    STAGE_DRAIN, /* the processes are gone; their outputs are being stored */
+    STAGE_DONE,
+};
+
+enum handover { /* of the systems, before the last backup has ended */
+                HANDOVER_UNDECIDED,
+                HANDOVER_NEVER,
+                HANDOVER_EPILOG, /* waiting for the epilog */
+                HANDOVER_DONE,
+};
+
+struct backup {
+    struct checkpoint *queue[BACKUP_QUEUE]; /* the oldest first */
+    size_t count;
+    struct worker capture, transfer; /* of the last and the first of them */
+    Wafer__CheckpointReport *report; /* the first one's, once its upload has begun */
+    uint64_t round, verified_round;
+    uint64_t last_step;             /* of the newest checkpoint */
+    uint64_t save_step;             /* of its resume point ... */
+    Wafer__ResumeState *save_state; /* ... and the metrics at that time */
+    struct scanner scanner;
+    uint64_t data_bytes; /* of the last scan */
+    int64_t added_us;
+    int64_t began_ns;      /* when the program started, by the clock of its files */
+    bool has_linked_saves; /* see files/links.h */
+    unsigned stale_count;  /* captures in a row that the program has disturbed */
+    unsigned final_count;
+    bool has_saved, has_progressed, has_omitted, has_changing, has_guessed, has_tried_last_save;
+    bool has_foreign_save; /* the job has got that warning */
+    bool was_refused, must_repeat;
+    bool was_overtaken;     /* see struct checkpoint */
+    uint64_t skipped_round; /* the last that was skipped; 0: none */
+    bool is_complete;       /* the vault has everything that the program left */
+};
+
+struct result {                       /* see result.c */
+    struct file_index index;          /* without a header until the result is fixed */
+    Wafer__CheckpointReport *report;  /* of its first backup */
+    const Wafer__RunStatus *recalled; /* the record of an earlier supervisor, or NULL */
+    bool has_new_save;                /* `index` has a save that no checkpoint has had */
+    bool has_lost_model;              /* a file of the model changed before it was stored */
+    bool is_provisional;              /* the agent has a ProvisionalEnd */
+    bool may_skip;                    /* its backup, which needs at most `unstored_bytes` */
+    uint64_t unstored_bytes;
+    Wafer__ResultState state; /* without its header; it owns its strings */
+    int64_t advanced_us;      /* when its backup last made progress */
+    struct worker sync;
+    atomic_bool needs_no_sync;
+};
+
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */
+struct supervisor {
+    const struct attempt *attempt;
+    enum stage stage;
+    int64_t started_us, drained_us; /* when STAGE_RUN and STAGE_DRAIN began */
+    struct preparation preparation;
+    struct start_facts facts;
+    struct ranks ranks;
+    struct job_log job_log;
+    struct usage usage;
+    struct progress progress;
+    struct framework_watch framework;
+    struct {
+        struct adapter adapter;
+        struct training training;
+        bool has_diverged;
+        bool cannot_save, has_checked_stop; /* at a stop; see trainer_check_stop() */
+        const char *hold;                   /* why the program must not train, or NULL */
+        struct save_reports saves;
+        int64_t save_end_us; /* when a stop's wait for a save ends; 0: no stop has waited */
+        bool has_asked; /* the stop has requested a new save, and does not only wait for a sync */
+        Wafer__StopJob *stop; /* that waits for this save, or NULL */
+        struct deleted deleted;
+        struct worker restorer; /* it owns `deleted` while it is busy */
+        bool wants_restore, has_restored_at_end;
+        bool may_start_over;
+        bool wants_emptied; /* a training has resumed; see deleted_find_emptied() */
+    } trainer;
+    struct curve samples; /* not yet sent to the agent */
+
+    pid_t guard;
+    int agent;           /* -1: not connected */
+    bool has_lost_agent; /* at least once */
+    bool has_news, is_urgent;
+    int64_t sent_us;
+    int64_t input_us; /* when the loop last had any input */
+    int alarm;        /* a timerfd that ends the wait of an idle job; -1: none yet */
+
+    struct ending ending; /* its texts come from supervisor_keep() */
+    Wafer__ProgramExit exit;
+    int signal;
+    uint64_t full_device; /* as in RunStatus */
+    uint64_t oom_kills;   /* before the start */
+    enum writers writers;
+    struct stop stop;
+    bool has_ranks; /* a process of the program has started */
+    bool is_signalled, has_crashed;
+    bool has_obeyed_signal; /* the program has ended at the stop signal, or later by itself */
+    int64_t terminated_us;  /* when the host began to shut down; 0: it has not */
+    struct {
+        int64_t end_us, length_us, renewed_us;
+        int64_t waited_us; /* for the controller, after the program had ended */
+    } lease;
+    int64_t kill_us;    /* the end of the grace period; 0: none */
+    int64_t blocked_us; /* when the program last had to wait for us */
+    bool is_frozen, are_stopped;
+
+    struct {
+        bool must_compare;
+        uint64_t total_before; /* that the save's status lines had; 0: none, or it is compared */
+        double loss_before;    /* NaN: none was reported */
+        unsigned save_count;   /* while the comparison is open */
+    } move;
+    char *suspended; /* why, under checkpoint.on_error: pause */
+
+    struct job_files job_files;
+    struct resumption resumption;
+    struct backup backup;
+    enum handover handover;
+    struct result result;
+    int wake; /* an eventfd for the workers */
+    Wafer__RunStatus__Kept kept;
+
+    int announce_listener, announcer; /* one client at a time; -1: none */
+    Wafer__Announcement *announcement;
+    int64_t announce_deadline_us;
+
+    struct {
+        bool is_broken; /* another member has ended */
+        int64_t sent_us;
+        Wafer__GangNote__Part **parts;   /* the leader's, by member */
+        Wafer__GangNote__Wanted *wanted; /* another member's, as the rest */
+        int64_t wanted_us;
+        uint64_t verified_round;
+        char *error;      /* of its part in the current round */
+        struct mark mark; /* that the output directory had before this attempt */
+        bool has_read_mark, has_other_disk;
+        struct map sharing;   /* the leader's: the members that have read the same mark */
+        struct map following; /* the leader's: the members that write to its directory */
+    } gang;
+};
+
+/* supervisor.c */
+/* A copy in valid UTF-8 that lasts until the process exits. NULL gives NULL. */
+const char *supervisor_keep(const char *text);
+/* Kill the processes that remain, and begin the last backup. This records no cause. */
+void supervisor_end_processes(struct supervisor *self, enum writers writers);
+/* Kill the job. Its outputs are still stored. */
+void supervisor_kill(struct supervisor *self, Wafer__Cause cause, const char *detail);
+/* The same, because of a check whose result is in `ending` already. */
+void supervisor_kill_after_check(struct supervisor *self);
+/* Kill the job and store nothing more. What is not stored stays on the host. */
+void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *detail);
+/* Stop the batch script, which has asked to run again. */
+void supervisor_requeue(struct supervisor *self);
+/* End the attempt, now that storing has succeeded or failed. */
+void supervisor_finish(struct supervisor *self);
+Wafer__Cause supervisor_cause(const struct supervisor *self);
+bool supervisor_has_succeeded(const struct supervisor *self);
+/* Whether the other hosts must end their ranks. In a grace period they may still save. */
+bool supervisor_is_disturbed(const struct supervisor *self);
+/* Whether the program did not continue from its resume point. Its saves must not replace that. */
+bool supervisor_rejects_saves(const struct supervisor *self);
+bool supervisor_ignores_nan(const struct supervisor *self);
+bool supervisor_has_private_files(const struct supervisor *self);
+/* Whether the controller has been silent for a while. */
+bool supervisor_is_cut_off(const struct supervisor *self);
+/* Stop or continue all processes, as `is_frozen` and `suspended` say. */
+void supervisor_pause(struct supervisor *self);
+void supervisor_read_output(struct supervisor *self);
+/* Act on a new reading in `progress`. `has_sample`: `progress.reported` is new. */
+void supervisor_on_progress(struct supervisor *self, bool has_sample);
+
+/* exit.c */
+void exit_on_failure(struct supervisor *self); /* of a rank, before any stop signal */
+void exit_on_all_ended(struct supervisor *self);
+
+/* resume.c */
+void resumption_use(void *supervisor); /* once the files are restored */
+void resumption_remove_alias(struct supervisor *self);
+/* The program has completed a save or, if that is NULL, has succeeded. */
+void resumption_note_result(struct supervisor *self, const Wafer__IndexedSave *save);
+
+/* checkpoints.c */
+void checkpoints_tick(struct supervisor *self);
+/* The program is about to start. */
+void checkpoints_begin(struct supervisor *self);
+/* Find out which save is open, just before a stop. This reads the program's output. */
+void checkpoints_look(struct supervisor *self);
+/* Scan in this thread, which may block. */
+void checkpoints_scan(struct supervisor *self, bool is_full);
+void checkpoints_warn_of_guess(struct supervisor *self, const char *path);
+/* Find the last save while an upload is blocked. Returns whether the attempt has saved progress. */
+bool checkpoints_review_end(struct supervisor *self);
+/* After that review: the last checkpoint and its report, outside the queue. The caller frees it. */
+struct checkpoint *checkpoints_preview_last(struct supervisor *self);
+/* Make the last scan the job's result. */
+void checkpoints_fix_result(struct supervisor *self);
+/* Announce the checkpoint, which this takes. The queue must have room. */
+void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint);
+
+/* announce.c */
+void announce_on_input(struct supervisor *self);
+void announce_take(struct supervisor *self);
+void announce_answer(struct supervisor *self, const char *error);
+
+/* backup.c */
+bool backup_make_room(struct supervisor *self, bool is_announced);
+void backup_add(struct supervisor *self, struct checkpoint *checkpoint); /* takes it */
+/* Set the checkpoint's originals, unless it cannot be used in place. */
+void backup_describe_in_place(const struct supervisor *self, struct checkpoint *checkpoint);
+void backup_tick(struct supervisor *self);
+void backup_on_verdict(struct supervisor *self, const Wafer__CheckpointAck *ack);
+/* These end the oldest checkpoint. -ESTALE: its save is not usable. `why` may be NULL. */
+void backup_on_verified(struct supervisor *self);
+void backup_on_failed(struct supervisor *self, int error, const char *why);
+Wafer__ShardState backup_index_shard(struct checkpoint *checkpoint); /* borrows */
+
+/* gang.c; the first five also serve a job on one host */
+bool gang_is_ready_to_restore(void *supervisor);
+bool gang_has_stored(const struct supervisor *self); /* all other hosts have, and this one leads */
+/* Whether a report of that kind may say that the leader's directory has the whole checkpoint. */
+bool gang_is_in_one_directory(const struct supervisor *self, Wafer__CheckpointReport__Kind kind);
+void gang_complete_report(const struct supervisor *self, Wafer__CheckpointReport *report);
+void gang_on_failure(struct supervisor *self, const char *why);
+void gang_tick(struct supervisor *self);
+void gang_on_note(struct supervisor *self, const Wafer__GangNote *note);
+Wafer__GangNote *gang_describe(const struct supervisor *self); /* the caller frees it */
+
+/* status.c */
+void status_add_sample(struct supervisor *self); /* of the line that was just read */
+void status_send(struct supervisor *self);
+struct outcome { /* it borrows from the supervisor, and from itself */
+    Wafer__AttemptEnd end;
+    Wafer__Progress progress;
+    Wafer__PhaseTimes times;
+    Wafer__Trouble trouble;
+    Wafer__ResultState result;
+};
+void status_describe_outcome(struct supervisor *self, struct outcome *ret);
+void status_record_end(struct supervisor *self);
+
+/* handover.c */
+void handover_tick(struct supervisor *self); /* in STAGE_DRAIN */
+bool handover_is_stalled(const struct supervisor *self);
+
+/* provisional.c */
+void provisional_tick(struct supervisor *self); /* in STAGE_DRAIN */
+
+/* result.c */
+void result_check_directory(struct supervisor *self); /* after each scan */
+void result_measure(struct supervisor *self); /* once, after the first scan of STAGE_DRAIN */
+/* Whether the job is about to succeed with files that only the user's directory has. */
+bool result_needs_sync(const struct supervisor *self);
+/* Sync the files of the last scan in the background. Returns true once that has ended. No scan may
+ * follow. */
+bool result_sync(struct supervisor *self);
+void result_release(struct supervisor *self); /* blocks if a sync is needed */
+/* Write the index and the report of the last backup to the spool. Returns 0 or a negative errno. */
+int result_record(struct supervisor *self, const struct file_index *index,
+                  Wafer__CheckpointReport *report);
+/* Continue in STAGE_DRAIN from that record, or end the attempt if its files are not there. */
+void result_recall(struct supervisor *self, struct attempt *attempt);
+
+/* framework.c */
+void framework_on_start(struct supervisor *self);
+void framework_judge_start(struct supervisor *self); /* ends the attempt after a wrong start */
+/* The framework's last error line that no step has followed. */
+struct reason framework_error(const struct supervisor *self);
+
+/* adapter.c */
+void trainer_on_start(struct supervisor *self);
+void trainer_read(struct supervisor *self);
+/* Whether a backup of the save would have the adapter's facts about it, if there will be any. */
+bool trainer_knows_save(const struct supervisor *self, const struct save *save);
+uint64_t trainer_step_of(const struct supervisor *self, const struct save *save); /* 0: unknown */
+void trainer_warn_if_absent(struct supervisor *self); /* at the attempt's saves */
+/* Tell a loop which save a backup is reading, so that it keeps that save. NULL: none. */
+void trainer_announce_backup(const struct supervisor *self, const Wafer__IndexedSave *save);
+/* Find out whether the program could save at a stop. */
+void trainer_check_stop(struct supervisor *self);
+/* Tell a loop when its first time limit stops it. `slurm_stop_us` is as in RunOrder. */
+void trainer_plan_stop(struct supervisor *self, int64_t slurm_stop_us);
+/* Returns true if the stop should wait while trainer_is_saving(). */
+bool trainer_ask_for_save(struct supervisor *self, const Wafer__StopJob *stop);
+bool trainer_is_saving(const struct supervisor *self);
+void trainer_describe_exit(struct supervisor *self, struct program_exit *exit);
+
+/* deleted.c */
+/* Begin or end a restore of deleted saves. No checkpoint may be taken while this returns true. */
+bool trainer_is_restoring(struct supervisor *self);
+
+/* move.c */
+void move_on_restored(struct supervisor *self, Wafer__ResumeState *state);
+void move_on_resumed(struct supervisor *self, const Wafer__ResumeState *state); /* with a save */
+/* Whether another global batch or total than that of the save holds the job. */
+bool move_keeps_schedule(const struct supervisor *self);
+void move_compare_total(struct supervisor *self);
+void move_compare_losses(struct supervisor *self, bool is_saving);
+
+#endif

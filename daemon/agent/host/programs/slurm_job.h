@@ -1,0 +1,39 @@
+/* slurm_job — questions and requests to Slurm about the job that this agent runs in.
+ *
+ * They run Slurm's commands, and block until slurmctld answers or a time limit has passed. */
+#ifndef WAFERD_HOST_PROGRAMS_SLURM_JOB_H
+#define WAFERD_HOST_PROGRAMS_SLURM_JOB_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+const char *slurm_job_id(void);
+
+struct slurm_time {
+    int64_t limit_us, left_us; /* 0: the job has no time limit */
+    int64_t start_s;           /* by the clock of slurmctld */
+    bool is_reached;           /* Slurm is ending the job for that limit */
+};
+
+/* Once the program runs, the agent's heartbeats wait for Slurm's answer. */
+enum slurm_wait_ms { SLURM_BRIEFLY = 5000, SLURM_PATIENTLY = 60000 };
+
+/* Returns false if Slurm does not answer. */
+bool slurm_job_time(enum slurm_wait_ms wait_ms, struct slurm_time *ret);
+
+struct successor_search {
+    int64_t session;           /* a process of this session has submitted the job */
+    int64_t start_s;           /* no earlier job counts */
+    int64_t signal_s;          /* each later job counts, even if it has completed */
+    const char *name, *script; /* a job between these times counts if it has one of these */
+};
+
+/* Whether Slurm's queue has such a job. */
+bool slurm_job_has_successor(const struct successor_search *search);
+/* Whether Slurm is requeuing or ending it, or has signalled its steps for a preemption. False if
+ * Slurm does not answer. */
+bool slurm_job_is_ending(void);
+/* Does nothing unless the job is still running. */
+void slurm_job_requeue(void);
+
+#endif

@@ -1,0 +1,20 @@
+/* list_filter — which jobs a ListRequest selects. */
+#ifndef WAFERD_MODEL_JOB_LIST_FILTER_H
+#define WAFERD_MODEL_JOB_LIST_FILTER_H
+
+#include <stdbool.h>
+
+#include "api.pb-c.h"
+
+#define LIST_LABELS_MAX 256 /* in one request */
+
+/* By state and queue. */
+bool list_shows(const Wafer__ListRequest *request, const Wafer__Job *view);
+bool list_has_user(const Wafer__ListRequest *request, uint32_t uid);
+bool list_has_project(const Wafer__ListRequest *request, const char *project);
+bool list_matches_labels(const Wafer__ListRequest *request, Wafer__KeyValue *const *labels,
+                         size_t count);
+/* The earliest submission time that is selected; 0: any. */
+int64_t list_since_us(const Wafer__ListRequest *request, int64_t now_us);
+
+#endif

@@ -1,0 +1,983 @@
+/* The end of an attempt: the job ends, is retried, rolled back, moved or held. */
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/later.h"
+#include "base/memory.h"
+#include "batch/retry_terms.h"
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
+#include "core/attempt/attempts_inside.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/attempt/divergence.h"
+#include "core/fallback/fallback.h"
+#include "core/fallback/fallback_policy.h"
+#include "core/attempt/gang.h"
+#include "core/checkpoint/init_from.h"
+#include "core/fallback/moves.h"
+#include "core/fallback/projection.h"
+#include "core/job/redate.h"
+#include "core/checkpoint/retention.h"
+#include "core/attempt/setbacks.h"
+#include "core/slurm/slurm_requeue.h"
+#include "core/attempt/storing.h"
+#include "core/attempt/suspects.h"
+#include "core/state/state.h"
+#include "core/usage/resource_use.h"
+#include "model/attempt_files.h"
+#include "model/given_up.h"
+#include "model/message.h"
+#include "model/trainer/framework.h"
+
+enum { OLDER_SAVES = 2 }; /* that a program is given once its retries are used up */
+
+/* A backup may have failed. In Slurm, an attempt may also end without the controller and without a
+ * report, and leave its last save on the cluster. */
+static bool may_have_unstored_save(const struct core *core, const struct job *job,
+                                   const struct ending *ending)
+{
+    const struct pool *pool = job_pool(core, job);
+
+    if (ending->exit)
+        return ending->exit->unstored || exit_has_progress(ending->exit);
+    return pool && pool->is_slurm && job_used(&job->state)->continues;
+}
+
+/* What the attempt that is `over` leaves behind in the state of its job, whatever comes next;
+ * `outcome` and `used` are parts of it. */
+static void close_attempt(struct core *core, struct job *job, const struct ending *ending,
+                          const Wafer__AttemptState *over, Wafer__JobState *next,
+                          Wafer__OutcomeState *outcome, Wafer__UsedState *used)
+{
+    uint64_t known = job_step(job);
+    /* The final files of a program may be stored under the number after its last step. */
+    bool prints_steps =
+        job->spec->message->program && framework_of_trainer(job->spec->message->program);
+    bool is_exact = ending->exit && (ending->cause == WAFER__CAUSE__FINISHED ||
+                                     ending->exit->stepped ||
+                                     (prints_steps && ending->step >= job->state.resume_step));
+    uint64_t step = ending->step > known || is_exact ? ending->step : known;
+    int64_t held_until_us = job_held_until_us(job, over->ended_us);
+
+    *used = *job_used(&job->state);
+    used->system_us += job_system_us(job, held_until_us - over->granted_us);
+    UNSET(used, held_us);
+    used->cost_micro += over->cost_micro;
+    if (over->estimated)
+        SET(used, estimated, true);
+    UNSET(used, price_micro);
+    used->progress = NULL;
+    setback_close_attempt(core, job, ending, used);
+    if (ending->exit ? ending->exit->stepped : known > job->state.resume_step)
+        UNSET(used, accepts_start);
+    move_close_attempt(core, job, ending, over->ended_us, used);
+    next->used = used;
+    if (over->has_started_us && job->spec->message->program)
+        SET(used, last_started_us, over->started_us);
+    if (over->has_started_us)
+        SET(next, run_us, job->state.run_us + held_until_us - over->started_us);
+    bool renews_limit = job_stop(job)->renews_limit || ending->renews_limit ||
+                        (ending->exit && ending->exit->requeued_itself);
+    if (renews_limit && attempt_final_state(core, job, ending->cause) < 0)
+        SET(used, renewed_run_us, next->run_us);
+    if (over->has_started_us && may_have_unstored_save(core, job, ending))
+        SET(used, unstored_epoch, job->state.epoch);
+    SET(next, cause, ending->cause);
+    next->detail = (char *)ending->detail;
+    *outcome = (Wafer__OutcomeState)WAFER__OUTCOME_STATE__INIT;
+    outcome->step = step;
+    if (!ending->is_withdrawn) /* such a job has been waiting all along */
+        SET(outcome, ended_us, core->now_us);
+    for (size_t i = 0; ending->system && i < job->state.n_systems; i++)
+        if (strcmp(core_system(core, job->state.systems[i])->state.name, ending->system) == 0)
+            SET(outcome, first_failure, (uint32_t)i);
+    outcome->exit = ending->exit;
+    if (ending->exit && ending->exit->has_rank)
+        SET(outcome, first_failure, ending->exit->rank);
+    if (ending->signal)
+        SET(outcome, signal, ending->signal);
+    if (ending->digest && ending->digest->len)
+        SET(outcome, digest, *ending->digest);
+    if (ending->metric_micro)
+        SET(outcome, metric_micro, *ending->metric_micro);
+    /* The hosts of a Slurm pool are slots, which the jobs of other users take over. */
+    const struct pool *pool = job_pool(core, job);
+    if (ending->is_lost && over->has_started_us && pool && !pool->is_slurm)
+        SET(outcome, lost, true);
+    if (outcome->lost || job->spec->message->program) {
+        outcome->systems = job->state.systems;
+        outcome->n_systems = job->state.n_systems;
+    }
+    next->outcome = outcome;
+    next->n_systems = 0;
+    next->systems = NULL;
+    if (next->next_queue) {
+        next->queue = next->next_queue;
+        next->next_queue = NULL;
+    }
+    UNSET(next, started_us);
+    UNSET(next, granted_us);
+    next->stop = NULL;
+}
+
+/* Add the files that the last attempt has left to those of the earlier ones. Only a job that
+ * succeeds has a result, which may be in doubt or only in place. Its host does not know of a
+ * checkpoint that the vault deleted after the last backup. */
+static Wafer__ResultState result_after(const struct job *job, const Wafer__JobState *next,
+                                       bool succeeds)
+{
+    const Wafer__ProgramExit *exit = next->outcome ? next->outcome->exit : NULL;
+    const Wafer__ResultState *reported = exit ? exit->result : NULL;
+    const Wafer__CheckpointState *newest = checkpoint_newest(job);
+    bool was_skipped = reported && reported->only_in_place;
+    bool was_freed = job_progress(job)->may_skip && job_progress(job)->reclaimed_bytes;
+    bool is_in_place = newest && newest->in_place && !checkpoint_is_awaited(job);
+    Wafer__ResultState result = result_of_job(next);
+
+    result_merge(&result, reported);
+    SET(&result, only_in_place, succeeds && (was_skipped || was_freed || is_in_place));
+    if (!succeeds) {
+        result.doubt = NULL;
+        UNSET(&result, lacks);
+    }
+    return result;
+}
+
+/* `used` borrows `result` and `unstored`, which is the text of result_unstored_text(). */
+static void set_result(Wafer__UsedState *used, Wafer__ResultState *result, char *unstored)
+{
+    used->unstored = unstored;
+    used->result = unstored || result->doubt || result->has_lacks ? result : NULL;
+}
+
+/* `attempt`: what ends with it, or NULL. */
+static void end_with(struct core *core, Wafer__JobState *next, Wafer__Job__State state,
+                     const char *text, const uid_t *uid, Wafer__AttemptState *attempt)
+{
+    struct job *job = core_job(core, next->id);
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__UsedState used = *job_used(next), *given = next->used;
+    bool succeeds = state == WAFER__JOB__STATE__SUCCEEDED;
+    Wafer__ResultState result = result_after(job, next, succeeds);
+    owned(free) char *unstored = result_unstored_text(&result);
+
+    set_result(&used, &result, unstored);
+    checkpoint_begun_lost(core, job);
+    if (given || used.result)
+        next->used = &used;
+    if (succeeds)
+        init_from_hand_over(core, job, next);
+    next->state = state;
+    next->queue = job->state.queue; /* wherever it was to go on: it does not */
+    next->next_queue = NULL;
+    SET(next, ended_us, attempt ? attempt->ended_us : core->now_us);
+    SET(next, version, next->version + 1);
+
+    /* The view that history keeps is made of the state as it will be. */
+    Wafer__JobState before = job->state;
+    next->spec_digest = before.spec_digest;
+    job->state = *next;
+    record.view = view_job(core, job);
+    job->state = before;
+
+    record.kind = WAFER__RECORD_KIND__JOB_ENDED;
+    record.job_state = next;
+    record.attempt = attempt;
+    record.text = (char *)text;
+    SET(&record, job, next->id);
+    SET(&record, cause, next->cause);
+    if (uid)
+        SET(&record, uid, *uid);
+    job->is_changed = false; /* this is the last that watchers hear */
+    if (core->watched) {
+        struct effect *effect = effect_add(core, EFFECT_CHANGED);
+        effect->job = next->id;
+        effect->uid = next->uid;
+        effect->removed = true;
+        effect->view = MESSAGE_COPY(record.view);
+    }
+    /* Half written checkpoints go with the job; they must be marked before it can leave memory. */
+    checkpoint_drop_incomplete(core, job);
+    if (succeeds && !result.doubt)
+        retention_drop_starts(core, job, next);
+    core_record(core, &record);
+    wafer__job__free_unpacked(record.view, NULL);
+    next->used = given;
+}
+
+void job_end(struct core *core, struct job *job, Wafer__Job__State state, Wafer__Cause cause,
+             const char *text, const uid_t *uid)
+{
+    Wafer__JobState next = job->state;
+
+    assert(!job_has_systems(job));
+    SET(&next, cause, cause);
+    next.detail = (char *)text;
+    end_with(core, &next, state, text, uid, NULL);
+}
+
+void job_succeed_late(struct core *core, struct job *job, const Wafer__AttemptEnd *end)
+{
+    Wafer__JobState next = job->state;
+    Wafer__OutcomeState outcome = WAFER__OUTCOME_STATE__INIT;
+
+    outcome.step = end->step;
+    outcome.exit = end->exit;
+    if (end->has_digest)
+        SET(&outcome, digest, end->digest);
+    if (end->has_metric_micro)
+        SET(&outcome, metric_micro, end->metric_micro);
+    next.outcome = &outcome;
+    SET(&next, cause, end->cause);
+    next.detail = (char *)"the attempt finished while its host was out of contact";
+    end_with(core, &next, WAFER__JOB__STATE__SUCCEEDED, next.detail, NULL, NULL);
+}
+
+/* What we asked for decides over what came of it: our own stop never makes a failure, and a cancel
+ * that was acknowledged is one. Only a run that reached its end anyway has done so. */
+static Wafer__Cause deciding_cause(const struct core *core, const struct job *job,
+                                   Wafer__Cause reported, int64_t ended_us)
+{
+    if (job->state.state != WAFER__JOB__STATE__STOPPING || attempt_was_over(core, job, ended_us))
+        return reported;
+    if (job_stop(job)->renews_limit) /* a script may exit as soon as it has requeued itself */
+        return job->state.cause;
+    /* One host's failure stopped the others, and one of those may know the real cause. */
+    if (gang_has_several(core, job) && cause_is_failure(reported) &&
+        cause_is_failure(job->state.cause) && job->state.cause != WAFER__CAUSE__SYSTEM_HUNG)
+        return reported;
+    bool done = cause_is_completion(reported);
+    return done && job->state.cause != WAFER__CAUSE__CANCELLED ? reported : job->state.cause;
+}
+
+void job_end_back_off(Wafer__JobState *next)
+{
+    if (next->failures || next->launch_refusals)
+        UNSET(next, not_before_us);
+    UNSET(next, failures);
+    UNSET(next, launch_refusals);
+}
+
+int64_t job_not_before_us(const struct core *core, const struct job *job)
+{
+    const Wafer__JobState *state = &job->state;
+    int64_t left_us = core->leases_end_us - core->mono_us;
+
+    if (!state->has_not_before_us)
+        return INT64_MIN;
+    if (state->failures || state->launch_refusals || left_us <= 0)
+        return state->not_before_us;
+    /* Cluster time may leap, and no lease ends earlier for that. */
+    int64_t proven_us = later_us(core->now_us, left_us * core_speed(core));
+    return proven_us > state->not_before_us ? proven_us : state->not_before_us;
+}
+
+void attempt_fall_back(struct core *core, struct job *job, Wafer__JobState *next,
+                       const struct pool *pool, enum leaving why, const char *text,
+                       Wafer__AttemptState *attempt)
+{
+    next->state = WAFER__JOB__STATE__PENDING;
+    owned(free) char *moved = fallback_take(job, pool, why, next, next->used);
+    owned(free) char *both = text_format("%s%s%s", text ? text : "", text ? "; " : "", moved);
+    if (next->state == WAFER__JOB__STATE__HELD) {
+        SET(attempt, held, true);
+        next->detail = moved;
+    }
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, both, NULL, attempt);
+}
+
+/* The cause says that nobody but a limit holds it: its owner may let it go. */
+static void hold_for_limit(Wafer__JobState *next, Wafer__Cause cause)
+{
+    next->state = WAFER__JOB__STATE__HELD;
+    SET(next, held_by_admin, true);
+    SET(next, cause, cause);
+}
+
+void attempt_judge(struct core *core, struct job *job)
+{
+    Wafer__JobState next = job->state;
+
+    if (next.state != WAFER__JOB__STATE__PENDING || !next.failures || !next.outcome ||
+        !next.outcome->last_try || checkpoint_is_awaited(job))
+        return;
+    const struct pool *other = fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT);
+    if (!other && next.cause == WAFER__CAUSE__PROGRAM && job->spec->message->program) {
+        owned(free) char *detail = text_copy(next.detail);
+        job_end(core, job, WAFER__JOB__STATE__FAILED, next.cause, detail, NULL);
+        return;
+    }
+    Wafer__UsedState used = *job_used(&next);
+    owned(free) char *moved =
+        other ? fallback_take(job, other, LEAVES_FOR_FAILURE, &next, &used) : NULL;
+    if (!other)
+        hold_for_limit(&next, WAFER__CAUSE__RETRY_LIMIT);
+    else if (next.state == WAFER__JOB__STATE__HELD)
+        next.detail = moved;
+    attempt_record_job(core,
+                       next.state == WAFER__JOB__STATE__HELD ? WAFER__RECORD_KIND__JOB_HELD
+                                                             : WAFER__RECORD_KIND__JOB_MOVED,
+                       &next, moved ? moved : "no checkpoint of its last attempt can be used",
+                       NULL);
+}
+
+/* Whether every earlier attempt was repeated for a fault that was not the program's. */
+static bool is_first_try(const struct job *job, uint32_t attempt)
+{
+    const Wafer__UsedState *used = job_used(&job->state);
+
+    return attempt == 1U + (used->suspect != NULL) + sharing_runs_alone(job) + used->failed_starts +
+                          setbacks_count_added_variables(used->past_setbacks);
+}
+
+static bool has_no_save(const struct job *job)
+{
+    return !job->state.resume_step && !checkpoint_has_progress(job);
+}
+
+/* A program that exits with an error before its first step most likely has a mistake in its command
+ * or code. It is retried only if the job asks for that. */
+static bool failed_at_start_up(const struct core *core, const struct job *job,
+                               const Wafer__OutcomeState *outcome)
+{
+    const Wafer__ProgramExit *exit = outcome->exit;
+
+    if (!exit || job->spec->message->retry || exit_has_progress(exit))
+        return false;
+    if (exit->setback == WAFER__PROGRAM_EXIT__SETBACK__TRAINING_RAISED) /* another has finished */
+        return false;
+    if (exit->filled_vault_disk) /* the vault may free space for the retry */
+        return false;
+    if (exit->over_limit) /* it would only reach the limit again */
+        return !checkpoint_advances(job);
+    if (!exit_is_early_error(exit) || !is_first_try(job, job->state.attempt))
+        return false;
+    return exit->has_stepped ? has_no_save(job) : outcome->step == 0;
+}
+
+static bool may_have_trained(const struct job *job, const Wafer__ProgramExit *exit)
+{
+    return (exit && exit->stepped) || exit_has_progress(exit) ||
+           checkpoint_advances(job) || checkpoint_may_advance(job);
+}
+
+/* Count a restart that failed before its first step. Once these exceed the retries, the
+ * supervisor tries older saves. Returns true if this attempt was one. */
+static bool count_load_failure(const struct job *job, Wafer__JobState *next, Wafer__Cause cause)
+{
+    const Wafer__ProgramExit *exit = next->outcome->exit;
+
+    if (may_have_trained(job, exit)) {
+        UNSET(next->used, load_failures);
+        return false;
+    }
+    if (cause != WAFER__CAUSE__PROGRAM || !exit ||
+        !exit_may_be_load_failure(exit, next->outcome->signal) ||
+        (!job->state.resume_step && job->state.attempt == 1))
+        return false;
+    SET(next->used, load_failures, next->used->load_failures + 1);
+    return true;
+}
+
+static uint32_t tries_with_older_saves(const struct job *job, uint32_t retries)
+{
+    const Wafer__RetrySpec *retry = job->spec->message->retry;
+
+    return retries > 0 && !(retry && retry->has_max) ? OLDER_SAVES : 0;
+}
+
+uint32_t attempt_extra_tries(const struct job *job, uint32_t retries)
+{
+    return job->state.resume_step > 0 ? tries_with_older_saves(job, retries) : 0;
+}
+
+Wafer__RetryTerms attempt_retry_terms(const struct core *core, const struct job *job)
+{
+    const struct recovery_rule *rule = recovery_rule(&core->recovery, WAFER__CAUSE__PROGRAM);
+    const Wafer__JobSpec *spec = job->spec->message;
+    Wafer__RetryTerms terms = WAFER__RETRY_TERMS__INIT;
+    bool has_progress = checkpoint_advances(job);
+
+    SET(&terms, failures, job->state.failures);
+    if (rule->action != RECOVERY_HOLD && attempt_final_state(core, job, WAFER__CAUSE__PROGRAM) < 0)
+        SET(&terms, max, recovery_max(rule, &job->spec->terms));
+    SET(&terms, counts_all, job->spec->terms.retry_counts_all);
+    SET(&terms, extra_tries,
+        has_progress && !terms.counts_all ? RETRY_TRIES_OPEN
+                                          : tries_with_older_saves(job, terms.max));
+    SET(&terms, is_first_try,
+        !spec->retry && is_first_try(job, attempt_number(job)) && has_no_save(job));
+    SET(&terms, has_no_save, has_no_save(job));
+    SET(&terms, may_fall_back, spec->fallback && !job_is_in_fallback(job));
+    SET(&terms, has_just_moved, job_used(&job->state)->left_pool != NULL);
+    if (move_is_on_trial(core, job, job_used(&job->state)))
+        SET(&terms, may_go_back, true);
+    for (unsigned i = 0; i < wafer__cause__descriptor.n_values; i++) {
+        Wafer__Cause cause = (Wafer__Cause)wafer__cause__descriptor.values[i].value;
+        int final = (unsigned)cause < 64 ? attempt_final_state(core, job, cause) : -1;
+        bool moves = cause == WAFER__CAUSE__UNSUPPORTED_OPERATOR && terms.may_fall_back;
+        if (final >= 0 && final != WAFER__JOB__STATE__SUCCEEDED && !moves)
+            SET(&terms, fatal_causes, terms.fatal_causes | UINT64_C(1) << cause);
+    }
+    slurm_requeue_limit_retries(rule, job, &terms);
+    return terms;
+}
+
+/* End the job as FAILED, unless its system or its last move may be to blame. */
+static void fail(struct core *core, const struct job *job, Wafer__JobState *next, const char *text,
+                 Wafer__AttemptState *attempt)
+{
+    Wafer__SuspectState suspect;
+
+    if (move_undo(core, job, next, text, attempt))
+        return;
+    if (suspects_defer(core, job, attempt, next, &suspect))
+        attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+    else
+        end_with(core, next, WAFER__JOB__STATE__FAILED, text, NULL, attempt);
+}
+
+void attempt_requeue(struct core *core, const struct job *job, Wafer__JobState *next,
+                     const char *text, Wafer__AttemptState *attempt)
+{
+    next->state = WAFER__JOB__STATE__PENDING;
+    if (may_have_trained(job, next->outcome->exit))
+        UNSET(next->used, load_failures);
+    if (next->has_not_before_us)
+        SET(attempt, not_before_us, next->not_before_us);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* Retry the job, move it to its fallback pool, or hold it. A program that has used up its retries
+ * fails instead of being held, so that its submitter and its dependants get an outcome. */
+static void wait_again(struct core *core, struct job *job, Wafer__JobState *next,
+                       Wafer__Cause cause, enum setback setback, bool started, const char *text,
+                       Wafer__AttemptState *attempt)
+{
+    const struct job_terms *terms = &job->spec->terms;
+    const struct recovery_rule *rule = recovery_rule(&core->recovery, cause);
+    const struct launch_rule *launch = &core->recovery.launch;
+    uint32_t tries = 0, max = started ? recovery_max(rule, terms) : launch->max;
+    bool progressed = checkpoint_advances(job) ||
+                      exit_has_progress(next->outcome->exit) || replica_was_ready(core, job);
+    bool is_held = rule->action == RECOVERY_HOLD;
+
+    next->state = WAFER__JOB__STATE__PENDING;
+    if (cause == WAFER__CAUSE__REQUEUED) {
+        UNSET(next, failures);
+    } else if (!started) {
+        /* A refused launch is no attempt: it has a count and a wait of its own. */
+        tries = next->launch_refusals + 1;
+        SET(next, launch_refusals, tries);
+    } else {
+        tries = retry_count_failure(next->failures, terms->retry_counts_all, progressed);
+        SET(next, failures, tries);
+    }
+    if (!move_is_on_trial(core, job, next->used) && count_load_failure(job, next, cause))
+        max += attempt_extra_tries(job, max);
+    /* Whether it got on is not known before the verdict on what it has saved. */
+    bool is_open = started && !terms->retry_counts_all && checkpoint_may_advance(job);
+    bool program_failed = cause == WAFER__CAUSE__PROGRAM && job->spec->message->program;
+    bool is_over =
+        setback_ends_retries(setback) ||
+        ((tries > max || (program_failed && failed_at_start_up(core, job, next->outcome))) &&
+         !is_open);
+    bool retries_at_once = program_failed && tries == 1 && !rule->backoff_first_us &&
+                           next->outcome->step > job->state.resume_step;
+    if ((is_over || is_held) && move_undo(core, job, next, text, attempt))
+        return;
+    const struct pool *other =
+        is_over && !is_held ? fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT) : NULL;
+    if (other) {
+        attempt_fall_back(core, job, next, other, LEAVES_FOR_FAILURE, text, attempt);
+        return;
+    }
+    if (is_over && program_failed && !is_held) {
+        fail(core, job, next, text, attempt);
+        return;
+    }
+    if (is_over || is_held) {
+        hold_for_limit(next, started || cause != WAFER__CAUSE__LAUNCH_REFUSED
+                                 ? WAFER__CAUSE__RETRY_LIMIT
+                                 : cause);
+    } else if (tries > max) {
+        SET(next->outcome, last_try, true); /* attempt_judge() has the last word */
+    } else if (tries && !retries_at_once) {
+        int64_t wait_us = started ? recovery_wait_us(rule, terms, cause, tries)
+                                  : launch_wait_us(launch, cause, tries);
+        if (wait_us)
+            SET(next, not_before_us, later_us(attempt->ended_us, wait_us));
+    }
+    if (next->has_not_before_us)
+        SET(attempt, not_before_us, next->not_before_us);
+    if (next->state == WAFER__JOB__STATE__HELD)
+        SET(attempt, held, true);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* The training went wrong: it goes on from before that, if it may. */
+static void go_back(struct core *core, struct job *job, Wafer__JobState *next,
+                    const struct ending *ending, const char *text, Wafer__AttemptState *attempt)
+{
+    struct divergence_verdict verdict = divergence_judge(core, job, ending);
+    owned(free) char *both = text && verdict.text ? text_format("%s; %s", text, verdict.text)
+                             : verdict.text       ? text_copy(verdict.text)
+                                                  : text_copy(text);
+    const struct pool *other =
+        verdict.is_spent ? fallback_pool(core, job, WAFER__CAUSE__DIVERGED) : NULL;
+
+    free(verdict.text);
+    next->divergence = verdict.divergence;
+    if (next->resume_wish &&
+        given_up_step(next, next->resume_wish->step, 0, next->resume_wish->asked_epoch))
+        next->resume_wish =
+            NULL; /* it began from where a person wanted it, and that was too near */
+    next->state = verdict.state;
+    if (other) {
+        UNSET(verdict.divergence, spent);
+        attempt_fall_back(core, job, next, other, LEAVES_FOR_FAILURE, both, attempt);
+    } else if (verdict.state == WAFER__JOB__STATE__FAILED) {
+        end_with(core, next, WAFER__JOB__STATE__FAILED, both, NULL, attempt);
+    } else {
+        if (verdict.state == WAFER__JOB__STATE__HELD) {
+            SET(next, held_by_admin, true);
+            SET(next, cause, WAFER__CAUSE__DIVERGED); /* its owner may let it go */
+            SET(attempt, held, true);
+        }
+        attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, both, NULL, attempt);
+    }
+    wafer__divergence_state__free_unpacked(verdict.divergence, NULL);
+}
+
+/* The loss did not continue after a move. The owner may release the job or return it. */
+static void hold_for_loss(struct core *core, const struct job *job, Wafer__JobState *next,
+                          const char *text, Wafer__AttemptState *attempt)
+{
+    /* The attempt may have stored its outputs, with the same resume point. */
+    const Wafer__CheckpointState *newest = checkpoint_to_resume(job);
+
+    hold_for_limit(next, WAFER__CAUSE__DIVERGED);
+    SET(next->used, loss_jumped_from, newest ? newest->number : job->state.resume_checkpoint);
+    SET(attempt, held, true);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* The program did not continue from its save. Releasing the job accepts that, for one start. */
+static void hold_for_start(struct core *core, Wafer__JobState *next, const char *text,
+                           Wafer__AttemptState *attempt)
+{
+    next->state = WAFER__JOB__STATE__HELD;
+    next->detail = (char *)text;
+    SET(next->used, accepts_start, true);
+    SET(next->used, accepted_epoch, next->epoch);
+    SET(attempt, held, true);
+    attempt_record_end(core, WAFER__RECORD_KIND__ATTEMPT_ENDED, next, text, NULL, attempt);
+}
+
+/* The system on which the attempt failed; NULL: it was none, or not what decided. */
+static struct system *suspect(const struct core *core, const struct ending *ending,
+                              Wafer__Cause cause)
+{
+    enum failure_class class = failure_class(cause);
+    bool is_suspect = cause == ending->cause && cause != WAFER__CAUSE__LAUNCH_REFUSED &&
+                      (class == FAILURE_SYSTEM || class == FAILURE_DIVERGENCE);
+
+    return ending->system && is_suspect ? core_system_named(core, ending->system) : NULL;
+}
+
+/* All of its host, up to LIMIT_AVOIDS. */
+static size_t systems_beside(const struct core *core, const struct job *job,
+                             uint32_t numbers[static LIMIT_AVOIDS])
+{
+    size_t count = 0;
+
+    list_foreach (&job_host(core, job)->systems, link)
+        if (count < LIMIT_AVOIDS)
+            numbers[count++] = CONTAINER_OF(link, struct system, host_link)->state.number;
+    return count;
+}
+
+/* No single system is to blame: are all that the attempt had to be left? To tell whether it is the
+ * program, or what it trains on, always; else where the site says so. `shrink` is also what holds
+ * by default where a host went away, and one that is back may have its jobs again. */
+static bool leaves_all(enum failure_class class, enum recovery_action action)
+{
+    switch (class) {
+    case FAILURE_PROGRAM:
+    case FAILURE_DIVERGENCE: return true;
+    case FAILURE_STORE:
+    case FAILURE_COMPILE:
+    case FAILURE_CONFIGURATION:
+    case FAILURE_DATA: return action == RECOVERY_ELSEWHERE || action == RECOVERY_SHRINK;
+    default: return action == RECOVERY_ELSEWHERE;
+    }
+}
+
+/* Where the next attempt is rather not to be: on the system that failed, or on none of those where
+ * it went wrong. What cannot be read on one system cannot be read on any of its host. */
+static void avoid(const struct core *core, const struct job *job, const struct system *failed,
+                  const Wafer__AttemptState *over, Wafer__JobState *next, struct avoid_change *ret)
+{
+    enum recovery_action action = recovery_rule(&core->recovery, over->cause)->action;
+    bool lightly = action == RECOVERY_RETRY;
+    uint32_t numbers[LIMIT_AVOIDS];
+
+    if (failed)
+        health_avoid(core, next, &failed->state.number, 1, over->ended_us, lightly, ret);
+    else if (over->cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE ||
+             over->cause == WAFER__CAUSE__CHECKPOINT_UNREACHABLE)
+        health_avoid(core, next, numbers, systems_beside(core, job, numbers), over->ended_us,
+                     lightly, ret);
+    else if (leaves_all(failure_class(over->cause), action))
+        health_avoid(core, next, job->state.systems, job->state.n_systems, over->ended_us, lightly,
+                     ret);
+}
+
+/* A hang began long before the attempt was ended for it. */
+static int64_t failed_us(const struct job *job, const struct ending *ending, Wafer__Cause cause)
+{
+    int64_t stalled_us = job_progress(job)->stalled_us;
+
+    return cause == WAFER__CAUSE__SYSTEM_HUNG && stalled_us ? stalled_us : ending->failed_us;
+}
+
+/* An attempt whose end was not observed counts up to its last recorded sign of life. */
+static int64_t ended_us_of(struct core *core, struct job *job, const struct ending *ending)
+{
+    int64_t told_us = redate_for_end(core, job, ending);
+    int64_t known_us = job->state.has_started_us ? job->state.started_us : job->state.granted_us;
+
+    if (!ending->unseen)
+        return host_told_us(core, told_us, known_us);
+    const Wafer__ProgressState *progress = job_used(&job->state)->progress;
+    if (progress && progress->seen_us > known_us)
+        known_us = progress->seen_us;
+    list_foreach (&job->checkpoints, link) {
+        const Wafer__CheckpointState *state = &CONTAINER_OF(link, struct checkpoint, link)->state;
+        if (state->fence->epoch == job->state.epoch && state->created_us > known_us)
+            known_us = state->created_us;
+    }
+    return known_us < core->now_us ? known_us : core->now_us;
+}
+
+/* Whether a job that counts steps is still at the step that it was submitted with. */
+static bool has_not_trained(const struct job *job, const struct ending *ending)
+{
+    const Wafer__JobState *state = &job->state;
+    uint64_t first = state->origin && !state->weights_only ? state->origin->step : 0;
+
+    return job->spec->terms.max_steps && ending->step <= first && job_step(job) <= first;
+}
+
+/* The working state of attempt_ended(). */
+struct end {
+    const struct ending *reported; /* by the agent or another caller */
+    Wafer__Cause cause;            /* may differ from the reported one if the job was being stopped */
+    int64_t ended_us, failed_us;
+    bool has_started;
+    struct system *failed; /* the system that may have caused the end, or NULL */
+    char *text;            /* the detail that users see, or NULL */
+    int final;             /* the job's final state; negative if the job may run again */
+    enum setback setback;
+    struct attempt_description *over; /* the ended attempt, for its record */
+
+    /* The job's next state, and the storage that it points to. */
+    Wafer__JobState next;
+    Wafer__OutcomeState outcome;
+    Wafer__UsedState used;
+    Wafer__ResultState result;
+    Wafer__ResourceUse use;
+    struct avoid_change avoided;
+    char *unstored;
+};
+
+static struct end end_begin(struct core *core, struct job *job, const struct ending *ending)
+{
+    struct end end = { .reported = ending, .ended_us = ended_us_of(core, job, ending) };
+
+    assert(job_has_systems(job));
+    end.cause = ending->is_requeued_in_slurm
+                    ? ending->cause
+                    : deciding_cause(core, job, ending->cause, end.ended_us);
+    /* As in Slurm, a script may requeue itself in the grace period of its time limit. */
+    if (ending->exit && ending->exit->requeued_itself && end.cause == WAFER__CAUSE__TIME_LIMIT)
+        end.cause = WAFER__CAUSE__REQUEUED;
+    end.failed_us = failed_us(job, ending, end.cause);
+    end.has_started = job->state.has_started_us;
+    for (size_t i = 0; gang_has_several(core, job) && i < job->state.n_systems; i++)
+        wafer__attempt_end__free_unpacked(
+            TAKE(core_system(core, job->state.systems[i])->member_end), NULL);
+    return end;
+}
+
+static void end_donep(struct end *end)
+{
+    free(end->text);
+    free(end->unstored);
+}
+
+/* Takes ownership of `text`. */
+static void end_set_text(struct end *end, char *text)
+{
+    free(end->text);
+    end->text = text;
+}
+
+static void blame_systems(struct core *core, struct job *job, struct end *end)
+{
+    const struct ending *ending = end->reported;
+
+    divergence_passed(core, job,
+                      ending->trouble ? ending->trouble->step
+                                      : ending->step + (ending->cause == WAFER__CAUSE__FINISHED));
+    end->failed = suspect(core, ending, end->cause);
+    if (end->failed && failure_class(end->cause) == FAILURE_SYSTEM)
+        health_blame(core, end->failed, end->ended_us, ending->detail);
+    if (end->cause == WAFER__CAUSE__LAUNCH_REFUSED && ending->system && !ending->is_gpu_in_use)
+        health_refused(core, job, ending->system, ending->detail,
+                       job->state.launch_refusals >= core->recovery.launch.max);
+}
+
+/* The job's state has the reason for a stop, such as the text of `wafer cancel --reason`. The
+ * agent's report does not repeat that reason. */
+static void choose_text(const struct core *core, const struct job *job, struct end *end)
+{
+    const struct ending *ending = end->reported;
+    bool may_follow_stop = end->cause == WAFER__CAUSE__CANCELLED ||
+                           (ending->exit && !attempt_was_over(core, job, end->ended_us));
+    bool uses_stop_reason = end->cause != ending->cause || (!ending->detail && may_follow_stop);
+    const char *detail = uses_stop_reason ? job->state.detail : ending->detail;
+
+    if (detail)
+        end_set_text(end, text_copy(detail));
+    else if (ending->system)
+        end_set_text(end, text_format("system %s", ending->system));
+}
+
+static void judge_drill(struct core *core, struct job *job, struct end *end)
+{
+    const Wafer__ProgramExit *exit = end->reported->exit;
+    bool has_diverged = end->cause == WAFER__CAUSE__NAN_LOSS;
+
+    if (has_diverged)
+        end->final = WAFER__JOB__STATE__FAILED;
+    end_set_text(end, text_format("%s%s; %.1f s after the request",
+                                  has_diverged ? "drill failed: " : "", end->text,
+                                  (double)(end->ended_us - job->state.submitted_us) / SECOND_US));
+    if (exit && exit->has_loss_jumped && !exit->loss_jumped)
+        fallback_drill_passed(core, job, end->text);
+}
+
+/* Whether a preempted script with --no-requeue would run again from its beginning. As in Slurm, it
+ * must not. A script with a save that Waferd knows continues from that save. */
+static bool forbids_rerun(const struct job *job, const struct end *end)
+{
+    const Wafer__Program *program = job->spec->message->program;
+    bool has_no_requeue = program && program->batch && !job->spec->terms.retry_max;
+
+    if (!has_no_requeue || end->cause != WAFER__CAUSE__PREEMPTED || !end->has_started)
+        return false;
+    return has_no_save(job) && !checkpoint_may_advance(job) &&
+           !exit_has_progress(end->reported->exit);
+}
+
+/* Whether a script has taken the signal of a stop for its time limit, and submitted its successor.
+ * Another attempt would start a second chain. */
+static bool has_handed_over(const struct job *job, const struct end *end)
+{
+    return end->reported->has_successor && !end->reported->is_requeued_in_slurm &&
+           job->state.state == WAFER__JOB__STATE__STOPPING;
+}
+
+static void choose_final_state(struct core *core, struct job *job, struct end *end)
+{
+    end->final = attempt_final_state(core, job, end->cause);
+    if (end->final < 0 && has_handed_over(job, end)) {
+        end->cause = WAFER__CAUSE__TIME_LIMIT;
+        end->final = WAFER__JOB__STATE__TIMEOUT;
+        end_set_text(end, text_copy("the script submitted a job with sbatch when Waferd stopped it, "
+                                    "so the script does not run again"));
+    }
+    if (end->cause == WAFER__CAUSE__STOP_COST && has_not_trained(job, end->reported)) {
+        end->final = WAFER__JOB__STATE__FAILED;
+        end_set_text(end, text_format("%s was reached before the first step",
+                                      job_cost_key(job->spec->message)));
+    }
+    if (end->reported->cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE) {
+        const char *why = end->text ? end->text : "the checkpoint could not be read";
+        bool may_restart = checkpoint_unreadable(core, job, why);
+        if (!may_restart && end->cause == WAFER__CAUSE__CHECKPOINT_UNREADABLE) {
+            end->final = WAFER__JOB__STATE__FAILED;
+            end_set_text(end, text_format("%s; the job has no other checkpoint to start from", why));
+        }
+    }
+    if (forbids_rerun(job, end)) {
+        end->final = WAFER__JOB__STATE__FAILED;
+        end_set_text(end, text_format("%s%sthe script has --no-requeue, so it does not run again",
+                                      end->text ?: "", end->text ? "; " : ""));
+    }
+    if (end->text && end->has_started && fallback_settings(core, job).drill)
+        judge_drill(core, job, end);
+}
+
+static void describe_attempt(struct core *core, struct job *job, struct end *end)
+{
+    Wafer__AttemptState *over = &end->over->state;
+
+    attempt_times(core, job, end->reported->times);
+    attempt_describe(core, job, end->ended_us, end->over);
+    SET(over, cause, end->cause);
+    if (end->reported->unseen)
+        SET(over, estimated, true);
+    if (cause_is_failure(end->cause) && end->failed_us && end->failed_us < end->ended_us)
+        SET(over, failed_us, end->failed_us);
+    if (end->ended_us < core->now_us)
+        SET(over, known_us, core->now_us);
+}
+
+/* Set `end->next` to the job's state with the attempt's time, cost, result and resource use. */
+static void add_attempt_to_job(struct core *core, struct job *job, struct end *end)
+{
+    const struct ending *ending = end->reported;
+    struct ending decided = *ending;
+
+    decided.cause = end->cause;
+    decided.detail = end->text;
+    decided.is_lost = ending->cause == WAFER__CAUSE__SYSTEM_LOST;
+    if (!end->failed)
+        decided.system = NULL;
+    if (end->cause != ending->cause)
+        decided.signal = 0; /* Waferd sent the signal to stop the job */
+    end->next = job->state;
+    close_attempt(core, job, &decided, &end->over->state, &end->next, &end->outcome, &end->used);
+    end->result = result_after(job, &end->next, false);
+    end->unstored = result_unstored_text(&end->result);
+    set_result(&end->used, &end->result, end->unstored);
+    end->use = (Wafer__ResourceUse)WAFER__RESOURCE_USE__INIT;
+    resource_use_add_attempt(&end->use, end->used.use);
+    resource_use_add_attempt(&end->use, ending->exit && ending->exit->use ? ending->exit->use
+                                                                          : &job_progress(job)->use);
+    if (end->use.peak_memory_bytes)
+        end->used.use = &end->use;
+}
+
+/* At a stop, a program may save a later step than the last one that it has printed. */
+static uint64_t last_step_of(const struct job *job, const struct end *end)
+{
+    const Wafer__ProgramExit *exit = end->reported->exit;
+    uint64_t step = end->outcome.step;
+
+    if (!exit || !exit->stepped || cause_is_completion(end->cause) || cause_is_failure(end->cause))
+        return step;
+    list_foreach (&job->checkpoints, link) {
+        const Wafer__CheckpointState *state = &CONTAINER_OF(link, struct checkpoint, link)->state;
+        uint64_t saved = state->has_save_step ? state->save_step : state->step;
+        if (state->fence->epoch == job->state.epoch && saved > step && !checkpoint_repeats(state))
+            step = saved;
+    }
+    return step;
+}
+
+/* Count the attempt for its job, and against the systems that may have caused its end. */
+static void account_attempt(struct core *core, struct job *job, struct end *end)
+{
+    const struct ending *ending = end->reported;
+    Wafer__AttemptState *over = &end->over->state;
+
+    describe_attempt(core, job, end);
+    bool was_crowded = sharing_on_end(core, job, ending->is_gpu_in_use, ending->exit) &&
+                       end->cause == WAFER__CAUSE__PROGRAM;
+    end->setback = setback_of(core, job, ending, end->cause, was_crowded);
+    bool excuses_systems = was_crowded || setback_excuses_systems(end->setback);
+    if (setback_ends_retries(end->setback))
+        end_set_text(end, setback_describe(job, end->setback, end->text));
+    over->detail = end->text;
+    if (job->spec->message->program && !excuses_systems)
+        suspects_on_end(core, job, over, ending->exit);
+    add_attempt_to_job(core, job, end);
+    if (!excuses_systems && !(ending->is_gpu_in_use && !ending->system))
+        avoid(core, job, end->failed, over, &end->next, &end->avoided);
+    SET(over, last_step, last_step_of(job, end));
+    if (end->cause == WAFER__CAUSE__DIVERGED)
+        divergence_doubt_systems(core, job);
+    else if (end->cause == WAFER__CAUSE__GRADIENT_OUTLIER && end->failed)
+        health_distrust(core, end->failed,
+                        "its gradients differed from those of the other systems");
+}
+
+/* The pool to which the job moves now, or NULL. An unsupported operator is the only failure that
+ * moves a job at once, because a retry in the same pool would fail again. */
+static const struct pool *next_pool(struct core *core, struct job *job, const struct end *end)
+{
+    if (end->cause == WAFER__CAUSE__REQUEUED && end->final < 0)
+        return projection_destination(core, job);
+    if (end->cause != WAFER__CAUSE__UNSUPPORTED_OPERATOR)
+        return NULL;
+    bool would_retry =
+        end->final < 0 && recovery_rule(&core->recovery, end->cause)->action != RECOVERY_HOLD;
+    bool would_fail = end->final == WAFER__JOB__STATE__FAILED;
+    return would_retry || would_fail ? fallback_pool(core, job, end->cause) : NULL;
+}
+
+/* Whether the job is requeued without using up a retry. */
+static bool is_blameless(const struct end *end)
+{
+    const struct ending *ending = end->reported;
+    bool was_displaced = end->cause == WAFER__CAUSE__PREEMPTED ||
+                         end->cause == WAFER__CAUSE__BUDGET ||
+                         end->cause == WAFER__CAUSE__SYSTEM_SLOW;
+    bool is_excused = ending->is_gpu_in_use || ending->is_excused;
+
+    return was_displaced || (is_excused && end->cause == ending->cause);
+}
+
+/* Record what follows the attempt: the job ends, moves, is held or waits for another attempt. */
+static void apply_sequel(struct core *core, struct job *job, struct end *end)
+{
+    const struct ending *ending = end->reported;
+    const struct pool *other = next_pool(core, job, end);
+    Wafer__AttemptState *over = &end->over->state;
+    Wafer__JobState *next = &end->next;
+
+    if (ending->is_requeued_in_slurm)
+        slurm_requeue_continue(core, job, next, end->text, over);
+    else if (other)
+        attempt_fall_back(core, job, next, other,
+                          end->cause == WAFER__CAUSE__REQUEUED ? LEAVES_FOR_PROJECTION
+                                                               : LEAVES_FOR_FAILURE,
+                          end->text, over);
+    else if (setback_has_own_sequel(end->setback))
+        setback_apply(core, job, end->setback, next, end->text, over);
+    else if (end->final == WAFER__JOB__STATE__FAILED)
+        fail(core, job, next, end->text, over);
+    else if (end->final >= 0)
+        end_with(core, next, (Wafer__Job__State)end->final, end->text, NULL, over);
+    else if (ending->exit && ending->exit->loss_jumped)
+        hold_for_loss(core, job, next, end->text, over);
+    else if (ending->exit && ending->exit->wrong_start)
+        hold_for_start(core, next, ending->detail, over);
+    else if (ending->trouble && end->cause == ending->cause)
+        go_back(core, job, next, ending, end->text, over);
+    else if (is_blameless(end))
+        attempt_requeue(core, job, next, end->text, over);
+    else
+        wait_again(core, job, next, end->cause, end->setback,
+                   end->has_started || slurm_requeue_is_refused(job), end->text, over);
+}
+
+void attempt_ended(struct core *core, struct job *job, const struct ending *ending)
+{
+    owned(end_done) struct end end = end_begin(core, job, ending);
+    struct attempt_description over; /* 32 KiB, so it is not cleared with `end` */
+    uint64_t id = job->state.id; /* apply_sequel() may free the job */
+
+    end.over = &over;
+    blame_systems(core, job, &end);
+    choose_text(core, job, &end);
+    checkpoint_begun_lost(core, job);
+    choose_final_state(core, job, &end);
+    account_attempt(core, job, &end);
+    apply_sequel(core, job, &end);
+    checkpoint_hold_if_lost(core, id);
+}

@@ -1,0 +1,113 @@
+#include "core/attempt/restarts.h"
+
+#include <inttypes.h>
+
+#include "base/buffer.h"
+#include "base/memory.h"
+#include "core/attempt/attempts.h"
+#include "core/checkpoint/in_place.h"
+#include "model/given_up.h"
+#include "model/message.h"
+#include "model/trainer/resuming.h"
+#include "model/view.h"
+
+#define WORTH_WARNING_US (10 * SECOND_US) /* of earlier attempts that have left no save */
+
+bool restart_is_kept_start(const Wafer__JobState *job, uint64_t number)
+{
+    for (size_t i = 0; i < job_used(job)->n_kept_starts; i++)
+        if (job_used(job)->kept_starts[i] == number)
+            return true;
+    return false;
+}
+
+char *restart_kept_warning(const Wafer__JobState *job, Wafer__CheckpointState *const *states,
+                           size_t count)
+{
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+
+    for (size_t i = 0; i + 1 < count && job->state != WAFER__JOB__STATE__SUCCEEDED; i++) {
+        if (!restart_is_kept_start(job, states[i]->number) || !checkpoint_is_usable(states[i]))
+            continue;
+        owned(free) char *name = view_checkpoint_id(states[i]);
+        buffer_format(&names, "%s%s", names.length ? ", " : "", name);
+    }
+    if (!names.length)
+        return NULL;
+    owned(free) char *list = buffer_text(&names);
+    return text_format(
+        "a restart may have trained from the beginning, so the newest checkpoint may "
+        "have a less trained model than %s",
+        list);
+}
+
+/* Keep the stored save from which the attempt started. Returns it, or NULL if there is none. */
+static const Wafer__CheckpointState *keep_start(const struct core *core, const struct job *job,
+                                                Wafer__UsedState *used, uint64_t *room)
+{
+    const Wafer__CheckpointState *start = attempt_resumes_from(core, job);
+
+    if (!start || start->job != job->state.id || start->in_place || !checkpoint_is_usable(start) ||
+        !checkpoint_resume_step(start))
+        return NULL;
+    if (restart_is_kept_start(&job->state, start->number))
+        return start;
+    if (used->n_kept_starts >= KEPT_STARTS_MAX)
+        return NULL;
+    for (size_t i = 0; i < used->n_kept_starts; i++)
+        room[i] = used->kept_starts[i];
+    room[used->n_kept_starts++] = start->number;
+    used->kept_starts = room;
+    return start;
+}
+
+static bool warns_of_unproven(const struct core *core, const struct job *job)
+{
+    return !job_used(&job->state)->warned_of_restart && !job_is_replica(core, job) &&
+           (job->state.resume_step > 0 || job->state.run_us >= WORTH_WARNING_US);
+}
+
+static char *describe_unproven(const Wafer__Program *program)
+{
+    const char *advice = resuming_gives_save(program)
+                             ? "to confirm that, print 'wafer: step=N'"
+                             : "if it does not find its save by itself, use --output-dir and "
+                               "--resume-args";
+
+    return text_format("no step shows that the restarted program continued from a save, so it may "
+                       "have repeated its work; %s%s",
+                       resuming_gives_save(program) ? "" : resuming_framework_advice(program),
+                       advice);
+}
+
+char *restart_review(const struct core *core, const struct job *job, const Wafer__Progress *report,
+                     Wafer__UsedState *used, uint64_t room[static KEPT_STARTS_MAX])
+{
+    const Wafer__Program *program = job->spec->message->program;
+    bool counts_again =
+        report->has_restart && report->restart == WAFER__PROGRESS__RESTART__FROM_BEGINNING;
+    bool is_unproven = report->has_restart &&
+                       report->restart == WAFER__PROGRESS__RESTART__UNPROVEN &&
+                       warns_of_unproven(core, job);
+    owned(free) char *text = NULL;
+
+    if (!program)
+        return NULL;
+    const Wafer__CheckpointState *kept =
+        counts_again || is_unproven ? keep_start(core, job, used, room) : NULL;
+    if (is_unproven) {
+        SET(used, warned_of_restart, true);
+        text = describe_unproven(program);
+    } else if (report->has_restarted_step) {
+        text = text_format("the program resumed from step %" PRIu64 " but reports step %" PRIu64
+                           ", as if it did not load its checkpoint; %spass "
+                           "${WAFER_RESUME_FROM} to it with --resume-args",
+                           job->state.resume_step, report->restarted_step,
+                           resuming_framework_advice(program));
+    }
+    if (!kept) /* without a resume step, the supervisor gives the warning */
+        return TAKE(text);
+    owned(free) char *name = view_checkpoint_id(kept);
+    return text_format("%s; checkpoint %s has the earlier save, and is kept until the job succeeds",
+                       text ?: "the program counts from the beginning", name);
+}

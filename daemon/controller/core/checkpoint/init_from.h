@@ -1,0 +1,32 @@
+/* init_from — `resume.init_from: JOB`, which means the final checkpoint of that job.
+ *
+ * If the job has not ended, the new job waits for it as with afterok, and gets its origin then. */
+#ifndef WAFERD_CORE_CHECKPOINT_INIT_FROM_H
+#define WAFERD_CORE_CHECKPOINT_INIT_FROM_H
+
+#include "core/state/state.h"
+
+/* The newest of a job's checkpoints that was written completely or is in place, or NULL. It may be
+ * unverified or damaged: an older one would silently be a different model. */
+const Wafer__CheckpointState *init_from_final(const Wafer__JobState *job,
+                                              Wafer__CheckpointState *const *checkpoints,
+                                              size_t count);
+/* Whether the job's result is later than `final`, which may be NULL, and has no record. */
+bool init_from_lacks_result(const Wafer__JobState *job, const Wafer__CheckpointState *final);
+/* Says where such a result is, or why it is missing. The caller frees it. */
+char *init_from_result_text(const Wafer__JobSpec *spec, const Wafer__JobState *job);
+/* A warning for those who use a result that is in doubt, or NULL. The caller frees it. */
+char *init_from_doubt(const Wafer__JobState *job);
+
+/* The job is about to succeed with the state `next`, and may leave memory with that record. */
+void init_from_hand_over(struct core *core, const struct job *job, const Wafer__JobState *next);
+
+/* For StartJob.initial: the base model of a program that restarts from other files, or NULL. */
+const Wafer__CheckpointState *init_from_for_restart(const struct core *core, const struct job *job);
+/* Whether the program restarts from outputs that include no save. An agent of release 0.6.0 would
+ * run it without its base model. */
+bool init_from_is_essential(const struct job *job);
+/* Such an agent has started the job. Warn if the job has no base model there. */
+void init_from_warn_of_agent(struct core *core, struct job *job);
+
+#endif

@@ -1,0 +1,269 @@
+#include "core/fallback/fallback.h"
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "core/governance/compliance.h"
+#include "core/fallback/fallback_policy.h"
+#include "core/fallback/moves.h"
+#include "core/fallback/two_pools.h"
+#include "core/placement/named.h"
+#include "core/placement/reserved.h"
+#include "core/placement/schedule.h"
+#include "core/fallback/waiters.h"
+#include "core/state/state.h"
+#include "core/usage/quota_moves.h"
+#include "model/program_resources.h"
+#include "model/trainer/fallback_size.h"
+
+#define AFTER_US (10 * MINUTE_US) /* fallback.after, where the job does not say */
+
+bool fallback_names_cause(const struct core *core, const struct job *job, Wafer__Cause cause)
+{
+    const Wafer__FallbackSpec settings = fallback_settings(core, job);
+
+    return fallback_has_condition(&settings, cause);
+}
+
+const struct pool *fallback_open(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+    const struct pool *pool = spec ? core_pool(core, spec->pool) : NULL;
+
+    if (!pool || pool == job_pool(core, job) || !pool_accepts_job(pool, job))
+        return NULL;
+    const struct spec *sized = job_sized_for(job, pool->name);
+    /* An exclusive script takes only as many systems as its quotas allow. */
+    uint32_t systems = program_whole_nodes(sized->message) ? sized->terms.systems_min
+                                                           : job_systems_in(job, pool->name);
+    return quotas_accept(core, job, pool, job->spec->terms.priority, systems) ? pool : NULL;
+}
+
+const struct pool *fallback_pool(const struct core *core, const struct job *job, Wafer__Cause cause)
+{
+    if (!job->spec->message->fallback || job_used(&job->state)->stays)
+        return NULL;
+    return fallback_names_cause(core, job, cause) ? fallback_open(core, job) : NULL;
+}
+
+char *fallback_take(const struct job *job, const struct pool *pool, enum leaving why,
+                    Wafer__JobState *next, Wafer__UsedState *used)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+
+    UNSET(next, failures);
+    UNSET(next, launch_refusals);
+    UNSET(next, not_before_us);
+    next->shortage = NULL;
+    if (spec->has_ask && spec->ask) {
+        next->state = WAFER__JOB__STATE__HELD;
+        SET(next, hold,
+            why == LEAVES_FOR_FAILURE ? WAFER__HOLD__FOR_DECISION_AFTER_FAILURE : WAFER__HOLD__FOR_DECISION);
+        SET(next, held_by_admin, true);
+        SET(next, cause, WAFER__CAUSE__RETRY_LIMIT); /* its owner may let it go */
+        return text_format("confirm the move to fallback pool %s%s%s", pool->name,
+                           spec->document ? ": " : "", spec->document ? spec->document : "");
+    }
+    bool is_outage = why == LEAVES_FOR_OUTAGE || why == LEAVES_FOR_REPORTED_OUTAGE;
+    if (why == LEAVES_FOR_OUTAGE) {
+        two_pools_count_move(pool->core, job, used);
+    } else {
+        two_pools_end(used);
+        move_begin(job, is_outage, used);
+    }
+    if (why == LEAVES_FOR_REPORTED_OUTAGE)
+        SET(used, moves, used->moves + 1);
+    if (is_outage)
+        SET(used, may_return, true);
+    next->used = used;
+    next->queue = pool->name;
+    return text_format("the job resumes in pool %s", pool->name);
+}
+
+/* ---- no healthy system ---- */
+
+static bool is_watched(const struct core *core, const struct job *job)
+{
+    return job->state.state == WAFER__JOB__STATE__PENDING && job_pool(core, job) &&
+           fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
+}
+
+int64_t fallback_after_us(const struct core *core, const struct job *job)
+{
+    const Wafer__Duration *after = fallback_settings(core, job).after;
+
+    return after ? after->us : AFTER_US;
+}
+
+static void append_size(struct buffer *text, const struct core *core, const struct job *job,
+                        const char *queue)
+{
+    const struct pool *pool = core_pool(core, queue);
+    const Wafer__JobSpec *spec = job_sized_for(job, queue)->message;
+    uint32_t systems = job_systems_in(job, queue), each = pool ? pool_gpus(pool) : 0;
+    uint32_t gpus = job_gpu_count(spec, systems, each);
+
+    if (pool && pool->is_native && spec->program && !program_node_request(spec->program, systems).gpus) {
+        uint32_t ranks = job_native_gpus(spec, queue);
+        gpus = spec->program->batch ? 0 : ranks && ranks < each ? ranks * systems : gpus;
+    }
+    if (gpus)
+        buffer_format(text, "%u GPU%s%s", gpus, gpus == 1 ? "" : "s", each > 1 ? " on " : "");
+    if (each != 1)
+        buffer_format(text, "%u %s%s", systems, each ? "node" : "system", systems == 1 ? "" : "s");
+    buffer_format(text, " in pool %s", queue);
+}
+
+char *fallback_describe(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec settings = fallback_settings(core, job);
+    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
+    char after[DURATION_TEXT_SIZE];
+
+    if (!job->spec->message->fallback || job_is_moved(job))
+        return NULL;
+    if (!settings.n_when)
+        buffer_format(&text,
+                      "only 'wafer fallback' moves the job to pool %s; for a move in an outage, "
+                      "add --set 'fallback.when=[NO_HEALTHY_SYSTEM]'",
+                      settings.pool);
+    else
+        buffer_format(&text, "the job %s to pool %s", settings.ask ? "asks to move" : "moves",
+                      settings.pool);
+    duration_format(fallback_after_us(core, job), after);
+    for (size_t i = 0; i < settings.n_when; i++) {
+        if (settings.when[i] == WAFER__CAUSE__NO_HEALTHY_SYSTEM)
+            buffer_format(&text, "%s after %s without enough healthy systems", i ? ", or" : "",
+                          after);
+        else if (settings.when[i] == WAFER__CAUSE__BUSY)
+            buffer_format(&text, "%s after %s in the queue, if that pool is free first",
+                          i ? ", or" : "", after);
+        else
+            buffer_format(&text, "%s on %s", i ? ", or" : "", cause_name(settings.when[i]));
+    }
+    buffer_append_text(&text, "; it has ");
+    append_size(&text, core, job, job->spec->terms.queue);
+    buffer_append_text(&text, ", and ");
+    append_size(&text, core, job, settings.pool);
+    return buffer_text(&text);
+}
+
+int64_t fallback_next_us(const struct core *core, const struct job *job)
+{
+    return is_watched(core, job) ? core->now_us + fallback_interval_us(fallback_after_us(core, job))
+                                 : INT64_MAX;
+}
+
+int64_t fallback_rest_us(struct core *core, const struct job *job)
+{
+    if (job->state.shortage || !is_watched(core, job))
+        return fallback_next_us(core, job);
+    struct pool *pool = job_pool(core, job);
+    if (!schedule_needs_only_count(pool, job))
+        core->has_resting_fallbacks = true;
+    else if (job_systems_wanted(job) > pool->resting_systems)
+        pool->resting_systems = job_systems_wanted(job);
+    return core->now_us + HOUR_US;
+}
+
+void fallback_wake(struct core *core, struct pool *short_pool)
+{
+    size_t cursor = 0;
+
+    waiters_wake(core);
+    if (short_pool)
+        short_pool->resting_systems = 0;
+    else if (!core->has_resting_fallbacks)
+        return;
+    core->has_resting_fallbacks = false;
+    for (struct job *job; (job = ids_next(&core->jobs, &cursor));) {
+        int64_t due_us = fallback_next_us(core, job);
+        if (due_us >= job->timer.due_us)
+            continue;
+        /* Go back by whole intervals, to when the job would have looked without the rest. */
+        int64_t ahead_us = (job->timer.due_us - due_us - 1) % (due_us - core->now_us) + 1;
+        timer_set(&core->timers, &job->timer, core->now_us + ahead_us);
+    }
+}
+
+/* On record, or each restart of the controller would begin the time anew. */
+static void record_shortage(struct core *core, struct job *job, bool is_short)
+{
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState next = job->state;
+    Wafer__ShortageState shortage = WAFER__SHORTAGE_STATE__INIT;
+
+    shortage.since_us = core->now_us;
+    next.shortage = is_short ? &shortage : NULL;
+    record.kind = WAFER__RECORD_KIND__JOB_SHORT;
+    SET(&record, job, next.id);
+    record.job_state = &next;
+    record.text = (char *)(is_short ? "its pool has too few healthy systems"
+                                    : "its pool has enough healthy systems again");
+    core_record(core, &record);
+    effect_changed(core, job);
+}
+
+bool fallback_has_place(const struct core *core, const struct pool *pool, const struct job *job)
+{
+    struct lane_demand demand = fallback_demand(job, pool);
+
+    demand.systems = job_sized_for(job, pool->name)->terms.systems_min;
+    return !pool->stopped && groups_hold(core, pool, &demand, GROUPS_HEALTHY) &&
+           named_allow_fallback(core, job, pool);
+}
+
+bool fallback_is_early(const struct core *core, const struct job *job)
+{
+    return schedule_is_kept_by(core, job, WAFER__JOB__REASON__BeginTime) ||
+           schedule_is_kept_by(core, job, WAFER__JOB__REASON__Dependency) ||
+           schedule_is_kept_by(core, job, WAFER__JOB__REASON__DependencyNeverSatisfied);
+}
+
+bool fallback_is_short(const struct core *core, const struct job *job)
+{
+    owned(free) char *in_reservation =
+        job->spec->terms.reservation ? reserved_broken_text(core, job, schedule_systems_for(core, job))
+                                     : NULL;
+
+    return in_reservation || schedule_is_kept_by(core, job, WAFER__JOB__REASON__SystemUnavailable);
+}
+
+bool fallback_due(struct core *core, struct job *job)
+{
+    const struct pool *other = fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
+
+    if (!is_watched(core, job))
+        return false;
+    bool is_short = fallback_is_short(core, job);
+    if (is_short != (job->state.shortage != NULL))
+        record_shortage(core, job, is_short);
+    if (!is_short || core->now_us - job->state.shortage->since_us < fallback_after_us(core, job) ||
+        fallback_is_early(core, job) || !fallback_has_place(core, other, job))
+        return false;
+
+    Wafer__Record record = WAFER__RECORD__INIT;
+    Wafer__JobState next = job->state;
+    Wafer__UsedState used = *job_used(&next);
+    owned(free) char *text = fallback_take(job, other, LEAVES_FOR_OUTAGE, &next, &used);
+    if (next.state == WAFER__JOB__STATE__HELD)
+        next.detail = text;
+    SET(&next, version, next.version + 1);
+    record.kind = next.state == WAFER__JOB__STATE__HELD ? WAFER__RECORD_KIND__JOB_HELD
+                                                        : WAFER__RECORD_KIND__JOB_MOVED;
+    SET(&record, cause, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
+    SET(&record, job, next.id);
+    record.job_state = &next;
+    record.text = text;
+    core_record(core, &record);
+    effect_changed(core, job);
+    return true;
+}
+
+bool fallback_is_asked(const struct core *core, const struct job *job)
+{
+    const Wafer__FallbackSpec *spec = job->spec->message->fallback;
+
+    return job->state.state == WAFER__JOB__STATE__HELD && spec && spec->has_ask && spec->ask &&
+           job->state.has_cause && job->state.cause == WAFER__CAUSE__RETRY_LIMIT &&
+           !job->state.has_failures && !job->state.has_launch_refusals && fallback_open(core, job);
+}
