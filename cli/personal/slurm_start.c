@@ -10,15 +10,15 @@
 #include "base/memory.h"
 #include "batch/batch_script.h"
 #include "batch/start_alone.h"
+#include "cli/client/jobs/targets.h"
 #include "cli/client/listing.h"
 #include "cli/client/submission.h"
-#include "cli/client/jobs/targets.h"
 #include "cli/options/message.h"
 #include "cli/personal/remote_pools.h"
 #include "io/files.h"
 #include "model/job/job.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/program_resources.h"
 
 #define WAIT_US (30 * SECOND_US)

@@ -5,8 +5,8 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
-#include "cli/client/supervisor.h"
 #include "cli/client/jobs/watch.h"
+#include "cli/client/supervisor.h"
 #include "cli/cmd/submit/submit.h"
 #include "cli/options/message.h"
 #include "cli/slurm/slurm.h"

@@ -2,9 +2,9 @@
 #include <inttypes.h>
 
 #include "cli/slurm/format/fields.h"
+#include "cli/slurm/format/states.h"
 #include "cli/slurm/selection.h"
 #include "cli/slurm/slurm.h"
-#include "cli/slurm/format/states.h"
 #include "model/message.h"
 
 static char *text_of(Wafer__JobRow *row, const char *field)

@@ -10,8 +10,8 @@
 #include "batch/batch_script.h"
 #include "cli/client/listing.h"
 #include "cli/options/message.h"
-#include "cli/slurm/slurm.h"
 #include "cli/slurm/format/states.h"
+#include "cli/slurm/slurm.h"
 #include "model/job/job.h"
 #include "model/message.h"
 

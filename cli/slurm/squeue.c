@@ -6,9 +6,9 @@
 #include "base/keyword.h"
 #include "cli/slurm/format/fields.h"
 #include "cli/slurm/format/layout.h"
+#include "cli/slurm/format/states.h"
 #include "cli/slurm/selection.h"
 #include "cli/slurm/slurm.h"
-#include "cli/slurm/format/states.h"
 #include "model/message.h"
 
 #define USUAL_FORMAT "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R"

@@ -7,9 +7,9 @@
 #include "batch/srun_option.h"
 #include "cli/options/run.h"
 #include "cli/slurm/allocation.h"
+#include "cli/slurm/format/states.h"
 #include "cli/slurm/selection.h"
 #include "cli/slurm/slurm.h"
-#include "cli/slurm/format/states.h"
 #include "model/message.h"
 
 struct srun {

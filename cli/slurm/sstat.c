@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/slurm/report.h"
 #include "cli/slurm/format/states.h"
+#include "cli/slurm/report.h"
 #include "model/message.h"
 
 #define USUAL_FIELDS                                                                               \

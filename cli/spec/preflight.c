@@ -13,8 +13,8 @@
 #include "cli/spec/model_files.h"
 #include "cli/spec/private_env.h"
 #include "model/data/confinement.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/program_resources.h"
 
 /* As in `--model_name org/name`, `base_model: org/name` and `from_pretrained("org/name")`. */

@@ -19,8 +19,8 @@
 #include "io/files.h"
 #include "io/shell_state.h"
 #include "io/system.h"
-#include "model/limits.h"
 #include "model/job/program.h"
+#include "model/limits.h"
 #include "model/program_resources.h"
 
 /* A file with this suffix keeps what --export names beside ALL, for private_env_restore(). */

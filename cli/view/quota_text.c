@@ -6,8 +6,8 @@
 #include "base/cleanup.h"
 #include "base/date.h"
 #include "base/memory.h"
-#include "model/limits.h"
 #include "model/bind/priority.h"
+#include "model/limits.h"
 
 char *quota_name_text(const Wafer__Quota *quota)
 {

@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/attempt/attempts.h"
 #include "core/governance/clearance.h"
 #include "core/governance/users.h"
-#include "core/attempt/attempts.h"
 #include "model/bind/bind.h"
 #include "scenario_inside.h"
 #include "tap.h"

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/attempt/restarts.h"
 #include "core/governance/disposal.h"
 #include "core/governance/reclaim.h"
-#include "core/attempt/restarts.h"
 #include "model/bind/bind.h"
 #include "policy/data_rules.h"
 #include "scenario_inside.h"

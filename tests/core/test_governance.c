@@ -3,14 +3,14 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/attempt/attempts.h"
+#include "core/fallback/fallback_policy.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
 #include "core/governance/data_states.h"
 #include "core/governance/disposal.h"
 #include "core/governance/tokens.h"
 #include "core/governance/tracking.h"
-#include "core/attempt/attempts.h"
-#include "core/fallback/fallback_policy.h"
 #include "model/bind/bind.h"
 #include "model/job/capability.h"
 #include "policy/data_rules.h"

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/job/holds.h"
 #include "core/attempt/start_failures.h"
+#include "core/job/holds.h"
 #include "model/bind/bind.h"
 #include "scenario_inside.h"
 #include "tap.h"

@@ -8,15 +8,15 @@
 
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/attempt/attempts.h"
+#include "core/attempt/storing.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
+#include "core/fallback/waiters.h"
 #include "core/governance/compliance.h"
-#include "core/attempt/attempts.h"
-#include "core/attempt/storing.h"
 #include "core/placement/reserved.h"
 #include "core/placement/schedule_inside.h"
-#include "core/fallback/waiters.h"
 #include "core/state/state.h"
 #include "core/usage/accounts.h"
 

@@ -8,8 +8,8 @@
 #include "import/dotenv.h"
 #include "import/import.h"
 #include "model/job/job.h"
-#include "model/message.h"
 #include "model/job/transformer.h"
+#include "model/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 

@@ -44,7 +44,8 @@ READERS = {
     "daemon/common/import/": SUBMIT,
     "daemon/common/plan/": ["wafer plan"],
     "daemon/controller/core/request/jobs/admission.c": [*SUBMIT, "waferd"],
-    "daemon/controller/core/request/jobs/request_pilot.c": ["wafer pilot new", "wafer pilot close", "wafer serve bench"],
+    "daemon/controller/core/request/jobs/request_pilot.c":
+        ["wafer pilot new", "wafer pilot close", "wafer serve bench"],
     "daemon/controller/core/request/serving/request_service.c": ["wafer serve up"],
     "daemon/controller/core/request/site/request_usage.c": ["wafer usage"],
     "daemon/tools/baseline/": ["wafer pilot import"],

@@ -3,8 +3,8 @@
 
 #include "../core/scenario_inside.h"
 #include "base/memory.h"
-#include "core/governance/clearance.h"
 #include "core/fallback/fallback.h"
+#include "core/governance/clearance.h"
 #include "core/serving/service.h"
 #include "model/bind/bind.h"
 #include "tap.h"

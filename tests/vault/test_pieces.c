@@ -6,12 +6,12 @@
 #include "model/message.h"
 #include "scratch.h"
 #include "tap.h"
-#include "vault/store/checkpoint_store.h"
 #include "vault/inside.h"
-#include "vault/store/metadata.h"
 #include "vault/originals.h"
 #include "vault/pieces.h"
 #include "vault/reserve.h"
+#include "vault/store/checkpoint_store.h"
+#include "vault/store/metadata.h"
 #include "vault/store/s3.h"
 
 static struct vault *vault;

@@ -5,8 +5,8 @@
 
 #include "base/buffer.h"
 #include "base/memory.h"
-#include "cli/client/list_pages.h"
 #include "cli/client/jobs/runs.h"
+#include "cli/client/list_pages.h"
 #include "cli/options/message.h"
 
 /* `causes` has the IDs of jobs and of their arrays. */

@@ -4,9 +4,9 @@
 
 #include "base/memory.h"
 #include "cli/client/jobs/dependencies.h"
-#include "cli/client/list_pages.h"
 #include "cli/client/jobs/run_history.h"
 #include "cli/client/jobs/targets.h"
+#include "cli/client/list_pages.h"
 #include "cli/options/message.h"
 #include "cli/view/jobs/job_text.h"
 #include "model/job/job.h"

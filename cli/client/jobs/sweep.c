@@ -7,18 +7,18 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "cli/client/list_pages.h"
 #include "cli/client/jobs/run_history.h"
 #include "cli/client/jobs/targets.h"
+#include "cli/client/list_pages.h"
 #include "cli/options/message.h"
 #include "cli/view/jobs/job_list.h"
 #include "cli/view/jobs/job_text.h"
-#include "cli/view/page.h"
 #include "cli/view/jobs/sweep_text.h"
-#include "model/job/outputs.h"
+#include "cli/view/page.h"
 #include "model/job/job.h"
-#include "model/message.h"
+#include "model/job/outputs.h"
 #include "model/job/program.h"
+#include "model/message.h"
 
 enum { NAMED_MAX = 8, ROWS_MAX = 50 };
 

@@ -15,9 +15,9 @@
 #include "cli/view/data_text.h"
 #include "cli/view/output.h"
 #include "cli/view/page.h"
+#include "model/bind/label.h"
 #include "model/data/data_label.h"
 #include "model/files/data_state.h"
-#include "model/bind/label.h"
 
 /* ---- output ---- */
 

@@ -14,8 +14,8 @@
 #include "cli/options/run.h"
 #include "cli/pilot/pilot.h"
 #include "cli/text/table.h"
-#include "cli/view/reports/bench_plot.h"
 #include "cli/view/output.h"
+#include "cli/view/reports/bench_plot.h"
 #include "model/message.h"
 #include "model/pilot/pilot.h"
 

@@ -7,8 +7,8 @@
 
 #include "base/duration.h"
 #include "base/hint.h"
-#include "cli/client/listing.h"
 #include "cli/client/jobs/targets.h"
+#include "cli/client/listing.h"
 #include "cli/cmd/site/left_files.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"

@@ -23,8 +23,8 @@
 #include "io/python.h"
 #include "model/code_snapshot.h"
 #include "model/file_index.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/program_resources.h"
 
 enum { NAMES_SHOWN = 5 };

@@ -14,8 +14,8 @@
 #include "io/python.h"
 #include "io/system.h"
 #include "model/file_index.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/program_resources.h"
 
 /* Further modules are still found through python_path. */

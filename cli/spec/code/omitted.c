@@ -22,8 +22,8 @@
 #include "io/python.h"
 #include "model/code_snapshot.h"
 #include "model/image/image.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/program_resources.h"
 #include "model/trainer/command_line.h"
 

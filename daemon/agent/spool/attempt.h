@@ -33,7 +33,8 @@ struct attempt {
      * directory. The other hosts of such a job have their `checkpoint_dir` in the leader's. */
     const char *node_dir;
     const char *temporary_dir;
-    uint64_t fingerprint;   /* of the scratch directory, if it was new; see exec/environment/scratch_reuse.h */
+    uint64_t fingerprint;   /* of the scratch directory, if it was new; see
+                               exec/environment/scratch_reuse.h */
     const char *output_dir; /* checkpoint.output_dir, absolute; or NULL */
     const char *inner_dir;  /* instead, if it is within the directory of a snapshot */
     const char *hidden_dir, *read_only_dir; /* see redirect.h */

@@ -32,8 +32,8 @@ uint32_t retry_allowed_setbacks(const Wafer__RetryTerms *terms);
 uint32_t retry_count_failure(uint32_t failures, bool counts_all, bool has_saved);
 /* Whether the training has reached its end, without a stop request from the controller. */
 bool cause_is_completion(Wafer__Cause cause);
-/* Whether a special retry rule may apply to the exit, such as a row of core/attempt/setbacks.c. `exit`
- * may be NULL. */
+/* Whether a special retry rule may apply to the exit, such as a row of core/attempt/setbacks.c.
+ * `exit` may be NULL. */
 bool exit_may_be_setback(const Wafer__ProgramExit *exit);
 /* Whether the program exited with an error code, and has neither a save nor a certain step. */
 bool exit_is_early_error(const Wafer__ProgramExit *exit);

@@ -8,9 +8,9 @@
 #include "base/utf8.h"
 #include "import/draft.h"
 #include "model/job/job.h"
+#include "model/job/transformer.h"
 #include "model/limits.h"
 #include "model/message.h"
-#include "model/job/transformer.h"
 
 enum { TOKENS_PER_PARAMETER = 20 }; /* compute-optimal, arXiv 2203.15556 */
 

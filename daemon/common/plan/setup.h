@@ -5,8 +5,8 @@
 #ifndef WAFERD_PLAN_SETUP_H
 #define WAFERD_PLAN_SETUP_H
 
-#include "model/save_rule.h"
 #include "model/job/transformer.h"
+#include "model/save_rule.h"
 #include "plan/machine.h"
 
 /* As Workload.Recompute and ParallelSpec.Shard. With ANY, the model chooses. */

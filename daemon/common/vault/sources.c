@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "io/files.h"
 #include "vault/directory.h"
-#include "vault/store/folder.h"
 #include "vault/inside.h"
+#include "vault/store/folder.h"
 
 #define SOURCES   "sources"
 #define FORGOTTEN "forgotten"

@@ -4,8 +4,8 @@
 #include <sysexits.h>
 
 #include "api/dataset_readers.h"
-#include "api/history_walk.h"
 #include "api/history.h"
+#include "api/history_walk.h"
 #include "api/owners.h"
 #include "api/session.h"
 #include "api/sight.h"

@@ -18,8 +18,8 @@
 #include "notify/smtp.h"
 #include "remote/enrolment.h"
 #include "standby/members.h"
-#include "vault/store/checkpoint_store.h"
 #include "vault/encryption.h"
+#include "vault/store/checkpoint_store.h"
 
 enum { PAUSE_MS = 300000, RETRY_MS = 15000, ETCD_MS = 2000, KEY_FILE_BYTES = 65536 };
 

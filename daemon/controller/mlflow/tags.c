@@ -9,8 +9,8 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "model/bind/bind.h"
-#include "model/job/job.h"
 #include "model/data/provenance.h"
+#include "model/job/job.h"
 
 /* What every MLflow back end accepts, by its REST API reference. */
 enum { KEY_BYTES = 250, VALUE_BYTES = 5000 };

@@ -10,8 +10,8 @@
 #include "io/files.h"
 #include "model/message.h"
 #include "store/files/database.h"
-#include "store/inside.h"
 #include "store/files/row.h"
+#include "store/inside.h"
 
 #define READ_BYTES     (1 << 20)   /* of rows in one transaction, which holds up the journal */
 #define SNAPSHOT_BYTES (900 << 20) /* SQLite's limit for a value is 10^9 */

@@ -13,9 +13,9 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "store/files/database.h"
-#include "store/inside.h"
 #include "store/files/lock.h"
 #include "store/history/series_file.h"
+#include "store/inside.h"
 
 /* Without it, a copy in progress could bring back a series that was just deleted. */
 static pthread_mutex_t series_mutex = PTHREAD_MUTEX_INITIALIZER;

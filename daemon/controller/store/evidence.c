@@ -12,8 +12,8 @@
 #include "base/timestamp.h"
 #include "io/files.h"
 #include "store/files/database.h"
-#include "store/inside.h"
 #include "store/files/row.h"
+#include "store/inside.h"
 
 /* ---- the signing key ---- */
 

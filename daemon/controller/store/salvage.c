@@ -9,8 +9,8 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "store/files/database.h"
-#include "store/inside.h"
 #include "store/files/lock.h"
+#include "store/inside.h"
 
 OWNED_DEFINE(database_abandon, sqlite3 *);
 

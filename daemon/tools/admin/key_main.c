@@ -10,9 +10,9 @@
 
 #include "base/memory.h"
 #include "config/settings.h"
-#include "vault/store/checkpoint_store.h"
 #include "vault/encryption.h"
 #include "vault/keyring.h"
+#include "vault/store/checkpoint_store.h"
 #include "vault/store/metadata.h"
 
 static const char USAGE[] =

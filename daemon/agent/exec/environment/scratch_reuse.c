@@ -10,10 +10,10 @@
 #include "base/digest.h"
 #include "base/duration.h"
 #include "base/memory.h"
-#include "exec/files/aside.h"
-#include "exec/files/mark.h"
 #include "exec/environment/scratch.h"
 #include "exec/environment/temporary.h"
+#include "exec/files/aside.h"
+#include "exec/files/mark.h"
 #include "io/files.h"
 
 /* A longer job gains nothing. A lost job may also be waiting for the lock in its next attempt. */

@@ -7,8 +7,8 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "exec/files/aside.h"
 #include "exec/environment/scratch.h"
+#include "exec/files/aside.h"
 #include "io/files.h"
 
 #define UPPER_DIRECTORY OWN_DIRECTORY "/grandparent" /* for ../.. of a snapshot */

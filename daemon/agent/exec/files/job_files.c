@@ -6,8 +6,8 @@
 #include "base/cleanup.h"
 #include "exec/files/links.h"
 #include "exec/files/sharing.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/trainer/framework.h"
 
 /* Whether only the job's framework writes its saves. Another trainer may have other names. */

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "exec/process/code.h"
 #include "exec/files/restore/last_move.h"
 #include "exec/prepare/steps.h"
+#include "exec/process/code.h"
 
 static bool is_needed(const struct convert_step *step, const struct start_facts *facts)
 {

@@ -5,9 +5,9 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "exec/environment/environment.h"
-#include "exec/prepare/steps.h"
 #include "exec/environment/scratch.h"
 #include "exec/environment/temporary.h"
+#include "exec/prepare/steps.h"
 #include "io/shell_state.h"
 #include "model/limits.h"
 

@@ -5,8 +5,8 @@
 #include <sysexits.h>
 
 #include "base/cleanup.h"
-#include "exec/process/command.h"
 #include "exec/prepare/steps.h"
+#include "exec/process/command.h"
 #include "model/image/image.h"
 
 static void list_kept_variables(const struct attempt *attempt, const struct strings *exported,

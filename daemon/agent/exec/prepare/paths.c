@@ -8,10 +8,10 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "exec/process/command.h"
 #include "exec/environment/environment.h"
-#include "exec/prepare/steps.h"
 #include "exec/environment/scratch.h"
+#include "exec/prepare/steps.h"
+#include "exec/process/command.h"
 #include "io/files.h"
 #include "io/mounts.h"
 #include "io/system.h"

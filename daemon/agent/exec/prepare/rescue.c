@@ -15,9 +15,9 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/minmax.h"
+#include "exec/environment/scratch.h"
 #include "exec/files/survey.h"
 #include "exec/prepare/steps.h"
-#include "exec/environment/scratch.h"
 #include "io/files.h"
 #include "io/system.h"
 

@@ -2,10 +2,10 @@
 #ifndef WAFERD_EXEC_PREPARE_STEPS_H
 #define WAFERD_EXEC_PREPARE_STEPS_H
 
-#include "exec/process/containers.h"
 #include "exec/files/restore/conversion.h"
 #include "exec/files/restore/resume.h"
 #include "exec/files/scanner.h"
+#include "exec/process/containers.h"
 #include "exec/process/ranks.h"
 #include "exec/process/usage.h"
 

@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "archive/in_place.h"
-#include "exec/files/cache.h"
 #include "exec/environment/full_disk.h"
 #include "exec/environment/scratch.h"
+#include "exec/files/cache.h"
 #include "exec/supervisor/state.h"
 #include "io/files.h"
 #include "model/attempt_files.h"

@@ -9,8 +9,8 @@
 #include "base/map.h"
 #include "batch/time_limit.h"
 #include "engine/slurm_run.h"
-#include "host/setup/platforms.h"
 #include "host/programs/programs.h"
+#include "host/setup/platforms.h"
 #include "spool/spool.h"
 
 struct gpu_use {

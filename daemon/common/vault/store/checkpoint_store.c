@@ -9,12 +9,12 @@
 
 #include "io/files.h"
 #include "model/message.h"
-#include "vault/store/direct.h"
 #include "vault/directory.h"
-#include "vault/store/folder.h"
 #include "vault/inside.h"
-#include "vault/store/metadata.h"
 #include "vault/piece_store.h"
+#include "vault/store/direct.h"
+#include "vault/store/folder.h"
+#include "vault/store/metadata.h"
 
 /* ---- pieces ---- */
 

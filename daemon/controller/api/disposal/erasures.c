@@ -7,10 +7,10 @@
 #include <sysexits.h>
 
 #include "api/disposal/copies.h"
-#include "api/history_walk.h"
 #include "api/disposal/sweeper.h"
 #include "api/disposal/undeclared.h"
 #include "api/facts.h"
+#include "api/history_walk.h"
 #include "api/session.h"
 #include "async/workers.h"
 #include "base/duration.h"

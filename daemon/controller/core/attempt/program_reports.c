@@ -4,12 +4,12 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "core/governance/data_states.h"
-#include "core/job/deliveries.h"
-#include "core/job/images.h"
 #include "core/attempt/restarts.h"
 #include "core/attempt/storing.h"
 #include "core/attempt/suspects.h"
+#include "core/governance/data_states.h"
+#include "core/job/deliveries.h"
+#include "core/job/images.h"
 
 enum { WARNINGS_MAX = 16, WARNING_BYTES = 1024, CODE_BYTES = 256 };
 

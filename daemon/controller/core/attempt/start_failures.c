@@ -1,9 +1,9 @@
 #include "core/attempt/start_failures.h"
 
 #include "base/memory.h"
+#include "core/attempt/gang.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
-#include "core/attempt/gang.h"
 #include "core/placement/named.h"
 
 enum { HOSTS_TRIED_MAX = 16 }; /* a misspelt command does not tour a large cluster */

@@ -4,10 +4,10 @@
 
 #include "base/memory.h"
 #include "base/variable_use.h"
-#include "core/cluster/hosts.h"
 #include "core/attempt/attempts_inside.h"
-#include "core/job/dependencies.h"
 #include "core/attempt/gang.h"
+#include "core/cluster/hosts.h"
+#include "core/job/dependencies.h"
 #include "model/job/program.h"
 #include "model/trainer/framework.h"
 #include "model/trainer/resuming.h"

@@ -3,15 +3,15 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "core/governance/data_states.h"
-#include "core/governance/parents.h"
 #include "core/attempt/attempts.h"
-#include "core/checkpoint/checkpoints.h"
-#include "core/job/dependencies.h"
-#include "core/checkpoint/in_place.h"
-#include "core/checkpoint/origins.h"
 #include "core/attempt/program_reports.h"
 #include "core/attempt/storing.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/checkpoint/in_place.h"
+#include "core/checkpoint/origins.h"
+#include "core/governance/data_states.h"
+#include "core/governance/parents.h"
+#include "core/job/dependencies.h"
 #include "model/attempt_files.h"
 #include "model/given_up.h"
 

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/cluster/fencing.h"
-#include "core/cluster/hosts_inside.h"
 #include "core/attempt/gang.h"
 #include "core/attempt/storing.h"
+#include "core/cluster/fencing.h"
+#include "core/cluster/hosts_inside.h"
 
 static const char *short_machine(const Wafer__HostIdentity *identity)
 {

@@ -5,8 +5,8 @@
 #include "core/attempt/attempts.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/fallback_policy.h"
-#include "core/placement/schedule.h"
 #include "core/fallback/waiters.h"
+#include "core/placement/schedule.h"
 #include "plan/figure.h"
 #include "plan/total.h"
 

@@ -1,8 +1,8 @@
 #include "core/fallback/second_place.h"
 
 #include "base/memory.h"
-#include "core/explain/forecast.h"
 #include "core/attempt/attempts.h"
+#include "core/explain/forecast.h"
 #include "core/placement/claims.h"
 #include "core/placement/named.h"
 #include "core/placement/schedule_inside.h"

@@ -7,12 +7,12 @@
 #include "core/attempt/attempts.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/projection.h"
-#include "core/slurm/advance.h"
+#include "core/fallback/two_pools.h"
 #include "core/placement/claims.h"
 #include "core/placement/preemption.h"
 #include "core/placement/schedule_inside.h"
 #include "core/placement/sharing.h"
-#include "core/fallback/two_pools.h"
+#include "core/slurm/advance.h"
 #include "core/slurm/withdrawal.h"
 
 enum {

@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "base/timestamp.h"
 #include "base/utf8.h"
-#include "core/governance/datasets.h"
 #include "core/attempt/program_reports.h"
+#include "core/governance/datasets.h"
 #include "model/files/data_state.h"
 #include "model/view.h"
 

@@ -5,14 +5,14 @@
 
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/checkpoint/retention.h"
 #include "core/cluster/cluster_time.h"
 #include "core/governance/approvals.h"
 #include "core/governance/datasets.h"
 #include "core/governance/held_snapshots.h"
 #include "core/governance/reclaim.h"
 #include "core/governance/trimming.h"
-#include "core/checkpoint/checkpoints.h"
-#include "core/checkpoint/retention.h"
 
 /* ---- legal holds ---- */
 

@@ -4,16 +4,16 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/governance/disposal.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/checkpoint/in_place.h"
 #include "core/checkpoint/origins.h"
 #include "core/checkpoint/retention.h"
+#include "core/governance/disposal.h"
 #include "core/usage/storage.h"
 #include "model/given_up.h"
 #include "model/image/image.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/view.h"
 
 typedef Wafer__CheckpointState State;

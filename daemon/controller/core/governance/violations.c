@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/attempt/storing.h"
 #include "core/governance/clearance.h"
 #include "core/governance/parents.h"
 #include "core/governance/users.h"
-#include "core/attempt/storing.h"
 #include "core/usage/quota_moves.h"
 #include "model/program_resources.h"
 

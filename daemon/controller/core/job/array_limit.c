@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "core/attempt/attempts.h"
 #include "core/job/deliveries.h"
-#include "core/slurm/advance.h"
 #include "core/placement/schedule.h"
+#include "core/slurm/advance.h"
 
 Wafer__ArrayFailures array_failures(const struct array *array)
 {

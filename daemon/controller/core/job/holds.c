@@ -1,10 +1,10 @@
 #include "core/job/holds.h"
 
 #include "base/memory.h"
-#include "core/governance/approvals.h"
 #include "core/attempt/attempts.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/fallback/fallback.h"
+#include "core/governance/approvals.h"
 #include "model/message.h"
 
 /* Release 0.7.0 and earlier did not record the kind of a hold. A person's hold had no cause. */

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/governance/compliance.h"
 #include "core/attempt/attempts.h"
 #include "core/checkpoint/checkpoints.h"
+#include "core/governance/compliance.h"
 #include "model/pilot/pilot.h"
 
 /* ---- state ---- */

@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/governance/approvals.h"
-#include "core/governance/compliance.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/checkpoint/in_place.h"
 #include "core/checkpoint/init_from.h"
-#include "core/placement/named.h"
 #include "core/fallback/second_place.h"
+#include "core/governance/approvals.h"
+#include "core/governance/compliance.h"
+#include "core/placement/named.h"
 #include "model/job/capability.h"
 #include "model/message.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/memory.h"
 #include "base/sort.h"
-#include "core/explain/forecast.h"
 #include "core/attempt/attempts.h"
+#include "core/explain/forecast.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"
 

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/cluster/health.h"
-#include "core/cluster/hosts.h"
 #include "core/attempt/attempts.h"
 #include "core/attempt/storing.h"
+#include "core/cluster/health.h"
+#include "core/cluster/hosts.h"
 #include "core/placement/named.h"
 #include "core/placement/places.h"
 #include "core/placement/preemption.h"

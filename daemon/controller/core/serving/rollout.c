@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/governance/compliance.h"
 #include "core/attempt/attempts.h"
 #include "core/fallback/fallback_policy.h"
+#include "core/governance/compliance.h"
 #include "core/placement/reserved.h"
 #include "core/serving/service.h"
 #include "core/usage/quotas.h"

@@ -3,8 +3,8 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "core/governance/compliance.h"
 #include "core/checkpoint/origins.h"
+#include "core/governance/compliance.h"
 #include "core/placement/fabric.h"
 #include "core/serving/service.h"
 #include "plan/serving.h"

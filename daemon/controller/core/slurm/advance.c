@@ -4,11 +4,11 @@
 
 #include "base/memory.h"
 #include "batch/start_alone.h"
-#include "core/cluster/health.h"
 #include "core/attempt/attempts_inside.h"
-#include "core/job/dependencies.h"
 #include "core/attempt/gang.h"
 #include "core/attempt/program_reports.h"
+#include "core/cluster/health.h"
+#include "core/job/dependencies.h"
 #include "core/placement/schedule.h"
 #include "core/placement/schedule_inside.h"
 

@@ -5,11 +5,11 @@
 #include "batch/start_alone.h"
 #include "core/cluster/fencing.h"
 #include "core/explain/reasons.h"
-#include "core/job/dependencies.h"
-#include "core/slurm/advance.h"
 #include "core/job/array_limit.h"
+#include "core/job/dependencies.h"
 #include "core/placement/named.h"
 #include "core/placement/schedule_inside.h"
+#include "core/slurm/advance.h"
 #include "core/slurm/withdrawal.h"
 
 static bool is_open(const Wafer__DependencyState *dependency)

@@ -4,8 +4,8 @@
 
 #include "core/attempt/attempts_inside.h"
 #include "core/attempt/gang.h"
-#include "core/slurm/advance.h"
 #include "core/fallback/waiters.h"
+#include "core/slurm/advance.h"
 
 bool job_waits_in_slurm(const struct core *core, const struct job *job)
 {

@@ -3,10 +3,10 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
-#include "core/checkpoint/checkpoints.h"
 #include "core/attempt/gang.h"
-#include "core/job/holds.h"
 #include "core/attempt/program_reports.h"
+#include "core/checkpoint/checkpoints.h"
+#include "core/job/holds.h"
 #include "model/series/gpu_peaks.h"
 
 #define WARNING_US (30 * MINUTE_US)

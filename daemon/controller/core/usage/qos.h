@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "model/limits.h"
 #include "model/bind/priority.h"
+#include "model/limits.h"
 
 struct qos_names {
     struct {

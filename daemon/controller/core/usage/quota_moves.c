@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/governance/violations.h"
 #include "core/attempt/storing.h"
+#include "core/governance/violations.h"
 #include "core/placement/claims.h"
 #include "core/state/state.h"
 

@@ -190,7 +190,8 @@ static int copy_shards(struct inbox_copy *copy, const Wafer__CheckpointState *fr
     return r;
 }
 
-/* A base model is the checkpoint's save, unless its job has finished; see exec/files/restore/initial.c. */
+/* A base model is the checkpoint's save, unless its job has finished; see
+ * exec/files/restore/initial.c. */
 static int copy_files(struct inbox_copy *copy, const Wafer__CheckpointState *from, bool is_base)
 {
     const struct vault_place place = place_of(from);

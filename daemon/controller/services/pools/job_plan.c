@@ -1,8 +1,8 @@
 #include "services/pools/job_plan.h"
 
 #include "batch/batch_script.h"
-#include "model/personal.h"
 #include "model/job/program.h"
+#include "model/personal.h"
 
 struct pool_traits pool_traits_of(const Wafer__Site *site, const Wafer__Pool *pool)
 {

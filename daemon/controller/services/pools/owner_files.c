@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "batch/sent_variables.h"
 #include "io/files.h"
-#include "model/message.h"
 #include "model/job/program.h"
+#include "model/message.h"
 #include "model/program_resources.h"
 
 enum {

@@ -6,8 +6,8 @@
 
 #include "base/memory.h"
 #include "model/data/data_label.h"
-#include "model/message.h"
 #include "model/data/provenance.h"
+#include "model/message.h"
 #include "model/view.h"
 #include "store/files/database.h"
 #include "store/inside.h"

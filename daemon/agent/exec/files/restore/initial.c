@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "exec/files/restore/restore.h"
 #include "exec/files/restore/resume_in_place.h"
-#include "exec/files/sharing.h"
 #include "exec/files/restore/stored.h"
+#include "exec/files/sharing.h"
 #include "io/files.h"
 #include "model/code_snapshot.h"
 

@@ -5,11 +5,11 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/attempt/attempts.h"
+#include "core/checkpoint/retention.h"
 #include "core/governance/approvals.h"
 #include "core/governance/datasets.h"
 #include "core/governance/disposal.h"
-#include "core/attempt/attempts.h"
-#include "core/checkpoint/retention.h"
 #include "core/request/data/request_data.h"
 #include "model/data/audit.h"
 

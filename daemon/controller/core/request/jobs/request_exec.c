@@ -5,8 +5,8 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "core/governance/approvals.h"
 #include "core/attempt/storing.h"
+#include "core/governance/approvals.h"
 #include "core/request/data/request_data.h"
 #include "model/limits.h"
 
