@@ -101,6 +101,7 @@ libcli_a_SOURCES = \
   cli/options/aliases.c cli/options/aliases.h \
   cli/options/arguments.c cli/options/arguments.h \
   cli/options/command.c cli/options/command.h \
+  cli/options/flags.c \
   cli/options/message.c cli/options/message.h \
   cli/options/moment.c cli/options/moment.h \
   cli/options/pager.c cli/options/pager.h \

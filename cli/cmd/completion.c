@@ -1,4 +1,4 @@
-/* completion — what a shell needs to complete command lines, made from the tables of verbs.c.
+/* completion — what a shell needs to complete command lines, made from the verbs and flags.
  *
  * A script holds the verbs with their flags and kinds of targets. Names that live in the controller
  * come from verbs that anybody may type, with -o name. */

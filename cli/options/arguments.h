@@ -1,4 +1,4 @@
-/* arguments — the words of a command line, sorted by the tables of verbs.c.
+/* arguments — the words of a command line, sorted by the tables of verbs and flags.
  *
  * Flags may stand before or after targets; `--` ends them. Long flags are never abbreviated. What
  * is not known is refused with the nearest that is, and nothing is run. */

@@ -1,7 +1,7 @@
 /* command — what was asked for: one parsed command line and the settings that go with it.
  *
- * One table of flags and one of verbs (verbs.c) drive parsing and help. Everything that a verb
- * needs of its surroundings is in here, so verbs read no environment.
+ * One table of flags (flags.c) and one of verbs (verbs.c) drive parsing and help. Everything that
+ * a verb needs of its surroundings is in here, so verbs read no environment.
  *
  * Exit codes  functions that can fail towards the user print their message themselves and return
  *             an exit code of wafer(1); 0 is success

@@ -168,7 +168,7 @@ def verbs_by_function():
 
 @functools.cache
 def all_flags():
-    names = re.findall(r'\[FLAG_\w+\] = \{ "([\w-]+)"', (source / "cli/verbs.c").read_text())
+    names = re.findall(r'\[FLAG_\w+\] = \{ "([\w-]+)"', (source / "cli/options/flags.c").read_text())
     return {"--" + name for name in names}.union(*(listed_flags(program) for program in SERVERS))
 
 
