@@ -12,7 +12,6 @@
 #include "base/number.h"
 #include "cli/options/arguments.h"
 #include "cli/options/message.h"
-#include "cli/options/run.h"
 
 static const char *const format_names[FORMATS] = {
     [FORMAT_TABLE] = "table",   [FORMAT_WIDE] = "wide",    [FORMAT_JSON] = "json",
@@ -170,7 +169,7 @@ int command_check_address(const struct command *command)
  * that, which reads the same, and is there already. */
 static bool leads_here(const struct command *command, const struct setting *server)
 {
-    return command->verb->run == run_proxy && server->level != LEVEL_FLAG &&
+    return command->verb->traits & VERB_IS_PROXY && server->level != LEVEL_FLAG &&
            strncmp(server->value, "ssh://", 6) == 0;
 }
 
@@ -230,8 +229,8 @@ static enum format format_of_errors(int argc, char *const *argv)
 /* Help must come up whatever the settings say. */
 static bool needs_settings(const struct command *command)
 {
-    return command->verb && command->verb->run != run_help && !command_has(command, FLAG_HELP) &&
-           !command_has(command, FLAG_VERSION);
+    return command->verb && !(command->verb->traits & VERB_IS_HELP) &&
+           !command_has(command, FLAG_HELP) && !command_has(command, FLAG_VERSION);
 }
 
 static void warn_of_dropped_lists(const struct command *command)
@@ -278,7 +277,7 @@ int command_exit(struct command *command, int exit)
 
     if (exit < EXIT_USAGE || exit > EXIT_CONFIG)
         return exit;
-    if (command->verb && command->verb->run == run_proxy)
+    if (command->verb && command->verb->traits & VERB_IS_PROXY)
         return exit;              /* to the client at the other end, which knows what each means */
     if (!command->settings.files) /* it ended before they were needed */
         settings_read(command);

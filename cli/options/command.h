@@ -321,6 +321,13 @@ enum format {
 
 struct command;
 
+enum verb_trait {
+    VERB_IS_PAGED = 1 << 0,       /* its output may be longer than a screen */
+    VERB_IS_HELP = 1 << 1,        /* it must work whatever the settings say */
+    VERB_IS_PROXY = 1 << 2,       /* a client on another machine runs it */
+    VERB_TAKES_PATTERNS = 1 << 3, /* a target such as 'train*' means all jobs that match */
+};
+
 struct verb {
     const char *group; /* NULL: none */
     const char *name;
@@ -330,6 +337,7 @@ struct verb {
     const char *summary;
     const char *text; /* more help, or NULL */
     int (*run)(const struct command *command);
+    unsigned traits; /* enum verb_trait */
 };
 
 struct group {

@@ -10,7 +10,6 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
-#include "cli/options/run.h"
 #include "io/process.h"
 #include "io/system.h"
 
@@ -22,19 +21,9 @@ extern char **environ;
 
 static volatile pid_t pager; /* 0: there is none */
 
-/* Whose output may be longer than a screen. */
-static int (*const long_ones[])(const struct command *command) = {
-    run_ls,       run_show,       run_explain,    run_logs,        run_events,
-    run_report,   run_diff,       run_ckpt_ls,    run_ckpt_show,   run_system_ls,
-    run_queue_ls, run_queue_show, run_quota_show, run_system_show, run_schema,
-};
-
 static bool is_long(const struct verb *verb)
 {
-    for (size_t i = 0; i < ELEMENTS(long_ones) && verb; i++)
-        if (verb->run == long_ones[i])
-            return true;
-    return false;
+    return verb && verb->traits & VERB_IS_PAGED;
 }
 
 static bool is_wanted(const struct command *command)

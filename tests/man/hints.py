@@ -161,7 +161,7 @@ def messages(path):
 
 @functools.cache
 def verbs_by_function():
-    rows = re.findall(r'^    \{ (?:NULL|"(\w+)"), "([\w-]+)",.*?\b(run_\w+) \},$',
+    rows = re.findall(r'^    \{ (?:NULL|"(\w+)"), "([\w-]+)",.*?\.run = (run_\w+)',
                       (source / "cli/verbs.c").read_text(), re.M | re.S)
     return [(function, " ".join(["wafer", *filter(None, (group, verb))])) for group, verb, function in rows]
 

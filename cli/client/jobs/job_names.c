@@ -9,7 +9,6 @@
 #include "cli/client/jobs/runs.h"
 #include "cli/client/list_pages.h"
 #include "cli/options/message.h"
-#include "cli/options/run.h"
 #include "model/job/job.h"
 #include "model/message.h"
 
@@ -48,7 +47,7 @@ static char *advice(const struct command *command, const char *name)
 {
     if (verb_has(command->verb, FLAG_NAMED))
         return text_format("use --name %s for all of them", name);
-    if (command_has(command, FLAG_AFTER) || command->verb->run == run_rerun)
+    if (command_has(command, FLAG_AFTER) || command->verb->traits & VERB_TAKES_PATTERNS)
         return text_format("write '%s*' for all of them", name);
     return text_format("'wafer ls --name %s' lists them", name);
 }
