@@ -134,6 +134,7 @@ libcli_a_SOURCES = \
   cli/probe/probe_host.c \
   cli/slurm/allocation.c cli/slurm/allocation.h \
   cli/slurm/changes.c cli/slurm/changes.h \
+  cli/slurm/dispatch.c cli/slurm/dispatch.h \
   cli/slurm/node_fields.c cli/slurm/node_fields.h \
   cli/slurm/nodes.c cli/slurm/nodes.h \
   cli/slurm/report.c cli/slurm/report.h \

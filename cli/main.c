@@ -10,7 +10,7 @@
 #include "cli/options/pager.h"
 #include "cli/options/run.h"
 #include "cli/personal/controller.h"
-#include "cli/slurm/slurm.h"
+#include "cli/slurm/dispatch.h"
 #include "cli/view/output.h"
 #include "config.h"
 

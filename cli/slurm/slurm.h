@@ -16,9 +16,6 @@
 /* Ids of long options that have no letter start here. */
 enum { OPTION_IGNORED = 256, OPTION_ME, OPTION_OWN };
 
-bool slurm_is_command(const char *path);
-int slurm_main(int argc, char **argv);
-
 /* Parse as getopt_long() does, and call `apply` for each option. An option's letter is its id.
  * Afterwards the operands start at argv[optind]. */
 int slurm_parse(const struct command *command, int argc, char **argv, const struct option *options,
