@@ -148,8 +148,8 @@ offences() {
                 print file " (" folder ") includes " target "/"
             else if (target == "core" && folder != "core" && name[depth] !~ /^(core|preemption|quotas)\.h$/)
                 print file " includes " header ", which is private to the core"
-            else if (header ~ /^core\/request\// && file !~ /^daemon\/controller\/core\/(core\.c$|request\/)/)
-                print file " includes " header ", but only core.c may use request/"
+            else if (header ~ /^core\/request\// && file !~ /^daemon\/controller\/core\/((core|dispatch)\.c$|request\/)/)
+                print file " includes " header ", but only core.c and dispatch.c may use request/"
         }
         /^#include </ {
             header = substr($2, 2, length($2) - 2)

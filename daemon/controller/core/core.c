@@ -10,6 +10,7 @@
 #include "core/cluster/fencing.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
+#include "core/dispatch.h"
 #include "core/explain/forecast.h"
 #include "core/governance/clearance.h"
 #include "core/governance/compliance.h"

@@ -2,6 +2,7 @@
 noinst_LIBRARIES += libcore.a
 libcore_a_SOURCES = \
   daemon/controller/core/core.c daemon/controller/core/core.h \
+  daemon/controller/core/dispatch.c daemon/controller/core/dispatch.h \
   daemon/controller/core/trace.c daemon/controller/core/trace.h \
   daemon/controller/core/attempt/attempt_end.c \
   daemon/controller/core/attempt/attempt_state.c \

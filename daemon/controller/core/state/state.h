@@ -756,10 +756,6 @@ Wafer__Job *view_row(const struct core *core, const struct job *job);
 void view_add_start(const struct core *core, const struct job *job, Wafer__Job *view);
 Wafer__System *view_system(const struct core *core, const struct system *system);
 
-/* ---- request.c ---- */
-
-void request_handle(struct core *core, const struct input *input);
-
 /* ---- verifications.c ---- */
 
 /* Answer who waited for this verdict. */
