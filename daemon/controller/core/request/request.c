@@ -388,6 +388,12 @@ struct job *seen_target(struct request *request, const Wafer__Target *target,
     return seen(request, job ? first_live(request, target, job) : NULL, ret_facts);
 }
 
+struct object seen_object(const struct request *request, const struct job *job,
+                          const struct facts *facts)
+{
+    return job ? job_object(request->core, job) : ended_object(request->core, facts);
+}
+
 struct job *seen_job(struct request *request, uint64_t id, const struct facts **ret_facts)
 {
     return seen(request, core_job(request->core, id), ret_facts);

@@ -270,12 +270,6 @@ void on_list(struct request *request)
     }
 }
 
-struct object seen_object(const struct request *request, const struct job *job,
-                          const struct facts *facts)
-{
-    return job ? job_object(request->core, job) : ended_object(request->core, facts);
-}
-
 /* Only this series has a warning. A pilot's report relies on that. */
 static void answer_deleted_series(struct request *request, const Wafer__JobState *state)
 {
