@@ -12,6 +12,7 @@
 #include "core/cluster/hosts.h"
 #include "core/dispatch.h"
 #include "core/explain/forecast.h"
+#include "core/explain/replies.h"
 #include "core/governance/clearance.h"
 #include "core/governance/compliance.h"
 #include "core/governance/disposal.h"

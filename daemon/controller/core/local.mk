@@ -44,8 +44,9 @@ libcore_a_SOURCES = \
   daemon/controller/core/explain/job_rows.c \
   daemon/controller/core/explain/rations.c daemon/controller/core/explain/rations.h \
   daemon/controller/core/explain/reasons.c daemon/controller/core/explain/reasons.h \
+  daemon/controller/core/explain/replies.c daemon/controller/core/explain/replies.h \
   daemon/controller/core/explain/schedule_explain.c \
-  daemon/controller/core/explain/view.c \
+  daemon/controller/core/explain/view.c daemon/controller/core/explain/view.h \
   daemon/controller/core/explain/view_program.c \
   daemon/controller/core/fallback/fallback.c daemon/controller/core/fallback/fallback.h \
   daemon/controller/core/fallback/fallback_policy.c daemon/controller/core/fallback/fallback_policy.h \

@@ -11,6 +11,7 @@
 #include "core/attempt/attempts_inside.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/attempt/divergence.h"
+#include "core/explain/view.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/fallback_policy.h"
 #include "core/attempt/gang.h"

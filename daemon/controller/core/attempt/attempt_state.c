@@ -1,6 +1,7 @@
 /* An attempt as history keeps it: when, where, how long in which phase, and what came of it. */
 #include "core/attempt/attempts.h"
 #include "core/attempt/storing.h"
+#include "core/explain/view.h"
 #include "core/state/state.h"
 
 /* Progress records of one attempt are at least this far apart in cluster time and in real time. */

@@ -8,6 +8,7 @@
 #include "core/attempt/attempts.h"
 #include "core/checkpoint/in_place.h"
 #include "core/checkpoint/origins.h"
+#include "core/explain/view.h"
 #include "model/given_up.h"
 
 #define MAX_DEFAULT 3 /* divergence.max */

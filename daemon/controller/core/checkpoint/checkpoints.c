@@ -12,6 +12,7 @@
 #include "core/cluster/hosts.h"
 #include "core/attempt/attempts.h"
 #include "core/attempt/attempts_inside.h"
+#include "core/explain/view.h"
 #include "core/job/deliveries.h"
 #include "core/attempt/gang.h"
 #include "core/checkpoint/in_place.h"

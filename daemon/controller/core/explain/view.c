@@ -10,6 +10,7 @@
 #include "core/cluster/fencing.h"
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
+#include "core/explain/view.h"
 #include "core/governance/approvals.h"
 #include "core/governance/clearance.h"
 #include "core/governance/lineage.h"

@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "base/cleanup.h"
 #include "base/utf8.h"
+#include "core/explain/view.h"
 #include "core/state/state.h"
 #include "model/image/image.h"
 #include "model/job_name.h"

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "core/attempt/attempts.h"
+#include "core/explain/view.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/fallback_policy.h"
 #include "core/fallback/waiters.h"

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "core/explain/view.h"
 #include "core/governance/lineage.h"
 #include "model/view.h"
 #include "policy/data_rules.h"

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/memory.h"
 #include "base/random.h"
+#include "core/explain/view.h"
 #include "core/state/state.h"
 
 #define RETRY_FIRST_US SECOND_US

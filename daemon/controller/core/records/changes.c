@@ -10,6 +10,7 @@
 #include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
 #include "core/explain/forecast.h"
+#include "core/explain/replies.h"
 #include "core/governance/compliance.h"
 #include "core/governance/lost_access.h"
 #include "core/job/array_limit.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/memory.h"
+#include "core/explain/view.h"
 
 struct batch {
     struct list link;   /* core->batches */

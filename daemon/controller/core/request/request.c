@@ -10,6 +10,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "core/explain/replies.h"
 #include "core/request/request.h"
 #include "model/limits.h"
 

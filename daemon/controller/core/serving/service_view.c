@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "core/explain/view.h"
 #include "core/governance/lost_access.h"
 #include "core/serving/service.h"
 #include "model/percentiles.h"

@@ -734,27 +734,8 @@ void effect_read(struct core *core, const struct input *input, const Wafer__Chec
 void effect_delete(struct core *core, const Wafer__CheckpointState *state);
 /* Watchers hear of the job as it is at the end of the step, once. */
 void effect_changed(struct core *core, struct job *job);
-void effects_changed(struct core *core);               /* the end of the step */
 void effect_warn(struct core *core, const char *text); /* beside the last reply */
-/* Answer with the job as it is at the end of the step. */
-void effect_reply_job(struct core *core, const struct input *input, const struct job *job);
-/* A live job may be granted its systems at the end of this step, or end in it: the reply is made
- * then, or before the job leaves memory. `job` NULL: of whichever. */
-void effect_answer_job(struct core *core, const struct job *job);
 struct effect *effect_add(struct core *core, enum effect_type type);
-
-/* ---- view.c ---- */
-
-uint64_t job_step(const struct job *job); /* how far it has come, as far as is known */
-Wafer__Job *view_job(const struct core *core, const struct job *job);
-void view_add_command(const struct job *job, Wafer__Job *view); /* view_job() does this itself */
-void view_add_metrics(const struct job *job, Wafer__Job *view);
-/* Only what a table of jobs shows, without the command: a fifth of it. */
-Wafer__Job *view_row(const struct core *core, const struct job *job);
-/* When the job is to start, if it waits: planned anew after each record, so only for those who ask.
- */
-void view_add_start(const struct core *core, const struct job *job, Wafer__Job *view);
-Wafer__System *view_system(const struct core *core, const struct system *system);
 
 /* ---- verifications.c ---- */
 

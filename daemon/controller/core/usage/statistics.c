@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts.h"
+#include "core/explain/view.h"
 #include "core/governance/approvals.h"
 #include "core/placement/schedule.h"
 #include "core/state/state.h"

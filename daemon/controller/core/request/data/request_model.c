@@ -9,6 +9,7 @@
 #include "core/checkpoint/checkpoints.h"
 #include "core/checkpoint/in_place.h"
 #include "core/checkpoint/init_from.h"
+#include "core/explain/view.h"
 #include "core/governance/approvals.h"
 #include "core/request/data/request_data.h"
 #include "core/request/request.h"

@@ -10,6 +10,7 @@
 #include "core/cluster/hosts.h"
 #include "core/explain/forecast.h"
 #include "core/explain/reasons.h"
+#include "core/explain/view.h"
 #include "core/governance/compliance.h"
 #include "core/attempt/attempts.h"
 #include "core/fallback/fallback.h"

@@ -7,6 +7,7 @@
 #include "base/hint.h"
 #include "base/memory.h"
 #include "base/timestamp.h"
+#include "core/explain/view.h"
 #include "core/governance/lost_access.h"
 #include "core/governance/parents.h"
 #include "core/attempt/attempts.h"

@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/explain/view.h"
 #include "core/governance/datasets.h"
 #include "core/governance/lineage.h"
 #include "core/attempt/attempts.h"

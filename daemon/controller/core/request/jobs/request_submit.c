@@ -9,6 +9,7 @@
 #include "batch/batch_script.h"
 #include "batch/pool_options.h"
 #include "core/cluster/fencing.h"
+#include "core/explain/view.h"
 #include "core/governance/approvals.h"
 #include "core/governance/clearance.h"
 #include "core/governance/data_states.h"

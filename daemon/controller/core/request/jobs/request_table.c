@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "core/explain/view.h"
 #include "core/job/dependencies.h"
 #include "core/request/request.h"
 #include "core/usage/resource_use.h"

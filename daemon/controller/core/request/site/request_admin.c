@@ -11,6 +11,7 @@
 #include "core/cluster/host_checks.h"
 #include "core/cluster/hosts.h"
 #include "core/attempt/storing.h"
+#include "core/explain/view.h"
 #include "core/request/request.h"
 #include "model/fault.h"
 

@@ -1,0 +1,18 @@
+/* view — jobs and systems as clients see them. The caller owns each result. */
+#ifndef WAFERD_CORE_EXPLAIN_VIEW_H
+#define WAFERD_CORE_EXPLAIN_VIEW_H
+
+#include "core/state/state.h"
+
+uint64_t job_step(const struct job *job); /* how far it has come, as far as is known */
+Wafer__Job *view_job(const struct core *core, const struct job *job);
+void view_add_command(const struct job *job, Wafer__Job *view); /* view_job() does this itself */
+void view_add_metrics(const struct job *job, Wafer__Job *view);
+/* Only what a table of jobs shows, without the command: a fifth of it. */
+Wafer__Job *view_row(const struct core *core, const struct job *job);
+/* When the job is to start, if it waits: planned anew after each record, so only for those who ask.
+ */
+void view_add_start(const struct core *core, const struct job *job, Wafer__Job *view);
+Wafer__System *view_system(const struct core *core, const struct system *system);
+
+#endif
