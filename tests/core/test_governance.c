@@ -9,6 +9,7 @@
 #include "core/governance/compliance.h"
 #include "core/governance/data_states.h"
 #include "core/governance/disposal.h"
+#include "core/governance/job_object.h"
 #include "core/governance/tokens.h"
 #include "core/governance/tracking.h"
 #include "model/bind/bind.h"

@@ -63,6 +63,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/governance/disposal.c daemon/controller/core/governance/disposal.h \
   daemon/controller/core/governance/governance.h \
   daemon/controller/core/governance/held_snapshots.c daemon/controller/core/governance/held_snapshots.h \
+  daemon/controller/core/governance/job_object.c daemon/controller/core/governance/job_object.h \
   daemon/controller/core/governance/lineage.c daemon/controller/core/governance/lineage.h \
   daemon/controller/core/governance/lost_access.c daemon/controller/core/governance/lost_access.h \
   daemon/controller/core/governance/parents.c daemon/controller/core/governance/parents.h \

@@ -7,6 +7,7 @@
 #include "core/attempt/storing.h"
 #include "core/cluster/health.h"
 #include "core/cluster/hosts_inside.h"
+#include "core/governance/job_object.h"
 #include "core/placement/named.h"
 #include "core/placement/schedule.h"
 #include "model/job/program.h"

@@ -13,6 +13,7 @@
 #include "core/checkpoint/checkpoints.h"
 #include "core/attempt/divergence.h"
 #include "core/attempt/gang.h"
+#include "core/governance/job_object.h"
 #include "core/slurm/withdrawal.h"
 #include "core/usage/idle_gpus.h"
 #include "core/checkpoint/init_from.h"

@@ -6,6 +6,7 @@
 #include "base/ids.h"
 #include "base/memory.h"
 #include "core/governance/clearance.h"
+#include "core/governance/job_object.h"
 #include "core/governance/parents.h"
 #include "core/job/holds.h"
 

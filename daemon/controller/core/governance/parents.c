@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "core/governance/clearance.h"
+#include "core/governance/job_object.h"
 #include "model/job/job.h"
 #include "model/message.h"
 

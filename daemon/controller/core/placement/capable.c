@@ -10,6 +10,7 @@
 #include "core/fallback/second_place.h"
 #include "core/governance/approvals.h"
 #include "core/governance/compliance.h"
+#include "core/governance/job_object.h"
 #include "core/placement/named.h"
 #include "model/job/capability.h"
 #include "model/message.h"

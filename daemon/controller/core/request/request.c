@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "core/explain/replies.h"
+#include "core/governance/job_object.h"
 #include "core/request/request.h"
 #include "model/limits.h"
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/governance/lineage.h"
 #include "core/job/dependencies.h"
 #include "core/state/state.h"
 #include "model/message.h"
@@ -596,25 +595,4 @@ void spec_release(struct core *core, struct spec *spec)
     if (core->recent_spec == spec)
         core->recent_spec = NULL;
     spec_destroy(spec);
-}
-
-struct object job_object(const struct core *core, const struct job *job)
-{
-    const struct data_label label = job_data_label(core, job);
-    struct object object = { .owner = job->state.uid,
-                             .project = job->spec->message ? job->spec->message->project : NULL,
-                             .level = label.level };
-
-    if (label.limits_projects)
-        object.limit = lineage_project_limit(core, job_lineage(job), object.project);
-    return object;
-}
-
-bool core_object(const struct core *core, uint64_t id, struct object *ret)
-{
-    const struct job *job = core_job(core, id);
-
-    if (job)
-        *ret = job_object(core, job);
-    return job != NULL;
 }

@@ -635,8 +635,6 @@ int64_t key_expires_us(int64_t since_us); /* which was over then */
 
 /* The pool whose queue the job waits in; NULL when the site no longer has it. */
 struct pool *job_pool(const struct core *core, const struct job *job);
-/* The job as the access rules see it. */
-struct object job_object(const struct core *core, const struct job *job);
 const char *job_queue(const struct job *job);
 bool job_is_moved(const struct job *job); /* to another pool than its job file says */
 bool job_is_in_fallback(const struct job *job);

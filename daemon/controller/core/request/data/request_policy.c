@@ -10,6 +10,7 @@
 #include "core/governance/compliance.h"
 #include "core/governance/datasets.h"
 #include "core/governance/disposal.h"
+#include "core/governance/job_object.h"
 #include "core/governance/lost_access.h"
 #include "core/governance/stored_policy.h"
 #include "core/governance/tracking.h"

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "core/explain/view.h"
 #include "core/governance/datasets.h"
+#include "core/governance/job_object.h"
 #include "core/governance/lineage.h"
 #include "core/attempt/attempts.h"
 #include "core/request/request.h"
