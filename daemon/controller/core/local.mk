@@ -25,7 +25,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/checkpoint/init_from.c daemon/controller/core/checkpoint/init_from.h \
   daemon/controller/core/checkpoint/origins.c daemon/controller/core/checkpoint/origins.h \
   daemon/controller/core/checkpoint/retention.c daemon/controller/core/checkpoint/retention.h \
-  daemon/controller/core/checkpoint/verifications.c \
+  daemon/controller/core/checkpoint/verifications.c daemon/controller/core/checkpoint/verifications.h \
   daemon/controller/core/cluster/capacity.c daemon/controller/core/cluster/capacity.h \
   daemon/controller/core/cluster/cluster_time.c daemon/controller/core/cluster/cluster_time.h \
   daemon/controller/core/cluster/failure_rate.c \

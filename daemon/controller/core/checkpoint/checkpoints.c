@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
+#include "core/checkpoint/verifications.h"
 #include "core/cluster/hosts.h"
 #include "core/attempt/attempts.h"
 #include "core/attempt/attempts_inside.h"

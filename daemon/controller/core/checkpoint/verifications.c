@@ -1,4 +1,5 @@
-/* Clients that wait for the result of `wafer checkpoint verify`. */
+#include "core/checkpoint/verifications.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <sysexits.h>

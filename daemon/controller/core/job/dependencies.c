@@ -361,13 +361,6 @@ Wafer__DependencyState **dependencies_copy(const Wafer__JobState *state)
     return copies;
 }
 
-void dependencies_free(Wafer__DependencyState **states, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        free(states[i]);
-    free(states);
-}
-
 uint64_t singleton_predecessor(const struct core *core, uint32_t uid, const Wafer__JobSpec *spec,
                                uint64_t before)
 {

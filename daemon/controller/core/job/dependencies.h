@@ -62,7 +62,6 @@ char *dependency_text(const Wafer__DependencyState *dependency);
 void dependency_take(Wafer__DependencyState *dependency, Wafer__Job__State state, bool started);
 /* Update it with the array elements in memory. Pass the others to dependency_take() first. */
 void dependency_take_array(const struct core *core, Wafer__DependencyState *dependency);
-void dependencies_free(Wafer__DependencyState **states, size_t count);
 
 /* Whether the job has a dependency, or another job waits for it or for its array. */
 bool job_is_in_chain(const struct core *core, const struct job *job);

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "core/checkpoint/verifications.h"
 #include "core/cluster/capacity.h"
 #include "core/cluster/health.h"
 #include "core/explain/forecast.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "core/job/dependencies.h"
 #include "core/state/state.h"
 #include "model/message.h"
 #include "model/trainer/fallback_size.h"
@@ -53,6 +52,13 @@ void checkpoint_state_done(Wafer__CheckpointState *state)
         free(state->shards[i]);
     }
     free(state->shards);
+}
+
+void dependencies_free(Wafer__DependencyState **states, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        free(states[i]);
+    free(states);
 }
 
 void job_state_copy(Wafer__JobState *to, const Wafer__JobState *from)

@@ -610,6 +610,7 @@ struct core {
 
 /* ---- objects.c: copies, lookups ---- */
 
+void dependencies_free(Wafer__DependencyState **states, size_t count);
 void job_state_copy(Wafer__JobState *to, const Wafer__JobState *from);
 void job_state_done(Wafer__JobState *state);
 Wafer__CheckpointState *checkpoint_state_new(const Wafer__CheckpointState *from);
@@ -734,15 +735,6 @@ void effect_delete(struct core *core, const Wafer__CheckpointState *state);
 void effect_changed(struct core *core, struct job *job);
 void effect_warn(struct core *core, const char *text); /* beside the last reply */
 struct effect *effect_add(struct core *core, enum effect_type type);
-
-/* ---- verifications.c ---- */
-
-/* Answer who waited for this verdict. */
-void verifications_done(struct core *core, const struct input *input);
-/* Somebody waits for a verdict on that checkpoint. */
-bool verifications_has(const struct core *core, uint64_t number);
-/* For changes.c: a checkpoint changed that somebody may wait for. */
-void verifications_follow(struct core *core, const Wafer__CheckpointState *next);
 
 /* ---- hash.c ---- */
 

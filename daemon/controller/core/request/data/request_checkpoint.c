@@ -5,6 +5,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
+#include "core/checkpoint/verifications.h"
 #include "core/governance/disposal.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/checkpoint/in_place.h"
