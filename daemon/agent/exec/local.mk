@@ -38,6 +38,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor/announce.c \
   daemon/agent/exec/supervisor/backup.c \
   daemon/agent/exec/supervisor/checkpoints.c \
+  daemon/agent/exec/supervisor/containers.c \
   daemon/agent/exec/supervisor/deleted.c \
   daemon/agent/exec/supervisor/exit.c \
   daemon/agent/exec/supervisor/framework.c \

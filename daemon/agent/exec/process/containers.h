@@ -1,12 +1,9 @@
-/* containers — the supervisor's part of spool/container.h. It keeps the attempt's containers and
- * pinned images, and answers the calls of wafer-step and wafer-image. */
+/* containers — the containers and pinned images of an attempt; see spool/container.h. */
 #ifndef WAFERD_EXEC_PROCESS_CONTAINERS_H
 #define WAFERD_EXEC_PROCESS_CONTAINERS_H
 
 #include "base/strings.h"
 #include "spool/container.h"
-
-struct supervisor;
 
 struct container {
     Wafer__Container *message;
@@ -20,9 +17,8 @@ struct containers {
     Wafer__StepCall *failure; /* the last call that had one */
 };
 
-/* Send the reply to `client`. `fds` came with the call; those that are kept become -1. */
-void containers_answer(struct supervisor *self, int client, const Wafer__StepCall *call,
-                       int fds[static CONTAINER_FDS]);
+/* Close the container at `index`, and remove it from the list. */
+void containers_forget(struct containers *containers, size_t index);
 void containers_close(struct containers *containers);
 
 #endif

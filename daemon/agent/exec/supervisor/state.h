@@ -230,6 +230,11 @@ void announce_on_input(struct supervisor *self);
 void announce_take(struct supervisor *self);
 void announce_answer(struct supervisor *self, const char *error);
 
+/* containers.c */
+/* Send the reply to `client`. `fds` came with the call; those that are kept become -1. */
+void containers_answer(struct supervisor *self, int client, const Wafer__StepCall *call,
+                       int fds[static CONTAINER_FDS]);
+
 /* backup.c */
 bool backup_make_room(struct supervisor *self, bool is_announced);
 void backup_add(struct supervisor *self, struct checkpoint *checkpoint); /* takes it */
