@@ -169,6 +169,13 @@ struct supervisor {
 /* supervisor.c */
 /* A copy in valid UTF-8 that lasts until the process exits. NULL gives NULL. */
 const char *supervisor_keep(const char *text);
+/* Record why the program is stopped. Only the first cause counts. */
+void supervisor_note_stop(struct supervisor *self, Wafer__Cause cause, const char *detail);
+/* Returns false if `may_finish` is set and the program has finished before the signal. */
+bool supervisor_send_stop_signal(struct supervisor *self, bool may_finish);
+/* A stop that the supervisor times itself. A program that has ended keeps its outcome. */
+void supervisor_stop_within(struct supervisor *self, int64_t limit_us, Wafer__Cause cause,
+                            const char *detail);
 /* Kill the processes that remain, and begin the last backup. This records no cause. */
 void supervisor_end_processes(struct supervisor *self, enum writers writers);
 /* Kill the job. Its outputs are still stored. */
@@ -188,6 +195,8 @@ bool supervisor_is_disturbed(const struct supervisor *self);
 /* Whether the program did not continue from its resume point. Its saves must not replace that. */
 bool supervisor_rejects_saves(const struct supervisor *self);
 bool supervisor_ignores_nan(const struct supervisor *self);
+/* Whether the last backup is complete, and has omitted no file. */
+bool supervisor_is_stored(const struct supervisor *self);
 bool supervisor_has_private_files(const struct supervisor *self);
 /* Whether the controller has been silent for a while. */
 bool supervisor_is_cut_off(const struct supervisor *self);
