@@ -4,11 +4,13 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/memory.h"
 #include "io/files.h"
 
 enum { DIRECTORY_MODE = 0700, FILE_MODE = 0600 };
@@ -182,4 +184,38 @@ int file_write_at(int fd, uint64_t offset, const void *bytes, size_t length)
         done += (size_t)n;
     }
     return 0;
+}
+
+/* ---- names ---- */
+
+void names_add(void *userdata, const char *name)
+{
+    struct names *names = userdata;
+
+    ARRAY_RESERVE(names->items, names->count, names->capacity);
+    names->items[names->count++] = text_copy(name);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+void names_sort(struct names *names)
+{
+    if (names->count)
+        qsort(names->items, names->count, sizeof(char *), compare_names);
+}
+
+bool names_has(const struct names *sorted, const char *name)
+{
+    return sorted->count &&
+           bsearch(&name, sorted->items, sorted->count, sizeof(char *), compare_names);
+}
+
+void names_donep(struct names *names)
+{
+    while (names->count > 0)
+        free(names->items[--names->count]);
+    free(names->items);
 }

@@ -45,4 +45,14 @@ int file_remove(int directory, const char *name); /* what is not there is remove
 int file_read_at(int fd, uint64_t offset, void *bytes, size_t length);
 int file_write_at(int fd, uint64_t offset, const void *bytes, size_t length);
 
+/* Collects the names of a listing. */
+struct names {
+    char **items;
+    size_t count, capacity;
+};
+void names_add(void *names, const char *name);
+void names_sort(struct names *names);
+bool names_has(const struct names *sorted, const char *name);
+void names_donep(struct names *names);
+
 #endif

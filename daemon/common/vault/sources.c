@@ -9,7 +9,6 @@
 #include "io/files.h"
 #include "vault/directory.h"
 #include "vault/inside.h"
-#include "vault/store/folder.h"
 
 #define SOURCES   "sources"
 #define FORGOTTEN "forgotten"

@@ -15,40 +15,6 @@
 
 #define MOUNT_FILE ".waferd-store" /* in a shared directory, and in the vault with its path */
 
-/* ---- names ---- */
-
-void names_add(void *userdata, const char *name)
-{
-    struct names *names = userdata;
-
-    ARRAY_RESERVE(names->items, names->count, names->capacity);
-    names->items[names->count++] = text_copy(name);
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-void names_sort(struct names *names)
-{
-    if (names->count)
-        qsort(names->items, names->count, sizeof(char *), compare_names);
-}
-
-bool names_has(const struct names *sorted, const char *name)
-{
-    return sorted->count &&
-           bsearch(&name, sorted->items, sorted->count, sizeof(char *), compare_names);
-}
-
-void names_donep(struct names *names)
-{
-    while (names->count > 0)
-        free(names->items[--names->count]);
-    free(names->items);
-}
-
 /* ---- finding a folder ---- */
 
 void folder_donep(struct folder *folder)

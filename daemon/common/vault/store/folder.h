@@ -62,14 +62,4 @@ int folder_remove(const struct folder *folder, char *const *names, size_t count,
 int folder_load_key(struct vault *vault, const struct folder *folder, bool may_create,
                     ProtobufCBinaryData *ret, struct diag *diag);
 
-/* Collects the names of a listing. */
-struct names {
-    char **items;
-    size_t count, capacity;
-};
-void names_add(void *names, const char *name);
-void names_sort(struct names *names);
-bool names_has(const struct names *sorted, const char *name);
-void names_donep(struct names *names);
-
 #endif
