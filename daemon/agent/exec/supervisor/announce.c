@@ -16,8 +16,7 @@ void announce_answer(struct supervisor *self, const char *error)
     channel_send(self->announcer, &reply.base, NULL, 0);
     close(fd_take(&self->announcer));
     wafer__announcement__free_unpacked(TAKE(self->announcement), NULL);
-    for (size_t i = 0; i < self->backup.count; i++)
-        self->backup.queue[i]->is_awaited = false;
+    backup_on_answered(self);
 }
 
 void announce_on_input(struct supervisor *self)

@@ -1,5 +1,8 @@
 /* The queue of checkpoints. The newest is captured (files/cache.h) while the oldest is uploaded. An
- * upload begins when the one before it is verified, because it may name that one's pieces. */
+ * upload begins when the one before it is verified, because it may name that one's pieces.
+ *
+ * The backup is complete once the final checkpoint is verified, or if the last scan of a job on one
+ * host finds nothing new. A drill needs no backup. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -58,6 +61,54 @@ bool backup_make_room(struct supervisor *self, bool is_announced)
         return false;
     remove_checkpoint(backup, backup->count - 1);
     return true;
+}
+
+void backup_postpone(struct supervisor *self, int64_t now_us)
+{
+    self->backup.added_us = now_us;
+}
+
+void backup_on_answered(struct supervisor *self)
+{
+    for (size_t i = 0; i < self->backup.count; i++)
+        self->backup.queue[i]->is_awaited = false;
+}
+
+void backup_on_changed_elsewhere(struct supervisor *self)
+{
+    self->backup.queue[0]->is_unchanged = false;
+}
+
+void backup_fix_oldest(struct supervisor *self)
+{
+    if (self->backup.count)
+        self->backup.queue[0]->is_fixed = true;
+}
+
+/* ---- a restart ---- */
+
+void backup_continue_from(struct supervisor *self, const Wafer__CheckpointState *from)
+{
+    const Wafer__StartJob *start = self->attempt->launch->start;
+    struct backup *backup = &self->backup;
+
+    if (from) {
+        /* A later epoch may use a step again, so stored outputs take none from the program. */
+        backup->last_step = from->step - from->outputs_only;
+        backup->save_step = from->has_save_step ? from->save_step : from->step;
+    }
+    if (start->stored_step > backup->last_step)
+        backup->last_step = start->stored_step;
+}
+
+void backup_set_save_state(struct supervisor *self, Wafer__ResumeState *state)
+{
+    self->backup.save_state = state;
+}
+
+void backup_continue_after(struct supervisor *self, uint64_t step)
+{
+    self->backup.last_step = step;
 }
 
 /* ---- capturing ---- */
@@ -161,7 +212,7 @@ static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)
             if (file->flags & PART_OF_SAVE && file_is_regular(file) &&
                 file->modified_ns > job_files->mark.saved_ns)
                 job_files->mark.saved_ns = file->modified_ns;
-        backup->scanner.must_mark = true;
+        checkpoints_ask_for_mark(self);
         if (self->stage != STAGE_RUN)
             job_files_mark(job_files, &job_files->mark, true);
     }
@@ -456,4 +507,27 @@ void backup_tick(struct supervisor *self)
         begin_upload(self, first);
     else if (first && first->stage == UPLOADED && gang_has_stored(self))
         report_written(self, first);
+}
+
+/* ---- the end ---- */
+
+void backup_on_program_end(struct supervisor *self)
+{
+    self->backup.is_complete = self->ending.is_drill; /* its files are of no use */
+}
+
+/* On several hosts, another host may still have changes, so only a verified round completes the
+ * backup. */
+void backup_on_last_scan(struct supervisor *self, bool is_unchanged)
+{
+    bool in_gang = self->attempt->launch->start->gang != NULL;
+
+    self->backup.is_complete = is_unchanged && (self->backup.is_complete || !in_gang);
+}
+
+void backup_release(struct supervisor *self)
+{
+    worker_wait(&self->backup.capture);
+    worker_wait(&self->backup.transfer);
+    self->backup.report = NULL;
 }

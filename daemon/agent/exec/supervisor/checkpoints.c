@@ -124,13 +124,13 @@ static Wafer__CheckpointReport *report_new(const struct supervisor *self,
     if (framework_adapts_loops(self->attempt->spec->program))
         SET(state, loop_saves_2, true);
     const struct advance advance = { header, &self->job_files.saves.listing, &self->progress,
-                                     backup->began_ns, state->step_offset };
+                                     self->scans.began_ns, state->step_offset };
     bool is_progress = is_new && advance_is_progress(&advance);
     if (is_progress)
         furthest_save_note(self->attempt->launch, header->highest_step,
                            advance_follows(&advance, self->resumption.path));
     /* An earlier run of this Slurm job has written the save, and was credited with it. */
-    bool is_inherited = is_progress && header->save->modified_ns < backup->began_ns &&
+    bool is_inherited = is_progress && header->save->modified_ns < self->scans.began_ns &&
                         furthest_save_is_earlier(self->attempt->launch);
     SET(state, repeats, (!is_progress || is_inherited) && !backup->has_progressed);
     if (is_new)
@@ -183,7 +183,7 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
         self->result.report = MESSAGE_COPY(checkpoint->report);
     if (checkpoint->has_new_save && checkpoint->report->resume->repeats)
         exit_note_saved(&self->exit, WAFER__PROGRAM_EXIT__SAVED__POSSIBLY);
-    checkpoint->round = ++self->backup.round;
+    checkpoint->round = ++self->scans.round;
     backup_add(self, checkpoint);
 }
 
@@ -210,13 +210,28 @@ void checkpoints_begin(struct supervisor *self)
     int64_t tick_ns = has_whole_seconds ? 2 * SECOND_NS : CLOCK_TICK_NS;
 
     self->job_files.saves.floor_ns = realtime_ns() + tree->clock_offset_ns - tick_ns;
-    self->backup.began_ns = self->job_files.saves.floor_ns;
+    self->scans.began_ns = self->job_files.saves.floor_ns;
     self->job_files.saves.is_on_nfs =
         (tree->is_users || self->attempt->launch->run_dir) && tree_is_on_nfs(tree);
     tree->superseded_ns = self->job_files.saves.is_on_nfs;
-    self->backup.scanner = (struct scanner){ .files = &self->job_files,
-                                             .wake = self->wake,
-                                             .rest_us = boottime_us() + FIRST_SCAN_US };
+    self->scans.scanner = (struct scanner){ .files = &self->job_files,
+                                            .wake = self->wake,
+                                            .rest_us = boottime_us() + FIRST_SCAN_US };
+}
+
+void checkpoints_ask_for_full_scan(struct supervisor *self)
+{
+    self->scans.scanner.has_changes = self->scans.scanner.needs_full = true;
+}
+
+void checkpoints_ask_for_mark(struct supervisor *self)
+{
+    self->scans.scanner.must_mark = true;
+}
+
+void checkpoints_join_round(struct supervisor *self, uint64_t round)
+{
+    self->scans.round = round;
 }
 
 void checkpoints_warn_of_guess(struct supervisor *self, const char *path)
@@ -226,9 +241,9 @@ void checkpoints_warn_of_guess(struct supervisor *self, const char *path)
     /* The digits of an extension such as .h5 are no number, but those of .snapshot_iter_20 are. */
     bool has_extension = dot && isalpha((unsigned char)dot[1]) && !strpbrk(dot, "_-=");
 
-    if (self->backup.has_guessed)
+    if (self->scans.has_guessed)
         return;
-    self->backup.has_guessed = true;
+    self->scans.has_guessed = true;
     for (const char *at = name; *at; at++) {
         bool is_number = isdigit((unsigned char)*at) && (!has_extension || at < dot);
         if (!is_number)
@@ -288,16 +303,16 @@ static void warn_of_limits(struct supervisor *self)
                      tree->skipped.items[tree->logged_count++]);
     if (job_files->tree.has_used_link)
         warn_of_link(self);
-    if (job_files->foreign_save && !self->backup.has_foreign_save) {
-        self->backup.has_foreign_save = true;
+    if (job_files->foreign_save && !self->scans.has_foreign_save) {
+        self->scans.has_foreign_save = true;
         job_log_note(&self->job_log, "%s looks like a save, but not like one of framework %s",
                      job_files->foreign_save, self->attempt->spec->program->framework_rules->name);
         job_log_warn(&self->job_log,
                      "the program writes saves that its framework does not know, so a restart "
                      "would begin from zero; use --saves and --resume-args instead of --framework");
     }
-    if (job_files->tree.omitted && !self->backup.has_omitted) {
-        self->backup.has_omitted = true;
+    if (job_files->tree.omitted && !self->scans.has_omitted) {
+        self->scans.has_omitted = true;
         job_log_note(&self->job_log, "cannot back up %s", job_files->tree.omitted);
         job_log_warn(&self->job_log,
                      "some files cannot be backed up; the job's log names the first");
@@ -308,7 +323,7 @@ static void set_open_save(struct supervisor *self, uint64_t open_save)
 {
     struct job_files *job_files = &self->job_files;
 
-    self->backup.scanner.must_mark |= open_save != job_files->mark.open_save;
+    self->scans.scanner.must_mark |= open_save != job_files->mark.open_save;
     job_files->mark.open_save = open_save;
     if (self->is_signalled ||
         !job_files->saves.closed_ns) /* the mark may be an earlier attempt's */
@@ -371,16 +386,16 @@ static void on_scanned(struct supervisor *self)
     warn_of_lost_environment(self);
     result_check_directory(self);
     if (self->stage == STAGE_RUN && self->attempt->first_rank == 0)
-        framework_watch_saves(&self->framework, listing, self->backup.began_ns);
+        framework_watch_saves(&self->framework, listing, self->scans.began_ns);
     if (self->stage != STAGE_RUN)
         return;
     supervisor_read_output(self); /* what is pending is no progress after the save */
     struct moment moment = moment_of(self);
     saves_watch(&job_files->saves, &moment);
     mark_open_save(self);
-    if (listing->data_bytes > self->backup.data_bytes) /* a growing save is no hang */
+    if (listing->data_bytes > self->scans.data_bytes) /* a growing save is no hang */
         self->blocked_us = moment.now_us;
-    self->backup.data_bytes = listing->data_bytes;
+    self->scans.data_bytes = listing->data_bytes;
     /* After repeated tries, a copy is worth the risk. */
     if (job_files->tree.superseded_ns && listing->count > 1 && self->backup.stale_count < 3)
         job_files->tree.superseded_ns = listing->items[1].series == listing->items[0].series
@@ -392,7 +407,7 @@ void checkpoints_look(struct supervisor *self)
 {
     const struct job_files *job_files = &self->job_files;
 
-    if (self->stage != STAGE_RUN || self->is_signalled || !scanner_look(&self->backup.scanner))
+    if (self->stage != STAGE_RUN || self->is_signalled || !scanner_look(&self->scans.scanner))
         return;
     on_scanned(self);
     set_open_save(self, saves_open(&job_files->saves, job_files->mark.open_save));
@@ -402,7 +417,7 @@ void checkpoints_scan(struct supervisor *self, bool is_full)
 {
     struct job_files *job_files = &self->job_files;
 
-    scanner_wait(&self->backup.scanner);
+    scanner_wait(&self->scans.scanner);
     resumption_remove_alias(self);
     if (self->stage == STAGE_DRAIN && strays_collect(self->attempt))
         job_log_warn(&self->job_log,
@@ -456,9 +471,9 @@ static bool outputs_are_due(struct supervisor *self)
 
 static void watch(struct supervisor *self)
 {
-    struct backup *backup = &self->backup;
+    const struct backup *backup = &self->backup;
     int64_t now_us = boottime_us();
-    struct scanner *scanner = &backup->scanner;
+    struct scanner *scanner = &self->scans.scanner;
     struct saves *saves = &self->job_files.saves;
     bool is_eager = saves->may_be_shared && saves->waiting_us;
     bool is_fresh = scanner_tick(scanner, is_eager);
@@ -487,7 +502,7 @@ static void watch(struct supervisor *self)
         !index_is_same(&checkpoint->index, &self->job_files.settled)) {
         checkpoints_submit(self, checkpoint);
     } else {
-        backup->added_us = now_us;
+        backup_postpone(self, now_us);
         checkpoint_free(checkpoint);
     }
 }
@@ -500,7 +515,7 @@ static const struct save *find_last_save(struct supervisor *self)
     bool may_be_torn = self->writers == WRITERS_EXITED && interrupted_save(self) &&
                        !supervisor_has_succeeded(self);
 
-    return is_announcing(self) || supervisor_rejects_saves(self) || self->backup.has_tried_last_save
+    return is_announcing(self) || supervisor_rejects_saves(self) || self->scans.has_tried_last_save
                ? NULL
                : saves_find(&self->job_files.saves, may_be_torn ? WRITERS_FAILED : self->writers,
                             &moment);
@@ -528,8 +543,8 @@ static bool judge_links(struct supervisor *self)
     job_log_note(&self->job_log, "%s is behind a link, and is not backed up",
                  found.save ? found.save : found.file);
     warn_of_link(self);
-    self->backup.has_linked_saves = found.save != NULL;
-    if (found.save && found.modified_ns >= self->backup.began_ns &&
+    self->scans.has_linked_saves = found.save != NULL;
+    if (found.save && found.modified_ns >= self->scans.began_ns &&
         (found.step ? found.step > self->resumption.step
                     : progress->own_step > self->attempt->launch->start->previous_step))
         exit_note_saved(&self->exit, WAFER__PROGRAM_EXIT__SAVED__BEHIND_LINK);
@@ -548,7 +563,7 @@ static void judge_linked_weights(struct supervisor *self)
         job_log_warn(&self->job_log,
                      "a model file is a link to another directory, so its contents are not backed "
                      "up; give that directory to --output-dir");
-        self->backup.has_linked_saves = true;
+        self->scans.has_linked_saves = true;
     }
 }
 
@@ -584,7 +599,7 @@ static void judge_outputs(struct supervisor *self)
     advise_of_resuming(self);
     bool has_linked_files = judge_links(self);
     judge_linked_weights(self);
-    if (has_linked_files || self->backup.has_linked_saves)
+    if (has_linked_files || self->scans.has_linked_saves)
         return;
     if (supervisor_has_succeeded(self) && self->job_files.saves.format.globs.count &&
         tree->files.count && !self->job_files.saves.listing.count && !is_announcing(self))
@@ -617,7 +632,7 @@ static struct checkpoint *checkpoint_at_end(struct supervisor *self)
 {
     bool in_gang = self->attempt->launch->start->gang != NULL;
 
-    if (!self->backup.has_tried_last_save)
+    if (!self->scans.has_tried_last_save)
         judge_outputs(self);
     const struct save *save = find_last_save(self);
     struct checkpoint *checkpoint = checkpoint_of(self, save);
@@ -626,13 +641,13 @@ static struct checkpoint *checkpoint_at_end(struct supervisor *self)
         describe_result(self, &checkpoint->index);
         warn_of_older_result(self, checkpoint->index.header);
     }
-    self->backup.has_tried_last_save = true;
+    self->scans.has_tried_last_save = true;
     return checkpoint;
 }
 
 bool checkpoints_review_end(struct supervisor *self)
 {
-    if (self->backup.has_tried_last_save)
+    if (self->scans.has_tried_last_save)
         return self->backup.has_progressed;
     checkpoints_scan(self, true);
     if (self->attempt->first_rank > 0)
@@ -668,10 +683,9 @@ void checkpoints_fix_result(struct supervisor *self)
 {
     struct result *result = &self->result;
 
-    if (self->backup.has_tried_last_save) {
+    if (self->scans.has_tried_last_save) {
         index_copy(&result->index, &self->job_files.latest);
-        if (self->backup.count)
-            self->backup.queue[0]->is_fixed = true;
+        backup_fix_oldest(self);
         return;
     }
     struct checkpoint *checkpoint = checkpoint_at_end(self);
@@ -679,6 +693,11 @@ void checkpoints_fix_result(struct supervisor *self)
     result->has_new_save = checkpoint->has_new_save;
     result->report = report_new(self, checkpoint);
     checkpoint_free(checkpoint);
+}
+
+void checkpoints_recall(struct supervisor *self)
+{
+    self->scans.has_tried_last_save = true;
 }
 
 static struct checkpoint *checkpoint_of_result(struct supervisor *self)
@@ -700,15 +719,15 @@ static bool needs_recheck(const struct supervisor *self)
     bool may_share = attempt->launch->start->gang &&
                      (attempt->link || attempt->output_dir || attempt->launch->run_dir);
 
-    return may_share && self->backup.is_complete && self->backup.final_count == 1;
+    return may_share && self->backup.is_complete && self->scans.final_count == 1;
 }
 
 static bool needs_another_try(const struct supervisor *self)
 {
     const struct backup *backup = &self->backup;
-    bool is_skipped = backup->final_count > 0 && backup->skipped_round == backup->round;
+    bool is_skipped = self->scans.final_count > 0 && backup->skipped_round == self->scans.round;
 
-    if (backup->final_count == FINAL_TRIES || self->result.has_lost_model)
+    if (self->scans.final_count == FINAL_TRIES || self->result.has_lost_model)
         return false;
     if (is_skipped && !backup->must_repeat)
         return false;
@@ -727,7 +746,6 @@ static bool is_stored_already(const struct supervisor *self, const struct file_i
 
 static void store_at_end(struct supervisor *self)
 {
-    struct backup *backup = &self->backup;
     bool in_gang = self->attempt->launch->start->gang != NULL;
     bool is_fixed = self->result.index.header != NULL;
 
@@ -743,11 +761,10 @@ static void store_at_end(struct supervisor *self)
     checkpoint->is_unchanged = needs_recheck(self)
                                    ? index_is_same(&checkpoint->index, &self->job_files.settled)
                                    : is_stored_already(self, &checkpoint->index);
-    backup->final_count += checkpoint->is_final;
-    backup->is_complete &= checkpoint->is_unchanged;
+    self->scans.final_count += checkpoint->is_final;
+    backup_on_last_scan(self, checkpoint->is_unchanged);
     if (checkpoint->is_unchanged && !in_gang) {
         checkpoint_free(checkpoint);
-        backup->is_complete = true;
         supervisor_finish(self);
     } else {
         checkpoints_submit(self, checkpoint);
@@ -756,7 +773,7 @@ static void store_at_end(struct supervisor *self)
 
 void checkpoints_tick(struct supervisor *self)
 {
-    struct backup *backup = &self->backup;
+    const struct backup *backup = &self->backup;
 
     if (self->announcement || self->suspended)
         self->blocked_us = boottime_us();

@@ -209,10 +209,10 @@ static bool is_idle_restart(struct supervisor *self)
         self->attempt->launch->start->attempt == 1 || progress_has_stepped(&self->progress) ||
         self->trainer.adapter.has_history || supervisor_cause(self) != WAFER__CAUSE__NO_CAUSE)
         return false;
-    scanner_wait(&self->backup.scanner);
+    scanner_wait(&self->scans.scanner);
     job_files_scan(&self->job_files, true);
     index_foreach (&self->job_files.tree.files, file)
-        if (file_is_regular(file) && file->modified_ns >= self->backup.began_ns)
+        if (file_is_regular(file) && file->modified_ns >= self->scans.began_ns)
             return false;
     return true;
 }

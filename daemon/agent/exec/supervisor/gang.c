@@ -33,7 +33,7 @@ static const Wafer__GangNote__Part *part_of(const struct supervisor *self, uint3
 {
     const Wafer__GangNote__Part *part = self->gang.parts ? self->gang.parts[member] : NULL;
 
-    return part && part->round == self->backup.round ? part : NULL;
+    return part && part->round == self->scans.round ? part : NULL;
 }
 
 bool gang_has_stored(const struct supervisor *self)
@@ -76,7 +76,7 @@ static void collect(struct supervisor *self, struct checkpoint *checkpoint)
         error = part && part->error ? part->error : error;
     }
     if (checkpoint->is_unchanged && has_changed) {
-        checkpoint->is_unchanged = false;
+        backup_on_changed_elsewhere(self);
         self->is_urgent = true;
     }
     if (checkpoint->stage == CAPTURING || checkpoint->stage == REPORTED)
@@ -117,7 +117,7 @@ static int find_part(struct supervisor *self, struct save *ret, struct diag *dia
         return -EAGAIN;
     bool relies_on_marker = r == 0 && is_running && wanted->certainty == SAVE_MARKED;
     if (relies_on_marker && tree_has_missed_file(&self->job_files.tree, wanted->path)) {
-        self->backup.scanner.has_changes = self->backup.scanner.needs_full = true;
+        checkpoints_ask_for_full_scan(self);
         r = diag_fail(diag, -EAGAIN, "a host is still writing %s", wanted->path);
     }
     return r == -EAGAIN && (!is_running || waited_us > attempt_grace_us(self->attempt)) ? -ESTALE
@@ -131,20 +131,20 @@ static void take_part(struct supervisor *self)
     struct job_files *job_files = &self->job_files;
     Wafer__IndexedSave described;
     struct diag diag;
-    struct scanner *scanner = &self->backup.scanner;
+    const struct scanner *scanner = &self->scans.scanner;
 
     if (self->stage != STAGE_RUN) {
         checkpoints_scan(self, true);
     } else if (scanner->worker.is_busy) {
         return;
     } else if (scanner->began_us < self->gang.wanted_us) {
-        scanner->has_changes = scanner->needs_full = true;
+        checkpoints_ask_for_full_scan(self);
         return;
     }
     int r = wanted->save ? find_part(self, &save, &diag) : 0;
     if (r == -EAGAIN)
         return;
-    self->backup.round = wanted->round;
+    checkpoints_join_round(self, wanted->round);
     gang_on_failure(self, r < 0 ? diag.text : NULL);
     if (r < 0)
         return;
@@ -169,7 +169,7 @@ static void take_part(struct supervisor *self)
 static void follow(struct supervisor *self)
 {
     const Wafer__GangNote__Wanted *wanted = self->gang.wanted;
-    struct backup *backup = &self->backup;
+    const struct backup *backup = &self->backup;
     struct checkpoint *checkpoint = backup->count ? backup->queue[0] : NULL;
 
     if (!wanted || backup->capture.is_busy || backup->transfer.is_busy)
@@ -179,8 +179,8 @@ static void follow(struct supervisor *self)
     else if (checkpoint && checkpoint->round < wanted->round)
         backup_on_failed(self, wanted->resend ? -EIO : -ESTALE, NULL);
     else if (checkpoint && wanted->changed)
-        checkpoint->is_unchanged = false;
-    if (backup->count == 0 && wanted->round > backup->round &&
+        backup_on_changed_elsewhere(self);
+    if (backup->count == 0 && wanted->round > self->scans.round &&
         (self->stage == STAGE_DRAIN || (self->stage == STAGE_RUN && !wanted->final)))
         take_part(self);
 }
@@ -289,9 +289,8 @@ static Wafer__GangNote__Part *describe_part(const struct supervisor *self,
         return NULL;
     part.member = self->job_files.tree.member;
     part.error = self->gang.error;
-    part.has_skipped = part.skipped =
-        part.error && self->backup.skipped_round == self->backup.round;
-    SET(&part, round, self->backup.round);
+    part.has_skipped = part.skipped = part.error && self->backup.skipped_round == self->scans.round;
+    SET(&part, round, self->scans.round);
     SET(&part, changed, checkpoint && !checkpoint->is_unchanged);
     if (checkpoint && checkpoint->stage == UPLOADED) {
         shard = backup_index_shard(checkpoint);

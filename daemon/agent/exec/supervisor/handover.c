@@ -40,11 +40,11 @@ static bool has_exited_with_zero(const struct supervisor *self)
  * on other systems. */
 static enum handover begin(struct supervisor *self)
 {
-    bool has_failed = self->backup.has_tried_last_save && !self->job_files.latest.header->succeeded;
+    bool has_failed = self->scans.has_tried_last_save && !self->job_files.latest.header->succeeded;
 
     if (!has_exited_with_zero(self) || has_failed)
         return HANDOVER_NEVER;
-    if (!self->backup.has_tried_last_save) /* an earlier save is still being uploaded */
+    if (!self->scans.has_tried_last_save) /* an earlier save is still being uploaded */
         checkpoints_scan(self, true);
     if (self->job_files.is_shared || !leaves_room(self))
         return HANDOVER_NEVER;

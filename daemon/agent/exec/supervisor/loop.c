@@ -341,7 +341,7 @@ static bool is_idle(const struct supervisor *self)
                    self->job_log.unwritten.length;
 
     return self->stage == STAGE_RUN && !is_timed && !is_busy &&
-           scanner_is_dormant(&self->backup.scanner) && boottime_us() - self->input_us > CALM_US;
+           scanner_is_dormant(&self->scans.scanner) && boottime_us() - self->input_us > CALM_US;
 }
 
 /* Let an idle job sleep until something is due. Unlike the timeout of poll(), the alarm counts the
@@ -437,11 +437,9 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
         supervisor_has_succeeded(self) || supervisor_cause(self) == WAFER__CAUSE__CANCELLED;
 
     self->job_files.store.is_closed = true;
-    scanner_wait(&self->backup.scanner);
+    scanner_wait(&self->scans.scanner);
     worker_wait(&self->trainer.restorer);
-    worker_wait(&self->backup.capture);
-    worker_wait(&self->backup.transfer);
-    self->backup.report = NULL;
+    backup_release(self);
     result_release(self);
     prepare_release(&self->preparation, supervisor_has_succeeded(self));
     resumption_remove_alias(self);
@@ -468,7 +466,7 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
     }
     if (has_no_result && self->backup.skipped_round && !self->backup.is_complete)
         SET(state, lacks, WAFER__RESULT_STATE__LACK__LAST_SAVE);
-    state->behind_link = self->backup.has_linked_saves;
+    state->behind_link = self->scans.has_linked_saves;
     state->only_in_place = self->exit.output_host && !self->backup.is_complete && has_finished;
 }
 
@@ -558,7 +556,7 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     self.preparation = (struct preparation){ .attempt = attempt,
                                              .job_log = &self.job_log,
                                              .job_files = &self.job_files,
-                                             .scanner = &self.backup.scanner,
+                                             .scanner = &self.scans.scanner,
                                              .usage = &self.usage,
                                              .wake = self.wake,
                                              .may_restore = gang_is_ready_to_restore,

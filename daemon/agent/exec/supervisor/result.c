@@ -296,9 +296,9 @@ static void continue_attempt(struct supervisor *self, const Wafer__RunStatus *re
     self->result.recalled = record;
     self->result.report = record->result->report;
     /* The earlier supervisors may have used these steps, and a stored piece cannot be replaced. */
-    self->backup.last_step =
-        self->result.report->step + count_restarts(self->attempt) * FINAL_TRIES - 1;
-    self->backup.has_tried_last_save = true;
+    backup_continue_after(self, self->result.report->step +
+                                    count_restarts(self->attempt) * FINAL_TRIES - 1);
+    checkpoints_recall(self);
     self->stage = STAGE_DRAIN;
     self->handover = HANDOVER_DONE;
     ending_note_stop(&self->ending, (struct reason){ end->cause, end->detail });

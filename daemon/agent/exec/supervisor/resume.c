@@ -58,13 +58,7 @@ void resumption_use(void *supervisor)
     Wafer__ResumeState *state = wafer__resume_state__unpack(NULL, from ? from->resume.len : 0,
                                                             from ? from->resume.data : NULL);
 
-    if (from) {
-        /* A later epoch may use a step again, so stored outputs take none from the program. */
-        self->backup.last_step = from->step - from->outputs_only;
-        self->backup.save_step = from->has_save_step ? from->save_step : from->step;
-    }
-    if (start->stored_step > self->backup.last_step)
-        self->backup.last_step = start->stored_step;
+    backup_continue_from(self, from);
     if (state)
         move_on_restored(self, state);
     if (resumption->path && state) {
@@ -73,7 +67,7 @@ void resumption_use(void *supervisor)
             !resumption->is_guess && name_has_number(basename(resumption->path), resumption->step);
         progress_resume(&self->progress, resumption->step, state);
         move_on_resumed(self, state);
-        self->backup.save_state = TAKE(state);
+        backup_set_save_state(self, TAKE(state));
     }
     wafer__resume_state__free_unpacked(state, NULL);
     if (start->resume && !resumption->in_place)
@@ -105,7 +99,7 @@ void resumption_note_result(struct supervisor *self, const Wafer__IndexedSave *s
     bool is_restart = from || self->attempt->launch->start->attempt > first_attempt;
 
     if (!is_restart || self->progress.first_result != RESULT_AWAITED ||
-        (save && save->modified_ns < self->backup.began_ns))
+        (save && save->modified_ns < self->scans.began_ns))
         return;
     bool is_later = save && from && !name_has_time(basename(save->path)) &&
                     paths_compare_numbers(basename(save->path), basename(from)) > 0;

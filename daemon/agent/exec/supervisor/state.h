@@ -40,23 +40,28 @@ struct backup {
     size_t count;
     struct worker capture, transfer; /* of the last and the first of them */
     Wafer__CheckpointReport *report; /* the first one's, once its upload has begun */
-    uint64_t round, verified_round;
+    uint64_t verified_round;
     uint64_t last_step;             /* of the newest checkpoint */
     uint64_t save_step;             /* of its resume point ... */
     Wafer__ResumeState *save_state; /* ... and the metrics at that time */
-    struct scanner scanner;
-    uint64_t data_bytes; /* of the last scan */
     int64_t added_us;
-    int64_t began_ns;      /* when the program started, by the clock of its files */
-    bool has_linked_saves; /* see files/links.h */
-    unsigned stale_count;  /* captures in a row that the program has disturbed */
-    unsigned final_count;
-    bool has_saved, has_progressed, has_omitted, has_changing, has_guessed, has_tried_last_save;
-    bool has_foreign_save; /* the job has got that warning */
+    unsigned stale_count; /* captures in a row that the program has disturbed */
+    bool has_saved, has_progressed, has_changing;
     bool was_refused, must_repeat;
     bool was_overtaken;     /* see struct checkpoint */
     uint64_t skipped_round; /* the last that was skipped; 0: none */
     bool is_complete;       /* the vault has everything that the program left */
+};
+
+struct scans {
+    struct scanner scanner;
+    uint64_t round;      /* of the newest checkpoint */
+    int64_t began_ns;    /* when the program started, by the clock of its files */
+    uint64_t data_bytes; /* of the last scan */
+    unsigned final_count;
+    bool has_foreign_save, has_guessed, has_omitted; /* the job has got that warning */
+    bool has_linked_saves;                           /* see files/links.h */
+    bool has_tried_last_save;
 };
 
 struct result {                       /* see result.c */
@@ -141,6 +146,7 @@ struct supervisor {
 
     struct job_files job_files;
     struct resumption resumption;
+    struct scans scans;
     struct backup backup;
     enum handover handover;
     struct result result;
@@ -224,6 +230,11 @@ void checkpoints_begin(struct supervisor *self);
 void checkpoints_look(struct supervisor *self);
 /* Scan in this thread, which may block. */
 void checkpoints_scan(struct supervisor *self, bool is_full);
+/* Make the scanner's thread read all directories, or write the output directory's mark. */
+void checkpoints_ask_for_full_scan(struct supervisor *self);
+void checkpoints_ask_for_mark(struct supervisor *self);
+/* A host that does not lead takes part in this round of its leader. */
+void checkpoints_join_round(struct supervisor *self, uint64_t round);
 void checkpoints_warn_of_guess(struct supervisor *self, const char *path);
 /* Find the last save while an upload is blocked. Returns whether the attempt has saved progress. */
 bool checkpoints_review_end(struct supervisor *self);
@@ -231,6 +242,8 @@ bool checkpoints_review_end(struct supervisor *self);
 struct checkpoint *checkpoints_preview_last(struct supervisor *self);
 /* Make the last scan the job's result. */
 void checkpoints_fix_result(struct supervisor *self);
+/* An earlier supervisor has fixed the result, so no further save is looked for. */
+void checkpoints_recall(struct supervisor *self);
 /* Announce the checkpoint, which this takes. The queue must have room. */
 void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint);
 
@@ -255,6 +268,24 @@ void backup_on_verdict(struct supervisor *self, const Wafer__CheckpointAck *ack)
 void backup_on_verified(struct supervisor *self);
 void backup_on_failed(struct supervisor *self, int error, const char *why);
 Wafer__ShardState backup_index_shard(struct checkpoint *checkpoint); /* borrows */
+/* A scan has found nothing to store, so the interval between backups begins again. */
+void backup_postpone(struct supervisor *self, int64_t now_us);
+/* The announcer has its answer, and no longer waits for any checkpoint. */
+void backup_on_answered(struct supervisor *self);
+/* Another host has new files, so the oldest checkpoint must be stored after all. */
+void backup_on_changed_elsewhere(struct supervisor *self);
+/* The oldest checkpoint, if there is one, is the job's fixed result. */
+void backup_fix_oldest(struct supervisor *self);
+/* Continue the steps of the checkpoint that the attempt starts from, which may be NULL. */
+void backup_continue_from(struct supervisor *self, const Wafer__CheckpointState *from);
+/* The metrics at the resume point. This takes `state`. */
+void backup_set_save_state(struct supervisor *self, Wafer__ResumeState *state);
+/* Give the next checkpoint a step above `step`. */
+void backup_continue_after(struct supervisor *self, uint64_t step);
+void backup_on_program_end(struct supervisor *self);
+/* `is_unchanged`: the vault already has the files that the program has left on this host. */
+void backup_on_last_scan(struct supervisor *self, bool is_unchanged);
+void backup_release(struct supervisor *self); /* blocks until the workers have ended */
 
 /* gang.c; the first five also serve a job on one host */
 bool gang_is_ready_to_restore(void *supervisor);

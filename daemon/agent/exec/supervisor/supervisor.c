@@ -38,7 +38,7 @@ void supervisor_end_processes(struct supervisor *self, enum writers writers)
 
     if (self->stage >= STAGE_DRAIN)
         return;
-    self->backup.is_complete = self->ending.is_drill; /* its files are of no use */
+    backup_on_program_end(self);
     self->stage = has_run && !self->backup.is_complete ? STAGE_DRAIN : STAGE_DONE;
     self->writers = writers;
     self->drained_us = boottime_us();
