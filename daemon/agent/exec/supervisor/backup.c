@@ -376,7 +376,7 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
 
     if (error == -ESTALE && checkpoint->changed.count) {
         name_changed_files(self, &checkpoint->changed, "the final model has no backup");
-        self->result.has_lost_model = true;
+        result_note_lost_model(self);
     }
     if (is_skipped)
         warn_of_skip(self, why);

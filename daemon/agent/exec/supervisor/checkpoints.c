@@ -180,7 +180,7 @@ void checkpoints_submit(struct supervisor *self, struct checkpoint *checkpoint)
     checkpoint->report =
         self->result.recalled ? report_recalled(self) : report_new(self, checkpoint);
     if (checkpoint->is_final && !self->result.report)
-        self->result.report = MESSAGE_COPY(checkpoint->report);
+        result_set_report(self, MESSAGE_COPY(checkpoint->report));
     if (checkpoint->has_new_save && checkpoint->report->resume->repeats)
         exit_note_saved(&self->exit, WAFER__PROGRAM_EXIT__SAVED__POSSIBLY);
     checkpoint->round = ++self->scans.round;
@@ -681,17 +681,14 @@ struct checkpoint *checkpoints_preview_last(struct supervisor *self)
 
 void checkpoints_fix_result(struct supervisor *self)
 {
-    struct result *result = &self->result;
-
     if (self->scans.has_tried_last_save) {
-        index_copy(&result->index, &self->job_files.latest);
+        result_fix(self, &self->job_files.latest, false);
         backup_fix_oldest(self);
         return;
     }
     struct checkpoint *checkpoint = checkpoint_at_end(self);
-    index_copy(&result->index, &checkpoint->index);
-    result->has_new_save = checkpoint->has_new_save;
-    result->report = report_new(self, checkpoint);
+    result_fix(self, &checkpoint->index, checkpoint->has_new_save);
+    result_set_report(self, report_new(self, checkpoint));
     checkpoint_free(checkpoint);
 }
 
@@ -705,10 +702,9 @@ static struct checkpoint *checkpoint_of_result(struct supervisor *self)
     struct checkpoint *checkpoint = checkpoint_of(self, NULL);
 
     index_copy(&checkpoint->index, &self->result.index);
-    checkpoint->has_new_save = self->result.has_new_save;
+    checkpoint->has_new_save = result_take_new_save(self);
     checkpoint->is_final = true;
     checkpoint->is_fixed = true;
-    self->result.has_new_save = false;
     return checkpoint;
 }
 

@@ -145,7 +145,7 @@ static void note_exit(struct supervisor *self, struct program_exit exit)
     if (warning)
         job_log_warn(&self->job_log, "%s", warning);
     if (verdict_decide(&self->ending).doubt) { /* its files count as after any exit with 0 */
-        self->result.state.doubt = TAKE(warning);
+        self->result_state.doubt = TAKE(warning);
         if (self->writers != WRITERS_LEFT_BEHIND)
             self->writers = WRITERS_EXITED;
     }

@@ -38,7 +38,7 @@ static bool has_exited_with_zero(const struct supervisor *self)
 
 /* In a directory that other jobs write to, the next of them would have to wait for this backup even
  * on other systems. */
-static enum handover begin(struct supervisor *self)
+static enum handover_stage begin(struct supervisor *self)
 {
     bool has_failed = self->scans.has_tried_last_save && !self->job_files.latest.header->succeeded;
 
@@ -57,7 +57,7 @@ static enum handover begin(struct supervisor *self)
 bool handover_is_stalled(const struct supervisor *self)
 {
     const struct backup *backup = &self->backup;
-    int64_t since_us = max_i64(self->result.advanced_us, self->drained_us);
+    int64_t since_us = max_i64(self->handover.advanced_us, self->drained_us);
     bool is_uploading = backup->count && backup->queue[0]->stage == UPLOADING;
     int64_t extra_us = is_uploading ? 0 : since_us - self->drained_us;
 
@@ -80,16 +80,21 @@ void handover_tick(struct supervisor *self)
     bool has_run_epilog = !attempt->settings.epilog || attempt->shared->epilog == EPILOG_DONE;
 
     if (atomic_exchange(&self->job_files.store.has_advanced, false) || supervisor_is_cut_off(self))
-        self->result.advanced_us = boottime_us();
-    if (self->handover == HANDOVER_UNDECIDED && is_slow(self))
-        self->handover = begin(self);
-    if (self->handover == HANDOVER_EPILOG && has_run_epilog) {
+        self->handover.advanced_us = boottime_us();
+    if (self->handover.stage == HANDOVER_UNDECIDED && is_slow(self))
+        self->handover.stage = begin(self);
+    if (self->handover.stage == HANDOVER_EPILOG && has_run_epilog) {
         /* After a failed epilog, the end of the attempt drains the systems. */
         bool may_free = !*attempt->shared->hook_failure.text &&
                         result_record(self, &self->result.index, self->result.report) == 0;
-        self->handover = may_free ? HANDOVER_DONE : HANDOVER_NEVER;
+        self->handover.stage = may_free ? HANDOVER_DONE : HANDOVER_NEVER;
         self->is_urgent = true;
     }
-    if (self->handover == HANDOVER_DONE)
+    if (self->handover.stage == HANDOVER_DONE)
         result_sync(self);
+}
+
+void handover_recall(struct supervisor *self)
+{
+    self->handover.stage = HANDOVER_DONE;
 }

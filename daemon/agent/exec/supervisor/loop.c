@@ -459,7 +459,7 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
         self->kept = WAFER__RUN_STATUS__KEPT__NOTHING;
     else
         self->kept = scratch_release(attempt, !is_last && !has_no_result);
-    Wafer__ResultState *state = &self->result.state;
+    Wafer__ResultState *state = &self->result_state;
     if (self->kept == WAFER__RUN_STATUS__KEPT__UNSTORED) {
         state->scratch = scratch_describe_unstored(attempt);
         job_log_warn(&self->job_log, "files that were not stored remain in %s", state->scratch);

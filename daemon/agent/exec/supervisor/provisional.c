@@ -147,7 +147,7 @@ void provisional_tick(struct supervisor *self)
     const Wafer__RunLaunch *launch = self->attempt->launch;
     bool is_due = launch->in_slurm && launch->start->continues && supervisor_is_cut_off(self);
 
-    if (is_due && !self->result.is_provisional && !self->result.recalled &&
+    if (is_due && !self->is_provisional && !self->result.recalled &&
         !self->backup.capture.is_busy && agree_on_end(self))
-        self->result.is_provisional = send_provisional_end(self) >= 0;
+        self->is_provisional = send_provisional_end(self) >= 0;
 }

@@ -38,7 +38,7 @@ static bool has_final_files_elsewhere(const struct supervisor *self)
 void result_check_directory(struct supervisor *self)
 {
     const struct job_files *job_files = &self->job_files;
-    Wafer__ResultState *state = &self->result.state;
+    Wafer__ResultState *state = &self->result_state;
     bool has_had_files = job_files->tree.is_users || job_files->latest.count;
 
     if (!job_files->tree.is_missing || self->attempt->first_rank > 0 || state->has_lacks)
@@ -67,8 +67,8 @@ static void warn_of_full_disk(struct supervisor *self)
     owned(free) char *full = full_disk_find(self->attempt, 0, saw_quota_error, &self->full_device);
     if (!full)
         return;
-    self->result.state.doubt = text_format(RESULT_IN_DOUBT ", because %s", full);
-    job_log_warn(&self->job_log, "%s", self->result.state.doubt);
+    self->result_state.doubt = text_format(RESULT_IN_DOUBT ", because %s", full);
+    job_log_warn(&self->job_log, "%s", self->result_state.doubt);
 }
 
 /* ---- room ---- */
@@ -77,12 +77,38 @@ void result_measure(struct supervisor *self)
 {
     const struct job_files *job_files = &self->job_files;
 
-    if (supervisor_has_succeeded(self) && !self->result.state.has_lacks)
+    if (supervisor_has_succeeded(self) && !self->result_state.has_lacks)
         warn_of_full_disk(self);
     self->result.may_skip = job_files_may_skip(job_files, &job_files->tree.files);
     index_foreach (&job_files->tree.files, file)
         if (!index_find_version(job_files_base(job_files), file))
             self->result.unstored_bytes += file->bytes;
+}
+
+/* ---- the last backup ---- */
+
+void result_fix(struct supervisor *self, const struct file_index *index, bool has_new_save)
+{
+    index_copy(&self->result.index, index);
+    self->result.has_new_save = has_new_save;
+}
+
+void result_set_report(struct supervisor *self, Wafer__CheckpointReport *report)
+{
+    self->result.report = report;
+}
+
+bool result_take_new_save(struct supervisor *self)
+{
+    bool has_new_save = self->result.has_new_save;
+
+    self->result.has_new_save = false;
+    return has_new_save;
+}
+
+void result_note_lost_model(struct supervisor *self)
+{
+    self->result.has_lost_model = true;
 }
 
 /* ---- syncing ---- */
@@ -125,7 +151,7 @@ bool result_sync(struct supervisor *self)
 
     if (!worker->run)
         worker_start(worker, self->wake, sync_files, self);
-    else if (worker_collect(worker) && worker->error == 0 && self->handover == HANDOVER_DONE)
+    else if (worker_collect(worker) && worker->error == 0 && self->handover.stage == HANDOVER_DONE)
         record_sync(self->attempt);
     return !worker->is_busy;
 }
@@ -146,11 +172,11 @@ void result_release(struct supervisor *self)
     worker_wait(&result->sync);
     if (result->needs_no_sync || result->sync.error == 0)
         return;
-    free(result->state.doubt);
-    result->state.doubt = text_format(RESULT_IN_DOUBT ", because they cannot be "
-                                                      "synced to the disk: %s",
-                                      strerror(-result->sync.error));
-    job_log_warn(&self->job_log, "%s", result->state.doubt);
+    free(self->result_state.doubt);
+    self->result_state.doubt = text_format(RESULT_IN_DOUBT ", because they cannot be "
+                                                           "synced to the disk: %s",
+                                           strerror(-result->sync.error));
+    job_log_warn(&self->job_log, "%s", self->result_state.doubt);
 }
 
 /* ---- the record ---- */
@@ -300,14 +326,14 @@ static void continue_attempt(struct supervisor *self, const Wafer__RunStatus *re
                                     count_restarts(self->attempt) * FINAL_TRIES - 1);
     checkpoints_recall(self);
     self->stage = STAGE_DRAIN;
-    self->handover = HANDOVER_DONE;
+    handover_recall(self);
     ending_note_stop(&self->ending, (struct reason){ end->cause, end->detail });
     struct translated_end translated;
     self->exit = *attempt_end_translate(end, &translated)->exit;
     self->exit.result = NULL;
-    self->result.state.doubt = text_copy(translated.result.doubt);
+    self->result_state.doubt = text_copy(translated.result.doubt);
     if (translated.result.has_lacks)
-        SET(&self->result.state, lacks, translated.result.lacks);
+        SET(&self->result_state, lacks, translated.result.lacks);
     self->writers = WRITERS_EXITED;
     self->signal = end->signal;
     self->started_us = launch->boottime_us + end->times->load_us;

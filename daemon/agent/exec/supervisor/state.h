@@ -28,11 +28,12 @@ enum stage {
     STAGE_DONE,
 };
 
-enum handover { /* of the systems, before the last backup has ended */
-                HANDOVER_UNDECIDED,
-                HANDOVER_NEVER,
-                HANDOVER_EPILOG, /* waiting for the epilog */
-                HANDOVER_DONE,
+/* The handover of the systems, before the last backup has ended. */
+enum handover_stage {
+    HANDOVER_UNDECIDED,
+    HANDOVER_NEVER,
+    HANDOVER_EPILOG, /* waiting for the epilog */
+    HANDOVER_DONE,
 };
 
 struct backup {
@@ -64,17 +65,14 @@ struct scans {
     bool has_tried_last_save;
 };
 
-struct result {                       /* see result.c */
+struct result {
     struct file_index index;          /* without a header until the result is fixed */
     Wafer__CheckpointReport *report;  /* of its first backup */
     const Wafer__RunStatus *recalled; /* the record of an earlier supervisor, or NULL */
     bool has_new_save;                /* `index` has a save that no checkpoint has had */
     bool has_lost_model;              /* a file of the model changed before it was stored */
-    bool is_provisional;              /* the agent has a ProvisionalEnd */
     bool may_skip;                    /* its backup, which needs at most `unstored_bytes` */
     uint64_t unstored_bytes;
-    Wafer__ResultState state; /* without its header; it owns its strings */
-    int64_t advanced_us;      /* when its backup last made progress */
     struct worker sync;
     atomic_bool needs_no_sync;
 };
@@ -119,6 +117,7 @@ struct supervisor {
 
     struct ending ending; /* its texts come from supervisor_keep() */
     Wafer__ProgramExit exit;
+    Wafer__ResultState result_state; /* without its header; it owns its strings */
     int signal;
     uint64_t full_device; /* as in RunStatus */
     uint64_t oom_kills;   /* before the start */
@@ -148,7 +147,11 @@ struct supervisor {
     struct resumption resumption;
     struct scans scans;
     struct backup backup;
-    enum handover handover;
+    struct {
+        enum handover_stage stage;
+        int64_t advanced_us; /* when the last backup last made progress */
+    } handover;
+    bool is_provisional; /* the agent has a ProvisionalEnd */
     struct result result;
     int wake; /* an eventfd for the workers */
     Wafer__RunStatus__Kept kept;
@@ -314,6 +317,8 @@ void status_record_end(struct supervisor *self);
 /* handover.c */
 void handover_tick(struct supervisor *self); /* in STAGE_DRAIN */
 bool handover_is_stalled(const struct supervisor *self);
+/* An earlier supervisor of the attempt has freed the systems. */
+void handover_recall(struct supervisor *self);
 
 /* provisional.c */
 void provisional_tick(struct supervisor *self); /* in STAGE_DRAIN */
@@ -321,6 +326,14 @@ void provisional_tick(struct supervisor *self); /* in STAGE_DRAIN */
 /* result.c */
 void result_check_directory(struct supervisor *self); /* after each scan */
 void result_measure(struct supervisor *self); /* once, after the first scan of STAGE_DRAIN */
+/* Copy `index` as the job's result. `has_new_save` is as in struct result. */
+void result_fix(struct supervisor *self, const struct file_index *index, bool has_new_save);
+/* The report of the result's first backup. This takes `report`. */
+void result_set_report(struct supervisor *self, Wafer__CheckpointReport *report);
+/* Whether the result has a save that no checkpoint has had. It is true at most once. */
+bool result_take_new_save(struct supervisor *self);
+/* A file of the final model has changed before it was stored, so another try is useless. */
+void result_note_lost_model(struct supervisor *self);
 /* Whether the job is about to succeed with files that only the user's directory has. */
 bool result_needs_sync(const struct supervisor *self);
 /* Sync the files of the last scan in the background. Returns true once that has ended. No scan may

@@ -73,7 +73,7 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
         SET(progress, room_bytes, self->job_files.room_bytes);
         SET(progress, room_device, self->job_files.room_device);
     }
-    if (self->handover == HANDOVER_DONE && self->stage == STAGE_DRAIN)
+    if (self->handover.stage == HANDOVER_DONE && self->stage == STAGE_DRAIN)
         SET(progress, finished, true);
     UNSET(progress, last_backup);
     if (self->stage == STAGE_DRAIN && supervisor_has_succeeded(self))
@@ -177,7 +177,7 @@ static void describe_metrics(struct supervisor *self, Wafer__AttemptEnd *end)
 
 static void describe_result(struct supervisor *self, Wafer__ResultState *ret)
 {
-    const Wafer__ResultState *state = &self->result.state;
+    const Wafer__ResultState *state = &self->result_state;
 
     wafer__result_state__init(ret);
     SET(ret, only_in_place, state->only_in_place);
@@ -213,7 +213,7 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
 
     *end = launch_end(attempt->launch, verdict.cause, supervisor_keep(detail));
     if (!end->detail && !in_gang) /* there, a detail says that this host has stopped the others */
-        end->detail = self->result.state.doubt;
+        end->detail = self->result_state.doubt;
     if (verdict.has_succeeded)
         resumption_note_result(self, NULL);
     describe(self, &ret->progress, &ret->times);
