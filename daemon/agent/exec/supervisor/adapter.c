@@ -44,13 +44,18 @@ void trainer_on_start(struct supervisor *self)
     if (adapter_start(&self->trainer.adapter, &self->resumption, options, &diag) < 0)
         job_log_warn(&self->job_log, "%s; only the framework file applies", diag.text);
     else if (self->trainer.adapter.has_history)
-        deleted_init(&self->trainer.deleted, &self->job_files);
+        trainer_watch_deleted(self);
     self->progress.awaits_adapter =
         self->trainer.adapter.directory && self->trainer.adapter.has_history;
     self->trainer.may_start_over = may_start_over(self);
     if (self->trainer.may_start_over)
         self->framework.expected.path = NULL;
     trainer_plan_stop(self, 0);
+}
+
+void trainer_hold(struct supervisor *self, const char *why)
+{
+    self->trainer.hold = supervisor_keep(why);
 }
 
 /* ---- facts ---- */
@@ -119,8 +124,8 @@ static void on_fact(void *userdata, const struct fact *fact)
         break;
     case FACT_LOADED:
         /* A loop restores its own tables. */
-        self->trainer.wants_emptied |=
-            fact->step > 0 && !framework_adapts_loops(self->attempt->spec->program);
+        if (fact->step > 0 && !framework_adapts_loops(self->attempt->spec->program))
+            trainer_look_for_emptied(self);
         progress->awaits_adapter = false;
         progress->has_adapter = true;
         if (gives_progress(self))
@@ -137,12 +142,12 @@ static void on_fact(void *userdata, const struct fact *fact)
         break;
     case FACT_SAVED:
     case FACT_WEIGHTS: on_saved(self, fact); break;
-    case FACT_DELETED: self->trainer.wants_restore = true; break;
+    case FACT_DELETED: trainer_restore_deleted(self); break;
     case FACT_DIVERGED: on_diverged(self); break;
     case FACT_WARNING: job_log_warn(&self->job_log, "%s", journal_text(self, fact)); break;
     case FACT_HOLD:
         if (!self->trainer.hold)
-            self->trainer.hold = supervisor_keep(journal_text(self, fact));
+            trainer_hold(self, journal_text(self, fact));
         break;
     default: break;
     }
@@ -362,4 +367,9 @@ void trainer_describe_exit(struct supervisor *self, struct program_exit *exit)
     /* The adapter of a loop may have supplied the module waferd, so a success is not repeated. */
     if (!exit->failure && framework_adapts_loops(attempt->spec->program))
         exit->retried_setbacks &= ~(1U << WAFER__PROGRAM_EXIT__SETBACK__IMPORT_FAILED);
+}
+
+void trainer_release(struct supervisor *self)
+{
+    save_reports_done(&self->trainer.saves);
 }

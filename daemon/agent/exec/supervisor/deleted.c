@@ -10,6 +10,21 @@
 
 #define REQUEST_PREFIX "restore-" /* see adapters/facts.py */
 
+void trainer_watch_deleted(struct supervisor *self)
+{
+    deleted_init(&self->deleted.saves, &self->job_files);
+}
+
+void trainer_restore_deleted(struct supervisor *self)
+{
+    self->deleted.wants_restore = true;
+}
+
+void trainer_look_for_emptied(struct supervisor *self)
+{
+    self->deleted.wants_emptied = true;
+}
+
 /* A request is deleted even after a failure. The adapter then warns, or holds the job. */
 static int answer_requests(void *supervisor, struct diag *diag)
 {
@@ -26,7 +41,7 @@ static int answer_requests(void *supervisor, struct diag *diag)
         files_read_path(dirfd(list), entry->d_name, PATH_MAX, &request);
         owned(free) char *directory = buffer_text(&request);
         if (r == 0)
-            r = deleted_restore(&self->trainer.deleted, directory, diag);
+            r = deleted_restore(&self->deleted.saves, directory, diag);
         unlinkat(dirfd(list), entry->d_name, 0);
     }
     closedir(list);
@@ -55,8 +70,8 @@ static void warn_of_emptied(struct supervisor *self, const char *path)
 
 static void report(struct supervisor *self)
 {
-    const struct worker *worker = &self->trainer.restorer;
-    struct deleted *deleted = &self->trainer.deleted;
+    const struct worker *worker = &self->deleted.restorer;
+    struct deleted *deleted = &self->deleted.saves;
 
     if (worker->error)
         job_log_note(&self->job_log, "cannot restore the saves that the script has deleted: %s",
@@ -72,27 +87,27 @@ static void report(struct supervisor *self)
 /* Otherwise the next attempt would take the deletion for the user's. */
 static bool has_ended_before_training(const struct supervisor *self)
 {
-    return self->stage == STAGE_DRAIN && self->trainer.deleted.job_files &&
+    return self->stage == STAGE_DRAIN && self->deleted.saves.job_files &&
            self->trainer.training.state == TRAINING_NOT_BEGUN && !supervisor_has_succeeded(self);
 }
 
 bool trainer_is_restoring(struct supervisor *self)
 {
-    struct worker *worker = &self->trainer.restorer;
+    struct worker *worker = &self->deleted.restorer;
 
     if (worker_collect(worker))
         report(self);
     if (worker->is_busy) {
         self->blocked_us = boottime_us();
-    } else if (self->trainer.wants_restore) {
-        self->trainer.wants_restore = false;
+    } else if (self->deleted.wants_restore) {
+        self->deleted.wants_restore = false;
         worker_start(worker, self->wake, answer_requests, self);
-    } else if (self->trainer.wants_emptied) {
-        self->trainer.wants_emptied = false;
-        worker_start(worker, self->wake, deleted_find_emptied, &self->trainer.deleted);
-    } else if (has_ended_before_training(self) && !self->trainer.has_restored_at_end) {
-        self->trainer.has_restored_at_end = true;
-        worker_start(worker, self->wake, restore_all, &self->trainer.deleted);
+    } else if (self->deleted.wants_emptied) {
+        self->deleted.wants_emptied = false;
+        worker_start(worker, self->wake, deleted_find_emptied, &self->deleted.saves);
+    } else if (has_ended_before_training(self) && !self->deleted.has_restored_at_end) {
+        self->deleted.has_restored_at_end = true;
+        worker_start(worker, self->wake, restore_all, &self->deleted.saves);
     }
     return worker->is_busy;
 }

@@ -73,18 +73,18 @@ static void on_stop(struct supervisor *self, const Wafer__StopJob *stop)
  * loaders. If it finishes meanwhile, the attempt has finished. */
 static void on_stop_order(struct supervisor *self, const Wafer__StopJob *stop)
 {
-    wafer__stop_job__free_unpacked(TAKE(self->trainer.stop), NULL);
+    wafer__stop_job__free_unpacked(TAKE(self->waiting_stop), NULL);
     if (trainer_ask_for_save(self, stop))
-        self->trainer.stop = MESSAGE_COPY(stop);
+        self->waiting_stop = MESSAGE_COPY(stop);
     else
         on_stop(self, stop);
 }
 
 static void continue_stop(struct supervisor *self)
 {
-    if (!self->trainer.stop || trainer_is_saving(self))
+    if (!self->waiting_stop || trainer_is_saving(self))
         return;
-    Wafer__StopJob *stop = TAKE(self->trainer.stop);
+    Wafer__StopJob *stop = TAKE(self->waiting_stop);
     on_stop(self, stop);
     wafer__stop_job__free_unpacked(stop, NULL);
 }
@@ -105,7 +105,7 @@ static void watch_ranks(struct supervisor *self)
     else if (is_due)
         supervisor_end_processes(self, WRITERS_KILLED);
     else if (has_exited && !is_saving && (!self->kill_us || self->kill_us > now_us + LEFTOVER_US))
-        self->kill_us = now_us + LEFTOVER_US;
+        supervisor_kill_at(self, now_us + LEFTOVER_US);
 }
 
 static void watch_usage(struct supervisor *self)
@@ -237,14 +237,14 @@ static void start_ranks(struct supervisor *self)
 
     self->is_urgent |= self->attempt->launch->start->gang != NULL;
     self->oom_kills = processes_oom_kills(self->attempt->cgroup);
-    self->stage = STAGE_RUN;
+    supervisor_enter_run(self);
     checkpoints_begin(self);
     framework_on_start(self);
     trainer_on_start(self);
     usage_start(&self->usage, self->attempt, &self->job_log);
     bool was_unstored = scratch_is_unstored(self->attempt);
     scratch_set_unstored(self->attempt, true);
-    self->started_us = self->blocked_us = boottime_us();
+    supervisor_note_start(self);
     int r = code_verify(self->attempt, &diag);
     if (r == 0)
         r = ranks_start(&self->ranks, self->attempt, &self->facts, &self->job_log, &diag);
@@ -438,7 +438,7 @@ static void release_files(struct supervisor *self, struct attempt *attempt)
 
     self->job_files.store.is_closed = true;
     scanner_wait(&self->scans.scanner);
-    worker_wait(&self->trainer.restorer);
+    worker_wait(&self->deleted.restorer);
     backup_release(self);
     result_release(self);
     prepare_release(&self->preparation, supervisor_has_succeeded(self));
@@ -579,6 +579,6 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     release_files(&self, attempt);
     await_epilog(&self);
     status_record_end(&self);
-    save_reports_done(&self.trainer.saves);
+    trainer_release(&self);
     return EX_OK;
 }

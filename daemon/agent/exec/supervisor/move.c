@@ -122,7 +122,7 @@ void move_compare_total(struct supervisor *self)
         "--fallback-gpus or 'wafer up --native' limits its GPUs on a Slurm cluster",
         change, self->facts.restored_pool ?: "");
     if (move_keeps_schedule(self))
-        self->trainer.hold = supervisor_keep(hold);
+        trainer_hold(self, hold);
     else
         job_log_warn(&self->job_log, "%s", change);
 }

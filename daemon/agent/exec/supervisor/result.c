@@ -325,7 +325,7 @@ static void continue_attempt(struct supervisor *self, const Wafer__RunStatus *re
     backup_continue_after(self, self->result.report->step +
                                     count_restarts(self->attempt) * FINAL_TRIES - 1);
     checkpoints_recall(self);
-    self->stage = STAGE_DRAIN;
+    supervisor_recall_drain(self, end->times);
     handover_recall(self);
     ending_note_stop(&self->ending, (struct reason){ end->cause, end->detail });
     struct translated_end translated;
@@ -336,8 +336,6 @@ static void continue_attempt(struct supervisor *self, const Wafer__RunStatus *re
         SET(&self->result_state, lacks, translated.result.lacks);
     self->writers = WRITERS_EXITED;
     self->signal = end->signal;
-    self->started_us = launch->boottime_us + end->times->load_us;
-    self->drained_us = self->started_us + end->times->execute_us;
     self->is_urgent = true;
 }
 

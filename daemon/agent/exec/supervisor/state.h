@@ -98,22 +98,24 @@ struct supervisor {
         struct save_reports saves;
         int64_t save_end_us; /* when a stop's wait for a save ends; 0: no stop has waited */
         bool has_asked; /* the stop has requested a new save, and does not only wait for a sync */
-        Wafer__StopJob *stop; /* that waits for this save, or NULL */
-        struct deleted deleted;
-        struct worker restorer; /* it owns `deleted` while it is busy */
-        bool wants_restore, has_restored_at_end;
         bool may_start_over;
-        bool wants_emptied; /* a training has resumed; see deleted_find_emptied() */
     } trainer;
+    Wafer__StopJob *waiting_stop; /* that waits for the trainer's save, or NULL */
+    struct {
+        struct deleted saves;
+        struct worker restorer; /* it owns `saves` while it is busy */
+        bool wants_restore, has_restored_at_end;
+        bool wants_emptied; /* a training has resumed; see deleted_find_emptied() */
+    } deleted;
     struct curve samples; /* not yet sent to the agent */
 
     pid_t guard;
     int agent;           /* -1: not connected */
     bool has_lost_agent; /* at least once */
     bool has_news, is_urgent;
-    int64_t sent_us;
-    int64_t input_us; /* when the loop last had any input */
-    int alarm;        /* a timerfd that ends the wait of an idle job; -1: none yet */
+    int64_t sent_us, gang_sent_us; /* the last status, and the last with a note for other hosts */
+    int64_t input_us;              /* when the loop last had any input */
+    int alarm;                     /* a timerfd that ends the wait of an idle job; -1: none yet */
 
     struct ending ending; /* its texts come from supervisor_keep() */
     Wafer__ProgramExit exit;
@@ -161,8 +163,7 @@ struct supervisor {
     int64_t announce_deadline_us;
 
     struct {
-        bool is_broken; /* another member has ended */
-        int64_t sent_us;
+        bool is_broken;                  /* another member has ended */
         Wafer__GangNote__Part **parts;   /* the leader's, by member */
         Wafer__GangNote__Wanted *wanted; /* another member's, as the rest */
         int64_t wanted_us;
@@ -176,6 +177,11 @@ struct supervisor {
 };
 
 /* supervisor.c */
+/* The preparation has ended. supervisor_note_start() follows just before the ranks start. */
+void supervisor_enter_run(struct supervisor *self);
+void supervisor_note_start(struct supervisor *self);
+/* Continue in STAGE_DRAIN, with the times that an earlier supervisor has recorded. */
+void supervisor_recall_drain(struct supervisor *self, const Wafer__PhaseTimes *times);
 /* A copy in valid UTF-8 that lasts until the process exits. NULL gives NULL. */
 const char *supervisor_keep(const char *text);
 /* Record why the program is stopped. Only the first cause counts. */
@@ -191,6 +197,8 @@ void supervisor_end_processes(struct supervisor *self, enum writers writers);
 void supervisor_kill(struct supervisor *self, Wafer__Cause cause, const char *detail);
 /* The same, because of a check whose result is in `ending` already. */
 void supervisor_kill_after_check(struct supervisor *self);
+/* End the processes that still run at that time. */
+void supervisor_kill_at(struct supervisor *self, int64_t kill_us);
 /* Kill the job and store nothing more. What is not stored stays on the host. */
 void supervisor_abort(struct supervisor *self, Wafer__Cause cause, const char *detail);
 /* Stop the batch script, which has asked to run again. */
@@ -355,6 +363,8 @@ struct reason framework_error(const struct supervisor *self);
 /* adapter.c */
 void trainer_on_start(struct supervisor *self);
 void trainer_read(struct supervisor *self);
+/* The program must not train. The attempt ends, and the job is held. This copies `why`. */
+void trainer_hold(struct supervisor *self, const char *why);
 /* Whether a backup of the save would have the adapter's facts about it, if there will be any. */
 bool trainer_knows_save(const struct supervisor *self, const struct save *save);
 uint64_t trainer_step_of(const struct supervisor *self, const struct save *save); /* 0: unknown */
@@ -369,8 +379,14 @@ void trainer_plan_stop(struct supervisor *self, int64_t slurm_stop_us);
 bool trainer_ask_for_save(struct supervisor *self, const Wafer__StopJob *stop);
 bool trainer_is_saving(const struct supervisor *self);
 void trainer_describe_exit(struct supervisor *self, struct program_exit *exit);
+void trainer_release(struct supervisor *self);
 
 /* deleted.c */
+/* Note the saves of earlier attempts, before the script can delete them. */
+void trainer_watch_deleted(struct supervisor *self);
+/* These ask for work that trainer_is_restoring() then starts. */
+void trainer_restore_deleted(struct supervisor *self);
+void trainer_look_for_emptied(struct supervisor *self);
 /* Begin or end a restore of deleted saves. No checkpoint may be taken while this returns true. */
 bool trainer_is_restoring(struct supervisor *self);
 

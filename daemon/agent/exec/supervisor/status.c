@@ -144,9 +144,9 @@ void status_send(struct supervisor *self)
         SET(&status, scratch_bytes, self->usage.disk.used_bytes);
     if (self->result.may_skip)
         SET(&status, unstored_bytes, self->result.unstored_bytes);
-    if (in_gang && (self->is_urgent || now_us - self->gang.sent_us >= REPEAT_US)) {
+    if (in_gang && (self->is_urgent || now_us - self->gang_sent_us >= REPEAT_US)) {
         status.gang = gang_describe(self);
-        self->gang.sent_us = now_us;
+        self->gang_sent_us = now_us;
     }
     /* The indexes of many hosts can fill a message by themselves. */
     owned(free) Wafer__Samples *samples =

@@ -19,6 +19,25 @@
 
 #define SILENCE_US (8 * SECOND_US) /* over two heartbeats */
 
+/* ---- starting ---- */
+
+void supervisor_enter_run(struct supervisor *self)
+{
+    self->stage = STAGE_RUN;
+}
+
+void supervisor_note_start(struct supervisor *self)
+{
+    self->started_us = self->blocked_us = boottime_us();
+}
+
+void supervisor_recall_drain(struct supervisor *self, const Wafer__PhaseTimes *times)
+{
+    self->stage = STAGE_DRAIN;
+    self->started_us = self->attempt->launch->boottime_us + times->load_us;
+    self->drained_us = self->started_us + times->execute_us;
+}
+
 /* ---- ending ---- */
 
 const char *supervisor_keep(const char *text)
@@ -60,6 +79,11 @@ void supervisor_kill(struct supervisor *self, Wafer__Cause cause, const char *de
     supervisor_note_stop(self, cause, detail);
     self->ending.is_disturbed |= detail != NULL;
     supervisor_end_processes(self, WRITERS_KILLED);
+}
+
+void supervisor_kill_at(struct supervisor *self, int64_t kill_us)
+{
+    self->kill_us = kill_us;
 }
 
 void supervisor_kill_after_check(struct supervisor *self)
