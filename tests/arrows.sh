@@ -1,9 +1,11 @@
 #!/bin/sh
-# The tree is the architecture: includes point down, neighbours do not meet, each library has its
+# The tree is the architecture: includes and calls point down, neighbours do not meet, each library has its
 # homes, and pure folders know no clock, file, socket or thread. A new arrow is a new line here.
+# The calls are read from the objects of a build.
 set -u
 
 top=${top_srcdir:-$(cd "$(dirname "$0")/.." && pwd)}
+build=${top_builddir:-$top/quickstart.d/build}
 # shellcheck source=tests/tap.sh
 . "$top/tests/tap.sh"
 
@@ -161,10 +163,12 @@ offences() {
         }'
 }
 
-found=$(offences "$top")
-[ -z "$found" ]
-ok 'every include follows an arrow, and each mechanism has one copy'
-[ -z "$found" ] || echo "$found" | sed 's/^/# /'
+none() { # FOUND NAME
+    [ -z "$1" ] || echo "$1" | sed 's/^/# /'
+    [ -z "$1" ]
+    ok "$2"
+}
+none "$(offences "$top")" 'every include follows an arrow, and each mechanism has one copy'
 
 # unlisted TREE: the C files that no makefile names. They would be neither compiled nor distributed.
 unlisted() {
@@ -174,21 +178,65 @@ unlisted() {
 
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
-found=$(unlisted "$top")
-[ -z "$found" ]
-ok 'a makefile lists every source file'
-[ -z "$found" ] || echo "$found" | sed 's/^/# /'
+none "$(unlisted "$top")" 'a makefile lists every source file'
 
-found=$(cd "$top" && find daemon cli -name '*.[ch]' | sed 's,/[^/]*$,,' | sort | uniq -c | awk '$1 > 60')
-[ -z "$found" ]
-ok 'no folder has more than 60 source files'
-[ -z "$found" ] || echo "$found" | sed 's/^/# /'
+# crowded TREE: the folders with too many modules. A module is a .c file with its header, or either one alone.
+crowded() {
+    (cd "$1" && find daemon cli -name '*.[ch]') | sed 's/\.[ch]$//' | sort -u | sed 's,/[^/]*$,,' | sort | uniq -c |
+        awk '$1 > 25 && $2 != "daemon/common/base" {
+            print $2 " has " $1 " modules; divide the folder by subject, and do not move one file to a folder that has room" }'
+}
+none "$(crowded "$top")" 'no folder has more than 25 modules'
 
-found=$(cd "$top/daemon/agent" && grep -l supervisor/state.h engine/verdict.[ch] exec/prepare/* exec/process/containers.h
+# calls SYMBOLS: "FOLDER OTHER_FOLDER OBJECT NAME" for each reference to another folder, from the output of nm -gA.
+# It skips the names that several executables define, such as main, and the client's table of commands.
+# The core's rules count as one folder, because each record updates the scheduler, the quotas and the views.
+calls() {
+    awk 'function folder(object) {
+            sub(/\/[^\/]*$/, "", object)
+            if (object ~ /\/core\// && object !~ /\/core\/(request|state)(\/|$)/) return "daemon/controller/core/(rules)"
+            return object == "daemon/controller/services/pools" ? "daemon/controller/services" : object
+        }
+        { sub(/:.*/, "", $1); is_use = $(NF - 1) == "U" }
+        NR == FNR { if (!is_use) { definitions[$NF]++; home[$NF] = folder($1) }; next }
+        is_use && definitions[$NF] == 1 && $NF !~ /^(verbs|groups)(_count)?$/ && home[$NF] != folder($1) {
+            print folder($1), home[$NF], $1, $NF
+        }' "$1" "$1"
+}
+
+# circles SYMBOLS: the calls along the first circle of folders that tsort finds, with the rarest first.
+circles() {
+    calls "$1" >"$copy/calls"
+    cut -d' ' -f1,2 "$copy/calls" | LC_ALL=C tsort 2>"$copy/circle" >/dev/null && return
+    echo 'these folders call each other in a circle; move the function that is called from below'
+    awk 'NR == FNR { if (NF > 2) circle_count++; else if (circle_count == 1) place[$2] = ++size; next }
+        $1 in place && $2 in place && (place[$1] % size + 1 == place[$2] || place[$2] % size + 1 == place[$1]) {
+            count[$1 " to " $2]++; example[$1 " to " $2] = $3 " uses " $4
+        }
+        END { for (pair in count) print count[pair] " from " pair ": " example[pair] }' "$copy/circle" "$copy/calls" | sort -n
+}
+
+# A build may still have the objects of files that have moved, so the sources name the objects.
+(cd "$top" && find daemon cli -name '*.c') | sed 's/c$/o/' | (cd "$build" && xargs nm -gA) >"$copy/symbols"
+ok 'the build has an object for every source file'
+none "$(circles "$copy/symbols")" 'the calls between folders form no circle'
+
+found=$(cd "$top/daemon/agent" && grep -rl --include='*.[ch]' supervisor/state.h . | grep -v '^./exec/supervisor/.*\.c$'
     grep -rnE '(end|self)(->|\.)cause = ' exec host spool | grep -v '^spool/spool.c:')
-[ -z "$found" ]
-ok "only the verdict changes an attempt's cause, and neither it nor a preparation step sees the supervisor"
-[ -z "$found" ] || echo "$found" | sed 's/^/# /'
+none "$found" "only the verdict changes an attempt's cause, and no other folder sees the supervisor's state"
+
+# trespasses TREE: each change to a part of the supervisor outside its owner. The opening comment of state.h has the owners.
+# A pointer to a part counts as a change, unless it points to const.
+trespasses() (
+    cd "$1/daemon/agent/exec/supervisor" || exit
+    sed -n 's/^ \*     \([a-z_]*\.c\) \{2,\}/\1 /p' state.h | while read -r owner parts; do
+        part="self(->|\\.)($(echo "$parts" | sed 's/, /|/g'))\\>"
+        member="$part([.]\\w+|->\\w+|\\[[^]]*\\])*"
+        grep -nE -e "$member *(([-+*/|&^]|<<|>>)?=([^=]|\$)|[+][+]|--)" -e "([+][+]|--|\\<(UN)?SET[(]&?|\\<TAKE[(])$part" \
+            -e "^ *(struct )?\\w+ \\*\\w+ = &$part" ./*.c | grep -v "^./$owner:" | sed "s|\$| (only $owner may change this)|"
+    done
+)
+none "$(trespasses "$top")" 'only its owner assigns to a part of the supervisor'
 
 # A check that finds nothing may be blind: each kind of offence, planted in a copy, is found.
 cp -R "$top/daemon" "$top/cli" "$copy/"
@@ -207,7 +255,7 @@ planted daemon/controller/core/core.c '#include <sqlite3.h>' 'a library away fro
 planted daemon/controller/core/core.c '#include <time.h>' 'a clock in a pure folder is found'
 planted daemon/controller/core/core.c '#include "daemon.h"' 'an include without a folder is found'
 planted daemon/controller/api/session.c '#include "core/state/state.h"' 'a private header of the core is found'
-planted daemon/controller/core/attempt/attempts.c '#include "core/request/request.h"' 'a use of request/ outside core.c is found'
+planted daemon/controller/core/attempt/attempts.c '#include "core/request/request.h"' 'a use of request/ by the rules of the core is found'
 planted daemon/common/net/link.c '#include "spool/spool.h"' 'an include from common to agent is found'
 planted daemon/agent/host/host.c '#include "store/store.h"' 'an include from agent to controller is found'
 planted cli/view/page.c '#include "cli/client/connection.h"' 'an upward include in the CLI is found'
@@ -226,6 +274,35 @@ planted cli/main.c 'clock_gettime(CLOCK_MONOTONIC, &now);' 'a second clock is fo
 planted cli/main.c 'mkostemp(temporary, O_CLOEXEC);' 'a second atomic replacement is found'
 planted cli/main.c 'n = read(fd, buffer_reserve(ret, 4096), 4096);' 'a second read into a buffer is found'
 planted cli/main.c 'while ((n = read(fd, bytes, sizeof(bytes))) > 0)' 'a second read loop is found'
+trespass() { # FILE LINE NAME
+    file=$copy/daemon/agent/exec/supervisor/$1
+    cp "$file" "$copy/before"
+    echo "    $2" >>"$file"
+    [ "$(trespasses "$copy" | grep -c "^./$1:")" -eq 1 ]
+    ok "$3"
+    mv "$copy/before" "$file"
+}
+trespass result.c 'self->backup.is_complete = true;' "an assignment to another file's part of the supervisor is found"
+trespass gang.c 'self->backup.queue[0]->is_fixed |= true;' 'so is one to a member of a member'
+trespass gang.c '++self->scans.round;' 'so is an increment'
+trespass loop.c 'self.stage = STAGE_DONE;' 'so is a change of the stage'
+trespass exit.c 'struct result *result = &self->result;' 'so is a pointer through which the part could be changed'
+
+upward() { # FOLDER FUNCTION NAME
+    echo "void $2(void); void planted(void) { $2(); }" | cc -c -x c -o "$copy/$1/planted.o" - &&
+        (cd "$copy" && nm -gA "$1/planted.o") | cat "$copy/symbols" - >"$copy/planted" &&
+        circles "$copy/planted" | grep -q "^1 from $1 to .*: $1/planted.o uses $2\$"
+    ok "$3"
+}
+upward cli/options run_submit 'a call that points up is found'
+upward daemon/controller/core/state view_job "a call from the core's state to its rules is found"
+upward daemon/controller/core/request on_submit 'a call from a folder to its subfolder above it is found'
+
+mkdir "$copy/cli/full"
+for module in $(seq 25); do touch "$copy/cli/full/$module.c" "$copy/cli/full/$module.h"; done
+[ -z "$(crowded "$copy")" ] && touch "$copy/cli/full/26.h" && crowded "$copy" | grep -q '^cli/full has 26 modules'
+ok 'a 26th module is found'
+rm -r "$copy/cli/full"
 touch "$copy/cli/forgotten.c"
 [ "$(unlisted "$copy")" = cli/forgotten.c ]
 ok 'a file that no makefile lists is found'

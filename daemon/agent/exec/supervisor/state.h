@@ -1,4 +1,24 @@
-/* state — shared by the files of the supervisor. Times are CLOCK_BOOTTIME. */
+/* state — shared by the files of the supervisor. Times are CLOCK_BOOTTIME.
+ *
+ * Only its owner assigns to a part of struct supervisor. Other files may read the part, and call
+ * the owner to change it. For example, gang.c calls checkpoints_join_round() to set `scans.round`.
+ * tests/arrows.sh enforces this table:
+ *
+ *     supervisor.c   stage, started_us, drained_us, kill_us
+ *     loop.c         waiting_stop
+ *     checkpoints.c  scans
+ *     backup.c       backup
+ *     result.c       result
+ *     handover.c     handover
+ *     provisional.c  is_provisional
+ *     adapter.c      trainer
+ *     deleted.c      deleted
+ *     gang.c         gang
+ *     status.c       sent_us, gang_sent_us
+ *
+ * Any file may assign to the members that collect facts or wake the loop: `ending`, `exit`,
+ * `result_state`, `signal`, `writers`, `facts`, `framework`, `progress`, `job_files`, `has_news`,
+ * `is_urgent` and `blocked_us`. */
 #ifndef WAFERD_EXEC_SUPERVISOR_STATE_H
 #define WAFERD_EXEC_SUPERVISOR_STATE_H
 
