@@ -58,7 +58,10 @@ nav:
       - Performance: docs/evaluate/performance.md
   - Develop:
       - Architecture: docs/develop/architecture.md
+      - Submissions: docs/develop/submissions.md
       - The scheduler: docs/develop/scheduler.md
+      - Running programs: docs/develop/programs.md
+      - Slurm pools: docs/develop/slurm.md
       - Extending Waferd: docs/develop/extending.md
       - Compatibility: docs/develop/compatibility.md
       - Benchmarks: docs/develop/benchmarks.md

@@ -6,6 +6,10 @@
  *
  * "TIME out [RANK]+ text" is a piece of standard output that no newline followed. With
  * EXACT_OUTPUT_VARIABLE, carriage returns are part of the text too, so the log has all its bytes.
+ *
+ * 1. This module reads a rank's output, and appends it to the attempt's log in the spool.
+ * 2. The agent (host/programs/log.c) copies it to the vault through vault/log.c.
+ * 3. The controller (services/logs.c) reads it from there for `wafer logs` and the HTTP API.
  */
 #ifndef WAFERD_EXEC_OUTPUT_JOB_LOG_H
 #define WAFERD_EXEC_OUTPUT_JOB_LOG_H

@@ -2,7 +2,11 @@
  *
  * UsedState.data_states has them in order: first those of the jobs that it derives from, then its
  * own. Consecutive attempts that find the same state share an entry. The list is bounded, but the
- * audit log has an entry for every attempt. */
+ * audit log has an entry for every attempt.
+ *
+ * 1. cli/spec/code/linked_data.c declares the datasets that a job's links and mounts lead into.
+ * 2. Before the program starts, exec/files/data_check.c lists their files.
+ * 3. This module records the result, and warns if model/files/data_state.c finds a change. */
 #ifndef WAFERD_CORE_DATA_STATES_H
 #define WAFERD_CORE_DATA_STATES_H
 

@@ -1,7 +1,20 @@
 /* disposal — decides when the data of an ended job is deleted.
  *
  * A legal hold overrides an erasure, an erasure overrides a pin, and a pin overrides a retention
- * period. api/disposal/sweeper.h describes how the deletion is carried out. */
+ * period.
+ *
+ * api/disposal finds candidates in the history, and the core decides. A worker removes the files
+ * once the record is durable; see api/disposal/sweeper.h.
+ *
+ *   Cause                   Found by               Decided in
+ *   rotation                a verified checkpoint  checkpoint/retention.c
+ *   `wafer data delete`     the request            request/data/request_erase.c
+ *   retention period        sweeper.c              disposal.c
+ *   erasure of a dataset    erasures.c             disposal.c
+ *   history period          trimmer.c              trimming.c
+ *   a full personal vault   reclaimer.c            reclaim.c
+ *
+ * A legal hold stops each of them. A pin or a dependent job stops each except an erasure. */
 #ifndef WAFERD_CORE_DISPOSAL_H
 #define WAFERD_CORE_DISPOSAL_H
 
