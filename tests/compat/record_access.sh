@@ -37,7 +37,7 @@ must wafer wait 1 2
 must wafer data hold 1
 must wafer data hold notes
 
-# The agent does not find the account of carl, so his job 3 waits.
+# The agent does not find the account of carl, so job 3 waits.
 submits "$carl" --hold true
 accounts anna="$anna" ben="$ben" olga="$olga"
 must wafer release 3

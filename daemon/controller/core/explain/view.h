@@ -10,8 +10,8 @@ void view_add_command(const struct job *job, Wafer__Job *view); /* view_job() do
 void view_add_metrics(const struct job *job, Wafer__Job *view);
 /* Only what a table of jobs shows, without the command: a fifth of it. */
 Wafer__Job *view_row(const struct core *core, const struct job *job);
-/* When the job is to start, if it waits: planned anew after each record, so only for those who ask.
- */
+/* Add a pending job's expected start. Each record invalidates that plan, so call this only on
+ * request. */
 void view_add_start(const struct core *core, const struct job *job, Wafer__Job *view);
 Wafer__System *view_system(const struct core *core, const struct system *system);
 
