@@ -6,9 +6,11 @@
 config=$top_srcdir/examples/config-8b.json
 begin dev
 
-up --model "$config" && url=$(service .url) && new_key && says simulated && gets 400 '{' &&
+run 0 -o json plan "$config" --serve --compare --tokens 64/16 &&
+    modelled_ms=$(jq -e '.rows[] | select(.platform == "cs3") | .ttft_ms + 15 * .tpot_ms' "$folder/out") &&
+    up --model "$config" && url=$(service .url) && new_key && says simulated && gets 400 '{' &&
     run 0 -o json serve bench chat --rate 20 --duration 0.5s --tokens 64/16 &&
-    json '.simulated and (.rounds[0] | .failed == 0 and .requests > 1 and .latency_ms.p50 > 16 * 0.7)'
+    json ".simulated and (.rounds[0] | .failed == 0 and .requests > 1 and .latency_ms.p50 > $modelled_ms)"
 ok '--dev starts HAProxy, and a simulated replica takes its modelled time'
 
 printf 'TIMESTAMP,ContextTokens,GeneratedTokens\r\n2023-11-16 18:15:59.9805900,30,4\r\n2023-11-16 18:16:00.1,10,8\r\n' >trace.csv &&
