@@ -4,9 +4,11 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <pthread.h>
 #include <sodium.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <zlib.h>
 
@@ -192,6 +194,45 @@ static int write_object(const struct upload *upload, const Wafer__PieceAccess *a
     return r;
 }
 
+/* ---- a thread's buffer ---- */
+
+static pthread_key_t buffer_key;
+
+static void free_buffer(void *buffer)
+{
+    buffer_done(buffer);
+    free(buffer);
+}
+
+static void create_buffer_key(void)
+{
+    pthread_key_create(&buffer_key, free_buffer);
+}
+
+/* The allocator returns a freed piece to the kernel, which would clear its pages for each read. */
+static struct buffer *borrow_buffer(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    pthread_once(&once, create_buffer_key);
+    if (!pthread_getspecific(buffer_key))
+        pthread_setspecific(buffer_key, NEW(struct buffer));
+    return pthread_getspecific(buffer_key);
+}
+
+/* The kernel takes the pages if it needs memory before the thread's next read. */
+static void return_bufferp(struct buffer **borrowed)
+{
+    struct buffer *buffer = *borrowed;
+    size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    size_t skipped = -(uintptr_t)buffer->bytes % page_bytes;
+
+    buffer_clear(buffer);
+    if (buffer->capacity > skipped + page_bytes)
+        madvise(buffer->bytes + skipped, (buffer->capacity - skipped) / page_bytes * page_bytes,
+                MADV_FREE);
+}
+
 /* ---- pieces ---- */
 
 /* Leaves plaintext in the upload's bytes unless it succeeds. */
@@ -257,7 +298,7 @@ int direct_put(struct vault *vault, uint64_t job, const struct piece *piece,
 int direct_get(struct vault *vault, const struct vault_place *place, const struct piece *piece,
                const struct vault_io *io, struct diag *diag)
 {
-    owned(buffer_done) struct buffer bytes = BUFFER_EMPTY;
+    owned(return_buffer) struct buffer *bytes = borrow_buffer();
     owned(free) char *identity = identity_of(place->job, piece);
     int r = 0;
 
@@ -269,19 +310,19 @@ int direct_get(struct vault *vault, const struct vault_place *place, const struc
             break;
         if (!access)
             return -EXDEV;
-        buffer_clear(&bytes);
-        buffer_reserve(&bytes, piece->bytes + DIRECT_SEAL_BYTES);
-        r = read_object(access, NULL, &bytes, diag);
+        buffer_clear(bytes);
+        buffer_reserve(bytes, piece->bytes + DIRECT_SEAL_BYTES);
+        r = read_object(access, NULL, bytes, diag);
         if (r == 0)
-            r = unseal(access, identity, piece->bytes, &bytes, diag);
+            r = unseal(access, identity, piece->bytes, bytes, diag);
         if (r == -EXDEV && !vault->call)
             r = diag_fail(diag, -EIO, "the directory of %s is missing", access->path);
     }
     if (r == -EBUSY || r == -ETIMEDOUT) /* a reader waits for any failure that may pass */
         return -EAGAIN;
-    for (size_t at = 0; r == 0 && at < bytes.length; at += BLOCK_BYTES)
-        r = io->move(io->userdata, buffer_data(&bytes) + at,
-                     bytes.length - at < BLOCK_BYTES ? bytes.length - at : BLOCK_BYTES);
+    for (size_t at = 0; r == 0 && at < bytes->length; at += BLOCK_BYTES)
+        r = io->move(io->userdata, buffer_data(bytes) + at,
+                     bytes->length - at < BLOCK_BYTES ? bytes->length - at : BLOCK_BYTES);
     return r;
 }
 
