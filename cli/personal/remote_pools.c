@@ -17,13 +17,6 @@ const Wafer__SlurmPool *remote_pool_named(const Wafer__Site *site, const char *n
     return NULL;
 }
 
-const char *sync_directory_of(const Wafer__JobSpec *spec)
-{
-    return spec && spec->program && program_variable(spec->program, SYNC_SOURCE_VARIABLE)
-               ? program_variable(spec->program, SYNC_DIRECTORY_VARIABLE)
-               : NULL;
-}
-
 Wafer__Site *remote_pools_site(const struct command *command)
 {
     owned(site_free) Wafer__Site *site = personal_site_of(command);

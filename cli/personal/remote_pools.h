@@ -6,14 +6,6 @@
 #include "cli/options/command.h"
 #include "cli/options/personal.h"
 
-/* In program.env of a job with --sync: the project here, and its directory on the cluster. They are
- * not keys of the job, because only the client reads them. */
-#define SYNC_SOURCE_VARIABLE    "WAFER_SYNC_SOURCE"
-#define SYNC_DIRECTORY_VARIABLE "WAFER_SYNC_DIR"
-
-/* NULL for a job without --sync. `spec` may be NULL. */
-const char *sync_directory_of(const Wafer__JobSpec *spec);
-
 /* The site of the command's controller, if that is the user's own and has such a pool. Otherwise
  * NULL. The caller frees it. */
 Wafer__Site *remote_pools_site(const struct command *command);

@@ -3,6 +3,7 @@ dist_check_SCRIPTS += tests/checkpoints/resume_points.sh tests/checkpoints/piece
   tests/checkpoints/checkpoints.sh tests/checkpoints/encryption.sh tests/checkpoints/differential.sh \
   tests/checkpoints/full_vault.sh tests/checkpoints/direct.sh tests/checkpoints/gangs.sh tests/checkpoints/in_place.sh \
   tests/checkpoints/differential_vault.sh tests/checkpoints/handover.sh tests/checkpoints/power_cut.sh \
+  tests/checkpoints/lost_writes.sh \
   tests/checkpoints/disks.sh tests/checkpoints/stop_saves.sh
 dist_check_SCRIPTS += tests/checkpoints/frameworks.sh tests/checkpoints/real_saves.sh \
   tests/checkpoints/conversion.sh tests/checkpoints/base_model.sh tests/checkpoints/rollback.sh

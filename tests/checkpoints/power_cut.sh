@@ -1,5 +1,6 @@
 #!/bin/sh
-# A power cut on a loop device loses no acknowledged job, verified checkpoint, or log or curve of an ended job.
+# A power cut on a loop device loses no acknowledged job or verified checkpoint. It also spares the log, the curve and
+# the output directory of an ended job, and the files of an export or a fetch.
 # shellcheck disable=SC1091,SC2154,SC2016 # lib.sh has the variables; jobs expand their own
 if [ "${1-}" != inside ]; then
     if [ "$(id -u)" -eq 0 ] && unshare --mount --pid --fork true 2>/dev/null && losetup -f >/dev/null 2>&1; then
@@ -25,17 +26,16 @@ power_on() {
 }
 is_detached() { [ -z "$(losetup -j "$folder/image")" ]; }
 power_off() { kill -9 "$machine" && umount -l "$folder/disk" && within 20 is_detached; }
-# cut_power [JOB]: the moment that job has ended, so that no later sync can cover for a missing one.
+# cut_power_after COMMAND: the moment that command has succeeded, so that no later sync can cover for a missing one.
 # EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH drops every write that has not reached the device.
-cut_power() {
-    python3 -c 'import fcntl, os, struct, subprocess, sys
-disk, wafer, *jobs = sys.argv[1:]
-for job in jobs:
-    subprocess.run([wafer, "-q", "release", job], check=True)
-    subprocess.run([wafer, "-q", "wait", job], check=False)
-fcntl.ioctl(os.open(disk, os.O_RDONLY), 0x8004587D, struct.pack("I", 2))' "$folder/disk" "$top_builddir/wafer" "$@" >/dev/null &&
+cut_power_after() {
+    PATH=$top_builddir:$PATH python3 -c 'import fcntl, os, struct, subprocess, sys
+subprocess.run(sys.argv[2], shell=True, check=True)
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack("I", 2))' "$folder/disk" "$1" >/dev/null &&
         power_off && power_on
 }
+# cut_power [JOB]: release that job, and wait for its end.
+cut_power() { cut_power_after "${1:+wafer -q release $1 || exit; wafer -q wait $1;} true"; }
 trap 'power_off; clean' EXIT
 mkdir "$folder/disk" && truncate -s 2G "$folder/image" && mkfs.ext4 -q -J size=16 "$folder/image" && power_on || exit 99
 
@@ -58,6 +58,44 @@ ok 'the short log of a failed job survives'
 curve=$(start --hold sh -c 'for i in 1 2 3; do echo "wafer: step=$i loss=0.${i}25"; done') && cut_power "$curve" && is "$curve" .state SUCCEEDED &&
     run 0 -o json metrics "$curve" && out_has 0.125 && out_has 0.325
 ok 'a curve survives'
+
+head -c 1M /dev/urandom >model.1 && head -c 128M /dev/urandom >model.128 || exit 99
+for size in 1 128; do
+    cut_power_after "wafer run -q --name model$size --output-dir $folder/disk/out$size cp model.$size $folder/disk/out$size/model.pt" &&
+        is "model$size" .state SUCCEEDED &&
+        cmp "model.$size" "$folder/disk/out$size/model.pt"
+    ok "a model of $size MiB survives in the output directory, although it has a backup"
+done
+rm model.128
+
+mkdir "$folder/disk/linked" "$folder/disk/far" &&
+    ln -s ../far "$folder/disk/linked/saves" &&
+    ln -s ../last.pt "$folder/disk/linked/last.pt" &&
+    cut_power_after "wafer run -q --output-dir $folder/disk/linked sh -c 'tee \$0/saves/model.pt >\$0/last.pt <model.1' $folder/disk/linked" &&
+    cmp model.1 "$folder/disk/far/model.pt" &&
+    cmp model.1 "$folder/disk/last.pt"
+ok 'so do files behind its links'
+
+# The file comes first in the export, so no later sync covers for the link and the directory.
+has_outputs() { cmp model.1 "$1/a.pt" && same "$(readlink "$1/link")" a.pt && [ -d "$1/new" ]; }
+run 0 run -q --name outputs --output-dir "$folder/disk/here/out" sh -c 'cp model.1 $0/a.pt && ln -s a.pt $0/link && mkdir $0/new' "$folder/disk/here/out" &&
+    cut_power_after "wafer -q ckpt export outputs $folder/disk/export" &&
+    has_outputs "$folder/disk/export"
+ok 'an export survives'
+mkdir "$folder/disk/updated" &&
+    echo earlier >"$folder/disk/updated/a.pt" &&
+    cut_power_after "wafer -q ckpt export --update outputs $folder/disk/updated" &&
+    has_outputs "$folder/disk/updated" &&
+    same "$(cat "$folder/disk/updated/.waferd/replaced/a.pt.aside")" earlier
+ok 'so does an update, with the file that it has replaced'
+rm -r "$folder/disk/here/out" &&
+    cut_power_after "cd $folder/disk/here && wafer -q fetch outputs" &&
+    has_outputs "$folder/disk/here/out"
+ok 'so do fetched files'
+run 0 run -q --name code --snapshot true &&
+    cut_power_after "wafer -q ckpt export --code code $folder/disk/code" &&
+    cmp saves "$folder/disk/code/saves"
+ok "so does an export of a job's code"
 
 . "$top_srcdir/tests/checkpoints/slow_backup.sh"
 if can_gate; then

@@ -110,6 +110,8 @@ static void add_fact(struct ending *ending, char *line)
         ending->is_disturbed = true;
     else if (strcmp(verb, "lost_result") == 0)
         ending->lost_result = reason_of(line);
+    else if (strcmp(verb, "sync_failure") == 0)
+        ending->sync_failure = line;
     else if (strcmp(verb, "loses_node") == 0)
         ending->loses_node = true;
     else if (strcmp(verb, "slurm_signal") == 0)

@@ -13,6 +13,7 @@
 #include "cli/options/message.h"
 #include "cli/options/run.h"
 #include "cli/view/output.h"
+#include "io/durable.h"
 
 #define WINDOW_BYTES (8 << 20) /* more than any line or certificate */
 
@@ -83,7 +84,7 @@ int run_audit_export(const struct command *command)
     if (!file)
         return message_fail(command, EX_CANTCREAT, "cannot create %s: %s", path, strerror(errno));
     exit = download(command, file, &chain);
-    if (!exit && fsync(fileno(file)) < 0)
+    if (!exit && (fsync(fileno(file)) < 0 || durable_sync_name(AT_FDCWD, path) < 0))
         exit = fail_write(command);
     if (exit)
         unlink(path);

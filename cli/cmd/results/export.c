@@ -26,6 +26,7 @@
 #include "cli/text/units.h"
 #include "cli/view/noun.h"
 #include "cli/view/output.h"
+#include "io/durable.h"
 #include "io/files.h"
 #include "model/bind/bind.h"
 #include "model/attempt_files.h"
@@ -214,7 +215,7 @@ static int cannot_use_originals(const struct export *export, const struct diag *
 
 static int copy_originals(const struct export *export)
 {
-    const struct in_place_copy copy = { .to = export->dir, .sync = true };
+    const struct in_place_copy copy = { .to = export->dir };
     owned(free) char *lost = in_place_lost_text(&export->found);
     struct diag diag;
 
@@ -407,6 +408,10 @@ static int write_directory(struct export *export)
                             error == EEXIST ? HINT "--update adds the checkpoint's files to it"
                                             : "");
     int exit = write_checkpoint(export);
+    int r = exit ? 0 : durable_sync_tree(AT_FDCWD, export->dir);
+    if (r < 0)
+        exit = message_fail(export->command, EXIT_CANNOT_CREATE, "cannot sync '%s' to the disk: %s",
+                            export->dir, strerror(-r));
     if (exit)
         files_remove_tree(AT_FDCWD, export->dir);
     return exit ? exit : tell(export);

@@ -527,9 +527,11 @@ static int place(struct fetch *self)
 {
     const struct command *command = self->command;
     owned(fd_close) int here = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    struct merge merge = {
-        .from = self->all, .to = here, .may_replace = on_difference, .userdata = self
-    };
+    struct merge merge = { .from = self->all,
+                           .to = here,
+                           .may_replace = on_difference,
+                           .userdata = self,
+                           .is_durable = true };
     struct diag diag;
 
     for (size_t i = 0; i < self->collisions.count; i++) {

@@ -15,6 +15,7 @@
 #include "cli/view/jobs/job_text.h"
 #include "io/files.h"
 #include "model/file_index.h"
+#include "model/program_resources.h"
 
 struct transfer {
     const struct download *options;

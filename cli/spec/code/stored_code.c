@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "cli/client/connection.h"
 #include "cli/options/message.h"
+#include "io/durable.h"
 #include "io/files.h"
 #include "model/code_snapshot.h"
 #include "model/message.h"
@@ -85,8 +86,12 @@ int stored_code_export(const struct command *command, struct stored_code code,
     if (root < 0)
         return message_fail(command, EXIT_CANNOT_CREATE, "cannot create '%s': %s", directory,
                             strerror(errno));
-    extraction_init(&extraction, root, false);
+    extraction_init(&extraction, root, true);
     int exit = stored_code_extract(command, code, &extraction);
+    int r = exit ? 0 : durable_sync_tree(AT_FDCWD, directory);
+    if (r < 0)
+        exit = message_fail(command, EXIT_CANNOT_CREATE, "cannot sync '%s' to the disk: %s",
+                            directory, strerror(-r));
     if (exit)
         files_remove_tree(AT_FDCWD, directory);
     return exit;

@@ -145,10 +145,13 @@ struct verdict verdict_decide(const struct ending *ending)
 {
     struct verdict verdict = judge_program(ending);
     bool is_finished = verdict.cause == CAUSE(FINISHED);
+    bool is_complete = is_finished || is_stop_condition(verdict.cause);
 
+    if (is_complete && ending->sync_failure)
+        verdict = because(CAUSE(CHECKPOINT_UNWRITABLE), ending->sync_failure, NULL);
     if (is_finished && ending->lost_result.cause != CAUSE(NO_CAUSE))
         verdict = because(ending->lost_result.cause, ending->lost_result.detail, NULL);
-    if (ending->loses_node && (is_finished || is_stop_condition(verdict.cause)))
+    if (is_complete && ending->loses_node)
         verdict = because(CAUSE(SYSTEM_LOST),
                           "the program had finished, but the Slurm job ended before its files "
                           "were stored; use an output directory on a shared file system",

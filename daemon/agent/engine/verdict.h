@@ -65,6 +65,8 @@ struct ending {
     bool is_disturbed;
     /* Why the last backup was given up, although it had the only copy of some files. */
     struct reason lost_result;
+    /* Why the disk has lost bytes of the job's files in the user's directory, or NULL. */
+    const char *sync_failure;
 
     /* What only the agent knows. */
     bool loses_node;       /* the Slurm job ends, and only its node has the job's files */

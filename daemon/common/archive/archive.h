@@ -44,7 +44,7 @@ static inline void archive_add_record(struct buffer *archive, char type, const c
 
 struct extraction {
     int root, file;
-    bool sync; /* each file before it is closed */
+    bool will_sync; /* the caller syncs the files afterwards, so their writing starts at once */
     struct buffer header;
     uint64_t left_bytes; /* of `file` */
     uint64_t fed_bytes;  /* during `list`, the offset of the file's contents in the stream */
@@ -58,7 +58,7 @@ struct extraction {
 };
 
 /* `root` is an empty directory, borrowed. */
-void extraction_init(struct extraction *extraction, int root, bool sync);
+void extraction_init(struct extraction *extraction, int root, bool will_sync);
 void extraction_done(struct extraction *extraction);
 /* Take the next bytes of the stream, in pieces of any size. -EBADMSG: not a valid archive */
 int extraction_feed(struct extraction *extraction, const uint8_t *bytes, size_t length,
@@ -70,13 +70,14 @@ struct merge {
      * returns false, both entries stay where they are. NULL: always true. */
     bool (*may_replace)(void *userdata, const char *path, bool is_directory);
     void *userdata;
+    bool is_durable;    /* a file reaches the disk before it moves, and its new name afterwards */
     size_t aside_count; /* a result */
 };
 
 /* Move the files of `from` into `to`, through no link. A file there that differs is first moved to
  * .waferd/replaced/PATH.aside, and the others stay. */
 int archive_merge_with(struct merge *merge, struct diag *diag);
-/* The same, without a question. */
+/* The same, durably and without a question. */
 int archive_merge(int from, int to, size_t *ret_aside_count, struct diag *diag);
 
 #endif

@@ -8,9 +8,9 @@
 #include "io/files.h"
 #include "model/file_index.h"
 
-void extraction_init(struct extraction *extraction, int root, bool sync)
+void extraction_init(struct extraction *extraction, int root, bool will_sync)
 {
-    *extraction = (struct extraction){ .root = root, .file = -1, .sync = sync };
+    *extraction = (struct extraction){ .root = root, .file = -1, .will_sync = will_sync };
 }
 
 void extraction_done(struct extraction *extraction)
@@ -31,12 +31,10 @@ static int write_contents(struct extraction *extraction, const uint8_t *bytes, s
 {
     int r = files_write_all(extraction->file, bytes, length);
 
-    if (extraction->sync) /* the disk works while the rest arrives */
+    if (extraction->will_sync) /* the disk works while the rest arrives */
         sync_file_range(extraction->file, 0, 0, SYNC_FILE_RANGE_WRITE);
     extraction->left_bytes -= length;
-    if (r == 0 && extraction->left_bytes == 0 &&
-        ((extraction->sync && fsync(extraction->file) < 0 && errno != EINVAL) ||
-         close(fd_take(&extraction->file)) < 0))
+    if (r == 0 && extraction->left_bytes == 0 && close(fd_take(&extraction->file)) < 0)
         r = -errno;
     return r < 0 ? cannot_write(extraction, r, diag) : 0;
 }

@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/random.h"
 #include "io/clock.h"
+#include "io/durable.h"
 #include "io/files.h"
 #include "model/message.h"
 
@@ -443,23 +444,17 @@ const char *in_place_path(const struct file_index *files, uint64_t hash)
 
 /* ---- syncing ---- */
 
-/* Some file systems cannot sync a directory. */
-static int sync_path(int root, const char *path, bool waits)
+/* One file that cannot be opened must hide no lost bytes of another. */
+static int worse_error(int first, int second)
 {
-    owned(fd_close) int fd = openat(root, path, READ_FLAGS);
-
-    if (fd < 0)
-        return errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
-    if (!waits)
-        sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-    return waits && fsync(fd) < 0 && errno != EINVAL ? -errno : 0;
+    return first == 0 || durable_has_lost_data(second) ? second : first;
 }
 
-/* All writes are started first, so that many small files share one commit of the journal. */
 int in_place_sync(const char *directory, const struct file_index *files,
                   const atomic_bool *is_ended)
 {
     owned(fd_close) int root = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int r = 0;
 
     if (root < 0)
         return -errno;
@@ -467,12 +462,13 @@ int in_place_sync(const char *directory, const struct file_index *files,
         index_foreach (files, file) {
             if (is_ended && *is_ended)
                 return -ECANCELED;
-            int r = file->target ? 0 : sync_path(root, file->path, waits);
-            if (r < 0)
-                return r;
+            if (!file->target && waits)
+                r = worse_error(r, durable_sync(root, file->path));
+            else if (!file->target)
+                durable_begin(root, file->path);
         }
-    sync_path(root, "..", true); /* the user may lack the right to read it */
-    return sync_path(root, ".", true);
+    durable_sync(root, ".."); /* the user may lack the right to read it */
+    return worse_error(r, durable_sync(root, "."));
 }
 
 /* ---- copying ---- */
@@ -516,8 +512,8 @@ static int copy_file(int from, int parent, const struct indexed_file *file,
         r = -ESTALE;
     if (r == 0)
         (void)!fchmod(to, file->mode & ACCESSPERMS);
-    if (r == 0 && ((options->sync && fsync(to) < 0) || close(fd_take(&to)) < 0 ||
-                   renameat(parent, TEMPORARY, parent, basename(file->path)) < 0))
+    if (r == 0 &&
+        (close(fd_take(&to)) < 0 || renameat(parent, TEMPORARY, parent, basename(file->path)) < 0))
         r = -errno;
     if (r < 0)
         unlinkat(parent, TEMPORARY, 0);

@@ -57,7 +57,6 @@ char *in_place_link_target(const char *directory, const struct indexed_file *fil
 
 struct in_place_copy {
     const char *to;              /* a directory; a file that it has already stays */
-    bool sync;                   /* each file */
     const atomic_bool *is_ended; /* stops the copy with -ECANCELED; may be NULL */
 };
 /* Copy the unchanged files, with their modes and times. -ESTALE: one has changed since the scan */

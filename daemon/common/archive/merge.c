@@ -7,9 +7,11 @@
 
 #include "archive/archive.h"
 #include "base/memory.h"
+#include "io/durable.h"
 #include "io/files.h"
 #include "model/file_index.h"
 
+#define REPLACED OWN_DIRECTORY "/replaced"
 enum { SLICE_BYTES = 1 << 20 };
 
 static bool have_same_bytes(const struct merge *merge, const char *path, off_t bytes)
@@ -43,7 +45,7 @@ static bool is_same(const struct merge *merge, const char *path, const struct st
 static int move_aside(struct merge *merge, const char *path)
 {
     for (unsigned copy = 0;; copy++) {
-        owned(free) char *aside = text_format(OWN_DIRECTORY "/replaced/%s.aside%.0u", path, copy);
+        owned(free) char *aside = text_format(REPLACED "/%s.aside%.0u", path, copy);
         owned(fd_close) int parent = files_open_parent(merge->to, aside, true);
         if (parent < 0)
             return parent;
@@ -52,6 +54,18 @@ static int move_aside(struct merge *merge, const char *path)
         merge->aside_count++;
         return renameat(merge->to, path, parent, basename(aside)) < 0 ? -errno : 0;
     }
+}
+
+static int explain_sync(int error, const char *path, struct diag *diag)
+{
+    return error < 0
+               ? diag_fail(diag, error, "cannot sync %s to the disk: %s", path, strerror(-error))
+               : 0;
+}
+
+static int sync_target(const struct merge *merge, const char *path, struct diag *diag)
+{
+    return merge->is_durable ? explain_sync(durable_sync(merge->to, path), path, diag) : 0;
 }
 
 static int merge_directory(struct merge *merge, const char *path, struct diag *diag);
@@ -64,8 +78,8 @@ static int merge_entry(struct merge *merge, const char *path, struct diag *diag)
     if (r == 0 && fstatat(merge->to, path, &old, AT_SYMLINK_NOFOLLOW) == 0) {
         if (S_ISDIR(new.st_mode) && S_ISDIR(old.st_mode))
             return merge_directory(merge, path, diag);
-        if (is_same(merge, path, &new, &old))
-            return 0;
+        if (is_same(merge, path, &new, &old)) /* it may have been written a moment ago */
+            return S_ISREG(old.st_mode) ? sync_target(merge, path, diag) : 0;
         if (merge->may_replace && !merge->may_replace(merge->userdata, path,
                                                       S_ISDIR(new.st_mode) || S_ISDIR(old.st_mode)))
             return 0;
@@ -90,17 +104,24 @@ static int merge_directory(struct merge *merge, const char *path, struct diag *d
         free(entries[i]);
     }
     free(entries);
-    return r;
+    return r < 0 ? r : sync_target(merge, *path ? path : ".", diag);
 }
 
 int archive_merge_with(struct merge *merge, struct diag *diag)
 {
-    return merge_directory(merge, "", diag);
+    int r = merge->is_durable ? durable_sync_tree(merge->from, ".") : 0;
+
+    if (r < 0)
+        return explain_sync(r, "the new files", diag);
+    r = merge_directory(merge, "", diag);
+    if (r < 0 || !merge->is_durable || !merge->aside_count)
+        return r;
+    return explain_sync(durable_sync_tree(merge->to, REPLACED), REPLACED, diag);
 }
 
 int archive_merge(int from, int to, size_t *ret_aside_count, struct diag *diag)
 {
-    struct merge merge = { .from = from, .to = to };
+    struct merge merge = { .from = from, .to = to, .is_durable = true };
     int r = archive_merge_with(&merge, diag);
 
     *ret_aside_count = merge.aside_count;

@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "io/durable.h"
 
 enum { READ_BYTES_MIN = 8192, READ_BYTES_MAX = 1 << 20, RANDOM_CHARACTERS = 6 };
 
@@ -145,15 +145,6 @@ static int write_temporary(int fd, const void *bytes, size_t length,
     return r == 0 && !options->no_sync && fsync(fd) < 0 ? -errno : r;
 }
 
-/* A directory cannot be synced without read permission, or on some network file systems. */
-static int sync_parent(int directory, const char *path)
-{
-    owned(free) char *copy = text_copy(path);
-    owned(fd_close) int fd = openat(directory, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    return (fd >= 0 && fsync(fd) == 0) || errno == EACCES || errno == EINVAL ? 0 : -errno;
-}
-
 int files_replace(int directory, const char *path, const void *bytes, size_t length,
                   const struct replace_options *options)
 {
@@ -172,7 +163,7 @@ int files_replace(int directory, const char *path, const void *bytes, size_t len
         r = -errno;
     if (r < 0 || options->keep_existing)
         unlinkat(directory, temporary, 0);
-    return r < 0 || options->no_sync ? r : sync_parent(directory, path);
+    return r < 0 || options->no_sync ? r : durable_sync_name(directory, path);
 }
 
 int files_make_parents(int directory, const char *path)

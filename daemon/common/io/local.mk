@@ -5,6 +5,7 @@ libio_a_SOURCES = \
   daemon/common/io/code_file.c daemon/common/io/code_file.h \
   daemon/common/io/credential.c daemon/common/io/credential.h \
   daemon/common/io/disk_quota.c daemon/common/io/disk_quota.h \
+  daemon/common/io/durable.c daemon/common/io/durable.h \
   daemon/common/io/file_systems.c daemon/common/io/file_systems.h \
   daemon/common/io/files.c daemon/common/io/files.h \
   daemon/common/io/git.c daemon/common/io/git.h \
@@ -13,8 +14,8 @@ libio_a_SOURCES = \
   daemon/common/io/mounts.c daemon/common/io/mounts.h \
   daemon/common/io/parallel.c daemon/common/io/parallel.h \
   daemon/common/io/private_mount.c daemon/common/io/private_mount.h \
-  daemon/common/io/python.c daemon/common/io/python.h \
   daemon/common/io/process.c daemon/common/io/process.h \
+  daemon/common/io/python.c daemon/common/io/python.h \
   daemon/common/io/shell_state.c daemon/common/io/shell_state.h \
   daemon/common/io/system.c daemon/common/io/system.h \
   daemon/common/io/tcp_port.c daemon/common/io/tcp_port.h

@@ -41,6 +41,13 @@ void program_set_variable(Wafer__Program *program, const char *name, char *value
     memmove(program->env + i, program->env + i + 1, (--program->n_env - i) * sizeof(void *));
 }
 
+const char *sync_directory_of(const Wafer__JobSpec *spec)
+{
+    return spec && spec->program && program_variable(spec->program, SYNC_SOURCE_VARIABLE)
+               ? program_variable(spec->program, SYNC_DIRECTORY_VARIABLE)
+               : NULL;
+}
+
 bool program_is_above_dataset(const Wafer__Program *program, const char *dataset)
 {
     owned(free) char *names =

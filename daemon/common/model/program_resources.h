@@ -17,6 +17,9 @@
 #define COMMAND_PATH_VARIABLE "WAFER_COMMAND_PATH"
 /* The undeclared datasets below the job's links and mounts, separated by commas. */
 #define CONTAINED_DATA_VARIABLE "WAFER_CONTAINED_DATA"
+/* Of a job with --sync: the project on the client, and its directory on the cluster. */
+#define SYNC_SOURCE_VARIABLE    "WAFER_SYNC_SOURCE"
+#define SYNC_DIRECTORY_VARIABLE "WAFER_SYNC_DIR"
 /* In the environment of an agent in Slurm, with a number from 1: NAME=VALUE for the program. */
 #define SETUP_ENTRY_PREFIX "W_SET_"
 
@@ -24,6 +27,8 @@
 const char *program_variable(const Wafer__Program *program, const char *name);
 /* Takes `value`. NULL removes the entry. */
 void program_set_variable(Wafer__Program *program, const char *name, char *value);
+/* NULL for a job without --sync. `spec` may be NULL. */
+const char *sync_directory_of(const Wafer__JobSpec *spec);
 /* Whether CONTAINED_DATA_VARIABLE names the dataset. `program` may be NULL. */
 bool program_is_above_dataset(const Wafer__Program *program, const char *dataset);
 

@@ -1,6 +1,7 @@
 #include "doctor/doctor.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdarg.h>
@@ -21,6 +22,7 @@
 #include "base/timestamp.h"
 #include "doctor/site_files.h"
 #include "io/clock.h"
+#include "io/durable.h"
 #include "main/self_check.h"
 #include "model/job/capability.h"
 #include "model/view.h"
@@ -1005,7 +1007,8 @@ static void list_manifest(void *userdata, const Wafer__CheckpointState *checkpoi
     listing->count++;
 }
 
-/* What the copy needs of the vault, as paths below it. */
+/* List what the copy needs of the vault, as paths below it. This is the last file of a backup, so
+ * the whole directory is then synced. */
 static int write_manifests(const char *to, uint64_t *ret_count, struct diag *diag)
 {
     owned(free) char *path = text_format("%s/manifests.tsv", to);
@@ -1014,7 +1017,8 @@ static int write_manifests(const char *to, uint64_t *ret_count, struct diag *dia
     if (!listing.file)
         return diag_fail(diag, -errno, "%s cannot be created: %s", path, strerror(errno));
     int r = store_each_checkpoint(to, list_manifest, &listing, diag);
-    bool written = fflush(listing.file) == 0 && fsync(fileno(listing.file)) == 0;
+    bool written = fflush(listing.file) == 0 && fsync(fileno(listing.file)) == 0 &&
+                   durable_sync_tree(AT_FDCWD, to) == 0;
     int error = errno;
     fclose(listing.file);
     if (r >= 0 && !written)

@@ -15,6 +15,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "io/durable.h"
 #include "load/load.h"
 #include "model/message.h"
 
@@ -369,7 +370,8 @@ ProtobufCMessage *batch_run(char **arguments)
             fprintf(stderr, "line %zu: %" PRIu64 " completed\n", batch.line_number,
                     batch.result->completed);
     }
-    if (fsync(fileno(batch.output)) < 0 || fclose(batch.output) != 0)
+    if (fsync(fileno(batch.output)) < 0 || fclose(batch.output) != 0 ||
+        durable_sync_name(AT_FDCWD, batch.output_path) < 0)
         fail(EX_IOERR, "cannot write %s: %s", batch.output_path, strerror(errno));
     return &batch.result->base;
 }

@@ -49,6 +49,28 @@ static void add_files(const struct job_files *job_files, const char *link, struc
     tree_done(&tree);
 }
 
+static void add_target(const struct tree *tree, const char *link, struct file_index *ret)
+{
+    owned(free) char *path = tree_path(tree, link), *target = realpath(path, NULL);
+
+    if (target)
+        index_add(ret, &(struct indexed_file){ .path = target, .flags = IN_TREE });
+}
+
+void links_list_files(const struct job_files *job_files, struct file_index *ret)
+{
+    const struct tree *tree = &job_files->tree;
+
+    for (size_t i = 0; i < tree->links.count; i++) {
+        size_t count = ret->count;
+        add_files(job_files, tree->links.items[i], ret);
+        if (ret->count > count) /* a dataset may be on a file system that is only read */
+            add_target(tree, tree->links.items[i], ret);
+    }
+    for (size_t i = 0; i < tree->file_links.count; i++)
+        add_target(tree, tree->file_links.items[i], ret);
+}
+
 struct behind_links links_search(struct job_files *job_files)
 {
     const struct tree following = { .root = job_files->tree.root, .follows_links = true };

@@ -7,6 +7,7 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/checkpoint.c daemon/agent/exec/files/checkpoint.h \
   daemon/agent/exec/files/checkpoint_upload.c \
   daemon/agent/exec/files/data_check.c daemon/agent/exec/files/data_check.h \
+  daemon/agent/exec/files/flush.c daemon/agent/exec/files/flush.h \
   daemon/agent/exec/files/job_files.c daemon/agent/exec/files/job_files.h \
   daemon/agent/exec/files/links.c daemon/agent/exec/files/links.h \
   daemon/agent/exec/files/mark.c daemon/agent/exec/files/mark.h \

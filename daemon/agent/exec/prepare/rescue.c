@@ -18,6 +18,7 @@
 #include "exec/environment/scratch.h"
 #include "exec/files/survey.h"
 #include "exec/prepare/steps.h"
+#include "io/durable.h"
 #include "io/files.h"
 #include "io/system.h"
 
@@ -181,11 +182,14 @@ static int commit(int directory, struct kept_copy earlier, struct kept_copy copy
     owned(free) char *name = text_format("attempt-%" PRIu32, copy.attempt);
     owned(free) char *old = text_format("attempt-%" PRIu32, earlier.attempt);
     owned(free) char *text = text_format("%" PRIu32 " %" PRId64 "\n", copy.attempt, copy.length_us);
+    int r = durable_sync_tree(directory, UNFINISHED);
 
+    if (r < 0)
+        return r;
     files_remove_tree(directory, name);
     if (renameat(directory, UNFINISHED, directory, name) < 0)
         return -errno;
-    int r = files_replace(directory, LENGTH_FILE, text, strlen(text), NULL);
+    r = files_replace(directory, LENGTH_FILE, text, strlen(text), NULL);
     if (r == 0 && earlier.attempt != copy.attempt)
         files_remove_tree(directory, old);
     return r;

@@ -434,6 +434,8 @@ void checkpoints_scan(struct supervisor *self, bool is_full)
         mark_unfinished_save(self);
     job_files_mark(job_files, &job_files->mark, false);
     on_scanned(self);
+    if (self->stage >= STAGE_DRAIN)
+        result_on_last_scan(self);
 }
 
 static bool has_new_weights(struct supervisor *self)
@@ -740,15 +742,20 @@ static bool is_stored_already(const struct supervisor *self, const struct file_i
            !names_other_model;
 }
 
+/* A job on one host can free its systems during the sync. Any other waits in result_release(). */
+static void finish_after_sync(struct supervisor *self)
+{
+    if (self->attempt->launch->start->gang || !result_needs_sync(self) || result_sync(self))
+        supervisor_finish(self);
+}
+
 static void store_at_end(struct supervisor *self)
 {
     bool in_gang = self->attempt->launch->start->gang != NULL;
     bool is_fixed = self->result.index.header != NULL;
 
     if (!needs_another_try(self)) {
-        /* A job on one host can free its systems during the sync. */
-        if (in_gang || !result_needs_sync(self) || result_sync(self))
-            supervisor_finish(self);
+        finish_after_sync(self);
         return;
     }
     if (!is_fixed)
@@ -761,7 +768,7 @@ static void store_at_end(struct supervisor *self)
     backup_on_last_scan(self, checkpoint->is_unchanged);
     if (checkpoint->is_unchanged && !in_gang) {
         checkpoint_free(checkpoint);
-        supervisor_finish(self);
+        finish_after_sync(self);
     } else {
         checkpoints_submit(self, checkpoint);
     }

@@ -64,11 +64,12 @@ bool handover_is_stalled(const struct supervisor *self)
     return self->suspended || boottime_us() - since_us > STALL_US + extra_us;
 }
 
-/* Between two tries of the last backup, the queue is empty. */
+/* Between two tries of the last backup, the queue is empty. After a complete backup there may be no
+ * report for the record, so the job keeps its systems until its sync ends. */
 static bool is_slow(const struct supervisor *self)
 {
     const struct backup *backup = &self->backup;
-    bool is_working = backup->count > 0 || self->result.sync.is_busy;
+    bool is_working = backup->count > 0 || (self->result.sync.is_busy && !backup->is_complete);
 
     return is_working && !backup->capture.is_busy &&
            boottime_us() - self->drained_us >= QUICK_BACKUP_US;

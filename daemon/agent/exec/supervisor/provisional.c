@@ -1,25 +1,24 @@
 /* Slurm may end the allocation before the controller returns. So once the program has ended without
  * contact, the supervisor tells its agent how the attempt ends if the last backup never arrives.
  * It goes on waiting for that backup; host/programs/slurm.c decides when to give up. */
+#include <fcntl.h>
 #include <inttypes.h>
 
-#include "archive/in_place.h"
 #include "exec/isolation/redirect.h"
 #include "exec/supervisor/state.h"
+#include "io/durable.h"
 #include "model/attempt_files.h"
 #include "model/message.h"
 #include "net/channel.h"
 
 /* Whether all files of the job have reached the disk in the user's own directory. This blocks. */
-static bool sync_output_directory(const struct supervisor *self)
+static bool sync_output_directory(struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
-    const atomic_bool is_cancelled = false;
 
     return job_files_have_lasting_root(&self->job_files) &&
            job_files_may_skip(&self->job_files, &tree->files) &&
-           !redirect_is_needed(self->attempt) &&
-           in_place_sync(tree->root, &tree->files, &is_cancelled) == 0;
+           !redirect_is_needed(self->attempt) && result_await_sync(self) == 0;
 }
 
 /* The report that leaves the last checkpoint in place, or NULL. The caller frees it. A job on
@@ -83,15 +82,15 @@ static bool agree_on_end(struct supervisor *self)
 static bool leave_to_courier(struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
-    const atomic_bool is_cancelled = false;
 
     if (attempt_follows_leader(self->attempt))
         return true;
     checkpoints_scan(self, true);
     struct checkpoint *checkpoint = checkpoints_preview_last(self);
-    bool is_recorded = !tree->omitted &&
-                       in_place_sync(tree->root, &tree->files, &is_cancelled) == 0 &&
-                       result_record(self, &checkpoint->index, checkpoint->report) == 0;
+    bool is_recorded =
+        !tree->omitted && result_await_sync(self) == 0 &&
+        (!tree->private_root || durable_sync_tree(AT_FDCWD, tree->private_root) == 0) &&
+        result_record(self, &checkpoint->index, checkpoint->report) == 0;
     checkpoint_free(checkpoint);
     return is_recorded;
 }
@@ -113,6 +112,8 @@ static int send_provisional_end(struct supervisor *self)
     bool has_courier = run_dir && needs_backup;
     struct outcome outcome;
 
+    if (result_needs_sync(self)) /* the directory of --sync may have files that no scan lists */
+        result_await_sync(self);
     provisional.needs_vault = has_courier ? !leave_to_courier(self) : needs_backup;
     if (has_files && !provisional.needs_vault && tree->is_users) {
         provisional.directory = (char *)tree->root;

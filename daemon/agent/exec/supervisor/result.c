@@ -11,6 +11,7 @@
 #include "exec/environment/scratch.h"
 #include "exec/files/cache.h"
 #include "exec/supervisor/state.h"
+#include "io/durable.h"
 #include "io/files.h"
 #include "model/attempt_files.h"
 #include "model/message.h"
@@ -137,46 +138,77 @@ static void record_sync(const struct attempt *attempt)
     fsync(attempt->spool[SPOOL_STATE]);
 }
 
-static int sync_files(void *userdata, struct diag *diag)
+bool result_needs_sync(const struct supervisor *self)
 {
-    struct supervisor *self = userdata;
-    const struct tree *tree = &self->job_files.tree;
-
-    return in_place_sync(tree->root, &tree->files, &self->result.needs_no_sync);
+    return supervisor_has_succeeded(self) && flush_has_users_files(&self->job_files);
 }
 
 bool result_sync(struct supervisor *self)
 {
-    struct worker *worker = &self->result.sync;
+    struct result *result = &self->result;
+    struct worker *worker = &result->sync;
 
-    if (!worker->run)
-        worker_start(worker, self->wake, sync_files, self);
-    else if (worker_collect(worker) && worker->error == 0 && self->handover.stage == HANDOVER_DONE)
+    worker_collect(worker);
+    /* The kernel reports lost bytes only once, so a second sync would succeed. */
+    if (!worker->is_busy && !result->is_flush_current && !durable_has_lost_data(worker->error)) {
+        flush_prepare(&result->flush, &self->job_files);
+        result->is_flush_current = true;
+        worker_start(worker, self->wake, flush_run, &result->flush);
+    }
+    bool is_synced = !worker->is_busy && worker->error == 0;
+    if (is_synced && self->handover.stage == HANDOVER_DONE && !result->has_recorded_sync) {
         record_sync(self->attempt);
+        result->has_recorded_sync = true;
+    }
     return !worker->is_busy;
 }
 
-bool result_needs_sync(const struct supervisor *self)
+int result_await_sync(struct supervisor *self)
 {
-    return supervisor_has_succeeded(self) && self->job_files.tree.is_users &&
-           !self->backup.is_complete;
+    while (!result_sync(self))
+        worker_wait(&self->result.sync);
+    return self->result.sync.error;
+}
+
+void result_on_last_scan(struct supervisor *self)
+{
+    struct result *result = &self->result;
+
+    result->has_last_scan = true;
+    if (!index_has_same_tree(&result->flush.scanned, &self->job_files.tree.files))
+        result->is_flush_current = false;
+    if (result_needs_sync(self))
+        result_sync(self);
+}
+
+static void on_failed_sync(struct supervisor *self, int error)
+{
+    if (durable_has_lost_data(error)) {
+        owned(free) char *text = text_format(
+            "the program has finished, but its files could not be written to the disk: %s",
+            strerror(-error));
+        self->ending.sync_failure = supervisor_keep(text);
+    } else if (error != -ENOENT) { /* result_check_directory() reports a missing directory */
+        free(self->result_state.doubt);
+        self->result_state.doubt = text_format(
+            RESULT_IN_DOUBT ", because they cannot be synced to the disk: %s", strerror(-error));
+        job_log_warn(&self->job_log, "%s", self->result_state.doubt);
+    }
 }
 
 void result_release(struct supervisor *self)
 {
     struct result *result = &self->result;
+    bool needs_sync = result_needs_sync(self);
 
-    result->needs_no_sync = !result_needs_sync(self);
-    if (!result->needs_no_sync)
-        result_sync(self);
+    result->flush.is_cancelled = !needs_sync;
+    if (needs_sync && !result->has_last_scan && !result->recalled) /* the attempt was aborted */
+        checkpoints_scan(self, true);
+    int r = needs_sync ? result_await_sync(self) : 0;
+    if (r < 0)
+        on_failed_sync(self, r);
     worker_wait(&result->sync);
-    if (result->needs_no_sync || result->sync.error == 0)
-        return;
-    free(self->result_state.doubt);
-    self->result_state.doubt = text_format(RESULT_IN_DOUBT ", because they cannot be "
-                                                           "synced to the disk: %s",
-                                           strerror(-result->sync.error));
-    job_log_warn(&self->job_log, "%s", self->result_state.doubt);
+    flush_done(&result->flush);
 }
 
 /* ---- the record ---- */

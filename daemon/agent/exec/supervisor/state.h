@@ -25,6 +25,7 @@
 #include "base/cleanup.h"
 #include "base/map.h"
 #include "engine/verdict.h"
+#include "exec/files/flush.h"
 #include "exec/files/restore/deleted.h"
 #include "exec/files/restore/resume.h"
 #include "exec/files/scanner.h"
@@ -93,8 +94,11 @@ struct result {
     bool has_lost_model;              /* a file of the model changed before it was stored */
     bool may_skip;                    /* its backup, which needs at most `unstored_bytes` */
     uint64_t unstored_bytes;
-    struct worker sync;
-    atomic_bool needs_no_sync;
+    struct worker sync; /* it reads `flush` while it is busy */
+    struct flush flush;
+    bool has_last_scan;    /* one of STAGE_DRAIN */
+    bool is_flush_current; /* it has the files of the newest scan */
+    bool has_recorded_sync;
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there is one, grouped by topic */
@@ -362,12 +366,17 @@ void result_set_report(struct supervisor *self, Wafer__CheckpointReport *report)
 bool result_take_new_save(struct supervisor *self);
 /* A file of the final model has changed before it was stored, so another try is useless. */
 void result_note_lost_model(struct supervisor *self);
-/* Whether the job is about to succeed with files that only the user's directory has. */
+/* Whether the job is about to succeed with files in the user's directory. A complete backup does
+ * not replace their sync, because the user and the next job read the directory. */
 bool result_needs_sync(const struct supervisor *self);
-/* Sync the files of the last scan in the background. Returns true once that has ended. No scan may
- * follow. */
+/* Sync the files of the last scan in the background. Returns true once that has ended. */
 bool result_sync(struct supervisor *self);
-void result_release(struct supervisor *self); /* blocks if a sync is needed */
+/* The same, but it blocks. Returns 0 or a negative errno. */
+int result_await_sync(struct supervisor *self);
+/* After each scan of STAGE_DRAIN. It starts a needed sync, which then runs beside the backup. */
+void result_on_last_scan(struct supervisor *self);
+/* Wait for a needed sync. If the disk has lost some bytes, the job does not succeed. */
+void result_release(struct supervisor *self);
 /* Write the index and the report of the last backup to the spool. Returns 0 or a negative errno. */
 int result_record(struct supervisor *self, const struct file_index *index,
                   Wafer__CheckpointReport *report);

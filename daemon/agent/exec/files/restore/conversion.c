@@ -232,7 +232,7 @@ static int copy_path(struct job_files *job_files, const char *path, const char *
     owned(free) char *copied = text_format("%s/%s", unfinished, basename(real));
     owned(free) char *wanted = text_format("%s/%s", directory, basename(absolute));
     owned(in_place_done) struct in_place found = { .lost_count = 0 };
-    const struct in_place_copy options = { unfinished, false, &job_files->store.is_closed };
+    const struct in_place_copy options = { unfinished, &job_files->store.is_closed };
 
     tree_scan_external(real, &found.files);
     index_sort(&found.files);

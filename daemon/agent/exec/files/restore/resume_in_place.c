@@ -113,7 +113,7 @@ int later_find(struct resumption *self, struct later *later, struct diag *diag)
         job_files_forget_stored(job_files);
     if (!matches || strcmp(originals->directory, job_files->tree.root) == 0)
         return 0;
-    const struct in_place_copy copy = { job_files->tree.root, false, &job_files->store.is_closed };
+    const struct in_place_copy copy = { job_files->tree.root, &job_files->store.is_closed };
     return in_place_copy(originals, &later->found, &copy, diag);
 }
 
@@ -220,7 +220,7 @@ int resume_copy_initial(struct resumption *self, const Wafer__CheckpointState *c
     struct job_files *job_files = self->job_files;
     const Wafer__Originals *originals = checkpoint->originals;
     owned(in_place_done) struct in_place found = { .lost_count = 0 };
-    const struct in_place_copy copy = { directory, false, &job_files->store.is_closed };
+    const struct in_place_copy copy = { directory, &job_files->store.is_closed };
     struct diag why;
 
     if (in_place_scan(originals, &found, &why) < 0)
