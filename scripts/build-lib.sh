@@ -17,7 +17,7 @@ use_ccache() {
 configure_quick_build() {
     printf 'source = %s\ninclude $(source)/scripts/quick-build.mk\n' "$root" >GNUmakefile
     if [ ! -f Makefile ]; then
-        "$root/configure" CC="$ccache${CC:-cc}"
+        "$root/configure" --disable-dependency-tracking CC="$ccache${CC:-cc}" # quick-build.mk tracks them
     elif grep -qx 'CHECK_LIBS = *' Makefile && pkg-config --exists check; then
         ./config.status --recheck && ./config.status
     fi
