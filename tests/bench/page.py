@@ -15,10 +15,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [ROOT / "docs/evaluate/performance.md", ROOT / "docs/develop/benchmarks.md"]
 README = ROOT / "README.md"
-HEADLINES = ["training_vs_plain", "restart_vs_torchrun", "move_vs_rsync"]
+HEADLINES = ["training_added_s", "restart_vs_torchrun", "move_vs_rsync"]
 ROW = re.compile(r"^\| (.*) \| `(\w+)` \|$", re.MULTILINE)
-BOLD = re.compile(r"\*\*[\d.,]+(%| m?s)?\*\*")
-TIME = re.compile(r"([\d.]+)( m?s)\b")
+BOLD = re.compile(r"\*\*-?[\d.,]+(%| m?s)?\*\*")
+TIME = re.compile(r"(-?[\d.]+)( m?s)\b")
 QUOTED = re.compile(r"(?<=## Performance\n\n)(- .*\n)*")
 UNITS = {"": 1, "%": 0.01, " s": 1, " ms": 0.001}
 

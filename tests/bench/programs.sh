@@ -1,5 +1,5 @@
 #!/bin/sh
-# programs.sh [jobs|short|sleeping|restart|checkpoint|restic|written|training|outputs|watch]...: real programs beside their peers, one JSON figure per line.
+# programs.sh [jobs|short|sleeping|restart|checkpoint|restic|written|training|ending|outputs|watch]...: real programs beside their peers, one JSON figure per line.
 # A comparison is left out if its peer is missing: scripts/install-deps slurm torch bench, and WAFERD_TORCH_PYTHON.
 # shellcheck disable=SC1091,SC2013,SC2016,SC2086
 set -eu
@@ -169,6 +169,7 @@ bench_written() {
 
 # A fixed amount of work on one core, in five parts. Each is followed by a save of 256 MiB, and the last two are kept.
 # The times run from the command to its exit, so Waferd's includes the start and the last backup.
+train() { rm -rf out && mkdir out && sync && seconds "$@" python3 train.py "$work"; } # [WRAPPER...]
 bench_training() {
     cat >train.py <<'END'
 import hashlib, os, sys, time
@@ -190,14 +191,30 @@ for step in range(1, 51):
             os.remove(f"out/step-{step - 20}.pt")
 END
     work=$(python3 train.py calibrate) && : >pairs
-    for _ in $(seq "${TRAINING_PAIRS:-3}"); do
-        rm -rf out && mkdir out && sync && plain=$(seconds python3 train.py "$work")
-        rm -rf out && mkdir out && sync && ours=$(seconds wafer run -q --name training --output-dir out python3 train.py "$work")
+    for pair in $(seq "${TRAINING_PAIRS:-7}"); do # the two take turns in going first
+        [ $((pair % 2)) = 0 ] || plain=$(train)
+        ours=$(train wafer run -q --name training --output-dir out)
         wafer ckpt ls training | grep -q '@50.*VERIFIED'
-        echo "$plain $ours" >>pairs && await 'wafer data delete -q --yes training >/dev/null'
+        await 'wafer data delete -q --yes training >/dev/null'
+        [ $((pair % 2)) = 1 ] || plain=$(train)
+        echo "$plain $ours" >>pairs
     done
     rm -r out
-    figure training_vs_plain "$(of_pairs '$1 / $2')" "five saves of 256 MiB: $(of_pairs '$2') s, plain $(of_pairs '$1') s; median of $(wc -l <pairs) pairs"
+    added=$(awk '{ print $2 - $1 }' pairs | sort -g)
+    figure training_added_s "$(echo "$added" | median)" \
+        "plain $(of_pairs '$1') s; from $(echo "$added" | head -n 1) s to $(echo "$added" | tail -n 1) s in $(wc -l <pairs) pairs" s
+}
+
+# From the exit of a program that has just saved until its job has succeeded. The limit is a sync of the same file.
+bench_ending() {
+    head -c 256M /dev/urandom >weights && : >pairs
+    for _ in $(seq 9); do
+        rm -rf out && mkdir out && sync && cp weights out/model.pt && plain=$(seconds sync out/model.pt)
+        rm -r out && sync && wafer run -q --name ending --output-dir out sh -c 'cp weights out/model.pt && date +%s.%N >stamp'
+        echo "$plain $(calc "$(now) - $(cat stamp)")" >>pairs && await 'wafer data delete -q --yes ending >/dev/null'
+    done
+    rm -r out weights
+    figure ending_wait_s "$(of_pairs '$2')" "after a save of 256 MiB; its sync alone takes $(of_pairs '$1') s; medians of 9" s
 }
 
 vault_bytes() { du -sb "dev/vault/ckpt/$id" | cut -f1; }
@@ -236,5 +253,5 @@ bench_watch() {
 }
 
 await 'wafer run -q true'
-[ $# -gt 0 ] || set -- jobs short sleeping restart checkpoint restic written training outputs watch
+[ $# -gt 0 ] || set -- jobs short sleeping restart checkpoint restic written training ending outputs watch
 for part; do "bench_$part"; done

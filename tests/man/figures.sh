@@ -16,7 +16,8 @@ update --check
 ok 'each figure has one row, and the README quotes the overhead, the restart and the move'
 
 cat >bench.json <<'END'
-[{"name": "training_vs_plain", "value": 0.5012, "note": "five saves of 256 MiB: 80.2 s, plain 40.1 s; median of 3 pairs"},
+[{"name": "training_added_s", "value": 5.012, "note": "plain 40.1 s; from -0.52 s to 8.04 s in 7 pairs"},
+ {"name": "s3_restore_vs_s5cmd", "value": 0.5012, "note": ""},
  {"name": "move_vs_rsync", "value": 4, "note": "2100 ms, rsync and sbatch 8400 ms"},
  {"name": "restart_vs_torchrun", "value": 5.5, "note": "2 ranks, median of 9: 20 ms with a 1 MiB restore, torchrun 110 ms"},
  {"name": "restart_100k_s", "value": 2.5, "note": "at most 9 s"},
@@ -24,7 +25,8 @@ cat >bench.json <<'END'
  {"name": "ls_10k_ms", "value": 12345.6, "note": ""}]
 END
 update bench.json &&
-    grep -q 'Overhead.*\*80 s\*.*\*40 s\*.*\*50%\*' README.md &&
+    grep -q 'Overhead.*\*5 s\*.*\*40 s\*.*\*-0.52 s\*.*\*8 s\*' README.md &&
+    grep -q '\*50%\*.*s3_restore_vs_s5cmd' $page &&
     grep -q 'Restart.*\*5.5\*' README.md &&
     grep -q 'Move.*\*2.1 s\*.*\*8.4 s\*.*\*4\*' README.md &&
     grep -q '\*2.5 s\*.*restart_100k_s' $page &&
@@ -39,7 +41,7 @@ echo '[{"name": "move_vs_rsync", "value": 9, "note": "fast"}]' >bench.json
     grep -q 'lacks a time' out
 ok 'a sentence never keeps the times of an earlier run'
 
-sed -i 's/\*50%/*51%/' README.md
+sed -i 's/\*40 s/*41 s/' README.md
 ! update --check &&
     grep -q 'does not quote' out
 ok 'another figure in the README fails the check'
