@@ -11,10 +11,10 @@ retries_max=3
 
 # begin_run: mention earlier failures, and arrange that every exit ends with the report.
 begin_run() {
-    began=$(date +%s) step=0 busy_loops='' results=$work/results
+    began=$(date +%s) busy_loops='' results=$work/results
     rm -rf "$results"
     mkdir -p "$results"
-    for part in failed flaky detected failed-steps times scripts cpu skipped cases; do : >"$results/$part"; done
+    for part in failed flaky detected failed-steps steps times scripts cpu waits skipped cases; do : >"$results/$part"; done
     mention_earlier_runs
     kept=$cache/failures/$(date -u +%Y%m%dT%H%M%SZ)-$$
     mkdir -p "$kept" 2>/dev/null || { kept=$results/kept && mkdir "$kept"; }
@@ -37,8 +37,8 @@ keep_text() { tee -a "$kept/summary" || :; }
 keep_log() { cp "$1" "$kept/$(echo "$2" | tr / -).log" || :; } # FILE NAME
 
 say() {
-    step=$((step + 1)) step_title=$*
-    printf '[%2d] %4d s  %s\n' "$step" $(($(date +%s) - began)) "$*" | keep_text
+    echo "$*" >>"$results/steps"
+    printf '[%2d] %4d s  %s\n' "$(wc -l <"$results/steps")" $(($(date +%s) - began)) "$*" | keep_text
 }
 
 # fail_step NAME REASON: record a failure that is not the result of a test.
@@ -154,6 +154,7 @@ run_tests() (
         [ -f "$base.trs" ] || { is_complete=no && continue; }
         grep -qx ':recheck: no' "$base.trs" || failed_tests="$failed_tests $test"
         sed -n "s|^# Elapsed time: \([0-9]*\) s\$|\1 $name: $test|p" "$base.log" | tail -n 1 >>"$results/scripts"
+        sed -n "s|^# Expired wait: |$name: $test: |p" "$base.log" | cut -c1-200 >>"$results/waits"
         sed -n "s|^# CPU time, user and system:|${test%/*}|p" "$base.log" | tail -n 1 >>"$results/cpu"
     done
     if [ "$is_complete" = no ] || { [ "$make_status" -ne 0 ] && [ -z "$failed_tests" ]; }; then fail_logged "$name"; fi
@@ -199,6 +200,8 @@ report() {
     print_seconds <"$results/times"
     [ ! -s "$results/scripts" ] || { echo 'The slowest scripts:' && sort -rn "$results/scripts" | sed -n 1,10p | print_seconds; }
     [ ! -s "$results/cpu" ] || { echo 'The CPU time of the scripts in each folder:' && sum_cpu_seconds | print_seconds; }
+    [ ! -s "$results/waits" ] || { echo 'These waits expired:' && sed 's/^/    /' "$results/waits"; }
+    [ ! -s "$results/parts" ] || cat "$results/parts"
     [ ! -d "$kept" ] || echo "The logs of the failures are in $kept"
     [ ! -s "$results/flaky" ] || echo 'These scripts failed, and then passed twice. List each in tests/flaky until it is fixed.'
     cat "$results/detected" "$results/flaky" "$results/failed"
@@ -215,7 +218,7 @@ end_run() {
     set +e
     [ -z "$busy_loops" ] || kill $busy_loops
     wait
-    [ "$status" -eq 0 ] || [ -s "$results/failed" ] || fail_step "${step_title-start}" "a command exited with status $status"
+    [ "$status" -eq 0 ] || [ -s "$results/failed" ] || fail_step "$(tail -n 1 "$results/steps" | grep . || echo start)" "a command exited with status $status"
     [ -s "$results/failed" ] || [ -s "$results/flaky" ] || rm -rf "$kept"
     report
     [ ! -s "$results/failed" ] || exit 1

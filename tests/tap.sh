@@ -8,9 +8,10 @@ number=0 failed=0 after_failure=
 slowness=${CK_TIMEOUT_MULTIPLIER:-1}
 # Every random choice follows from this seed, so that a second run makes the same choices.
 : "${WAFERD_SEED:=1}"
-# A file, because a check at the end of a pipeline runs in a subshell. tests/run-script provides it.
+# Files, because a check at the end of a pipeline runs in a subshell. tests/run-script provides them.
 checks=${WAFERD_CHECKS_FILE:-/dev/null}
-unset WAFERD_CHECKS_FILE
+expired_waits=${WAFERD_WAITS_FILE:-/dev/null}
+unset WAFERD_CHECKS_FILE WAFERD_WAITS_FILE
 
 describe_failure() { :; }
 is_hopeless() { false; } # COMMAND...: waiting for this command can no longer succeed
@@ -72,6 +73,7 @@ within() {
             shift 3
             "$@" 2>/dev/null && return
             diagnose "waited in vain for: $*"
+            printf '%s\n' "$*" 2>/dev/null | sed -n 1p >>"$expired_waits"
             return 1
         fi
         # Frequent tries would take the processors from the work that is awaited.

@@ -7,7 +7,7 @@ for tool in autoreconf git; do
 done
 project=$folder/project plans=$folder/plans runs=$folder/runs
 mkdir -p "$project/scripts" "$project/tests/compat" "$project/tests/e2e" "$project/tests/base" "$project/tests/fuzz" "$folder/bin"
-for file in check scripts/check-lib.sh scripts/build-lib.sh scripts/quick-build.mk tests/run-script; do cp "$top_srcdir/$file" "$project/$file"; done
+for file in check scripts/check-lib.sh scripts/check-release.sh scripts/build-lib.sh scripts/quick-build.mk tests/run-script; do cp "$top_srcdir/$file" "$project/$file"; done
 last_release=$("$top_srcdir/tests/compat/build_releases.sh" --last)
 [ -x "$top_srcdir/tests/compat/releases_$last_release.sh" ] && [ -f "$top_srcdir/tests/compat/$last_release.tar.gz" ]
 ok 'the release that CI builds has a test of its executables, and its stored data'
@@ -25,15 +25,19 @@ case $plan in
 "") printf "ok 1 - first\nok 2 - second\n1..2\n" ;;
 xskip) echo "1..0 # SKIP no peer" ;;
 xexit) exit 3 ;;
+xwait) echo "is_ready 7" >>"$WAFERD_WAITS_FILE" && printf "ok 1 - first\nok 2 - second\n1..2\n" ;;
+xedit) echo more >>"$HOME/project/guard" && printf "ok 1 - first\nok 2 - second\n1..2\n" ;;
+xkill) kill -9 "$(cat "$HOME/check.pid")" ;;
 *) printf "ok 1 - first\nnot ok 2 - second\n# %s\n1..2\n" "${plan#x}" && exit 1 ;;
 esac'
 for test in e2e/main.sh e2e/cli.sh e2e/kills.sh e2e/slow.sh combinations/peers.sh base/test_unit; do program "tests/$test" "exec act $(basename "${test%.*}")"; done
 program scripts/install-deps '[ "$1" != --cache ] || exec echo "$HOME/cache"; act dependencies >/dev/null'
 for name in lint cross-portable check-unstable; do program scripts/$name "act $name"; done
+echo 'mkdir -p "$2"' >>scripts/cross-portable
 program tests/compat/build_releases.sh 'case $1 in
 --commit) cat "$HOME/commit" ;;
 --last) echo 0.7.0 ;;
-*) mkdir "$1" && echo "${2:-all}" >"$1/built" ;;
+*) mkdir -p "$1" && echo "${2:-all}" >"$1/built" ;;
 esac'
 : >tests/fuzz/fuzz_one.c
 echo '# no case' >tests/flaky
@@ -45,7 +49,7 @@ printf '%s\n' 'AC_INIT([waferd],[1])' 'AM_INIT_AUTOMAKE([foreign no-dependencies
     command grep -E '^(TEST_EXTENSIONS|[A-Z_]*LOG_(DRIVER|COMPILER)) =' -h "$top_srcdir/Makefile.am" "$top_srcdir/tests/local.mk" | sed 's|build-aux/||'
     echo 'pkgdata_DATA = tests/flaky'
     echo 'TESTS = tests/e2e/main.sh tests/e2e/cli.sh tests/e2e/kills.sh tests/e2e/slow.sh tests/combinations/peers.sh tests/base/test_unit'
-    printf '%s:\n\t%s\n' all-local '@act build >/dev/null' extra-programs @: list-tests "@printf '%s\\n' \$(TESTS)" \
+    printf '%s:\n\t%s\n' all-local '@act build >/dev/null' check-local '@echo $(TESTS) >$$HOME/order' extra-programs @: list-tests "@printf '%s\\n' \$(TESTS)" \
         deb 'mkdir -p packages/waferd-1 && cd packages/waferd-1 && $(abs_top_srcdir)/configure' \
         fuzzers 'mkdir -p tests/fuzz && echo "act fuzzer" >tests/fuzz/fuzz_one && chmod +x tests/fuzz/fuzz_one'
 } >Makefile.am
@@ -60,7 +64,7 @@ check() {
     wanted=$1
     shift
     : >"$runs"
-    env -i HOME="$folder" PATH="$folder/bin:$PATH" ${seed:+WAFERD_SEED=$seed} ./check "$@" >"$folder/out" 2>&1
+    env -i HOME="$folder" PATH="$folder/bin:$PATH" ${seed:+WAFERD_SEED=$seed} sh -c 'echo $$ >"$HOME/check.pid" && exec ./check "$@"' sh "$@" >"$folder/out" 2>&1
     status=$?
     rm -rf "$plans"
     same "$status" "$wanted"
@@ -101,6 +105,12 @@ ok 'a unit test is not retried'
 is_final() { plan main "quick 1 $1" && check 1 && ran 1 main; }
 is_final 'SUMMARY: AddressSanitizer: heap-use-after-free' && is_final 'a.c:1:1: runtime error: shift' && is_final 'waferd: Assertion `x` failed.'
 ok 'nor is a sanitizer report or an assertion'
+
+plan cli 'quick 1 wait' &&
+    check 0 &&
+    out_has 'These waits expired:' &&
+    out_has '    quick-tests: tests/e2e/cli.sh: is_ready 7'
+ok 'the report names a wait that has expired in a passing script'
 
 plan build 'quick 1' && check 1 && ran 0 main && tail -n 2 "$folder/out" | grep -q '^FAILED quick-build: make.*\*\*\*' && kept quick-build.log &&
     ends_with '0 passed, 1 failed, 0 skipped'
@@ -172,6 +182,14 @@ refuses_tiers /slow/d 'add a row for e2e/slow.sh' &&
     refuses_tiers /slow/p 'e2e/slow.sh has two rows' &&
     refuses_tiers s/never/nver/ 'combinations/peers.sh needs one of'
 ok 'each script needs one valid row in tests/tiers, and each row a script'
+manual=docs
+program tests/e2e/slow.sh "exec act slow \$top_srcdir/$manual" &&
+    refuses_tiers '' 'e2e/slow.sh reads the manual'
+ok 'a script that names the manual must be marked'
+sed -i '/slow/s/$/ 30 docs/; /kills/s/$/ 200/' tests/tiers &&
+    check 0 &&
+    same "$(cat "$folder/order")" 'tests/e2e/kills.sh tests/e2e/main.sh tests/e2e/cli.sh tests/base/test_unit'
+ok 'the script with the most seconds starts first'
 
 echo 'e2e/one_cuda.sh all never' >>tests/tiers
 program tests/e2e/one_cuda.sh 'exec act "cuda$WAFERD_REQUIRE_GPU"' && sed -i 's|^TESTS = |&tests/e2e/one_cuda.sh |' build-check/quick/Makefile &&
@@ -179,8 +197,80 @@ program tests/e2e/one_cuda.sh 'exec act "cuda$WAFERD_REQUIRE_GPU"' && sed -i 's|
     program "$folder/bin/nvidia-smi" 'echo GPU 0: A' && check 0 --gpu && ran 1 cuda1 && ran 0 main
 ok '--gpu fails without a GPU, and else runs only the tests that use one'
 
-echo 'tests/e2e/main.sh second' >>tests/flaky && plan main 'gcc 1' && check 1 --release && ran 1 'main gcc .* releases=all' && ran 0 '.* seed=1 ' &&
-    ran 1 'peers gcc' && ran 1 'slow sanitizers' && ran 1 'test_unit tsan' && ran 0 'main tsan' && ran 1 fuzzer && ran 1 check-unstable &&
-    ran 1 cross-portable && out_has 'FAILED flaky: tests/flaky must list no case'
-ok '--release adds sanitizers, fuzzers, all releases and a new seed, and accepts nothing flaky'
+sed -i /one_cuda/d tests/tiers
+# The parts need a script in each of these folders.
+mkdir tests/slurm tests/trainers docs
+for test in slurm/pool trainers/torch; do
+    program "tests/$test.sh" "exec act ${test#*/}"
+    echo "$test.sh release release" >>tests/tiers
+    sed -i "s|^TESTS = |&tests/$test.sh |" Makefile.in
+done
+echo first >docs/guide.md
+seed_of() { sed -n "s/^$1 .* seed=\([0-9]*\) .*/\1/p" "$runs" | sort -u; } # NAME
+has_part() { grep -qE "^    $1 +$2" "$folder/out"; }                       # PART STATE
+
+check 1 --release --list &&
+    has_part core 'not run' &&
+    check 64 --release --part none &&
+    out_has "there is no part 'none'" &&
+    check 64 --part core
+ok '--release lists its parts, and refuses an unknown one'
+
+check 0 --release --part core &&
+    ran 1 'main gcc .* releases=all' &&
+    ran 1 'peers gcc' &&
+    ran 0 '.* sanitizers' &&
+    ran 0 pool &&
+    ran 0 slow &&
+    first_seed=$(seed_of main) &&
+    [ "$first_seed" -gt 1 ] &&
+    has_part core passed &&
+    check 1 --release --list
+ok 'one part runs alone, with all releases and a new seed, and does not complete the check'
+
+plan check-unstable 'project 1 kill' &&
+    plan pool 'gcc 1' &&
+    check 137 --release &&
+    ran 0 'main gcc' &&
+    ran 1 'torch gcc' &&
+    ran 1 'slow sanitizers' &&
+    ran 1 'pool sanitizers' &&
+    ran 1 'test_unit tsan' &&
+    ran 0 'main tsan' &&
+    ran 1 fuzzer &&
+    ran 1 lint &&
+    ran 1 cross-portable &&
+    same "$(seed_of pool)" "$first_seed"
+ok 'the whole check skips that part, continues after a failed one, and retries nothing'
+check 0 --release &&
+    same "$(grep -vE '^(dependencies|build) ' "$runs" | cut -d ' ' -f 1,3 | xargs)" \
+        "pool seed=$first_seed check-unstable seed=$first_seed slow seed=$first_seed" &&
+    has_part slurm 'passed in [0-9]+ s, after 1 failed' &&
+    check 0 --release --list
+ok 'after an interruption it runs only the open parts, with the same seed, and shows the earlier failure'
+
+echo second >docs/guide.md &&
+    check 1 --release --list &&
+    has_part docs outdated &&
+    check 0 --release &&
+    same "$(grep -vE '^(dependencies|build) ' "$runs" | cut -d ' ' -f 1,3)" "slow seed=$first_seed"
+ok 'a change of the manual repeats only the scripts that read it'
+seed=$((first_seed + 1)) check 1 --release --list &&
+    has_part core outdated &&
+    check 0 --release --list
+ok 'a part that has passed with another seed does not count'
+
+echo 'tests/e2e/main.sh second' >>tests/flaky &&
+    check 1 --release --list &&
+    has_part core outdated &&
+    check 1 --release --part lint &&
+    out_has 'FAILED flaky: tests/flaky must list no case' &&
+    has_part lint failed
+ok 'a change of the code outdates every part, and a release accepts nothing flaky'
+plan main 'gcc 1 edit' &&
+    check 1 --release --part core &&
+    out_has 'FAILED core: the source has changed during this part' &&
+    check 1 --release --list &&
+    has_part core outdated
+ok 'a part does not pass if the code changes meanwhile'
 finish

@@ -8,7 +8,7 @@ done
 project=$folder/project
 build=$project/quickstart.d/build
 mkdir -p "$project/scripts" "$project/tests/peers" "$folder/bin" "$folder/libraries"
-for file in check quickstart scripts/check-lib.sh scripts/build-lib.sh scripts/quick-build.mk tests/run-script; do
+for file in check quickstart scripts/check-lib.sh scripts/check-release.sh scripts/build-lib.sh scripts/quick-build.mk tests/run-script; do
     cp "$top_srcdir/$file" "$project/$file"
 done
 cd "$project" || exit 99
@@ -21,7 +21,8 @@ program scripts/tour '"$1/product"'
 program tests/product.sh './product && printf "ok 1\n1..1\n"'
 for peer in ports slurm sshd etcd; do echo 'slurm_stop() { :; }; etcd_stop() { :; }' >tests/peers/$peer.sh; done
 echo 'product.sh quick all' >tests/tiers
-echo 'int main(void) { return 0; }' >product.c
+echo '#define STATUS 0' >status.h
+printf '%s\n' '#include "status.h"' 'int main(void) { return STATUS; }' >product.c
 cat >configure.ac <<'END'
 AC_INIT([waferd],[1])
 AM_INIT_AUTOMAKE([foreign])
@@ -91,6 +92,16 @@ run 0 make -C "$build" portable wheel bench &&
     cmp "$build/optimized/product" "$build/bench.json"
 ok 'the archive, the wheel and the benchmark use those objects, and their files are in the first directory'
 
+follows_header() { # STATUS PROGRAM GOAL
+    echo "#define STATUS $1" >status.h &&
+        run 0 make -C "$build" "$3" &&
+        run "$1" "$build/$2"
+}
+follows_header 3 product all &&
+    follows_header 4 optimized/product bench &&
+    follows_header 0 product all
+ok 'a changed header rebuilds both builds'
+
 cd "$build" || exit 99
 run 0 "$project/configure" --prefix="$folder/my prefix" &&
     run 0 make install prefix="$folder/prefix" &&
@@ -106,6 +117,22 @@ if [ "$(id -u)" -eq 0 ]; then
     run 0 make -C "$build" install prefix="$folder/prefix" &&
         [ -z "$(find "$build/optimized" ! -uid 65534)" ]
     ok 'sudo make install leaves no file of root in the build of a user'
+fi
+
+# Without ccache, the generated headers are precompiled. status.h stands for one of them.
+if cc -v 2>&1 | grep -q '^gcc version'; then
+    plain=$folder/plain
+    mkdir "$plain" &&
+        echo 'proto_h = $(srcdir)/status.h' >>Makefile.am &&
+        printf '%s\n' '#pragma once' '#define STATUS 5' >status.h &&
+        run 0 autoreconf &&
+        run 0 sh -ec 'root=$PWD ccache=; . scripts/build-lib.sh; cd "$0"; configure_quick_build; make CPPFLAGS=-H' "$plain" &&
+        out_has '! ./precompiled.h.gch' &&
+        run 5 "$plain/product" &&
+        sed -i s/5/0/ status.h &&
+        run 0 make -C "$plain" &&
+        run 0 "$plain/product"
+    ok 'a build without ccache uses a precompiled header, which follows a change'
 fi
 
 echo 'int main(void) { int unused; return 0; }' >product.c

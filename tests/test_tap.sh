@@ -25,6 +25,9 @@ ok 'waiting ends when the controller has died'
 
 script 'is_hopeless() { true; }' 'within 9999 same found wanted' 'ok waited' && same "$(grep -c "'found' is not 'wanted'" "$folder/out")" 1
 ok 'a wait that fails prints only its last try'
+script 'is_hopeless() { true; }' 'within 9999 test 1 = 2 >/dev/null' 'ok silent' &&
+    out_has '# Expired wait: test 1 = 2'
+ok 'the log names an expired wait, wherever its output went'
 
 script 'mkdir "$folder/spool" && { echo "wafer-run: a.c:1: f: Assertion x failed." && seq 99; } >"$folder/spool/1.log"' false 'ok crashed' &&
     out_has 'spool/1.log:wafer-run: a.c:1: f: Assertion x failed.'

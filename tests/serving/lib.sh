@@ -17,7 +17,9 @@ c = s.socket(s.AF_UNIX); c.connect(sys.argv[1]); print(c.getsockopt(s.SOL_SOCKET
 stop_gateway() { haproxy=$(gateway_pid api) && kill "$haproxy"; }
 stop_serving() {
     [ -z "$clients" ] || kill "$clients" 2>/dev/null
-    for name in $(wafer -o name serve ls 2>/dev/null); do wafer -q serve down "$name" && within 5 all_free; done
+    services=$(wafer -o name serve ls 2>/dev/null)
+    for name in $services; do wafer -q serve down "$name"; done
+    [ -z "$services" ] || within 5 all_free
     stop_all
     stop_gateway
 }
