@@ -76,6 +76,21 @@ mkdir "$folder/disk/linked" "$folder/disk/far" &&
     cmp model.1 "$folder/disk/last.pt"
 ok 'so do files behind its links'
 
+# survives NAME COMMAND FILE: the command runs in a new directory, whose `out` is its output directory. It copies $model to FILE.
+survives() {
+    mkdir -p "$folder/disk/$1/out" "$folder/disk/$1/near" "$folder/disk/$1/far" &&
+        echo "model=$PWD/model.1 && cd $folder/disk/$1 && $2" >job.sh &&
+        cut_power_after "wafer run -q --output-dir $folder/disk/$1/out sh job.sh" &&
+        cmp model.1 "$folder/disk/$1/$3"
+}
+survives nested 'ln -s ../near out/link && ln -s ../far near/link && cp $model out/link/link/model.pt' far/model.pt
+ok 'so does a file behind two links'
+survives many 'for i in $(seq 40); do mkdir near/$i && ln -s ../near/$i out/$i; done; cp $model near/$(ls -f out | grep "[0-9]" | tail -n 1)/model.pt; ln -s near/*/model.pt found' found
+ok 'so does one behind more links than a scan lists'
+survives moved 'cp $model out/model.pt && mv out final' final/model.pt &&
+    survives replaced 'cp $model out/model.pt && mv out final && mkdir out' final/model.pt
+ok 'so does an output directory that the program has renamed'
+
 # The file comes first in the export, so no later sync covers for the link and the directory.
 has_outputs() { cmp model.1 "$1/a.pt" && same "$(readlink "$1/link")" a.pt && [ -d "$1/new" ]; }
 run 0 run -q --name outputs --output-dir "$folder/disk/here/out" sh -c 'cp model.1 $0/a.pt && ln -s a.pt $0/link && mkdir $0/new' "$folder/disk/here/out" &&

@@ -1,9 +1,11 @@
 #include "exec/files/flush.h"
 
-#include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 
 #include "archive/in_place.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
 #include "exec/files/links.h"
 #include "io/durable.h"
 #include "model/program_resources.h"
@@ -14,9 +16,16 @@ static bool runs_in_synced_directory(const struct attempt *attempt)
     return attempt->launch->in_slurm && sync_directory_of(attempt->spec);
 }
 
+/* Such a host does not list the files that it writes there. */
+static bool shares_first_hosts_directory(const struct job_files *job_files)
+{
+    return job_files->tree.is_leaders && job_files->attempt->output_dir;
+}
+
 bool flush_has_users_files(const struct job_files *job_files)
 {
-    return job_files->tree.is_users || runs_in_synced_directory(job_files->attempt);
+    return job_files->tree.is_users || shares_first_hosts_directory(job_files) ||
+           runs_in_synced_directory(job_files->attempt);
 }
 
 void flush_prepare(struct flush *flush, const struct job_files *job_files)
@@ -27,10 +36,17 @@ void flush_prepare(struct flush *flush, const struct job_files *job_files)
     flush->root = tree->root;
     index_foreach (&tree->files, file)
         index_add(&flush->scanned, file);
-    links_list_files(job_files, &flush->linked);
-    /* In the directory of the first host, the other hosts do not list the files that they write. */
-    flush->has_unlisted_files = tree->omitted || (tree->is_users && tree->is_leaders);
-    flush->has_unlisted_workdir = runs_in_synced_directory(job_files->attempt);
+    links_list_files(job_files, &flush->linked, &flush->unlisted);
+    if (tree_may_lack_files(tree))
+        strings_add(&flush->unlisted, text_copy(tree->root));
+    if (tree_has_lost_root(tree)) { /* as after `mv out final` */
+        owned(free) char *copy = text_copy(tree->root);
+        strings_add(&flush->unlisted, text_copy(dirname(copy)));
+    }
+    if (shares_first_hosts_directory(job_files))
+        strings_add(&flush->unlisted, text_copy(job_files->attempt->output_dir));
+    if (runs_in_synced_directory(job_files->attempt))
+        strings_add(&flush->unlisted, text_copy("."));
 }
 
 int flush_run(void *flush, struct diag *diag)
@@ -41,10 +57,8 @@ int flush_run(void *flush, struct diag *diag)
     if (r == 0 && self->linked.count)
         r = in_place_sync(self->root, &self->linked, &self->is_cancelled);
     /* The errors of a whole file system may be those of another program, so they are ignored. */
-    if (self->has_unlisted_files && !self->is_cancelled)
-        durable_sync_file_system(AT_FDCWD, self->root);
-    if (self->has_unlisted_workdir && !self->is_cancelled)
-        durable_sync_file_system(AT_FDCWD, ".");
+    for (size_t i = 0; i < self->unlisted.count && !self->is_cancelled; i++)
+        durable_sync_file_system(AT_FDCWD, self->unlisted.items[i]);
     return r;
 }
 
@@ -52,4 +66,6 @@ void flush_done(struct flush *flush)
 {
     index_donep(&flush->scanned);
     index_donep(&flush->linked);
+    strings_done(&flush->unlisted);
+    flush->unlisted = (struct strings){ .count = 0 };
 }

@@ -10,8 +10,8 @@ struct flush { /* zeroed: empty */
     const char *root;
     struct file_index scanned; /* a copy of the tree's files */
     struct file_index linked;  /* the job's files behind links */
-    bool has_unlisted_files;   /* `root` has files of this host that the scan lacks */
-    bool has_unlisted_workdir; /* the working directory is that of --sync */
+    /* The job may have other files near these directories, so their file systems are synced. */
+    struct strings unlisted;
     atomic_bool is_cancelled;
 };
 

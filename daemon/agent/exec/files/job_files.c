@@ -282,6 +282,8 @@ void job_files_claim(struct job_files *job_files)
         tree->root = attempt->output_dir;
         tree->private_root = attempt->checkpoint_dir;
         tree->is_users = true;
+        struct stat status;
+        tree->root_inode = stat(tree->root, &status) == 0 ? status.st_ino : 0;
     } else if (attempt->inner_dir) { /* a link there may lead to the files of others */
         mark_clock_offset_ns(tree->scratch, &now_ns);
     }

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "exec/files/saves/resume_choose.h"
 
-enum { ENTRIES_MAX = 20000 }; /* a link may lead to a large dataset */
+enum { ENTRIES_MAX = 20000, DIRECTORIES_MAX = 32 }; /* a link may lead to a large dataset */
 
 void behind_links_donep(struct behind_links *found)
 {
@@ -29,47 +29,91 @@ int64_t links_noted_since_ns(const struct job_files *job_files)
     return 0;
 }
 
-static void add_files(const struct job_files *job_files, const char *link, struct file_index *ret)
+/* The result borrows `root`. */
+static struct tree scan_behind(const struct job_files *job_files, const char *root)
 {
-    const struct tree *outer = &job_files->tree;
-    owned(free) char *root = tree_path(outer, link);
     struct tree tree = { .root = root,
-                         .scratch = outer->scratch,
-                         .job = outer->job,
+                         .scratch = job_files->tree.scratch,
+                         .job = job_files->tree.job,
                          .is_users = true,
                          .since_ns = job_files_first_start_ns(job_files),
                          .entries_max = ENTRIES_MAX };
 
     tree_scan(&tree, true);
-    index_foreach (&tree.files, file) {
+    return tree;
+}
+
+static void add_files(const struct tree *tree, const char *prefix, struct file_index *ret)
+{
+    index_foreach (&tree->files, file) {
         struct indexed_file *added = index_add(ret, file);
         free(added->path);
-        added->path = text_format("%s/%s", link, file->path);
+        added->path = text_format("%s/%s", prefix, file->path);
     }
-    tree_done(&tree);
 }
 
-static void add_target(const struct tree *tree, const char *link, struct file_index *ret)
-{
-    owned(free) char *path = tree_path(tree, link), *target = realpath(path, NULL);
+/* ---- all files ---- */
 
-    if (target)
-        index_add(ret, &(struct indexed_file){ .path = target, .flags = IN_TREE });
+static char *target_of(const struct tree *tree, const char *link)
+{
+    owned(free) char *path = tree_path(tree, link);
+
+    return realpath(path, NULL);
 }
 
-void links_list_files(const struct job_files *job_files, struct file_index *ret)
+static void add_path(char *path, struct file_index *ret)
 {
-    const struct tree *tree = &job_files->tree;
+    index_add(ret, &(struct indexed_file){ .path = path, .flags = IN_TREE });
+}
 
+static bool is_listed(const struct strings *directories, const char *path)
+{
+    for (size_t i = 0; i < directories->count; i++)
+        if (path_is_within(path, directories->items[i]))
+            return true;
+    return false;
+}
+
+/* Add the files that the tree's links lead to, and the directories that are still to be scanned. */
+static void follow_links(const struct tree *tree, struct strings *directories,
+                         struct file_index *files)
+{
+    for (size_t i = 0; i < tree->file_links.count; i++) {
+        owned(free) char *target = target_of(tree, tree->file_links.items[i]);
+        if (target)
+            add_path(target, files);
+    }
     for (size_t i = 0; i < tree->links.count; i++) {
-        size_t count = ret->count;
-        add_files(job_files, tree->links.items[i], ret);
-        if (ret->count > count) /* a dataset may be on a file system that is only read */
-            add_target(tree, tree->links.items[i], ret);
+        owned(free) char *target = target_of(tree, tree->links.items[i]);
+        if (target && !is_listed(directories, target))
+            strings_add(directories, TAKE(target));
     }
-    for (size_t i = 0; i < tree->file_links.count; i++)
-        add_target(tree, tree->file_links.items[i], ret);
 }
+
+void links_list_files(const struct job_files *job_files, struct file_index *files,
+                      struct strings *unlisted)
+{
+    owned(strings_done) struct strings directories = { .count = 0 };
+
+    follow_links(&job_files->tree, &directories, files);
+    for (size_t i = 0; i < directories.count; i++) {
+        char *root = directories.items[i];
+        if (i >= DIRECTORIES_MAX) {
+            strings_add(unlisted, text_copy(root));
+            continue;
+        }
+        struct tree tree = scan_behind(job_files, root);
+        add_files(&tree, root, files);
+        if (tree.files.count) /* a dataset may be on a file system that is only read */
+            add_path(root, files);
+        if (tree_may_lack_files(&tree))
+            strings_add(unlisted, text_copy(root));
+        follow_links(&tree, &directories, files);
+        tree_done(&tree);
+    }
+}
+
+/* ---- saves ---- */
 
 struct behind_links links_search(struct job_files *job_files)
 {
@@ -81,8 +125,12 @@ struct behind_links links_search(struct job_files *job_files)
     const struct file_index nothing = { .header = &header };
     struct behind_links found = { .file = NULL };
 
-    for (size_t i = 0; i < job_files->tree.links.count; i++)
-        add_files(job_files, job_files->tree.links.items[i], &files);
+    for (size_t i = 0; i < job_files->tree.links.count; i++) {
+        owned(free) char *root = tree_path(&job_files->tree, job_files->tree.links.items[i]);
+        struct tree tree = scan_behind(job_files, root);
+        add_files(&tree, job_files->tree.links.items[i], &files);
+        tree_done(&tree);
+    }
     index_sort(&files);
     index_foreach (&files, file)
         if (!found.file && file_is_regular(file))

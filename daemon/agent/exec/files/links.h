@@ -17,9 +17,10 @@ void behind_links_donep(struct behind_links *found);
 
 /* Look behind the links of the last scan. The paths are relative to the output directory. */
 struct behind_links links_search(struct job_files *job_files);
-/* Add the job's files and directories behind those links, unsorted. No path ends in a link: the
- * target of a link itself has its absolute path. */
-void links_list_files(const struct job_files *job_files, struct file_index *ret);
+/* Add the job's files and directories behind those links, and behind the links there. They are
+ * unsorted, and have absolute paths. `unlisted` gets the directories that may have more files. */
+void links_list_files(const struct job_files *job_files, struct file_index *files,
+                      struct strings *unlisted);
 /* When the job first started, if an earlier search has found its files there. Otherwise 0. A job
  * with all its files behind links has no checkpoint that could tell. */
 int64_t links_noted_since_ns(const struct job_files *job_files);

@@ -339,8 +339,12 @@ static void note_link(struct scan *scan, int directory, const char *name)
     bool is_used = timespec_ns(status.st_ctim) >= tree->since_ns;
     bool is_written_file = S_ISREG(status.st_mode) && is_used;
     struct strings *links = is_written_file ? &tree->file_links : &tree->links;
-    if (!(is_written_file || S_ISDIR(status.st_mode)) || links->count == LINKS_MAX)
+    if (!is_written_file && !S_ISDIR(status.st_mode))
         return;
+    if (links->count == LINKS_MAX) {
+        tree->has_reached_limit = true;
+        return;
+    }
     owned(free) char *link = tree_path(tree, scan->path), *target = realpath(link, NULL);
     owned(free) char *inside = target ? tree_relative(tree, target) : NULL;
     if (!target || inside || path_is_within(tree->root, target))
@@ -430,7 +434,9 @@ void tree_scan(struct tree *tree, bool is_full)
     int root = open(tree->root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     tree->is_missing = root < 0;
     tree->has_unwatched = root < 0;
+    tree->has_reached_limit = false;
     scan_directory(&scan, root, true);
+    tree->has_reached_limit |= is_full && !scan.is_full;
     if (tree->private_root) {
         scan = (struct scan){ tree, &found, true, false, PRIVATE_PREFIX, scan.bytes, 0, 0 };
         scan_directory(&scan, open(tree->private_root, O_RDONLY | O_DIRECTORY | O_CLOEXEC), true);
@@ -438,6 +444,18 @@ void tree_scan(struct tree *tree, bool is_full)
     index_sort(&found);
     index_donep(&tree->files);
     tree->files = found;
+}
+
+bool tree_may_lack_files(const struct tree *tree)
+{
+    return tree->omitted || tree->has_reached_limit;
+}
+
+bool tree_has_lost_root(const struct tree *tree)
+{
+    struct stat status;
+
+    return tree->root_inode && (stat(tree->root, &status) < 0 || status.st_ino != tree->root_inode);
 }
 
 bool tree_has_missed_file(struct tree *tree, const char *path)

@@ -25,6 +25,7 @@ struct tree {
     uint32_t member;         /* this host */
     bool is_users;           /* `root` is the user's own directory */
     bool is_leaders;         /* the job's first host has the same `root`, and stores its files */
+    ino_t root_inode;        /* of that directory when the attempt began; 0: unknown */
     int64_t since_ns;        /* files in it that have not changed since then are not the job's */
     char *ignored;           /* the path of a link, or NULL */
     int64_t clock_offset_ns; /* of the file system of `root`, from this host's clock */
@@ -53,13 +54,19 @@ struct tree {
     struct strings links;      /* the first few that lead to a directory outside `root` */
     struct strings file_links; /* the same for files that have changed since `since_ns` */
     bool is_missing, has_other_jobs;
-    bool has_used_link; /* one of those directories has changed since `since_ns` */
+    bool has_reached_limit; /* of links or `entries_max` */
+    bool has_used_link;     /* one of those directories has changed since `since_ns` */
 };
 
 /* An entry keeps its version and flags while it is unchanged. Unless `is_full`, the scan skips the
  * user's directories in which the job has written nothing so far. */
 void tree_scan(struct tree *tree, bool is_full);
 void tree_done(struct tree *tree); /* frees the results of its scans */
+/* Whether the job may have files in `root`, or behind its links, that the last scan does not list.
+ */
+bool tree_may_lack_files(const struct tree *tree);
+/* Whether the user's directory has been moved or deleted, even if another has taken its place. */
+bool tree_has_lost_root(const struct tree *tree);
 /* Whether the directory `path` now has a file that the last scan lacks. */
 bool tree_has_missed_file(struct tree *tree, const char *path);
 /* A scan is not atomic: a program may complete a save, with its marker, after the scan has passed
