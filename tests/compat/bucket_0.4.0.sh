@@ -4,6 +4,7 @@
 . "${top_srcdir:=$(dirname "$0")/../..}/tests/vault/s3_lib.sh"
 [ "$(id -u)" -eq 0 ] || { echo '1..0 # SKIP the jobs belong to root, and there is no user namespace' && exit; }
 
+lease_s=$((6 + slack_s)) # the restore waits for it
 settings="s3: '$server/wafer/site', $keys"
 tar -C "$folder" -xzf "$top_srcdir/tests/compat/0.4.0-bucket.tar.gz" && s3_site "$settings" &&
     sed -i 's/platform: cs3/&, classes: [internal, confidential]/' "$site" && use "$settings" && doctor 0 --backup "$PWD/backup" &&
