@@ -102,14 +102,16 @@ keep_built() {
     case $built_key in "$source_key" | "$code_key") echo "$built_key" >"$work/built/$built_name" ;; esac
 }
 
-need_peers() {
-    install_peers oldest cerebras torch-pypi jax
+need_peers() { # [SET...]
+    install_peers "$@"
     if [ -z "${WAFERD_RELEASES_DIR-}" ]; then
         export WAFERD_RELEASES_DIR="$work/releases"
         require releases "$builder" "$WAFERD_RELEASES_DIR"
     fi
     use_installed_peers
 }
+
+need_all_peers() { need_peers oldest cerebras torch-pypi jax; }
 
 # The packages contain the manual, and their tests run in a copy of the source.
 need_packages() {
@@ -137,7 +139,7 @@ is_of_slurm='(!is_unit && test ~ "^tests/slurm/")'
 is_of_trainers='(test ~ "^tests/(trainers|adapters)/")'
 
 test_packages() { # STEP CONDITION
-    need_peers
+    need_all_peers
     need_packages
     run_tests "$1" "$tests_at_once" "$(tests_where "$2")"
 }
@@ -149,7 +151,7 @@ test_sanitized_part() { # STEP CONDITION
     test_with_sanitizers "$1" "sanitized != \"never\" && $2" 30
 }
 
-part_peers() { need_peers; }
+part_peers() { need_all_peers; }
 
 part_builds() {
     need_packages
