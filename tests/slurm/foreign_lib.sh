@@ -31,7 +31,7 @@ fi
 describe_cluster() {
     [ "$1" != 0 ] || return 0
     cluster_run squeue -t all -o '%i %j %T %r' && find "$far/.cache/waferd/inbox" "$far/.cache/waferd/outbox" ! -type d
-    [ -z "${slurm_cloud-}" ] || tail -n 30 "$cluster_dir/site/cloud/log"
+    [ -z "${slurm_cloud-}" ] || { tail -n 30 "$cluster_dir/site/cloud/log" && cluster_run scontrol -o show node; }
     find "$far/.cache/waferd/outbox" -name log -exec tail -n 20 {} +
     find "$far/.cache/waferd/output" -type f | sort -V | tail -n 4 | xargs tail -n 20 "$ada"/.local/state/waferd/one/waferd.log
 } 2>&1
