@@ -7,11 +7,14 @@ export PATH=/usr/sbin:/usr/bin:/sbin:/bin SLURM_CONF=/site/slurm/slurm.conf
 cd /site/cloud || exit
 exec >>log 2>&1 </dev/null
 
+# A boot takes a second. Slurm computes the time of a boot from two clocks with whole seconds, so that time can be a second
+# too early. It ignores a node that seems to have booted before its request, and the job then stays CONFIGURING.
 boot() { # NODE
     cat /proc/sys/kernel/random/uuid >"$1.boot_id"
     rm -rf "/site/slurm/spool-$1"
     env -i PATH="$PATH" SLURM_CONF="$SLURM_CONF" setsid unshare --mount --uts --pid --fork --mount-proc --kill-child sh -ec '
         while grep -qx stall mode; do sleep 0.1; done
+        sleep 1
         hostname "$0"
         mount --bind "$0.boot_id" /proc/sys/kernel/random/boot_id
         mount -t tmpfs none /tmp
