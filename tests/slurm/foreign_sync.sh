@@ -96,12 +96,14 @@ sh_here 'mkdir -p "many /sub" && cp ./-a* "many " && cd "many " && touch edited 
 ok 'a directory with many files and odd names is renamed on the cluster, and is moved aside when it is deleted'
 
 # ext4, XFS and Btrfs give a new file its blocks only when they write it.
-is_on_disk() { [ -s "$1" ] && ! PATH=$PATH:/usr/sbin filefrag -v "$1" | grep -q delalloc; }
+extents_of() { PATH=$PATH:/usr/sbin filefrag -v "$1" | grep -E '^ *[0-9]+:'; }
+is_on_disk() { extents_of "$1" >"$folder/extents" && ! grep -q delalloc "$folder/extents"; }
+no_extents=$(extents_of job.sh >/dev/null 2>&1 || echo ' # SKIP filefrag cannot list the blocks of a file here')
 synced sh -c 'mkdir -p deep && head -c 1M /dev/urandom >deep/unlisted.bin' &&
     ends 0 "$id" &&
-    is_on_disk "$there/deep/unlisted.bin" &&
+    { [ -n "$no_extents" ] || is_on_disk "$there/deep/unlisted.bin"; } &&
     rm -r "$there/deep"
-ok 'a job without an output directory succeeds only once its files in the synced directory are on the disk'
+ok "a job without an output directory succeeds only once its files in the synced directory are on the disk$no_extents"
 
 # The stand-in for rsync fails while ssh still has more output than a pipe holds.
 sh_here 'head -c 30M /dev/urandom >sent.bin' && run 0 run --sync work/proj --name big sh -c 'cp sent.bin model.bin' && big=$(last_job) && is "$big" .queue cluster &&
