@@ -6,7 +6,7 @@ dist_man_MANS += man/wafer.1 man/wafer-submit.1 man/wafer-ls.1 man/wafer-explain
   man/wafer-token.1 man/wafer-up.1 man/wafer-batch.7 man/wafer-http.7 man/wafer-slurm.1 man/wafer-exec.1 \
   man/wafer-model.1 man/wafer-serve.1 man/wafer-pilot.1 man/wafer-plan.1 man/wafer-framework.5 \
   man/wafer-saves.7 man/wafer-adapter.7 man/wafer-loop.7 man/wafer-snapshot.7 man/wafer-image.7 \
-  man/wafer-slurm-pool.7 man/wafer-simulate.1 man/wafer-policy.1 man/wafer-examples.1
+  man/wafer-fallback.7 man/wafer-slurm-pool.7 man/wafer-simulate.1 man/wafer-policy.1 man/wafer-examples.1
 
 # Each verb is found under its own name: `man wafer-logs` shows the page that tells of it.
 man_of_ls = man/wafer-show.1 man/wafer-top.1 man/wafer-logs.1 man/wafer-events.1 \

@@ -178,6 +178,8 @@ static void render_explanation(struct buffer *text, const Wafer__Explanation *ex
     for (size_t i = 0; explanation->fit && i < explanation->fit->n_obstacles; i++)
         buffer_format(text, "\n%20snot on %s: %s", "", explanation->fit->system,
                       explanation->fit->obstacles[i]);
+    if (explanation->fallback)
+        buffer_format(text, "\n%20sfallback: %s", "", explanation->fallback);
     for (size_t i = 0; i < explanation->n_advice; i++)
         buffer_format(text, "\n%20s%s: %s", "", explanation->advice[i]->text,
                       explanation->advice[i]->command ? explanation->advice[i]->command : "-");

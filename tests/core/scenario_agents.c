@@ -229,6 +229,10 @@ static void on_progress(struct scenario *scenario)
     progress.step = value(scenario, "step", 0);
     progress.has_finished = progress.finished = value(scenario, "finished", 0) != 0;
     progress.has_cannot_save = progress.cannot_save = value(scenario, "cannot_save", 0) != 0;
+    progress.has_total_steps = (progress.total_steps = value(scenario, "total", 0)) != 0;
+    progress.has_guesses_steps = progress.guesses_steps = value(scenario, "guesses", 0) != 0;
+    progress.has_start_step = word(scenario, "start_step", NULL) != NULL;
+    progress.start_step = value(scenario, "start_step", 0);
     /* idle=TIME: the GPUs were last busy that long ago, and have been at gpu_load=PERCENT since. */
     Wafer__GpuPeak busy = WAFER__GPU_PEAK__INIT, latest = WAFER__GPU_PEAK__INIT;
     busy.percent = 100;

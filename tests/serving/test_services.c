@@ -504,6 +504,30 @@ START_TEST(only_an_explicit_time_limit_applies_to_a_replica)
 }
 END_TEST
 
+START_TEST(replicas_return_from_their_fallback_pool_one_at_a_time)
+{
+    run("up host=g link=2 boot=g1 pool=gpu systems=g1,g2");
+    run("beat systems=s1!,s2!,s3!,s4!,s5!,s6!");
+    up(INTERNAL " replicas=2 spec.data.class=internal spec.fallback={pool:+gpu,+when:+"
+                "[NO_HEALTHY_SYSTEM],+after:+1s,+return_after:+1s}");
+    for (now_s = 1; now_s <= 3; now_s++)
+        run("timer");
+    ck_assert_str_eq(system_of(2), "g2");
+    run("beat systems=s1,s2,s3,s4,s5,s6");
+    for (; now_s <= 9; now_s++)
+        run("timer");
+    assert_jobs("sr");
+    run("ended job=1 epoch=now link=2 cause=REQUEUED");
+    ck_assert_str_eq(system_of(1), "s1");
+    for (; now_s <= 12; now_s++)
+        run("timer");
+    assert_jobs("rr");
+    REPORT(1, WORKING);
+    run("timer");
+    assert_jobs("rs");
+}
+END_TEST
+
 START_TEST(a_rollback_that_adds_replicas_needs_room_in_the_quota)
 {
     struct quota_rule rule = { QUOTA_USER, true, 0, NULL, QUOTA_LIMITS_NONE };
@@ -702,6 +726,7 @@ int main(void)
     tcase_add_test(tcase, no_more_replicas_restart_than_are_ready_or_else_one);
     tcase_add_test(tcase, a_service_that_was_ready_says_why_its_replica_ended_until_it_recovers);
     tcase_add_test(tcase, only_an_explicit_time_limit_applies_to_a_replica);
+    tcase_add_test(tcase, replicas_return_from_their_fallback_pool_one_at_a_time);
     tcase_add_test(tcase, a_rollback_that_adds_replicas_needs_room_in_the_quota);
     tcase_add_test(tcase, quotas_and_budgets_apply_to_replicas);
     tcase_add_loop_test(tcase, a_replica_starts_before_a_maintenance_that_keeps_other_jobs_waiting,

@@ -1,5 +1,6 @@
 #!/bin/sh
-# On equally fast pools, a fallback never makes a job end later. Each case prints its mean hours.
+# On equally fast pools, a fallback never makes a job end later. Each such case prints its mean hours.
+# From a slower pool, a job returns within its time limit.
 . "$top_srcdir/tests/simulate/lib.sh"
 
 # timed_job NAME HOURS LINE...: a job file. It trains for about so many hours on one node.
@@ -69,4 +70,54 @@ calm --pool h100x8:1 --pool gpu=h100x8:32 --array 1-24 --limit 5h --set deadline
     --fallback gpu --set fallback.when=DEADLINE task.yaml
 holds 'row.result.finished == 1'
 ok 'all tasks of an array move in time for their deadline'
+
+# The job takes 10 hours at home, and 22 in its fallback pool. Its one system fails after an hour.
+train_for 10
+slower() { # HOURS of the outage, ARGUMENT...
+    outage=$1
+    shift
+    calm --pool h100x8:1 --pool gpu=a100x8:1 --inject "s1,crash,at=1h,for=${outage}h" "$@"
+}
+took() { # ATTEMPTS, such as wafer:FINISHED
+    same "$(jq -r '[.items[0].attempts[] | select(.name == "train") | "\(.pool):\(.cause)"] | join(" ")' out)" "$*"
+}
+ends_within() { holds "[row.attempts[] | select(.name == \"train\")][-1].end_s <= $1 * 3600"; } # HOURS
+crash=wafer:SYSTEM_FAILED
+
+slower 1 --limit 15h with.yaml &&
+    took $crash gpu:REQUEUED wafer:FINISHED &&
+    ends_within 11.5
+ok 'a job that fits its limit only at home returns after the repair'
+
+slower 1 --limit 30h with.yaml &&
+    took $crash gpu:FINISHED
+ok 'one that fits its limit in the fallback pool stays there'
+
+slower 40 --limit 15h with.yaml &&
+    took $crash gpu:REQUEUED wafer:FINISHED &&
+    holds 'row.attempts[1].end_s | . > 4 * 3600 and . < 10 * 3600'
+ok 'in a long outage, it works there until only its margin is left, and then waits at home'
+
+slower 40 --limit 12h with.yaml &&
+    took $crash wafer:FINISHED &&
+    slower 40 --limit 15h --set fallback.max_moves=1 with.yaml &&
+    took $crash wafer:FINISHED
+ok 'it does not leave with only its margin to spare, or if it could not return'
+
+slower 40 --limit 12h --price h100x8=10 --price a100x8=10 --set 'stop.max_cost=80.00 EUR' with.yaml &&
+    took $crash gpu:STOP_COST
+ok 'a job that may stop early never waits at home for the sake of its limit'
+
+timed_job other 30
+calm --pool h100x8:1 --pool gpu=a100x8:1 --limit 12h --set fallback.pool=gpu --set fallback.when=BUSY other.yaml with.yaml &&
+    took wafer:FINISHED
+ok 'BUSY does not move a job that could finish in time only at home'
+
+train_for 24
+timed_job later 3 'begin: now+30minutes' 'array: 1-30'
+sed -i 's/^fallback: {/&return_after: 30m, /' with.yaml
+slower 1 with.yaml later.yaml &&
+    took $crash gpu:REQUEUED wafer:FINISHED &&
+    ends_within 27
+ok 'with return_after, later jobs do not pass a job that waits to return'
 finish

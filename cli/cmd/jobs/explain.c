@@ -40,9 +40,12 @@ static void print_heading(const struct command *command, const Wafer__Explanatio
         page_field(command, reason ? "reason" : "cause", why);
     else if (job->detail && *job->detail)
         page_field(command, "detail", job->detail);
-    if (job->second_queue)
+    if (job->second_queue && job->state != WAFER__JOB__STATE__RUNNING &&
+        job->state != WAFER__JOB__STATE__STOPPING)
         page_format(command, "pools", "it waits for both %s and %s, and starts in the first that is free",
                     job->queue, job->second_queue);
+    if (explanation->fallback)
+        page_field(command, "fallback", explanation->fallback);
     if (job_needs_text(job))
         page_field(command, "needs", job_needs_text(job));
     if (reason && reason->since) /* a hold may have begun later than the wait */

@@ -48,11 +48,15 @@ libcore_a_SOURCES = \
   daemon/controller/core/explain/schedule_explain.c \
   daemon/controller/core/explain/view.c daemon/controller/core/explain/view.h \
   daemon/controller/core/explain/view_program.c \
+  daemon/controller/core/fallback/describe.c daemon/controller/core/fallback/describe.h \
   daemon/controller/core/fallback/fallback.c daemon/controller/core/fallback/fallback.h \
   daemon/controller/core/fallback/fallback_policy.c daemon/controller/core/fallback/fallback_policy.h \
   daemon/controller/core/fallback/moves.c daemon/controller/core/fallback/moves.h \
+  daemon/controller/core/fallback/pace.c daemon/controller/core/fallback/pace.h \
   daemon/controller/core/fallback/projection.c daemon/controller/core/fallback/projection.h \
+  daemon/controller/core/fallback/recall.c daemon/controller/core/fallback/recall.h \
   daemon/controller/core/fallback/second_place.c daemon/controller/core/fallback/second_place.h \
+  daemon/controller/core/fallback/stop_loss.c daemon/controller/core/fallback/stop_loss.h \
   daemon/controller/core/fallback/two_pools.c daemon/controller/core/fallback/two_pools.h \
   daemon/controller/core/fallback/waiters.c daemon/controller/core/fallback/waiters.h \
   daemon/controller/core/governance/approvals.c daemon/controller/core/governance/approvals.h \

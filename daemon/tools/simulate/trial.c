@@ -282,18 +282,22 @@ static bool has_projection(const Wafer__Cause *when, size_t count)
     return false;
 }
 
-/* Only a fallback for a deadline or a budget depends on the progress between two saves. */
+/* Only a job with a fallback depends on its progress between two saves: for a deadline, a budget or
+ * a time limit, which the site may have set. */
 static int64_t progress_us(const struct alternative *alternative)
 {
     const Wafer__Fallback *policy = alternative->settings->fallback;
+    int64_t interval_us = DAY_US;
 
     for (size_t i = 0; i < alternative->spec_count; i++) {
         const Wafer__FallbackSpec *own = alternative->specs[i]->fallback;
         if (own && (has_projection(own->when, own->n_when) ||
                     (policy && has_projection(policy->when, policy->n_when))))
             return MINUTE_US;
+        if (own)
+            interval_us = 10 * MINUTE_US;
     }
-    return DAY_US;
+    return interval_us;
 }
 
 /* Start the site, and submit all jobs. Returns 0 or an exit code. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
 #include "batch/retry_terms.h"
@@ -17,6 +18,7 @@
 #include "core/attempt/gang.h"
 #include "core/checkpoint/init_from.h"
 #include "core/fallback/moves.h"
+#include "core/fallback/pace.h"
 #include "core/fallback/projection.h"
 #include "core/job/redate.h"
 #include "core/checkpoint/retention.h"
@@ -689,6 +691,7 @@ struct end {
     Wafer__UsedState used;
     Wafer__ResultState result;
     Wafer__ResourceUse use;
+    Wafer__PaceState pace;
     struct avoid_change avoided;
     char *unstored;
 };
@@ -791,9 +794,22 @@ static bool has_handed_over(const struct job *job, const struct end *end)
            job->state.state == WAFER__JOB__STATE__STOPPING;
 }
 
+/* A slower pool may be why the job has used up its time. */
+static void name_fallback_pool(const struct job *job, struct end *end)
+{
+    char time[DURATION_TEXT_SIZE];
+
+    duration_format((end->ended_us - job->state.started_us) / SECOND_US * SECOND_US, time);
+    end_set_text(end, text_format("%s; the attempt ran for %s in fallback pool %s",
+                                  end->text ?: "time limit reached", time, job_queue(job)));
+}
+
 static void choose_final_state(struct core *core, struct job *job, struct end *end)
 {
     end->final = attempt_final_state(core, job, end->cause);
+    if (end->cause == WAFER__CAUSE__TIME_LIMIT && end->has_started && job_is_moved(job) &&
+        job_is_in_fallback(job))
+        name_fallback_pool(job, end);
     if (end->final < 0 && has_handed_over(job, end)) {
         end->cause = WAFER__CAUSE__TIME_LIMIT;
         end->final = WAFER__JOB__STATE__TIMEOUT;
@@ -852,6 +868,7 @@ static void add_attempt_to_job(struct core *core, struct job *job, struct end *e
         decided.signal = 0; /* Waferd sent the signal to stop the job */
     end->next = job->state;
     close_attempt(core, job, &decided, &end->over->state, &end->next, &end->outcome, &end->used);
+    pace_close_attempt(core, job, &end->pace, &end->used);
     end->result = result_after(job, &end->next, false);
     end->unstored = result_unstored_text(&end->result);
     set_result(&end->used, &end->result, end->unstored);

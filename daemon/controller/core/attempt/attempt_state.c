@@ -2,6 +2,7 @@
 #include "core/attempt/attempts.h"
 #include "core/attempt/storing.h"
 #include "core/explain/view.h"
+#include "core/fallback/pace.h"
 #include "core/state/state.h"
 
 /* Progress records of one attempt are at least this far apart in cluster time and in real time. */
@@ -19,9 +20,11 @@ void attempt_seen(struct core *core, const struct job *job)
     Wafer__Record record = WAFER__RECORD__INIT;
     Wafer__ProgressState progress = WAFER__PROGRESS_STATE__INIT;
     Wafer__PhaseTimes times = job_progress(job)->times;
+    Wafer__PaceState pace;
     progress.seen_us = core->now_us;
     progress.step = job_step(job);
     progress.times = job_progress(job)->has_times ? &times : NULL;
+    progress.pace = pace_of_attempt(core, job, &pace);
     record.kind = WAFER__RECORD_KIND__JOB_PROGRESS;
     record.progress = &progress;
     SET(&record, job, job->state.id);

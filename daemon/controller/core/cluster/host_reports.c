@@ -358,7 +358,6 @@ static void on_progress(struct core *core, struct host *host, const Wafer__Progr
     if (report->step > progress->step || job->spec->message->program) /* it may correct a guess */
         progress->step = report->step;
     divergence_passed(core, job, report->step);
-    attempt_seen(core, job);
     if ((progress->has_loss = report->has_loss_micro || progress->has_loss) &&
         report->has_loss_micro)
         progress->loss_micro = report->loss_micro;
@@ -367,12 +366,15 @@ static void on_progress(struct core *core, struct host *host, const Wafer__Progr
     program_reported(core, job, report);
     progress->has_rate = report->has_samples_per_s_micro;
     progress->samples_per_s_micro = report->samples_per_s_micro;
+    if (!progress->has_eta || progress->eta_us != report->eta_us)
+        progress->eta_since_us = core->now_us;
     progress->has_eta = report->has_eta_us;
     progress->eta_us = report->eta_us;
     if (report->cadence) {
         progress->has_cadence = true;
         progress->cadence = *report->cadence;
     }
+    attempt_seen(core, job);
     effect_changed(core, job);
 }
 

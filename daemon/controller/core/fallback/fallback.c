@@ -1,7 +1,7 @@
 #include "core/fallback/fallback.h"
 
-#include "base/duration.h"
 #include "base/memory.h"
+#include "core/fallback/pace.h"
 #include "core/governance/compliance.h"
 #include "core/fallback/fallback_policy.h"
 #include "core/fallback/moves.h"
@@ -92,59 +92,6 @@ int64_t fallback_after_us(const struct core *core, const struct job *job)
     const Wafer__Duration *after = fallback_settings(core, job).after;
 
     return after ? after->us : AFTER_US;
-}
-
-static void append_size(struct buffer *text, const struct core *core, const struct job *job,
-                        const char *queue)
-{
-    const struct pool *pool = core_pool(core, queue);
-    const Wafer__JobSpec *spec = job_sized_for(job, queue)->message;
-    uint32_t systems = job_systems_in(job, queue), each = pool ? pool_gpus(pool) : 0;
-    uint32_t gpus = job_gpu_count(spec, systems, each);
-
-    if (pool && pool->is_native && spec->program && !program_node_request(spec->program, systems).gpus) {
-        uint32_t ranks = job_native_gpus(spec, queue);
-        gpus = spec->program->batch ? 0 : ranks && ranks < each ? ranks * systems : gpus;
-    }
-    if (gpus)
-        buffer_format(text, "%u GPU%s%s", gpus, gpus == 1 ? "" : "s", each > 1 ? " on " : "");
-    if (each != 1)
-        buffer_format(text, "%u %s%s", systems, each ? "node" : "system", systems == 1 ? "" : "s");
-    buffer_format(text, " in pool %s", queue);
-}
-
-char *fallback_describe(const struct core *core, const struct job *job)
-{
-    const Wafer__FallbackSpec settings = fallback_settings(core, job);
-    owned(buffer_done) struct buffer text = BUFFER_EMPTY;
-    char after[DURATION_TEXT_SIZE];
-
-    if (!job->spec->message->fallback || job_is_moved(job))
-        return NULL;
-    if (!settings.n_when)
-        buffer_format(&text,
-                      "only 'wafer fallback' moves the job to pool %s; for a move in an outage, "
-                      "add --set 'fallback.when=[NO_HEALTHY_SYSTEM]'",
-                      settings.pool);
-    else
-        buffer_format(&text, "the job %s to pool %s", settings.ask ? "asks to move" : "moves",
-                      settings.pool);
-    duration_format(fallback_after_us(core, job), after);
-    for (size_t i = 0; i < settings.n_when; i++) {
-        if (settings.when[i] == WAFER__CAUSE__NO_HEALTHY_SYSTEM)
-            buffer_format(&text, "%s after %s without enough healthy systems", i ? ", or" : "",
-                          after);
-        else if (settings.when[i] == WAFER__CAUSE__BUSY)
-            buffer_format(&text, "%s after %s in the queue, if that pool is free first",
-                          i ? ", or" : "", after);
-        else
-            buffer_format(&text, "%s on %s", i ? ", or" : "", cause_name(settings.when[i]));
-    }
-    buffer_append_text(&text, "; it has ");
-    append_size(&text, core, job, job->spec->terms.queue);
-    buffer_append_text(&text, ", and ");
-    append_size(&text, core, job, settings.pool);
-    return buffer_text(&text);
 }
 
 int64_t fallback_next_us(const struct core *core, const struct job *job)
@@ -238,7 +185,8 @@ bool fallback_due(struct core *core, struct job *job)
     if (is_short != (job->state.shortage != NULL))
         record_shortage(core, job, is_short);
     if (!is_short || core->now_us - job->state.shortage->since_us < fallback_after_us(core, job) ||
-        fallback_is_early(core, job) || !fallback_has_place(core, other, job))
+        fallback_is_early(core, job) || !fallback_has_place(core, other, job) ||
+        pace_keeps_home(core, job))
         return false;
 
     Wafer__Record record = WAFER__RECORD__INIT;

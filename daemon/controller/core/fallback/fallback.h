@@ -12,8 +12,20 @@
  *   BUSY                  it has waited `after` for other jobs; see two_pools.h
  *
  * With `ask` it is held instead, with the reason FallbackAsk, until somebody says which of the two:
- * wafer fallback, or wafer release. two_pools.h has the return of a waiting job, and
- * fallback_policy.h that of a running one. */
+ * wafer fallback, or wafer release.
+ *
+ * Each row of the table in wafer-fallback(7) is in one function:
+ *
+ *   At home
+ *     It has used up its retries or rollbacks, or lacks an operator   fallback_pool()
+ *     It has waited `after` in an outage                              fallback_due()
+ *     It has waited `after` for BUSY, or has returned                 two_pools.c: obstacle_to_leave()
+ *     It is pending, and due for DEADLINE or BUDGET                   projection.c: judge_pending()
+ *     It runs, and is due for DEADLINE or BUDGET                      projection.c: judge_running()
+ *     It would leave, but fits its time limit only at home            pace_keeps_home()
+ *   In the fallback pool
+ *     It is pending, or in Slurm's queue                              two_pools.c: obstacle_to_return()
+ *     It runs (all rows)                                              recall_judge() */
 #ifndef WAFERD_CORE_FALLBACK_H
 #define WAFERD_CORE_FALLBACK_H
 
@@ -72,8 +84,5 @@ bool fallback_is_early(const struct core *core, const struct job *job);
 
 /* Is a job that is held asked whether it should? */
 bool fallback_is_asked(const struct core *core, const struct job *job);
-
-/* When the job moves and with what size, or NULL without a fallback. The caller frees it. */
-char *fallback_describe(const struct core *core, const struct job *job);
 
 #endif

@@ -5,19 +5,15 @@
 #include "core/attempt/attempts.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/checkpoint/in_place.h"
-#include "core/fallback/moves.h"
-#include "core/fallback/two_pools.h"
 #include "core/fallback/waiters.h"
 #include "core/governance/compliance.h"
 #include "core/job/holds.h"
 #include "core/placement/fabric.h"
 #include "core/placement/schedule.h"
 #include "core/usage/quota_moves.h"
-#include "model/given_up.h"
+#include "model/program_resources.h"
 
 enum { MAX_MOVES = 4, DRILL_TOLERANCE_MICRO = 250000 };
-
-#define SAVE_WAIT_US (4 * HOUR_US) /* of an automatic return */
 
 void core_set_fallback(struct core *core, const Wafer__Fallback *file)
 {
@@ -60,21 +56,11 @@ int64_t fallback_interval_us(int64_t period_us)
     return period_us < MINUTE_US ? SECOND_US : MINUTE_US;
 }
 
-int64_t fallback_return_next_us(const struct core *core, const struct job *job)
+/* On a grid, because each record of the job sets its timer again. */
+int64_t fallback_next_check_us(const struct core *core, int64_t period_us)
 {
-    const Wafer__UsedState *used = job_used(&job->state);
+    int64_t interval_us = fallback_interval_us(period_us);
 
-    if (!used->may_return || !job_is_moved(job))
-        return INT64_MAX;
-    const Wafer__FallbackSpec settings = fallback_settings(core, job);
-    if (!settings.return_after || used->moves >= settings.max_moves)
-        return INT64_MAX;
-    if (settings.carries == WAFER__FALLBACK_SPEC__CARRIES__weights) /* it would lose state again */
-        return INT64_MAX;
-    /* On a grid, because each record of the job sets its timer again. */
-    int64_t interval_us = job_progress(job)->awaits_save
-                              ? SECOND_US
-                              : fallback_interval_us(settings.return_after->us);
     return (core->now_us / interval_us + 1) * interval_us;
 }
 
@@ -103,6 +89,16 @@ struct lane_demand fallback_demand(const struct job *job, const struct pool *poo
     return demand;
 }
 
+bool fallback_is_healthy(const struct core *core, const struct pool *pool, const struct job *job)
+{
+    struct lane_demand demand = fallback_demand(job, pool);
+
+    if (program_whole_nodes(job->spec->message))
+        demand.systems = job->spec->terms.systems_min;
+    demand.one_host = fabric_fits_one_host(pool, job, demand.systems);
+    return !pool->stopped && groups_hold(core, pool, &demand, GROUPS_HEALTHY);
+}
+
 bool fallback_could_start_in(const struct core *core, const struct pool *pool,
                              const struct job *job)
 {
@@ -114,45 +110,6 @@ bool fallback_could_start_in(const struct core *core, const struct pool *pool,
     return !pool->stopped && pool_accepts_job(pool, job) &&
            groups_hold(core, pool, &demand, GROUPS_FREE) &&
            quotas_accept_now(core, job, pool, job->spec->terms.priority, demand.systems);
-}
-
-/* Jobs return one at a time, or all of them would count on the same free systems. */
-static bool awaits_returning_job(const struct core *core, const struct pool *home)
-{
-    const struct job *job = home->returning ? core_job(core, home->returning) : NULL;
-
-    if (!job)
-        return false;
-    return job->state.next_queue ||
-           (job->state.state == WAFER__JOB__STATE__PENDING && !job_is_moved(job));
-}
-
-/* A save whose backup has only begun counts, because a stop lets that backup finish. */
-static uint64_t newest_saved_step(const struct job *job)
-{
-    uint64_t step = job->state.resume_step;
-
-    list_foreach (&job->checkpoints, link) {
-        const Wafer__CheckpointState *state = &CONTAINER_OF(link, struct checkpoint, link)->state;
-        if (state->fence->epoch == job->state.epoch && checkpoint_resume_step(state) > step)
-            step = checkpoint_resume_step(state);
-    }
-    return step;
-}
-
-/* Whether a return that has been due for `late_us` should wait, because a stop would lose steps. */
-static bool awaits_save(struct job *job, int64_t late_us)
-{
-    struct progress *progress = job_progress_change(job);
-    uint64_t saved_step = newest_saved_step(job);
-    bool has_saved = progress->awaits_save && saved_step > progress->saved_step;
-
-    if (!progress->awaits_save)
-        progress->saved_step = saved_step;
-    progress->awaits_save = job->state.state == WAFER__JOB__STATE__RUNNING &&
-                            (progress->cannot_save || !job->spec->terms.save_on_stop) &&
-                            progress->step > saved_step && !has_saved && late_us < SAVE_WAIT_US;
-    return progress->awaits_save;
 }
 
 bool fallback_would_leave_save(const struct core *core, const struct job *job,
@@ -169,54 +126,6 @@ bool fallback_would_leave_save(const struct core *core, const struct job *job,
                 return false;
     return in_place || (unstored_epoch && (!stored || stored->job != job->state.id ||
                                            stored->fence->epoch <= unstored_epoch));
-}
-
-bool fallback_return_due(struct core *core, struct job *job)
-{
-    struct pool *home = core_pool(core, job->spec->terms.queue);
-    const Wafer__Duration *wait = fallback_settings(core, job).return_after;
-
-    job_timer_set(core, job);
-    if (!wait || fallback_return_next_us(core, job) == INT64_MAX ||
-        !fallback_could_start_in(core, home, job)) {
-        if (job_progress(job)->home_free_us) {
-            job_progress_change(job)->home_free_us = 0;
-            job_progress_change(job)->awaits_save = false;
-        }
-        return false;
-    }
-    struct progress *progress = job_progress_change(job);
-    if (!progress->home_free_us)
-        progress->home_free_us = core->now_us;
-    int64_t late_us = core->now_us - progress->home_free_us - wait->us;
-    if (late_us < 0 || awaits_returning_job(core, home) ||
-        fallback_would_leave_save(core, job, home))
-        return false;
-    if (awaits_save(job, late_us)) {
-        job_timer_set(core, job);
-        return false;
-    }
-    home->returning = job->state.id;
-    progress->home_free_us = 0;
-
-    owned(free) char *text = text_format("to pool %s: it has room for the job again", home->name);
-    if (job_has_systems(job))
-        attempt_stop(core, job, WAFER__CAUSE__REQUEUED, false, job_grace_us(job), text, NULL);
-    Wafer__JobState next = job->state;
-    Wafer__UsedState used = *job_used(&next);
-    SET(&used, moves, used.moves + 1);
-    two_pools_end(&used);
-    move_begin(job, true, &used);
-    next.used = &used;
-    if (job_has_systems(job)) {
-        next.next_queue = home->name;
-    } else {
-        next.queue = home->name;
-        job_end_back_off(&next);
-    }
-    fallback_record(core, WAFER__RECORD_KIND__JOB_MOVED, &next, text);
-    effect_changed(core, job);
-    return true;
 }
 
 int64_t fallback_drill_due_us(const struct core *core, const struct job *job)

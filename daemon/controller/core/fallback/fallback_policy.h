@@ -1,4 +1,5 @@
-/* fallback_policy — the site's defaults for fallbacks, the automatic return and the loss check. */
+/* fallback_policy — the site's defaults for fallbacks, questions about the other pool, and drills.
+ */
 #ifndef WAFERD_CORE_FALLBACK_FALLBACK_POLICY_H
 #define WAFERD_CORE_FALLBACK_FALLBACK_POLICY_H
 
@@ -10,9 +11,12 @@ Wafer__FallbackSpec fallback_settings(const struct core *core, const struct job 
 
 /* How often to check a condition that must last for `period_us`. */
 int64_t fallback_interval_us(int64_t period_us);
+int64_t fallback_next_check_us(const struct core *core, int64_t period_us);
 
 /* What the job would ask of the scheduler in another pool than its current one. */
 struct lane_demand fallback_demand(const struct job *job, const struct pool *pool);
+/* Whether the job's own pool is started, and has enough healthy systems for its full size. */
+bool fallback_is_healthy(const struct core *core, const struct pool *pool, const struct job *job);
 /* Whether `pool` has room for the job now. A job does not give up its systems in order to wait. */
 bool fallback_could_start_in(const struct core *core, const struct pool *pool,
                              const struct job *job);
@@ -23,11 +27,6 @@ bool fallback_would_leave_save(const struct core *core, const struct job *job,
 /* Record the job's next state, without a cause. */
 void fallback_record(struct core *core, Wafer__RecordKind kind, Wafer__JobState *next,
                      const char *text);
-
-/* When fallback_return_due() is to be called for a job; INT64_MAX: never. */
-int64_t fallback_return_next_us(const struct core *core, const struct job *job);
-/* Also sets the timer again. Returns true if the job has been sent back to its own pool. */
-bool fallback_return_due(struct core *core, struct job *job);
 
 /* When a job with systems is to be held for lack of a drill; INT64_MAX: never. */
 int64_t fallback_drill_due_us(const struct core *core, const struct job *job);

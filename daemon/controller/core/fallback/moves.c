@@ -21,6 +21,7 @@
 void move_begin(const struct job *job, bool may_go_back, Wafer__UsedState *used)
 {
     UNSET(used, failing_us);
+    UNSET(used, home_healthy_us);
     if (!job->spec->message->program)
         return;
     used->left_pool = (char *)job_queue(job);
@@ -40,6 +41,7 @@ void move_forget(uint32_t attempts, Wafer__UsedState *used)
         SET(used, omits_resume_args, used->left_omits_resume_args);
     }
     used->left_pool = NULL;
+    UNSET(used, home_healthy_us);
 }
 
 void move_forget_acceptance(Wafer__UsedState *used)
@@ -59,11 +61,14 @@ static bool has_saved(const struct job *job, const Wafer__ProgramExit *exit)
     return checkpoint_advances(job) || checkpoint_may_advance(job) || exit_has_progress(exit);
 }
 
+bool move_may_return(const struct job *job, const Wafer__UsedState *used)
+{
+    return job_is_moved(job) && (used->awaits_both || used->may_return);
+}
+
 bool move_is_on_trial(const struct core *core, const struct job *job, const Wafer__UsedState *used)
 {
-    bool was_automatic = job_is_moved(job) && (used->awaits_both || used->may_return);
-
-    return was_automatic && is_unproven(job, used) && !job_is_replica(core, job) &&
+    return move_may_return(job, used) && is_unproven(job, used) && !job_is_replica(core, job) &&
            setback_may_start_again(core, job) && !two_pools_has_used_moves(core, job);
 }
 

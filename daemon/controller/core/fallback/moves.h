@@ -21,6 +21,8 @@ void move_begin(const struct job *job, bool may_go_back, Wafer__UsedState *used)
 /* Note in `used` what the attempt that has just ended says about the job's last move. */
 void move_close_attempt(const struct core *core, const struct job *job, const struct ending *ending,
                         int64_t ended_us, Wafer__UsedState *used);
+/* Whether the job is away after an automatic move for an outage or BUSY. */
+bool move_may_return(const struct job *job, const Wafer__UsedState *used);
 bool move_is_on_trial(const struct core *core, const struct job *job, const Wafer__UsedState *used);
 /* The job returns from an unproven move. Undo what its failed starts there have changed.
  * `attempts` is the number of all its attempts so far. */

@@ -32,9 +32,7 @@ int64_t projection_next_us(const struct core *core, const struct job *job)
     if (!job->spec->message->fallback || job_used(&job->state)->has_projected_epoch ||
         !job_pool(core, job) || !(watches_deadline(core, job) || watches_budget(core, job)))
         return INT64_MAX;
-    /* On a grid, because each record of the job sets its timer again. */
-    int64_t interval_us = fallback_interval_us(fallback_after_us(core, job));
-    return (core->now_us / interval_us + 1) * interval_us;
+    return fallback_next_check_us(core, fallback_after_us(core, job));
 }
 
 struct total_time projection_rest(const struct core *core, const struct job *job,

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "core/attempt/attempts.h"
 #include "core/explain/forecast.h"
+#include "core/fallback/recall.h"
 #include "core/placement/claims.h"
 #include "core/placement/named.h"
 #include "core/placement/schedule_inside.h"
@@ -27,7 +28,13 @@ struct second_place *second_place_new(struct core *core, struct job *job, const 
     state.queue = pool->name;
     state.n_systems = 0;
     UNSET(&state, granted_us);
-    if (state.launch_refusals) /* these were in the job's current pool */
+    if (state.has_started_us)
+        SET(&state, run_us, state.run_us + core->now_us - state.started_us);
+    UNSET(&state, started_us);
+    state.stop = NULL;
+    state.next_queue = NULL;
+    if (state.launch_refusals ||
+        job_is_recalled(core, job)) /* these were in the job's current pool */
         job_end_back_off(&state);
     job_state_copy(&copy->state, &state);
     place->job = job;

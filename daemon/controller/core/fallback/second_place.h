@@ -1,4 +1,4 @@
-/* second_place — a waiting job's entry in the queue of its other pool.
+/* second_place — a job's entry in the queue of its other pool.
  *
  * A second place is a pending copy of the job, with the size, account and quotas that the job would
  * have in that pool. The scheduler ranks it like the job. At its turn it gets a claim instead of a

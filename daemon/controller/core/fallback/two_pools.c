@@ -3,11 +3,13 @@
 #include "base/memory.h"
 #include "core/attempt/attempts.h"
 #include "core/attempt/gang.h"
+#include "core/attempt/late.h"
 #include "core/checkpoint/checkpoints.h"
 #include "core/explain/reasons.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/fallback_policy.h"
 #include "core/fallback/moves.h"
+#include "core/fallback/recall.h"
 #include "core/governance/compliance.h"
 #include "core/job/array_limit.h"
 #include "core/job/dependencies.h"
@@ -27,6 +29,14 @@ static bool awaits_relaunch(const struct core *core, const struct job *job)
     return job->state.launch_refusals && job_not_before_us(core, job) > core->now_us;
 }
 
+/* A wait without failures is for the lease of an earlier attempt, which no move ends. */
+static bool backs_off(const struct core *core, const struct job *job)
+{
+    bool has_failed = job->state.failures || job->state.launch_refusals;
+
+    return has_failed && job_not_before_us(core, job) > core->now_us;
+}
+
 static bool loses_state(const struct job *job)
 {
     return job->spec->message->fallback->carries == WAFER__FALLBACK_SPEC__CARRIES__weights;
@@ -40,6 +50,9 @@ enum two_pools_role two_pools_role(const struct core *core, const struct job *jo
     bool is_pending = job->state.state == WAFER__JOB__STATE__PENDING;
 
     if (job_is_moved(job)) {
+        bool returns_at_once = is_pending && awaits_both(used) && !backs_off(core, job);
+        if (!returns_at_once && job_is_recalled(core, job))
+            return TWO_POOLS_DELAYED;
         if (!awaits_both(used) || !job_is_in_fallback(job))
             return TWO_POOLS_NONE;
         if (is_pending)
@@ -104,19 +117,56 @@ static bool stays_with_unknown_save(const struct core *core, const struct job *j
     return job_has_systems(job) || (job_pool(core, job) && !fallback_is_short(core, job));
 }
 
-static bool may_return(const struct core *core, const struct job *job, const struct pool *home)
+static bool accepts(const struct core *core, const struct job *job, const struct pool *home)
 {
     const struct job_terms *terms = &job->spec->terms;
-    bool would_lose_work = job_used(&job->state)->ran_elsewhere &&
-                           (loses_state(job) || fallback_would_leave_save(core, job, home));
 
-    if (would_lose_work || stays_with_unknown_save(core, job) ||
-        two_pools_has_used_moves(core, job))
-        return false;
-    if (job_has_systems(job) && !withdrawal_is_allowed(core, job, home))
-        return false;
     return pool_accepts_job(home, job) &&
            quotas_accept(core, job, home, terms->priority, terms->systems_min);
+}
+
+/* For a job that is pending, or in Slurm's queue. */
+static enum obstacle obstacle_to_return(const struct core *core, const struct job *job,
+                                        const struct pool *home)
+{
+    const Wafer__UsedState *used = job_used(&job->state);
+
+    if (!awaits_both(used))
+        return used->may_return ? OBSTACLE_REPORTED_OUTAGE : OBSTACLE_CHOSEN_POOL;
+    if (used->ran_elsewhere && loses_state(job))
+        return OBSTACLE_LOSES_STATE;
+    if (used->ran_elsewhere && fallback_would_leave_save(core, job, home))
+        return OBSTACLE_LEAVES_SAVE;
+    if (stays_with_unknown_save(core, job))
+        return OBSTACLE_UNKNOWN_SAVE;
+    if (two_pools_has_used_moves(core, job))
+        return OBSTACLE_USED_MOVES;
+    /* A free slot of another Slurm pool does not mean that the job can start there. */
+    if (job_has_systems(job) && home->has_own_queue)
+        return OBSTACLE_SLURM_AT_HOME;
+    if (job_has_systems(job) && !withdrawal_is_allowed(core, job))
+        return OBSTACLE_KEPT_IN_SLURM;
+    return accepts(core, job, home) ? OBSTACLE_NONE : OBSTACLE_REFUSED;
+}
+
+bool two_pools_could_come_back(const struct core *core, const struct job *job)
+{
+    uint32_t moves = job_used(&job->state)->moves + !job_is_moved(job);
+
+    return moves < fallback_settings(core, job).max_moves && !loses_state(job);
+}
+
+enum obstacle two_pools_obstacle_to_recall(const struct core *core, const struct job *job)
+{
+    const struct pool *home = two_pools_other(core, job);
+
+    if (!move_may_return(job, job_used(&job->state)))
+        return OBSTACLE_CHOSEN_POOL;
+    if (!two_pools_could_come_back(core, job))
+        return loses_state(job) ? OBSTACLE_LOSES_STATE : OBSTACLE_USED_MOVES;
+    if (fallback_would_leave_save(core, job, home))
+        return OBSTACLE_LEAVES_SAVE;
+    return accepts(core, job, home) ? OBSTACLE_NONE : OBSTACLE_REFUSED;
 }
 
 /* A free slot does not mean that Slurm starts the job, so the job must be able to come back. */
@@ -127,31 +177,48 @@ static bool could_be_stranded(const struct core *core, const struct job *job,
                                     is_at_move_limit(core, job, job_used(&job->state)->moves + 1));
 }
 
-/* The jobs of a chain pass files through their working directory. */
-static bool would_split_chain(const struct core *core, const struct job *job)
+bool two_pools_would_split_chain(const struct core *core, const struct job *job)
 {
     const Wafer__FallbackProgram *other = job->spec->message->fallback->program;
 
     return other && other->workdir && job_is_in_chain(core, job);
 }
 
-static bool may_leave(const struct core *core, const struct job *job, const struct pool *other)
+/* For a pending job at home. One that has returned in an outage may leave again at once. */
+static enum obstacle obstacle_to_leave(const struct core *core, const struct job *job,
+                                       const struct pool *other)
 {
+    bool is_outage = job_used(&job->state)->may_return;
+    Wafer__Cause condition = is_outage ? WAFER__CAUSE__NO_HEALTHY_SYSTEM : WAFER__CAUSE__BUSY;
+
+    if (job->spec->message->fallback->ask && is_outage)
+        return OBSTACLE_CHOSEN_POOL;
     if (job_pool(core, job) && could_be_stranded(core, job, other))
-        return false;
-    if (job_used(&job->state)->may_return)
-        return !job->spec->message->fallback->ask &&
-               fallback_pool(core, job, WAFER__CAUSE__NO_HEALTHY_SYSTEM);
-    return !may_leave_unknown_save(job) && !would_split_chain(core, job) &&
-           fallback_pool(core, job, WAFER__CAUSE__BUSY);
+        return OBSTACLE_STRANDED;
+    if (!is_outage && may_leave_unknown_save(job))
+        return OBSTACLE_UNKNOWN_SAVE;
+    if (!is_outage && two_pools_would_split_chain(core, job))
+        return OBSTACLE_CHAIN;
+    if (!fallback_pool(core, job, condition))
+        return OBSTACLE_REFUSED;
+    return pace_keeps_home(core, job) ? OBSTACLE_TIME_LIMIT : OBSTACLE_NONE;
+}
+
+enum obstacle two_pools_obstacle(const struct core *core, const struct job *job)
+{
+    const struct pool *other = two_pools_other(core, job);
+
+    if (!other)
+        return OBSTACLE_NO_POOL;
+    return job_is_moved(job) ? obstacle_to_return(core, job, other)
+                             : obstacle_to_leave(core, job, other);
 }
 
 bool two_pools_may_move(const struct core *core, const struct job *job)
 {
-    const struct pool *other = two_pools_role(core, job) ? two_pools_other(core, job) : NULL;
+    bool waits = !job_has_systems(job) || job_waits_in_slurm(core, job);
 
-    return other &&
-           (job_is_moved(job) ? may_return(core, job, other) : may_leave(core, job, other));
+    return waits && two_pools_role(core, job) && !two_pools_obstacle(core, job);
 }
 
 bool two_pools_would_work(const struct core *core, const struct second_place *place)
@@ -164,12 +231,28 @@ bool two_pools_would_work(const struct core *core, const struct second_place *pl
     return !obstacle || obstacle->needs != WAFER__JOB__NEED__REPAIR;
 }
 
-/* Whether the job could give up what it has in its current pool, and start at once. */
-static bool is_free_to_start(const struct core *core, const struct job *job)
+/* A running job does not stop in order to continue on fewer systems. */
+static bool has_full_size(const struct core *core, const struct job *copy)
 {
+    const struct supply supply = schedule_supply_known(core, copy);
+
+    return copy->entry.systems >= schedule_full_size(core, copy, &supply);
+}
+
+/* Whether the job could give up what it has in its current pool, and start at once. */
+static bool is_free_to_start(const struct core *core, const struct second_place *place)
+{
+    const struct job *job = place->job;
+    bool is_recalled = job_is_recalled(core, job);
+
+    if (job_has_systems(job) && !job_waits_in_slurm(core, job))
+        return is_recalled && has_full_size(core, &place->copy);
     if (job_has_systems(job))
-        return withdrawal_is_open(job) || !gang_leader(core, job)->withdrawal_awaits_contact;
-    bool skips_wait = job_is_in_fallback(job) && awaits_relaunch(core, job) && !job->unsettled;
+        return is_recalled || withdrawal_is_open(job) ||
+               !gang_leader(core, job)->withdrawal_awaits_contact;
+    bool may_skip_wait = awaits_relaunch(core, job) || (is_recalled && backs_off(core, job));
+    bool skips_wait =
+        job_is_in_fallback(job) && may_skip_wait && !job->unsettled && !late_is_storing(core, job);
     bool waits_for_array = array_is_full(core, job) || array_limit_pauses(job);
 
     return !job->has_claim && !waits_for_array && (skips_wait || !schedule_is_put_off(core, job));
@@ -180,7 +263,7 @@ bool two_pools_is_ready(const struct core *core, const struct second_place *plac
     const struct job *job = place->job, *copy = &place->copy;
     const struct pool *pool = job_pool(core, copy);
 
-    if (!is_free_to_start(core, job) || pool->is_unreachable)
+    if (!is_free_to_start(core, place) || pool->is_unreachable)
         return false;
     if (!job_is_in_fallback(job) && fallback_would_leave_save(core, job, pool))
         return false;
@@ -195,7 +278,10 @@ bool two_pools_is_ready(const struct core *core, const struct second_place *plac
 void two_pools_count_move(const struct core *core, const struct job *job, Wafer__UsedState *used)
 {
     bool undoes_last = awaits_both(used) && job_is_moved(job) != used->ran_elsewhere;
-    bool is_refunded = undoes_last && used->moves && !counts_every_move(core, job);
+    bool has_cost_stop =
+        !job_is_moved(job) && used->has_return_epoch && used->return_epoch == job->state.epoch;
+    bool is_refunded =
+        undoes_last && used->moves && !has_cost_stop && !counts_every_move(core, job);
 
     if (undoes_last)
         move_forget(job->state.attempt, used);
@@ -222,7 +308,8 @@ void two_pools_move(struct core *core, struct job *job, const char *why)
     bool has_failed_there =
         move_is_on_trial(core, job, &used) && next.failures && next.cause == WAFER__CAUSE__PROGRAM;
 
-    if (has_failed_there || next.launch_refusals)
+    if (has_failed_there || next.launch_refusals ||
+        (backs_off(core, job) && job_is_recalled(core, job)))
         job_end_back_off(&next);
     if (has_failed_there)
         SET(&used, stays, true);

@@ -5,8 +5,10 @@
 #include "base/minmax.h"
 #include "base/sort.h"
 #include "core/attempt/attempts.h"
+#include "core/attempt/gang.h"
 #include "core/fallback/fallback.h"
 #include "core/fallback/projection.h"
+#include "core/fallback/recall.h"
 #include "core/fallback/two_pools.h"
 #include "core/placement/claims.h"
 #include "core/placement/preemption.h"
@@ -33,7 +35,7 @@ struct waiter {
     struct second_place *place;
     struct timer alarm, rank; /* `rank` is in a line, with job_order() as its time */
     int64_t since_us;
-    int64_t claim_until_us; /* 0: no withdrawal is open */
+    int64_t claim_until_us; /* 0: no claim waits for a withdrawal or a stop */
 };
 
 struct waiters {
@@ -41,6 +43,7 @@ struct waiters {
     struct list fresh, away, delayed;
     struct timers alarms;
     bool is_woken;
+    struct claimed carried; /* by the job that is changing */
     size_t pool_count;
     struct line {
         struct timers ranks;
@@ -109,7 +112,7 @@ static void put_in(struct core *core, struct waiter *waiter, enum two_pools_role
     const struct job *job = waiter->job;
 
     waiter->other = two_pools_other(core, job);
-    if (!withdrawal_is_open(job))
+    if (!withdrawal_is_open(job) && !job_stops_to_return(job))
         waiter->claim_until_us = 0;
     if (!waiter->other)
         return;
@@ -170,12 +173,25 @@ void waiters_set_projected(struct core *core, struct job *job, bool is_projected
     sort_again(core, waiter);
 }
 
+/* A waiter that keeps a claim is among the delayed ones, whose roles each pass reviews. */
+void waiters_change_role(struct core *core, struct job *job)
+{
+    struct waiter *waiter = find(core, job->state.id);
+
+    if (waiter && !waiter->claim_until_us)
+        take_out(core, waiter);
+    waiters_note(core, job);
+    core->pass_wanted = true;
+}
+
 void waiters_detach(struct core *core, const struct job *job)
 {
     struct waiter *waiter = find(core, job->state.id);
 
     if (!waiter)
         return;
+    if (job_stops_to_return(job))
+        waiters_take_claim(core, job, &core->waiters->carried);
     take_out(core, waiter);
     waiter->is_projected = false;
 }
@@ -228,7 +244,8 @@ const struct pool *waiters_second_pool(const struct core *core, const struct job
 
     if (!waiter || waiter->job != job || job_state_is_terminal(job->state.state))
         return NULL;
-    return waiter->is_projected || is_due_to_move(core, waiter) ? waiter->other : NULL;
+    bool has_reason = waiter->is_projected || job_is_recalled(core, job);
+    return has_reason || is_due_to_move(core, waiter) ? waiter->other : NULL;
 }
 
 /* ---- returns ---- */
@@ -338,6 +355,8 @@ static bool moves_by_role(const struct core *core, const struct waiter *waiter)
 {
     bool is_busy = two_pools_role(core, waiter->job) == TWO_POOLS_BUSY;
 
+    if (job_is_recalled(core, waiter->job))
+        return true;
     return is_due_to_move(core, waiter) && (!is_busy || waits_for_other_jobs(core, waiter->job));
 }
 
@@ -451,10 +470,37 @@ static bool hand_over(struct core *core, struct job *job, const struct claimed *
                 job->entry.systems == claimed->count && claimed->count &&
                 job_pool(core, job) == claimed->systems[0]->pool;
 
-    if (!fits || !schedule_is_ready(core, job) || schedule_is_put_off(core, job))
+    if (!fits || !schedule_is_ready(core, job) ||
+        (schedule_is_put_off(core, job) && !schedule_keeps_place(core, job)))
         return false;
     claim_lay(core, job, claimed->systems, claimed->count);
     return true;
+}
+
+/* Keep the systems for a job that is stopping for its return, until its grace period has ended. */
+static void claim_during_stop(struct core *core, struct job *job, const struct claimed *claimed)
+{
+    struct waiter *waiter = find(core, job->state.id);
+
+    waiter->claim_until_us = later_us(job_stop(job)->deadline_us, CLAIM_US * core_speed(core));
+    timer_set(&core->waiters->alarms, &waiter->alarm, waiter->claim_until_us);
+    waiter->place = waiter->place ?: second_place_new(core, job, waiter->other);
+    if (waiter->place->copy.entry.systems == claimed->count)
+        claim_lay(core, &waiter->place->copy, claimed->systems, claimed->count);
+}
+
+void waiters_attach(struct core *core, struct job *job)
+{
+    struct claimed *carried = &core->waiters->carried;
+
+    waiters_note(core, job);
+    if (!carried->count)
+        return;
+    if (job_stops_to_return(job))
+        claim_during_stop(core, job, carried);
+    else
+        hand_over(core, job, carried);
+    carried->count = 0;
 }
 
 void waiters_return(struct core *core, uint64_t id, const struct claimed *claimed)
@@ -482,6 +528,13 @@ static bool hand_to_other_task(struct core *core, const struct job *job,
             return true;
     }
     return false;
+}
+
+/* A recalled job that cannot be withdrawn is stopped instead. */
+static bool can_withdraw(const struct core *core, const struct job *job)
+{
+    return job_waits_in_slurm(core, job) && two_pools_may_move(core, job) &&
+           (withdrawal_is_open(job) || !gang_leader(core, job)->withdrawal_awaits_contact);
 }
 
 static void begin_withdrawal(struct core *core, struct waiter *waiter)
@@ -517,7 +570,7 @@ void waiters_withdraw_first(struct core *core, struct pool *pool)
     const struct job *head = list_is_empty(&core->waiters->delayed) ? NULL : schedule_head(pool);
     struct waiter *waiter = head && head->is_second_place ? find(core, head->state.id) : NULL;
 
-    if (!waiter || waiter->claim_until_us || !job_waits_in_slurm(core, waiter->job))
+    if (!waiter || waiter->claim_until_us || !can_withdraw(core, waiter->job))
         return;
     if (could_start_on_used_systems(core, waiter)) {
         begin_withdrawal(core, waiter);
@@ -535,7 +588,10 @@ static void start(struct core *core, struct waiter *waiter)
     if (!two_pools_is_ready(core, waiter->place))
         return;
     if (job_has_systems(job)) {
-        withdraw(core, waiter, &claimed);
+        if (can_withdraw(core, job))
+            withdraw(core, waiter, &claimed);
+        else if (job_is_recalled(core, job) && recall_at_turn(core, job))
+            claim_during_stop(core, job, &claimed);
         return;
     }
     if (moves_by_role(core, waiter)) {
@@ -552,7 +608,7 @@ static void start(struct core *core, struct waiter *waiter)
         review(core, find(core, job->state.id));
 }
 
-/* The first second place whose claim is not yet waiting for a withdrawal, or NULL. */
+/* The first second place whose claim is not yet waiting for a withdrawal or a stop, or NULL. */
 static struct waiter *next_to_start(const struct core *core)
 {
     list_foreach (&core->claims, link) {

@@ -18,12 +18,16 @@
 struct waiters *waiters_new(size_t pool_count);
 struct waiters *waiters_free(struct waiters *waiters); /* after all jobs; always NULL */
 
-/* The job has changed, or has entered or left its queue. */
+/* The job has entered or left its queue. */
 void waiters_note(struct core *core, struct job *job);
+/* The job has been recalled, or is no longer. */
+void waiters_change_role(struct core *core, struct job *job);
 /* Whether the pending job is due to move for DEADLINE or BUDGET. */
 void waiters_set_projected(struct core *core, struct job *job, bool is_projected);
-/* The job is about to change; it is about to leave memory. */
+/* The job is about to change; it has changed; it is about to leave memory. The first two carry the
+ * claim of a job that stops for its return, and give it to the job when its attempt has ended. */
 void waiters_detach(struct core *core, const struct job *job);
+void waiters_attach(struct core *core, struct job *job);
 void waiters_forget(struct core *core, const struct job *job);
 /* A system or a pool has changed. */
 void waiters_wake(struct core *core);

@@ -4,6 +4,7 @@
 #include "base/later.h"
 #include "base/memory.h"
 #include "batch/batch_script.h"
+#include "core/fallback/recall.h"
 #include "core/job/dependencies.h"
 #include "core/cluster/cluster_time.h"
 #include "core/cluster/health.h"
@@ -143,7 +144,7 @@ static void set_timer(struct core *core, struct job *job, int64_t fallback_us)
     case WAFER__JOB__STATE__PENDING:
         due_us = deadline_due_us(core, job, job_too_late_us(job));
         due_us = earlier(due_us, fallback_us);
-        due_us = earlier(due_us, fallback_return_next_us(core, job));
+        due_us = earlier(due_us, recall_next_us(core, job));
         due_us = earlier(due_us, projection_next_us(core, job));
         due_us = earlier(due_us, health_avoids_until_us(core, job));
         due_us = earlier(due_us, suspects_next_us(core, job));
@@ -165,7 +166,7 @@ static void set_timer(struct core *core, struct job *job, int64_t fallback_us)
         due_us = earlier(enforced_limit_us(core, job), cost_due_us(core, job));
         due_us = earlier(due_us, deadline_due_us(core, job, job->spec->terms.deadline_us));
         due_us = earlier(due_us, fallback_drill_due_us(core, job));
-        due_us = earlier(due_us, fallback_return_next_us(core, job));
+        due_us = earlier(due_us, recall_next_us(core, job));
         due_us = earlier(due_us, projection_next_us(core, job));
         break;
     case WAFER__JOB__STATE__STOPPING:
@@ -199,6 +200,13 @@ static void stop_for_cost(struct core *core, struct job *job)
     attempt_stop(core, job, WAFER__CAUSE__STOP_COST, false, job_grace_us(job), text, NULL);
 }
 
+static void review_pool(struct core *core, struct job *job)
+{
+    if (!projection_due(core, job))
+        recall_review(core, job);
+    job_timer_set(core, job);
+}
+
 void job_timer_due(struct core *core, struct job *job)
 {
     const struct job_terms *terms = &job->spec->terms;
@@ -212,8 +220,7 @@ void job_timer_due(struct core *core, struct job *job)
         }
         if (suspects_due(core, job) || fallback_due(core, job) || projection_due(core, job))
             break;
-        if (fallback_return_due(core, job)) /* also sets the timer again */
-            break;
+        recall_review(core, job);
         schedule_review(core, job);
         set_timer(core, job, fallback_rest_us(core, job));
         core->pass_wanted = true;
@@ -231,8 +238,8 @@ void job_timer_due(struct core *core, struct job *job)
             fallback_hold_for_drill(core, job);
         else if (cost_due_us(core, job) <= core->now_us)
             stop_for_cost(core, job);
-        else if (!projection_due(core, job))
-            fallback_return_due(core, job); /* also sets the timer again */
+        else
+            review_pool(core, job);
         break;
     case WAFER__JOB__STATE__STOPPING:
         if (job_stop(job)->now)

@@ -87,7 +87,7 @@ static bool may_displace(const struct search *search, const struct job *job)
     uint32_t priority = search->job->spec->terms.priority, victim = job->spec->terms.priority;
 
     if (job->has_claim)
-        return victim > priority && !job->is_second_place; /* its withdrawal has begun */
+        return victim > priority && !job->is_second_place; /* its withdrawal or stop has begun */
     return search->is_urgent && !is_stopping(job) && preemption_allows(search->core, priority, victim);
 }
 

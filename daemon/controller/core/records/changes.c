@@ -92,7 +92,7 @@ static void job_attach(struct core *core, struct job *job)
         schedule_add(core, job);
     if (spares_are_for(job))
         spares_await(core, job);
-    waiters_note(core, job);
+    waiters_attach(core, job);
     job_timer_set(core, job);
     compliance_note_job(core, job);
     core->pass_wanted = true;

@@ -103,18 +103,6 @@ void refuse_site_action(struct request *request, Wafer__Role__Action action, con
                 : text_copy(message));
 }
 
-struct job_label job_label(const Wafer__JobState *state)
-{
-    struct job_label label;
-
-    if (state->has_array_id)
-        snprintf(label.text, sizeof(label.text), "%llu_%u", (unsigned long long)state->array_id,
-                 state->array_index);
-    else
-        snprintf(label.text, sizeof(label.text), "%llu", (unsigned long long)state->id);
-    return label;
-}
-
 void refuse_unknown_in(struct request *request, const char *field, const char *text)
 {
     /* Of 7@3000 the job is what there is not. */

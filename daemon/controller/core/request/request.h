@@ -25,12 +25,6 @@ struct request {
 /* Add a warning to the reply, unless the request is refused. Takes `text`, which may be NULL. */
 void request_warn(struct request *request, char *text);
 
-/* What people call it: "13_2" of an element of an array, else "13". */
-struct job_label {
-    char text[40];
-};
-struct job_label job_label(const Wafer__JobState *state);
-
 /* Takes `message`, which may have a hint (base/hint.h); nobody was refused: it could not be done.
  */
 void answer_error(struct request *request, const char *code, uint32_t exit, const char *field,

@@ -197,6 +197,23 @@ bool job_is_replica(const struct core *core, const struct job *job)
     return service_of(core, job->state.id, &revision);
 }
 
+bool replica_has_returning_peer(const struct core *core, const struct job *job)
+{
+    uint32_t revision;
+    const struct service *service = service_of(core, job->state.id, &revision);
+
+    for (size_t i = 0; service && i < service->state->n_replicas; i++) {
+        const struct job *peer = core_job(core, service->state->replicas[i]->job);
+        if (!peer || peer == job || !job_used(&peer->state)->came_back)
+            continue;
+        bool is_loading =
+            (job_has_systems(peer) || peer->has_claim) && !replica_was_ready(core, peer);
+        if (peer->state.next_queue || is_loading)
+            return true;
+    }
+    return false;
+}
+
 const char *service_of_first_replica(const struct core *core, uint64_t job)
 {
     for (size_t i = 0; i < core->services.count; i++) {

@@ -39,6 +39,9 @@ void services_settle(struct core *core);
 bool replica_is_leaving(const struct job *job); /* it is stopping, and will not run again */
 
 bool job_is_replica(const struct core *core, const struct job *job);
+/* Whether another replica of the job's service is out of service for its return from the fallback
+ * pool. */
+bool replica_has_returning_peer(const struct core *core, const struct job *job);
 /* Record that the job is a replica. If its systems have a reservation, its current attempt may
  * overrun: it runs into the windows until its replacement is ready. */
 void replica_mark(struct core *core, const struct job *job);

@@ -15,14 +15,11 @@ bool job_waits_in_slurm(const struct core *core, const struct job *job)
     return pool && pool->has_own_queue && !job_progress(job)->has_left_queue;
 }
 
-bool withdrawal_is_allowed(const struct core *core, const struct job *job, const struct pool *home)
+bool withdrawal_is_allowed(const struct core *core, const struct job *job)
 {
-    bool has_files_there = job_used(&job->state)->slurm_requeues > 0;
     bool would_time_out = job_too_late_us(job) <= core->now_us;
 
-    /* A free slot of another Slurm pool does not mean that the job can start there. */
-    return !has_files_there && !would_time_out && !home->has_own_queue &&
-           !advance_has_dependent(core, job);
+    return !would_time_out && !advance_has_dependent(core, job);
 }
 
 void withdrawal_begin(struct core *core, struct job *job)

@@ -15,8 +15,8 @@
 
 /* Whether the job has its slots, and Slurm is not known to have started it. */
 bool job_waits_in_slurm(const struct core *core, const struct job *job);
-/* Whether such a job may give up its Slurm job in order to start in `home`. */
-bool withdrawal_is_allowed(const struct core *core, const struct job *job, const struct pool *home);
+/* Whether such a job may give up its Slurm job in order to start in its own pool. */
+bool withdrawal_is_allowed(const struct core *core, const struct job *job);
 
 void withdrawal_begin(struct core *core, struct job *job);
 /* Whether the job's withdrawal has begun, and its attempt has neither started nor ended. */

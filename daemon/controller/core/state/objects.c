@@ -1,4 +1,5 @@
 /* Copies of durable state, and finding objects. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -260,6 +261,18 @@ int64_t key_expires_us(int64_t since_us)
 struct key *core_key(const struct core *core, uint64_t hash)
 {
     return map_get(&core->keys, hash);
+}
+
+struct job_label job_label(const Wafer__JobState *state)
+{
+    struct job_label label;
+
+    if (state->has_array_id)
+        snprintf(label.text, sizeof(label.text), "%llu_%u", (unsigned long long)state->array_id,
+                 state->array_index);
+    else
+        snprintf(label.text, sizeof(label.text), "%llu", (unsigned long long)state->id);
+    return label;
 }
 
 const char *job_queue(const struct job *job)

@@ -66,6 +66,13 @@ struct hashes {
     struct buffer packed; /* the object that was hashed last */
 };
 
+/* How fast a job runs in one pool; see fallback/pace.h. */
+struct pace {
+    uint32_t systems;
+    uint64_t total_steps;
+    double step_s, startup_s;
+};
+
 /* A spec, shared by all jobs that were submitted with the same bytes. */
 struct spec {
     struct digest digest;
@@ -81,6 +88,7 @@ struct spec {
     bool checked; /* live: by the schema, as this version has it; one that was replayed is not */
     bool fit_is_known; /* live: admission has checked whether the model fits its pools */
     char *fit_warning; /* the result, or NULL */
+    struct pace paces[2]; /* live: of its workload in the fallback pool, and at home */
     /* live, of named.c: what there is of those it names, as it was among so many systems */
     const struct system **named;
     size_t named_count, named_among;
@@ -209,6 +217,14 @@ struct wait {
     bool is_brief; /* set by the caller: nobody asks for the blocker, which takes a search */
 };
 
+/* For fallback/recall.c. */
+struct recall {
+    int64_t due_us;      /* since when its return has been due; 0: it is not */
+    uint64_t saved_step; /* at the last review, ... */
+    bool has_new_save;   /* ... and whether that was later than at the review before */
+    bool is_reviewed, has_place, has_warned;
+};
+
 struct progress {                 /* live */
     struct list interrupted_link; /* core->interrupted, while spares are for it */
     struct list storing_link;     /* core->storing; this and the next are for attempt/storing.c */
@@ -231,14 +247,13 @@ struct progress {                 /* live */
     int64_t reclaimed_bytes;          /* not 0 if its newest checkpoint was deleted to free space */
     bool restart_warned;  /* the program ignored its checkpoint, and that was recorded */
     int64_t missing_us;   /* since when its projection has missed; 0: it does not */
-    int64_t home_free_us; /* since when its own pool has had room for it; 0: it has none */
+    struct recall recall;
     uint64_t start_step;  /* as in Progress, if it has_start_step */
     bool has_start_step;
     bool guesses_steps;   /* as in Progress */
     bool cannot_save;     /* as in Progress */
-    bool awaits_save;     /* its return is due, and waits for a save after ... */
-    uint64_t saved_step;  /* ... this step */
     int64_t loss_micro, samples_per_s_micro, eta_us;
+    int64_t eta_since_us;                 /* when eta_us last changed */
     double exact_loss;                    /* 0: only loss_micro is known */
     uint64_t late_storing, late_finished; /* masks of the hosts of a lost attempt; see late.h */
     int64_t storing_until_us;             /* the job waits for them until then */
@@ -416,7 +431,7 @@ struct pool {
     size_t user_count;
     bool is_hardware;
     bool on_request;
-    uint64_t returning; /* live: the last job that left its systems to move here */
+    uint64_t returning; /* live: the last job that stopped for DEADLINE or BUDGET to move here */
     struct scheduler *scheduler;
     struct list parked;   /* job->parked_link, by id: something of their own keeps them */
     struct list *shelved; /* of these, where the last one came to be; or the list itself */
@@ -654,6 +669,11 @@ int64_t job_limit_left_us(const struct job *job);
 /* The time of past attempts that counts towards the limit. */
 int64_t job_limit_used_us(const struct job *job);
 const Wafer__UsedState *job_used(const Wafer__JobState *state); /* never NULL */
+/* What people call it: "13_2" of an element of an array, else "13". */
+struct job_label {
+    char text[40];
+};
+struct job_label job_label(const Wafer__JobState *state);
 bool job_has_systems(const struct job *job);
 /* What all systems of the running job count as in usage, in millionths of a system. */
 int64_t job_weight_micro(const struct job *job);

@@ -11,6 +11,7 @@
 #include "core/explain/forecast.h"
 #include "core/explain/reasons.h"
 #include "core/explain/view.h"
+#include "core/fallback/describe.h"
 #include "core/governance/compliance.h"
 #include "core/attempt/attempts.h"
 #include "core/fallback/fallback.h"
@@ -259,6 +260,7 @@ void on_explain(struct request *request)
     add_permitted(request, job, facts, explanation);
     if (job) {
         add_moves(request->core, job, explanation);
+        explanation->fallback = fallback_explain(request->core, job);
         add_outputs(request, job, explanation->job);
     }
     const struct pool *pool =

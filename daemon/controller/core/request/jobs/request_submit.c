@@ -17,7 +17,7 @@
 #include "core/checkpoint/compatibility.h"
 #include "core/job/deliveries.h"
 #include "core/job/dependencies.h"
-#include "core/fallback/fallback.h"
+#include "core/fallback/describe.h"
 #include "core/checkpoint/in_place.h"
 #include "core/checkpoint/init_from.h"
 #include "core/attempt/storing.h"
