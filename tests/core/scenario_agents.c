@@ -403,6 +403,8 @@ static void on_ended(struct scenario *scenario)
     end.started = value(scenario, "started", 1) != 0;
     end.requeued_in_slurm = value(scenario, "requeued_in_slurm", 0) != 0;
     end.has_successor = value(scenario, "has_successor", 0) != 0;
+    end.other_successor = value(scenario, "other_successor", 0);
+    end.after_warning = value(scenario, "after_warning", 0) != 0;
     end.system = (char *)word(scenario, "system", NULL);
     end.signal = atoi(word(scenario, "signal", "0"));
     if (word(scenario, "onset", NULL)) { /* where the training began to go wrong */

@@ -4,7 +4,7 @@
  * *warning* is the signal of a script's --signal. A *successor* is a job that the script has
  * submitted with the real sbatch, and that has not failed. A job that was submitted before any
  * signal, such as an evaluation, counts only while it is in Slurm's queue, and only if it has the
- * same name or script.
+ * same name or script. After the signal, a job with neither counts unless it requests fewer GPUs.
  *
  * Pure. tests/slurm/test_time_limit.c has an example of each rule. */
 #ifndef WAFERD_BATCH_TIME_LIMIT_H
@@ -47,7 +47,8 @@ struct limit_end {
     bool has_failed; /* the program has ended by itself, without success */
     bool has_saved;  /* the attempt has a new save */
     bool has_successor;
-    bool is_cut_short; /* Waferd has reduced Slurm's limit for a maintenance */
+    uint64_t other_successor; /* as in AttemptEnd */
+    bool is_cut_short;        /* Waferd has reduced Slurm's limit for a maintenance */
 };
 
 enum limit_verdict {

@@ -267,6 +267,7 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
         end->has_asks_for_retry = end->asks_for_retry = first->asks_for_retry;
         end->has_after_warning = end->after_warning = first->after_warning;
         end->has_has_successor = end->has_successor = first->has_successor;
+        end->has_other_successor = (end->other_successor = first->other_successor) != 0;
     }
     if (!verdict.has_succeeded && verdict.cause != WAFER__CAUSE__FINISHED &&
         has_filled_run_dir(self))

@@ -31,7 +31,7 @@ void limit_plan(struct programs *programs, Wafer__RunLaunch *launch)
 }
 
 /* The script leads a session of its own; see step/native.h. */
-static bool has_successor(const struct hosted *attempt, int64_t start_s, int64_t signal_s)
+static void find_successor(struct hosted *attempt, int64_t start_s, int64_t signal_s)
 {
     const ProtobufCBinaryData *packed = &attempt->launch->start->spec;
     owned(free) char *session = text_of_file("%s/session", attempt->launch->native_dir);
@@ -42,10 +42,11 @@ static bool has_successor(const struct hosted *attempt, int64_t start_s, int64_t
                                              .signal_s = has_script ? signal_s : start_s,
                                              .name = has_script ? batch_given_name(spec) : "",
                                              .script = has_script ? spec->program->script : "" };
-    bool is_found = *session && slurm_job_has_successor(&search);
+    struct successor found = *session ? slurm_job_find_successor(&search) : (struct successor){ 0 };
 
+    attempt->slurm.limit_end.has_successor = found.exists;
+    attempt->slurm.limit_end.other_successor = found.other_id;
     wafer__job_spec__free_unpacked(spec, NULL);
-    return is_found;
 }
 
 /* The earliest time at which the script may have been told to stop. */
@@ -81,10 +82,9 @@ void limit_ask(struct hosted *attempt)
         end->stage =
             is_warned && !run->is_signalled && !attempt->slurm.stop ? LIMIT_WARNED : LIMIT_AHEAD;
     if (limit->is_native_script && (end->stage != LIMIT_AHEAD || run->is_at_limit))
-        end->has_successor = has_successor(attempt, time.start_s, first_signal_s(attempt, &time));
+        find_successor(attempt, time.start_s, first_signal_s(attempt, &time));
     else if (limit->warning_us && attempt->slurm.stop && !run->is_signalled) /* Waferd's warning */
-        end->has_successor =
-            has_successor(attempt, attempt->slurm.stopped_s, attempt->slurm.stopped_s);
+        find_successor(attempt, attempt->slurm.stopped_s, attempt->slurm.stopped_s);
 }
 
 /* A stop of the controller has rules of its own. Only an agent with an order is the job's only one,

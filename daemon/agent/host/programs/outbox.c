@@ -214,6 +214,7 @@ int outbox_write_sign(const struct hosted *attempt)
 
     SET(&end, is_last_sign, true);
     end.has_has_successor = end.has_successor = attempt->slurm.limit_end.has_successor;
+    end.has_other_successor = (end.other_successor = attempt->slurm.limit_end.other_successor) != 0;
     status.end = &end;
     status.progress = attempt->slurm.progress;
     return fill_outbox(attempt, &status, NULL);

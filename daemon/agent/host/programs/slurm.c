@@ -269,6 +269,8 @@ void slurm_judge_end(const struct hosted *attempt, Wafer__AttemptEnd *end)
         SET(end, after_warning, true);
     if (facts->has_successor)
         SET(end, has_successor, true);
+    if (facts->other_successor)
+        SET(end, other_successor, facts->other_successor);
     if (slurm_run_retries(run))
         SET(end, asks_for_retry, true);
     if (slurm_run_retries(run) && end->exit)

@@ -7,12 +7,14 @@
 
 #include "base/cleanup.h"
 #include "base/duration.h"
+#include "base/minmax.h"
+#include "batch/gres.h"
 #include "io/process.h"
 #include "log/log.h"
 
 enum {
     OUTPUT_BYTES = 8 << 20, /* enough for 100,000 jobs of the user */
-    READ_SCRIPTS_MAX = 32,  /* each needs a request, for which the agent's heartbeats wait */
+    READ_JOBS_MAX = 32,     /* each needs requests, for which the agent's heartbeats wait */
 };
 
 /* Returns the command's output, which the caller frees. */
@@ -30,12 +32,16 @@ static char *run(const char *const *arguments, int timeout_ms)
 /* A profile may set these variables, which would hide a job or change the form of a time. */
 #define SQUEUE "env", "-u", "SQUEUE_PARTITION", "SLURM_TIME_FORMAT=%s", "squeue", "-h"
 
-static char *ask_squeue(const char *fields, int timeout_ms)
+static char *ask_about(const char *id, const char *fields, int timeout_ms)
 {
-    const char *const arguments[] = { SQUEUE, "--states=all", "-O", fields,
-                                      "-j",   slurm_job_id(), NULL };
+    const char *const arguments[] = { SQUEUE, "--states=all", "-O", fields, "-j", id, NULL };
 
     return run(arguments, timeout_ms);
+}
+
+static char *ask_squeue(const char *fields, int timeout_ms)
+{
+    return ask_about(slurm_job_id(), fields, timeout_ms);
 }
 
 const char *slurm_job_id(void)
@@ -74,16 +80,44 @@ static bool may_have_script(const char *id, const char *script)
     return strncmp(text, "#!", 2) != 0 || strcmp(text, script) == 0;
 }
 
+/* tres-alloc lacks the GPUs unless the cluster's accounting tracks them. -1: the number is unknown,
+ * as with --gpus-per-socket. */
+static int64_t requested_gpus(const char *id)
+{
+    owned(free) char *text = ask_about(id,
+                                       "NumNodes,NumTasks,tres-alloc:250,tres-per-job:250,"
+                                       "tres-per-node:250,tres-per-task:250,tres-per-socket:250",
+                                       SLURM_BRIEFLY);
+    char nodes[32], tasks[32], all[256], of_job[256], of_node[256], of_task[256], of_socket[256];
+
+    if (sscanf(text, "%31s %31s %255s %255s %255s %255s %255s", nodes, tasks, all, of_job, of_node,
+               of_task, of_socket) != 7 ||
+        slurm_tres_gpus(of_socket))
+        return -1;
+    int64_t on_nodes = slurm_tres_gpus(of_node) * max_i64(strtol(nodes, NULL, 10), 1);
+    int64_t in_tasks = slurm_tres_gpus(of_task) * max_i64(strtol(tasks, NULL, 10), 1);
+    return max_i64(max_i64(slurm_tres_gpus(all), slurm_tres_gpus(of_job)),
+                   max_i64(on_nodes, in_tasks));
+}
+
+static bool has_fewer_gpus(const char *id)
+{
+    int64_t gpus = requested_gpus(id);
+
+    return gpus >= 0 && gpus < requested_gpus(slurm_job_id());
+}
+
 /* Slurm records the session of each sbatch, by whatever path or library it was called. A missed
  * answer may start a second chain, so this waits longer than the other questions. A successor
  * with little left to do may have completed before the script ends. */
-bool slurm_job_has_successor(const struct successor_search *search)
+struct successor slurm_job_find_successor(const struct successor_search *search)
 {
     const char *const arguments[] = { SQUEUE,  "--me",
                                       "--all", "--states=PD,CF,R,S,ST,CG,CD",
                                       "-O",    "JobID,StateCompact,AllocSID,SubmitTime,Name:0",
                                       NULL };
     owned(free) char *text = run(arguments, 4 * SLURM_BRIEFLY);
+    struct successor found = { .exists = false };
     unsigned read_count = 0;
 
     for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
@@ -99,11 +133,12 @@ bool slurm_job_has_successor(const struct successor_search *search)
         if (submitted_s < (has_ended ? search->signal_s : search->start_s))
             continue;
         bool has_same_name = strcmp(line + strspn(line, " "), search->name) == 0;
-        if (submitted_s >= search->signal_s || has_same_name || ++read_count > READ_SCRIPTS_MAX ||
-            may_have_script(id, search->script))
-            return true;
+        if (has_same_name || ++read_count > READ_JOBS_MAX || may_have_script(id, search->script))
+            return (struct successor){ .exists = true };
+        if (!found.exists && submitted_s >= search->signal_s && !has_fewer_gpus(id))
+            found = (struct successor){ .exists = true, .other_id = strtoull(id, NULL, 10) };
     }
-    return false;
+    return found;
 }
 
 /* True also if the cluster keeps no accounts. Other lines name the steps batch and extern. */

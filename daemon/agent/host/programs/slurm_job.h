@@ -24,12 +24,17 @@ bool slurm_job_time(enum slurm_wait_ms wait_ms, struct slurm_time *ret);
 struct successor_search {
     int64_t session;           /* a process of this session has submitted the job */
     int64_t start_s;           /* no earlier job counts */
-    int64_t signal_s;          /* each later job counts, even if it has completed */
-    const char *name, *script; /* a job between these times counts if it has one of these */
+    int64_t signal_s;          /* a later job counts even if it has completed */
+    const char *name, *script; /* a job with neither needs that time, and as many GPUs */
 };
 
-/* Whether Slurm's queue has such a job. */
-bool slurm_job_has_successor(const struct successor_search *search);
+struct successor {
+    bool exists;
+    uint64_t other_id; /* in Slurm, if each such job has another name and script; otherwise 0 */
+};
+
+/* Look for such a job in Slurm's queue. */
+struct successor slurm_job_find_successor(const struct successor_search *search);
 /* Whether Slurm is requeuing or ending it, or has signalled its steps for a preemption. False if
  * Slurm does not answer. */
 bool slurm_job_is_ending(void);

@@ -804,6 +804,16 @@ static void name_fallback_pool(const struct job *job, struct end *end)
                                   end->text ?: "time limit reached", time, job_queue(job)));
 }
 
+/* A job with another name and script may be only an evaluation. */
+static void name_successor(const struct job *job, struct end *end)
+{
+    end_set_text(end, text_format("%s; if Slurm job %llu does not continue the script's work, run "
+                                  "'wafer resume %s'",
+                                  end->text ?: "time limit reached",
+                                  (unsigned long long)end->reported->other_successor,
+                                  job_label(&job->state).text));
+}
+
 static void choose_final_state(struct core *core, struct job *job, struct end *end)
 {
     end->final = attempt_final_state(core, job, end->cause);
@@ -816,6 +826,8 @@ static void choose_final_state(struct core *core, struct job *job, struct end *e
         end_set_text(end, text_copy("the script submitted a job with sbatch when Waferd stopped it, "
                                     "so the script does not run again"));
     }
+    if (end->cause == WAFER__CAUSE__TIME_LIMIT && end->reported->other_successor)
+        name_successor(job, end);
     if (end->cause == WAFER__CAUSE__STOP_COST && has_not_trained(job, end->reported)) {
         end->final = WAFER__JOB__STATE__FAILED;
         end_set_text(end, text_format("%s was reached before the first step",

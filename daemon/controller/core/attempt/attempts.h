@@ -26,6 +26,7 @@ struct ending {
     bool is_requeued_in_slurm;      /* see slurm_requeue.h */
     bool is_withdrawn;              /* see withdrawal.h */
     bool has_successor;             /* see batch/time_limit.h */
+    uint64_t other_successor;       /* as in AttemptEnd */
     bool renews_limit;              /* as for a script that Slurm requeues */
 };
 
