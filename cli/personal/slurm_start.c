@@ -110,29 +110,59 @@ static char *await_tasks(struct connection *connection, const Wafer__JobSpec *sp
     return why;
 }
 
-static bool calls_sbatch(const char *script)
+#define OWN_SCRIPT_OR_NAME "(.*[[:blank:]\"])?(\\$\\{?(0|BASH_SOURCE)|-J|--job-name)"
+#define AFTER_OWN_ID       ".*after[a-z]*:\"?\\$\\{?SLURM_JOB_?ID"
+
+/* Without the option job-name, a script's name is that of its file. */
+static bool names_itself(const Wafer__JobSpec *spec)
 {
+    const char *name = batch_given_name(spec);
+    owned(free) char *copy = text_copy(spec->program->script);
+
+    for (char *rest = copy, *line; name && (line = strsep(&rest, "\n"));)
+        if (strstr(line, "sbatch") && strstr(strstr(line, "sbatch"), name))
+            return true;
+    return false;
+}
+
+/* `arguments` is a regular expression for the rest of the line. */
+static bool calls_sbatch(const char *script, const char *arguments)
+{
+    owned(free) char *pattern = text_format("^[^#]*\\<sbatch[[:blank:]]%s", arguments);
     regex_t call;
 
-    if (regcomp(&call, "^[^#]*\\<sbatch[[:blank:]]", REG_EXTENDED | REG_NEWLINE | REG_NOSUB) != 0)
+    if (regcomp(&call, pattern, REG_EXTENDED | REG_NEWLINE | REG_NOSUB) != 0)
         abort();
     bool is_found = regexec(&call, script, 0, NULL, 0) == 0;
     regfree(&call);
     return is_found;
 }
 
-/* Slurm knows the job by a name of Waferd's, so its successor has no earlier job of its name. */
+/* Slurm knows the job by a name of Waferd's, so its successor has no earlier job of its name. A job
+ * that gets singleton only from sbatch's command line has this job's name only if it says so.
+ *
+ * A move leaves the Slurm jobs of the ended attempt in place. */
 static void warn_of_successor(const struct command *command, const Wafer__JobSpec *spec,
                               const Wafer__Job *job)
 {
     const char *script = spec->program->script;
-    bool has_singleton = script && strstr(script, "singleton");
 
-    if (has_singleton && calls_sbatch(script) && personal_pool_is_native(command, job->queue))
+    if (!script || !calls_sbatch(script, ""))
+        return;
+    bool has_singleton = calls_sbatch(script, ".*singleton")
+                             ? calls_sbatch(script, OWN_SCRIPT_OR_NAME) || names_itself(spec)
+                             : strstr(script, "singleton") != NULL;
+    if (has_singleton && personal_pool_is_native(command, job->queue))
         message_note(command,
                      "warning: singleton does not make a job that this script submits wait for it, "
                      "because Slurm knows this job by another name; add -d afterany:$SLURM_JOB_ID "
                      "to the script's sbatch");
+    if (spec->fallback && calls_sbatch(script, AFTER_OWN_ID))
+        message_note(command,
+                     "warning: this script submits a job that depends on it; a move between pools "
+                     "ends the script's run, so that job may start while the script continues in "
+                     "the other pool; let the script call 'scontrol requeue' instead, or submit "
+                     "the later job with 'wafer submit --dependency'");
 }
 
 /* A Slurm pool without ssh means that the controller runs on the cluster. */
