@@ -35,7 +35,7 @@ evaluation model base
 baseline import model base
 archive io model base
 spool   io net gpu model base
-exec/files     spool io archive net model base
+exec/files     spool io archive net batch model base
 exec/isolation spool io net gpu model base
 exec    exec/files exec/isolation spool io archive engine net batch gpu model base
 remote  io vault net model base

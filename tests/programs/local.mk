@@ -19,4 +19,4 @@ dist_check_SCRIPTS += tests/programs/imports.sh tests/programs/imported_loop.sh
 dist_check_SCRIPTS += tests/programs/dotenv.sh tests/programs/patterns.sh
 dist_check_SCRIPTS += tests/programs/drawn_pipelines.sh tests/programs/repeats.sh
 EXTRA_DIST += tests/programs/drawn_pipelines.py
-dist_check_SCRIPTS += tests/programs/two_pools.sh
+dist_check_SCRIPTS += tests/programs/chain_files.sh tests/programs/two_pools.sh

@@ -1,10 +1,13 @@
-/* The step that looks for an outdated output directory of a job that this one depends on.
+/* The step that looks for an outdated directory of a job that this one depends on.
  *
  * Each attempt marks its output directory. A directory whose mark is of an earlier attempt than the
  * job's last is therefore one that the job has left. `wafer fetch` removes that mark.
  *
  * A job that ran only in its fallback pool has never marked the directory of its own pool. That
- * directory is outdated if it has not changed since the submission. `wafer fetch` changes it. */
+ * directory is outdated if it has not changed since the submission. `wafer fetch` changes it.
+ *
+ * A working directory is outdated if it has an older version of a file that the job changed in its
+ * other one; see files/changed.h. */
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -17,6 +20,7 @@
 #include "base/variable_use.h"
 #include "exec/environment/environment.h"
 #include "exec/environment/scratch.h"
+#include "exec/files/changed.h"
 #include "exec/files/mark.h"
 #include "exec/isolation/engines.h"
 #include "exec/prepare/steps.h"
@@ -137,13 +141,11 @@ static bool uses_directory(const struct attempt *attempt, const char *path)
     return found;
 }
 
-static bool is_outdated(const char *path, const Wafer__ParentDirectory *parent)
+static bool is_outdated_output(const char *path, const Wafer__ParentDirectory *parent)
 {
     struct mark mark = mark_read_path(path);
     struct stat status;
 
-    if (parent->is_workdir) /* any program may change it, so its times say nothing */
-        return stat(path, &status) == 0;
     if (mark.job == parent->job)
         return mark.epoch < parent->epoch;
     if (!parent->has_submitted_us)
@@ -153,40 +155,140 @@ static bool is_outdated(const char *path, const Wafer__ParentDirectory *parent)
     return status.st_ctim.tv_sec * SECOND_US + status.st_ctim.tv_nsec / 1000 < parent->submitted_us;
 }
 
+struct doubt {
+    enum { DOUBT_NONE, DOUBT_WARNS, DOUBT_STOPS } weight;
+    char *problem, *remedy;
+    bool has_older_file;
+};
+
+static void doubt_donep(struct doubt *doubt)
+{
+    free(doubt->problem);
+    free(doubt->remedy);
+}
+
+static struct doubt judge_output(const char *path, const Wafer__ParentDirectory *parent)
+{
+    if (!is_outdated_output(path, parent))
+        return (struct doubt){ .weight = DOUBT_NONE };
+    return (struct doubt){
+        .weight = DOUBT_STOPS,
+        .problem = text_format("%s is outdated, because job %" PRIu64 " ended in another directory",
+                               path, parent->job),
+        .remedy = text_format("run 'wafer fetch --overwrite %" PRIu64
+                              "', or release this job to start with the old files",
+                              parent->dependency)
+    };
+}
+
+static bool is_workdir_entry(const Wafer__ParentDirectory *parent)
+{
+    return parent->is_workdir || parent->changed;
+}
+
+static bool is_in_fallback(const struct attempt *attempt)
+{
+    const Wafer__FallbackSpec *fallback = attempt->spec->fallback;
+
+    return fallback && strcmp(attempt->launch->pool, fallback->pool) == 0;
+}
+
+/* In its own pool, a job is held for an outdated output directory only if it names that directory.
+ * The files there therefore do not count for the working directory. */
+static void list_outdated_outputs(const struct attempt *attempt, struct strings *ret)
+{
+    const Wafer__StartJob *start = attempt->launch->start;
+
+    for (size_t i = 0; i < start->n_parents; i++) {
+        const Wafer__ParentDirectory *parent = start->parents[i];
+        owned(free) char *path = scratch_expand_path(attempt, parent->path);
+        bool is_outdated = !is_workdir_entry(parent) && is_outdated_output(path, parent);
+        char *real = is_outdated ? realpath(path, NULL) : NULL;
+        if (real)
+            strings_add(ret, real);
+    }
+}
+
+/* Only the controller knows whether a job in its fallback pool will go back or be held. */
+static char *remedy_for_workdir(const struct attempt *attempt, const Wafer__ParentDirectory *parent)
+{
+    if (is_in_fallback(attempt))
+        return text_format("to run this job in pool %s, copy the new files unless it does not read "
+                           "them, and run 'wafer fallback', or 'wafer release' if it is held",
+                           attempt->launch->pool);
+    return text_format("copy the new files here and release this job; with --sync, 'wafer fetch "
+                       "--overwrite %" PRIu64 "' does both",
+                       parent->dependency);
+}
+
+/* A script's variables name the directory of its submission in every pool. */
+static bool starts_in(const char *path)
+{
+    owned(free) char *directory = realpath(path, NULL), *workdir = getcwd(NULL, 0);
+
+    return directory && workdir && path_is_within(workdir, directory);
+}
+
+/* With `is_workdir`, only BUSY has split the chain, so even a missing file stops the job. */
+static struct doubt judge_workdir(const struct attempt *attempt, const char *path,
+                                  const Wafer__ParentDirectory *parent,
+                                  const struct strings *omitted)
+{
+    const Wafer__ChangedFiles *list = parent->changed;
+    owned(free) char *real = realpath(path, NULL);
+
+    if (!(parent->is_workdir ? access(path, F_OK) == 0 : starts_in(path)))
+        return (struct doubt){ .weight = DOUBT_NONE };
+    struct changed_copy copy =
+        list && real ? changed_compare(list, real, omitted) : (struct changed_copy){ NULL, NULL };
+    bool may_stop = copy.older && !attempt->launch->start->may_use_old_files;
+    struct doubt doubt = { .weight = may_stop || parent->is_workdir ? DOUBT_STOPS : DOUBT_WARNS,
+                           .has_older_file = copy.older != NULL };
+
+    if (copy.older || copy.missing)
+        doubt.problem =
+            text_format("%s %s %s, which changed while job %" PRIu64 " ran in %s", path,
+                        copy.older ? "has an older version of" : "lacks",
+                        copy.older ?: copy.missing, parent->job, list->directory ?: "?");
+    else if (!list || list->is_incomplete)
+        doubt.problem = text_format("%s may lack the results of job %" PRIu64
+                                    ", which ran in another directory",
+                                    path, parent->job);
+    else
+        return (struct doubt){ .weight = DOUBT_NONE };
+    doubt.remedy = remedy_for_workdir(attempt, parent);
+    return doubt;
+}
+
 struct step_result prepare_parents(const struct attempt *attempt, struct job_log *job_log,
                                    uint64_t *ret_doubted, struct diag *diag)
 {
     const Wafer__StartJob *start = attempt->launch->start;
-    bool has_warned = false;
+    owned(free) char *warning = NULL;
+    owned(strings_done) struct strings omitted = { NULL, 0 };
 
+    if (attempt->first_rank == 0 && !is_in_fallback(attempt))
+        list_outdated_outputs(attempt, &omitted);
     for (size_t i = 0; i < start->n_parents && attempt->first_rank == 0; i++) {
         const Wafer__ParentDirectory *parent = start->parents[i];
         owned(free) char *path = scratch_expand_path(attempt, parent->path);
-        if (!is_outdated(path, parent) || attempt_accepts_directory(attempt, parent->dependency))
-            continue;
-        if (brings_files(attempt) || !uses_directory(attempt, path)) {
-            if (!has_warned)
-                job_log_warn(job_log,
-                             "%s is outdated, because job %" PRIu64 " ended in another directory",
-                             path, parent->job);
-            has_warned = true;
+        owned(doubt_done) struct doubt doubt = is_workdir_entry(parent)
+                                                   ? judge_workdir(attempt, path, parent, &omitted)
+                                                   : judge_output(path, parent);
+        if (attempt_accepts_directory(attempt, parent->dependency)) {
+            /* The release may have been for the output directory alone. */
+            warning = warning ?: doubt.has_older_file ? TAKE(doubt.problem) : NULL;
             continue;
         }
-        *ret_doubted = parent->dependency;
-        if (parent->is_workdir) {
-            diag_fail(diag, -ESTALE,
-                      "%s may lack the results of job %" PRIu64 ", which ran in another directory; "
-                      "copy them here, as with 'wafer fetch --overwrite %" PRIu64
-                      "', and then release this job",
-                      path, parent->job, parent->dependency);
+        if (doubt.weight == DOUBT_STOPS && !brings_files(attempt) &&
+            uses_directory(attempt, path)) {
+            *ret_doubted = parent->dependency;
+            diag_fail(diag, -ESTALE, "%s; %s", doubt.problem, doubt.remedy);
             return STEP_FAILED(WAFER__CAUSE__CONFIG);
         }
-        diag_fail(diag, -ESTALE,
-                  "%s is outdated, because job %" PRIu64
-                  " ended in another directory; run 'wafer fetch --overwrite %" PRIu64
-                  "', or release this job to start with the old files",
-                  path, parent->job, parent->dependency);
-        return STEP_FAILED(WAFER__CAUSE__CONFIG);
+        warning = warning ?: TAKE(doubt.problem);
     }
+    if (warning)
+        job_log_warn(job_log, "%s", warning);
     return STEP_DONE;
 }

@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/minmax.h"
+#include "exec/files/changed.h"
 #include "exec/output/alerts.h"
 #include "exec/process/serving.h"
 #include "exec/supervisor/state.h"
@@ -203,6 +204,24 @@ static bool has_filled_run_dir(const struct supervisor *self)
            (stat(dirname(parent), &status) == 0 && status.st_dev == self->full_device);
 }
 
+/* For the jobs that depend on this one. The list goes into the job's history, where the rules for
+ * protected data would not cover its names. */
+static void list_changed_files(struct supervisor *self)
+{
+    const struct attempt *attempt = self->attempt;
+    const Wafer__StartJob *start = attempt->launch->start;
+    bool is_protected = start->classified || start->confinement;
+
+    if (self->exit.changed || !attempt->has_two_workdirs || !self->has_ranks ||
+        attempt->first_rank > 0 || attempt->spec->program->snapshot || is_protected)
+        return;
+    int64_t earlier_us =
+        start->has_first_started_us ? attempt->launch->started_us - start->first_started_us : 0;
+    int64_t attempt_ns = (self->started_us - attempt->launch->boottime_us) * 1000;
+    self->exit.changed = changed_list(
+        attempt, self->scans.began_ns - (earlier_us > 0 ? earlier_us * 1000 + attempt_ns : 0));
+}
+
 void status_describe_outcome(struct supervisor *self, struct outcome *ret)
 {
     const struct attempt *attempt = self->attempt;
@@ -230,6 +249,7 @@ void status_describe_outcome(struct supervisor *self, struct outcome *ret)
         end->time_us -= ret->times.checkpoint_us; /* the first failure explains the others */
     describe_metrics(self, end);
     describe_result(self, &ret->result);
+    list_changed_files(self);
     end->exit = &self->exit;
     attempt_end_flag_saves(end);
     SET(&self->usage.use, log_bytes, self->job_log.bytes);

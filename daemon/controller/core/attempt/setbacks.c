@@ -466,11 +466,23 @@ char *setback_describe(const struct job *job, enum setback setback, const char *
     return text && note ? text_format("%s; %s", text, note) : text_copy(text ?: note);
 }
 
+/* Without the move, the job would have waited for the directory that its parent has written to. */
+static bool goes_back_to_parents_files(const struct job *job, enum setback setback,
+                                       const Wafer__JobState *next)
+{
+    return setback == SETBACK_DOUBTED_DIRECTORY && move_may_return(job, next->used) &&
+           next->outcome->exit->doubts_directory_of != job->state.id;
+}
+
 void setback_apply(struct core *core, struct job *job, enum setback setback, Wafer__JobState *next,
                    const char *text, Wafer__AttemptState *attempt)
 {
     const struct rule *rule = &rules[setback];
     owned(free) char *event = setback_describe(job, setback, text);
+
+    if (goes_back_to_parents_files(job, setback, next) &&
+        move_undo(core, job, next, event, attempt))
+        return;
     owned(free) __attribute__((unused)) uint64_t *accepted =
         setback == SETBACK_DOUBTED_DIRECTORY
             ? accept_directory(next->used, next->outcome->exit->doubts_directory_of)

@@ -1,4 +1,4 @@
-/* parents — the output directories of the ended jobs that a starting job depends on.
+/* parents — the directories of the ended jobs that a starting job depends on.
  *
  * A job that has moved may have left an outdated directory behind. Only a host can tell, so the
  * start names the candidates; see agent/exec/prepare/parents.c. */
@@ -8,7 +8,8 @@
 #include "agent.pb-c.h"
 #include "store/store.h"
 
-/* Replace start->after with start->parents. `start` owns its parts. */
-void parents_describe(struct store *store, Wafer__StartJob *start);
+/* Replace start->after with start->parents. `start` owns its parts. `owner` is the job's
+ * JobState.uid. */
+void parents_describe(struct store *store, Wafer__StartJob *start, uid_t owner);
 
 #endif
