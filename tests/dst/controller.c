@@ -384,10 +384,12 @@ void controller_step(struct world *world, struct input *input)
     input->mono_us = world->now_us - world->controller.boot_us;
     if (world->story)
         story_tell(world->story, &world->controller.ledger, input, world->ahead_us);
-    struct audit audit = { .core = world->controller.core, .quotas = site_quotas(world) };
+    struct audit audit = { .core = world->controller.core, .quotas = site_quotas(world),
+                           .has_recalled_job = world->has_recalled_job };
     audit_before(&audit, input);
     core_step(world->controller.core, input, &records, &effects);
     audit_after(&audit, input, &records);
+    faults_note_recall(world, audit.has_recalled_job);
     if (input->type == INPUT_AGENT && input->agent.message->report)
         check_repeats(world, input->agent.message->report, &records, &effects);
     if (world->story)

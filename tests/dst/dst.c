@@ -42,12 +42,14 @@ static struct {
     int64_t faulty_us; /* cluster time; not the calm that follows, in which little happens */
     int64_t run_us;    /* of attempts, also in the calm */
     unsigned long faults[FAULTS];
+    unsigned long recalled_crashes;
 } sums;
 
 static void add_up(void)
 {
     size_t cursor = 0;
 
+    sums.recalled_crashes += world.recalled_crashes;
     sums.faulty_us += world.calm_us - START_US;
     for (struct ledger_job *job; (job = map_next(&world.controller.history.jobs, &cursor));)
         sums.run_us += job->state->run_us;
@@ -122,7 +124,11 @@ static bool run_all(uint64_t *seed)
                 teams_unaccepted_request());
         return false;
     }
-    return true;
+    if (!asked.world.has_fallbacks || asked.last - asked.first + 1 < 4ULL * ENOUGH_WORLDS)
+        return true;
+    fprintf(stderr, "%lu crashes of the controller met a running job with a second place\n",
+            sums.recalled_crashes);
+    return sums.recalled_crashes > 0;
 }
 
 /* ---- the command line ---- */

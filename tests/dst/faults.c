@@ -90,14 +90,13 @@ static enum fault some_fault(struct world *world)
     return (enum fault)fault;
 }
 
-static void system_order(struct world *world, unsigned number, Wafer__FaultKind kind,
-                         int64_t span_us)
+static void order_for(struct world *world, unsigned number, unsigned system, Wafer__FaultKind kind,
+                      int64_t span_us)
 {
     const struct host *host = &world->hosts[number];
     Wafer__InjectFault fault = WAFER__INJECT_FAULT__INIT;
     Wafer__ToAgent message = WAFER__TO_AGENT__INIT;
     Wafer__Duration span = WAFER__DURATION__INIT;
-    unsigned system = (unsigned)world_below(world, host->wafers + host->gpus);
     char name[16];
 
     snprintf(name, sizeof(name), "%s%u", host->prefixes[system >= host->wafers],
@@ -111,6 +110,14 @@ static void system_order(struct world *world, unsigned number, Wafer__FaultKind 
     fault.for_ = span_us ? &span : NULL;
     message.fault = &fault;
     host_order(world, number, &message);
+}
+
+static void system_order(struct world *world, unsigned number, Wafer__FaultKind kind,
+                         int64_t span_us)
+{
+    const struct host *host = &world->hosts[number];
+
+    order_for(world, number, (unsigned)world_below(world, host->wafers + host->gpus), kind, span_us);
 }
 
 static void journal_full(struct world *world, bool full)
@@ -243,6 +250,17 @@ static void strike(struct world *world, enum fault fault, unsigned host)
     }
 }
 
+/* All wafers fail about every 15 s. */
+static void provoke_returns(struct world *world)
+{
+    if (!world_one_in(world, 1 + 15 * SECOND_US / world->fault_every_us))
+        return;
+    int64_t span_us = world_while(world, 4 * SECOND_US, 8 * SECOND_US);
+    for (unsigned host = 0; host < world->host_count; host++)
+        for (unsigned system = 0; system < world->hosts[host].wafers; system++)
+            order_for(world, host, system, WAFER__FAULT_KIND__CRASH, span_us);
+}
+
 void fault_happens(struct world *world)
 {
     if (world->calm)
@@ -255,6 +273,8 @@ void fault_happens(struct world *world)
         world->fault_counts[fault]++;
         strike(world, fault, host);
     }
+    if (world_provokes_returns(world))
+        provoke_returns(world);
     if (world_one_in(world, 4 * world->pace->replays))
         controller_image(world);
     world_add(world, FAULT, world_between(world, 1, 2 * world->fault_every_us));
@@ -268,6 +288,18 @@ void fault_ends(struct world *world, const struct event *event)
         host_thaw(world, event->host);
     else if (event->number == FAULT_CONTROLLER_FREEZE && event->life == world->controller.life)
         controller_thaw(world);
+    else if (event->number == FAULT_CONTROLLER_CRASH)
+        strike(world, FAULT_CONTROLLER_CRASH, 0);
+}
+
+void faults_note_recall(struct world *world, bool has_recalled_job)
+{
+    bool is_new = has_recalled_job && !world->has_recalled_job;
+
+    world->has_recalled_job = has_recalled_job;
+    if (is_new && !(world->settings.no_faults >> FAULT_CONTROLLER_CRASH & 1) && world_one_in(world, 2))
+        world_add(world, FAULT_ENDS, world_between(world, 1, 200 * MS_US))->number =
+            FAULT_CONTROLLER_CRASH;
 }
 
 void faults_heal(struct world *world)

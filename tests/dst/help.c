@@ -63,6 +63,7 @@ static const struct {
     { "I35 a lost right starts no job, and stops those on datasets", "team_checks.c", "with --teams" },
     { "I36 no job waits in its fallback pool while its own pool works", "scheduling.c", "mostly with --fallbacks" },
     { "I37 a job is held for access only while it may lack a right", "team_checks.c", "with --teams" },
+    { "I38 a running job returns at its turn, with its systems claimed", "scheduling.c", "with --fallbacks" },
 };
 
 void help_print(void)

@@ -20,6 +20,8 @@ void controller_crash(struct world *world)
                    kept, (unsigned long long)last);
     kept = last ? last : kept;
     world->crashes++;
+    world->recalled_crashes += world->has_recalled_job;
+    world->has_recalled_job = false;
     for (size_t i = 0; i < world->heap_count; i++) {
         struct event *event = world->heap[i].event;
         if (event->life != controller->life)

@@ -1,6 +1,8 @@
-/* The scheduling invariants I29 to I32 and I36. They count systems and jobs afresh, and use neither
- * the scheduler's queue nor the quota counters. */
+/* The scheduling invariants I29 to I32, I36 and I38. They count systems and jobs afresh, and use
+ * neither the scheduler's queue nor the quota counters. */
 #include "scheduling.h"
+#include "base/minmax.h"
+#include "core/fallback/recall.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -74,7 +76,7 @@ static bool is_eligible(const struct audit *audit, const struct job *job)
 static bool yields(const struct core *core, const struct job *holder, const struct job *job)
 {
     if (!holder || holder->has_claim)
-        return !holder || priority_of(holder) > priority_of(job);
+        return !holder || (priority_of(holder) > priority_of(job) && !holder->is_second_place);
     return core->preempt.of && priority_of(job) <= core->preempt.by &&
            (is_stopping(holder) ||
             (priority_of(holder) >= core->preempt.of && priority_of(holder) > priority_of(job)));
@@ -180,7 +182,9 @@ static bool has_rival(const struct audit *audit, const struct job *job)
         const struct second_place *second = waiters_place_of(core, other->state.id);
         bool is_queued_here =
             second && second->copy.entry.chunk && job_pool(core, &second->copy) == pool;
-        if (is_queued_here && priority_of(other) <= priority_of(job))
+        bool claims_quota =
+            second && second->copy.has_claim && share_any_quota(audit, job, &second->copy);
+        if ((is_queued_here && priority_of(other) <= priority_of(job)) || claims_quota)
             return true;
         if (other == job || priority_of(other) > priority_of(job) || !is_eligible(audit, other))
             continue;
@@ -352,11 +356,57 @@ static void check_away(struct audit *audit, const struct job *job)
             const struct system *system = CONTAINER_OF(link, struct system, host_link);
             count += system->pool == home && system_is_healthy(system) && !system->is_spare;
         }
-        if (count >= job_systems_in(job, home->name))
+        uint32_t spares_in_use = home->spares_wanted - home->spares;
+        if (count >= job_systems_in(job, home->name) + spares_in_use &&
+            host_answers(core->hosts[i]))
             fail(audit, text_format("job %" PRIu64 " waits in its fallback pool, although its own "
                                     "pool has enough healthy systems",
                                     job->state.id));
     }
+}
+
+/* ---- I38 ---- */
+
+static uint32_t claimed_for(const struct core *core, const struct job *copy)
+{
+    uint32_t count = 0;
+    size_t cursor = 0;
+
+    for (const struct system *system; (system = map_next(&core->systems, &cursor));)
+        count += system->claim && system->claim->job == copy && !system->job;
+    return count;
+}
+
+/* No pool here has a performance model, so no job stops in order to wait at home. */
+static void check_stop_to_return(struct audit *audit, const Wafer__Record *record)
+{
+    const struct job *job = core_job(audit->core, record->job);
+
+    if (record->kind != WAFER__RECORD_KIND__JOB_MOVED || !job || !job_stops_to_return(job))
+        return;
+    const struct second_place *place = waiters_place_of(audit->core, record->job);
+    uint64_t least =
+        min_u64(job->spec->terms.systems_min, job_systems_in(job, job->state.next_queue));
+    if (!place || claimed_for(audit->core, &place->copy) < least)
+        fail(audit,
+             text_format("job %" PRIu64 " stops for its return without its systems", record->job));
+}
+
+static void check_recalled(struct audit *audit, const struct job *job)
+{
+    const struct second_place *place = waiters_place_of(audit->core, job->state.id);
+
+    if (!place || !job->state.has_started_us)
+        return;
+    audit->has_recalled_job |= place->copy.entry.chunk || place->copy.has_claim;
+    if (!place->copy.entry.chunk)
+        return;
+    const struct job *copy = &place->copy;
+    const struct pool *home = job_pool(audit->core, copy);
+    bool is_plain = !copy->entry.choice && !home->is_laned && scheduler_count(home->scheduler) == 1;
+
+    if (is_plain && schedule_widest(audit->core, home).free >= copy->entry.systems + home->spares)
+        fail(audit, text_format("job %" PRIu64 " waits to return to an idle pool", job->state.id));
 }
 
 void audit_after(struct audit *audit, const struct input *input, const struct records *records)
@@ -365,8 +415,10 @@ void audit_after(struct audit *audit, const struct input *input, const struct re
     int64_t due_us, mono_us;
     size_t cursor = 0;
 
-    for (size_t i = 0; i < records->count; i++)
+    for (size_t i = 0; i < records->count; i++) {
         check_storing(audit, records->items[i]);
+        check_stop_to_return(audit, records->items[i]);
+    }
     if (audit->before.job)
         check_extension(audit, &audit->before, records->count == 1);
     if (input->type == INPUT_REQUEST && records->count &&
@@ -377,9 +429,11 @@ void audit_after(struct audit *audit, const struct input *input, const struct re
     if ((!records->count && input->type != INPUT_TIMER) || core->journal_full ||
         due_us <= core->now_us)
         return; /* nothing has changed, or the core has not finished reacting */
+    audit->has_recalled_job = false;
     for (const struct job *job; (job = ids_next(&core->jobs, &cursor));)
         if (job_holds_systems(job)) {
             check_running(audit, job);
+            check_recalled(audit, job);
         } else if (job->state.state == WAFER__JOB__STATE__PENDING) {
             check_pending(audit, job);
             check_away(audit, job);

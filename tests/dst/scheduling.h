@@ -14,7 +14,9 @@ struct audit {
     const struct core *core;
     struct quota_rules quotas; /* at most one rule, for every user */
     struct commitments before;
-    char *failure; /* the first violation, or NULL */
+    bool
+        has_recalled_job; /* a running job has a second place; unchanged by a step without effect */
+    char *failure;        /* the first violation, or NULL */
 };
 
 void audit_before(struct audit *audit, const struct input *input);

@@ -381,6 +381,10 @@ static void make_fallback(struct world *world, Wafer__JobSpec *spec)
             fallback->when[fallback->n_when++] = WAFER__CAUSE__BUSY;
     }
     fallback->after = some_while(world, SECOND_US, 20 * SECOND_US);
+    if (world_provokes_returns(world) && !world_one_in(world, 4)) {
+        fallback->after->us = world_while(world, SECOND_US, 2 * SECOND_US);
+        fallback->return_after = some_while(world, SECOND_US, 2 * SECOND_US);
+    }
     spec->fallback = fallback;
 }
 
@@ -412,6 +416,8 @@ Wafer__JobSpec *spec_make(struct world *world)
     spec->kind = text_copy("Job");
     spec->name = text_format("j%llu", (unsigned long long)world_below(world, 10));
     make_workload(world, spec);
+    if (world_provokes_returns(world) && spec->workload->steps->value != ENDLESS_STEPS)
+        spec->workload->steps->value += world->pace->job_steps; /* it outlasts an outage */
     make_systems(world, spec);
     if (world_one_in(world, 4))
         spec->queue = text_copy(world_one_in(world, 2) ? "gpu" : "wafer");

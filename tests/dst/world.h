@@ -259,6 +259,8 @@ struct world {
     int64_t now_us, calm_us;
     int64_t ahead_us; /* of now_us: cluster time */
     unsigned long events, steps, crashes;
+    bool has_recalled_job;          /* as in struct audit */
+    unsigned long recalled_crashes; /* of the controller, while that was so */
     bool faults[FAULTS]; /* which kinds this seed has */
     unsigned long fault_counts[FAULTS];
     uint64_t fault_rates[STRIKES]; /* what share of those that strike each kind has */
@@ -407,6 +409,8 @@ extern const char *const fault_names[FAULTS];
 void faults_init(struct world *world);
 void fault_happens(struct world *world);
 void fault_ends(struct world *world, const struct event *event);
+/* The controller often crashes soon after a running job has got a second place. */
+void faults_note_recall(struct world *world, bool has_recalled_job);
 void faults_heal(struct world *world);
 
 /* specs.c */
@@ -417,5 +421,11 @@ void spec_add_training(struct world *world, Wafer__JobSpec *spec); /* a workload
 
 /* oracle.c: how an undisturbed run of this job would have ended */
 void oracle_check(struct world *world, const struct ledger_job *job);
+
+/* Random faults rarely send a job away and then let it wait to return, so some worlds help. */
+static inline bool world_provokes_returns(const struct world *world)
+{
+    return world->settings.has_fallbacks && world->seed % 2 == 0;
+}
 
 #endif
