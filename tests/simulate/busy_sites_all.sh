@@ -1,0 +1,2 @@
+#!/bin/sh
+exec "$(dirname "$0")/busy_sites.sh" 400 15
