@@ -213,6 +213,7 @@ keep pass_fabric_ "$here/shared_hosts" 100000 fabric
 keep pass_plain_quotas_ "$here/shared_hosts" 100000 plain
 keep pass_selective_quotas_ "$here/shared_hosts" 100000 selective
 keep two_pools_ "$here/two_pools" 100000
+keep returning_ "$here/two_pools" 1000 returning
 # Real workloads are not part of this: their figures are only there where the folder is.
 traces=
 [ -z "${WAFERD_ORACLE_DIR-}" ] || traces=$(dirname "$WAFERD_ORACLE_DIR")
@@ -285,6 +286,8 @@ figure sched_two_pools_change_ms "$(value two_pools_change_ms)" ms null \
     'a change of a system that moves none of 100,000 jobs that wait for two pools; target 20'
 figure sched_two_pools_repair_ms "$(value two_pools_repair_ms)" ms null \
     'the repair that returns them all; target 1000'
+figure sched_returning_pass_ms "$(value returning_pass_ms)" ms null \
+    "a step with a pass while 1,000 running jobs wait to return; their review of each minute $(value returning_review_ms)"
 figure sched_groups_100k_ms "$(value pass_groups_full_median_ms)" ms null \
     "the same in 128 groups with MemoryX and input workers; worst $(value pass_groups_full_worst_ms)"
 figure sched_groups_arrival_100k_ms "$(value pass_groups_arrival_median_ms)" ms null \

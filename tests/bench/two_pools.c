@@ -2,7 +2,10 @@
  * has its own job file. All have left their own pool for an outage, and the other pool is full.
  *
  * How long is the core's step when a system fails or is repaired and no job moves? That is measured
- * for each pool, during the outage and after it. How long is the repair that returns all jobs? */
+ * for each pool, during the outage and after it. How long is the repair that returns all jobs?
+ *
+ * two_pools RUNNING returning: so many jobs run in the fallback pool, and have a second place in
+ * their own pool, which is full. How long is a step with a pass, and the review of each minute? */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,6 +18,7 @@
 #include "model/message.h"
 
 enum { SYSTEMS = 16, WIDTH = 4, USERS = 50, CHANGES = 10 };
+#define FALLBACK_WITH(keys) ", fallback: {pool: gpu, when: [NO_HEALTHY_SYSTEM]" keys "}"
 enum pool_index { HOME, FALLBACK };
 
 static const struct core_pool pools[] = { { "wafer", "cs3", .currency = "EUR" },
@@ -23,7 +27,8 @@ static const struct core_pool pools[] = { { "wafer", "cs3", .currency = "EUR" },
 struct site {
     struct core *core;
     int64_t now_us;
-    size_t moves; /* in the last step */
+    unsigned systems[2]; /* of each pool */
+    size_t moves;        /* in the last step */
     struct records records;
     struct effects effects;
 };
@@ -62,7 +67,7 @@ static double report_health(struct site *site, enum pool_index pool, unsigned he
     report->host = text_copy(pools[pool].name);
     report->boot_id = text_copy("boot");
     report->registration = site->now_us == 0;
-    for (unsigned i = 0; i < SYSTEMS; i++) {
+    for (unsigned i = 0; i < site->systems[pool]; i++) {
         Wafer__HostedSystem *system = message_create(&wafer__hosted_system__descriptor);
         system->name = text_format("%s%u", pools[pool].name, i);
         system->pool = text_copy(pools[pool].name);
@@ -76,24 +81,25 @@ static double report_health(struct site *site, enum pool_index pool, unsigned he
     return spent_ms;
 }
 
-static void submit(struct site *site, size_t number)
+static double submit(struct site *site, size_t number, unsigned width, const char *fallback)
 {
     Wafer__Request request = WAFER__REQUEST__INIT;
     Wafer__SubmitRequest body = WAFER__SUBMIT_REQUEST__INIT;
     struct bind_errors errors = { .count = 0 };
-    owned(free) char *text =
-        text_format("{apiVersion: wafer/v1, kind: Job, name: j%zu, systems: {count: %d}, program: "
-                    "{command: [p]}, fallback: {pool: gpu, when: [NO_HEALTHY_SYSTEM]}}",
-                    number, WIDTH);
+    owned(free) char *text = text_format("{apiVersion: wafer/v1, kind: Job, name: j%zu, systems: "
+                                         "{count: %u}, program: {command: [p]}%s}",
+                                         number, width, fallback);
 
     if (job_spec_read(text, strlen(text), NULL, &body.spec, &errors) < 0)
         give_up("%s", errors.items[0].text);
     request.body_case = WAFER__REQUEST__BODY_SUBMIT;
     request.submit = &body;
     uid_t uid = 1000 + (uid_t)(number % USERS);
-    step(site, (struct input){ .type = INPUT_REQUEST,
-                               .request = { .subject = { .uid = uid }, .message = &request } });
+    double spent_ms =
+        step(site, (struct input){ .type = INPUT_REQUEST,
+                                   .request = { .subject = { .uid = uid }, .message = &request } });
     wafer__job_spec__free_unpacked(body.spec, NULL);
+    return spent_ms;
 }
 
 /* One system beyond the `healthy` ones comes and goes, a day apart. Returns the median. */
@@ -113,9 +119,74 @@ static double time_changes(struct site *site, const char *name, enum pool_index 
     return median_ms;
 }
 
+static void report_start(struct site *site, uint64_t job)
+{
+    Wafer__ToController message = WAFER__TO_CONTROLLER__INIT;
+    Wafer__Progress progress = WAFER__PROGRESS__INIT;
+    Wafer__Fence fence = WAFER__FENCE__INIT;
+
+    fence.term = core_term(site->core);
+    fence.epoch = 1;
+    progress.job = job;
+    progress.fence = &fence;
+    message.progress = &progress;
+    step(site, (struct input){ .type = INPUT_AGENT, .agent = { FALLBACK + 1, &message } });
+}
+
+/* The last change frees one system at home, which shows that the jobs were waiting for it. */
+static void time_returns(struct site *site, unsigned running)
+{
+    double passes_ms[CHANGES], reviews_ms[CHANGES];
+
+    site->systems[FALLBACK] = running;
+    report_health(site, HOME, 0);
+    report_health(site, FALLBACK, running);
+    for (size_t i = 0; i < running; i++)
+        submit(site, i, 1, FALLBACK_WITH(", return_after: 1m"));
+    pass_time(site, 10 * MINUTE_US);
+    pass_time(site, 10 * MINUTE_US);
+    for (uint64_t job = 1; job <= running; job++)
+        report_start(site, job);
+    submit(site, running, SYSTEMS - 1, "");
+    report_health(site, HOME, SYSTEMS - 1);
+    pass_time(site, MINUTE_US);
+    pass_time(site, MINUTE_US);
+    for (unsigned i = 0; i < CHANGES; i++) {
+        passes_ms[i] = submit(site, running + 1 + i, 1, "");
+        site->now_us += MINUTE_US;
+        reviews_ms[i] = step(site, (struct input){ .type = INPUT_TIMER });
+    }
+    tell("pass_ms", percentile(passes_ms, CHANGES, 50));
+    tell("review_ms", percentile(reviews_ms, CHANGES, 50));
+    report_health(site, HOME, SYSTEMS);
+    if (site->moves != 1)
+        give_up("%zu jobs have returned to one free system", site->moves);
+}
+
+static void time_repair(struct site *site, size_t pending)
+{
+    double medians_ms[4];
+
+    report_health(site, HOME, 1);
+    report_health(site, FALLBACK, WIDTH);
+    for (size_t i = 0; i <= pending; i++) /* one of them fills the fallback pool */
+        submit(site, i, WIDTH, FALLBACK_WITH(""));
+    pass_time(site, HOUR_US);
+    pass_time(site, HOUR_US);
+    medians_ms[0] = time_changes(site, "outage_home_ms", HOME, 1);
+    medians_ms[1] = time_changes(site, "outage_fallback_ms", FALLBACK, WIDTH);
+    tell("repair_ms", report_health(site, HOME, WIDTH));
+    if (site->moves != pending)
+        give_up("%zu of %zu jobs have returned", site->moves, pending);
+    medians_ms[2] = time_changes(site, "repaired_home_ms", HOME, WIDTH);
+    medians_ms[3] = time_changes(site, "repaired_fallback_ms", FALLBACK, WIDTH);
+    tell("change_ms", percentile(medians_ms, ELEMENTS(medians_ms), 100));
+}
+
 int main(int argc, char **argv)
 {
-    size_t pending = argc == 2 ? strtoul(argv[1], NULL, 10) : 0;
+    bool is_returning = argc == 3 && strcmp(argv[2], "returning") == 0;
+    size_t count = argc == 2 + is_returning ? strtoul(argv[1], NULL, 10) : 0;
     const struct core_config config = {
         .pools = pools,
         .pool_count = ELEMENTS(pools),
@@ -123,26 +194,15 @@ int main(int argc, char **argv)
         .lease_us = HOUR_US,
         .schedule = { SCHEDULE_BACKFILL_EASY, SCHEDULE_ORDER_FCFS, 0 },
     };
-    struct site site = { .core = core_new(&config) };
-    double medians_ms[4];
+    struct site site = { .core = core_new(&config), .systems = { SYSTEMS, SYSTEMS } };
 
-    if (!pending)
-        give_up("usage: two_pools PENDING");
+    if (!count)
+        give_up("usage: two_pools PENDING | two_pools RUNNING returning");
     core_recover(site.core, 0, 0, &site.records, &site.effects);
-    report_health(&site, HOME, 1);
-    report_health(&site, FALLBACK, WIDTH);
-    for (size_t i = 0; i <= pending; i++) /* one of them fills the fallback pool */
-        submit(&site, i);
-    pass_time(&site, HOUR_US);
-    pass_time(&site, HOUR_US);
-    medians_ms[0] = time_changes(&site, "outage_home_ms", HOME, 1);
-    medians_ms[1] = time_changes(&site, "outage_fallback_ms", FALLBACK, WIDTH);
-    tell("repair_ms", report_health(&site, HOME, WIDTH));
-    if (site.moves != pending)
-        give_up("%zu of %zu jobs have returned", site.moves, pending);
-    medians_ms[2] = time_changes(&site, "repaired_home_ms", HOME, WIDTH);
-    medians_ms[3] = time_changes(&site, "repaired_fallback_ms", FALLBACK, WIDTH);
-    tell("change_ms", percentile(medians_ms, ELEMENTS(medians_ms), 100));
+    if (is_returning)
+        time_returns(&site, (unsigned)count);
+    else
+        time_repair(&site, count);
     core_free(site.core);
     return 0;
 }
