@@ -69,9 +69,10 @@ run 0 run ./retrains quiet && once 'no step shows that the restarted program con
 ok 'a restart without steps gets a warning'
 
 # refuses LINE [FILE]: it prints the line, saves and crashes. Its restart writes the file, and exits with 0.
+# A file from the last clock tick before a restart may be that restart's own, so the save must be older.
 program refuses <<'END'
 [ "$WAFER_ATTEMPT" = 1 ] || { [ "$2" = --resume ] || echo model >"$D/$2"; exit 0; }
-echo "$1" && echo save >"$D/step-20.pt" && exit 1
+echo "$1" && echo save >"$D/step-20.pt" && sleep 0.1 && exit 1
 END
 restarts() { code=$1 && shift && run "$code" run --set retry.max=1 --resume-args --resume ./refuses "$@"; }
 restarts 1 'wafer: step=25 total=40' && err_has 'exited with code 0 at step 20 of 40, without a step or a changed file'
