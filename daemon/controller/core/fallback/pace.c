@@ -153,7 +153,7 @@ static struct fit compare(const struct job *job, double left_s, struct rest home
     return fit;
 }
 
-/* Slurm enforces the time of a script, which each of its jobs gets anew. */
+/* Slurm enforces the --time of a native script, and each new Slurm job gets all of that time. */
 bool pace_is_watched(const struct core *core, const struct job *job)
 {
     return job->spec->terms.limit_us && job->state.state == WAFER__JOB__STATE__RUNNING &&

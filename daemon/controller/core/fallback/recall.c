@@ -162,7 +162,7 @@ int64_t recall_next_us(const struct core *core, const struct job *job)
         core, watches_saves ? 0 : min_i64(period_us, wait ? wait->us : INT64_MAX));
 }
 
-/* On record, or each restart of the controller would begin the time anew. */
+/* Record when the job's own pool became healthy, so that a controller restart keeps that time. */
 static void follow_health(struct core *core, struct job *job)
 {
     const struct pool *home = two_pools_other(core, job);
