@@ -23,7 +23,7 @@ static const struct {
       NULL },
     { "I5  once faults stop, runnable jobs start and every job ends", "world.c, core_check()",
       NULL },
-    { "I6  retries are bounded", "ledger.c", NULL },
+    { "I6  retries and rollbacks without progress are bounded", "ledger.c", "rollbacks with --programs" },
     { "I7  committed steps repeat only after a recorded rollback", "ledger.c, hosts.c", NULL },
     { "I8  a job resumes only from its own verified checkpoints", "ledger.c, core_check()", NULL },
     { "I9  committed checkpoints are intact; a verified one is kept", "controller.c, ledger.c",

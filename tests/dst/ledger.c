@@ -343,6 +343,21 @@ static bool is_covered(const struct ledger_job *job, const Wafer__Record *isolat
     return covered == job->lost_count;
 }
 
+/* I6: a diverging program never gets beyond its NaN, so each rollback counts. */
+static const char *diverged(struct ledger_job *job, const Wafer__Record *record)
+{
+    const Wafer__DivergenceSpec *spec = job->terms->divergence;
+    uint32_t max = spec && spec->has_max ? spec->max : 3;
+
+    if (record->has_uid)
+        job->nan_count = 0;
+    if (job->terms->program && record->kind == WAFER__RECORD_KIND__ATTEMPT_ENDED)
+        job->nan_count += record->cause == WAFER__CAUSE__NAN_LOSS;
+    return record->kind == WAFER__RECORD_KIND__JOB_GRANTED && job->nan_count > max && !job->lost
+               ? "a program starts again after more rollbacks without progress than it may have"
+               : NULL;
+}
+
 static const char *changed(struct ledger *ledger, const Wafer__Record *record)
 {
     const Wafer__JobState *next = record->job_state;
@@ -355,6 +370,9 @@ static const char *changed(struct ledger *ledger, const Wafer__Record *record)
     const char *unexplained_by = unexplained(job, record);
     if (unexplained_by && !job->unsure)
         return unexplained_by;
+    const char *diverged_too_often = diverged(job, record);
+    if (diverged_too_often)
+        return diverged_too_often;
     if (record->kind == WAFER__RECORD_KIND__JOB_GRANTED) {
         if (next->epoch <= job->state->epoch)
             return "an epoch does not rise"; /* I3 */

@@ -31,6 +31,7 @@ struct ledger_job {
     int64_t saved_us;                 /* ... then */
     Wafer__BatchWindow **skipped;     /* batches that its newest attempt has left out, or will */
     size_t skipped_count;
+    unsigned nan_count;  /* of a program, since a person last changed the job */
     size_t system_count; /* that it had last */
     char pool[16];       /* of those systems */
 };

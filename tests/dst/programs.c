@@ -1,13 +1,22 @@
 /* Programs and their supervisors, in a world with --programs. A program runs for a while and exits
- * with 0. Its last backup then takes another while, during which it offers its systems. */
+ * with 0. Its last backup then takes another while, during which it offers its systems.
+ *
+ * A diverging program does not resume. Every attempt saves at the same steps, and then has a NaN
+ * loss. Its backups are skipped, so its checkpoints are in place. */
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "engine/report/effects.h"
 #include "model/message.h"
 #include "world.h"
 
+#define DIVERGING "diverge" /* the command of such a program */
+enum { SAVE_STEPS = 10, SAVE_COUNT = 2, NAN_STEP = 25 };
+
 struct program {
+    bool diverges;
+    uint64_t save_count, last_number; /* of its saves; of the job's newest checkpoint */
     Wafer__StartJob *start;
     int64_t started_us; /* in cluster time */
     int64_t exit_us, end_us;
@@ -25,7 +34,7 @@ void program_make(struct world *world, Wafer__JobSpec *spec)
     wafer__checkpoint_spec__free_unpacked(TAKE(spec->checkpoint), NULL);
     wafer__data_spec__free_unpacked(TAKE(spec->data), NULL); /* its class could rise */
     spec->program = MESSAGE_NEW(Wafer__Program, program);
-    MESSAGE_APPEND(spec->program, command, text_copy("train"));
+    MESSAGE_APPEND(spec->program, command, text_copy(world_one_in(world, 4) ? DIVERGING : "train"));
     spec->checkpoint = MESSAGE_NEW(Wafer__CheckpointSpec, checkpoint_spec);
     spec->checkpoint->output_dir = text_copy(directories[world_below(world, 4)]);
     spec->checkpoint->grace = MESSAGE_NEW(Wafer__Duration, duration);
@@ -54,6 +63,45 @@ static void check_systems(struct world *world, const struct host *host,
                     world_fail(world, "two programs run on %s", start->systems[k]);
 }
 
+static bool is_diverging(const Wafer__StartJob *start)
+{
+    Wafer__JobSpec *spec = wafer__job_spec__unpack(NULL, start->spec.len, start->spec.data);
+    bool diverges = spec->program->n_command && strcmp(spec->program->command[0], DIVERGING) == 0;
+
+    wafer__job_spec__free_unpacked(spec, NULL);
+    return diverges;
+}
+
+/* As in a supervisor, a checkpoint's number rises even if the step of its save does not. */
+static void report_save(struct host *host, struct program *program, struct agent_effects *effects)
+{
+    Wafer__CheckpointReport report = WAFER__CHECKPOINT_REPORT__INIT;
+    Wafer__ResumeState state = WAFER__RESUME_STATE__INIT;
+    Wafer__Originals originals = WAFER__ORIGINALS__INIT;
+    Wafer__IndexedSave save = WAFER__INDEXED_SAVE__INIT;
+
+    save.path = (char *)"";
+    save.step = ++program->save_count * SAVE_STEPS;
+    save.modified_ns = program->started_us * 1000 + (int64_t)save.step;
+    originals.directory = (char *)"/out";
+    originals.save = &save;
+    program->last_number = max_u64(save.step, program->last_number + 1);
+    SET_FIELD(&state, pieces, true);
+    SET_FIELD(&state, file_bytes, 1);
+    SET_FIELD(&state, repeats, save.step < program->last_number);
+    if (state.repeats)
+        SET_FIELD(&state, save_step, save.step);
+    report.job = program->start->job;
+    report.fence = program->start->fence;
+    report.step = program->last_number;
+    report.kind = WAFER__CHECKPOINT_REPORT__KIND__FAILED;
+    report.detail = (char *)"the vault is full";
+    SET_FIELD(&report, may_skip, true);
+    report.resume = &state;
+    report.originals = &originals;
+    agent_on_program_checkpoint(host->agent, &report, effects);
+}
+
 void program_order(struct world *world, unsigned number, const struct agent_effect *effect)
 {
     struct host *host = &world->hosts[number];
@@ -64,6 +112,10 @@ void program_order(struct world *world, unsigned number, const struct agent_effe
         check_systems(world, host, effect->start);
         program = NEW(struct program);
         program->start = MESSAGE_COPY(effect->start);
+        const Wafer__InPlaceStart *in_place = effect->start->in_place;
+        program->diverges = is_diverging(effect->start);
+        program->last_number =
+            max_u64(effect->start->stored_step, in_place ? in_place->checkpoint->step : 0);
         program->started_us = world->now_us + host->ahead_us;
         program->exit_us = world->now_us + world_while(world, MS_US, 3 * SECOND_US);
         program->end_us = program->exit_us + world_while(world, MS_US, 6 * SECOND_US);
@@ -90,9 +142,15 @@ void program_tick(struct world *world, const struct event *event, struct agent_e
     Wafer__RunStatus status = WAFER__RUN_STATUS__INIT;
     Wafer__Progress progress = WAFER__PROGRESS__INIT;
     Wafer__AttemptEnd end = WAFER__ATTEMPT_END__INIT;
+    Wafer__Trouble trouble = WAFER__TROUBLE__INIT;
 
     if (!program->cause && !host->lease.runs) {
         program->cause = WAFER__CAUSE__SYSTEM_LOST;
+        program->end_us = world->now_us;
+    } else if (!program->cause && program->diverges && program->save_count < SAVE_COUNT) {
+        report_save(host, program, effects);
+    } else if (!program->cause && program->diverges) {
+        program->cause = WAFER__CAUSE__NAN_LOSS;
         program->end_us = world->now_us;
     } else if (!program->cause && world->now_us >= program->exit_us) {
         program->cause = WAFER__CAUSE__FINISHED;
@@ -104,6 +162,12 @@ void program_tick(struct world *world, const struct event *event, struct agent_e
     SET_FIELD(&progress, finished,
               program->cause == WAFER__CAUSE__FINISHED && program->start->may_free_systems);
     end.cause = program->cause;
+    end.step = program->save_count * SAVE_STEPS;
+    if (program->cause == WAFER__CAUSE__NAN_LOSS) {
+        end.step = trouble.step = trouble.next_batch = NAN_STEP;
+        trouble.batch = NAN_STEP - 1;
+        end.trouble = &trouble;
+    }
     end.started = true;
     SET_FIELD(&end, started_us, program->started_us);
     Wafer__ReplicaEndpoint endpoint = WAFER__REPLICA_ENDPOINT__INIT;

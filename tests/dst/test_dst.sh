@@ -67,10 +67,10 @@ else
 fi
 
 if "$dst" --programs --seeds "${DST_PROGRAM_SEEDS:-1-60}" >"$log" 2>&1; then
-    echo "ok 7 - programs give up their systems during their last backup"
+    echo "ok 7 - programs give up their systems during their last backup, and diverging ones are held"
 else
     tail -n 60 "$log" | sed 's/^/# /'
-    echo "not ok 7 - programs give up their systems during their last backup"
+    echo "not ok 7 - programs give up their systems during their last backup, and diverging ones are held"
 fi
 
 if "$dst" --teams --seeds "${DST_PROGRAM_SEEDS:-1-60}" >"$log" 2>&1; then

@@ -156,18 +156,18 @@ static void fold_last(State *state)
     state->rollbacks[state->n_rollbacks - 1] = last;
 }
 
-/* The last step of its own that it can go back to; 0: none. */
-static uint64_t step_left(const struct job *job, const Wafer__JobState *next)
+/* The job's own checkpoint with the highest number that it can go back to, or NULL. */
+static const Wafer__CheckpointState *last_left(const struct job *job, const Wafer__JobState *next)
 {
-    uint64_t step = 0;
+    const Wafer__CheckpointState *last = NULL;
 
     list_foreach (&job->checkpoints, link) {
-        const struct checkpoint *checkpoint = CONTAINER_OF(link, struct checkpoint, link);
-        if (checkpoint_is_usable(&checkpoint->state) &&
-            checkpoint->state.step > step && !given_up(next, &checkpoint->state))
-            step = checkpoint->state.step;
+        const Wafer__CheckpointState *state = &CONTAINER_OF(link, struct checkpoint, link)->state;
+        if (checkpoint_is_usable(state) && state->step > (last ? last->step : 0) &&
+            !given_up(next, state))
+            last = state;
     }
-    return step;
+    return last;
 }
 
 /* The first that is left of its own, where others before that are gone. Then the beginning is too
@@ -192,7 +192,7 @@ static bool can_go_back(const struct job *job, State *state, const Wafer__Checkp
     Wafer__JobState next = job->state;
 
     next.divergence = state;
-    return step_left(job, &next) ||
+    return last_left(job, &next) ||
            (!first && (!next.origin || next.weights_only || origin_to_resume(&next) ||
                        (next.origin->in_place &&
                         !given_up_step(&next, checkpoint_resume_step(next.origin), 0, 0))));
@@ -205,7 +205,9 @@ static bool is_new_place(const struct job *job, State *state)
     Wafer__JobState next = job->state;
 
     next.divergence = state;
-    uint64_t step = step_left(job, &next);
+    /* A checkpoint's number also rises if its program has started from the beginning again. */
+    const Wafer__CheckpointState *last = last_left(job, &next);
+    uint64_t step = last ? checkpoint_resume_step(last) : 0;
     for (size_t i = state->n_rollbacks - 1; i > 0 && state->rollbacks[i - 1]->epoch; i--)
         if (step <= state->rollbacks[i - 1]->onset_step)
             return false;
