@@ -157,6 +157,11 @@ bool message_shows_alerts(const struct command *command)
     return !command_has(command, FLAG_QUIET) || (!command->slurm_name && isatty(STDERR_FILENO));
 }
 
+void message_insist(const struct command *command, const char *text)
+{
+    print_line(command, text);
+}
+
 void message_alert(const struct command *command, const char *text)
 {
     if (message_shows_alerts(command))

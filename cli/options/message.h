@@ -28,6 +28,8 @@ void message_note(const struct command *command, const char *format, ...)
 /* A warning or a refusal. It is printed even with -q if stderr is a terminal, as in
  * `id=$(wafer submit -q job.sh)`. The -Q of Slurm's commands still hides it. */
 void message_alert(const struct command *command, const char *text);
+/* A warning that changes which result a job gives. Not even -q hides it. */
+void message_insist(const struct command *command, const char *text);
 bool message_shows_alerts(const struct command *command);
 
 #endif

@@ -43,6 +43,18 @@ run 0 rerun --wait fit -- --lr 2 &&
     tuned tune v4
 ok 'a finished run with other arguments needs --init-from'
 
+echo variant >version
+touch fit.slow &&
+    run 0 rerun fit -- --lr 3 &&
+    run 0 rerun -q tune &&
+    err_has 'because its latest run has other arguments' &&
+    tuned tune v4 &&
+    rm fit.slow &&
+    ends 0 fit &&
+    run 0 rerun tune --init-from fit &&
+    tuned tune variant
+ok 'so does one that is still active, and --quiet does not hide that warning'
+
 echo longer >version
 run 0 resume fit -- --steps 9 &&
     ends 0 fit &&

@@ -381,7 +381,9 @@ static int choose_base_model(struct pipeline *pipeline, const struct prerequisit
         latest = latest->later;
     if (exit || latest == named)
         return exit;
-    bool follows = run_has_failed(named->job) || is_awaited(pipeline, latest->job);
+    /* Whether the latest run is still active must not matter: that depends on the queue. */
+    bool is_of_this_command = latest->job->id > pipeline->previous_id;
+    bool follows = run_has_failed(named->job) || is_of_this_command;
     bool continues_named = latest->job->lineage == named->job->lineage;
     follows |= continues_named && !run_has_failed(latest->job);
     if (may_change && !follows && !run_has_failed(latest->job))
@@ -395,10 +397,11 @@ static int choose_base_model(struct pipeline *pipeline, const struct prerequisit
                           : run_has_failed(latest->job)
                               ? "because its latest run has not succeeded"
                               : "because its latest run has other arguments or variables";
-        message_note(pipeline->command,
-                     "warning: the new job keeps job %s as its base model, %s; to start from that "
-                     "run, use 'wafer rerun' with --init-from %s",
-                     job_id_text(named->job).text, why, job_id_text(latest->job).text);
+        owned(free) char *warning =
+            text_format("warning: the new job keeps job %s as its base model, %s; to start from "
+                        "that run, use 'wafer rerun' with --init-from %s",
+                        job_id_text(named->job).text, why, job_id_text(latest->job).text);
+        message_insist(pipeline->command, warning);
     }
     return exit;
 }
