@@ -50,6 +50,17 @@ training "$exact, carries: weights" &&
     drill 0 &&
     out_has 'drill passed: '
 ok 'a program that gets only the weights may count from zero'
+program epochs <<'END'
+for step in 1 2 3 4 5 6 1 2 3 4 5 6; do echo "wafer: step=$step loss=2"; done
+[ -n "$WAFER_RESUME_FROM" ] || { echo weights >"$D/state" && wafer ckpt announce "$D/state" --step 12; }
+await never
+END
+run 0 cancel --now "$id" &&
+    id=$(start --fallback gpu ./epochs) &&
+    within 30 has_verified "$id" 12 &&
+    drill 0 &&
+    out_has 'the resume is unconfirmed'
+ok 'a program that counts its steps in each epoch does not fail a drill'
 training "$guessed" &&
     drill 0 &&
     out_has 'the resume is unconfirmed' &&

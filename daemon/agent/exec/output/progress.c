@@ -85,6 +85,7 @@ void progress_resume(struct progress *progress, uint64_t step, const Wafer__Resu
         step += state->step_offset;
     progress->resume_step = progress->step = progress->finite_step = step;
     progress->earlier_plan = state->planned_steps;
+    progress->counts_in_epochs = state->counts_in_epochs;
     metrics_load(&progress->metrics, state);
 }
 
@@ -414,6 +415,12 @@ char *progress_without_escapes(const char *line)
     return plain;
 }
 
+static void watch_count(struct progress *progress, uint32_t rank, uint64_t step)
+{
+    progress->counts_in_epochs |= rank == progress->rank && step < progress->line_step;
+    progress->line_step = step;
+}
+
 bool progress_read(struct progress *progress, uint32_t rank, const char *printed, int64_t now_us)
 {
     owned(free) char *plain = progress_without_escapes(printed);
@@ -448,6 +455,8 @@ bool progress_read(struct progress *progress, uint32_t rank, const char *printed
         if (progress->steps.is_new_source)
             forget_steps(progress);
     }
+    if (progress->has_status_lines && reading.has[VALUE(step)])
+        watch_count(progress, rank, (uint64_t)reading.values[VALUE(step)]);
     progress->rank = rank;
     progress->reported_us = now_us;
     if (reading.has[VALUE(earlier_steps)])

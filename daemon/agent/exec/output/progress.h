@@ -61,6 +61,8 @@ struct progress {
     uint64_t first_step, second_step, own_step; /* the first two and the highest it reported */
     uint64_t step, total;      /* own_step, but at least resume_step; total 0: unknown */
     bool is_resume_step_exact; /* the name of the save has it; the caller may set this */
+    bool counts_in_epochs; /* status lines have counted backwards, in this or an earlier attempt */
+    uint64_t line_step;    /* as the last status line with a step had it */
     uint64_t planned_steps,
         earlier_plan;         /* the last step, as this and an earlier attempt announced */
     double samples_per_s;     /* 0: unknown */

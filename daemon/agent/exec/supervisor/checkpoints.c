@@ -85,6 +85,8 @@ static Wafer__ResumeState *state_now(const struct supervisor *self, const Wafer_
         SET(state, planned_steps, self->progress.steps.total);
     if (self->progress.has_status_lines && self->progress.total)
         SET(state, total_steps, self->progress.total);
+    if (self->progress.counts_in_epochs)
+        SET(state, counts_in_epochs, true);
     if (self->attempt->spec->fallback)
         SET(state, takeover_step, self->facts.takeover_step);
     return state;

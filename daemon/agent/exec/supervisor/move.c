@@ -135,6 +135,12 @@ static bool drill_has_restarted(const struct supervisor *self)
            progress_has_restarted(&self->progress);
 }
 
+/* Guessed steps cannot fail a drill. Nor can those of a program that counts again in each epoch. */
+static bool steps_prove_restart(const struct progress *progress)
+{
+    return progress_is_certain(progress) && !progress->counts_in_epochs;
+}
+
 /* Why the losses cannot be compared, or NULL if they can or still may. */
 static const char *obstacle_of(const struct supervisor *self)
 {
@@ -152,7 +158,7 @@ static const char *obstacle_of(const struct supervisor *self)
         return "the save is only a guess, and the program counts from the beginning; name its "
                "saves "
                "with --saves";
-    if (drill_has_restarted(self) && progress_is_certain(progress))
+    if (drill_has_restarted(self) && steps_prove_restart(progress))
         return "the program started from the beginning; make it load ${WAFER_RESUME_FROM} and "
                "continue from that step";
     if (!progress->loss_count && is_too_late)
@@ -182,7 +188,7 @@ static const char *verdict_prefix(const struct supervisor *self, bool loss_conti
         return "";
     if (!loss_continues)
         return "drill failed: ";
-    if (drill_has_restarted(self)) /* the steps are guesses, which cannot fail a drill */
+    if (drill_has_restarted(self))
         return "drill passed, but the resume is unconfirmed: the program seems to count from the "
                "beginning; ";
     return "drill passed: ";
