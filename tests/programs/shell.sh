@@ -177,6 +177,8 @@ ends_in 1 1 python3 ranked.py lora &&
     ends_in 1 1 python3 ranked.py handled &&
     ends_in 1 1 python3 ranked.py trained
 ok 'it gets none after another error, or after a step'
+err_has 'try --launch plain'
+ok 'such a late failure still gets advice'
 ends_in 1 1 --launch per_rank python3 ranked.py &&
     ends_in 1 1 --systems 2 python3 ranked.py &&
     ends_in 1 1 --set retry.max=0 python3 ranked.py

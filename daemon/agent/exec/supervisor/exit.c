@@ -82,7 +82,8 @@ static bool has_failed_with_rank(const struct supervisor *self)
            command_line_is_direct_python(program, errors.final.main_script);
 }
 
-/* For advice, an early failure with a message about ranks is enough. */
+/* For advice, an early failure with a message about ranks is enough. So is a later one whose final
+ * traceback names a variable such as RANK. */
 static bool may_need_plain_launch(const struct supervisor *self, struct program_exit exit)
 {
     const struct attempt *attempt = self->attempt;
@@ -94,10 +95,10 @@ static bool may_need_plain_launch(const struct supervisor *self, struct program_
     if (!has_unrequested_rank(attempt) ||
         verdict.setback == WAFER__PROGRAM_EXIT__SETBACK__DISTRIBUTED_FAILED)
         return false;
-    bool has_failed_early = attempt->launch->start->attempt == 1 &&
-                            self->writers == WRITERS_FAILED && !may_have_trained(self);
-    bool is_suspect = has_failed_early && (errors.mentions_ranks || errors.final.names_rank) &&
-                      !verdict.explanation;
+    bool has_failed = attempt->launch->start->attempt == 1 && self->writers == WRITERS_FAILED;
+    bool points_to_rank =
+        errors.final.names_rank || (errors.mentions_ranks && !may_have_trained(self));
+    bool is_suspect = has_failed && points_to_rank && !verdict.explanation;
     return has_distributed_error(self) || is_suspect;
 }
 
