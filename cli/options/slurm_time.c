@@ -141,3 +141,27 @@ char *slurm_time_resolve(const char *text)
     timestamp_format(us, result);
     return text_copy(result);
 }
+
+char *slurm_time_resolve_in_zone(const char *text, const char *zone)
+{
+    owned(free) char *own_zone = text_copy(getenv("TZ"));
+    char clock[TIMESTAMP_TEXT_SIZE], offset[sizeof("+hhmm")] = "";
+    struct tm local;
+    int64_t us;
+
+    if (zone)
+        setenv("TZ", zone, 1);
+    tzset();
+    bool is_valid = slurm_time_parse(text, TIME_FUTURE, &us) &&
+                    localtime_r(&(time_t){ us / SECOND_US }, &local) &&
+                    strftime(clock, sizeof(clock), "%FT%T", &local) &&
+                    strftime(offset, sizeof(offset), "%z", &local);
+    if (own_zone)
+        setenv("TZ", own_zone, 1);
+    else
+        unsetenv("TZ");
+    tzset();
+    if (!is_valid)
+        return NULL;
+    return zone ? text_copy(clock) : text_format("%s%.3s:%s", clock, offset, offset + 3);
+}

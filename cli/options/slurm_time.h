@@ -14,5 +14,8 @@ bool slurm_time_parse(const char *text, enum time_direction direction, int64_t *
 
 /* A future time of that form in RFC 3339, or NULL. The caller frees it. */
 char *slurm_time_resolve(const char *text);
+/* The same on the clock of `zone`, and without an offset. If `zone` is NULL, the result is on the
+ * local clock, and has its offset. */
+char *slurm_time_resolve_in_zone(const char *text, const char *zone);
 
 #endif

@@ -24,6 +24,18 @@ run 65 resv new m --start 2020-02-30T08:00 --zone Europe/Berlin --for 1h && err_
     run 65 resv new m --start 2030-01-01T08:00 --zone ../../etc/passwd --for 1h && err_has 'invalid time zone' &&
     run 64 resv new m --start 2030-01-01T08:00 --zone UTC --for 1h --every fortnight && err_has 'once, daily, weekly'
 ok 'what makes no sense is refused, each with its reason'
+first_window() { wafer -o json resv ls | jq -r '.items[0].windows[0].from'; }
+starts_at() { # ZONE CLOCK FLAG...: a reservation whose first window begins at that time of day
+    zone=$1 clock=$2 && shift 2
+    run 0 resv new m "$@" --for 1h --pool wafer && same "$(TZ=$zone date -d "$(first_window)" +%H:%M)" "$clock" && run 0 resv rm m
+}
+(export TZ=Asia/Kolkata && starts_at "$TZ" 22:00 --start 22:00 --every daily) &&
+    starts_at America/New_York 22:00 --start 22:00 --zone America/New_York --every daily &&
+    run 0 resv new m --start now+2days --for 1h --pool wafer &&
+    [ "$(date -d "$(first_window)" +%s)" -gt $(($(date +%s) + 170000)) ] &&
+    run 0 resv rm m &&
+    run 65 resv new m --start soon --for 1h
+ok '--start takes the times of --begin'
 tomorrow=$(later 86400 %Y-%m-%dT%H:%M:00Z)
 start=$(TZ=Europe/Berlin date -d "$tomorrow" +%Y-%m-%dT%H:%M)
 run 0 resv new night --start "$start" --zone Europe/Berlin --for 2h --every daily --pool wafer --reason checks &&

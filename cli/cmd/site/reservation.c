@@ -12,6 +12,7 @@
 #include "cli/client/list_poll.h"
 #include "cli/options/message.h"
 #include "cli/options/run.h"
+#include "cli/options/slurm_time.h"
 #include "cli/text/table.h"
 #include "cli/text/units.h"
 #include "cli/text/user.h"
@@ -299,14 +300,26 @@ static int read_day(const struct command *command, const char *text, Wafer__Cale
     return find_value(command, FLAG_ON, &wafer__calendar__weekday__descriptor, text, ret);
 }
 
-/* Read the flags that set the reservation's times. `days` and the calendar's weeks must have room
+/* --start in a form that the controller reads, or NULL. The flag also takes those of --begin. */
+static char *read_start(const struct command *command)
+{
+    const char *text = command->values[FLAG_WINDOW_START], *zone = command->values[FLAG_ZONE];
+
+    if (!text)
+        return NULL;
+    /* The controller knows its own clock, and the times that a zone skips. */
+    bool is_dated = strspn(text, "0123456789") == 4 && text[4] == '-' && strchr(text, 'T');
+    bool is_for_controller = strcmp(text, "now") == 0 || (zone && is_dated);
+    return (is_for_controller ? NULL : slurm_time_resolve_in_zone(text, zone)) ?: text_copy(text);
+}
+
+/* Read the other flags that set the reservation's times. `days` and the calendar's weeks must have room
  * for every day in --on. */
 static int read_calendar(const struct command *command, Wafer__Calendar *calendar,
                          Wafer__Calendar__Weekday *days, char *const *on, size_t on_count)
 {
     int exit = 0, value = WAFER__CALENDAR__EVERY__once;
 
-    calendar->start = (char *)command->values[FLAG_WINDOW_START];
     calendar->zone = (char *)command->values[FLAG_ZONE];
     if (!calendar->start || !command_has(command, FLAG_WINDOW))
         return message_fail(command, EXIT_USAGE, "--start TIME and --for DUR are required");
@@ -348,7 +361,9 @@ int run_resv_new(const struct command *command)
     owned(free) Wafer__Calendar__Weekday *days = memory_new((on_count + 1) * sizeof(*days));
     owned(free) uint32_t *uids = memory_new((user_count + 1) * sizeof(*uids));
     owned(free) uint32_t *weeks = memory_new((on_count + 1) * sizeof(*weeks));
+    owned(free) char *start = read_start(command);
 
+    calendar.start = start;
     calendar.weeks = weeks;
     calendar.duration = &duration;
     calendar.until = &until;
