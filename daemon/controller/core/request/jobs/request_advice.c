@@ -499,6 +499,10 @@ static void advise_waiting(struct advising *advising)
     case WAFER__JOB__REASON__QueueStopped:
         if (!pool->stopped) {
             add(advising, text_copy("ask an operator to free disk space on the controller"), NULL);
+            add(advising,
+                text_copy("list the jobs whose backups take the most space, and delete a job's "
+                          "backups with 'wafer ckpt prune --all ID'"),
+                text_copy("wafer ls --all --sort -size"));
             break;
         }
         if (can_operate(advising, WAFER__ROLE__ACTION__queues))
