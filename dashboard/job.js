@@ -73,6 +73,8 @@ function details({ job, command, workdir }, provenance, isPersonal) {
     'Output directory': !job.outputs && code(job.output_dir),
     'Checkpoint in place': job.checkpoint && job.checkpoint.in_place &&
       `${job.checkpoint.in_place.id}, on ${job.checkpoint.in_place.host}`,
+    'After a crash': job.after_crash &&
+      [job.after_crash.text, job.after_crash.advice && h('p.muted', {}, job.after_crash.advice)],
     Note: job.state === 'SUCCEEDED' && !job.warnings.includes(job.detail) && job.detail,
     'Files not stored': job.unstored_files,
     'Data label': (!isPersonal || job.class !== 'internal' || job.categories.length > 0) &&

@@ -20,6 +20,7 @@
 #include "model/program_resources.h"
 #include "model/trainer/command_line.h"
 #include "model/trainer/framework.h"
+#include "model/trainer/resuming.h"
 
 enum { FILE_BYTES_MAX = 16 << 10 }; /* every job carries a copy */
 enum { SCRIPT_BYTES_MAX = 256 << 10 };
@@ -202,12 +203,9 @@ static void fill(const struct command *command, Wafer__JobSpec *spec, struct buf
 /* A shell passes appended words on only through "$@". */
 static void warn_of_shell(const struct command *command, const Wafer__Program *program)
 {
-    owned(command_line_done) struct command_line line;
     bool has_adapter = framework_adapter(program) && framework_gave_resume_args(program);
 
-    command_line_parse(program, &line);
-    if (line.shell_text && program->n_resume_args &&
-        fnmatch("*$?({)[@*]*", line.shell_text, FNM_EXTMATCH) != 0)
+    if (resuming_drops_arguments(program))
         message_note(command,
                      "%sthe resume arguments reach the trainer only if the shell passes them on "
                      "with \"$@\"%s",

@@ -35,6 +35,8 @@ ok '--saves names the files of a save, and the first save prints them'
 id=$(start --set "$quick" --output-dir guesses --resume-args x ./named guessed) && within 20 logged "$id" "add --saves 'net_\*.dat'" &&
     touch guessed && ends 0 "$id" && logged "$id" 'resumed net_1.dat with buffer_1.dat net_1.dat net_2.dat other_1.dat$'
 ok 'a guess suggests a pattern and moves nothing'
+logged "$id" "add --saves 'net_\*.dat' --saves 'buffer_\*.dat' --saves 'other_\*.dat',"
+ok 'the suggestion names each file of the save'
 id=$(start --output-dir itself sh -c 'echo a >itself/D_30.pth; sleep 999') &&
     within 20 logged "$id" "add --saves 'D_\*.pth'" &&
     ! logged "$id" warning &&

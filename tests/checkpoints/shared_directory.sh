@@ -59,6 +59,7 @@ end_both() {
 
 pair runs &&
     both_save 10 &&
+    within 20 is "$a" '.after_crash | "\(.outcome) \(.reason)"' 'NO_RESTART SHARED_DIRECTORY' &&
     crash &&
     is_held &&
     logged "$a" 'candidate: .*/runs/exp1/last.pt' &&

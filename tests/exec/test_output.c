@@ -10,6 +10,7 @@
 #include "exec/process/usage.h"
 #include "host/setup/platforms.h"
 #include "model/message.h"
+#include "model/trainer/restart_forecast.h"
 #include "scratch.h"
 #include "tap.h"
 
@@ -193,6 +194,10 @@ START_TEST(only_certain_readings_stop_a_job)
         output.printed_us = minutes[i] * MINUTE_US;
         progress_read(&progress, 0, stories[_i].lines[i], output.printed_us);
         alerts_on_progress(&progress, &output);
+        Wafer__RestartForecast forecast =
+            restart_forecast(spec.program, &(struct restart_facts){ .has_retry = true });
+        if (alerts_find_restart(&progress, &output))
+            alerts_warn_of_restart(&progress, &forecast, &output);
     }
     ck_assert_int_eq(alerts_check_hang(&progress, &output, 0, 21 * MINUTE_US) > 0,
                      stories[_i].hangs);

@@ -344,6 +344,21 @@ def test_a_job_page_has_the_warnings_and_the_result_of_wafer_show(site):
     browser.check_console()
 
 
+def test_a_job_page_says_what_a_crash_would_cost(site):
+    site.start(speed=1)
+    site.add_systems()
+    site.wafer("run", "--detach", "--output-dir", "out", "echo wafer: step=1; sleep 999")
+    until(lambda: site.job(1)["after_crash"])
+    forecast = site.job(1)["after_crash"]
+
+    browser = Browser(site, site.wafer("dashboard").replace("/#", "/jobs/1#"))
+    browser.sees("starts from the beginning")
+    browser.sees(forecast["text"])
+    browser.sees(forecast["advice"])
+    browser.check_console()
+    site.wafer("cancel", "--now", "1")
+
+
 def test_the_usage_page_has_a_bar_for_each_limit(site):
     quotas = "[{project: nlp, systems: 4, system_hours: {max: 500, window: 30d}}]"
     site.write("policies/scheduling.yaml", f"{{apiVersion: wafer/v1, kind: Scheduling, serial: 1, quotas: {quotas}}}")

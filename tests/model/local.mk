@@ -13,6 +13,7 @@ tests_model_tests = \
   tests/model/test_fault \
   tests/model/test_job_check \
   tests/model/test_message \
+  tests/model/test_restart_forecast \
   tests/model/test_url
 check_PROGRAMS += $(tests_model_tests)
 TESTS += $(tests_model_tests)
@@ -39,6 +40,8 @@ tests_model_test_job_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
 tests_model_test_job_check_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
 
 tests_model_test_fault_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
+
+tests_model_test_restart_forecast_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
 
 tests_model_test_url_LDADD = $(MODEL_LIBS) $(CHECK_LIBS)
 

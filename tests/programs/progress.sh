@@ -21,6 +21,8 @@ crash() { within 20 has_reached "$1" 250 && run 0 system fault "$(field "$1" '.s
 id=$(start --set retry.backoff.first=1s ./train 10) && crash "$id" && is "$id" .steps_lost 250 &&
     same "$(wafer events "$id" | grep -c 'JOB_WARNING.*--output-dir.*--resume-args')" 1
 ok 'a restart from zero gets one warning, and its steps are lost'
+run 0 show "$id" && out_has '250 steps lost (guessed)' && has_event "$id" 'from the beginning after reaching step 250, judging by its output'
+ok 'both are marked as guesses'
 id=$(start --set retry.backoff.first=1s ./train 210) && crash "$id" && is "$id" .steps_lost 50 && ! has_event "$id" JOB_WARNING
 ok 'a program that resumes by itself loses only the repeated steps'
 
@@ -43,11 +45,9 @@ id=$(start sh -c '. ./helpers; echo step 1 loss 2; echo step 2 loss 1; await gue
     run 0 show "$(last_job)" &&
     ! out_has guessed
 ok 'show says which steps are guesses'
-logged "$id" 'had no backups.*--output-dir.*--resume-args' &&
-    run 0 run sh -c 'echo step 1; echo step 2; echo a >$WAFER_CKPT_DIR/last.pt' &&
-    ! err_has 'no backups' &&
+logged "$id" 'after a crash: .*no output directory.*--output-dir.*--resume-args' &&
     run 0 run true &&
-    ! err_has 'no backups'
+    ! err_has 'after a crash'
 ok 'a training without backups is told how to resume'
 
 finish

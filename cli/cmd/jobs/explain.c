@@ -46,6 +46,7 @@ static void print_heading(const struct command *command, const Wafer__Explanatio
                     job->queue, job->second_queue);
     if (explanation->fallback)
         page_field(command, "fallback", explanation->fallback);
+    job_page_forecast(command, job);
     if (job_needs_text(job))
         page_field(command, "needs", job_needs_text(job));
     if (reason && reason->since) /* a hold may have begun later than the wait */

@@ -258,6 +258,15 @@ static void print_checkpoint(const struct command *command, const Wafer__Job *jo
     job_page_unsaved(command, "", job);
 }
 
+void job_page_forecast(const struct command *command, const Wafer__Job *job)
+{
+    if (!job->after_crash)
+        return;
+    page_field(command, "after crash", job->after_crash->text);
+    if (job->after_crash->advice)
+        page_field(command, "", job->after_crash->advice);
+}
+
 /* How often, then why so. */
 static void print_saves(const struct command *command, const Wafer__Job *job)
 {
@@ -291,7 +300,8 @@ static void print_attempts(const struct command *command, const Wafer__Job *job)
     if (job->has_attempt)
         add_part(&value, "%" PRIu32, job->attempt);
     if (job->has_steps_lost && job->steps_lost)
-        add_part(&value, "%s steps lost", units_grouped(job->steps_lost).text);
+        add_part(&value, "%s steps lost%s", units_grouped(job->steps_lost).text,
+                 job->progress && job->progress->guessed ? " (guessed)" : "");
     if (job->has_resumed_from)
         add_part(&value, "resumed from job %" PRIu64, job->resumed_from);
     print_parts(command, "attempt", &value);
@@ -486,6 +496,7 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
         print_systems(command, job, gpus);
     print_progress(command, job);
     print_checkpoint(command, job);
+    job_page_forecast(command, job);
     print_saves(command, job);
     print_attempts(command, job);
     print_lineage(command, job);

@@ -13,6 +13,9 @@ void job_page_print(const struct command *command, const Wafer__ShowResponse *sh
 /* A line if the job has ended and no good checkpoint has its last step. */
 void job_page_unsaved(const struct command *command, const char *name, const Wafer__Job *job);
 
+/* What a restart of a running program would do, and the option that would help. */
+void job_page_forecast(const struct command *command, const Wafer__Job *job);
+
 /* The last lines that the failed rank of a program wrote to stderr. */
 void job_page_stderr(const struct command *command, const Wafer__Job *job);
 

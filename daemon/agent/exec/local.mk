@@ -41,6 +41,7 @@ libexec_a_SOURCES = \
   daemon/agent/exec/supervisor/containers.c \
   daemon/agent/exec/supervisor/deleted.c \
   daemon/agent/exec/supervisor/exit.c \
+  daemon/agent/exec/supervisor/forecast.c \
   daemon/agent/exec/supervisor/framework.c \
   daemon/agent/exec/supervisor/gang.c \
   daemon/agent/exec/supervisor/handover.c \

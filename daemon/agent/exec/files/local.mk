@@ -32,7 +32,8 @@ libfiles_a_SOURCES = \
   daemon/agent/exec/files/saves/format_check.c \
   daemon/agent/exec/files/saves/resume_choose.c daemon/agent/exec/files/saves/resume_choose.h \
   daemon/agent/exec/files/saves/save_name.c daemon/agent/exec/files/saves/save_name.h \
-  daemon/agent/exec/files/saves/saves.c daemon/agent/exec/files/saves/saves.h
+  daemon/agent/exec/files/saves/saves.c daemon/agent/exec/files/saves/saves.h \
+  daemon/agent/exec/files/saves/suggest.c daemon/agent/exec/files/saves/suggest.h
 
 # The import hook and the adapters as C strings, so that a copied agent has them too.
 python_to_c = sed 's/[\\"?]/\\&/g; s/.*/"&\\n"/'

@@ -189,6 +189,18 @@ static bool is_in_doubt(const struct resumption *self, const struct restart *res
            !is_recorded_as_own(self, restart, path);
 }
 
+bool sharing_would_hold(const struct resumption *self)
+{
+    const struct job_files *job_files = self->job_files;
+    const Wafer__IndexedSave *newest = job_files->latest.header->save;
+    const struct restart restart = { .listing = &job_files->saves.listing,
+                                     .stored = &job_files->latest };
+    const struct choice choice = { .path = newest ? newest->path : NULL };
+
+    return job_files->tree.is_users && !job_files->attempt->launch->start->chosen_saves &&
+           is_in_doubt(self, &restart, &choice);
+}
+
 bool sharing_doubts_model(const struct file_index *index, const char *path)
 {
     const Wafer__IndexHeader *header = index->header;

@@ -36,6 +36,11 @@ static inline void own_save_donep(struct own_save *save)
  * -ENOPKG: its save is in doubt, so the job must be held */
 int sharing_review_choice(struct resumption *self, const struct restart *restart,
                           struct choice *choice, struct own_save *ret, struct diag *diag);
+/* Whether the owner has just chosen to start from the beginning. */
+bool sharing_starts_over(const Wafer__StartJob *start);
+/* Whether a restart from the running job's newest checkpoint would be held. No scan may be running.
+ */
+bool sharing_would_hold(const struct resumption *self);
 /* Whether another job may have written the model at `path` in a stored checkpoint. An empty path is
  * the whole directory. Only the files with FILE_WANTED count. */
 bool sharing_doubts_model(const struct file_index *index, const char *path);

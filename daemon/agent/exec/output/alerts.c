@@ -2,9 +2,10 @@
 
 #include <inttypes.h>
 
+#include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/minmax.h"
-#include "model/trainer/resuming.h"
+#include "model/trainer/restart_forecast.h"
 
 #define HANG_LEAST_US (10 * MINUTE_US)
 #define HANG_GAPS     10
@@ -16,18 +17,6 @@ static bool is_first(struct job_log *job_log, enum alert alert)
 
     job_log->raised[alert] = true;
     return !was_raised;
-}
-
-static const char *restart_advice(const struct progress *progress, const Wafer__JobSpec *spec)
-{
-    if (progress->has_adapter) /* it needs no option to find a save */
-        return "its first training had no usable save";
-    if (!spec->checkpoint || !(spec->checkpoint->output_dir || spec->checkpoint->dir))
-        return "name the directory of its saves with --output-dir and its resume "
-               "option with --resume-args";
-    return spec->program->n_resume_args
-               ? "it had no complete save; if it wrote one, name it with --saves"
-               : "it had no complete save, or needs its resume option in --resume-args";
 }
 
 /* ModelZoo's loop.num_steps, for example, counts from the step that it has loaded. */
@@ -56,20 +45,30 @@ void alerts_on_progress(const struct progress *progress, struct job_log *job_log
                      "the output seems to show a loss that is not finite at step %" PRIu64
                      "; the job continues",
                      progress->step);
-    if (!progress_has_restarted(progress) || !is_first(job_log, ALERT_RESTART))
-        return;
-    const Wafer__JobSpec *spec = job_log->attempt->spec;
+}
+
+bool alerts_find_restart(const struct progress *progress, struct job_log *job_log)
+{
+    return progress_has_restarted(progress) && is_first(job_log, ALERT_RESTART);
+}
+
+void alerts_warn_of_restart(const struct progress *progress, const Wafer__RestartForecast *start,
+                            struct job_log *job_log)
+{
+    const char *guess = progress_is_certain(progress) ? "" : GUESSED_STEPS;
+    const char *advice = restart_forecast_advice(start);
+    owned(free) char *reason = restart_forecast_reason(start, NULL);
+
     if (progress->resume_step) /* the controller raises this one from Progress.restarted_step */
         job_log_note(job_log,
-                     "warning: the program counts from the beginning, as if it did not load "
+                     "warning: the program counts from the beginning%s, as if it did not load "
                      "its checkpoint; %spass ${WAFER_RESUME_FROM} to it with --resume-args",
-                     resuming_framework_advice(spec->program));
+                     guess, resuming_framework_advice(job_log->attempt->spec->program));
     else
         job_log_warn(job_log,
                      "the program started again from the beginning after reaching step %" PRIu64
-                     "; %s%s",
-                     progress->previous_step, resuming_framework_advice(spec->program),
-                     restart_advice(progress, spec));
+                     "%s%s%s%s",
+                     progress->previous_step, guess, reason, advice ? "; " : "", advice ?: "");
 }
 
 /* The default is cautious, because an evaluation or the final save may take many steps' time: it

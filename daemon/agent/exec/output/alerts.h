@@ -7,8 +7,13 @@
 #include "exec/output/job_log.h"
 #include "exec/output/progress.h"
 
-/* Call after each line that reported progress. Warns of a restart from zero and a guessed NaN. */
+/* Call after each line that reported progress. Warns of too many steps and a guessed NaN. */
 void alerts_on_progress(const struct progress *progress, struct job_log *job_log);
+/* Returns true once, when the steps show a restart from zero. */
+bool alerts_find_restart(const struct progress *progress, struct job_log *job_log);
+/* `start` is the forecast for the resume point of this attempt. */
+void alerts_warn_of_restart(const struct progress *progress, const Wafer__RestartForecast *start,
+                            struct job_log *job_log);
 
 /* For how long the program has hung, or 0. A stall that is not certain only raises a warning. */
 int64_t alerts_check_hang(const struct progress *progress, struct job_log *job_log,

@@ -107,6 +107,12 @@ static void on_saved(struct supervisor *self, const struct fact *fact)
         supervisor_on_progress(self, false);
 }
 
+static void note_resume_point(struct supervisor *self, uint64_t step)
+{
+    self->trainer.has_save = true;
+    self->trainer.save_step = step + self->progress.step_offset;
+}
+
 static void on_fact(void *userdata, const struct fact *fact)
 {
     struct supervisor *self = userdata;
@@ -132,6 +138,8 @@ static void on_fact(void *userdata, const struct fact *fact)
             progress_begin_call(progress, fact->step, fact->total, boottime_us());
         else if (fact->step == 0)
             progress_start_over(progress);
+        if (fact->step > 0)
+            note_resume_point(self, fact->step);
         break;
     case FACT_STEP:
         if (fact->has_total && gives_progress(self) && !progress->has_status_lines)
@@ -141,6 +149,10 @@ static void on_fact(void *userdata, const struct fact *fact)
             supervisor_on_progress(self, true);
         break;
     case FACT_SAVED:
+        note_resume_point(self, fact->step);
+        self->trainer.saves_elsewhere = fact->path && path_is_within(fact->path, "..");
+        on_saved(self, fact);
+        break;
     case FACT_WEIGHTS: on_saved(self, fact); break;
     case FACT_DELETED: trainer_restore_deleted(self); break;
     case FACT_DIVERGED: on_diverged(self); break;

@@ -132,28 +132,16 @@ static char *name_parts(const struct file_index *index)
     return buffer_text(&text);
 }
 
-static void explain_protection(struct supervisor *self, const struct file_index *index)
+static void log_first_save(struct supervisor *self, const struct file_index *index)
 {
     const Wafer__IndexedSave *save = index->header->save;
     owned(free) char *parts = name_parts(index);
-    const struct tree *tree = &self->job_files.tree;
-    owned(free) char *path = tree_path(tree, save->path);
 
     job_log_note(&self->job_log,
                  "first save: %s; all files that the job writes to %s are backed up", parts,
-                 tree->root);
+                 self->job_files.tree.root);
     if (save->certainty < SAVE_NAMED)
-        checkpoints_warn_of_guess(self, save->path);
-    if (format_is_of_loop(save->path)) /* it finds its save by itself */
-        return;
-    job_log_note(&self->job_log,
-                 self->attempt->spec->program->n_resume_args
-                     ? "after a failure they are restored, and the command runs again with its "
-                       "--resume-args and WAFER_RESUME_FROM=%s or a later save"
-                     : "after a failure they are restored, and the same command runs again with "
-                       "WAFER_RESUME_FROM=%s or a later save; add --resume-args if the program "
-                       "needs an option to resume",
-                 path);
+        checkpoints_warn_of_guess(self, index, save->path);
 }
 
 /* A drill or a pilot sees a private directory under the output directory's path. */
@@ -193,7 +181,7 @@ static void on_captured(struct supervisor *self, struct checkpoint *checkpoint)
     backup->last_step = checkpoint->report->step;
     if (checkpoint->has_new_save && !job_files->latest.header->save && state &&
         !checkpoint->index.header->succeeded)
-        explain_protection(self, &checkpoint->index);
+        log_first_save(self, &checkpoint->index);
     job_files_set_latest(job_files, &checkpoint->index);
     if (state) {
         backup->has_progressed = !state->repeats;
@@ -349,6 +337,7 @@ void backup_on_verified(struct supervisor *self)
     self->backup.is_complete = checkpoint->is_final && (has_all || has_all_that_remain);
     self->backup.verified_round = checkpoint->round;
     self->backup.was_refused = false;
+    forecast_note_checkpoint(self, checkpoint);
     index_donep(&job_files->settled);
     job_files->settled = checkpoint->index;
     job_files->may_share = true;
@@ -378,6 +367,8 @@ void backup_on_failed(struct supervisor *self, int error, const char *why)
         name_changed_files(self, &checkpoint->changed, "the final model has no backup");
         result_note_lost_model(self);
     }
+    if (is_skipped && checkpoint->originals && gang_is_in_one_directory(self, KIND(FAILED)))
+        forecast_note_checkpoint(self, checkpoint);
     if (is_skipped)
         warn_of_skip(self, why);
     else if (why)

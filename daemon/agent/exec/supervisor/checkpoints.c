@@ -1,6 +1,5 @@
 /* Decides when the job's files are stored: at each complete save, now and then in between, and
  * when the attempt ends. */
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -9,6 +8,7 @@
 #include "exec/environment/strays.h"
 #include "exec/files/links.h"
 #include "exec/files/restore/rollback.h"
+#include "exec/files/saves/suggest.h"
 #include "exec/files/submitted.h"
 #include "exec/output/advance.h"
 #include "exec/process/code.h"
@@ -16,7 +16,6 @@
 #include "model/attempt_files.h"
 #include "model/message.h"
 #include "model/trainer/framework.h"
-#include "model/trainer/resuming.h"
 #include "spool/furthest_save.h"
 
 #define WEIGHTS_US    (20 * SECOND_US) /* between checkpoints that have no new save */
@@ -236,28 +235,17 @@ void checkpoints_join_round(struct supervisor *self, uint64_t round)
     self->scans.round = round;
 }
 
-void checkpoints_warn_of_guess(struct supervisor *self, const char *path)
+void checkpoints_warn_of_guess(struct supervisor *self, const struct file_index *index,
+                               const char *path)
 {
-    owned(buffer_done) struct buffer pattern = BUFFER_EMPTY;
-    const char *name = basename(path), *dot = strrchr(name, '.');
-    /* The digits of an extension such as .h5 are no number, but those of .snapshot_iter_20 are. */
-    bool has_extension = dot && isalpha((unsigned char)dot[1]) && !strpbrk(dot, "_-=");
-
     if (self->scans.has_guessed)
         return;
     self->scans.has_guessed = true;
-    for (const char *at = name; *at; at++) {
-        bool is_number = isdigit((unsigned char)*at) && (!has_extension || at < dot);
-        if (!is_number)
-            buffer_append(&pattern, at, 1);
-        else if (!isdigit((unsigned char)at[1]))
-            buffer_append_text(&pattern, "*");
-    }
-    owned(free) char *text = buffer_text(&pattern);
-    job_log_note(
-        &self->job_log,
-        "%s may be a save; if it is, add --saves '%s', so that a restart replaces a torn one", name,
-        text);
+    owned(free) char *options = suggest_saves(&self->job_files.saves.format, index, path);
+    job_log_note(&self->job_log,
+                 "%s may be a save; if it is, add %s, so that a restart replaces a torn one%s",
+                 basename(path), options,
+                 strstr(options, " --saves") ? "; the first pattern gives WAFER_RESUME_FROM" : "");
     if (!self->attempt->spec->program->n_resume_args) /* the program may have no saves at all */
         return;
     job_log_warn(&self->job_log,
@@ -293,8 +281,12 @@ static void warn_of_limits(struct supervisor *self)
     if (job_files->is_shared)
         job_log_warn(&self->job_log,
                      "another job uses the same output directory, so nothing there is moved aside, "
-                     "and a restart may be held or get that job's save; give each job a directory, "
-                     "as with --output-dir 'DIR/${WAFER_JOB_ID}'");
+                     "%s" OWN_DIRECTORY_ADVICE,
+                     framework_adapts_loops(self->attempt->spec->program) &&
+                             training_is_adapted(&self->trainer.training)
+                         ? "although the loop's own saves are private; "
+                         : "and a restart may be held or get that job's save; ",
+                     "DIR");
     if (job_files->tree.has_other_jobs)
         job_log_warn(&self->job_log,
                      "the output directory contains that of another job, whose files "
@@ -571,24 +563,6 @@ static void judge_linked_weights(struct supervisor *self)
     }
 }
 
-/* Without a failure, nothing else would tell the owner. */
-static void advise_of_resuming(struct supervisor *self)
-{
-    const struct attempt *attempt = self->attempt;
-    const Wafer__Program *program = attempt->spec->program;
-    bool has_backups = attempt->output_dir || attempt->link || program->snapshot ||
-                       self->job_files.tree.files.count || self->job_files.latest.count;
-
-    if (has_backups || program->framework_rules || program->interactive ||
-        !self->progress.second_step || !supervisor_has_succeeded(self))
-        return;
-    job_log_note(&self->job_log,
-                 "the job had no backups, and a restart would only have run the same command "
-                 "again; %sname the directory of its saves with --output-dir and its resume option "
-                 "with --resume-args",
-                 resuming_framework_advice(program));
-}
-
 static void judge_outputs(struct supervisor *self)
 {
     const struct tree *tree = &self->job_files.tree;
@@ -600,7 +574,6 @@ static void judge_outputs(struct supervisor *self)
         !self->trainer.saves.count && !verdict_decide(&self->ending).setback;
 
     result_measure(self);
-    advise_of_resuming(self);
     bool has_linked_files = judge_links(self);
     judge_linked_weights(self);
     if (has_linked_files || self->scans.has_linked_saves)
@@ -612,7 +585,8 @@ static void judge_outputs(struct supervisor *self)
         !self->attempt->launch->start->gang && !self->facts.restored)
         job_log_warn(&self->job_log,
                      "the program wrote nothing to its output directory, so nothing was backed up; "
-                     "if it must create that directory itself, give the parent to --output-dir");
+                     "check that --output-dir names the directory that it writes to, or the parent "
+                     "if it must create that directory itself");
 }
 
 /* Warn if the result of a successful job is an older save than its newest one. */

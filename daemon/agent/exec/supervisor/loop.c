@@ -16,6 +16,7 @@
 #include "base/duration.h"
 #include "base/later.h"
 #include "base/memory.h"
+#include "base/minmax.h"
 #include "exec/environment/environment.h"
 #include "exec/environment/scratch.h"
 #include "exec/environment/scratch_reuse.h"
@@ -352,7 +353,7 @@ static bool set_alarm(struct supervisor *self)
         return false;
     int64_t lease_us = self->lease.end_us - lease_notice_us(self),
             usage_us = usage_due_us(&self->usage);
-    int64_t due_us = lease_us < usage_us ? lease_us : usage_us;
+    int64_t due_us = min_i64(min_i64(lease_us, usage_us), forecast_due_us(self));
     const struct itimerspec due = { .it_value = { due_us / SECOND_US, due_us % SECOND_US * 1000 } };
 
     if (due_us - boottime_us() < (int64_t)TICK_MS * 1000)
@@ -410,6 +411,7 @@ static void turn(struct supervisor *self, int signals)
         prepare(self);
     else if (self->stage != STAGE_DONE)
         checkpoints_tick(self);
+    forecast_tick(self);
     if (self->stage == STAGE_DRAIN)
         handover_tick(self);
     watch_host(self);
@@ -580,5 +582,6 @@ int supervisor_run(struct attempt *attempt, const sigset_t *signals)
     await_epilog(&self);
     status_record_end(&self);
     trainer_release(&self);
+    forecast_release(&self);
     return EX_OK;
 }

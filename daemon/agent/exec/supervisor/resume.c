@@ -74,15 +74,17 @@ void resumption_use(void *supervisor)
         job_log_note(&self->job_log,
                      "restored checkpoint %" PRIu64 "@%" PRIu64 "; %" PRIu64 " bytes were fetched",
                      start->resume->job, start->resume->step, self->job_files.store.fetched_bytes);
-    bool takes_resume_point = self->attempt->spec->program->n_resume_args > 0;
-    if (resumption->is_guess)
-        checkpoints_warn_of_guess(self, resumption->path);
-    if (resumption->is_guess && !takes_resume_point)
+    forecast_note_start(self);
+    enum point_kind point = resumption_point(resumption);
+    if (point == POINT_GUESSED) {
+        owned(free) char *path = tree_relative(&self->job_files.tree, resumption->path);
+        checkpoints_warn_of_guess(self, &self->job_files.tree.files, path ?: resumption->path);
+    }
+    if (point == POINT_GUESSED && !self->attempt->spec->program->n_resume_args)
         job_log_note(&self->job_log,
                      "running the same command again; WAFER_RESUME_FROM is only a guess: %s",
                      resumption->path);
-    else if (resumption->path && !resuming_gives_save(self->attempt->spec->program) &&
-             !format_is_of_loop(resumption->path))
+    else if (point == POINT_KNOWN && !resuming_gives_save(self->attempt->spec->program))
         job_log_note(&self->job_log, "running the same command again; WAFER_RESUME_FROM is %s",
                      resumption->path);
     else if (resumption->path || resumption->init_path)

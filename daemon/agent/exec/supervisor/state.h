@@ -13,6 +13,7 @@
  *     provisional.c  is_provisional
  *     adapter.c      trainer
  *     deleted.c      deleted
+ *     forecast.c     forecast
  *     gang.c         gang
  *     status.c       sent_us, gang_sent_us
  *
@@ -38,6 +39,7 @@
 #include "exec/supervisor/supervisor.h"
 #include "exec/trainer/adapter.h"
 #include "model/limits.h"
+#include "model/trainer/restart_forecast.h"
 
 #define CANNOT_STORE "a checkpoint could not be stored; the job's log has the reason"
 enum { BACKUP_QUEUE = 3, FINAL_TRIES = 3 };
@@ -123,6 +125,9 @@ struct supervisor {
         int64_t save_end_us; /* when a stop's wait for a save ends; 0: no stop has waited */
         bool has_asked; /* the stop has requested a new save, and does not only wait for a sync */
         bool may_start_over;
+        bool saves_elsewhere; /* its last save is outside the output directory */
+        bool has_save;        /* the adapter has loaded or reported a resume point ... */
+        uint64_t save_step;   /* ... and this is the job's step at the newest one */
     } trainer;
     Wafer__StopJob *waiting_stop; /* that waits for the trainer's save, or NULL */
     struct {
@@ -177,6 +182,14 @@ struct supervisor {
         enum handover_stage stage;
         int64_t advanced_us; /* when the last backup last made progress */
     } handover;
+    struct {
+        struct restart_facts facts;
+        Wafer__RestartForecast answer; /* without an outcome until it is due */
+        bool must_decide;              /* a fact has changed */
+        bool has_new_point;            /* `facts.is_in_doubt` is about an earlier one */
+        char *path;                    /* of the resume point, for the log; or NULL */
+        bool has_progress;             /* the controller has accepted a save that earns a retry */
+    } forecast;
     bool is_provisional; /* the agent has a ProvisionalEnd */
     struct result result;
     int wake; /* an eventfd for the workers */
@@ -257,6 +270,16 @@ void resumption_remove_alias(struct supervisor *self);
 /* The program has completed a save or, if that is NULL, has succeeded. */
 void resumption_note_result(struct supervisor *self, const Wafer__IndexedSave *save);
 
+/* forecast.c */
+void forecast_note_start(struct supervisor *self); /* once the resume point is known */
+/* The checkpoint is verified, or it can be used in place. */
+void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *checkpoint);
+void forecast_tick(struct supervisor *self);
+void forecast_release(struct supervisor *self);
+/* What the rule says of the restart that began this attempt. */
+Wafer__RestartForecast forecast_of_start(const struct supervisor *self);
+int64_t forecast_due_us(const struct supervisor *self); /* for the first answer, or INT64_MAX */
+
 /* checkpoints.c */
 void checkpoints_tick(struct supervisor *self);
 /* The program is about to start. */
@@ -270,7 +293,9 @@ void checkpoints_ask_for_full_scan(struct supervisor *self);
 void checkpoints_ask_for_mark(struct supervisor *self);
 /* A host that does not lead takes part in this round of its leader. */
 void checkpoints_join_round(struct supervisor *self, uint64_t round);
-void checkpoints_warn_of_guess(struct supervisor *self, const char *path);
+/* `index` has the guessed save at `path`. */
+void checkpoints_warn_of_guess(struct supervisor *self, const struct file_index *index,
+                               const char *path);
 /* Find the last save while an upload is blocked. Returns whether the attempt has saved progress. */
 bool checkpoints_review_end(struct supervisor *self);
 /* After that review: the last checkpoint and its report, outside the queue. The caller frees it. */

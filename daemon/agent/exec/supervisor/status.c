@@ -83,6 +83,8 @@ static void describe(const struct supervisor *self, Wafer__Progress *progress,
                                       : WAFER__JOB__LAST_BACKUP__IN_PROGRESS);
     if (self->usage.started_us)
         progress->use = (Wafer__ResourceUse *)&self->usage.use;
+    if (self->stage == STAGE_RUN && self->forecast.answer.has_outcome)
+        progress->after_crash = (Wafer__RestartForecast *)&self->forecast.answer;
     if (self->stage == STAGE_RUN)
         gpu_peaks_report(&self->usage.peaks, now_us, progress);
     progress->phase = self->stage < STAGE_RUN    ? WAFER__JOB__PHASE__LOAD

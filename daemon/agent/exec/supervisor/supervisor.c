@@ -274,7 +274,12 @@ void supervisor_on_progress(struct supervisor *self, bool has_sample)
     self->has_news = true;
     if (has_sample)
         status_add_sample(self);
+    forecast_tick(self);
     alerts_on_progress(&self->progress, &self->job_log);
+    if (alerts_find_restart(&self->progress, &self->job_log)) {
+        Wafer__RestartForecast start = forecast_of_start(self);
+        alerts_warn_of_restart(&self->progress, &start, &self->job_log);
+    }
     move_compare_total(self);
     trainer_check_stop(self);
     if (supervisor_cause(self) == WAFER__CAUSE__NO_CAUSE)

@@ -1,7 +1,9 @@
 #include "model/trainer/resuming.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "model/trainer/command_line.h"
 #include "model/trainer/framework.h"
 
@@ -13,12 +15,33 @@ static bool names_resume_point(char *const *words, size_t count)
     return false;
 }
 
+static bool command_names_resume_point(const Wafer__Program *program)
+{
+    return names_resume_point(program->command, program->n_command) ||
+           names_resume_point(program->args, program->n_args) ||
+           (program->script && names_resume_point(&program->script, 1));
+}
+
+bool resuming_drops_arguments(const Wafer__Program *program)
+{
+    owned(command_line_done) struct command_line line;
+
+    command_line_parse(program, &line);
+    return line.shell_text && program->n_resume_args &&
+           fnmatch("*$?({)[@*]*", line.shell_text, FNM_EXTMATCH) != 0;
+}
+
+bool resuming_omits_path(const Wafer__Program *program)
+{
+    return program->n_resume_args && !command_names_resume_point(program) &&
+           !names_resume_point(program->resume_args, program->n_resume_args);
+}
+
 bool resuming_gives_save(const Wafer__Program *program)
 {
     return (framework_adapter(program) && framework_of_trainer(program)) ||
-           program->n_resume_args > 0 || names_resume_point(program->command, program->n_command) ||
-           names_resume_point(program->args, program->n_args) ||
-           (program->script && names_resume_point(&program->script, 1));
+           (program->n_resume_args > 0 && !resuming_drops_arguments(program)) ||
+           command_names_resume_point(program);
 }
 
 bool resuming_passes_path(const Wafer__Program *program)

@@ -6,10 +6,28 @@
 
 #include "job.pb-c.h"
 
+/* For a warning about steps that Waferd has only guessed. */
+#define GUESSED_STEPS ", judging by its output"
+/* A format with one %s, which is the directory that the jobs share. */
+#define OWN_DIRECTORY_ADVICE                                                                       \
+    "give each job a directory that only it writes to, such as '%.200s/${WAFER_JOB_ID}', and "     \
+    "name it both in --output-dir and in the program's own option"
+
+enum point_kind {
+    POINT_NONE,
+    POINT_GUESSED, /* no file has the name of a save */
+    POINT_KNOWN,
+    POINT_OF_LOOP, /* waferd.resumable() has written it, and finds it again */
+};
+
 /* Whether a restart passes the resume point to the program, and does not only set a variable. */
 bool resuming_gives_save(const Wafer__Program *program);
 /* Whether the program's command or resume arguments pass it WAFER_RESUME_FROM. */
 bool resuming_passes_path(const Wafer__Program *program);
+/* Whether it has resume arguments, but nothing in them or in its command names that variable. */
+bool resuming_omits_path(const Wafer__Program *program);
+/* Whether it has resume arguments, and its command is shell text without "$@". */
+bool resuming_drops_arguments(const Wafer__Program *program);
 /* The beginning of the advice for a program that did not resume; "" if it has a framework. */
 const char *resuming_framework_advice(const Wafer__Program *program);
 

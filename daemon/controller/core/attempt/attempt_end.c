@@ -427,6 +427,23 @@ Wafer__RetryTerms attempt_retry_terms(const struct core *core, const struct job 
     return terms;
 }
 
+Wafer__StartJob__CrashRetry attempt_crash_retry(const struct core *core, const struct job *job)
+{
+    const struct recovery_rule *rule = recovery_rule(&core->recovery, WAFER__CAUSE__SYSTEM_FAILED);
+    const struct job_terms *terms = &job->spec->terms;
+    uint32_t failures = job->state.failures, max = recovery_max(rule, terms);
+
+    if (rule->action == RECOVERY_HOLD ||
+        attempt_final_state(core, job, WAFER__CAUSE__SYSTEM_FAILED) >= 0)
+        return WAFER__START_JOB__CRASH_RETRY__NEVER;
+    if (retry_count_failure(failures, terms->retry_counts_all, false) <= max ||
+        fallback_pool(core, job, WAFER__CAUSE__RETRY_LIMIT))
+        return WAFER__START_JOB__CRASH_RETRY__ALWAYS;
+    return retry_count_failure(failures, terms->retry_counts_all, true) <= max
+               ? WAFER__START_JOB__CRASH_RETRY__AFTER_SAVE
+               : WAFER__START_JOB__CRASH_RETRY__NEVER;
+}
+
 /* End the job as FAILED, unless its system or its last move may be to blame. */
 static void fail(struct core *core, const struct job *job, Wafer__JobState *next, const char *text,
                  Wafer__AttemptState *attempt)

@@ -296,6 +296,8 @@ void attempt_send_start(struct core *core, struct job *job, const struct host *o
         SET(&start, no_guess, true);
     if (job->spec->message->program && job->spec->message->program->framework_rules)
         SET(&start, omits_resume_args, used->omits_resume_args);
+    if (job->spec->message->program)
+        start.has_crash_retry = (start.crash_retry = attempt_crash_retry(core, job)) != 0;
     start.has_accepts_start = start.accepts_start = used->accepts_start;
     move_describe_start(core, job, &start);
     setback_describe_start(core, job, &start);

@@ -8,7 +8,7 @@
 #include "core/checkpoint/in_place.h"
 #include "model/given_up.h"
 #include "model/message.h"
-#include "model/trainer/resuming.h"
+#include "model/trainer/restart_forecast.h"
 #include "model/view.h"
 
 #define WORTH_WARNING_US (10 * SECOND_US) /* of earlier attempts that have left no save */
@@ -67,19 +67,6 @@ static bool warns_of_unproven(const struct core *core, const struct job *job)
            (job->state.resume_step > 0 || job->state.run_us >= WORTH_WARNING_US);
 }
 
-static char *describe_unproven(const Wafer__Program *program)
-{
-    const char *advice = resuming_gives_save(program)
-                             ? "to confirm that, print 'wafer: step=N'"
-                             : "if it does not find its save by itself, use --output-dir and "
-                               "--resume-args";
-
-    return text_format("no step shows that the restarted program continued from a save, so it may "
-                       "have repeated its work; %s%s",
-                       resuming_gives_save(program) ? "" : resuming_framework_advice(program),
-                       advice);
-}
-
 char *restart_review(const struct core *core, const struct job *job, const Wafer__Progress *report,
                      Wafer__UsedState *used, uint64_t room[static KEPT_STARTS_MAX])
 {
@@ -97,12 +84,15 @@ char *restart_review(const struct core *core, const struct job *job, const Wafer
         counts_again || is_unproven ? keep_start(core, job, used, room) : NULL;
     if (is_unproven) {
         SET(used, warned_of_restart, true);
-        text = describe_unproven(program);
+        text =
+            text_copy("no step shows that the restarted program continued from a save, so it may "
+                      "have repeated its work; to confirm a resume, print 'wafer: step=N'");
     } else if (report->has_restarted_step) {
         text = text_format("the program resumed from step %" PRIu64 " but reports step %" PRIu64
-                           ", as if it did not load its checkpoint; %spass "
+                           "%s, as if it did not load its checkpoint; %spass "
                            "${WAFER_RESUME_FROM} to it with --resume-args",
                            job->state.resume_step, report->restarted_step,
+                           report->guesses_steps ? GUESSED_STEPS : "",
                            resuming_framework_advice(program));
     }
     if (!kept) /* without a resume step, the supervisor gives the warning */
@@ -110,4 +100,33 @@ char *restart_review(const struct core *core, const struct job *job, const Wafer
     owned(free) char *name = view_checkpoint_id(kept);
     return text_format("%s; checkpoint %s has the earlier save, and is kept until the job succeeds",
                        text ?: "the program counts from the beginning", name);
+}
+
+/* ---- the forecast ---- */
+
+void restart_note_forecast(struct job *job, const Wafer__RestartForecast *forecast)
+{
+    struct progress *progress = job_progress_change(job);
+    bool is_known = forecast && restart_forecast_is_known(forecast);
+
+    progress->after_crash.outcome = is_known ? forecast->outcome : 0;
+    progress->after_crash.reason = is_known && forecast->has_reason ? forecast->reason : 0;
+    progress->after_crash.step = is_known ? forecast->step : 0;
+}
+
+Wafer__RestartForecast *restart_view_forecast(const struct job *job, const char *directory)
+{
+    const struct progress *progress = job_progress(job);
+
+    if (job->state.state != WAFER__JOB__STATE__RUNNING || !progress->after_crash.outcome)
+        return NULL;
+    Wafer__RestartForecast *view = message_create(&wafer__restart_forecast__descriptor);
+    SET(view, outcome, progress->after_crash.outcome);
+    if (progress->after_crash.reason)
+        SET(view, reason, progress->after_crash.reason);
+    if (progress->after_crash.step)
+        SET(view, step, progress->after_crash.step);
+    view->text = restart_forecast_text(view, directory);
+    view->advice = text_copy(restart_forecast_advice(view));
+    return view;
 }

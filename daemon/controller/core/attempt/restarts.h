@@ -1,4 +1,4 @@
-/* restarts — programs that were started again, and may not have continued from their save.
+/* restarts — what a restart of a program would do, and whether it has continued from its save.
  *
  * A script that cannot resume overwrites its best model with an early one. The checkpoint from
  * which such an attempt started is therefore a *kept start*, which stays until the job succeeds. */
@@ -19,5 +19,10 @@ bool restart_is_kept_start(const Wafer__JobState *job, uint64_t number);
  * has succeeded. `states` are its checkpoints, the oldest first. The caller frees it. */
 char *restart_kept_warning(const Wafer__JobState *job, Wafer__CheckpointState *const *states,
                            size_t count);
+
+/* Keep the forecast of the job's latest report, which may be NULL. */
+void restart_note_forecast(struct job *job, const Wafer__RestartForecast *forecast);
+/* That forecast with its text, or NULL. `directory` is the output directory, or NULL. */
+Wafer__RestartForecast *restart_view_forecast(const struct job *job, const char *directory);
 
 #endif

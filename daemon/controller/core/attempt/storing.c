@@ -193,8 +193,7 @@ char *output_dir_sharing_warning(const struct core *core, const Wafer__JobSpec *
     if (!other)
         return NULL;
     return text_format("job %llu has the same output directory, so a restart may be held until you "
-                       "name its own save; give each job a directory, as with --output-dir "
-                       "'%.200s/${WAFER_JOB_ID}'",
+                       "name its own save; " OWN_DIRECTORY_ADVICE,
                        (unsigned long long)other->state.id, spec->checkpoint->output_dir);
 }
 

@@ -22,6 +22,7 @@
 #include "core/checkpoint/in_place.h"
 #include "core/checkpoint/origins.h"
 #include "core/attempt/start_failures.h"
+#include "core/attempt/restarts.h"
 #include "core/attempt/storing.h"
 #include "core/slurm/advance.h"
 #include "core/placement/capable.h"
@@ -467,6 +468,7 @@ Wafer__Job *view_job(const struct core *core, const struct job *job)
     view->platform = text_copy(pool ? pool->platform : NULL);
     view->cost = cost_new(core, job);
     view->saves = saves_new(job);
+    view->after_crash = restart_view_forecast(job, view->output_dir);
     view->use = resource_use_of_job(job);
     view_rollbacks(state->divergence, view);
     SET(view, lineage, state->lineage);

@@ -252,6 +252,10 @@ struct progress {                 /* live */
     bool has_start_step;
     bool guesses_steps;   /* as in Progress */
     bool cannot_save;     /* as in Progress */
+    struct {
+        uint8_t outcome, reason; /* as in RestartForecast; 0: none */
+        uint64_t step;
+    } after_crash;
     int64_t loss_micro, samples_per_s_micro, eta_us;
     int64_t eta_since_us;                 /* when eta_us last changed */
     double exact_loss;                    /* 0: only loss_micro is known */

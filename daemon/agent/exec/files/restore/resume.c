@@ -116,6 +116,13 @@ static int restore_outputs(struct resumption *self, struct diag *diag)
 
 /* ---- the resume point ---- */
 
+enum point_kind point_kind_of(const char *path, bool is_guess)
+{
+    if (!path)
+        return POINT_NONE;
+    return is_guess ? POINT_GUESSED : format_is_of_loop(path) ? POINT_OF_LOOP : POINT_KNOWN;
+}
+
 static uint64_t free_bytes_of(const struct tree *tree)
 {
     struct statvfs system;

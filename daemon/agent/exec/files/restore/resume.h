@@ -6,6 +6,7 @@
 #define WAFERD_EXEC_FILES_RESTORE_RESUME_H
 
 #include "exec/files/job_files.h"
+#include "model/trainer/resuming.h"
 
 struct resumption {
     struct job_files *job_files;
@@ -27,6 +28,12 @@ struct resumption {
 
 /* Blocks, and takes a resumption. -EBADMSG: the checkpoint is damaged */
 int resume_prepare(void *resumption, struct diag *diag);
+/* The kind of the save at `path`, which may be NULL. */
+enum point_kind point_kind_of(const char *path, bool is_guess);
+static inline enum point_kind resumption_point(const struct resumption *resumption)
+{
+    return point_kind_of(resumption->path, resumption->is_guess);
+}
 /* ModelZoo's index and the Trainer's state name saves by their full paths. If `file` is such a file
  * and was restored from another directory, correct those paths. Returns whether it has changed. */
 bool resume_correct_paths(const struct attempt *attempt, const struct tree *tree,

@@ -101,6 +101,11 @@ bool format_is_temporary(struct format *format, const char *path)
     return is_of_kind(format, TEMPORARY, path);
 }
 
+bool format_is_report(struct format *format, const char *path)
+{
+    return is_of_kind(format, REPORT, basename(path));
+}
+
 bool format_is_weights(struct format *format, const char *path)
 {
     return is_of_kind(format, WEIGHTS, path);

@@ -125,8 +125,10 @@ bool format_is_of_loop(const char *path);
  * have written it too. */
 bool format_is_private_output(const char *path);
 
-/* A path that programs use before a rename, and one with an extension such as .pt. */
+/* A path that programs use before a rename, one with an extension such as .pt, and that of a log or
+ * the like. */
 bool format_is_temporary(struct format *format, const char *path);
 bool format_is_weights(struct format *format, const char *path);
+bool format_is_report(struct format *format, const char *path);
 
 #endif

@@ -1,0 +1,215 @@
+/* Collects the facts for the forecast of a restart, and logs each change of its answer. */
+#include <string.h>
+
+#include "base/duration.h"
+#include "base/memory.h"
+#include "base/minmax.h"
+#include "exec/files/saves/resume_choose.h"
+#include "exec/files/sharing.h"
+#include "exec/supervisor/state.h"
+
+#define FIRST_US MINUTE_US /* until the forecast of a program that shows no step */
+
+/* A server, a shell and a drill have no work that a restart could continue. */
+static bool has_forecast(const struct supervisor *self)
+{
+    const struct attempt *attempt = self->attempt;
+
+    return attempt->first_rank == 0 && !attempt->launch->start->replica &&
+           !attempt->spec->program->interactive && !self->ending.is_drill;
+}
+
+/* Takes `path`. */
+static void set_path(struct supervisor *self, char *path)
+{
+    free(self->forecast.path);
+    self->forecast.path = path;
+}
+
+void forecast_note_start(struct supervisor *self)
+{
+    const struct attempt *attempt = self->attempt;
+
+    self->forecast.facts = (struct restart_facts){
+        .point = resumption_point(&self->resumption),
+        .step = self->progress.resume_step,
+        .has_directory = attempt->output_dir || attempt->link || attempt->spec->program->snapshot,
+        .has_patterns = self->job_files.saves.format.globs.count > 0,
+    };
+    set_path(self, text_copy(self->resumption.path));
+    self->forecast.must_decide = true;
+}
+
+void forecast_note_checkpoint(struct supervisor *self, const struct checkpoint *checkpoint)
+{
+    const Wafer__IndexedSave *save = checkpoint->index.header->save;
+    const Wafer__ResumeState *state = checkpoint->report->resume;
+    struct restart_facts *facts = &self->forecast.facts;
+
+    if (!save)
+        return;
+    facts->point = point_kind_of(save->path, save->certainty < SAVE_NAMED);
+    facts->step = !save->step            ? 0
+                  : state->has_save_step ? state->save_step
+                                         : checkpoint->report->step;
+    facts->is_outdated = false;
+    set_path(self, tree_path(&self->job_files.tree, save->path));
+    self->forecast.has_progress |= !state->repeats;
+    self->forecast.must_decide = self->forecast.has_new_point = true;
+}
+
+static enum adapter_state adapter_state_of(const struct supervisor *self)
+{
+    const struct training *training = &self->trainer.training;
+    bool has_chosen_before = self->trainer.adapter.has_history && self->resumption.path;
+
+    if (training_is_adapted(training))
+        return ADAPTER_ACTIVE;
+    if (!self->trainer.adapter.directory || training->has_declined)
+        return ADAPTER_ABSENT;
+    return has_chosen_before ? ADAPTER_ACTIVE : ADAPTER_WAITING;
+}
+
+/* Before an adapter's training, a bar without a loss may only show that a model is loaded. */
+static bool is_due(const struct supervisor *self)
+{
+    const struct progress *progress = &self->progress;
+    bool may_be_set_up = adapter_state_of(self) == ADAPTER_WAITING &&
+                         !progress_is_certain(progress) && !progress->loss_count;
+
+    return self->forecast.answer.has_outcome || self->forecast.has_new_point ||
+           (progress->has_step && !may_be_set_up) || boottime_us() >= self->started_us + FIRST_US;
+}
+
+int64_t forecast_due_us(const struct supervisor *self)
+{
+    bool is_awaited = has_forecast(self) && !self->forecast.answer.has_outcome;
+
+    return is_awaited ? self->started_us + FIRST_US : INT64_MAX;
+}
+
+static void update(struct supervisor *self, bool *fact, bool value)
+{
+    self->forecast.must_decide |= *fact != value;
+    *fact = value;
+}
+
+/* A resumed program may number its saves from the beginning again. The next restart then chooses a
+ * save of an earlier attempt. */
+static void follow_choice(struct supervisor *self)
+{
+    const struct job_files *job_files = &self->job_files;
+    const Wafer__IndexedSave *newest = job_files->latest.header->save;
+    const struct restart restart = { .format = &job_files->saves.format,
+                                     .listing = &job_files->saves.listing,
+                                     .files = &job_files->tree.files,
+                                     .stored = &job_files->latest,
+                                     .complete_ns = job_files->mark.saved_ns,
+                                     .complete_step = job_files->mark.saved_step,
+                                     .ended_ns = INT64_MAX,
+                                     .free_bytes = UINT64_MAX,
+                                     .is_shared = job_files->is_shared };
+    owned(choice_done) struct choice choice = { .path = NULL };
+
+    resume_choose(&restart, &choice);
+    int64_t chosen_ns = listing_time_of(restart.listing, choice.path);
+    if (!newest || !chosen_ns || chosen_ns >= newest->modified_ns ||
+        strcmp(choice.path, newest->path) == 0)
+        return;
+    self->forecast.facts.is_outdated = true;
+    self->forecast.facts.step = choice.step;
+    set_path(self, tree_path(&job_files->tree, choice.path));
+}
+
+/* No scan may be running, because it owns the job's files and the listing of its saves. */
+static void read_files(struct supervisor *self)
+{
+    const struct job_files *job_files = &self->job_files;
+    struct restart_facts *facts = &self->forecast.facts;
+
+    update(self, &facts->has_directory, facts->has_directory || job_files->tree.files.count);
+    update(self, &facts->has_foreign_saves, job_files->foreign_save != NULL);
+    if (!self->forecast.has_new_point)
+        return;
+    self->forecast.has_new_point = false;
+    facts->is_in_doubt = sharing_would_hold(&self->resumption);
+    if (self->resumption.path && adapter_state_of(self) != ADAPTER_ACTIVE)
+        follow_choice(self);
+}
+
+static void read_attempt(struct supervisor *self)
+{
+    const struct progress *progress = &self->progress;
+    Wafer__StartJob__CrashRetry retry = self->attempt->launch->start->crash_retry;
+    struct restart_facts *facts = &self->forecast.facts;
+    bool has_begun = self->trainer.training.has_loaded;
+    bool has_restarted = progress->resume_step && progress_has_restarted(progress);
+
+    self->forecast.must_decide |= facts->adapter != adapter_state_of(self);
+    facts->adapter = adapter_state_of(self);
+    update(self, &facts->adapter_has_save,
+           has_begun ? self->trainer.has_save : self->trainer.adapter.has_history);
+    update(self, &facts->adapter_saves_elsewhere, self->trainer.saves_elsewhere);
+    update(self, &facts->has_ignored_save, has_restarted && !progress->counts_in_epochs);
+    update(self, &facts->has_continued,
+           progress->resume_step && progress->first_step >= progress->resume_step);
+    update(self, &facts->has_retry,
+           retry == WAFER__START_JOB__CRASH_RETRY__ALWAYS ||
+               (retry == WAFER__START_JOB__CRASH_RETRY__AFTER_SAVE && self->forecast.has_progress));
+}
+
+Wafer__RestartForecast forecast_of_start(const struct supervisor *self)
+{
+    struct restart_facts facts = self->forecast.facts;
+
+    facts.point = resumption_point(&self->resumption);
+    facts.adapter = adapter_state_of(self);
+    facts.adapter_has_save = facts.has_ignored_save = facts.is_in_doubt = false;
+    facts.has_retry = true;
+    return restart_forecast(self->attempt->spec->program, &facts);
+}
+
+static void log_answer(struct supervisor *self)
+{
+    const Wafer__RestartForecast *answer = &self->forecast.answer;
+    owned(free) char *text = restart_forecast_text(answer, self->attempt->output_dir);
+    const char *advice = restart_forecast_advice(answer);
+    bool needs_path = answer->outcome == WAFER__RESTART_FORECAST__OUTCOME__GIVES_SAVE ||
+                      answer->outcome == WAFER__RESTART_FORECAST__OUTCOME__SAME_COMMAND;
+    const char *path = needs_path ? self->forecast.path : NULL;
+
+    job_log_note(&self->job_log, "after a crash: %s%s%s%s%s", text,
+                 path ? "; WAFER_RESUME_FROM would now be " : "", path ?: "", advice ? "; " : "",
+                 advice ?: "");
+}
+
+void forecast_tick(struct supervisor *self)
+{
+    if (self->stage != STAGE_RUN || !has_forecast(self) || !is_due(self))
+        return;
+    if (!self->scans.scanner.worker.is_busy)
+        read_files(self);
+    else if (self->forecast.has_new_point)
+        return;
+    read_attempt(self);
+    if (!self->forecast.must_decide)
+        return;
+    Wafer__RestartForecast before = self->forecast.answer;
+    struct restart_facts facts = self->forecast.facts;
+    if (self->trainer.has_save &&
+        facts.adapter == ADAPTER_ACTIVE) /* a later save has only weights */
+        facts.step = min_u64(facts.step, self->trainer.save_step);
+    self->forecast.answer = restart_forecast(self->attempt->spec->program, &facts);
+    self->forecast.must_decide = false;
+    self->has_news = true;
+    const Wafer__RestartForecast *now = &self->forecast.answer;
+    bool is_same = before.has_outcome && before.outcome == now->outcome &&
+                   before.has_reason == now->has_reason && before.reason == now->reason;
+    if (!is_same)
+        log_answer(self);
+}
+
+void forecast_release(struct supervisor *self)
+{
+    set_path(self, NULL);
+}

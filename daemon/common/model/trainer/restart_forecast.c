@@ -1,0 +1,197 @@
+#include "model/trainer/restart_forecast.h"
+
+#include <inttypes.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "model/message.h"
+#include "model/trainer/framework.h"
+
+#define OUTCOME(name) WAFER__RESTART_FORECAST__OUTCOME__##name
+#define REASON(name)  WAFER__RESTART_FORECAST__REASON__##name
+#define NO_REASON     ((Wafer__RestartForecast__Reason)0)
+
+#define RESUME_ARGS "--resume-args 'OPTION ${WAFER_RESUME_FROM}'"
+#define FRAMEWORKS                                                                                 \
+    "for the Transformers Trainer or Lightning, add --framework transformers or --framework "      \
+    "lightning"
+
+static const struct {
+    const char *text;
+    const char *after_directory; /* not NULL: the output directory follows `text` */
+    const char *advice;
+} reasons[] = {
+    [REASON(NO_DIRECTORY)] = { "no output directory", NULL,
+                               "name the directory of its saves with --output-dir, and its resume "
+                               "option with " RESUME_ARGS "; " FRAMEWORKS "; for a PyTorch loop, "
+                               "write 'for epoch in waferd.resumable(range(epochs)):'" },
+    [REASON(NO_SAVE)] = { "no save", " yet",
+                          "if it has saved, give the directory of that save to --output-dir, or "
+                          "its name to --saves" },
+    [REASON(NO_MATCH)] = { "no save", " matches --saves yet",
+                           "if it has saved, correct --saves or --output-dir" },
+    [REASON(FOREIGN_SAVES)] = { "its saves are not those of its framework", NULL,
+                                "replace --framework by " RESUME_ARGS },
+    [REASON(NO_LOOP)] = { "the script has not called waferd.resumable()", NULL,
+                          "write 'for epoch in waferd.resumable(range(epochs)):', or use "
+                          "--output-dir and " RESUME_ARGS },
+    [REASON(NO_TRAINER)] = { "the trainer of its framework has not started", NULL,
+                             "if the script does not use that trainer, replace --framework by "
+                             "--output-dir and " RESUME_ARGS },
+    [REASON(NO_TRAINER_SAVE)] = { "the training has no usable save", " yet",
+                                  "--save-every limits the time between two saves" },
+    [REASON(GUESSED_SAVE)] = { "the save is only a guess", NULL,
+                               "name its saves with --saves; the job's log suggests a pattern" },
+    [REASON(NO_RESUME_OPTION)] = { "no --resume-args", NULL,
+                                   "if it needs an option to resume, add " RESUME_ARGS
+                                   "; " FRAMEWORKS },
+    [REASON(NO_PATH)] = { "the command gets its --resume-args, but no path", NULL, NULL },
+    [REASON(DROPPED_ARGUMENTS)] = { "the shell does not pass on --resume-args", NULL,
+                                    "add \"$@\" to the program's arguments in the shell's text" },
+    [REASON(IGNORED_SAVE)] = { "this attempt seems not to have loaded its save", NULL,
+                               "check its resume option in " RESUME_ARGS },
+    [REASON(SHARED_DIRECTORY)] = { "its save may be another job's", NULL,
+                                   "give each job its own directory, both in --output-dir and in "
+                                   "the program's own option" },
+    [REASON(OTHER_DIRECTORY)] = { "the trainer saves outside the job's output directory", NULL,
+                                  "give the trainer's directory to --output-dir; the job's log "
+                                  "names it" },
+    [REASON(HIGHER_SAVE)] = { "its newer saves have lower numbers", NULL,
+                              "make a resumed program continue the numbers of its saves" },
+    [REASON(NO_RETRY)] = { "no retry is left", NULL,
+                           "the job's key retry and the site's recovery policy set that limit" },
+};
+
+/* ---- the rule ---- */
+
+static Wafer__RestartForecast answer(Wafer__RestartForecast__Outcome outcome,
+                                     Wafer__RestartForecast__Reason reason, uint64_t step)
+{
+    Wafer__RestartForecast forecast = WAFER__RESTART_FORECAST__INIT;
+
+    SET(&forecast, outcome, outcome);
+    if (reason != NO_REASON)
+        SET(&forecast, reason, reason);
+    if (step)
+        SET(&forecast, step, step);
+    return forecast;
+}
+
+static bool awaits_loop(const Wafer__Program *program, const struct restart_facts *facts)
+{
+    return facts->adapter == ADAPTER_WAITING && framework_adapts_loops(program) &&
+           !program->n_resume_args;
+}
+
+/* With --resume-args, the script of a loop loads its own saves. */
+static bool adapter_chooses(const Wafer__Program *program, const struct restart_facts *facts)
+{
+    return facts->adapter == ADAPTER_ACTIVE &&
+           !(framework_adapts_loops(program) && program->n_resume_args);
+}
+
+static Wafer__RestartForecast__Reason why_no_save(const Wafer__Program *program,
+                                                  const struct restart_facts *facts)
+{
+    if (adapter_chooses(program, facts))
+        return facts->adapter_saves_elsewhere ? REASON(OTHER_DIRECTORY) : REASON(NO_TRAINER_SAVE);
+    if (facts->has_foreign_saves)
+        return REASON(FOREIGN_SAVES);
+    if (awaits_loop(program, facts))
+        return REASON(NO_LOOP);
+    if (facts->adapter == ADAPTER_WAITING && !framework_adapts_loops(program))
+        return REASON(NO_TRAINER);
+    if (!facts->has_directory)
+        return REASON(NO_DIRECTORY);
+    return facts->has_patterns ? REASON(NO_MATCH) : REASON(NO_SAVE);
+}
+
+static Wafer__RestartForecast__Reason why_not_given(const Wafer__Program *program,
+                                                    const struct restart_facts *facts)
+{
+    if (facts->has_continued)
+        return NO_REASON;
+    if (resuming_drops_arguments(program))
+        return REASON(DROPPED_ARGUMENTS);
+    return awaits_loop(program, facts) ? REASON(NO_LOOP) : REASON(NO_RESUME_OPTION);
+}
+
+Wafer__RestartForecast restart_forecast(const Wafer__Program *program,
+                                        const struct restart_facts *facts)
+{
+    bool is_adapted = adapter_chooses(program, facts);
+    bool is_given = resuming_gives_save(program);
+
+    if (!facts->has_retry)
+        return answer(OUTCOME(NO_RESTART), REASON(NO_RETRY), 0);
+    if (facts->point == POINT_NONE || (is_adapted && !facts->adapter_has_save))
+        return answer(OUTCOME(FROM_BEGINNING), why_no_save(program, facts), 0);
+    if (facts->is_in_doubt)
+        return answer(OUTCOME(NO_RESTART), REASON(SHARED_DIRECTORY), 0);
+    if (facts->point == POINT_OF_LOOP || (is_adapted && !framework_adapts_loops(program)))
+        return answer(OUTCOME(RESUMES), NO_REASON, facts->step);
+    if (facts->has_ignored_save)
+        return answer(OUTCOME(FROM_BEGINNING), REASON(IGNORED_SAVE), 0);
+    Wafer__RestartForecast__Outcome outcome =
+        is_given ? OUTCOME(GIVES_SAVE) : OUTCOME(SAME_COMMAND);
+    if (facts->point == POINT_GUESSED)
+        return answer(outcome, REASON(GUESSED_SAVE), 0);
+    if (facts->is_outdated)
+        return answer(outcome, REASON(HIGHER_SAVE), facts->step);
+    if (!is_given)
+        return answer(outcome, why_not_given(program, facts), facts->step);
+    return answer(outcome, resuming_omits_path(program) ? REASON(NO_PATH) : NO_REASON, facts->step);
+}
+
+/* ---- its text ---- */
+
+bool restart_forecast_is_known(const Wafer__RestartForecast *forecast)
+{
+    bool knows_reason = !forecast->has_reason || ((unsigned)forecast->reason < ELEMENTS(reasons) &&
+                                                  reasons[forecast->reason].text);
+
+    return forecast->has_outcome && forecast->outcome >= OUTCOME(RESUMES) &&
+           forecast->outcome <= OUTCOME(NO_RESTART) && knows_reason;
+}
+
+static char *describe_outcome(const Wafer__RestartForecast *forecast)
+{
+    owned(free) char *step = text_format("step %" PRIu64, forecast->step);
+    owned(free) char *save =
+        forecast->has_step ? text_format("the save of %s", step) : text_copy("its newest save");
+    bool gets_path = !forecast->has_reason || forecast->reason != REASON(NO_PATH);
+
+    switch (forecast->outcome) {
+    case OUTCOME(RESUMES): return text_format("resumes from %s", forecast->has_step ? step : save);
+    case OUTCOME(GIVES_SAVE):
+        return text_format("the program %s %s", gets_path ? "is given" : "must find", save);
+    case OUTCOME(SAME_COMMAND):
+        return text_format("the same command runs again, and the program must find %s", save);
+    case OUTCOME(FROM_BEGINNING):
+        return text_copy("starts from the beginning, unless the program finds a save by itself");
+    default: return text_copy("does not start again automatically");
+    }
+}
+
+char *restart_forecast_reason(const Wafer__RestartForecast *forecast, const char *directory)
+{
+    if (!forecast->has_reason)
+        return text_copy("");
+    const char *after = reasons[forecast->reason].after_directory;
+    bool names_directory = after && directory;
+    return text_format(" (%s%s%s%s)", reasons[forecast->reason].text, names_directory ? " in " : "",
+                       names_directory ? directory : "", after ?: "");
+}
+
+char *restart_forecast_text(const Wafer__RestartForecast *forecast, const char *directory)
+{
+    owned(free) char *outcome = describe_outcome(forecast);
+    owned(free) char *reason = restart_forecast_reason(forecast, directory);
+
+    return text_format("%s%s", outcome, reason);
+}
+
+const char *restart_forecast_advice(const Wafer__RestartForecast *forecast)
+{
+    return forecast->has_reason ? reasons[forecast->reason].advice : NULL;
+}
