@@ -102,4 +102,17 @@ trains --output-dir results &&
     [ ! -e .waferd ] &&
     run 0 cancel --now "$id"
 ok 'nor does a job with backups'
+
+trains --output-dir logs &&
+    crash_after "save $latest 30" 2 &&
+    same "$(copies)" "attempt-1/$latest.aside" &&
+    run 0 cancel --now "$id"
+ok 'a job whose --output-dir is wrong gets the copy'
+
+trains --output-dir logs &&
+    crash_after "save $latest 30; save logs/stats.pt 1" 2 &&
+    logged "$id" 'only a guess: .*stats.pt' &&
+    same "$(copies)" "attempt-1/$latest.aside" &&
+    run 0 cancel --now "$id"
+ok 'a stray file there does not prevent it'
 finish

@@ -96,6 +96,7 @@ ok 'the job is held again if it has not saved there since'
 
 run 0 release "$a" --save none &&
     loads_next '' &&
+    ! logged "$a" copied &&
     tell b 'save 40' &&
     within 20 has_verified "$b" 40 &&
     crash &&

@@ -73,6 +73,8 @@ void job_files_init(struct job_files *job_files, const struct attempt *attempt,
     };
     job_files->any_format = job_files->saves.format;
     job_files->any_format.is_exclusive = false;
+    job_files->any_format.extends_globs = true;
+    job_files->any_format.marker = NULL;
     job_files_forget_stored(job_files);
 }
 
@@ -165,8 +167,9 @@ static void find_foreign_save(struct job_files *job_files)
 {
     owned(listing_done) struct listing listing = { .count = 0 };
     const struct saves *saves = &job_files->saves;
+    bool framework_decides = saves->format.is_exclusive && !saves->format.globs.count;
 
-    if (!saves->format.is_exclusive || saves->listing.count || job_files->foreign_save)
+    if (!framework_decides || saves->listing.count || job_files->foreign_save)
         return;
     format_list(&job_files->any_format, &job_files->tree, &job_files->tree.files, NULL, &listing);
     if (listing.count && listing.items->is_whole && listing.items->certainty >= SAVE_NAMED)

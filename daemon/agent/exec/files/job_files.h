@@ -23,7 +23,7 @@ struct job_files {
     bool is_shared;            /* with another job */
     Wafer__Sharing *sharing;   /* see sharing.h; may be NULL */
     bool has_dropped;          /* checkpoint.keep has left out a save */
-    struct format any_format;  /* what would be a save without the job's framework ... */
+    struct format any_format;  /* a save by the job's options, or without them ... */
     char *foreign_save; /* ... and the first of those, while the framework has none; or NULL */
     /* The free space that the program's next two saves need, and their file system. */
     _Atomic uint64_t room_bytes, room_device;

@@ -372,6 +372,11 @@ static bool has_new_choice(const Wafer__StartJob *start)
     return start->chosen_saves && start->last_started_us < start->chosen_saves->chosen_us;
 }
 
+bool sharing_starts_over(const Wafer__StartJob *start)
+{
+    return has_new_choice(start) && strcmp(start->chosen_saves->path, NO_SAVE) == 0;
+}
+
 /* A choice serves later restarts only while the job keeps saving there. Some programs create
  * another directory at each start. */
 static int follow_owner(struct resumption *self, const struct restart *restart,
@@ -391,7 +396,7 @@ static int follow_owner(struct resumption *self, const struct restart *restart,
     if (restart->has_other_hosts && !restart->hosts_share_disk)
         return hold(self, "a chosen save needs an output directory that all hosts of the job share",
                     diag);
-    if (wants_none && is_new) {
+    if (sharing_starts_over(job_files->attempt->launch->start)) {
         replace_choice(restart, choice, NULL, 0);
         return 0;
     }

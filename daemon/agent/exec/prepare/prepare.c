@@ -21,6 +21,7 @@ static void give_inputs(struct preparation *self)
                                            .resumption = self->resumption,
                                            .wake = self->wake };
     self->rescue = (struct rescue_step){ .job_log = self->job_log,
+                                         .resumption = self->resumption,
                                          .job_files = self->job_files,
                                          .wake = self->wake };
     self->image = (struct image_step){ .attempt = self->attempt,

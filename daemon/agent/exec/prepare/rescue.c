@@ -1,5 +1,5 @@
-/* The step that rescues the last save of a job without backups. Such a program may start from the
- * beginning again, and then overwrites that save.
+/* The step that rescues the last save of a restart that has no known resume point. Such a program
+ * may start from the beginning again, and then overwrites that save.
  *
  * The copy is RESCUE_DIRECTORY/attempt-N/PATH.aside in the working directory. A job has one, from
  * the attempt that had run longest when it saved. A link in the scratch directory leads to it, so
@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "base/minmax.h"
 #include "exec/environment/scratch.h"
+#include "exec/files/sharing.h"
 #include "exec/files/survey.h"
 #include "exec/prepare/steps.h"
 #include "io/durable.h"
@@ -38,16 +39,19 @@ static char *directory_of(const struct attempt *attempt)
                        start->first_started_us / SECOND_US);
 }
 
-static bool restarts_without_backups(const struct job_files *job_files)
+/* Options such as --output-dir do not count, because the program may save elsewhere. A snapshot's
+ * working directory is private, and has a backup. */
+static bool needs_rescue(const struct rescue_step *step)
 {
-    const struct attempt *attempt = job_files->attempt;
+    const struct attempt *attempt = step->job_files->attempt;
     const Wafer__StartJob *start = attempt->launch->start;
-    const Wafer__Program *program = attempt->spec->program;
-    bool has_backups = attempt->output_dir || attempt->link || program->snapshot ||
-                       job_files->settled.header->save;
+    const Wafer__JobSpec *spec = attempt->spec;
+    bool is_restart = start->has_last_started_us && attempt->first_rank == 0;
+    bool has_no_work =
+        start->replica || spec->program->interactive || (spec->fallback && spec->fallback->drill);
 
-    return start->has_last_started_us && attempt->first_rank == 0 && !has_backups &&
-           !start->replica && !program->interactive;
+    return is_restart && resumption_point(step->resumption) <= POINT_GUESSED && !has_no_work &&
+           !spec->program->snapshot && !sharing_starts_over(start);
 }
 
 /* Tasks would copy each other's saves, and the rules for data do not cover another copy. */
@@ -300,8 +304,9 @@ static int rescue(void *userdata, struct diag *diag)
 
 static void report_no_copy(struct rescue_step *step, const char *why)
 {
-    job_log_note(step->job_log,
-                 "the job has no backups, and no save was copied before this restart: %s", why);
+    job_log_note(
+        step->job_log,
+        "the job has no known resume point, and no save was copied before this restart: %s", why);
 }
 
 struct step_result prepare_rescue(struct rescue_step *step)
@@ -309,7 +314,7 @@ struct step_result prepare_rescue(struct rescue_step *step)
     const struct attempt *attempt = step->job_files->attempt;
 
     if (!step->worker.is_busy) {
-        if (!restarts_without_backups(step->job_files))
+        if (!needs_rescue(step))
             return STEP_DONE;
         if (find_exclusion(attempt)) {
             report_no_copy(step, find_exclusion(attempt));
@@ -326,7 +331,7 @@ struct step_result prepare_rescue(struct rescue_step *step)
         job_log_note(
             step->job_log,
             "copied %s, because this restart may overwrite it; the copy stays until the job "
-            "succeeds; with --output-dir, Waferd would back up the saves and move a torn one aside",
+            "succeeds; to back up such saves, name their directory with --output-dir",
             step->copy);
     return STEP_DONE;
 }

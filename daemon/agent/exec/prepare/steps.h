@@ -65,6 +65,7 @@ void prepare_restore_release(struct restore_step *step, bool has_succeeded);
 /* rescue.c */
 struct rescue_step {
     struct job_log *job_log;
+    const struct resumption *resumption;
     struct job_files *job_files;
     int wake;
 
