@@ -249,6 +249,9 @@ trains based a exp1/last.pt && a=$id &&
     both_save 20 &&
     starts_from "$b" &&
     err_has "$doubted_model" &&
+    err_has "candidate: $(pwd -P)/based/exp1/last.pt" &&
+    err_has "candidate: $(pwd -P)/based/exp2/last.pt" &&
+    err_has 'give its path to the program in place of $WAFER_INIT_FROM' &&
     both_save 30 announce &&
     tell a 'exit 0' &&
     ends 0 "$a" &&

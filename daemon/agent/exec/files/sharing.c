@@ -19,6 +19,7 @@
 enum {
     JOBS_MAX = 64,
     CANDIDATES_MAX = 20,
+    COMPARED_MODELS_MAX = 1000,
     SEARCHED_ENTRIES_MAX = 20000,
     READ_BYTES_MAX = 1 << 20,
 };
@@ -221,14 +222,18 @@ bool sharing_doubts_model(const struct file_index *index, const char *path)
 
 /* ---- writers that leave no mark ---- */
 
+static bool have_like_names(const char *a, const char *b)
+{
+    return strcmp(basename(a), basename(b)) == 0 ||
+           paths_are_of_one_series(basename(a), basename(b));
+}
+
 /* A save with the same kind of name as `path` in another subdirectory, or NULL. */
 static const struct save *find_namesake(const struct listing *listing, const char *path)
 {
     for (size_t i = 0; i < listing->count; i++) {
         const struct save *save = &listing->items[i];
-        bool has_same_name = strcmp(basename(save->path), basename(path)) == 0 ||
-                             paths_are_of_one_series(basename(save->path), basename(path));
-        if (has_same_name && !paths_are_siblings(save->path, path) &&
+        if (have_like_names(save->path, path) && !paths_are_siblings(save->path, path) &&
             !path_is_within(save->path, PRIVATE_PREFIX))
             return save;
     }
@@ -277,6 +282,17 @@ static bool is_newest_of_series(const struct listing *listing, const struct save
 }
 
 /* File names stay out of the journal, so the candidates go to the job's log. */
+static void note_candidate(struct resumption *self, const char *directory, const char *path,
+                           int64_t modified_ns)
+{
+    time_t seconds = (time_t)(modified_ns / SECOND_NS);
+    char written[sizeof("YYYY-MM-DD hh:mm:ss")] = "";
+
+    strftime(written, sizeof(written), "%F %T", gmtime_r(&seconds, &(struct tm){ 0 }));
+    strings_add(&self->notes,
+                text_format("candidate: %s/%s, written %s UTC", directory, path, written));
+}
+
 static int hold(struct resumption *self, const char *why, struct diag *diag)
 {
     struct job_files *job_files = self->job_files;
@@ -286,13 +302,9 @@ static int hold(struct resumption *self, const char *why, struct diag *diag)
     survey_take(&survey, NULL, NULL);
     for (size_t i = 0, count = 0; i < survey.listing.count && count < CANDIDATES_MAX; i++) {
         const struct save *save = &survey.listing.items[i];
-        time_t seconds = (time_t)(save->modified_ns / SECOND_NS);
-        char written[sizeof("YYYY-MM-DD hh:mm:ss")] = "";
         if (!is_newest_of_series(&survey.listing, save))
             continue;
-        strftime(written, sizeof(written), "%F %T", gmtime_r(&seconds, &(struct tm){ 0 }));
-        strings_add(&self->notes, text_format("candidate: %s/%s, written %s UTC",
-                                              job_files->tree.root, save->path, written));
+        note_candidate(self, job_files->tree.root, save->path, save->modified_ns);
         count++;
     }
     self->doubted_job = job;
@@ -300,6 +312,50 @@ static int hold(struct resumption *self, const char *why, struct diag *diag)
                      "%s; the job's log lists the candidates; name the job's own save or its "
                      "directory with 'wafer release %" PRIu64 " --save PATH'",
                      why, job);
+}
+
+/* ---- a base model in doubt ---- */
+
+/* Whether a file with a like name beside it was written later. */
+static bool is_superseded(const struct file_index *index, const struct indexed_file *file)
+{
+    index_foreach (index, other)
+        if (other->flags & IN_TREE && other->modified_ns > file->modified_ns &&
+            have_like_names(other->path, file->path) && paths_are_siblings(other->path, file->path))
+            return true;
+    return false;
+}
+
+static bool is_model(struct format *format, const struct indexed_file *file, const char *chosen)
+{
+    if (!(file->flags & IN_TREE) || path_is_within(file->path, OWN_DIRECTORY))
+        return false;
+    return (*chosen && have_like_names(file->path, chosen)) ||
+           (file_is_regular(file) && format_is_weights(format, file->path));
+}
+
+void sharing_note_models(struct resumption *self, const struct file_index *index,
+                         const char *chosen)
+{
+    const char *directory = index->header->directory ?: ".";
+    const struct indexed_file *last = NULL;
+    size_t count = 0, seen_count = 0;
+
+    index_foreach (index, file) {
+        if ((last && path_is_within(file->path, last->path)) ||
+            !is_model(&self->job_files->saves.format, file, chosen))
+            continue;
+        last = file; /* a directory stands for its files */
+        if (count == CANDIDATES_MAX || ++seen_count > COMPARED_MODELS_MAX)
+            break;
+        if (is_superseded(index, file))
+            continue;
+        note_candidate(self, directory, file->path, file->modified_ns);
+        count++;
+    }
+    strings_add(&self->notes,
+                text_copy("to start from another candidate, give its path to the program in place "
+                          "of $WAFER_INIT_FROM, and replace --init-from by --after"));
 }
 
 /* ---- the owner's choice ---- */

@@ -44,5 +44,8 @@ bool sharing_would_hold(const struct resumption *self);
 /* Whether another job may have written the model at `path` in a stored checkpoint. An empty path is
  * the whole directory. Only the files with FILE_WANTED count. */
 bool sharing_doubts_model(const struct file_index *index, const char *path);
+/* List the models of that checkpoint for the job's log, and say how to pass one. */
+void sharing_note_models(struct resumption *self, const struct file_index *index,
+                         const char *chosen);
 
 #endif

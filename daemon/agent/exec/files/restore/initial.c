@@ -37,10 +37,12 @@ static void link_checkpoint_dir(const struct file_index *index, const char *dire
     }
 }
 
-static void warn_of_shared_model(struct resumption *self, const char *path)
+static void warn_of_shared_model(struct resumption *self, const struct file_index *index,
+                                 const char *path)
 {
     strings_add(&self->notes,
                 text_format("the base model is %s", *path ? path : "the whole output directory"));
+    sharing_note_models(self, index, path);
     strings_add(&self->warnings,
                 text_copy("the base model (resume.init_from) may be another job's, because it was "
                           "written while jobs shared an output directory; the job's log names it"));
@@ -67,7 +69,7 @@ static int restore_stored(struct resumption *self, const Wafer__CheckpointState 
     const char *path = save ? save->path : index.header->result ?: "";
     self->init_path = tree_path(&tree, path);
     if (!self->path && sharing_doubts_model(&index, path))
-        warn_of_shared_model(self, path);
+        warn_of_shared_model(self, &index, path);
     r = restore_files(&restore, &index, diag);
     bool is_whole_tree = !save && !(index.header->result && *index.header->result);
     if (r == 0 && is_whole_tree)
