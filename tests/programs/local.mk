@@ -7,7 +7,7 @@ dist_check_SCRIPTS += tests/programs/faults.sh tests/programs/kills.sh \
   tests/programs/devices.sh tests/programs/confinement.sh tests/programs/sandbox.sh tests/programs/probe.sh \
   tests/programs/broken_gpus.sh tests/programs/reuse.sh tests/programs/host_access.sh tests/programs/outage.sh \
   tests/programs/shell.sh tests/programs/restore.sh tests/programs/interactive.sh tests/programs/snapshot.sh \
-  tests/programs/stale.sh tests/programs/user_drill.sh tests/programs/warnings.sh
+  tests/programs/forecast.sh tests/programs/stale.sh tests/programs/user_drill.sh tests/programs/warnings.sh
 EXTRA_DIST += tests/programs/lib.sh tests/peers/nvidia-smi \
   tests/peers/broken_host.c tests/peers/machine.sh tests/peers/without_syscall.py tests/programs/crowd.py \
   tests/peers/p384.cnf tests/peers/minio.sh tests/service/isolation.sh
@@ -20,3 +20,4 @@ dist_check_SCRIPTS += tests/programs/dotenv.sh tests/programs/patterns.sh
 dist_check_SCRIPTS += tests/programs/drawn_pipelines.sh tests/programs/repeats.sh
 EXTRA_DIST += tests/programs/drawn_pipelines.py
 dist_check_SCRIPTS += tests/programs/chain_files.sh tests/programs/two_pools.sh
+EXTRA_DIST += tests/programs/forecast_lib.sh

@@ -8,4 +8,4 @@ dist_check_SCRIPTS += tests/trainers/loop_cuda.sh
 EXTRA_DIST += tests/trainers/killed_at_print.py tests/trainers/loop_models.py
 dist_check_SCRIPTS += tests/trainers/zero3.sh tests/trainers/zero3_saves.sh tests/trainers/fsdp2.sh tests/trainers/lightning_zero2.sh
 EXTRA_DIST += tests/trainers/sharded_lib.sh tests/trainers/sharded.py tests/trainers/sharded_trainer.py tests/trainers/sharded_lightning.py
-dist_check_SCRIPTS += tests/trainers/downgrade.sh tests/trainers/jax.sh tests/trainers/restarts.sh tests/trainers/slow_pool.sh tests/trainers/small_disk.sh
+dist_check_SCRIPTS += tests/trainers/downgrade.sh tests/trainers/forecast.sh tests/trainers/jax.sh tests/trainers/restarts.sh tests/trainers/slow_pool.sh tests/trainers/small_disk.sh
