@@ -14,7 +14,7 @@
 
 #define ASSERT_STATE(id, name) ck_assert_int_eq(job(id)->state.state, WAFER__JOB__STATE__##name)
 
-enum { ANNA = 7, NONE = 0, NLP = 50, NEW_NLP = 51, USERS = 100 };
+enum { ANNA = 7, NONE = 0, NLP = 50, NEW_NLP = 51, DELETED = 60, USERS = 100 };
 
 static struct scenario *scenario;
 static unsigned now_s;
@@ -46,17 +46,17 @@ static struct job *job(uint64_t id)
     return core_job(scenario->core, id);
 }
 
-/* The members of this group are in project nlp. */
-static void reload(gid_t group)
+/* The members of this group and of a deleted one are in the project. */
+static void bind_group(gid_t group, const char *project)
 {
     owned(free) char *text = text_format(
         "{apiVersion: wafer/v1, kind: Roles, serial: 1, roles: ["
-        " {name: engineer, clearance: internal, own: [show, hold, release, requeue]},"
+        " {name: engineer, clearance: internal, own: [show, hold, release, requeue, submit]},"
         " {name: member, clearance: internal, own: [submit]},"
         " {name: admin, clearance: restricted, all: [show, classify, approve, cancel]}],"
         "bindings: [{role: engineer, everyone: true}, {role: admin, uids: [1000]},"
-        " {role: member, gids: [%u], projects: [nlp]}]}",
-        group);
+        " {role: member, gids: [%u, %u], projects: [%s]}]}",
+        group, DELETED, project);
     struct bind_errors errors = { .items = NULL };
     ProtobufCMessage *file;
 
@@ -65,6 +65,11 @@ static void reload(gid_t group)
     core_set_access(scenario->core, access_new((Wafer__Roles *)file));
     protobuf_c_message_free_unpacked(file, NULL);
     run("timer");
+}
+
+static void reload(gid_t group)
+{
+    bind_group(group, "nlp");
 }
 
 /* The user database has the uid under this name, in this group. With NONE, it has no account. */
@@ -164,7 +169,86 @@ START_TEST(a_job_that_needs_a_group_of_the_login_alone_is_refused)
     refuses("submit uid=7 gid=51 project=nlp data.inputs=[{id:+study}]", "only your login");
     run("submit uid=7 gid=51 project=nlp");
     core_set_missing_groups(scenario->core, &(gid_t){ NEW_NLP }, 1);
-    run("submit uid=7 gid=51 project=nlp data.inputs=[{id:+study}]");
+    refuses("submit uid=7 gid=51 project=nlp data.inputs=[{id:+study}]", "only your login");
+}
+END_TEST
+
+/* ---- the newest lookup ---- */
+
+static void set_missing(gid_t one, gid_t other)
+{
+    core_set_missing_groups(scenario->core, (gid_t[]){ one, other }, other == NONE ? 1 : 2);
+}
+
+START_TEST(an_old_session_starts_no_job_on_the_data)
+{
+    leave();
+    if (_i) {
+        restart();
+        set_missing(NLP, NONE);
+        look_up(_i == 1 ? NONE : USERS);
+    }
+    refuses(STUDY, "only your login");
+    run(PROGRAM);
+    ASSERT_STATE(2, STARTING);
+    run("release job=1 uid=7");
+    ck_assert(!job_has_systems(job(1)));
+}
+END_TEST
+
+START_TEST(a_restart_during_an_outage_stops_no_member)
+{
+    run(STUDY " hold=1");
+    restart();
+    set_missing(NLP, DELETED);
+    look_up(_i ? NONE : USERS);
+    run("release job=1 uid=7");
+    run(STUDY);
+    ASSERT_STATE(1, STARTING);
+    ASSERT_STATE(2, STARTING);
+}
+END_TEST
+
+/* As the first start after an upgrade. The journal keeps its sequence numbers. */
+static void restart_without_stored_groups(void)
+{
+    for (size_t i = 0; i < scenario->journal.count; i++)
+        if (scenario->journal.items[i]->user_groups)
+            scenario->journal.items[i]->user_groups->id = ANNA + 1;
+    restart();
+}
+
+START_TEST(a_deleted_group_hides_no_removal)
+{
+    run(STUDY " hold=1");
+    (_i ? restart_without_stored_groups : restart)();
+    if (_i == 2) { /* in an outage, every missing group counts */
+        set_missing(NLP, DELETED);
+        look_up(USERS);
+        restart();
+        set_missing(NLP, DELETED);
+        look_up(USERS);
+    } else {
+        set_missing(DELETED, NONE);
+        look_up(NLP);
+    }
+    run("release job=1 uid=7");
+    ASSERT_STATE(1, STARTING);
+    set_missing(DELETED, NONE);
+    look_up(NLP);
+    look_up(USERS);
+    ck_assert(hold_is_for_access(job(1)));
+}
+END_TEST
+
+START_TEST(a_presumed_group_needs_the_session_too)
+{
+    restart_without_stored_groups();
+    set_missing(DELETED, NONE);
+    look_up(USERS);
+    refuses(STUDY, "only your login");
+    run("submit uid=7 gid=60 project=nlp data.inputs=[{id:+study}]");
+    ASSERT_STATE(1, STARTING);
 }
 END_TEST
 
@@ -320,6 +404,10 @@ int main(void)
     tcase_add_loop_test(tcase, until_a_lookup_a_job_in_doubt_neither_stops_nor_starts, 0, 2);
     tcase_add_loop_test(tcase, a_corrected_typo_ends_the_hold, 0, 2);
     tcase_add_test(tcase, a_job_that_needs_a_group_of_the_login_alone_is_refused);
+    tcase_add_loop_test(tcase, an_old_session_starts_no_job_on_the_data, 0, 3);
+    tcase_add_loop_test(tcase, a_restart_during_an_outage_stops_no_member, 0, 2);
+    tcase_add_loop_test(tcase, a_deleted_group_hides_no_removal, 0, 3);
+    tcase_add_test(tcase, a_presumed_group_needs_the_session_too);
     tcase_add_test(tcase, a_release_succeeds_after_the_hold_has_ended);
     tcase_add_test(tcase, a_release_succeeds_after_such_a_job_has_ended);
     tcase_add_loop_test(tcase, the_owners_hold_replaces_it, 0, 2);

@@ -585,6 +585,14 @@ static bool has_project(const struct binding *binding, const char *project)
     return false;
 }
 
+bool access_binds_groups(const struct access *access)
+{
+    for (size_t i = 0; i < access->binding_count; i++)
+        if (access->file->bindings[i]->n_gids)
+            return true;
+    return false;
+}
+
 /* Whether the file has members for the project: its budget is theirs. */
 bool access_has_project(const struct access *access, const char *project)
 {

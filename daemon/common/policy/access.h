@@ -105,6 +105,7 @@ bool rights_reach_all(const struct rights *rights, Wafer__Role__Action action);
 /* The highest class that the rights may handle, other than by calling a service. */
 Wafer__Label__Level rights_clearance(const struct rights *rights);
 
+bool access_binds_groups(const struct access *access);
 /* Whether a binding names the project. */
 bool access_has_project(const struct access *access, const char *project);
 /* A member has a binding for the project whose role may submit. `project` may be NULL. */

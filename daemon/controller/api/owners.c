@@ -27,9 +27,10 @@ struct uids {
 struct owners {
     struct daemon *daemon;
     sd_event_source *timer, *patience, *reload_patience;
-    enum { TURN_NONE, TURN_RUNNING, TURN_OUTDATED } turn; /* outdated: it began before a reload */
+    enum { TURN_NONE, TURN_RUNNING, TURN_OUTDATED } turn; /* outdated: there is newer news */
     struct effects reloads;                               /* replies that wait for a turn */
     struct uids round;                                    /* the users that later turns look up */
+    uint64_t reload_count;
     bool has_read_history;
     struct list arrivals; /* oldest first */
     bool is_slow;         /* the last client's lookup is overdue, so new clients do not wait */
@@ -70,88 +71,6 @@ static void follow_names(struct daemon *daemon)
     policy_files_install(daemon->settings, daemon->core);
 }
 
-/* ---- new clients ---- */
-
-struct arrival {
-    struct task task; /* first */
-    struct list link;
-    struct owners *owners;
-    uint64_t client;
-    uid_t uid;
-    bool needs_groups;
-    struct identity *identity;
-};
-
-static void run_arrival(struct task *task)
-{
-    struct arrival *arrival = (struct arrival *)task;
-
-    arrival->identity = (arrival->needs_groups ? identity_find : identity_find_login)(arrival->uid);
-}
-
-static void drop_arrival(struct task *task)
-{
-    identity_free(((struct arrival *)task)->identity);
-    free(task);
-}
-
-static void finish_arrival(struct task *task)
-{
-    struct arrival *arrival = (struct arrival *)task;
-    struct owners *owners = arrival->owners;
-    struct daemon *daemon = owners->daemon;
-
-    list_remove(&arrival->link);
-    if (!daemon->stopping) {
-        owners->is_slow = false;
-        if (list_is_empty(&owners->arrivals))
-            sd_event_source_set_enabled(owners->patience, SD_EVENT_OFF);
-        else
-            start_timer(owners->patience, PATIENCE_US);
-        if (tell_login(daemon, arrival->identity))
-            follow_names(daemon);
-        core_confirm_groups(daemon->core, arrival->uid, arrival->identity->groups,
-                            arrival->identity->group_count);
-        sessions_identified(daemon->sessions, arrival->client);
-    }
-    drop_arrival(task);
-}
-
-static int on_patience(sd_event_source *source, uint64_t now_us, void *userdata)
-{
-    struct owners *owners = userdata;
-
-    owners->is_slow = true;
-    log_write_some(LOG_WARNING, NULL, "the user database does not answer; using recorded names");
-    list_foreach (&owners->arrivals, link)
-        sessions_identified(owners->daemon->sessions,
-                            CONTAINER_OF(link, struct arrival, link)->client);
-    return 0;
-}
-
-void owners_identify(struct owners *owners, uint64_t client, uid_t uid)
-{
-    if (owners->is_slow || !core_tracks_uid(owners->daemon->core, uid)) {
-        sessions_identified(owners->daemon->sessions, client);
-        return;
-    }
-    struct arrival *arrival = NEW(struct arrival);
-    *arrival = (struct arrival){ .task = { .kind = TASK_LOGINS,
-                                           .run = run_arrival,
-                                           .finish = finish_arrival,
-                                           .drop = drop_arrival },
-                                 .owners = owners,
-                                 .client = client,
-                                 .uid = uid };
-    const Wafer__Roles *roles = access_file(core_access(owners->daemon->core));
-    for (size_t i = 0; i < roles->n_bindings; i++)
-        arrival->needs_groups |= roles->bindings[i]->n_gids > 0;
-    if (list_is_empty(&owners->arrivals))
-        start_timer(owners->patience, PATIENCE_US);
-    list_push_tail(&owners->arrivals, &arrival->link);
-    workers_add(owners->daemon->workers, &arrival->task);
-}
-
 /* ---- reloads ---- */
 
 static void answer_reloads(struct owners *owners)
@@ -184,6 +103,7 @@ void owners_follow_reload(struct owners *owners, uint64_t client, Wafer__Respons
 {
     struct effects *reloads = &owners->reloads;
 
+    owners->reload_count++;
     if (owners->turn == TURN_NONE)
         start_timer(owners->timer, 0);
     else
@@ -302,6 +222,17 @@ static void tell_names(struct daemon *daemon, const struct turn *turn)
     free(missing.items);
 }
 
+static void tell_turn(struct daemon *daemon, const struct turn *turn)
+{
+    for (size_t i = 0; i < turn->uids.count; i++)
+        tell_login(daemon, turn->found[i]);
+    tell_names(daemon, turn);
+    for (size_t i = 0; i < turn->cleared_count; i++)
+        if (!turn->found[i]->error)
+            core_set_groups(daemon->core, turn->uids.items[i], turn->found[i]->groups,
+                            turn->found[i]->group_count);
+}
+
 static void finish_turn(struct task *task)
 {
     const struct turn *turn = (struct turn *)task;
@@ -312,13 +243,7 @@ static void finish_turn(struct task *task)
     if (is_outdated) {
         start_timer(turn->owners->timer, 0);
     } else if (!daemon->stopping) {
-        for (size_t i = 0; i < turn->uids.count; i++)
-            tell_login(daemon, turn->found[i]);
-        tell_names(daemon, turn);
-        for (size_t i = 0; i < turn->cleared_count; i++)
-            if (!turn->found[i]->error)
-                core_set_groups(daemon->core, turn->uids.items[i], turn->found[i]->groups,
-                                turn->found[i]->group_count);
+        tell_turn(daemon, turn);
         daemon_step(daemon, &(struct input){ .type = INPUT_TIMER });
         answer_reloads(turn->owners);
         start_timer(turn->owners->timer, INTERVAL_US);
@@ -389,7 +314,8 @@ static void add_bound_gids(struct uids *gids, const Wafer__Roles *roles)
     map_done(&seen);
 }
 
-static struct turn *turn_new(struct owners *owners)
+/* A turn for the groups of these users. Takes `uids`. */
+static struct turn *turn_for(struct owners *owners, uid_t *uids, size_t count)
 {
     struct turn *turn = NEW(struct turn);
 
@@ -397,16 +323,26 @@ static struct turn *turn_new(struct owners *owners)
         .kind = TASK_ACCOUNTS, .run = run_turn, .finish = finish_turn, .drop = drop_turn
     };
     turn->owners = owners;
-    turn->uids.items = core_cleared_owners(owners->daemon->core, &turn->cleared_count);
-    turn->uids.count = turn->uids.capacity = turn->cleared_count;
+    turn->uids.items = uids;
+    turn->uids.count = turn->uids.capacity = turn->cleared_count = count;
+    policy_names_each(owners->daemon->settings, add_name, &turn->names);
+    if (count)
+        add_bound_gids(&turn->gids, access_file(core_access(owners->daemon->core)));
+    turn->found = memory_new((count + USERS_PER_TURN) * sizeof(struct identity *));
+    return turn;
+}
+
+/* The regular turn, which also takes the next users of the round. */
+static struct turn *turn_new(struct owners *owners)
+{
+    size_t count;
+    uid_t *uids = core_cleared_owners(owners->daemon->core, &count);
+    struct turn *turn = turn_for(owners, uids, count);
+
     if (!owners->round.count)
         begin_round(owners);
     for (int i = 0; i < USERS_PER_TURN && owners->round.count; i++)
         add_uid(&turn->uids, owners->round.items[--owners->round.count]);
-    policy_names_each(owners->daemon->settings, add_name, &turn->names);
-    if (turn->cleared_count)
-        add_bound_gids(&turn->gids, access_file(core_access(owners->daemon->core)));
-    turn->found = memory_new((turn->uids.count + 1) * sizeof(struct identity *));
     return turn;
 }
 
@@ -425,6 +361,133 @@ static int on_timer(sd_event_source *source, uint64_t now_us, void *userdata)
     }
     return 0;
 }
+
+/* ---- new clients ---- */
+
+/* If the user's groups have changed, the client also waits for a turn of its own. Only a turn can
+ * tell a removal from an outage, because it looks up the groups too. */
+struct arrival {
+    struct task task; /* first */
+    struct list link;
+    struct owners *owners;
+    uint64_t client;
+    uid_t uid;
+    bool needs_groups;
+    struct identity *identity;
+    struct turn *turn;     /* or NULL */
+    uint64_t reload_count; /* when that began */
+};
+
+static void run_arrival(struct task *task)
+{
+    struct arrival *arrival = (struct arrival *)task;
+
+    if (arrival->turn)
+        run_turn(&arrival->turn->task);
+    else
+        arrival->identity =
+            (arrival->needs_groups ? identity_find : identity_find_login)(arrival->uid);
+}
+
+static void drop_arrival(struct task *task)
+{
+    struct arrival *arrival = (struct arrival *)task;
+
+    if (arrival->turn)
+        drop_turn(&arrival->turn->task);
+    identity_free(arrival->identity);
+    free(arrival);
+}
+
+/* False if the arrival needs a turn, or a new one. */
+static bool tell_arrival(const struct arrival *arrival)
+{
+    struct owners *owners = arrival->owners;
+    struct daemon *daemon = owners->daemon;
+
+    if (!arrival->turn) {
+        if (tell_login(daemon, arrival->identity))
+            follow_names(daemon);
+        return core_confirm_groups(daemon->core, arrival->uid, arrival->identity->groups,
+                                   arrival->identity->group_count);
+    }
+    if (arrival->reload_count != owners->reload_count)
+        return false;
+    if (owners->turn == TURN_RUNNING) /* it may have the user's earlier groups */
+        owners->turn = TURN_OUTDATED;
+    tell_turn(daemon, arrival->turn);
+    daemon_step(daemon, &(struct input){ .type = INPUT_TIMER });
+    return true;
+}
+
+static void begin_own_turn(struct arrival *arrival)
+{
+    struct owners *owners = arrival->owners;
+
+    if (arrival->turn)
+        drop_turn(&arrival->turn->task);
+    arrival->turn = turn_for(owners, memory_copy(&arrival->uid, sizeof(uid_t)), 1);
+    arrival->reload_count = owners->reload_count;
+    workers_add(owners->daemon->workers, &arrival->task);
+}
+
+static void finish_arrival(struct task *task)
+{
+    struct arrival *arrival = (struct arrival *)task;
+    struct owners *owners = arrival->owners;
+    struct daemon *daemon = owners->daemon;
+
+    if (!daemon->stopping && !tell_arrival(arrival)) {
+        begin_own_turn(arrival);
+        return;
+    }
+    list_remove(&arrival->link);
+    if (!daemon->stopping) {
+        owners->is_slow = false;
+        if (list_is_empty(&owners->arrivals))
+            sd_event_source_set_enabled(owners->patience, SD_EVENT_OFF);
+        else
+            start_timer(owners->patience, PATIENCE_US);
+        sessions_identified(daemon->sessions, arrival->client);
+    }
+    drop_arrival(task);
+}
+
+static int on_patience(sd_event_source *source, uint64_t now_us, void *userdata)
+{
+    struct owners *owners = userdata;
+
+    owners->is_slow = true;
+    log_write_some(LOG_WARNING, NULL, "the user database does not answer; using recorded names");
+    list_foreach (&owners->arrivals, link)
+        sessions_identified(owners->daemon->sessions,
+                            CONTAINER_OF(link, struct arrival, link)->client);
+    return 0;
+}
+
+void owners_identify(struct owners *owners, uint64_t client, uid_t uid)
+{
+    if (owners->is_slow || !core_tracks_uid(owners->daemon->core, uid)) {
+        sessions_identified(owners->daemon->sessions, client);
+        return;
+    }
+    struct arrival *arrival = NEW(struct arrival);
+    *arrival =
+        (struct arrival){ .task = { .kind = TASK_LOGINS,
+                                    .run = run_arrival,
+                                    .finish = finish_arrival,
+                                    .drop = drop_arrival },
+                          .owners = owners,
+                          .client = client,
+                          .uid = uid,
+                          .needs_groups = access_binds_groups(core_access(owners->daemon->core)) };
+    if (list_is_empty(&owners->arrivals))
+        start_timer(owners->patience, PATIENCE_US);
+    list_push_tail(&owners->arrivals, &arrival->link);
+    workers_add(owners->daemon->workers, &arrival->task);
+}
+
+/* ---- the whole ---- */
 
 int owners_new(struct daemon *daemon, struct owners **ret, struct diag *diag)
 {

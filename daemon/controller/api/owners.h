@@ -1,8 +1,8 @@
 /* owners — keeps the core up to date with the user database.
  *
  * Every few seconds a worker looks up the names in the policy files, the groups of users with
- * classified jobs, and some of the other users. The account of a new client is looked up before its
- * first request. A lookup that fails changes nothing. Some directories report an outage as a
+ * classified jobs, and some of the other users. The account and the groups of a new client are looked
+ * up before its first request. A lookup that fails changes nothing. Some directories report an outage as a
  * missing account; the holds that this causes end with the outage (core/governance/lost_access.h).
  */
 #ifndef WAFERD_API_OWNERS_H

@@ -13,9 +13,9 @@
 #include "core/dispatch.h"
 #include "core/explain/forecast.h"
 #include "core/explain/replies.h"
-#include "core/governance/clearance.h"
 #include "core/governance/compliance.h"
 #include "core/governance/disposal.h"
+#include "core/governance/owner_groups.h"
 #include "core/governance/stored_policy.h"
 #include "core/governance/tokens.h"
 #include "core/governance/tracking.h"
@@ -660,7 +660,7 @@ void core_set_access(struct core *core, struct access *access)
     access_free(core->access);
     core->access = access;
     core->governance.has_roles = true;
-    clearance_note_roles(core);
+    owner_groups_note_roles(core);
     core->governance.review_owners = core->governance.review_members = true;
 }
 

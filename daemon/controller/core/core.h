@@ -653,8 +653,9 @@ void core_set_unknown_gids(struct core *core, const gid_t *groups, size_t count)
 /* "jobs 3, 4": those that are held, or being stopped, because their owners have lost access. NULL if
  * there are none. The caller frees. */
 char *core_jobs_without_access(const struct core *core);
-/* The user database lists the user in these groups, and perhaps in others. */
-void core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count);
+/* The user database lists the user in these groups, and during an outage perhaps in others. False if
+ * they differ from the newest lookup; only core_set_groups() replaces that. */
+bool core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count);
 
 /* Accounts; see governance/users.h for `id`, `uid` and the numbers that clients see. A result is
  * borrowed until the next step, and NULL if no account is recorded. */

@@ -7,7 +7,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
-#include "core/governance/clearance.h"
+#include "core/governance/owner_groups.h"
 #include "core/request/data/request_data.h"
 #include "core/request/jobs/request_pilot.h"
 #include "core/request/request.h"
@@ -270,7 +270,7 @@ void request_handle(struct core *core, const struct input *input)
         return;
     }
     if (verb.action == MAY(submit) || verb.action == MAY(resume))
-        clearance_note_caller(core, &input->request.subject);
+        owner_groups_note_caller(core, &input->request.subject);
     size_t first_effect = core->effects->count;
     verb.handle(&request);
     attach_warning(&request, first_effect);

@@ -70,6 +70,7 @@ libcore_a_SOURCES = \
   daemon/controller/core/governance/job_object.c daemon/controller/core/governance/job_object.h \
   daemon/controller/core/governance/lineage.c daemon/controller/core/governance/lineage.h \
   daemon/controller/core/governance/lost_access.c daemon/controller/core/governance/lost_access.h \
+  daemon/controller/core/governance/owner_groups.c daemon/controller/core/governance/owner_groups.h \
   daemon/controller/core/governance/parents.c daemon/controller/core/governance/parents.h \
   daemon/controller/core/governance/reclaim.c daemon/controller/core/governance/reclaim.h \
   daemon/controller/core/governance/stored_policy.c daemon/controller/core/governance/stored_policy.h \

@@ -6,66 +6,12 @@
 #include "base/map.h"
 #include "base/memory.h"
 #include "core/governance/lineage.h"
+#include "core/governance/owner_groups.h"
 #include "core/governance/parents.h"
 #include "core/governance/users.h"
 #include "core/job/holds.h"
 #include "model/job/job.h"
 #include "policy/access.h"
-
-struct job_owner {
-    struct gids groups;
-    struct gids doubted;   /* missing groups that it may still be a member of */
-    struct gids of_logins; /* of all its submissions since start-up */
-    struct gids listed;    /* all that the user database has named since start-up */
-    bool had_account, is_deleted;
-    bool is_outdated; /* the roles are newer than `groups` */
-    /* What a lookup has found since the last review of the jobs. */
-    enum { FOUND_NOTHING, FOUND_ACCOUNT, FOUND_NO_ACCOUNT, FOUND_BARE_UID } found;
-};
-
-static struct job_owner *owner_of(struct core *core, uid_t uid)
-{
-    struct job_owner *owner = map_get(&core->governance.owners, uid);
-
-    if (!owner)
-        map_put(&core->governance.owners, uid, owner = NEW(struct job_owner));
-    return owner;
-}
-
-static bool has_group(const struct gids *groups, gid_t gid)
-{
-    for (size_t i = 0; i < groups->count; i++)
-        if (groups->items[i] == gid)
-            return true;
-    return false;
-}
-
-static void add_groups(struct gids *to, const gid_t *groups, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (has_group(to, groups[i]))
-            continue;
-        ARRAY_RESERVE(to->items, to->count, to->capacity);
-        to->items[to->count++] = groups[i];
-    }
-}
-
-static int by_gid(const void *a, const void *b)
-{
-    return (*(const gid_t *)a > *(const gid_t *)b) - (*(const gid_t *)a < *(const gid_t *)b);
-}
-
-static bool is_unknown(const struct core *core, gid_t gid)
-{
-    const struct gids *unknown = &core->governance.unknown_gids;
-
-    return unknown->count && bsearch(&gid, unknown->items, unknown->count, sizeof(gid), by_gid);
-}
-
-static void gids_donep(struct gids *gids)
-{
-    free(gids->items);
-}
 
 bool clearance_applies(const struct core *core, const struct job *job)
 {
@@ -89,29 +35,41 @@ static void rights_of_groups(const struct core *core, uid_t uid, const struct gi
     access_rights(core->access, &subject, us, ret);
 }
 
+/* The groups that count for classified and registered data. */
+static void add_deciding_groups(const struct job_owner *owner, struct gids *groups)
+{
+    gids_add(groups, owner->newest.items, owner->newest.count);
+    gids_add(groups, owner->presumed.items, owner->presumed.count);
+}
+
 bool owner_rights(const struct core *core, uid_t uid, struct rights *ret)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
+    const struct gids *missing = &core->governance.missing_groups;
     owned(gids_done) struct gids groups = { 0 };
 
-    if (!owner || !owner->groups.count)
+    if (owner_was_found(owner)) {
+        add_deciding_groups(owner, &groups);
+    } else if (owner && owner->of_logins.count) {
+        gids_add(&groups, owner->of_logins.items, owner->of_logins.count);
+        gids_add(&groups, missing->items, missing->count);
+    } else {
         return false;
-    add_groups(&groups, owner->groups.items, owner->groups.count);
-    add_groups(&groups, owner->doubted.items, owner->doubted.count);
+    }
     rights_of_groups(core, uid, &groups, core->now_us, ret);
     return true;
 }
 
 bool owner_is_deleted(const struct core *core, uid_t uid)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
 
     return owner && owner->is_deleted;
 }
 
 bool owner_groups_are_outdated(const struct core *core, uid_t uid)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
 
     return owner && owner->is_outdated;
 }
@@ -123,37 +81,41 @@ void owner_possible_rights(const struct core *core, uid_t uid, int64_t us, struc
     access_possible_rights(core->access, &subject, us, ret);
 }
 
-bool owner_confirmed_rights(const struct core *core, uid_t uid, struct rights *ret)
+void owner_newest_rights(const struct core *core, uid_t uid, struct rights *ret)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
     const struct gids none = { 0 };
 
-    if (!owner || owner->found == FOUND_NOTHING || owner->found == FOUND_NO_ACCOUNT)
-        return false;
-    rights_of_groups(core, uid, owner->found == FOUND_ACCOUNT ? &owner->groups : &none,
-                     core->now_us, ret);
-    return true;
+    rights_of_groups(core, uid, owner ? &owner->newest : &none, core->now_us, ret);
+}
+
+bool owner_is_confirmed(const struct core *core, uid_t uid)
+{
+    const struct job_owner *owner = owner_find(core, uid);
+
+    return owner && (owner->found == FOUND_ACCOUNT || owner->found == FOUND_BARE_UID);
 }
 
 bool owner_was_missed(const struct core *core, uid_t uid)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
 
     return owner && owner->found == FOUND_NO_ACCOUNT;
 }
 
-bool owner_listed_rights(const struct core *core, uid_t uid, struct rights *ret)
+bool owner_entry_rights(const struct core *core, uid_t uid, struct rights *ret)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
-    const struct gids *missing = &core->governance.missing_groups;
+    const struct job_owner *owner = owner_find(core, uid);
     owned(gids_done) struct gids groups = { 0 };
 
-    if (!owner || !owner->listed.count || !owner->groups.count)
+    if (!owner_was_found(owner))
         return false;
-    for (size_t i = 0; i < owner->groups.count; i++)
-        if (has_group(&owner->listed, owner->groups.items[i]) ||
-            has_group(missing, owner->groups.items[i]))
-            add_groups(&groups, &owner->groups.items[i], 1);
+    gids_add(&groups, owner->newest.items, owner->newest.count);
+    for (size_t i = 0; i < owner->presumed.count; i++) {
+        gid_t gid = owner->presumed.items[i];
+        if (gids_have(&owner->of_logins, gid) && gids_have(&core->governance.missing_groups, gid))
+            gids_add(&groups, &gid, 1);
+    }
     rights_of_groups(core, uid, &groups, core->now_us, ret);
     return true;
 }
@@ -177,7 +139,7 @@ static bool may_submit(const struct core *core, uid_t uid, const struct gids *gr
 
 bool membership_is_listed(const struct core *core, uid_t uid, const char *project)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
 
     return core->governance.has_roles && owner &&
            may_submit(core, uid, &owner->listed, project, core->now_us);
@@ -189,18 +151,24 @@ static bool membership_applies(const struct core *core, const struct job *job)
            !job_state_is_terminal(job->state.state);
 }
 
-/* The groups that the user database has not ruled out. */
-static void add_possible_groups(const struct core *core, const struct job_owner *owner,
-                                struct gids *groups)
+/* Whether the newest lookup alone decides about the job. */
+static bool follows_lookup(const struct core *core, const struct job_owner *owner,
+                           const struct job *job)
 {
-    add_groups(groups, owner->groups.items, owner->groups.count);
-    add_groups(groups, owner->doubted.items, owner->doubted.count);
-    for (size_t i = 0; i < owner->of_logins.count; i++)
-        if (!has_group(&owner->listed, owner->of_logins.items[i]))
-            add_groups(groups, &owner->of_logins.items[i], 1);
-    for (size_t i = 0; i < owner->listed.count; i++)
-        if (is_unknown(core, owner->listed.items[i]))
-            add_groups(groups, &owner->listed.items[i], 1);
+    return owner_was_found(owner) && clearance_applies(core, job);
+}
+
+/* Whether a lookup or a submission since start-up has shown groups of the user. */
+static bool has_live_groups(const struct job_owner *owner)
+{
+    return owner && (owner->had_account || owner->of_logins.count);
+}
+
+/* The groups that count for other data: those that the user database has not ruled out. */
+static void add_possible_groups(const struct job_owner *owner, struct gids *groups)
+{
+    gids_add(groups, owner->newest.items, owner->newest.count);
+    gids_add(groups, owner->of_logins.items, owner->of_logins.count);
 }
 
 /* Whether every binding that can have permitted the job has ended at time `us`. That is
@@ -232,16 +200,21 @@ bool core_has_jobs_from_earlier_bindings(const struct core *core)
 bool membership_is_lost(const struct core *core, const struct job *job, int64_t us,
                         bool *ret_is_member)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, job->state.uid);
+    const struct job_owner *owner = owner_find(core, job->state.uid);
     const struct gids *unknown = &core->governance.unknown_gids;
     owned(gids_done) struct gids groups = { 0 };
 
     if (!membership_applies(core, job))
         return false;
-    if (!owner || !owner->groups.count)
-        return has_outlived_bindings(core, job, us);
     const char *project = job->spec->message->project;
-    add_possible_groups(core, owner, &groups);
+    if (follows_lookup(core, owner, job)) {
+        add_deciding_groups(owner, &groups);
+        *ret_is_member = may_submit(core, job->state.uid, &groups, project, us);
+        return !*ret_is_member;
+    }
+    if (!has_live_groups(owner))
+        return has_outlived_bindings(core, job, us);
+    add_possible_groups(owner, &groups);
     if (may_submit(core, job->state.uid, &groups, project, us)) {
         *ret_is_member = true;
         return false;
@@ -249,7 +222,7 @@ bool membership_is_lost(const struct core *core, const struct job *job, int64_t 
     if (job->was_member || has_outlived_bindings(core, job, us))
         return true;
     /* The right ended before start-up, or the controller has started during an outage. */
-    add_groups(&groups, unknown->items, unknown->count);
+    gids_add(&groups, unknown->items, unknown->count);
     bool was_listed = job->state.owner_is_listed || job_used(&job->state)->owner_is_listed;
     return was_listed && owner->had_account &&
            !may_submit(core, job->state.uid, &groups, project, us);
@@ -266,7 +239,7 @@ static bool may_read(const struct core *core, uid_t uid, const struct gids *grou
 
 bool reading_is_listed(const struct core *core, uid_t uid, const struct parent *parent)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
 
     return owner && may_read(core, uid, &owner->listed, parent);
 }
@@ -275,17 +248,22 @@ bool reading_is_lost(const struct core *core, const struct job *job, const struc
                      bool *ret_is_reader)
 {
     uid_t uid = job->state.uid;
-    const struct job_owner *owner = map_get(&core->governance.owners, uid);
+    const struct job_owner *owner = owner_find(core, uid);
     const struct gids *unknown = &core->governance.unknown_gids;
     owned(gids_done) struct gids groups = { 0 };
     struct rights most;
 
-    if (owner && owner->groups.count) {
-        add_possible_groups(core, owner, &groups);
+    if (follows_lookup(core, owner, job)) {
+        add_deciding_groups(owner, &groups);
+        *ret_is_reader = may_read(core, uid, &groups, parent);
+        return !*ret_is_reader;
+    }
+    if (has_live_groups(owner)) {
+        add_possible_groups(owner, &groups);
         *ret_is_reader = may_read(core, uid, &groups, parent);
         if (*ret_is_reader || job->was_reader)
             return !*ret_is_reader;
-        add_groups(&groups, unknown->items, unknown->count);
+        gids_add(&groups, unknown->items, unknown->count);
         if (parent->reader_is_listed && owner->had_account)
             return !may_read(core, uid, &groups, parent);
     }
@@ -295,25 +273,18 @@ bool reading_is_lost(const struct core *core, const struct job *job, const struc
 
 bool clearance_update_groups(const struct core *core, struct subject *subject)
 {
-    const struct job_owner *owner = map_get(&core->governance.owners, subject->uid);
+    const struct job_owner *owner = owner_find(core, subject->uid);
 
     subject->unix_uid = core_user_uid(core, subject->uid);
-    if (owner && owner->groups.count) {
-        subject->gid = owner->groups.items[0];
-        subject->groups = owner->groups.items;
-        subject->group_count = owner->groups.count;
+    const struct gids *groups = !owner                   ? NULL
+                                : owner_was_found(owner) ? &owner->newest
+                                                         : &owner->of_logins;
+    if (groups && groups->count) {
+        subject->gid = groups->items[0];
+        subject->groups = groups->items;
+        subject->group_count = groups->count;
     }
     return !user_is_replaced(core, subject->uid) && (!owner || !owner->is_deleted);
-}
-
-void clearance_note_caller(struct core *core, const struct subject *caller)
-{
-    struct job_owner *owner = owner_of(core, caller->uid);
-
-    add_groups(&owner->groups, &caller->gid, 1);
-    add_groups(&owner->groups, caller->groups, caller->group_count);
-    add_groups(&owner->of_logins, &caller->gid, 1);
-    add_groups(&owner->of_logins, caller->groups, caller->group_count);
 }
 
 uid_t *core_cleared_owners(const struct core *core, size_t *ret_count)
@@ -340,110 +311,14 @@ uid_t *core_cleared_owners(const struct core *core, size_t *ret_count)
         ARRAY_RESERVE(uids, *ret_count, capacity);
         uids[(*ret_count)++] = core_user_uid(core, state->token->uid);
     }
+    cursor = 0;
+    /* An old lookup may have refused the submission of a user who has no job. */
+    for (const struct job_owner *owner; (owner = map_next(&core->governance.owners, &cursor));) {
+        if (!owner->has_called || !owner_was_found(owner) || map_get(&seen, owner->id))
+            continue;
+        ARRAY_RESERVE(uids, *ret_count, capacity);
+        uids[(*ret_count)++] = core_user_uid(core, owner->id);
+    }
     map_done(&seen);
     return uids;
-}
-
-void core_set_missing_groups(struct core *core, const gid_t *groups, size_t count)
-{
-    core->governance.missing_groups.count = 0;
-    add_groups(&core->governance.missing_groups, groups, count);
-    core->governance.review_owners = true; /* also if the lookup of every user has failed */
-}
-
-static bool are_equal(const struct gids *known, const gid_t *groups, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        if (!has_group(known, groups[i]))
-            return false;
-    return known->count == count;
-}
-
-void core_set_unknown_gids(struct core *core, const gid_t *groups, size_t count)
-{
-    struct gids *unknown = &core->governance.unknown_gids;
-
-    if (are_equal(unknown, groups, count))
-        return;
-    core->governance.review_members = true;
-    unknown->count = 0;
-    add_groups(unknown, groups, count);
-    if (count)
-        qsort(unknown->items, unknown->count, sizeof(gid_t), by_gid);
-}
-
-void core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count)
-{
-    struct job_owner *owner = owner_of(core, core_user_id(core, uid));
-
-    add_groups(&owner->listed, groups, count);
-    if (owner->groups.count) /* an empty list means that the groups are unknown */
-        add_groups(&owner->groups, groups, count);
-}
-
-void core_set_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count)
-{
-    uid_t id = core_user_id(core, uid);
-    struct job_owner *owner = owner_of(core, id);
-    const struct gids *missing = &core->governance.missing_groups;
-    struct gids doubted = { 0 };
-
-    /* After a restart, it is not known who was a member. */
-    for (size_t i = 0; i < missing->count; i++)
-        if (!owner->groups.count || has_group(&owner->groups, missing->items[i]) ||
-            has_group(&owner->doubted, missing->items[i]))
-            add_groups(&doubted, &missing->items[i], 1);
-    core->governance.review_members |= doubted.count < owner->doubted.count;
-    free(owner->doubted.items);
-    owner->doubted = doubted;
-    /* An account that vanishes together with its groups points to an outage. */
-    owner->is_deleted = owner->had_account && !count && !doubted.count;
-    if (count && !(owner->had_account && are_equal(&owner->groups, groups, count)))
-        core->governance.review_members = true;
-    add_groups(&owner->listed, groups, count);
-    owner->had_account |= count > 0;
-    if (count)
-        owner->groups.count = 0;
-    add_groups(&owner->groups, groups, count);
-    bool is_bare = !owner->had_account && !core_user(core, id);
-    owner->found = count ? FOUND_ACCOUNT : is_bare ? FOUND_BARE_UID : FOUND_NO_ACCOUNT;
-    if (owner->is_outdated && (count || owner->is_deleted || !owner->had_account)) {
-        owner->is_outdated = false;
-        core->governance.review_members = true;
-    }
-    core->governance.review_owners = true;
-}
-
-void clearance_note_roles(struct core *core)
-{
-    size_t cursor = 0;
-
-    for (struct job_owner *owner; (owner = map_next(&core->governance.owners, &cursor));) {
-        owner->is_outdated = true;
-        owner->found = FOUND_NOTHING;
-    }
-}
-
-void clearance_note_review(struct core *core)
-{
-    size_t cursor = 0;
-
-    for (struct job_owner *owner; (owner = map_next(&core->governance.owners, &cursor));)
-        owner->found = FOUND_NOTHING;
-}
-
-void clearance_free(struct core *core)
-{
-    size_t cursor = 0;
-
-    for (struct job_owner *owner; (owner = map_next(&core->governance.owners, &cursor));) {
-        free(owner->groups.items);
-        free(owner->doubted.items);
-        free(owner->of_logins.items);
-        free(owner->listed.items);
-        free(owner);
-    }
-    map_done(&core->governance.owners);
-    free(core->governance.missing_groups.items);
-    free(core->governance.unknown_gids.items);
 }

@@ -16,6 +16,7 @@
 #include "core/governance/datasets.h"
 #include "core/governance/lineage.h"
 #include "core/governance/lost_access.h"
+#include "core/governance/owner_groups.h"
 #include "core/governance/stored_policy.h"
 #include "core/governance/users.h"
 #include "core/job/holds.h"
@@ -145,6 +146,7 @@ static bool must_be_held(const struct core *core, struct job *job)
 
 void compliance_note_job(struct core *core, struct job *job)
 {
+    core->governance.review_owners |= lost_access_tests_presumption(core, job);
     if (core->records && job->state.state == WAFER__JOB__STATE__PENDING && must_be_held(core, job))
         note(core, job, false);
     if (!uses_approvals(core))
@@ -510,6 +512,10 @@ void compliance_settle(struct core *core)
         note(core, job, true);
     cursor = 0;
     bool reviews_owners = governance->review_owners;
+    if (reviews_owners) {
+        lost_access_end_presumptions(core);
+        owner_groups_record(core);
+    }
     for (struct job *job; reviews_owners && (job = ids_next(&core->jobs, &cursor));) {
         /* If the controller lacks the account too, the fault was not that of a host. */
         if (job->awaits_lookup && job_lacked_account(job) && owner_was_missed(core, job->state.uid))
@@ -531,13 +537,13 @@ void compliance_settle(struct core *core)
     }
     governance->noted_count = 0;
     if (reviews_owners)
-        clearance_note_review(core);
+        owner_groups_note_review(core);
 }
 
 void governance_free(struct core *core)
 {
     datasets_free(core);
-    clearance_free(core);
+    owner_groups_free(core);
     users_table_free(core);
     approvals_free(core);
     wafer__labels__free_unpacked(core->governance.labels, NULL);

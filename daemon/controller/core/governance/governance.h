@@ -64,7 +64,7 @@ struct governance {
     size_t noted_count, noted_capacity;
     bool review_all, review_owners, review_members;
 
-    struct map owners; /* live, by id: clearance.h */
+    struct map owners; /* by id: owner_groups.h */
     struct gids missing_groups;
     struct gids unknown_gids; /* sorted */
 };

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "core/governance/clearance.h"
 #include "core/governance/job_object.h"
+#include "core/governance/owner_groups.h"
 #include "core/governance/parents.h"
 #include "core/job/holds.h"
 
@@ -129,6 +130,14 @@ static bool would_comply(const struct core *core, const struct job *job,
     return !found.count;
 }
 
+static bool newest_lookup_permits(const struct core *core, const struct job *job)
+{
+    struct rights newest;
+
+    owner_newest_rights(core, job->state.uid, &newest);
+    return would_comply(core, job, &newest);
+}
+
 static bool complies(const struct core *core, const struct job *job)
 {
     owned(violations_done) struct violations found = find(core, job);
@@ -169,11 +178,44 @@ char *lost_access_review(const struct core *core, struct job *job)
 
 bool lost_access_has_returned(const struct core *core, const struct job *job)
 {
-    struct rights confirmed;
-
     return hold_is_for_access(job) && job->spec->message &&
-           owner_confirmed_rights(core, job->state.uid, &confirmed) &&
-           would_comply(core, job, &confirmed) && complies(core, job);
+           owner_is_confirmed(core, job->state.uid) && newest_lookup_permits(core, job) &&
+           complies(core, job);
+}
+
+/* ---- presumed groups ---- */
+
+bool lost_access_tests_presumption(const struct core *core, const struct job *job)
+{
+    const struct job_owner *owner = owner_find(core, job->state.uid);
+
+    if (!owner || !owner->presumed.count || !owner->had_account || !job->spec->message ||
+        job_state_is_terminal(job->state.state))
+        return false;
+    return clearance_applies(core, job) ||
+           access_has_project(core->access, job->spec->message->project);
+}
+
+void lost_access_end_presumptions(struct core *core)
+{
+    struct map needed = { 0 }; /* the owners of the jobs that only a presumed group permits */
+    owned(free) uid_t *confirmed = NULL;
+    size_t count = 0, capacity = 0, cursor = 0;
+
+    for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
+        if (map_get(&needed, job->state.uid) || !lost_access_tests_presumption(core, job))
+            continue;
+        if (hold_is_for_access(job) || newest_lookup_permits(core, job)) {
+            ARRAY_RESERVE(confirmed, count, capacity);
+            confirmed[count++] = job->state.uid;
+        } else if (clearance_applies(core, job)) {
+            map_put(&needed, job->state.uid, &needed);
+        }
+    }
+    for (size_t i = 0; i < count; i++)
+        if (!map_get(&needed, confirmed[i]))
+            owner_groups_end_presumption(core, confirmed[i]);
+    map_done(&needed);
 }
 
 /* ---- waiting for a lookup ---- */
@@ -196,12 +238,10 @@ void lost_access_attach(const struct core *core, struct job *job)
 
 bool lost_access_awaits_lookup(const struct core *core, const struct job *job)
 {
-    struct rights confirmed;
-
     if (job->state.state != WAFER__JOB__STATE__PENDING)
         return false;
     bool awaits_account = job->awaits_lookup && job_lacked_account(job) &&
-                          !owner_confirmed_rights(core, job->state.uid, &confirmed);
+                          !owner_is_confirmed(core, job->state.uid);
     return awaits_account || is_in_doubt(core, job);
 }
 

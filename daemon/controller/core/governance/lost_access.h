@@ -21,6 +21,12 @@ char *lost_access_review(const struct core *core, struct job *job);
 /* Whether the job is held for lost access, and the latest lookup ends that hold. */
 bool lost_access_has_returned(const struct core *core, const struct job *job);
 
+/* Whether the job's owner has presumed groups, and the job can show whether they are needed. */
+bool lost_access_tests_presumption(const struct core *core, const struct job *job);
+/* End the presumed groups of each user whose jobs are permitted without them, or are already held.
+ * Otherwise a deleted group in the roles would hide every later removal. */
+void lost_access_end_presumptions(struct core *core);
+
 /* Set `job->awaits_lookup` for a job's new state, before it enters the queue. */
 void lost_access_attach(const struct core *core, struct job *job);
 /* The value that `job->awaits_lookup` should have now. */

@@ -65,18 +65,21 @@ static struct object find_in_datasets(const struct core *core, const struct prop
     return object;
 }
 
-/* A job on classified or registered data runs only while the user database gives its owner access,
- * so it would be held within seconds. */
+/* A job on classified or registered data needs rights that follow from the user database. A session
+ * keeps the groups of its login, also after the user has left them. */
 static bool needs_login_groups(const struct core *core, const struct proposal *proposal,
                                const struct object *object)
 {
     bool is_protected = object->level >= WAFER__LABEL__LEVEL__confidential ||
                         (proposal->lineage.data && lineage_is_registered(core, proposal->lineage));
     struct rights listed;
+    struct parent parent;
 
-    return is_protected && owner_listed_rights(core, proposal->uid, &listed) &&
-           !rights_permit(&listed, WAFER__ROLE__ACTION__submit, object) &&
-           !rights_permit(&listed, WAFER__ROLE__ACTION__resume, object);
+    if (!is_protected || !owner_entry_rights(core, proposal->uid, &listed))
+        return false;
+    bool reads_parent = !proposal->job && parent_find(core, NULL, proposal->lineage, &parent);
+    return !rights_permit(&listed, WAFER__ROLE__ACTION__submit, object) ||
+           (reads_parent && !parent_is_readable(&parent, &listed));
 }
 
 static void find_on_entry(const struct core *core, const struct proposal *proposal,

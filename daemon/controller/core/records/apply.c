@@ -11,6 +11,7 @@
 #include "core/governance/datasets.h"
 #include "core/governance/disposal.h"
 #include "core/governance/held_snapshots.h"
+#include "core/governance/owner_groups.h"
 #include "core/governance/tokens.h"
 #include "core/governance/users.h"
 #include "core/job/deliveries.h"
@@ -113,6 +114,8 @@ static int apply(struct core *core, const Wafer__Record *record, struct diag *di
         user_change(core, record->users[i]);
     if (record->policy_name)
         policy_name_change(core, record->policy_name);
+    if (record->user_groups)
+        owner_groups_change(core, record->user_groups);
     if (record->holds)
         holds_change(core, record->holds);
     pilots_apply(core, record);

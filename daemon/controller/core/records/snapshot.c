@@ -7,6 +7,7 @@
 #include "core/governance/approvals.h"
 #include "core/governance/datasets.h"
 #include "core/governance/disposal.h"
+#include "core/governance/owner_groups.h"
 #include "core/governance/tokens.h"
 #include "core/governance/users.h"
 #include "core/job/array_limit.h"
@@ -105,6 +106,10 @@ int core_save(const struct core *core, core_emit_fn emit, void *userdata)
     cursor = 0;
     for (Wafer__PolicyName *name; (name = map_next(&core->governance.users.policy_names, &cursor));)
         EMIT(policy_name, name);
+    cursor = 0;
+    for (const struct job_owner *owner; (owner = map_next(&core->governance.owners, &cursor));)
+        if (owner->stored)
+            EMIT(user_groups, owner->stored);
     for (size_t i = 0; i < core->pilots.count; i++)
         EMIT(pilot, core->pilots.items[i]);
     for (size_t i = 0; i < core->services.count; i++)
@@ -221,6 +226,8 @@ int core_load(struct core *core, const Wafer__SnapshotItem *item, struct diag *d
         user_change(core, item->user);
     if (item->policy_name)
         policy_name_change(core, item->policy_name);
+    if (item->user_groups)
+        owner_groups_change(core, item->user_groups);
     if (item->holds)
         holds_change(core, item->holds);
     if (item->pilot)

@@ -10,6 +10,7 @@
 #include "batch/pool_options.h"
 #include "core/governance/approvals.h"
 #include "core/governance/clearance.h"
+#include "core/governance/owner_groups.h"
 #include "core/job/dependencies.h"
 #include "core/request/request.h"
 #include "core/request/jobs/submission.h"
@@ -422,7 +423,7 @@ static bool may_go_on(const struct job *job, const struct change *change)
 static void enter_project(struct request *request, const char *project, Wafer__JobState *next,
                           Wafer__JobData *data)
 {
-    clearance_note_caller(request->core, &request->input->request.subject);
+    owner_groups_note_caller(request->core, &request->input->request.subject);
     next->has_owner_is_listed = next->owner_is_listed =
         membership_is_listed(request->core, request->uid, project);
     if (!next->data)

@@ -6,7 +6,7 @@
 
 #include "base/hint.h"
 #include "base/memory.h"
-#include "core/governance/clearance.h"
+#include "core/governance/owner_groups.h"
 #include "core/request/jobs/submission.h"
 #include "core/serving/service.h"
 
@@ -389,7 +389,7 @@ bool service_token_is_allowed(struct request *request)
         return false;
     }
     if (is_for_service)
-        clearance_note_caller(request->core, &request->input->request.subject);
+        owner_groups_note_caller(request->core, &request->input->request.subject);
     const struct service *service =
         is_for_service ? service_named(request->core, asked->service) : NULL;
     if (service && permits_service(request, service, WAFER__ROLE__ACTION__show) &&
