@@ -325,6 +325,30 @@ START_TEST(only_a_lookup_of_the_same_account_ends_it)
 }
 END_TEST
 
+START_TEST(deleting_the_last_binding_does_not_end_it)
+{
+    leave();
+    bind_group(NLP, "vision");
+    look_up(USERS);
+    ASSERT_STATE(1, HELD);
+    reload(NLP);
+    look_up(NLP);
+    ASSERT_STATE(1, STARTING);
+}
+END_TEST
+
+START_TEST(in_an_open_project_the_account_ends_it)
+{
+    run("submit uid=7 gid=50 project=open data.inputs=[{id:+study}]");
+    look_up(NONE);
+    run("ended job=1 cause=REQUEUED");
+    ASSERT_STATE(1, HELD);
+    restart();
+    look_up(USERS);
+    ASSERT_STATE(1, STARTING);
+}
+END_TEST
+
 START_TEST(a_hold_of_an_earlier_release_stays)
 {
     leave();
@@ -413,6 +437,8 @@ int main(void)
     tcase_add_loop_test(tcase, the_owners_hold_replaces_it, 0, 2);
     tcase_add_test(tcase, a_revoked_approval_replaces_it);
     tcase_add_loop_test(tcase, only_a_lookup_of_the_same_account_ends_it, 0, 2);
+    tcase_add_test(tcase, deleting_the_last_binding_does_not_end_it);
+    tcase_add_test(tcase, in_an_open_project_the_account_ends_it);
     tcase_add_test(tcase, a_hold_of_an_earlier_release_stays);
     tcase_add_loop_test(tcase, a_launch_waits_until_the_same_account_is_found, 0, 4);
     tcase_add_loop_test(tcase, a_host_is_avoided_only_if_the_controller_has_the_account, 0, 2);

@@ -138,10 +138,16 @@ int run_policy_diff(const struct command *command)
         if (before->scheduling_serial != after->scheduling_serial)
             message_note(command, "warning: the new scheduling.yaml ends the quota override of %s",
                          before->quota_overrides[i]);
+    owned(free) char *opening = access_opening_warning(before->roles, after->roles);
+    if (opening)
+        message_note(command, "warning: %s", opening);
     if (due)
         policy_report_add(report, "%s", due);
     if (before->lost_access)
         policy_report_add(report, "would be held for lost access: %s", before->lost_access);
+    if (before->regained_access)
+        policy_report_add(report, "would be released, because access is restored: %s",
+                          before->regained_access);
     return finish(command, report, EXIT_DIFFERENT);
 }
 

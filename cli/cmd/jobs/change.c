@@ -181,8 +181,10 @@ static int change_others(struct changes *changes, struct connection *connection,
     return is_meant ? 0 : message_fail(changes->command, EXIT_INTERRUPTED, "%s: not changed", what);
 }
 
-/* `send_others`: for those that were refused because they are somebody else's; or NULL. */
-static int change_jobs(const struct command *command, send_fn send, send_fn send_others)
+/* `send_others`: for those that were refused because they are somebody else's; or NULL.
+ * `or_lost_access`: a filter also selects the jobs that are held for lost access. */
+static int change_jobs(const struct command *command, send_fn send, send_fn send_others,
+                       bool or_lost_access)
 {
     bool asks = send_others && targets_may_ask(command);
     owned(targets_done) struct targets targets = { .count = 0 };
@@ -191,7 +193,8 @@ static int change_jobs(const struct command *command, send_fn send, send_fn send
     int exit = noun_check_columns(command, &job_noun);
 
     if (!exit)
-        exit = list_read_targets(command, false, &targets);
+        exit = or_lost_access ? list_read_hold_targets(command, &targets)
+                              : list_read_targets(command, false, &targets);
     if (!exit)
         exit = targets_confirm(command, targets.count);
     if (!exit)
@@ -328,7 +331,7 @@ int run_update(const struct command *command)
     if (!exit && !command_has(command, FLAG_SET) && !command_has(command, FLAG_AFTER))
         exit = message_fail(command, EXIT_USAGE,
                             "nothing to change" HINT "use --set KEY=VALUE or --after KIND:ID");
-    return exit ? exit : change_jobs(command, send_update, NULL);
+    return exit ? exit : change_jobs(command, send_update, NULL, false);
 }
 
 int run_cancel(const struct command *command)
@@ -339,11 +342,11 @@ int run_cancel(const struct command *command)
     if (!exit && !command->target_count && !list_has_filter(command))
         exit = message_fail(command, EXIT_USAGE,
                             "an argument is missing" HINT "name the jobs, or use --name or --all");
-    return exit ? exit : change_jobs(command, send_cancel, send_cancel_of_others);
+    return exit ? exit : change_jobs(command, send_cancel, send_cancel_of_others, false);
 }
 
 /* Without --state, a pattern or a filter selects only the jobs in `states`, to which the change
- * applies. */
+ * applies. A hold also applies to a job that is held for lost access, since that hold can end. */
 static int change_jobs_in(const struct command *command, const char *states, send_fn send)
 {
     struct command chosen = *command;
@@ -352,9 +355,11 @@ static int change_jobs_in(const struct command *command, const char *states, sen
         return message_fail(command, EXIT_USAGE,
                             "an argument is missing" HINT
                             "name the jobs, or use a filter such as --project or --mine");
-    if ((list_has_pattern(command) || list_has_filter(command)) && !command_has(command, FLAG_STATE))
+    bool implies_states =
+        (list_has_pattern(command) || list_has_filter(command)) && !command_has(command, FLAG_STATE);
+    if (implies_states)
         chosen.values[FLAG_STATE] = states;
-    return change_jobs(&chosen, send, NULL);
+    return change_jobs(&chosen, send, NULL, implies_states && send == send_hold);
 }
 
 int run_hold(const struct command *command)

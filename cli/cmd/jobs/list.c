@@ -275,7 +275,32 @@ bool list_has_filter(const struct command *command)
 }
 
 /* The jobs that a filter selects, unless it names their states. */
-enum scope { ACTIVE, ENDED_IF_NAMED, ACTIVE_AND_ENDED, ONLY_ENDED };
+enum scope { ACTIVE, OR_LOST_ACCESS, ENDED_IF_NAMED, ACTIVE_AND_ENDED, ONLY_ENDED };
+
+/* Add the jobs that are held for lost access to the request, if the controller can select them.
+ * Before release 0.12.0, such a hold never ended by itself. */
+static int add_lost_access(const struct command *command, struct connection **connection,
+                           Wafer__ListRequest *body)
+{
+    owned(response_free) Wafer__Response *response = NULL;
+    Wafer__Request request = WAFER__REQUEST__INIT;
+    Wafer__ListRequest probe = WAFER__LIST_REQUEST__INIT;
+
+    if (!connection_is_at_least(*connection, "0.12.0"))
+        return 0;
+    SET(&probe, limit, 0);
+    SET(&probe, or_lost_access, true);
+    request.body_case = WAFER__REQUEST__BODY_LIST;
+    request.list = &probe;
+    int exit = connection_call_expecting(connection, &request, BIT(WAFER__RESPONSE__BODY_JOBS),
+                                         "E_REQUEST", &response);
+    if (!exit && response->body_case == WAFER__RESPONSE__BODY_ERROR)
+        message_note(command, "warning: this controller is too old to select the jobs that are held "
+                              "for lost access; hold those by their IDs");
+    else if (!exit)
+        SET(body, or_lost_access, true);
+    return exit;
+}
 
 /* `ret` also has the jobs of earlier accounts with a name in --user; see find_users(). */
 static int select_jobs(const struct command *command, enum scope scope, Wafer__JobList *ret,
@@ -299,6 +324,8 @@ static int select_jobs(const struct command *command, enum scope scope, Wafer__J
         exit = connection_open(command, &connection);
     if (!exit)
         exit = find_users(command, connection, &body, current);
+    if (!exit && scope == OR_LOST_ACCESS)
+        exit = add_lost_access(command, &connection, &body);
     if (!exit)
         exit = list_pages_complete(connection, &request, &filter, UINT64_MAX, ret);
     free(body.uids);
@@ -353,7 +380,8 @@ bool list_has_pattern(const struct command *command)
     return command->target_count == 1 && job_names_is_pattern(command->targets[0]);
 }
 
-int list_read_targets(const struct command *command, bool with_ended, struct targets *ret)
+static int read_targets_or_pattern(const struct command *command, enum scope scope,
+                                   struct targets *ret)
 {
     struct command chosen = *command;
 
@@ -362,7 +390,17 @@ int list_read_targets(const struct command *command, bool with_ended, struct tar
         chosen.values[FLAG_NAMED] = command->targets[0];
         chosen.target_count = 0;
     }
-    return read_targets(&chosen, with_ended ? ENDED_IF_NAMED : ACTIVE, ret);
+    return read_targets(&chosen, scope, ret);
+}
+
+int list_read_targets(const struct command *command, bool with_ended, struct targets *ret)
+{
+    return read_targets_or_pattern(command, with_ended ? ENDED_IF_NAMED : ACTIVE, ret);
+}
+
+int list_read_hold_targets(const struct command *command, struct targets *ret)
+{
+    return read_targets_or_pattern(command, OR_LOST_ACCESS, ret);
 }
 
 int list_read_deletion_targets(const struct command *command, bool only_ended, struct targets *ret)

@@ -600,6 +600,30 @@ bool access_has_project(const struct access *access, const char *project)
            bsearch(&project, access->projects, access->project_count, sizeof(char *), by_text);
 }
 
+char *access_opening_warning(const Wafer__Roles *before, const Wafer__Roles *after)
+{
+    owned(buffer_done) struct buffer names = BUFFER_EMPTY;
+    size_t count = 0;
+
+    if (!before || !after || after->require_project)
+        return NULL;
+    owned(access_free) struct access *was = access_new(before);
+    owned(access_free) struct access *next = access_new(after);
+    for (size_t i = 0; i < was->project_count; i++) {
+        const char *project = was->projects[i];
+        bool is_repeated = i && strcmp(project, was->projects[i - 1]) == 0;
+        if (!is_repeated && !access_has_project(next, project))
+            buffer_format(&names, "%s%s", count++ ? ", " : "", project);
+    }
+    owned(free) char *list = buffer_text(&names);
+    return count ? text_format("%s %s %s last binding, and %s open to everyone who may submit; to "
+                               "prevent that, keep a binding or set require_project",
+                               count == 1 ? "project" : "projects", list,
+                               count == 1 ? "loses its" : "lose their",
+                               count == 1 ? "becomes" : "become")
+                 : NULL;
+}
+
 static bool has_action(const struct role *role, Wafer__Role__Action action)
 {
     const bool *may = role->may[action];

@@ -59,6 +59,10 @@ void access_check_separation(const Wafer__Roles *file, const struct bind_places 
  * file must be valid. The caller frees the text. */
 char *access_binding_warning(const Wafer__Roles *file, const Wafer__Binding *binding);
 
+/* Names the projects that lose their last binding and so become open, or is NULL. Either file may be
+ * NULL. The caller frees the text. */
+char *access_opening_warning(const Wafer__Roles *before, const Wafer__Roles *after);
+
 /* Of a file that access_check() found nothing wrong with. */
 struct access *access_new(const Wafer__Roles *file);
 

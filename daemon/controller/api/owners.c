@@ -73,6 +73,29 @@ static void follow_names(struct daemon *daemon)
 
 /* ---- reloads ---- */
 
+/* `jobs` may be NULL. */
+static void name_in_replies(struct owners *owners, const char *what, const char *jobs)
+{
+    for (size_t i = 0; jobs && i < owners->reloads.count; i++) {
+        Wafer__Response *response = owners->reloads.items[i].response;
+        owned(free) char *others = response->warning;
+        response->warning = text_format("%s: %s\n%s", what, jobs, others ?: "");
+    }
+}
+
+/* Call this before the step that ends the holds. */
+static void name_released_jobs(struct owners *owners, bool is_confirmed)
+{
+    owned(free) char *jobs = owners->reloads.count
+                                 ? core_jobs_regaining_access(owners->daemon->core, is_confirmed)
+                                 : NULL;
+
+    name_in_replies(owners,
+                    is_confirmed ? "released, because access is restored"
+                                 : "to be released when the user database answers",
+                    jobs);
+}
+
 static void answer_reloads(struct owners *owners)
 {
     struct effects *effects = pipeline_effects(&owners->daemon->pipeline);
@@ -80,12 +103,8 @@ static void answer_reloads(struct owners *owners)
     if (!owners->reloads.count)
         return;
     owned(free) char *jobs = core_jobs_without_access(owners->daemon->core);
+    name_in_replies(owners, "held for lost access", jobs);
     for (size_t i = 0; i < owners->reloads.count; i++) {
-        Wafer__Response *response = owners->reloads.items[i].response;
-        if (jobs) {
-            owned(free) char *others = response->warning;
-            response->warning = text_format("held for lost access: %s\n%s", jobs, others ?: "");
-        }
         ARRAY_RESERVE(effects->items, effects->count, effects->capacity);
         effects->items[effects->count++] = owners->reloads.items[i];
     }
@@ -95,6 +114,7 @@ static void answer_reloads(struct owners *owners)
 
 static int on_reload_patience(sd_event_source *source, uint64_t now_us, void *userdata)
 {
+    name_released_jobs(userdata, false);
     answer_reloads(userdata);
     return 0;
 }
@@ -244,6 +264,7 @@ static void finish_turn(struct task *task)
         start_timer(turn->owners->timer, 0);
     } else if (!daemon->stopping) {
         tell_turn(daemon, turn);
+        name_released_jobs(turn->owners, true);
         daemon_step(daemon, &(struct input){ .type = INPUT_TIMER });
         answer_reloads(turn->owners);
         start_timer(turn->owners->timer, INTERVAL_US);
@@ -416,6 +437,7 @@ static bool tell_arrival(const struct arrival *arrival)
     if (owners->turn == TURN_RUNNING) /* it may have the user's earlier groups */
         owners->turn = TURN_OUTDATED;
     tell_turn(daemon, arrival->turn);
+    name_released_jobs(owners, true);
     daemon_step(daemon, &(struct input){ .type = INPUT_TIMER });
     return true;
 }

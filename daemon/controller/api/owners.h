@@ -1,10 +1,10 @@
 /* owners — keeps the core up to date with the user database.
  *
  * Every few seconds a worker looks up the names in the policy files, the groups of users with
- * classified jobs, and some of the other users. The account and the groups of a new client are looked
- * up before its first request. A lookup that fails changes nothing. Some directories report an outage as a
- * missing account; the holds that this causes end with the outage (core/governance/lost_access.h).
- */
+ * classified jobs, and some of the other users. The account and the groups of a new client are
+ * looked up before its first request. A lookup that fails changes nothing. Some directories report
+ * an outage as a missing account; the holds that this causes end with the outage
+ * (core/governance/lost_access.h). */
 #ifndef WAFERD_API_OWNERS_H
 #define WAFERD_API_OWNERS_H
 
@@ -25,8 +25,8 @@ struct owners *owners_free(struct owners *owners); /* always NULL */
 void owners_catch_up(struct owners *owners);
 
 /* After a reload, look up the jobs' owners at once. `response` is then sent to `client`, with a
- * warning that names the jobs that are held for lost access. If the directory is slow, it is sent
- * earlier. Takes `response`, which may be NULL. */
+ * warning that names the jobs that are held for lost access, and those that are released. If the
+ * directory is slow, it is sent earlier. Takes `response`, which may be NULL. */
 void owners_follow_reload(struct owners *owners, uint64_t client, Wafer__Response *response);
 
 /* Call sessions_identified() once the account is looked up, or the directory has taken too long. */

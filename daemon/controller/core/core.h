@@ -653,6 +653,9 @@ void core_set_unknown_gids(struct core *core, const gid_t *groups, size_t count)
 /* "jobs 3, 4": those that are held, or being stopped, because their owners have lost access. NULL if
  * there are none. The caller frees. */
 char *core_jobs_without_access(const struct core *core);
+/* Likewise, those whose hold the next step ends. Unless `is_confirmed`: those whose hold will end if
+ * the next lookup finds the known groups. */
+char *core_jobs_regaining_access(const struct core *core, bool is_confirmed);
 /* The user database lists the user in these groups, and during an outage perhaps in others. False if
  * they differ from the newest lookup; only core_set_groups() replaces that. */
 bool core_confirm_groups(struct core *core, uid_t uid, const gid_t *groups, size_t count);

@@ -506,6 +506,16 @@ static void reply(const struct reading *reading, const struct reload_report *rep
         (struct effect){ .type = EFFECT_REPLY, .client = reading->client, .response = response };
 }
 
+static void warn_of_open_projects(const struct settings *running, struct settings *fresh)
+{
+    owned(free) char *warning = access_opening_warning(running->roles, fresh->roles);
+
+    if (!warning)
+        return;
+    owned(free) char *others = fresh->warnings;
+    fresh->warnings = text_format("%s\n%s", warning, others ?: "");
+}
+
 static void apply(struct reading *reading)
 {
     struct daemon *daemon = reading->daemon;
@@ -537,6 +547,7 @@ static void apply(struct reading *reading)
     owned(free) char **overrides = running->quotas.serial != fresh->quotas.serial
                                        ? core_quota_overrides(daemon->core, &override_count)
                                        : NULL;
+    warn_of_open_projects(running, fresh);
     settings_apply(running, fresh, &report);
     daemon_set_policies(daemon);
     for (size_t i = 0; i < override_count; i++) {

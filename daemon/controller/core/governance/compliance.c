@@ -146,7 +146,7 @@ static bool must_be_held(const struct core *core, struct job *job)
 
 void compliance_note_job(struct core *core, struct job *job)
 {
-    core->governance.review_owners |= lost_access_tests_presumption(core, job);
+    core->governance.review_owners |= lost_access_needs_no_presumption(core, job);
     if (core->records && job->state.state == WAFER__JOB__STATE__PENDING && must_be_held(core, job))
         note(core, job, false);
     if (!uses_approvals(core))
@@ -226,6 +226,11 @@ static void hold(struct core *core, struct job *job, Wafer__Hold kind, char *why
         stop(core, job, why);
     Wafer__JobState next = job->state;
     Wafer__StopState stopping = *job_stop(job);
+    Wafer__UsedState used = *job_used(&next);
+    if (kind == WAFER__HOLD__FOR_ACCESS) {
+        lost_access_note_project(core, job->spec->message->project, &used);
+        next.used = next.used || used.held_in_open_project ? &used : NULL;
+    }
     if (job_has_systems(job)) {
         SET(&stopping, held, true);
         SET(&stopping, hold, kind);

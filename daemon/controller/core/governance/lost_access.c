@@ -176,24 +176,57 @@ char *lost_access_review(const struct core *core, struct job *job)
                : NULL;
 }
 
+void lost_access_note_project(const struct core *core, const char *project, Wafer__UsedState *used)
+{
+    used->has_held_in_open_project = used->held_in_open_project =
+        project && !access_has_project(core->access, project);
+}
+
+/* A project that loses its last binding is open to everyone, but that restores no membership.
+ * Only an administrator needs none. */
+static bool needs_open_project(const struct core *core, const struct job *job)
+{
+    const char *project = job->spec->message->project;
+    struct rights newest;
+    bool has_opened = project && !access_has_project(core->access, project) &&
+                      !job_used(&job->state)->held_in_open_project;
+
+    if (!has_opened)
+        return false;
+    owner_newest_rights(core, job->state.uid, &newest);
+    return !rights_reach_all(&newest, WAFER__ROLE__ACTION__submit);
+}
+
+/* Whether the job's hold ends if the next lookup finds the same groups as the newest one. */
+static bool would_return(const struct core *core, const struct job *job)
+{
+    return hold_is_for_access(job) && job->spec->message && newest_lookup_permits(core, job) &&
+           !needs_open_project(core, job) && complies(core, job);
+}
+
 bool lost_access_has_returned(const struct core *core, const struct job *job)
 {
-    return hold_is_for_access(job) && job->spec->message &&
-           owner_is_confirmed(core, job->state.uid) && newest_lookup_permits(core, job) &&
-           complies(core, job);
+    return hold_is_for_access(job) && owner_is_confirmed(core, job->state.uid) &&
+           would_return(core, job);
 }
 
 /* ---- presumed groups ---- */
 
-bool lost_access_tests_presumption(const struct core *core, const struct job *job)
+static bool has_presumed_groups(const struct core *core, const struct job *job)
 {
     const struct job_owner *owner = owner_find(core, job->state.uid);
 
-    if (!owner || !owner->presumed.count || !owner->had_account || !job->spec->message ||
-        job_state_is_terminal(job->state.state))
+    return owner && owner->presumed.count && owner->had_account && job->spec->message &&
+           !job_state_is_terminal(job->state.state);
+}
+
+bool lost_access_needs_no_presumption(const struct core *core, const struct job *job)
+{
+    if (!has_presumed_groups(core, job))
         return false;
-    return clearance_applies(core, job) ||
-           access_has_project(core->access, job->spec->message->project);
+    bool is_restricted = clearance_applies(core, job) ||
+                         access_has_project(core->access, job->spec->message->project);
+    return is_restricted && (hold_is_for_access(job) || newest_lookup_permits(core, job));
 }
 
 void lost_access_end_presumptions(struct core *core)
@@ -203,9 +236,9 @@ void lost_access_end_presumptions(struct core *core)
     size_t count = 0, capacity = 0, cursor = 0;
 
     for (const struct job *job; (job = ids_next(&core->jobs, &cursor));) {
-        if (map_get(&needed, job->state.uid) || !lost_access_tests_presumption(core, job))
+        if (map_get(&needed, job->state.uid) || !has_presumed_groups(core, job))
             continue;
-        if (hold_is_for_access(job) || newest_lookup_permits(core, job)) {
+        if (lost_access_needs_no_presumption(core, job)) {
             ARRAY_RESERVE(confirmed, count, capacity);
             confirmed[count++] = job->state.uid;
         } else if (clearance_applies(core, job)) {
@@ -240,8 +273,8 @@ bool lost_access_awaits_lookup(const struct core *core, const struct job *job)
 {
     if (job->state.state != WAFER__JOB__STATE__PENDING)
         return false;
-    bool awaits_account = job->awaits_lookup && job_lacked_account(job) &&
-                          !owner_is_confirmed(core, job->state.uid);
+    bool awaits_account =
+        job->awaits_lookup && job_lacked_account(job) && !owner_is_confirmed(core, job->state.uid);
     return awaits_account || is_in_doubt(core, job);
 }
 
@@ -292,6 +325,11 @@ char *core_jobs_without_access(const struct core *core)
     return name_jobs(core, is_held);
 }
 
+char *core_jobs_regaining_access(const struct core *core, bool is_confirmed)
+{
+    return name_jobs(core, is_confirmed ? lost_access_has_returned : would_return);
+}
+
 static bool would_be_held(const struct core *core, const struct job *job)
 {
     owned(violations_done) struct violations found = find(core, job);
@@ -300,7 +338,8 @@ static bool would_be_held(const struct core *core, const struct job *job)
            is_cause_of_hold(core, job, &found);
 }
 
-char *lost_access_under(struct core *core, const Wafer__Roles *draft)
+void lost_access_under(struct core *core, const Wafer__Roles *draft, char **ret_held,
+                       char **ret_released)
 {
     owned(access_free) struct access *access = access_new(draft);
     struct access *in_force = core->access;
@@ -308,8 +347,8 @@ char *lost_access_under(struct core *core, const Wafer__Roles *draft)
 
     core->access = access;
     core->governance.has_roles = true;
-    char *jobs = name_jobs(core, would_be_held);
+    *ret_held = name_jobs(core, would_be_held);
+    *ret_released = name_jobs(core, would_return);
     core->access = in_force;
     core->governance.has_roles = had_roles;
-    return jobs;
 }

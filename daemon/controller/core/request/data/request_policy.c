@@ -243,7 +243,9 @@ void on_policy_show(struct request *request)
     Wafer__PolicySet set = policies_in_force(request->core);
     response->policy = MESSAGE_COPY(&set);
     separate_newer_actions(response->policy, set.roles);
-    response->policy->lost_access = draft ? lost_access_under(request->core, draft) : NULL;
+    if (draft)
+        lost_access_under(request->core, draft, &response->policy->lost_access,
+                          &response->policy->regained_access);
     SET(response->policy, scheduling_serial, request->core->quota_serial);
     response->policy->quota_overrides =
         core_quota_overrides(request->core, &response->policy->n_quota_overrides);

@@ -10,6 +10,7 @@
 #include "core/governance/job_object.h"
 #include "core/governance/lineage.h"
 #include "core/attempt/attempts.h"
+#include "core/job/holds.h"
 #include "core/request/request.h"
 #include "core/request/data/request_data.h"
 #include "model/series/curve.h"
@@ -143,7 +144,7 @@ static bool is_listed(struct request *request, const struct job *job)
     /* One that has ended and is still in memory, for its last checkpoint, is in history already. */
     if (job_state_is_terminal(job->state.state))
         return false;
-    if (!asked->n_states)
+    if (!asked->n_states || (asked->or_lost_access && hold_is_for_access(job)))
         return true;
     for (size_t i = 0; i < asked->n_states; i++)
         if (asked->states[i] == job->state.state)

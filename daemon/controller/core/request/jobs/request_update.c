@@ -10,8 +10,10 @@
 #include "batch/pool_options.h"
 #include "core/governance/approvals.h"
 #include "core/governance/clearance.h"
+#include "core/governance/lost_access.h"
 #include "core/governance/owner_groups.h"
 #include "core/job/dependencies.h"
+#include "core/job/holds.h"
 #include "core/request/request.h"
 #include "core/request/jobs/submission.h"
 #include "model/program_resources.h"
@@ -444,6 +446,10 @@ static void update(struct request *request, struct job *job, const struct change
 
     if (is_other_project(job, change->spec->project))
         enter_project(request, change->spec->project, &next, &data);
+    if (is_other_project(job, change->spec->project) && hold_is_for_access(job)) {
+        lost_access_note_project(request->core, change->spec->project, &used);
+        next.used = &used;
+    }
     if (approval) {
         used.approved_as = approved_as = approved_as_job(change->packed, job);
         next.used = &used;
